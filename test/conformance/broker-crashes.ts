@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect } from '@jest/globals';
-import type { Engine, EngineFeatures } from '@trunkline/bus';
+import type { BusEngine, EngineFeatures } from '@trunkline/bus';
 import { describeEngine } from '@trunkline/testing';
 import { type RestartableCluster, Nemesis } from './cluster-fixture.js';
 import { RUN_WITHOUT_CRASHES } from './crash-exemptions.js';
@@ -8,7 +8,7 @@ const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 31));
 
 /** A restartable cluster that creates engines connected to it. */
 export interface CrashTestCluster extends RestartableCluster {
-  engine(): Engine;
+  engine(): BusEngine;
   close(): Promise<void>;
 }
 

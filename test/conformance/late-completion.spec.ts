@@ -46,7 +46,7 @@ it('a job that outlives its session does not affect the next assignment of its p
   };
   const lost: number[] = [];
   const member = await first.subscribe(
-    { ...OPTIONS, countsDeaths: true, lost: (_, index) => void lost.push(index) },
+    { ...OPTIONS, countsCrashes: true, lost: (_, index) => void lost.push(index) },
     work,
   );
   await publishJobs();
@@ -69,7 +69,7 @@ it('closing a subscription with a running job still commits finished jobs and le
   const engine = await startEngine();
   const finish: (() => void)[] = [];
   const member = await engine.subscribe(
-    { ...OPTIONS, countsDeaths: true },
+    { ...OPTIONS, countsCrashes: true },
     () => new Promise((resolve) => void finish.push(resolve)),
   );
   const job = { channel: 'jobs', value: new Uint8Array(1), headers: new Map() };
@@ -77,6 +77,6 @@ it('closing a subscription with a running job still commits finished jobs and le
   await until('both jobs have started', () => finish.length === 2);
   finish[0]!();
   await member.close(0);
-  expect(await engine.members('jobs', 'workers')).toBe(0);
-  expect(await engine.lag('jobs', 'workers')).toBe(1);
+  expect(await engine.capabilities.members!.count('jobs', 'workers')).toBe(0);
+  expect(await engine.capabilities.lag!('jobs', 'workers')).toBe(1);
 });

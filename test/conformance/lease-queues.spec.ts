@@ -14,9 +14,9 @@ describe('queues on the broker', () => {
   const engines: KafkaEngine[] = [];
   const texts = () => seen.map(({ value }) => fromUtf8(value!));
   const admin = () => operator.native().admin();
-  const lag = () => operator.lag(queue, queue);
+  const lag = () => operator.capabilities.lag!(queue, queue);
   const drained = () => until('no job is left', async () => (await lag()) === 0);
-  const migrate = () => operator.migrateToLeases([queue], queue);
+  const migrate = () => operator.capabilities.admin!.migrateToLeases!([queue], queue);
 
   /** Each job's key is its first character. */
   const send = (...jobs: string[]) =>
@@ -128,7 +128,7 @@ describe('queues on the broker', () => {
     await halfWorkedQueue(100);
     await migrate();
     await expect(work('partitions')).rejects.toThrow(`queues migrate ${queue} --to partitions`);
-    const back = () => operator.migrateToPartitions([queue], queue);
+    const back = () => operator.capabilities.admin!.migrateToPartitions!([queue], queue);
     await expect(back()).rejects.toThrow('has finished jobs after unfinished ones');
     const worker = await work('leases');
     await drained();
@@ -151,7 +151,7 @@ describe('queues on the broker', () => {
   it('skip jobs that retention has deleted, and report a deleted topic', async () => {
     await createQueue(['a1', 'a2', 'a3']);
     const worker = await work('leases', () => {}, { paused: true });
-    expect(await operator.members(queue, queue)).toBe(1);
+    expect(await operator.capabilities.members!.count(queue, queue)).toBe(1);
     (await admin().topics.deleteRecords([{ topic: queue, partition: 0, before: 2 }])).check();
     expect(await lag()).toBe(1);
     worker.resume();
@@ -164,7 +164,7 @@ describe('queues on the broker', () => {
       'the sender knows it',
       async () => (
         await operator.native().cluster.refresh([queue], true),
-        (await operator.partitionCount(queue)) === 2
+        (await operator.capabilities.partitionCount!(queue)) === 2
       ),
     );
     await send('b1');

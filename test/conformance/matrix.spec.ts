@@ -25,7 +25,7 @@ it.each<readonly [string, { readonly features: EngineFeatures }]>([
 ])('%s claims exactly the features that the suite tested', (name, { features }) => {
   const isOwn = (feature: string): boolean => !(name.startsWith('kafka') && NEGOTIATED.includes(feature));
   const claimed = Object.entries(features).flatMap(([feature, has]) => (has ? [feature] : []));
-  expect(claimed.filter(isOwn)).toEqual(proofs[name]?.claims.split(', ').filter(isOwn));
+  expect(claimed.filter(isOwn).toSorted()).toEqual(proofs[name]?.claims.split(', ').filter(isOwn).toSorted());
 });
 
 it('shows "no" for what an engine does not claim or did not pass', () => {

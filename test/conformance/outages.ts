@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { Bus, type Engine, json, topic } from '@trunkline/bus';
+import { Bus, type BusEngine, json, topic } from '@trunkline/bus';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { RecordingLogger, until } from '@trunkline/testing';
 
@@ -7,7 +7,7 @@ const Prices = topic('prices', json<number>(), { partitions: 2 });
 
 interface RestartableServer {
   readonly address: string;
-  engine(): Engine;
+  engine(): BusEngine;
   kill(): Promise<void>;
   start(): Promise<void>;
   close(): Promise<void>;

@@ -68,7 +68,7 @@ it('a rejected commit is reported while it keeps messages from starting', async 
   );
   await crashedMember.close();
   let handled = 0;
-  const member = await engine.subscribe({ ...OPTIONS, countsDeaths: true }, async () => void (handled += 1));
+  const member = await engine.subscribe({ ...OPTIONS, countsCrashes: true }, async () => void (handled += 1));
   const allow = rejectCommits(engine);
   await engine.publish([MESSAGE]);
   await until('the subscription reports the error', () => member.status().reason?.includes('not authorized') === true);

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { Bus, type Engine, TrunklineError, json, queue, text, topic, topicPattern } from '@trunkline/bus';
+import { Bus, type BusEngine, TrunklineError, json, queue, text, topic, topicPattern } from '@trunkline/bus';
 import { MemoryStore, memory } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
@@ -9,7 +9,7 @@ const [A, B, C] = [topic('shop.a', text()), topic('shop.b', text()), topic('shop
 const Shop = topicPattern(/^shop\./g, text(), { refreshMs: 10 });
 const ignore = (): void => {};
 
-let engine: Engine;
+let engine: BusEngine;
 let bus: Bus;
 const lanes = (): string[] => bus.health().lanes.map(({ channel }) => channel);
 
@@ -70,7 +70,7 @@ describe('a pattern', () => {
     expect(() => bus.subscribe(Shop, ignore, { concurrency: 0 })).toThrow('concurrency must be an integer');
     bus.subscribe(Shop, ignore);
     expect(() => bus.subscribe(Shop, ignore)).toThrow('registered twice');
-    Object.assign(engine, { listChannels: undefined });
+    Object.assign(engine.capabilities, { listChannels: undefined });
     expect(() => bus.subscribe(Shop, ignore, { group: 'g' })).toThrow('the memory engine cannot list its topics');
   });
 
@@ -103,7 +103,7 @@ describe('a pattern', () => {
     await engine.ensure([{ channel: 'shop.a' }]);
     await until('a paused subscriber', () => bus.health().lanes[0]?.state === 'paused');
     expect(bus.contracts.map(({ name }) => name)).toEqual(['shop.a']);
-    Object.assign(engine, { listChannels: () => Promise.resolve([]) });
+    Object.assign(engine.capabilities, { listChannels: () => Promise.resolve([]) });
     await until('no subscriber', () => lanes().length === 0);
     expect(bus.health().status).toBe('up');
   });
@@ -112,10 +112,11 @@ describe('a pattern', () => {
     bus.subscribe(topicPattern(/^shop/, text(), { refreshMs: 10, maxTopics: 1 }), ignore);
     await bus.start();
     const outage = new TrunklineError('ENGINE_UNAVAILABLE', 'outage');
-    Object.assign(engine, { listChannels: () => Promise.reject(outage) });
+    const { listChannels } = engine.capabilities;
+    Object.assign(engine.capabilities, { listChannels: () => Promise.reject(outage) });
     await until('health is down', () => bus.health().status === 'down');
     expect(bus.health().reason).toMatch(/cannot list topics: .*outage/);
-    Reflect.deleteProperty(engine, 'listChannels');
+    Object.assign(engine.capabilities, { listChannels });
     await until('health is up', () => bus.health().status === 'up');
     await engine.ensure([{ channel: 'shop.a' }, { channel: 'shop.b' }]);
     await until(

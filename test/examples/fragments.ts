@@ -4,7 +4,7 @@ import { ClientsModule } from '@nestjs/microservices';
 import { HealthCheck, HealthCheckService } from '@nestjs/terminus';
 import { claimCheck, folder } from 'trunkline/claims';
 import { kafka } from 'trunkline/kafka';
-import { Bus, type Engine, TrunklineHealthIndicator, TrunklineModule } from 'trunkline';
+import { Bus, type BusEngine, TrunklineHealthIndicator, TrunklineModule } from 'trunkline';
 import { json, topic } from 'trunkline';
 import { TrunklineClient, TrunklineServer } from 'trunkline/transport';
 import { PostgresOutbox } from 'trunkline/postgres';
@@ -16,13 +16,13 @@ interface Order {
 }
 export const OrderPlaced = topic('orders.placed', json<Order>());
 
-export const withClaims = (engine: Engine) =>
+export const withClaims = (engine: BusEngine) =>
   TrunklineModule.forRoot({ service: 'scans', engine, claims: claimCheck({ store: folder('/mnt/payloads') }) });
 
-export const withPage = (engine: Engine) =>
+export const withPage = (engine: BusEngine) =>
   TrunklineModule.forRoot({ service: 'billing', engine, asyncApi: { path: '/asyncapi' } });
 
-export const withoutGlobalGuards = (engine: Engine) =>
+export const withoutGlobalGuards = (engine: BusEngine) =>
   TrunklineModule.forRoot({ service: 'billing', engine, globalEnhancers: { guards: false } });
 
 /** Stands in for the class of `@nestjs/config`, which is not installed here. */
@@ -88,7 +88,7 @@ export class MetricsController {
   }
 }
 
-export async function withControllers(app: INestApplication, engine: Engine, brokers: readonly string[]) {
+export async function withControllers(app: INestApplication, engine: BusEngine, brokers: readonly string[]) {
   app.connectMicroservice({ strategy: new TrunklineServer({ service: 'billing', engine: kafka({ brokers }) }) });
   await app.startAllMicroservices();
   ClientsModule.register([{ name: 'BILLING', customClass: TrunklineClient, options: { service: 'shop', engine } }]);

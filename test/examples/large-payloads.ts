@@ -1,8 +1,8 @@
 // The examples of docs/large-payloads.md.
-import { type Engine, TrunklineModule } from 'trunkline';
+import { type BusEngine, TrunklineModule } from 'trunkline';
 import { type S3Credentials, claimCheck, s3 } from 'trunkline/claims';
 
-export function withS3(engine: Engine, credentials: S3Credentials) {
+export function withS3(engine: BusEngine, credentials: S3Credentials) {
   const claims = claimCheck({
     store: s3({ endpoint: 'https://s3.example.com', region: 'eu-central-1', bucket: 'payloads', credentials }),
     retentionMs: 30 * 86_400_000,

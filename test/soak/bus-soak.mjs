@@ -52,7 +52,7 @@ async function soak() {
     [DeadJob.name, `${DeadJob.name}.front`],
   ];
   const lag = async () => {
-    const lags = await Promise.all(groups.map(([channel, group]) => engine.lag(channel, group)));
+    const lags = await Promise.all(groups.map(([channel, group]) => engine.capabilities.lag(channel, group)));
     return lags.reduce((sum, each) => sum + each, 0);
   };
   const isHandled = await waitFor(FINISH_TIMEOUT_MS, async () => (await lag()) === 0);

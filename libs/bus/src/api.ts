@@ -70,11 +70,12 @@ export type {
   ResourcePlan,
 } from './core/resources.js';
 export type { Claim, DedupeStore } from './core/dedupe-store.js';
+export type { AnyEngine, Engine, EngineFeatures } from './core/deprecated-port/types.js';
 export type {
+  BusEngine,
   Delivery,
   DeliveryOrder,
-  Engine,
-  EngineFeatures,
+  EngineCapabilities,
   MessageHeaders,
   OutgoingMessage,
 } from './core/engine.js';

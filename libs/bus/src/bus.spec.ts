@@ -6,7 +6,8 @@ import { Bus } from './bus.js';
 import type { BusOptions } from './core/bus-options.js';
 import { bytes, json, text } from './core/codec.js';
 import { call, queue, topic } from './core/contract.js';
-import type { Engine, EngineFeatures, OutgoingMessage, SubscriptionOptions } from './core/engine.js';
+import type { EngineFeatures } from './core/deprecated-port/types.js';
+import type { BusEngine, OutgoingMessage, SubscriptionOptions } from './core/engine.js';
 import { TrunklineError } from './core/error.js';
 import { HEADER } from './core/headers.js';
 import type { Message } from './core/message.js';
@@ -31,13 +32,13 @@ class RecordingEngine extends MemoryEngine {
   }
 }
 
-function lacking(feature: keyof EngineFeatures): Engine {
+function lacking(feature: keyof EngineFeatures): BusEngine {
   const engine = new MemoryEngine();
   Object.defineProperty(engine, 'features', { value: { ...engine.features, [feature]: false } });
   return engine;
 }
 
-const createBus = (engine: Engine, options: Partial<BusOptions> = {}): Bus =>
+const createBus = (engine: BusEngine, options: Partial<BusOptions> = {}): Bus =>
   new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom, ...options });
 
 /** Keeps requests without a responder pending. */

@@ -25,7 +25,7 @@ import {
   channelName,
   isTracked,
 } from './core/contract.js';
-import type { Engine } from './core/engine.js';
+import { type AdaptedEngine, adaptEngine } from './core/deprecated-port/adapter.js';
 import { TrunklineError } from './core/error.js';
 import type {
   BatchHandler,
@@ -391,7 +391,7 @@ export class Bus implements BusApi {
 
   /**
    * Keeps the latest value of each key of a topic (one with `compact` and `tombstones`) in this process's memory. Await
-   * `table.ready()` before calling `table.get(key)`. The engine needs the `replay` feature.
+   * `table.ready()` before calling `table.get(key)`.
    */
   table<T, In>(topic: Topic<T | null, In>, options: TableOptions = {}): Table<T> {
     this.#components.channels.claim(topic);
@@ -450,8 +450,8 @@ export class Bus implements BusApi {
   }
 
   /** For the console: the engine that this bus runs on. Do not start or close it. */
-  get connection(): { readonly engine: Engine; readonly sharedTopicPrefix: string } {
-    return { engine: this.#components.engine, sharedTopicPrefix: this.#sharedTopicPrefix };
+  get connection(): { readonly engine: AdaptedEngine; readonly sharedTopicPrefix: string } {
+    return { engine: adaptEngine(this.#components.engine), sharedTopicPrefix: this.#sharedTopicPrefix };
   }
 
   /**

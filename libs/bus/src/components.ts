@@ -52,7 +52,7 @@ export function createComponents(options: BusOptions): Components {
   const builder = new MessageBuilder({ ...context, encoder });
   const delays = new Delays({ ...context, channels, batcher });
   const telemetry = telemetrySettings(options);
-  const flowIds = new FlowIds(engine, limits, booleanOption('flowIds', options.flowIds ?? true));
+  const flowIds = new FlowIds(engine.capabilities, limits, booleanOption('flowIds', options.flowIds ?? true));
   return {
     ...context,
     channels,

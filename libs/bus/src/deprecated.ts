@@ -115,7 +115,7 @@ function withEarlierNames(limits: api.BusLimits): Limits {
 /** @deprecated Import `SendBatcher` from `@trunkline/bus/engine`. */
 export class Outbox extends engine.SendBatcher {
   constructor(
-    readonly engine: Pick<api.Engine, 'publish'>,
+    readonly engine: Pick<api.BusEngine, 'publish'>,
     readonly limits: Limits,
   ) {
     super(engine, {

@@ -9,27 +9,36 @@ export { DeadLetterMarkers, toDeadLetter } from './admin/dead-letter-records.js'
 export type { InspectedChannel, InspectedGroup } from './core/inspection.js';
 export { isPromise } from './core/codec.js';
 export { type RedeliverOptions, PublishFailed, RedeliverAfter } from './core/engine-errors.js';
+export { adaptEngine, wrapEngine } from './core/deprecated-port/adapter.js';
+export { EngineWithAliases } from './core/deprecated-port/aliases.js';
+export { lacksFeature } from './core/deprecated-port/missing-features.js';
+export { countsCrashes, crashFields, crashesOf } from './core/deprecated-port/renamed-fields.js';
+export type { AdaptedEngine, AnyEngine, Engine, EngineFeatures, RatePlace } from './core/deprecated-port/types.js';
 export type {
+  BusEngine,
   ChannelSpec,
   Dedupe,
   Deliver,
   Delivery,
   DeliveryOrder,
   DeliveryTransaction,
-  Engine,
-  EngineFeatures,
+  EngineAdmin,
+  EngineCapabilities,
   EngineStartOptions,
   Failures,
   FinishingDeliveries,
   GlobalConcurrency,
+  GlobalPermits,
   GlobalRate,
+  GlobalRates,
+  GroupMembers,
   GroupSubscription,
   HistoryMode,
   HistoryPoint,
   LeaseMode,
   MessageHeaders,
   OutgoingMessage,
-  RatePlace,
+  RatePermit,
   ResourceUse,
   Subscription,
   SubscriptionMode,

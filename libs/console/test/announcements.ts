@@ -2,7 +2,7 @@ import {
   type AnnouncedHandler,
   type AnnouncedOutcomes,
   type Announcement,
-  type Engine,
+  type BusEngine,
   sharedChannels,
 } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
@@ -38,7 +38,7 @@ export function announcement(service: string, changes: Partial<Announcement> = {
 }
 
 /** Stores announcements as a process would. A string is stored as it is. */
-export async function announce(engine: Engine, ...values: readonly (object | string)[]): Promise<void> {
+export async function announce(engine: BusEngine, ...values: readonly (object | string)[]): Promise<void> {
   await engine.ensure([ANNOUNCEMENTS]);
   const encoded = values.map((value) => utf8(typeof value === 'string' ? value : JSON.stringify(value)));
   await engine.publish(encoded.map((value) => ({ channel: ANNOUNCEMENTS.channel, value, headers: new Map() })));

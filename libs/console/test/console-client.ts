@@ -1,11 +1,11 @@
 import { Bus, type BusOptions } from '@trunkline/bus';
-import type { Engine } from '@trunkline/bus/engine';
+import type { BusEngine } from '@trunkline/bus/engine';
 import { memory } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { type ConsoleServerOptions, startConsoleServer } from '../src/http/server.js';
 
 /** Starts a bus for a spec. */
-export async function startBus(engine: Engine, options: Partial<BusOptions> = {}) {
+export async function startBus(engine: BusEngine, options: Partial<BusOptions> = {}) {
   const bus = new Bus({ service: 'console', engine, clock: nodeClock, random: nodeRandom, ...options });
   await bus.start();
   return bus;

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll } from '@jest/globals';
 import type { Bus } from '@trunkline/bus';
-import type { Engine } from '@trunkline/bus/engine';
+import type { BusEngine } from '@trunkline/bus/engine';
 import { until } from '@trunkline/testing';
 import type { DeadLetterScan } from '../src/dead-letters/api-types.js';
 import type { JobDetails, JobStateName, QueueDetails, QueueStats, ScheduleStats } from '../src/queues/api-types.js';
@@ -11,10 +11,10 @@ export const WAIT_MS = 60_000;
 /** An app, and a console that shares its bus, as the Nest module does. They run for all tests of the enclosing block. */
 export class OperationsFixture {
   app!: Bus;
-  engine!: Engine;
+  engine!: BusEngine;
   api!: TestConsole;
 
-  constructor(createEngine: () => Engine | Promise<Engine>) {
+  constructor(createEngine: () => BusEngine | Promise<BusEngine>) {
     beforeAll(async () => {
       this.engine = await createEngine();
       this.app = await startBus(this.engine, { service: 'shop', announcements: { intervalMs: 500 } });

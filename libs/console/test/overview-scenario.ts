@@ -1,6 +1,6 @@
 import { expect } from '@jest/globals';
 import { Bus, call, json, queue, topic } from '@trunkline/bus';
-import type { Engine } from '@trunkline/bus/engine';
+import type { BusEngine } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
@@ -33,14 +33,14 @@ export class Resources {
   }
 
   /** A console whose own bus does not announce itself. `nowMs` replaces its wall clock. */
-  async console(engine: Engine, nowMs = Date.now) {
+  async console(engine: BusEngine, nowMs = Date.now) {
     const bus = this.add(await startBus(engine, { announcements: false }));
     const clock = { nowMs, monotonicMs: () => nodeClock.monotonicMs(), after: nodeClock.after.bind(nodeClock) };
     return this.add(await startTestConsole({ bus, engine, clock }));
   }
 
   /** A bus that has not started. */
-  service(service: string, engine: Engine) {
+  service(service: string, engine: BusEngine) {
     return this.add(
       new Bus({ service, engine, clock: nodeClock, random: nodeRandom, announcements: { intervalMs: 400 } }),
     );
@@ -61,11 +61,11 @@ async function retried(what: string, check: () => Promise<void>): Promise<void> 
 export const titles = ({ problems }: Overview) => problems.map(({ title }) => title);
 
 /** Takes a system from empty over healthy to broken, and checks the three screens. Each engine must share one store. */
-export async function runOverviewScenario(createEngine: () => Engine, resources: Resources): Promise<void> {
+export async function runOverviewScenario(createEngine: () => BusEngine, resources: Resources): Promise<void> {
   const server = await resources.console(createEngine());
-  const before = await server.engine.listChannels!();
+  const before = await server.engine.capabilities.listChannels!();
   expect(await server.get<Overview>('/overview')).toMatchObject({ status: 'unknown', problems: [], queues: [] });
-  expect(await server.engine.listChannels!()).toEqual(before);
+  expect(await server.engine.capabilities.listChannels!()).toEqual(before);
 
   const billing = resources.service('billing', createEngine());
   billing.subscribe(Orders, () => {});
@@ -105,7 +105,7 @@ export async function runOverviewScenario(createEngine: () => Engine, resources:
 }
 
 /** `foreign` writes and reads like a client that is not Trunkline. */
-async function sendTraffic(shop: Bus, foreign: Engine, resources: Resources): Promise<void> {
+async function sendTraffic(shop: Bus, foreign: BusEngine, resources: Resources): Promise<void> {
   await foreign.start();
   await foreign.ensure(['legacy', 'clicks'].map((channel) => ({ channel, partitions: 1 })));
   const mode = { kind: 'group', group: 'warehouse' } as const;

@@ -3,7 +3,7 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { Bus, type Delivery, type Engine, text, topic } from '@trunkline/bus';
+import { Bus, type BusEngine, type Delivery, text, topic } from '@trunkline/bus';
 import { KafkaClient, kafka } from '@trunkline/engine-kafka';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
@@ -13,7 +13,7 @@ import { embedded } from './embedded.js';
 const message = (channel: string, value: string) => ({ channel, value: utf8(value), headers: new Map() });
 
 /** Reads the first message of a channel. */
-async function first(engine: Engine, channel: string, group: string): Promise<string> {
+async function first(engine: BusEngine, channel: string, group: string): Promise<string> {
   let take = (_delivery: Delivery): void => {};
   const taken = new Promise<Delivery>((resolve) => (take = resolve));
   const mode = { kind: 'group', group } as const;

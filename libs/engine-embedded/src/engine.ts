@@ -1,23 +1,18 @@
 import {
+  type BusEngine,
   type ChannelSpec,
   type Deliver,
-  type Engine,
-  type EngineFeatures,
+  type EngineCapabilities,
   type EngineStartOptions,
-  type GlobalConcurrency,
-  type GlobalRate,
-  type ListedChannel,
+  EngineWithAliases,
   type OutgoingMessage,
-  type PartitionRange,
-  type RatePlace,
   type Subscription,
   type SubscriptionOptions,
-  type TimeRange,
   TrunklineError,
 } from '@trunkline/bus/engine';
 import { type KafkaEngine, type KafkaOptions, kafka } from '@trunkline/engine-kafka';
 import { type Logger, silentLogger } from '@trunkline/kernel';
-import { nodeRuntime } from '@trunkline/platform';
+import { KNOWN_BEFORE_START, embeddedCapabilities } from './capabilities.js';
 import type { EmbeddedOptions } from './options.js';
 import { logListening } from './start-log.js';
 
@@ -40,43 +35,27 @@ export function clientOptions({ client, logger }: EmbeddedOptions, brokers: read
   return { partitions: 0, ...client, ...(logger !== undefined && { logger }), brokers };
 }
 
-/**
- * A single broker always has its coordinator. In a cluster, groups need time to re-form after the coordinator fails.
- */
-const EMPTY_GROUP_MS = { alone: 1_000, several: 10_000 };
-
 /** The engine for in-process brokers. It speaks the Kafka protocol over in-process links instead of sockets. */
-export class EmbeddedEngine implements Engine {
+export class EmbeddedEngine extends EngineWithAliases implements BusEngine {
   readonly name = 'embedded';
-  readonly isolatesDeliveries = true;
-  readonly runtime = nodeRuntime;
-  readonly features: EngineFeatures;
-  readonly messageBytesMax: number;
-  readonly createsChannels: boolean;
-  readonly emptyGroupMs: number;
   readonly #options: EmbeddedOptions;
   readonly #openHost: (logger: Logger) => Promise<HostHandle>;
+  #capabilities: EngineCapabilities;
   #opened: { readonly handle: HostHandle; readonly engine: KafkaEngine } | undefined;
   #starting: Promise<void> | undefined;
   #isClosed = false;
 
   constructor(options: EmbeddedOptions, handle: (logger: Logger) => Promise<HostHandle>) {
+    super();
     this.#options = options;
     this.#openHost = handle;
     // Validates the options now rather than at start. The address is a placeholder, and is never connected to.
-    const { features, messageBytesMax, createsChannels } = kafka({ ...options.client, brokers: ['127.0.0.1:1'] });
-    this.features = Object.freeze({
-      ...features,
-      transactions: true,
-      leases: true,
-      dedupes: true,
-      globalRates: true,
-      globalConcurrency: true,
-      durable: (options.memory ?? false) === false,
-    });
-    this.messageBytesMax = messageBytesMax;
-    this.createsChannels = createsChannels;
-    this.emptyGroupMs = EMPTY_GROUP_MS['nodes' in options ? 'several' : 'alone'];
+    const { capabilities } = kafka({ ...options.client, brokers: ['127.0.0.1:1'] });
+    this.#capabilities = embeddedCapabilities({ ...capabilities, ...KNOWN_BEFORE_START }, options);
+  }
+
+  get capabilities(): EngineCapabilities {
+    return this.#capabilities;
   }
 
   /** The comma-separated `host:port` of the brokers, for other clients. Undefined before the engine has started. */
@@ -104,48 +83,8 @@ export class EmbeddedEngine implements Engine {
     return await this.#engine().subscribe(options, deliver);
   }
 
-  async members(channel: string, group: string): Promise<number> {
-    return await this.#engine().members(channel, group);
-  }
-
-  async offsetRanges(channel: string, times: TimeRange = {}): Promise<readonly PartitionRange[]> {
-    return await this.#engine().offsetRanges(channel, times);
-  }
-
-  async listChannels(): Promise<readonly ListedChannel[]> {
-    return await this.#engine().listChannels();
-  }
-
-  async partitionCount(channel: string): Promise<number> {
-    return await this.#engine().partitionCount(channel);
-  }
-
-  async lag(channel: string, group: string): Promise<number> {
-    return await this.#engine().lag(channel, group);
-  }
-
-  async takePlace(rate: GlobalRate): Promise<RatePlace> {
-    return await this.#engine().takePlace(rate);
-  }
-
-  async updatePermits(update: GlobalConcurrency): Promise<number> {
-    return await this.#engine().updatePermits(update);
-  }
-
-  async migrateToLeases(channels: readonly string[], group: string): Promise<'migrated' | 'unchanged'> {
-    return await this.#engine().migrateToLeases(channels, group);
-  }
-
-  async migrateToPartitions(channels: readonly string[], group: string): Promise<'migrated' | 'unchanged'> {
-    return await this.#engine().migrateToPartitions(channels, group);
-  }
-
   native(): ReturnType<KafkaEngine['native']> {
     return this.#engine().native();
-  }
-
-  shutdownStarted(): void {
-    this.#opened?.engine.shutdownStarted();
   }
 
   async close(): Promise<void> {
@@ -171,6 +110,7 @@ export class EmbeddedEngine implements Engine {
       throw reason;
     }
     this.#opened = { handle, engine };
+    this.#capabilities = embeddedCapabilities(engine.capabilities, this.#options);
     logListening(logger, handle.host.bootstrap, this.#options);
   }
 

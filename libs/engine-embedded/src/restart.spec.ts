@@ -2,7 +2,7 @@ import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
-import type { Engine } from '@trunkline/bus/engine';
+import type { BusEngine } from '@trunkline/bus/engine';
 import { type KafkaEngine, kafka } from '@trunkline/engine-kafka';
 import { until } from '@trunkline/testing';
 import { EmbeddedCluster } from './cluster/embedded-cluster.js';
@@ -21,7 +21,7 @@ function opened<T extends { close(): Promise<void> }>(resource: T): T {
   return resource;
 }
 
-async function joinGroup(engine: Engine, group: string): Promise<void> {
+async function joinGroup(engine: BusEngine, group: string): Promise<void> {
   await engine.start();
   await engine.ensure([{ channel: 'jobs' }]);
   const mode = { kind: 'group', group } as const;

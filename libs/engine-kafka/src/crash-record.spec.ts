@@ -11,19 +11,19 @@ import {
 const METADATA_MAX = 4_096;
 
 it('round-trips through its text form', () => {
-  const record: CrashRecord = { holder: 'aB3-_', begun: [50, 53], deaths: new Map([[50, 2]]) };
+  const record: CrashRecord = { holder: 'aB3-_', begun: [50, 53], crashes: new Map([[50, 2]]) };
   expect(encodeCrashRecord(record)).toBe('trunkline holder=aB3-_ begun=50,53 deaths=50:2');
   for (const each of [
     record,
-    { begun: [], deaths: new Map([[7, 1]]) },
-    { holder: 'a', begun: [], deaths: new Map() },
+    { begun: [], crashes: new Map([[7, 1]]) },
+    { holder: 'a', begun: [], crashes: new Map() },
   ]) {
     expect(decodeCrashRecord(encodeCrashRecord(each))).toEqual(each);
   }
 });
 
 it('is encoded as an empty string if it is empty', () => {
-  expect(encodeCrashRecord({ begun: [], deaths: new Map() })).toBe('');
+  expect(encodeCrashRecord({ begun: [], crashes: new Map() })).toBe('');
 });
 
 it('always fits in the commit metadata', () => {
@@ -31,31 +31,31 @@ it('always fits in the commit metadata', () => {
   const text = encodeCrashRecord({
     holder: 'x'.repeat(22),
     begun: offsets,
-    deaths: new Map(offsets.map((offset) => [offset, 5])),
+    crashes: new Map(offsets.map((offset) => [offset, 5])),
   });
   expect(text.length).toBeLessThan(METADATA_MAX);
   expect(decodeCrashRecord(text).begun).toEqual(offsets.slice(0, MAX_RECORDED_OFFSETS));
-  expect(decodeCrashRecord(text).deaths.size).toBe(MAX_RECORDED_OFFSETS);
+  expect(decodeCrashRecord(text).crashes.size).toBe(MAX_RECORDED_OFFSETS);
 });
 
 it.each(['', 'by hand', 'trunkline holder=', 'trunkline begun=1;2', '{"trunkline":1}'])(
   'ignores foreign or malformed metadata: %j',
   (metadata) => {
-    expect(decodeCrashRecord(metadata)).toEqual({ begun: [], deaths: new Map() });
+    expect(decodeCrashRecord(metadata)).toEqual({ begun: [], crashes: new Map() });
   },
 );
 
 it('counts a crash for each started message if the owner did not release the partition', () => {
-  const { wasGraceful, deaths } = countCrashes(
+  const { wasGraceful, crashes } = countCrashes(
     decodeCrashRecord('trunkline holder=one begun=50,53 deaths=50:2,60:1'),
     'two',
   );
   expect(wasGraceful).toBe(false);
-  expect(encodeCrashRecord({ begun: [], deaths })).toBe('trunkline deaths=50:3,60:1,53:1');
+  expect(encodeCrashRecord({ begun: [], crashes })).toBe('trunkline deaths=50:3,60:1,53:1');
 });
 
 it('counts no crash after a graceful release, or if the owner is the same process', () => {
-  const deaths = new Map([[50, 2]]);
-  expect(countCrashes({ begun: [], deaths }, 'two')).toEqual({ wasGraceful: true, deaths });
-  expect(countCrashes({ holder: 'two', begun: [50], deaths }, 'two')).toEqual({ wasGraceful: true, deaths });
+  const crashes = new Map([[50, 2]]);
+  expect(countCrashes({ begun: [], crashes }, 'two')).toEqual({ wasGraceful: true, crashes });
+  expect(countCrashes({ holder: 'two', begun: [50], crashes }, 'two')).toEqual({ wasGraceful: true, crashes });
 });

@@ -5,7 +5,7 @@ export interface CrashRecord {
   /** The offsets of started messages, as far as they were recorded. */
   readonly begun: readonly number[];
   /** By offset, the number of processes that crashed while the message was in flight. */
-  readonly deaths: ReadonlyMap<number, number>;
+  readonly crashes: ReadonlyMap<number, number>;
 }
 
 /** The brokers' default `offset.metadata.max.bytes`. */
@@ -14,7 +14,7 @@ export const MAX_METADATA_LENGTH = 4_096;
 export const MAX_RECORDED_OFFSETS = 64;
 export const PREFIX = 'trunkline';
 const CRASH_RECORD =
-  /^trunkline(?: holder=(?<holder>[\w-]{1,64}))?(?: begun=(?<begun>[\d,]+))?(?: deaths=(?<deaths>[\d:,]+))?/;
+  /^trunkline(?: holder=(?<holder>[\w-]{1,64}))?(?: begun=(?<begun>[\d,]+))?(?: deaths=(?<crashes>[\d:,]+))?/;
 const PROGRESS = /(?: at=(?<at>\d{1,16})(?: done=(?<done>[\w-]+))?(?: again=(?<again>[\w-]+))?\.)?$/;
 const METADATA = new RegExp(CRASH_RECORD.source + PROGRESS.source);
 
@@ -24,27 +24,27 @@ export function metadataFields(metadata: string): Readonly<Partial<Record<string
 }
 
 /** Returns an empty string for an empty record. Entries beyond `MAX_RECORDED_OFFSETS` are omitted. */
-export function encodeCrashRecord({ holder, begun, deaths }: CrashRecord): string {
+export function encodeCrashRecord({ holder, begun, crashes }: CrashRecord): string {
   const fields: string[] = [];
   if (holder !== undefined) fields.push(`holder=${holder}`);
   if (begun.length > 0) fields.push(`begun=${begun.slice(0, MAX_RECORDED_OFFSETS).join(',')}`);
-  const counted = [...deaths].slice(0, MAX_RECORDED_OFFSETS).map(([offset, count]) => `${offset}:${count}`);
+  const counted = [...crashes].slice(0, MAX_RECORDED_OFFSETS).map(([offset, count]) => `${offset}:${count}`);
   if (counted.length > 0) fields.push(`deaths=${counted.join(',')}`);
   return fields.length === 0 ? '' : `${PREFIX} ${fields.join(' ')}`;
 }
 
 /** Foreign or malformed metadata decodes to an empty record. */
 export function decodeCrashRecord(metadata: string): CrashRecord {
-  const { holder, begun = '', deaths = '' } = metadataFields(metadata);
+  const { holder, begun = '', crashes = '' } = metadataFields(metadata);
   const counted = new Map<number, number>();
-  for (const pair of deaths.split(',')) {
+  for (const pair of crashes.split(',')) {
     const [offset, count] = pair.split(':').map(Number);
     if (isCount(offset) && isCount(count)) counted.set(offset, count);
   }
   return {
     ...(holder !== undefined && { holder }),
     begun: begun === '' ? [] : begun.split(',').map(Number).filter(isCount),
-    deaths: counted,
+    crashes: counted,
   };
 }
 
@@ -56,11 +56,11 @@ export function countCrashes(
   record: CrashRecord,
   processId: string,
   wasBlocked = false,
-): { readonly wasGraceful: boolean; readonly deaths: Map<number, number> } {
-  const deaths = new Map(record.deaths);
+): { readonly wasGraceful: boolean; readonly crashes: Map<number, number> } {
+  const crashes = new Map(record.crashes);
   const wasGraceful = record.holder === undefined || (record.holder === processId && !wasBlocked);
-  if (!wasGraceful) for (const offset of record.begun) deaths.set(offset, (deaths.get(offset) ?? 0) + 1);
-  return { wasGraceful, deaths };
+  if (!wasGraceful) for (const offset of record.begun) crashes.set(offset, (crashes.get(offset) ?? 0) + 1);
+  return { wasGraceful, crashes };
 }
 
 function isCount(value: number | undefined): value is number {

@@ -138,7 +138,7 @@ it('counts further crashes only for the message that ran exclusively, and report
   const process = new Process('d', committed);
   process.start(MAIL, 0);
   await process.settle();
-  expect(process.running.get('mail 0')?.delivery.deaths).toBe(5);
+  expect(process.running.get('mail 0')?.delivery.crashes).toBe(5);
   expect(committed.get('mail/0')).toBe('trunkline holder=d begun=0 deaths=0:5,1:2');
 });
 
@@ -156,7 +156,7 @@ it('finds the poison message among hundreds as quickly as among a few', async ()
       await process.finish(running[0]!);
       running = await process.settle();
     }
-    reported = process.running.get(`mail ${fatal}`)?.delivery.deaths ?? 0;
+    reported = process.running.get(`mail ${fatal}`)?.delivery.crashes ?? 0;
   }
   expect(crashCount).toBeLessThanOrEqual(7);
 });
@@ -204,7 +204,7 @@ it('keeps the crash count of a dead-lettered message while an earlier one is unf
   const next = new Process('n', committed);
   next.start(MAIL, 1);
   await next.settle();
-  expect(next.running.get('mail 1')?.delivery.deaths).toBe(5);
+  expect(next.running.get('mail 1')?.delivery.crashes).toBe(5);
 });
 
 it('does not start a waiting message whose partition is revoked', async () => {

@@ -1,4 +1,4 @@
-import type { AssignedPartition, Deliver, Delivery } from '@trunkline/bus/engine';
+import { type AssignedPartition, type Deliver, type Delivery, crashFields } from '@trunkline/bus/engine';
 import { type TopicPartition, nameOfPartition } from '@trunkline/client';
 import type { Logger } from '@trunkline/kernel';
 import { MAX_RECORDED_OFFSETS, decodeCrashRecord, countCrashes, encodeCrashRecord } from './crash-record.js';
@@ -79,16 +79,16 @@ export class CrashTracker {
     const record = decodeCrashRecord(metadata);
     const stall = record.holder === processId ? this.#stalls.get(name) : undefined;
     this.#stalls.delete(name);
-    const { wasGraceful, deaths } = countCrashes(record, processId, stall !== undefined);
+    const { wasGraceful, crashes } = countCrashes(record, processId, stall !== undefined);
     // Even if no started message is recorded, the first uncommitted message is known to have started.
     // With transactions it may have finished long before, and be waiting for its commit.
     const isFirstSuspect = stall?.hadWork === true && record.begun.length === 0 && !isTransactional;
-    if (isFirstSuspect) deaths.set(offset, (deaths.get(offset) ?? 0) + 1);
-    for (const known of deaths.keys()) if (known < offset) deaths.delete(known);
-    if (!wasGraceful && stall?.hadWork !== false) this.#logRedelivery(name, offset, deaths, stall);
+    if (isFirstSuspect) crashes.set(offset, (crashes.get(offset) ?? 0) + 1);
+    for (const known of crashes.keys()) if (known < offset) crashes.delete(known);
+    if (!wasGraceful && stall?.hadWork !== false) this.#logRedelivery(name, offset, crashes, stall);
     const lastFinished = decodeProgress(offset, metadata).finished.at(-1)?.until ?? offset;
-    const untilOffset = isTransactional ? Infinity : wasGraceful && deaths.size === 0 ? 0 : lastFinished + LOOK_AHEAD;
-    const tracked = { crashes: deaths, started: new Set<number>(), untilOffset, running: 0, isRevoking: false };
+    const untilOffset = isTransactional ? Infinity : wasGraceful && crashes.size === 0 ? 0 : lastFinished + LOOK_AHEAD;
+    const tracked = { crashes, started: new Set<number>(), untilOffset, running: 0, isRevoking: false };
     this.#partitions.set(name, tracked);
     this.#updateFastPath();
     return isTransactional ? undefined : this.metadataOf(partition);
@@ -98,7 +98,7 @@ export class CrashTracker {
   metadataOf(partition: TopicPartition): string {
     const tracked = this.#partitions.get(nameOfPartition(partition));
     if (tracked === undefined) return '';
-    return encodeCrashRecord({ holder: this.options.processId, begun: [...tracked.started], deaths: tracked.crashes });
+    return encodeCrashRecord({ holder: this.options.processId, begun: [...tracked.started], crashes: tracked.crashes });
   }
 
   /** Call when the position of a partition has advanced. */
@@ -129,16 +129,16 @@ export class CrashTracker {
     if (tracked === undefined) return undefined;
     // A transaction may have advanced the offset already, or may still do so.
     if (this.options.isTransactional && tracked.running > 0) return undefined;
-    return encodeCrashRecord({ begun: [], deaths: tracked.crashes });
+    return encodeCrashRecord({ begun: [], crashes: tracked.crashes });
   }
 
-  #logRedelivery(name: string, offset: number, deaths: ReadonlyMap<number, number>, stall: Stall | undefined): void {
+  #logRedelivery(name: string, offset: number, crashes: ReadonlyMap<number, number>, stall: Stall | undefined): void {
     const cause =
       stall === undefined
         ? 'its previous owner crashed or lost its session'
         : `the event loop was blocked for ${stall.durationMs} ms and the session expired; ` +
           'move long computations to a worker thread, or raise sessionTimeoutMs';
-    const interruptions = [...deaths].map(([at, count]) => `${at}:${count}`).join(',');
+    const interruptions = [...crashes].map(([at, count]) => `${at}:${count}`).join(',');
     this.options.logger.warn(`redelivering the unfinished messages of ${name}: ${cause}`, { offset, interruptions });
   }
 
@@ -151,25 +151,25 @@ export class CrashTracker {
     const { channel: topic, partition, offset } = delivery;
     const tracked = this.#partitions.get(nameOfPartition({ topic, partition }));
     const isAssigned = (): boolean => tracked?.isRevoking === false;
-    const deaths = tracked?.crashes.get(offset) ?? 0;
-    if (tracked === undefined || deaths < EXCLUSIVE_FROM_CRASHES) {
+    const crashes = tracked?.crashes.get(offset) ?? 0;
+    if (tracked === undefined || crashes < EXCLUSIVE_FROM_CRASHES) {
       const hasCapacity = (): boolean =>
         tracked === undefined || offset >= tracked.untilOffset || tracked.started.size < MAX_RECORDED_IN_FLIGHT;
       // Another waiter may have taken the free slot first.
       do await exclusiveRun.admit(isAssigned, hasCapacity);
       while (!hasCapacity());
       if (tracked === undefined || offset >= tracked.untilOffset) return await deliver(delivery);
-      return await this.#deliverRecorded(tracked, withCrashes(delivery, deaths));
+      return await this.#deliverRecorded(tracked, withCrashes(delivery, crashes));
     }
     const onShared = async (): Promise<void> => {
       if (!this.options.isTransactional) await this.#commitCleared(tracked, delivery);
     };
-    await exclusiveRun.run(isAssigned, () => this.#deliverRecorded(tracked, withCrashes(delivery, deaths)), onShared);
+    await exclusiveRun.run(isAssigned, () => this.#deliverRecorded(tracked, withCrashes(delivery, crashes)), onShared);
   }
 
   async #deliverRecorded(tracked: TrackedPartition, delivery: Delivery): Promise<void> {
     const { isTransactional, deliver } = this.options;
-    const { channel: topic, partition, offset, deaths = 0 } = delivery;
+    const { channel: topic, partition, offset, crashes = 0 } = delivery;
     if (!tracked.started.has(offset)) {
       tracked.started.add(offset);
       try {
@@ -189,12 +189,12 @@ export class CrashTracker {
     } finally {
       tracked.running -= 1;
       if (!isTransactional) {
-        if (deaths >= EXCLUSIVE_FROM_CRASHES) await this.#commitCleared(tracked, delivery);
+        if (crashes >= EXCLUSIVE_FROM_CRASHES) await this.#commitCleared(tracked, delivery);
         else this.#clearStarted(tracked, offset); // The next commit records this.
       }
       // The commit above does not show the message as finished yet, so it must still have the count. A dead-lettered
       // message keeps it longer: while an earlier one is unfinished, the next owner may receive it again.
-      if (isFinished && deaths < DEAD_LETTER_FROM_CRASHES) tracked.crashes.delete(offset);
+      if (isFinished && crashes < DEAD_LETTER_FROM_CRASHES) tracked.crashes.delete(offset);
     }
   }
 
@@ -218,6 +218,6 @@ export class CrashTracker {
 }
 
 /** An interrupted run counts as an attempt. */
-function withCrashes(delivery: Delivery, deaths: number): Delivery {
-  return deaths === 0 ? delivery : { ...delivery, deaths, attempt: delivery.attempt + deaths };
+function withCrashes(delivery: Delivery, crashes: number): Delivery {
+  return crashes === 0 ? delivery : { ...delivery, ...crashFields(crashes), attempt: delivery.attempt + crashes };
 }

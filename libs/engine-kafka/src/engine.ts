@@ -1,21 +1,14 @@
 import {
+  type BusEngine,
   type ChannelSpec,
   type Deliver,
-  type Engine,
-  type EngineFeatures,
+  type EngineCapabilities,
   type EngineStartOptions,
-  type GlobalConcurrency,
-  type GlobalRate,
+  EngineWithAliases,
   OutageLog,
-  type ListedChannel,
   type OutgoingMessage,
-  type PartitionRange,
-  type PlannedResources,
-  type RatePlace,
-  type ResourceUse,
   type Subscription,
   type SubscriptionOptions,
-  type TimeRange,
   TrunklineError,
 } from '@trunkline/bus/engine';
 import {
@@ -50,7 +43,7 @@ import { migrateToLeases, migrateToPartitions } from './leases/migration.js';
 import { openGroup } from './leases/open-group.js';
 import { KafkaSubscription, type SharedState } from './subscription.js';
 import { type KafkaOptions, type KafkaSettings, kafkaSettings } from './options.js';
-import { GlobalPermits } from './limits/global-permits.js';
+import { GlobalLimits } from './limits/global-limits.js';
 import { outageObserver } from './outage-observer.js';
 import { planKafka } from './plan.js';
 import { checkCompression } from './producer-options.js';
@@ -62,21 +55,6 @@ const CLOSE_DEADLINE_MS = 30_000;
 /** The interval of a timer that only keeps the process alive. */
 const KEEP_ALIVE_MS = 60_000;
 
-const FEATURES: EngineFeatures = Object.freeze({
-  durable: true,
-  orderedByKey: true,
-  multiProcess: true,
-  replay: true,
-  partitionedBroadcast: true,
-  nativeDelay: false,
-  dedupes: false,
-  transactions: false,
-  countsMembers: true,
-  globalRates: false,
-  globalConcurrency: false,
-  leases: false,
-});
-
 /** Replacements for Node's network, clock, random source and `setImmediate`. */
 export type EnginePorts = Partial<Pick<ClientPorts, 'network' | 'clock' | 'random' | 'defer'>>;
 
@@ -84,9 +62,8 @@ export type EnginePorts = Partial<Pick<ClientPorts, 'network' | 'clock' | 'rando
 interface Running {
   readonly client: KafkaClient;
   readonly publisher: Publisher;
-  readonly permits: GlobalPermits;
+  readonly limits: GlobalLimits;
   readonly channels: Channels;
-  readonly features: EngineFeatures;
   readonly outages: OutageLog;
 }
 
@@ -96,17 +73,12 @@ interface Running {
  * It produces idempotently with acks=all. Workers lease jobs from a share group where the brokers allow it. Other groups
  * own partitions, with the classic group protocol and cooperative rebalancing.
  */
-export class KafkaEngine implements Engine {
+export class KafkaEngine extends EngineWithAliases implements BusEngine {
   readonly name = 'kafka';
-  readonly messageBytesMax: number;
-  readonly createsChannels: boolean;
-  readonly canRetryStart = true;
-  readonly isolatesDeliveries = true;
-  readonly runtime = nodeRuntime;
-  readonly negotiatesTransactions = true;
   readonly #settings: KafkaSettings;
   readonly #ownLogger: Logger | undefined;
   readonly #shared: SharedState;
+  #capabilities: EngineCapabilities;
   #starting: Promise<void> | undefined;
   /** The client of a start in flight. Closing it aborts that start. */
   #connecting: KafkaClient | undefined;
@@ -120,11 +92,11 @@ export class KafkaEngine implements Engine {
     options: KafkaOptions,
     private readonly ports: EnginePorts = {},
   ) {
+    super();
     this.#settings = kafkaSettings(options);
     checkCompression(this.#settings, compression);
     this.#ownLogger = options.logger;
-    this.messageBytesMax = this.#settings.maxMessageBytes;
-    this.createsChannels = this.#settings.createTopics;
+    this.#capabilities = this.#basicCapabilities();
     const { clock = nodeClock, random = nodeRandom } = ports;
     this.#shared = {
       open: new Set(),
@@ -134,8 +106,8 @@ export class KafkaEngine implements Engine {
     };
   }
 
-  get features(): EngineFeatures {
-    return this.#running?.features ?? FEATURES;
+  get capabilities(): EngineCapabilities {
+    return this.#capabilities;
   }
 
   async start({ logger = silentLogger, willRetry = false }: EngineStartOptions = {}): Promise<void> {
@@ -159,10 +131,6 @@ export class KafkaEngine implements Engine {
     }
   }
 
-  plan(uses: readonly ResourceUse[], { brokerType }: { readonly brokerType: 'kafka' | 'trunkline' }): PlannedResources {
-    return planKafka(uses, this.#settings, brokerType);
-  }
-
   publish(messages: readonly OutgoingMessage[]): Promise<void> {
     const running = this.#running;
     if (running === undefined) return Promise.reject(this.#notRunning());
@@ -179,58 +147,8 @@ export class KafkaEngine implements Engine {
     return await openGroup(deps, options.mode.group, options, isolated);
   }
 
-  async members(_channel: string, group: string): Promise<number> {
-    return await this.#withAdmin((cluster, admin) => countMembers(cluster, admin, group));
-  }
-
-  async lag(channel: string, group: string): Promise<number> {
-    return await this.#withAdmin((cluster, admin) => countLag(cluster, admin, channel, group));
-  }
-
-  /** Moves the group with all its topics. Rejects with `UNSUPPORTED` on brokers other than Trunkline's. */
-  async migrateToLeases(_channels: readonly string[], group: string): Promise<'migrated' | 'unchanged'> {
-    return await this.#withAdmin((cluster, admin) => migrateToLeases(cluster, admin, group));
-  }
-
-  async migrateToPartitions(_channels: readonly string[], group: string): Promise<'migrated' | 'unchanged'> {
-    return await this.#withAdmin((cluster, admin) => migrateToPartitions(cluster, admin, group));
-  }
-
-  async offsetRanges(channel: string, times: TimeRange = {}): Promise<readonly PartitionRange[]> {
-    return await offsetRanges(this.#requireRunning().client.cluster, channel, times);
-  }
-
-  /** The topics that this client may describe. */
-  async listChannels(): Promise<readonly ListedChannel[]> {
-    const topics = await this.#withAdmin((_, admin) =>
-      admin.topics.list({ timeoutMs: this.#settings.requestTimeoutMs }),
-    );
-    return topics.map(({ name }) => ({ channel: name }));
-  }
-
-  async partitionCount(channel: string): Promise<number> {
-    const { cluster } = this.#requireRunning().client;
-    try {
-      return (await cluster.topic(channel))?.partitions.length ?? 0;
-    } catch (reason) {
-      throw asTrunklineError(reason);
-    }
-  }
-
-  async takePlace(rate: GlobalRate): Promise<RatePlace> {
-    return await this.#requireRunning().permits.takePlace(rate);
-  }
-
-  async updatePermits(update: GlobalConcurrency): Promise<number> {
-    return await this.#requireRunning().permits.updatePermits(update);
-  }
-
   native(): KafkaClient {
     return this.#requireRunning().client;
-  }
-
-  shutdownStarted(): void {
-    this.#running?.outages.shutdownStarted();
   }
 
   async close(): Promise<void> {
@@ -247,6 +165,38 @@ export class KafkaEngine implements Engine {
     await running.client.close();
     running.outages.close();
     this.#releaseProcess();
+  }
+
+  /** The capabilities that it has on every broker. */
+  #basicCapabilities(): EngineCapabilities {
+    const settings = this.#settings;
+    return {
+      maxMessageBytes: settings.maxMessageBytes,
+      durable: true,
+      multiProcess: true,
+      members: { count: (_, group) => this.#withAdmin((cluster, admin) => countMembers(cluster, admin, group)) },
+      lag: (channel, group) => this.#withAdmin((cluster, admin) => countLag(cluster, admin, channel, group)),
+      partitionCount: (channel) =>
+        this.#withAdmin(async (cluster) => (await cluster.topic(channel))?.partitions.length ?? 0),
+      listChannels: async () => {
+        const topics = await this.#withAdmin((_, admin) => admin.topics.list({ timeoutMs: settings.requestTimeoutMs }));
+        return topics.map(({ name }) => ({ channel: name }));
+      },
+      ...(settings.createTopics && { createsChannels: true }),
+      negotiates: true,
+      retriableStart: true,
+      runtime: nodeRuntime,
+      shutdownStarted: () => this.#running?.outages.shutdownStarted(),
+      admin: {
+        plan: (uses, { brokerType }) => planKafka(uses, settings, brokerType),
+        offsetRanges: async (channel, times = {}) =>
+          await offsetRanges(this.#requireRunning().client.cluster, channel, times),
+        // A group moves with all its topics. Brokers other than Trunkline's reject that with `UNSUPPORTED`.
+        migrateToLeases: (_, group) => this.#withAdmin((cluster, admin) => migrateToLeases(cluster, admin, group)),
+        migrateToPartitions: (_, group) =>
+          this.#withAdmin((cluster, admin) => migrateToPartitions(cluster, admin, group)),
+      },
+    };
   }
 
   async #withAdmin<T>(call: (cluster: Cluster, admin: Admin) => Promise<T>): Promise<T> {
@@ -289,17 +239,18 @@ export class KafkaEngine implements Engine {
     } finally {
       this.#connecting = undefined;
     }
-    const limits = { dedupes: hasLimits, globalRates: hasLimits, globalConcurrency: hasLimits };
     const channels = new Channels(client.cluster, this.#settings, logger);
     const publisher = new Publisher(client.cluster, this.#settings, (topic) => channels.restore(topic));
-    const permits = new GlobalPermits(client.cluster);
-    this.#running = {
-      client,
-      publisher,
-      permits,
-      channels,
-      outages,
-      features: Object.freeze({ ...FEATURES, ...limits, transactions, leases }),
+    this.#running = { client, publisher, limits: new GlobalLimits(client.cluster), channels, outages };
+    this.#capabilities = {
+      ...this.#capabilities,
+      ...(transactions && { transactions }),
+      ...(leases && { leases }),
+      ...(hasLimits && {
+        dedupes: true,
+        rates: { acquire: async (rate) => await this.#requireRunning().limits.acquire(rate) },
+        permits: { update: async (update) => await this.#requireRunning().limits.update(update) },
+      }),
     };
   }
 

@@ -21,7 +21,7 @@ it('follows the crash record, and both round-trip', () => {
   const text = withProgress('trunkline holder=a begun=150 deaths=150:2', 100, PROGRESS);
   expect(text).toMatch(/^trunkline holder=a begun=150 deaths=150:2 at=100 done=\w+ again=[\w-]+\.$/);
   expect(decodeProgress(100, text)).toEqual(PROGRESS);
-  expect(decodeCrashRecord(text)).toEqual({ holder: 'a', begun: [150], deaths: new Map([[150, 2]]) });
+  expect(decodeCrashRecord(text)).toEqual({ holder: 'a', begun: [150], crashes: new Map([[150, 2]]) });
 });
 
 it('adds nothing if there is no progress', () => {

@@ -8,6 +8,7 @@ import {
   type SubscriptionOptions,
   type SubscriptionStatus,
   TrunklineError,
+  countsCrashes,
   historyOffset,
 } from '@trunkline/bus/engine';
 import { type Cluster, type OffsetSpec, type TopicImage, type TopicPartition, offsetsFor } from '@trunkline/client';
@@ -67,8 +68,7 @@ export class KafkaSubscription implements Subscription {
         : undefined;
     this.#transactions = transactions;
     const run: Deliver = transactions === undefined ? deliver : (delivery) => transactions.run(delivery);
-    const crashTracker =
-      options.countsDeaths === true && mode.kind === 'group' ? this.#createCrashTracker(run) : undefined;
+    const crashTracker = countsCrashes(options) && mode.kind === 'group' ? this.#createCrashTracker(run) : undefined;
     this.#crashTracker = crashTracker;
     this.#dispatcher = new PartitionDispatcher({
       order,

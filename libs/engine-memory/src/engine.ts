@@ -1,15 +1,12 @@
 import {
+  type BusEngine,
   type ChannelSpec,
   type Deliver,
-  type Engine,
-  type EngineFeatures,
+  type EngineCapabilities,
+  EngineWithAliases,
   type GlobalConcurrency,
-  type GlobalRate,
-  type InspectedChannel,
-  type ListedChannel,
   type OutgoingMessage,
   type PartitionRange,
-  type RatePlace,
   type Subscription,
   type SubscriptionOptions,
   type TimeRange,
@@ -29,33 +26,34 @@ import { MemorySubscription } from './subscription.js';
  * It is deterministic: it uses no randomness, and takes all time from its clock. A rejected delivery is redelivered
  * after its backoff, while other keys continue.
  */
-export class MemoryEngine implements Engine {
+export class MemoryEngine extends EngineWithAliases implements BusEngine {
   readonly name = 'memory';
-  readonly messageBytesMax: number;
-  readonly emptyGroupMs = 0;
-  readonly isolatesDeliveries = true;
-  readonly runtime = nodeRuntime;
-  readonly features: EngineFeatures = {
-    durable: false,
-    orderedByKey: true,
-    multiProcess: false,
-    replay: true,
-    partitionedBroadcast: true,
-    nativeDelay: false,
-    dedupes: true,
-    transactions: false,
-    countsMembers: true,
-    globalRates: true,
-    globalConcurrency: true,
-    leases: true,
-  };
+  readonly capabilities: EngineCapabilities;
   readonly #settings: MemorySettings;
   readonly #subscriptions = new Set<Subscription>();
   #isOpen = false;
 
   constructor(options: MemoryOptions = {}) {
+    super();
     this.#settings = memorySettings(options);
-    this.messageBytesMax = this.#settings.maxMessageBytes;
+    const { store, clock, maxMessageBytes } = this.#settings;
+    this.capabilities = {
+      maxMessageBytes,
+      dedupes: true,
+      leases: true,
+      rates: { acquire: async (rate) => store.rates.acquire(rate, clock.monotonicMs()) },
+      permits: { update: (update) => this.#updatePermits(update) },
+      members: { count: (_, group) => this.#countMembers(group), emptyGroupMs: 0 },
+      lag: async (channel, group) => store.group(group).lag(channel),
+      listChannels: async () => store.listChannels(),
+      createsChannels: true,
+      runtime: nodeRuntime,
+      admin: {
+        inspect: async () => inspectStore(store),
+        offsetRanges: (channel, times) => this.#offsetRanges(channel, times),
+        migrateToLeases: (_, group) => this.#migrateToLeases(group),
+      },
+    };
   }
 
   async start(): Promise<void> {
@@ -71,8 +69,8 @@ export class MemoryEngine implements Engine {
 
   async publish(messages: readonly OutgoingMessage[]): Promise<void> {
     this.#requireOpen();
-    const { store, clock } = this.#settings;
-    store.append(messages, this.messageBytesMax, clock.nowMs());
+    const { store, clock, maxMessageBytes } = this.#settings;
+    store.append(messages, maxMessageBytes, clock.nowMs());
   }
 
   async subscribe(options: SubscriptionOptions, deliver: Deliver): Promise<Subscription> {
@@ -102,7 +100,13 @@ export class MemoryEngine implements Engine {
     return subscription;
   }
 
-  async members(_channel: string, group: string): Promise<number> {
+  async close(): Promise<void> {
+    const { closeDeadlineMs } = this.#settings;
+    await Promise.all([...this.#subscriptions].map((subscription) => subscription.close(closeDeadlineMs)));
+    this.#isOpen = false;
+  }
+
+  async #countMembers(group: string): Promise<number> {
     const { store } = this.#settings;
     const { size } = store.group(group);
     if (size > 0) return size;
@@ -110,7 +114,7 @@ export class MemoryEngine implements Engine {
     return store.group(group).size;
   }
 
-  async offsetRanges(channel: string, times: TimeRange = {}): Promise<readonly PartitionRange[]> {
+  async #offsetRanges(channel: string, times: TimeRange = {}): Promise<readonly PartitionRange[]> {
     const { store } = this.#settings;
     if (!store.has(channel)) return [];
     const ranges = store.partitionsOf(channel).map((stored) => {
@@ -120,38 +124,16 @@ export class MemoryEngine implements Engine {
     return await Promise.all(ranges);
   }
 
-  async listChannels(): Promise<readonly ListedChannel[]> {
-    return this.#settings.store.listChannels();
-  }
-
-  async inspect(): Promise<readonly InspectedChannel[]> {
-    return inspectStore(this.#settings.store);
-  }
-
-  async lag(channel: string, group: string): Promise<number> {
-    return this.#settings.store.group(group).lag(channel);
-  }
-
-  async migrateToLeases(_channels: readonly string[], group: string): Promise<'migrated' | 'unchanged'> {
+  async #migrateToLeases(group: string): Promise<'migrated' | 'unchanged'> {
     this.#requireOpen();
     return this.#settings.store.group(group).migrateToLeases() ? 'migrated' : 'unchanged';
   }
 
-  async updatePermits(update: GlobalConcurrency): Promise<number> {
+  async #updatePermits(update: GlobalConcurrency): Promise<number> {
     const pool = this.#settings.store.permitsOf(update.group);
     const nowMs = this.#settings.clock.monotonicMs();
     pool.expire(nowMs);
     return pool.update(update, nowMs);
-  }
-
-  async takePlace(rate: GlobalRate): Promise<RatePlace> {
-    return this.#settings.store.places.take(rate, this.#settings.clock.monotonicMs());
-  }
-
-  async close(): Promise<void> {
-    const { closeDeadlineMs } = this.#settings;
-    await Promise.all([...this.#subscriptions].map((subscription) => subscription.close(closeDeadlineMs)));
-    this.#isOpen = false;
   }
 
   #requireOpen(): void {

@@ -25,7 +25,9 @@ const MAX_DEDUPE_IDS = 100_000;
 /** The channels and groups of one or more memory engines. */
 export class MemoryStore {
   /** The permits of global rate limits. */
-  readonly places = new SlidingWindowRates();
+  readonly rates = new SlidingWindowRates();
+  /** @deprecated Use {@link rates}. */
+  readonly places = this.rates;
   readonly #permits = new Map<string, PermitPool>();
   /** Incremented when an engine starts, creates channels or subscribes. */
   changes = 0;

@@ -1,21 +1,15 @@
 import {
   BEST_EFFORT_CLOSE_MS,
+  type BusEngine,
   type ChannelSpec,
   type Deliver,
-  type Engine,
-  type EngineFeatures,
+  type EngineCapabilities,
   type EngineStartOptions,
-  type GlobalConcurrency,
-  type GlobalRate,
-  type InspectedChannel,
+  EngineWithAliases,
   OutageLog,
-  type ListedChannel,
   type OutgoingMessage,
-  type PartitionRange,
-  type RatePlace,
   type Subscription,
   type SubscriptionOptions,
-  type TimeRange,
   TrunklineError,
   waitAtMost,
 } from '@trunkline/bus/engine';
@@ -24,8 +18,10 @@ import { nodeRuntime, withIsolatedContext } from '@trunkline/platform';
 import type { Cluster, Redis } from 'ioredis';
 import { Channels } from './channels.js';
 import { Connection } from './connection/connection.js';
+import { acquireRatePermit, updatePermits } from './global-limits.js';
+import { countLag, countMembers } from './group-stats.js';
 import { inspectChannels } from './inspection.js';
-import { Keys, leaseKey } from './keys.js';
+import { Keys } from './keys.js';
 import { LeasingSubscription } from './leases/leasing-subscription.js';
 import { GroupSharing } from './leases/sharing.js';
 import { offsetRanges } from './offset-ranges.js';
@@ -34,10 +30,8 @@ import { type RedisOptions, type RedisSettings, redisSettings } from './options.
 import { type ChannelOverview, listChannels, overviewOf } from './overview.js';
 import type { RedisContext } from './context.js';
 import { checkPermissions } from './connection/permissions.js';
-import { UPDATE_PERMITS } from './permit-script.js';
 import { Publisher } from './publisher.js';
 import { RedisSubscription } from './subscription.js';
-import { LAG, MEMBERS, ACQUIRE_PERMIT } from './scripts.js';
 import { checkServer } from './connection/server-check.js';
 import { Trimmer } from './trimmer.js';
 import { Notifications } from './connection/notifications.js';
@@ -50,24 +44,6 @@ const EMPTY_GROUP_MS = 3_000;
 
 /** The interval of a timer that only keeps the process alive. */
 const KEEP_ALIVE_MS = 60_000;
-
-/** Lists the members without joining the group. */
-const NO_MEMBER = '';
-
-const FEATURES: EngineFeatures = Object.freeze({
-  durable: true,
-  orderedByKey: true,
-  multiProcess: true,
-  replay: true,
-  partitionedBroadcast: true,
-  nativeDelay: true,
-  dedupes: true,
-  transactions: false,
-  countsMembers: true,
-  globalRates: true,
-  leases: true,
-  globalConcurrency: true,
-});
 
 /** The state between `start` and `close`. */
 interface Running {
@@ -84,14 +60,9 @@ interface Running {
  * A message is acknowledged once the primary has it (with `waitAof`, once enough copies have it on disk). A failover
  * may lose messages that were not replicated yet. A rejected delivery is redelivered after a backoff.
  */
-export class RedisEngine implements Engine {
+export class RedisEngine extends EngineWithAliases implements BusEngine {
   readonly name = 'redis';
-  readonly features = FEATURES;
-  readonly messageBytesMax: number;
-  readonly emptyGroupMs = EMPTY_GROUP_MS;
-  readonly canRetryStart = true;
-  readonly isolatesDeliveries = true;
-  readonly runtime = nodeRuntime;
+  readonly capabilities: EngineCapabilities;
   readonly #settings: RedisSettings;
   readonly #ownLogger: Logger | undefined;
   readonly #subscriptions = new Set<Subscription>();
@@ -103,10 +74,38 @@ export class RedisEngine implements Engine {
   #isClosed = false;
 
   constructor(options: RedisOptions) {
+    super();
     ioredis(); // A missing package is reported here, not as a failed connection.
     this.#settings = redisSettings(options);
     this.#ownLogger = options.logger;
-    this.messageBytesMax = this.#settings.maxMessageBytes;
+    this.capabilities = {
+      maxMessageBytes: this.#settings.maxMessageBytes,
+      durable: true,
+      multiProcess: true,
+      nativeDelay: true,
+      dedupes: true,
+      leases: true,
+      rates: { acquire: (rate) => this.#withContext((context) => acquireRatePermit(context, rate)) },
+      permits: { update: (update) => this.#withContext((context) => updatePermits(context, update)) },
+      members: {
+        count: (channel, group) => this.#withContext((context) => countMembers(context, channel, group)),
+        emptyGroupMs: EMPTY_GROUP_MS,
+      },
+      lag: (channel, group) => this.#withContext((context) => countLag(context, channel, group)),
+      listChannels: () => this.#withContext(listChannels),
+      createsChannels: true,
+      retriableStart: true,
+      runtime: nodeRuntime,
+      shutdownStarted: () => this.#running?.outages.shutdownStarted(),
+      admin: {
+        inspect: () => this.#withContext(inspectChannels),
+        offsetRanges: (channel, times = {}) => this.#withContext((context) => offsetRanges(context, channel, times)),
+        migrateToLeases: async (channels, group) => await (await this.#sharingOf(channels, group)).migrateToLeases(),
+        // It also rejects while the group has unfinished jobs that its workers have seen.
+        migrateToPartitions: async (channels, group) =>
+          await (await this.#sharingOf(channels, group)).migrateToPartitions(),
+      },
+    };
   }
 
   async start({ logger = silentLogger, willRetry = false }: EngineStartOptions = {}): Promise<void> {
@@ -140,53 +139,12 @@ export class RedisEngine implements Engine {
     return await RedisSubscription.open(context, options, isolated, this.#subscriptions);
   }
 
-  async migrateToLeases(channels: readonly string[], group: string): Promise<'migrated' | 'unchanged'> {
-    return await (await GroupSharing.of(this.#requireRunning().context, channels, group)).migrateToLeases();
-  }
-
-  /** Also rejects while the group has unfinished jobs that its workers have seen. */
-  async migrateToPartitions(channels: readonly string[], group: string): Promise<'migrated' | 'unchanged'> {
-    return await (await GroupSharing.of(this.#requireRunning().context, channels, group)).migrateToPartitions();
-  }
-
   /**
    * Discards the waiting and retrying jobs of a queue's group, and resolves with their number. Delayed jobs and those that
    * workers hold are kept. Meant for tools. Rejects with `ENGINE_REFUSED` while workers own its partitions.
    */
   async purge(channels: readonly string[], group: string): Promise<number> {
-    return await (await GroupSharing.of(this.#requireRunning().context, channels, group)).purge();
-  }
-
-  async members(channel: string, group: string): Promise<number> {
-    const { keys, reads } = this.#requireRunning().context;
-    const alive = await reads.run(MEMBERS, [keys.members(channel, group)], [NO_MEMBER, 0]);
-    return (alive as readonly string[]).length;
-  }
-
-  /** It scans all keys of the server once. */
-  async offsetRanges(channel: string, times: TimeRange = {}): Promise<readonly PartitionRange[]> {
-    return await offsetRanges(this.#requireRunning().context, channel, times);
-  }
-
-  async listChannels(): Promise<readonly ListedChannel[]> {
-    return await listChannels(this.#requireRunning().context);
-  }
-
-  /** It scans all keys of the server once. */
-  async inspect(): Promise<readonly InspectedChannel[]> {
-    return await inspectChannels(this.#requireRunning().context);
-  }
-
-  async lag(channel: string, group: string): Promise<number> {
-    const { keys, reads, channels } = this.#requireRunning().context;
-    const { partitions } = await channels.find(channel);
-    const lags = await Promise.all(
-      Array.from({ length: partitions }, (_, partition) => {
-        const partitionKeys = keys.partition(channel, partition);
-        return reads.run(LAG, [partitionKeys.log, partitionKeys.end, leaseKey(partitionKeys, group)], [group]);
-      }),
-    );
-    return lags.reduce<number>((sum, each) => sum + Number(each), 0);
+    return await (await this.#sharingOf(channels, group)).purge();
   }
 
   /**
@@ -197,40 +155,12 @@ export class RedisEngine implements Engine {
     return await overviewOf(this.#requireRunning().context, isWanted);
   }
 
-  async updatePermits({
-    group,
-    holderId,
-    sequence,
-    limit,
-    inUse,
-    wanted,
-    leaseMs,
-  }: GlobalConcurrency): Promise<number> {
-    const { keys, reads } = this.#requireRunning().context;
-    const args = [holderId, sequence, limit, inUse, wanted, leaseMs];
-    return (await reads.run(UPDATE_PERMITS, [keys.permits(group)], args)) as number;
-  }
-
-  async takePlace({ group, name, count, perMs }: GlobalRate): Promise<RatePlace> {
-    const { keys, reads } = this.#requireRunning().context;
-    const [isTaken, nextMs] = (await reads.run(
-      ACQUIRE_PERMIT,
-      [keys.rate(group, name)],
-      [count, Math.ceil(perMs)],
-    )) as [number, number];
-    return { isTaken: isTaken === 1, nextMs };
-  }
-
   /**
    * The ioredis client that the engine reads with. Use its `duplicate()` for blocking commands, which would stall the
    * engine.
    */
   native(): Redis | Cluster {
     return this.#requireRunning().context.reads.client;
-  }
-
-  shutdownStarted(): void {
-    this.#running?.outages.shutdownStarted();
   }
 
   async close(): Promise<void> {
@@ -286,6 +216,14 @@ export class RedisEngine implements Engine {
     const outages = new OutageLog(logger, settings.clock);
     for (const connection of [writes, reads, notifications]) connection.reportOutages(outages);
     this.#running = { context, outages, publisher: new Publisher(context), bestEffort: new Publisher(context) };
+  }
+
+  async #withContext<T>(call: (context: RedisContext) => Promise<T>): Promise<T> {
+    return await call(this.#requireRunning().context);
+  }
+
+  #sharingOf(channels: readonly string[], group: string): Promise<GroupSharing> {
+    return this.#withContext((context) => GroupSharing.of(context, channels, group));
   }
 
   #requireRunning(): Running {

@@ -1,6 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import type { Engine } from '@trunkline/bus/engine';
+import type { BusEngine } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
 import { until } from '@trunkline/testing';
 import type { FlowEvent } from '../../../libs/console/src/flow/api-types.js';
@@ -22,7 +22,7 @@ const outline = ({ nodes }: FlowEvent) =>
 /** The API of the Messages and Message flow screens, which must behave alike on every engine. */
 export function describeConsoleMessages(
   name: string,
-  open: () => Promise<{ engine: Engine; close?(): Promise<void> }>,
+  open: () => Promise<{ engine: BusEngine; close?(): Promise<void> }>,
 ) {
   describe(`the console's messages on ${name}`, () => {
     let server: Awaited<ReturnType<typeof open>>;
@@ -104,7 +104,9 @@ export function describeConsoleMessages(
       }
       const pastTheEnd = shop.api.get('/messages/record?channel=clicks&partition=0&offset=9999');
       await expect(pastTheEnd).rejects.toMatchObject({ status: 404 });
-      expect(await shop.engine.listChannels!()).not.toContainEqual(expect.objectContaining({ channel: 'missing' }));
+      expect(await shop.engine.capabilities.listChannels!()).not.toContainEqual(
+        expect.objectContaining({ channel: 'missing' }),
+      );
     });
 
     it('tails matching messages at a bounded rate, and counts the others', async () => {
@@ -132,7 +134,7 @@ export function describeConsoleMessages(
       shop.state.failingOrder = '';
       await shop.bus.deadLetters('invoices.workers').redrive();
 
-      const isNative = shop.engine.features.nativeDelay;
+      const isNative = shop.engine.capabilities.nativeDelay;
       const expected = [
         '0 event orders: sent succeeded',
         '1 job invoices: dead-letter dead-lettered redrive retried sent succeeded',

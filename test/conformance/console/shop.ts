@@ -1,5 +1,5 @@
 import { Bus, CallFailed, type Codec, call, fixed, json, queue, topic } from '@trunkline/bus';
-import type { Engine } from '@trunkline/bus/engine';
+import type { BusEngine } from '@trunkline/bus/engine';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
 import type { FlowEvent } from '../../../libs/console/src/flow/api-types.js';
@@ -24,7 +24,7 @@ export const Count = call.stream('count', { ...ONE, request: json<number>(), ite
 export type Query = Record<string, string | number | undefined>;
 
 /** An application that hosts the console on its own bus. An order causes a call, a job and a delayed job. */
-export async function startShop(engine: Engine) {
+export async function startShop(engine: BusEngine) {
   const telemetry = { journal: true, announcements: { intervalMs: 200 } };
   const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom, ...telemetry });
   const state = { failingOrder: '', invoices: [] as unknown[] };

@@ -63,7 +63,7 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'leases on Apac
   }
 
   const drained = (channel: string) =>
-    until('no job is left', async () => (await operator.lag(channel, channel)) === 0, WAIT_MS);
+    until('no job is left', async () => (await operator.capabilities.lag!(channel, channel)) === 0, WAIT_MS);
 
   beforeAll(async () => {
     server = await startApacheKafka({ port: PORT, properties: PROPERTIES });
@@ -77,7 +77,7 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'leases on Apac
 
   it('shares one partition among workers, and keeps jobs that outlast the lock', async () => {
     await send('long', 'a', 'b', 'c');
-    expect(await operator.lag('long', 'long')).toBe(3);
+    expect(await operator.capabilities.lag!('long', 'long')).toBe(3);
     const started: string[] = [];
     let endMs = Infinity;
     const handler = async (delivery: Delivery) => {
@@ -86,7 +86,7 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'leases on Apac
     };
     const workers = await Promise.all([1, 2, 3, 4].map(() => work('long', handler)));
     expect(workers.map((worker) => worker.status().sharing)).toEqual(Array(4).fill('leases'));
-    expect(await operator.members('long', 'long')).toBe(4);
+    expect(await operator.capabilities.members!.count('long', 'long')).toBe(4);
     await drained('long');
     expect(started.toSorted()).toEqual(['a', 'b', 'c']);
   });
@@ -131,7 +131,7 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'leases on Apac
     await work('delays', handler);
     await until('it is retried', () => late.length === 2, WAIT_MS);
     expect(late[1]!.attempt).toBe(2);
-    expect(late[1]!.deaths).toBeUndefined();
+    expect(late[1]!.crashes).toBeUndefined();
     expect(late[1]!.atMs - late[0]!.atMs).toBeGreaterThanOrEqual(4 * LOCK_MS);
   });
 
@@ -162,7 +162,7 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'leases on Apac
     const seen: Delivery[] = [];
     await work('crashes', (delivery) => seen.push(delivery));
     await drained('crashes');
-    expect(seen).toMatchObject([{ offset: 1, deaths: 8 }]);
+    expect(seen).toMatchObject([{ offset: 1, crashes: 8 }]);
   });
 
   it('starts a new group at the end if asked to, and reads added partitions from their start', async () => {
@@ -173,7 +173,8 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'leases on Apac
     const admin = operator.native().admin();
     (await admin.topics.createPartitions([{ topic: 'latest', total: 2 }])).check();
     const hasGrown = async () =>
-      (await operator.native().cluster.refresh(['latest'], true), await operator.partitionCount('latest')) === 2;
+      (await operator.native().cluster.refresh(['latest'], true),
+      await operator.capabilities.partitionCount!('latest')) === 2;
     await until('the partition exists', hasGrown, WAIT_MS);
     await operator.publish([{ channel: 'latest', partition: 1, value: utf8('added'), headers: new Map() }]);
     await work('latest', (delivery) => seen.push(textOf(delivery)), { from: 'latest' });
@@ -188,7 +189,9 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'leases on Apac
     await until('one is idle', () => notices().length === 1, WAIT_MS);
     expect(notices()[0]).toContain('outnumber');
     expect((await work('ordered', () => {})).status().sharing).toBeUndefined();
-    await expect(operator.migrateToLeases(['ordered'], 'ordered')).rejects.toMatchObject({ code: 'UNSUPPORTED' });
+    await expect(operator.capabilities.admin!.migrateToLeases!(['ordered'], 'ordered')).rejects.toMatchObject({
+      code: 'UNSUPPORTED',
+    });
   });
 
   it('rejects key order on a group that leases', async () => {

@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import type { Delivery, Engine, Subscription } from '@trunkline/bus';
+import type { BusEngine, Delivery, Subscription } from '@trunkline/bus';
 import { type KafkaOptions, kafka } from '@trunkline/engine-kafka';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { CreatePartitions, DescribeGroups, LeaveGroup } from '@trunkline/protocol';
@@ -28,7 +28,7 @@ const valueOf = ({ value }: Delivery): string => fromUtf8(value ?? new Uint8Arra
 export function describeFailures(name: string, open: () => Promise<KillableServer>): void {
   describe(`Kafka engine failures on ${name}`, () => {
     let server: KillableServer;
-    let engines: Engine[] = [];
+    let engines: BusEngine[] = [];
     let channelCount = 0;
     beforeAll(async () => {
       server = await open();
@@ -40,19 +40,19 @@ export function describeFailures(name: string, open: () => Promise<KillableServe
     }, WAIT_MS);
     afterAll(() => server.close());
 
-    const startEngine = async (options: Partial<KafkaOptions> = {}): Promise<Engine> => {
+    const startEngine = async (options: Partial<KafkaOptions> = {}): Promise<BusEngine> => {
       const engine = kafka({ brokers: [server.bootstrap], ...options });
       await engine.start();
       engines.push(engine);
       return engine;
     };
-    const createChannel = async (engine: Engine, partitions: number): Promise<string> => {
+    const createChannel = async (engine: BusEngine, partitions: number): Promise<string> => {
       const channel = `failures-${process.pid}-${++channelCount}`;
       await engine.ensure([{ channel, partitions }]);
       return channel;
     };
     const read = (
-      engine: Engine,
+      engine: BusEngine,
       channel: string,
       group: string,
       deliver: (delivery: Delivery) => Promise<void>,
@@ -180,7 +180,11 @@ export function describeFailures(name: string, open: () => Promise<KillableServe
       await engine.publish([message(channel, 'before')]);
       await until('the first message arrives', () => seen.length === 1, WAIT_MS);
       // An uncommitted message would be redelivered if the session expired during the hang.
-      await until('the offset is committed', async () => (await engine.lag(channel, `${channel}-g`)) === 0, WAIT_MS);
+      await until(
+        'the offset is committed',
+        async () => (await engine.capabilities.lag!(channel, `${channel}-g`)) === 0,
+        WAIT_MS,
+      );
       process.kill(server.pid, 'SIGSTOP');
       let published: Promise<void>;
       try {

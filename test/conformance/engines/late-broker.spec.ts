@@ -7,7 +7,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
-import { Bus, type Engine, TrunklineHealthIndicator, TrunklineModule, Work, json, queue } from '@trunkline/nest';
+import { Bus, type BusEngine, TrunklineHealthIndicator, TrunklineModule, Work, json, queue } from '@trunkline/nest';
 import { RecordingLogger, freePort, startProcess, startRedis, until } from '@trunkline/testing';
 
 const Jobs = queue('jobs', json<number>());
@@ -28,7 +28,7 @@ afterEach(async () => {
   cleanups = [];
 });
 
-async function startApp(engine: Engine, logger: RecordingLogger): Promise<TestingModule> {
+async function startApp(engine: BusEngine, logger: RecordingLogger): Promise<TestingModule> {
   const options = { service: 'shop', engine, logger, connectInBackground: true, limits: { connectWaitMs: 100_000 } };
   const app = await Test.createTestingModule({
     imports: [TrunklineModule.forRoot(options)],

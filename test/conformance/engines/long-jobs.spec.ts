@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { Bus, type Engine, type Message, queue, text } from '@trunkline/bus';
+import { Bus, type BusEngine, type Message, queue, text } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
@@ -21,7 +21,7 @@ const Wide = queue('wide', text(), { partitions: 4, sharing: 'partitions' });
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 96;
 
 interface Server {
-  readonly engine: () => Engine;
+  readonly engine: () => BusEngine;
   readonly close: () => Promise<void>;
 }
 

@@ -150,7 +150,8 @@ class Trial {
     const wait: Probe['until'] = (what, condition) => until(what, () => this.#isClosed || condition(), waitMs);
     return {
       until: wait,
-      joined: (group) => wait(`${group} has a member`, async () => (await operator.members('', group)) > 0),
+      joined: (group) =>
+        wait(`${group} has a member`, async () => (await operator.capabilities.members!.count('', group)) > 0),
       written: (topic, count = 1) =>
         wait(`${topic} has ${count} records`, async () => {
           const end = { topic, partition: 0, at: 'latest' } as const;

@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
-import { Bus, type Engine, PublishFailed, type Topic, TrunklineError, json, topic } from '@trunkline/bus';
+import { Bus, type BusEngine, PublishFailed, type Topic, TrunklineError, json, topic } from '@trunkline/bus';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { redis } from '@trunkline/engine-redis';
 import { silentLogger } from '@trunkline/kernel';
@@ -29,7 +29,7 @@ describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbo
     await server?.close();
   });
 
-  async function setUp(engine: Engine) {
+  async function setUp(engine: BusEngine) {
     const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom });
     const transaction = pgTransactions<pg.PoolClient>(pool);
     const errors: string[] = [];

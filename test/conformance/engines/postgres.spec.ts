@@ -1,6 +1,6 @@
 import { Test } from '@nestjs/testing';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
-import { Bus, type Engine, type Message, TrunklineError, json, queue, topic } from '@trunkline/bus';
+import { Bus, type BusEngine, type Message, TrunklineError, json, queue, topic } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { silentLogger } from '@trunkline/kernel';
@@ -47,7 +47,7 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox and an inbox in PostgreSQL',
   });
 
   const transaction = () => pgTransactions<pg.PoolClient>(pool);
-  async function createBus(engine: Engine): Promise<Bus> {
+  async function createBus(engine: BusEngine): Promise<Bus> {
     const bus = new Bus({ service: 'bank', engine, clock: nodeClock, random: nodeRandom });
     open.push(bus);
     return bus;

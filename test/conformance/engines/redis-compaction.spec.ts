@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { type Engine, text, topic } from '@trunkline/bus';
+import { type BusEngine, text, topic } from '@trunkline/bus';
 import { type HistoryMode, readHistory } from '@trunkline/bus/engine';
 import type { RedisOptions } from '@trunkline/engine-redis';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
@@ -12,7 +12,7 @@ type Update = readonly [key: string, value: string | null];
 const updates = (count: number, keys: number): Update[] =>
   Array.from({ length: count }, (_, index) => [`key${index % keys}`, String(index)]);
 
-function write(engine: Engine, channel: string, all: readonly Update[]): Promise<void> {
+function write(engine: BusEngine, channel: string, all: readonly Update[]): Promise<void> {
   return engine.publish(
     all.map(([key, value]) => ({
       channel,
@@ -23,7 +23,7 @@ function write(engine: Engine, channel: string, all: readonly Update[]): Promise
   );
 }
 
-async function stored(engine: Engine, channel: string, mode: Omit<HistoryMode, 'kind'> = {}): Promise<Update[]> {
+async function stored(engine: BusEngine, channel: string, mode: Omit<HistoryMode, 'kind'> = {}): Promise<Update[]> {
   const found: Update[] = [];
   for await (const { key, value } of readHistory({ engine, clock: nodeClock }, channel, mode))
     found.push([fromUtf8(key!), value && fromUtf8(value)]);
@@ -38,7 +38,7 @@ describeUnless(whyLeftOut('redis-server'), 'a compacted topic on Redis', () => {
   });
   afterAll(() => server.close());
 
-  async function open(channel: string, options: RedisOptions = {}): Promise<Engine> {
+  async function open(channel: string, options: RedisOptions = {}): Promise<BusEngine> {
     const engine = await fixture.engine({ url: server.url, compactionLagMs: 3_600_000, ...options });
     await engine.ensure([{ channel, compact: true }]);
     return engine;
@@ -96,7 +96,7 @@ describeUnless(whyLeftOut('redis-server'), 'a compacted topic on Redis', () => {
     await write(writer, 'audited', updates(5, 1));
     await writer.close(); // It runs a last step.
     const { values } = await collect(engine, 'audited', group);
-    await until('the group has no lag', async () => (await engine.lag('audited', 'audit')) === 0);
+    await until('the group has no lag', async () => (await engine.capabilities.lag!('audited', 'audit')) === 0);
     expect(values).toEqual(['0', '1', '2', '3', '4']);
     await compact('audited', 1);
   });

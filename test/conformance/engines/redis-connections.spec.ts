@@ -5,14 +5,14 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, jest } from '@jest/globals';
-import type { Engine } from '@trunkline/bus';
+import type { BusEngine } from '@trunkline/bus';
 import { LOCAL_CERTIFICATE, LOCAL_KEY, describeUnless, freePort, until, whyLeftOut } from '@trunkline/testing';
 import { RedisFixture, collect, publish } from './redis-fixture.js';
 
 describeUnless(whyLeftOut('redis-server'), 'connecting to Redis', () => {
   const fixture = new RedisFixture();
 
-  const roundTrip = async (engine: Engine) => {
+  const roundTrip = async (engine: BusEngine) => {
     await engine.ensure([{ channel: 'orders' }]);
     const { values } = await collect(engine, 'orders', { kind: 'group', group: 'billing' });
     await publish(engine, 'orders', ['before']);

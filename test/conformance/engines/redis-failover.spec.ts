@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
-import type { Engine } from '@trunkline/bus';
+import type { BusEngine } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
@@ -9,7 +9,7 @@ const PARTITIONS = 12;
 
 describeUnless(whyLeftOut('redis-server'), 'the Redis engine on a cluster with replicas', () => {
   let servers: readonly RedisServer[] = [];
-  let engine: Engine;
+  let engine: BusEngine;
   beforeAll(async () => {
     servers = await startRedisCluster(1);
     engine = redis({ nodes: servers.map(({ port }) => `127.0.0.1:${port}`), leaseMs: 3_000 });

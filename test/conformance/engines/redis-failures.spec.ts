@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
-import { type Delivery, type Engine, type Subscription, TrunklineError } from '@trunkline/bus';
+import { type BusEngine, type Delivery, type Subscription, TrunklineError } from '@trunkline/bus';
 import { type RedisOptions, redis } from '@trunkline/engine-redis';
 import { type Clock, type Timer, fromUtf8, utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
@@ -63,7 +63,7 @@ class StoppableClock implements Clock {
 
 describeUnless(whyLeftOut('redis-server'), 'Redis engine failures', () => {
   let server: RedisServer;
-  let engines: Engine[] = [];
+  let engines: BusEngine[] = [];
   let channelCount = 0;
   beforeAll(async () => {
     server = await startRedis();
@@ -75,19 +75,19 @@ describeUnless(whyLeftOut('redis-server'), 'Redis engine failures', () => {
   }, WAIT_MS);
   afterAll(() => server.close());
 
-  const startEngine = async (options: Partial<RedisOptions> = {}): Promise<Engine> => {
+  const startEngine = async (options: Partial<RedisOptions> = {}): Promise<BusEngine> => {
     const engine = redis({ url: server.url, leaseMs: LEASE_MS, ...options });
     engines.push(engine);
     await engine.start();
     return engine;
   };
-  const createChannel = async (engine: Engine, partitions: number): Promise<string> => {
+  const createChannel = async (engine: BusEngine, partitions: number): Promise<string> => {
     const channel = `failures-${++channelCount}`;
     await engine.ensure([{ channel, partitions }]);
     return channel;
   };
   const read = (
-    engine: Engine,
+    engine: BusEngine,
     channel: string,
     deliver: (delivery: Delivery) => Promise<void>,
   ): Promise<Subscription> =>

@@ -1,5 +1,5 @@
 import { afterEach } from '@jest/globals';
-import { Bus, type Delivery, type Engine, type SubscriptionOptions } from '@trunkline/bus';
+import { Bus, type BusEngine, type Delivery, type SubscriptionOptions } from '@trunkline/bus';
 import { type RedisEngine, type RedisOptions, redis } from '@trunkline/engine-redis';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
@@ -50,12 +50,12 @@ export function numbered(prefix: string, count: number): string[] {
   return Array.from({ length: count }, (_, index) => `${prefix} ${index}`);
 }
 
-export function publish(engine: Engine, channel: string, values: readonly string[]): Promise<void> {
+export function publish(engine: BusEngine, channel: string, values: readonly string[]): Promise<void> {
   return engine.publish(values.map((value) => ({ channel, value: utf8(value), headers: new Map() })));
 }
 
 /** Subscribes from the latest offset, and collects the values in order. */
-export async function collect(engine: Engine, channel: string, mode: SubscriptionOptions['mode']) {
+export async function collect(engine: BusEngine, channel: string, mode: SubscriptionOptions['mode']) {
   const values: string[] = [];
   const subscription = await engine.subscribe(
     { channels: [channel], mode, order: 'partition', concurrency: 1, from: 'latest' },

@@ -33,10 +33,11 @@ describeUnless(whyLeftOut('redis-server'), 'workers that lease jobs on Redis', (
     fixture.defer(finish);
     const mode = { kind: 'group', group: 'g', leases: true } as const;
     await engine.subscribe({ channels: ['jobs'], mode, order: 'key', concurrency: 4, from: 'earliest' }, (delivery) => {
-      seen.push([fromUtf8(delivery.value!), delivery.deaths ?? 0]);
+      seen.push([fromUtf8(delivery.value!), delivery.crashes ?? 0]);
       return finished;
     });
-    const drained = () => until('all are done', async () => (await engine.lag('jobs', 'g')) === 0, WAIT_MS);
+    const drained = () =>
+      until('all are done', async () => (await engine.capabilities.lag!('jobs', 'g')) === 0, WAIT_MS);
     return { engine, holder, seen, finish, drained };
   }
 
@@ -72,7 +73,10 @@ describeUnless(whyLeftOut('redis-server'), 'workers that lease jobs on Redis', (
         ['a:0', 1],
         ['a:1', 0],
       ]);
-      await until('it is no member any more', async () => (await engine.members('jobs', 'g')) === 1);
+      await until(
+        'it is no member any more',
+        async () => (await engine.capabilities.members!.count('jobs', 'g')) === 1,
+      );
     },
     60_000,
   );
@@ -106,7 +110,7 @@ describeUnless(whyLeftOut('redis-server'), 'workers that lease jobs on Redis', (
     holder.child.kill('SIGCONT');
     await until('the frozen worker has finished it', () => holder.lines.includes('finished a:0'), WAIT_MS);
     await heartbeats(server.cli.bind(server), 3);
-    expect([await engine.lag('jobs', 'g'), seen]).toEqual([2, [['a:0', 1]]]);
+    expect([await engine.capabilities.lag!('jobs', 'g'), seen]).toEqual([2, [['a:0', 1]]]);
     expect(holder.lines).not.toContain('started a:1');
     finish();
     await drained();

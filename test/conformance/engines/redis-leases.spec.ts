@@ -36,7 +36,8 @@ describeUnless(whyLeftOut('redis-server'), 'leased jobs on Redis', () => {
           ...(value.includes(':') && { key: utf8(value.split(':')[0]!) }),
         })),
       );
-    const lagIs = (lag: number) => until(`a lag of ${lag}`, async () => (await engine.lag('jobs', 'g')) === lag);
+    const lagIs = (lag: number) =>
+      until(`a lag of ${lag}`, async () => (await engine.capabilities.lag!('jobs', 'g')) === lag);
     const count = (command: string, key: string): number => Number(server.cli(command, key));
     return { server, engine, join, publish, lagIs, count };
   }
@@ -163,18 +164,23 @@ describeUnless(whyLeftOut('redis-server'), 'leased jobs on Redis', () => {
     };
     await queue.publish(['a:0', 'done', 'a:1', 'b:done']);
     const owner = await queue.join(failFirst, PARTITIONS);
-    await until('two are done', () => failedMs > 0 && queue.engine.lag('jobs', 'g').then((lag) => lag === 2));
+    await until(
+      'two are done',
+      () => failedMs > 0 && queue.engine.capabilities.lag!('jobs', 'g').then((lag) => lag === 2),
+    );
     await owner.close(5_000);
-    await queue.engine.migrateToLeases(['jobs'], 'g');
-    expect(await queue.engine.lag('jobs', 'g')).toBe(2);
+    await queue.engine.capabilities.admin!.migrateToLeases!(['jobs'], 'g');
+    expect(await queue.engine.capabilities.lag!('jobs', 'g')).toBe(2);
     await expect(queue.join(never, PARTITIONS)).rejects.toThrow('group g leases its jobs');
-    await expect(queue.engine.migrateToPartitions(['jobs'], 'g')).rejects.toThrow('unfinished jobs');
+    await expect(queue.engine.capabilities.admin!.migrateToPartitions!(['jobs'], 'g')).rejects.toThrow(
+      'unfinished jobs',
+    );
 
     const record: Deliver = async (delivery) => void seen.push({ ...delivery, timestampMs: Date.now() });
     const member = await queue.join(record);
     await queue.lagIs(0);
     await member.close(5_000);
-    expect(await queue.engine.migrateToPartitions(['jobs'], 'g')).toBe('migrated');
+    expect(await queue.engine.capabilities.admin!.migrateToPartitions!(['jobs'], 'g')).toBe('migrated');
     await queue.publish(['later']);
     await queue.join(record, PARTITIONS);
     await queue.lagIs(0);

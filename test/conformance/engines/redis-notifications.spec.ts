@@ -1,11 +1,11 @@
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
-import type { Delivery, Engine, OutgoingMessage } from '@trunkline/bus';
+import type { BusEngine, Delivery, OutgoingMessage } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
 import { ManualClock, type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
 
 describeUnless(whyLeftOut('redis-server'), 'small batches on Redis', () => {
   let server: RedisServer;
-  let engine: Engine;
+  let engine: BusEngine;
   const seen: Delivery[] = [];
   beforeAll(async () => {
     server = await startRedis();

@@ -51,7 +51,7 @@ describeUnless(whyLeftOut('redis-server'), 'leased jobs that arrive inside notif
       member.resume();
       await until(
         `${count} jobs are finished`,
-        async () => seen.length >= count && (await engine.lag('jobs', 'g')) === 0,
+        async () => seen.length >= count && (await engine.capabilities.lag!('jobs', 'g')) === 0,
       );
       return seen.map(({ value }) => fromUtf8(value ?? utf8('')).trim());
     };

@@ -49,7 +49,7 @@ describeUnless(whyLeftOut('redis-server'), 'a global rate limit on Redis', () =>
     try {
       const keys = (): string[] => server.cli('keys', 'tl:{g}:rate:*').split('\n').filter(Boolean);
       for (const name of ['', 'a', 'x'.repeat(100_000)]) {
-        await engine.takePlace({ group: 'g', name, count: 2, perMs: 4_000 }); // Outlasts the stalls of a busy machine.
+        await engine.capabilities.rates!.acquire({ group: 'g', name, count: 2, perMs: 4_000 }); // Outlasts the stalls of a busy machine.
       }
       expect(keys()).toHaveLength(3);
       expect(Math.max(...keys().map((key) => key.length))).toBeLessThan(200);

@@ -26,7 +26,8 @@ describeUnless(whyLeftOut('redis-server'), 'a Redis that loses data', () => {
     await engine.ensure([{ channel: 'orders' }]);
     const { values } = await collect(engine, 'orders', mode);
     const [kept, lost, later] = [numbered('kept', 10), numbered('lost', 20), numbered('later', count)];
-    const isCommitted = async () => mode.kind !== 'group' || (await engine.lag('orders', mode.group)) === 0;
+    const isCommitted = async () =>
+      mode.kind !== 'group' || (await engine.capabilities.lag!('orders', mode.group)) === 0;
     await publish(engine, 'orders', kept);
     await until('the first messages are handled', async () => values.length === 10 && (await isCommitted()));
     server.cli('save');

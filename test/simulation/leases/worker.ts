@@ -41,11 +41,11 @@ export class LeasingWorker extends BusProcess {
     const { host, ledger } = this;
     const { sim, name: worker } = host;
     // `message.attempt` also counts interruptions, which the retry policy does not.
-    const { deaths = 0, failures } = Reflect.get(message, 'delivery') as Delivery;
+    const { crashes = 0, failures } = Reflect.get(message, 'delivery') as Delivery;
     const number = (failures?.count ?? 0) + 1;
     const attempt: Attempt = { value, worker, number, concurrentWorker: undefined, outcome: 'running' };
     ledger.history.attempts.push(attempt);
-    if (deaths > 0) sim.recordFault('job redelivered after a lost lease', `${value}`);
+    if (crashes > 0) sim.recordFault('job redelivered after a lost lease', `${value}`);
     const run = this.#startRun(value, message);
     // A freeze in the middle of a burst catches the worker with prefetched jobs, at about the end of their leases.
     if (!ledger.isRecovering && sim.random.chance(1)) this.freeze(LEASE_MS * 0.7 + sim.random.below(LEASE_MS / 2));

@@ -93,8 +93,8 @@ export class SimWorker extends BusProcess {
     const { host, history } = this;
     const { partition, offset, key } = message;
     // A run that a crash interrupted raises `message.attempt`, but does not count against the retry policy.
-    const { deaths = 0 } = Reflect.get(message, 'delivery') as Delivery;
-    const attempt = message.attempt - deaths;
+    const { crashes = 0 } = Reflect.get(message, 'delivery') as Delivery;
+    const attempt = message.attempt - crashes;
     const { random } = host.sim;
     host.sim.trace(`${host.name} starts ${job} at ${partition}/${offset}`);
     history.topic.seen({ partition, offset, key, value: job }, host.name);

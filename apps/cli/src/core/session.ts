@@ -1,5 +1,5 @@
 import type { Bus } from '@trunkline/bus';
-import type { Engine } from '@trunkline/bus/engine';
+import type { BusEngine } from '@trunkline/bus/engine';
 import type { RedisEngine } from '@trunkline/engine-redis';
 import { type Admin, KafkaClient, KafkaError, type SaslOptions } from '@trunkline/client';
 import { silentLogger } from '@trunkline/kernel';
@@ -47,7 +47,7 @@ export class Session {
   #client: Promise<KafkaClient> | undefined;
   #bus: Promise<Bus> | undefined;
   #redis: RedisEngine | undefined;
-  #engine: Engine | undefined;
+  #engine: BusEngine | undefined;
 
   constructor(
     readonly options: CommonOptions,
@@ -79,7 +79,7 @@ export class Session {
   }
 
   /** Returns the engine of {@link bus}. */
-  async engine(): Promise<Engine> {
+  async engine(): Promise<BusEngine> {
     await this.bus();
     return this.#redis ?? this.#engine!;
   }

@@ -1,4 +1,4 @@
-import { Bus, CallFailed, type Engine, Reject, call, every, json, queue, topic } from '@trunkline/bus';
+import { Bus, type BusEngine, CallFailed, Reject, call, every, json, queue, topic } from '@trunkline/bus';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 
 const Events = topic('sample.events', json<unknown>(), { partitions: 2 });
@@ -15,7 +15,7 @@ const TICK_MS = 1_000;
 const MINUTE_MS = 60_000;
 
 /** Starts a service with a subscriber, a worker, two responders and a schedule. It logs each message that it handles. */
-export async function startSample(engine: Engine, log: (line: string) => void): Promise<{ close(): Promise<void> }> {
+export async function startSample(engine: BusEngine, log: (line: string) => void): Promise<{ close(): Promise<void> }> {
   const bus = new Bus({ service: 'sample', engine, clock: nodeClock, random: nodeRandom, journal: true });
   bus.declare([Ticks]);
   bus.subscribe(Events, (event) => log(`topic ${Events.name}: received ${JSON.stringify(event)}`));

@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
-import type { Bus, Engine } from '@trunkline/bus';
+import type { Bus } from '@trunkline/bus';
+import { type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
 import { kafka } from '@trunkline/engine-kafka';
 import { loadModule } from '../contracts/load.js';
 import { CliError, UsageError } from '../core/errors.js';
@@ -10,7 +11,7 @@ export interface Application {
   readonly warnings: readonly string[];
 }
 
-type Preview = (root: unknown, engineFor: (engine: Engine) => Engine) => Promise<Application>;
+type Preview = (root: unknown, engineFor: (engine: AnyEngine) => AnyEngine) => Promise<Application>;
 
 /** `TrunklineModule.forRoot` sets this global; see `offerPreview` in the Nest library. */
 const PREVIEW = Symbol.for('trunkline.previewApplication');
@@ -25,7 +26,7 @@ export async function loadApplication(path: string, exportName: string | undefin
   const preview = Reflect.get(globalThis, PREVIEW) as Preview | undefined;
   const replaced = new Set<string>();
   const application = await preview?.(root, (engine) => {
-    if (engine.plan !== undefined) return engine;
+    if (adaptEngine(engine).capabilities.admin?.plan !== undefined) return engine;
     replaced.add(`the application uses the ${engine.name} engine here, so the plan assumes kafka() with its defaults`);
     return kafka({ brokers: [UNUSED_ADDRESS] });
   }).catch((reason: unknown) => {

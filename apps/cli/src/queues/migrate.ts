@@ -12,7 +12,7 @@ export async function migrate(session: Session, name: string, { to }: MigrateOpt
   await requireTopic(session, name);
   const engine = await session.engine();
   const method = to === 'leases' ? 'migrateToLeases' : 'migrateToPartitions';
-  const outcome = await engine[method]?.(await channelsOf(session, name), `${name}.workers`);
+  const outcome = await engine.capabilities.admin?.[method]?.(await channelsOf(session, name), `${name}.workers`);
   if (outcome === undefined) throw new CliError(`the ${engine.name} engine cannot migrate a queue to ${to}`);
   const text =
     outcome === 'migrated'

@@ -1,4 +1,4 @@
-import type { Engine } from '@trunkline/bus/engine';
+import type { BusEngine } from '@trunkline/bus/engine';
 import { sleep } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { CliError } from '../core/errors.js';
@@ -13,7 +13,7 @@ const CLOSE_TIMEOUT_MS = 1_000;
 /** Consumes through the bus's engine. Resolves with the number of messages printed. */
 export async function consumeEngineGroup(
   session: Session,
-  engine: Engine,
+  engine: BusEngine,
   read: GroupRead,
   leases: boolean,
 ): Promise<number> {
@@ -23,7 +23,7 @@ export async function consumeEngineGroup(
   let activeMs = Date.now();
   let limit = read.limit;
   const sharing = leases
-    ? ({ mode: { kind: 'group', group, leases }, order: engine.features.leases === true ? 'key' : 'none' } as const)
+    ? ({ mode: { kind: 'group', group, leases }, order: engine.capabilities.leases === true ? 'key' : 'none' } as const)
     : ({ mode: { kind: 'group', group }, order: 'partition' } as const);
   // One delivery at a time, so pausing in the handler stops the next one from starting.
   const subscription = await engine.subscribe(
@@ -45,14 +45,14 @@ export async function consumeEngineGroup(
   );
   session.shutdown.addCleanup(() => subscription.close(CLOSE_TIMEOUT_MS));
   // The backlog at the start is the limit, or a busy topic would be read indefinitely.
-  if (!follow) limit = Math.min(limit, await engine.lag(topic, group));
+  if (!follow) limit = Math.min(limit, await engine.capabilities.lag!(topic, group));
   const isDone = (): boolean => printed >= limit || stop.aborted;
   if (!isDone()) subscription.resume();
   while (!isDone()) {
     await sleep(nodeClock, POLL_MS);
     if (follow || isPrinting || isDone()) continue;
     // Other members may have consumed part of the backlog.
-    if ((await engine.lag(topic, group)) === 0) break;
+    if ((await engine.capabilities.lag!(topic, group)) === 0) break;
     if (Date.now() - activeMs > session.timeoutMs) {
       const { reason = 'the remaining messages are assigned to other members' } = subscription.status();
       throw new CliError(`timed out reading ${topic} in group ${group}: ${reason}`);

@@ -2,6 +2,7 @@ import { sleep, utf8 } from '@trunkline/kernel';
 import { deadLetterSpec } from '../consume/dead-letter-writer.js';
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
+import { lacksFeature } from '../core/deprecated-port/missing-features.js';
 import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { HEADER } from '../core/headers.js';
@@ -235,7 +236,7 @@ export class DeadLetterBox {
 
   async #createChannels(): Promise<void> {
     const { engine, channels } = this.deps;
-    if (!engine.features.replay) {
+    if (lacksFeature(engine, 'replay')) {
       throw new TrunklineError(
         'UNSUPPORTED',
         `${this.channel}: reading dead letters needs the replay feature, which the ${engine.name} engine lacks`,

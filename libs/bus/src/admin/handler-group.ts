@@ -79,7 +79,7 @@ export class HandlerGroup {
    */
   async drain({ timeoutMs = 30_000 }: DrainOptions = {}): Promise<void> {
     const { engine, clock, uniqueId } = this.deps;
-    if (!engine.features.countsMembers) throw unsupportedFeature(engine, this.name, 'drain', 'countsMembers');
+    if (!engine.capabilities.members) throw unsupportedFeature(engine, this.name, 'drain', 'countsMembers');
     const untilMs = clock.monotonicMs() + checkedTimeout(`drain ${this.name}`, timeoutMs);
     await this.inbox.open();
     const id = uniqueId();
@@ -103,7 +103,7 @@ export class HandlerGroup {
         const delayMs = Math.min(remainingMs, backoffDelayMs(POLL_BACKOFF, round));
         await sleep(clock, delayMs);
         const reported = drained;
-        const members = await engine.members(this.contract.name, this.name);
+        const members = await engine.capabilities.members!.count(this.contract.name, this.name);
         if (reported >= members) return;
         if (clock.monotonicMs() < untilMs) continue;
         const detail = `${this.name}: only ${reported} of ${members} members drained within ${timeoutMs} ms; the group stays paused`;

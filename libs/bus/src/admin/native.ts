@@ -1,4 +1,4 @@
-import type { Engine } from '../core/engine.js';
+import type { BusEngine } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 
 /** A class that can be used with `instanceof`. */
@@ -7,7 +7,7 @@ export type ClassOf<T> = abstract new (...args: never[]) => T;
 /**
  * The engine's underlying client. Throws `UNSUPPORTED` if it has none, and `MISUSE` if it is not an instance of `type`.
  */
-export function nativeOf<T>(engine: Engine, type: ClassOf<T> | undefined): unknown {
+export function nativeOf<T>(engine: BusEngine, type: ClassOf<T> | undefined): unknown {
   const client = engine.native?.();
   if (client === undefined) {
     const detail = `native: the ${engine.name} engine has no underlying client; only the kafka, embedded and redis engines do`;

@@ -91,7 +91,7 @@ export class Announcer {
 
   #describe(): Announcement {
     const { service, instance, engine, clock, telemetry, sendPipeline, journal } = this.deps;
-    const { runtime } = engine;
+    const { runtime } = engine.capabilities;
     const health = this.bus.health();
     const sentAtMs = clock.nowMs();
     const reason = health.status === 'up' || this.#isClosed ? undefined : reasonOf(health);

@@ -1,6 +1,7 @@
 import { InFlightMap } from '@trunkline/kernel';
 import { controlChannel } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
+import { lacksFeature } from '../core/deprecated-port/missing-features.js';
 import type { Delivery, Subscription, SubscriptionStatus } from '../core/engine.js';
 import { HEADER } from '../core/headers.js';
 import { headerText } from '../core/message.js';
@@ -42,7 +43,8 @@ export class CancellationListener {
     this.#subscriptions.add(subscription);
     try {
       // A request that was cancelled before this process started must not be run.
-      if (this.deps.engine.features.replay) await Promise.all(channels.map((channel) => this.#catchUp(channel)));
+      if (!lacksFeature(this.deps.engine, 'replay'))
+        await Promise.all(channels.map((channel) => this.#catchUp(channel)));
     } catch (reason) {
       this.#subscriptions.delete(subscription); // A retry subscribes again.
       await subscription.close(0);

@@ -1,6 +1,7 @@
 import { InFlightMap } from '@trunkline/kernel';
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
+import { lacksFeature } from '../core/deprecated-port/missing-features.js';
 import type { ChannelSpec, Delivery, Subscription, SubscriptionStatus } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { HEADER, headerProblem, replyTo } from '../core/headers.js';
@@ -86,12 +87,12 @@ export class Inbox {
     const { engine, channels } = this.deps;
     const { channel } = this;
     try {
-      if (!engine.features.partitionedBroadcast) {
+      if (lacksFeature(engine, 'partitionedBroadcast')) {
         const detail = `requests need the partitionedBroadcast feature for their reply inbox, which the ${engine.name} engine lacks; use another engine`;
         throw new TrunklineError('UNSUPPORTED', detail);
       }
       await channels.create([this.spec]);
-      const count = (await engine.partitionCount?.(channel)) ?? 0;
+      const count = (await engine.capabilities.partitionCount?.(channel)) ?? 0;
       if (count > 0 && this.partition >= count) {
         this.partition %= count;
         this.address = replyTo(this);
@@ -120,7 +121,7 @@ export class Inbox {
 
   /** A re-created channel may lack the partition that this process reads. */
   async #reopenIfShrunk(): Promise<void> {
-    const count = (await this.deps.engine.partitionCount?.(this.channel)) ?? 0;
+    const count = (await this.deps.engine.capabilities.partitionCount?.(this.channel)) ?? 0;
     if (count === 0 || this.partition < count || !this.#ready || this.#isClosed) return;
     const old = this.#subscription;
     this.#ready = false;

@@ -39,7 +39,7 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
   /** Call it when a request to `call` starts waiting. */
   watch(call: string): void {
     const { engine, limits } = this.deps;
-    if (!engine.features.countsMembers) return;
+    if (!engine.capabilities.members) return;
     if (limits.responderAbsenceMs === 0) void this.#checkNow(call);
     this.#timer ??= this.deps.clock.after(POLL_MS, () => void this.#poll());
   }
@@ -79,7 +79,9 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
 
   async #isEmpty(call: string): Promise<boolean> {
     // A failed lookup does not prove that the group is empty.
-    const members = await this.deps.engine.members(call, `${call}.${RESPONDERS}`).catch(() => undefined);
+    const members = await this.deps.engine.capabilities
+      .members!.count(call, `${call}.${RESPONDERS}`)
+      .catch(() => undefined);
     return members === 0;
   }
 

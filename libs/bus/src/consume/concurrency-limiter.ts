@@ -1,4 +1,5 @@
 import type { Clock, Logger, PermitUpdate, Timer } from '@trunkline/kernel';
+import { localStateOf } from '../core/deprecated-port/renamed-fields.js';
 import { RedeliverAfter } from '../core/engine-errors.js';
 import type { Delivery } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
@@ -63,7 +64,10 @@ export class ConcurrencyLimiter {
   /** Calls `deliver` if a permit is available. Otherwise rejects, so that the message is redelivered when one is. */
   async run(delivery: Delivery, deliver: () => Promise<void>): Promise<void> {
     if (this.#spare === 0) {
-      throw new RedeliverAfter(POLL_MS.max, { memory: delivery.memory, until: (redeliver) => this.#wait(redeliver) });
+      throw new RedeliverAfter(POLL_MS.max, {
+        localState: localStateOf(delivery),
+        until: (redeliver) => this.#wait(redeliver),
+      });
     }
     this.#spare -= 1;
     this.#inUse += 1;

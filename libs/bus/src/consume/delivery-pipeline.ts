@@ -1,6 +1,7 @@
 import { type Codec, CodecUnavailable, isPromise } from '../core/codec.js';
 import type { BusContext } from '../core/context.js';
 import { decodePayload } from '../core/decoding.js';
+import { crashesOf, localStateOf } from '../core/deprecated-port/renamed-fields.js';
 import { RedeliverAfter } from '../core/engine-errors.js';
 import type { Delivery, Failures } from '../core/engine.js';
 import { errorSummary } from '../core/error-text.js';
@@ -41,7 +42,7 @@ const DELIVERIES_MAX = 1_000;
 const CRASHES_MAX = 5;
 
 const HAS_WAITED: RedeliveryState = { hasWaited: true };
-/** With leases, any `memory` keeps the retry in this process, which must see it succeed to clear its blocker. */
+/** With leases, any `localState` keeps the retry in this process, which must see it succeed to clear its blocker. */
 const IN_OUTAGE: RedeliveryState = {};
 
 /** The backoff for dead letters that cannot be written and payloads that cannot be fetched. */
@@ -98,10 +99,11 @@ export class DeliveryPipeline {
   async #deliver(message: DeliveredMessage, consumer: HandlerConsumer): Promise<void> {
     const { delivery } = message;
     const { tracker } = this.#options;
-    const memory = memoryOf(delivery);
-    if (memory?.failure !== undefined) return await this.#deadLetter(delivery, memory.failure, consumer);
+    const localState = redeliveryStateOf(delivery);
+    if (localState?.failure !== undefined) return await this.#deadLetter(delivery, localState.failure, consumer);
     if (this.#isForOtherGroup(delivery)) return;
-    const { deaths: crashes = 0, failures } = delivery;
+    const { failures } = delivery;
+    const crashes = crashesOf(delivery);
     if (failures !== undefined && failures.count >= this.#options.retry.attempts) {
       const reason = new TrunklineError(
         'HANDLER_FAILED',
@@ -128,7 +130,7 @@ export class DeliveryPipeline {
     }
     let postponement: RedeliverAfter | undefined;
     try {
-      const waiting = this.#options.rate?.admit(message, memory?.hasWaited === true, HAS_WAITED);
+      const waiting = this.#options.rate?.admit(message, localState?.hasWaited === true, HAS_WAITED);
       postponement = isPromise(waiting) ? await waiting : waiting;
     } catch (reason) {
       return await this.#failed(delivery, caught(reason), message, consumer); // `rate.by` is application code.
@@ -167,7 +169,7 @@ export class DeliveryPipeline {
   #drop(delivery: Delivery, consumer: HandlerConsumer, outcome: 'cancelled' | 'expired', startedMs?: number): void {
     consumer.journal?.record(consumer, delivery, outcome, startedMs);
     consumer.counters.expired += 1;
-    if (memoryOf(delivery)?.hasWaited === true) this.#options.rate?.skip(new DeliveredMessage(delivery));
+    if (redeliveryStateOf(delivery)?.hasWaited === true) this.#options.rate?.skip(new DeliveredMessage(delivery));
     consumer.blockers.clear(positionOf(delivery));
   }
 
@@ -224,26 +226,26 @@ export class DeliveryPipeline {
     consumer.failureLog.retrying(message, reason, delayMs);
     this.#deps.observer?.retried(this.#options.by, delivery, reason, delayMs);
     if (this.#options.tracker !== undefined) await this.#options.tracker.retrying(delivery, reason);
-    throw new RedeliverAfter(delayMs, { cause: reason, failures, ...(isOutage && { memory: IN_OUTAGE }) });
+    throw new RedeliverAfter(delayMs, { cause: reason, failures, ...(isOutage && { localState: IN_OUTAGE }) });
   }
 
   async #deadLetter(delivery: Delivery, failure: FinalFailure, consumer: HandlerConsumer): Promise<void> {
     const position = positionOf(delivery);
-    let isWritten = memoryOf(delivery)?.isWritten === true && delivery.transaction === undefined;
+    let isWritten = redeliveryStateOf(delivery)?.isWritten === true && delivery.transaction === undefined;
     try {
       if (!isWritten) await this.#options.deadLetters.write(delivery, failure);
       isWritten = true;
       await this.#options.tracker?.failed(delivery, failure.reason);
       consumer.blockers.clear(position);
     } catch (reason) {
-      const memory: RedeliveryState = { failure, isWritten };
+      const localState: RedeliveryState = { failure, isWritten };
       const failures: Failures = { count: failure.attempts, firstMs: failure.firstFailedMs };
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
       const fields = { place: position, error, reason: errorSummary(failure.reason) };
       this.#deps.logger.error(`${consumer.name}: a dead letter cannot be written`, fields);
       consumer.blockers.set(position, `the dead letter of ${position} cannot be written: ${error}`, delivery);
       const delayMs = retryDelayMs(OUTAGE_BACKOFF, delivery.attempt, this.#deps.random);
-      throw new RedeliverAfter(delayMs, { cause: reason, memory, failures });
+      throw new RedeliverAfter(delayMs, { cause: reason, localState, failures });
     }
     consumer.counters.deadLettered += 1;
     this.#deps.observer?.deadLettered(this.#options.by, delivery, failure.reason);
@@ -269,9 +271,10 @@ export class DeliveryPipeline {
   }
 }
 
-/** Only the pipeline sets `memory`. */
-function memoryOf({ memory }: Delivery): RedeliveryState | undefined {
-  return memory as RedeliveryState | undefined;
+/** Only the pipeline sets `localState`. */
+function redeliveryStateOf(delivery: Delivery): RedeliveryState | undefined {
+  const localState = localStateOf(delivery);
+  return localState as RedeliveryState | undefined;
 }
 
 /** Errors that a retry with the same payload cannot fix. */

@@ -1,6 +1,7 @@
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
+import { lacksFeature } from '../core/deprecated-port/missing-features.js';
 import type { ChannelSpec, Delivery, Subscription, SubscriptionStatus } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { HEADER, parseReplyTo } from '../core/headers.js';
@@ -77,7 +78,7 @@ export class GroupPauses {
         },
         (delivery) => this.#receive(delivery),
       );
-      if (!engine.features.replay) return;
+      if (lacksFeature(engine, 'replay')) return;
       for await (const delivery of readHistory(this.deps, shared.pauses.channel, { catchUp: true }))
         await this.#receive(delivery);
     } catch (reason) {

@@ -1,6 +1,7 @@
 import { InFlight } from '@trunkline/kernel';
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
+import { crashOptions } from '../core/deprecated-port/renamed-fields.js';
 import type {
   ChannelSpec,
   Delivery,
@@ -154,8 +155,8 @@ export class HandlerConsumer implements RegisteredHandler {
 
   /** Throws `UNSUPPORTED` if the handler needs transactions and the engine has none. */
   checkTransactions(): void {
-    const { features, name } = this.deps.engine;
-    if (this.spec.transactional === true && !features.transactions) throw withoutTransactions(this.name, name);
+    const { capabilities, name } = this.deps.engine;
+    if (this.spec.transactional === true && !capabilities.transactions) throw withoutTransactions(this.name, name);
   }
 
   async ready(): Promise<void> {
@@ -278,8 +279,10 @@ export class HandlerConsumer implements RegisteredHandler {
     const { channel, preferred = [], mode } = this.spec;
     if (mode.kind !== 'group' || this.#subscription === undefined) return undefined;
     const { engine, clock } = this.deps;
+    const lagOf = engine.capabilities.lag;
+    if (lagOf === undefined) return undefined;
     let lag: number | undefined;
-    const lookups = Promise.all([channel, ...preferred].map((each) => engine.lag(each, mode.group)));
+    const lookups = Promise.all([channel, ...preferred].map((each) => lagOf(each, mode.group)));
     const summed = lookups.then((lags) => (lag = lags.reduce((sum, each) => sum + each, 0)));
     await waitAtMost(clock, LAG_TIMEOUT_MS, summed);
     return lag;
@@ -331,7 +334,7 @@ export class HandlerConsumer implements RegisteredHandler {
     if (this.#closed) return;
     const { channel, preferred = [], mode, order, concurrency, from, channels, transactional = false } = this.spec;
     const { isRedelivered = false, isWork = false, waitingMax, finishing } = this.spec;
-    const redelivery = isRedelivered && { lost: this.#onPartitionLost, countsDeaths: mode.kind === 'group', isWork };
+    const redelivery = isRedelivered && { lost: this.#onPartitionLost, ...crashOptions(mode.kind === 'group'), isWork };
     try {
       await this.spec.prepare?.();
       await this.deps.channels.create(channels);

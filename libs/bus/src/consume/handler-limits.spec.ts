@@ -4,6 +4,7 @@ import { VirtualClock, nodeRandom } from '@trunkline/platform';
 import { Bus } from '../bus.js';
 import { text } from '../core/codec.js';
 import { queue } from '../core/contract.js';
+import type { GlobalConcurrency, GlobalRate } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 
 const Job = queue('job', text(), { retry: { attempts: 1 } });
@@ -16,9 +17,11 @@ function setUp() {
   const engine = new MemoryEngine({ clock });
   const outage = { isOn: false };
   const failure = () => Promise.reject(new TrunklineError('ENGINE_UNAVAILABLE', 'no coordinator'));
-  const [updatePermits, takePlace] = [engine.updatePermits.bind(engine), engine.takePlace.bind(engine)];
-  engine.updatePermits = (update) => (outage.isOn ? failure() : updatePermits(update));
-  engine.takePlace = (rate) => (outage.isOn ? failure() : takePlace(rate));
+  const [updatePermits, acquire] = [engine.capabilities.permits!.update, engine.capabilities.rates!.acquire];
+  Object.assign(engine.capabilities, {
+    permits: { update: (update: GlobalConcurrency) => (outage.isOn ? failure() : updatePermits(update)) },
+    rates: { acquire: (rate: GlobalRate) => (outage.isOn ? failure() : acquire(rate)) },
+  });
   bus = new Bus({ service: 'shop', engine, clock, random: nodeRandom });
   const permitsFree = () =>
     updatePermits({

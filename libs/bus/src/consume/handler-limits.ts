@@ -1,5 +1,5 @@
 import type { BusContext } from '../core/context.js';
-import type { Engine, RatePlace } from '../core/engine.js';
+import type { BusEngine, RatePermit } from '../core/engine.js';
 import { TrunklineError, unsupportedFeature } from '../core/error.js';
 import type { Batched, RateLimit, WorkOptions } from '../core/handler-options.js';
 import { SlidingWindowRates } from '../engine-kit/sliding-window-rates.js';
@@ -37,7 +37,7 @@ export function createHandlerLimits(
   shared: SharedLimits = { group, windows: new SlidingWindowRates() },
 ): HandlerLimits {
   const checkFeatures = (): void => requireFeatures(deps.engine, handlerName, options);
-  if (deps.engine.negotiatesTransactions !== true) checkFeatures();
+  if (deps.engine.capabilities.negotiates !== true) checkFeatures();
   return {
     rate: options.rate && createRateLimiter(deps, handlerName, shared, options.rate),
     permits: createConcurrencyLimiter(deps, handlerName, shared.group, options),
@@ -46,11 +46,11 @@ export function createHandlerLimits(
   };
 }
 
-function requireFeatures(engine: Engine, handlerName: string, { rate, globalConcurrency }: WorkOptions): void {
-  const { features } = engine;
-  if (rate?.global === true && !(features.globalRates && engine.takePlace !== undefined))
+function requireFeatures(engine: BusEngine, handlerName: string, { rate, globalConcurrency }: WorkOptions): void {
+  const { rates, permits } = engine.capabilities;
+  if (rate?.global === true && rates === undefined)
     throw unsupportedFeature(engine, handlerName, 'rate: { global: true }', 'globalRates');
-  if (globalConcurrency !== undefined && !(features.globalConcurrency === true && engine.updatePermits !== undefined))
+  if (globalConcurrency !== undefined && permits === undefined)
     throw unsupportedFeature(engine, handlerName, 'the option globalConcurrency', 'globalConcurrency');
 }
 
@@ -78,11 +78,12 @@ function createRateLimiter(
   const { engine, clock, logger } = deps;
   const { count, perMs } = limit;
   if (limit.global === true) {
-    const acquire = (name: string): Promise<RatePlace> => engine.takePlace!({ group, name, count, perMs });
+    const acquire = (name: string): Promise<RatePermit> =>
+      engine.capabilities.rates!.acquire({ group, name, count, perMs });
     return new RateLimiter(limit, { handlerName, clock, logger, acquire });
   }
-  const take = (name: string): RatePlace => windows.take({ group, name, count, perMs }, clock.monotonicMs());
-  return new RateLimiter(limit, { handlerName, clock, logger, acquire: take });
+  const acquire = (name: string): RatePermit => windows.acquire({ group, name, count, perMs }, clock.monotonicMs());
+  return new RateLimiter(limit, { handlerName, clock, logger, acquire });
 }
 
 function createConcurrencyLimiter(
@@ -109,6 +110,6 @@ function createConcurrencyLimiter(
     concurrency,
     clock,
     logger,
-    update: (update) => engine.updatePermits!({ group, ...update }),
+    update: (update) => engine.capabilities.permits!.update({ group, ...update }),
   });
 }

@@ -5,7 +5,7 @@ import { BusWorld } from '@trunkline/testing';
 import { json } from '../core/codec.js';
 import { queue } from '../core/contract.js';
 import type { RedeliverAfter } from '../core/engine-errors.js';
-import type { RatePlace } from '../core/engine.js';
+import type { RatePermit } from '../core/engine.js';
 import { type Message, DeliveredMessage } from '../core/message.js';
 import { fixed } from '../core/retry.js';
 import { SlidingWindowRates } from '../engine-kit/sliding-window-rates.js';
@@ -18,12 +18,12 @@ function setUp() {
   const clock = new VirtualClock();
   const permits = new SlidingWindowRates();
   const remote = { requests: 0, isUnreachable: false, othersAreFaster: false };
-  const take = async (): Promise<RatePlace> => {
+  const take = async (): Promise<RatePermit> => {
     remote.requests += 1;
     if (remote.isUnreachable) throw new Error('unreachable');
-    if (remote.othersAreFaster) for (let at = 0; at < LIMIT.count; at++) permits.take(LIMIT, clock.monotonicMs());
+    if (remote.othersAreFaster) for (let at = 0; at < LIMIT.count; at++) permits.acquire(LIMIT, clock.monotonicMs());
     remote.othersAreFaster = false;
-    return permits.take(LIMIT, clock.monotonicMs());
+    return permits.acquire(LIMIT, clock.monotonicMs());
   };
   const rate = new RateLimiter(LIMIT, { handlerName: 'work jobs', clock, logger: silentLogger, acquire: take });
   const admitted: { readonly name: string; readonly atMs: number }[] = [];

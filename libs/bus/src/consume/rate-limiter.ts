@@ -1,7 +1,7 @@
 import type { Clock, Logger, Timer } from '@trunkline/kernel';
 import { isPromise } from '../core/codec.js';
 import { RedeliverAfter } from '../core/engine-errors.js';
-import type { RatePlace } from '../core/engine.js';
+import type { RatePermit } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import type { RateLimit } from '../core/handler-options.js';
 import type { Message } from '../core/message.js';
@@ -12,7 +12,7 @@ export interface RateLimiterDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Acquires a permit for a name, if one is available. */
-  readonly acquire: (name: string) => RatePlace | Promise<RatePlace>;
+  readonly acquire: (name: string) => RatePermit | Promise<RatePermit>;
 }
 
 /** A message that needs a permit. */
@@ -20,7 +20,7 @@ interface PermitRequest {
   readonly name: string;
   /** It has been in the wait queue before. */
   readonly hasWaited: boolean;
-  readonly memory: unknown;
+  readonly localState: unknown;
 }
 
 /**
@@ -28,7 +28,7 @@ interface PermitRequest {
  */
 const WATCH_MS = 1_000;
 /** The result while the engine is unreachable. */
-const UNAVAILABLE: RatePlace = { isTaken: false, nextMs: 1_000 };
+const UNAVAILABLE: RatePermit = { isAcquired: false, nextMs: 1_000 };
 
 /** The messages that wait for a permit, in arrival order. */
 interface WaitQueue {
@@ -65,14 +65,14 @@ export class RateLimiter {
 
   /**
    * Returns undefined if the message may run now. Otherwise returns the error to reject its delivery with, which
-   * carries `memory`. `hasWaited` is true if the message was rejected this way before.
+   * carries `localState`. `hasWaited` is true if the message was rejected this way before.
    */
   admit(
     message: Message,
     hasWaited: boolean,
-    memory: unknown,
+    localState: unknown,
   ): RedeliverAfter | undefined | Promise<RedeliverAfter | undefined> {
-    const request = { name: this.limit.by?.(message) ?? '', hasWaited, memory };
+    const request = { name: this.limit.by?.(message) ?? '', hasWaited, localState };
     if (!hasWaited && this.#queues.has(request.name)) return this.#postpone(request, undefined);
     const permit = this.dependencies.acquire(request.name);
     if (!isPromise(permit)) return this.#onPermit(request, permit);
@@ -97,7 +97,7 @@ export class RateLimiter {
     if (queue !== undefined) this.#wake(name, queue, 1);
   }
 
-  #onUnavailable(reason: unknown): RatePlace {
+  #onUnavailable(reason: unknown): RatePermit {
     const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
     this.#failure = `cannot acquire a global rate-limit permit: ${error}`;
     this.dependencies.logger.warn(
@@ -107,8 +107,8 @@ export class RateLimiter {
     return UNAVAILABLE;
   }
 
-  #onPermit(request: PermitRequest, { isTaken, nextMs }: RatePlace): RedeliverAfter | undefined {
-    if (!isTaken) return this.#postpone(request, nextMs);
+  #onPermit(request: PermitRequest, { isAcquired, nextMs }: RatePermit): RedeliverAfter | undefined {
+    if (!isAcquired) return this.#postpone(request, nextMs);
     const { name } = request;
     const queue = this.#queues.get(name);
     if (queue === undefined) return undefined;
@@ -118,9 +118,9 @@ export class RateLimiter {
   }
 
   /** `nextMs` is the time until the next permit, if it is known. */
-  #postpone({ name, hasWaited, memory }: PermitRequest, nextMs: number | undefined): RedeliverAfter {
+  #postpone({ name, hasWaited, localState }: PermitRequest, nextMs: number | undefined): RedeliverAfter {
     const until = (redeliver: () => void): Timer => this.#join(name, hasWaited, redeliver, nextMs);
-    return new RedeliverAfter(nextMs ?? this.limit.perMs, { memory, until });
+    return new RedeliverAfter(nextMs ?? this.limit.perMs, { localState, until });
   }
 
   #join(name: string, hasWaited: boolean, redeliver: () => void, nextMs: number | undefined): Timer {

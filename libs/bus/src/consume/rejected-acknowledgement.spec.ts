@@ -4,14 +4,14 @@ import { VirtualClock, nodeRandom } from '@trunkline/platform';
 import { Bus } from '../bus.js';
 import { text } from '../core/codec.js';
 import { queue } from '../core/contract.js';
-import type { Engine } from '../core/engine.js';
+import type { BusEngine } from '../core/engine.js';
 
 const Jobs = queue('jobs', text());
 /** More than the retry policy's attempts, and more than the crash limit. */
 const REJECTIONS = 8;
 
 /** Fails the commit after the handler has succeeded, as an unreachable broker does. */
-function rejectCommits(engine: Engine, rejections: number): void {
+function rejectCommits(engine: BusEngine, rejections: number): void {
   const subscribe = engine.subscribe.bind(engine);
   let left = rejections;
   engine.subscribe = (options, deliver) =>

@@ -1,6 +1,7 @@
 import { channelsOf, highChannel } from '../core/channels.js';
 import type { Codec } from '../core/codec.js';
 import type { Contract } from '../core/contract.js';
+import { lacksFeature } from '../core/deprecated-port/missing-features.js';
 import type { Delivery, DeliveryOrder, SubscriptionMode } from '../core/engine.js';
 import { TrunklineError, unsupportedFeature } from '../core/error.js';
 import type { BatchHandler, Batched, WorkOptions } from '../core/handler-options.js';
@@ -45,13 +46,13 @@ export type RetryingConsumerDependencies = ConsumerDependencies & PipelineDepend
 export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec: ConsumerDefinition): HandlerConsumer {
   const { kind, contract, codec, tombstones, mode, group, retry, options } = spec;
   const name = `${kind} ${contract.name}`;
-  const defaultOrder = deps.engine.features.orderedByKey ? 'key' : 'none';
+  const defaultOrder = !lacksFeature(deps.engine, 'orderedByKey') ? 'key' : 'none';
   const order = options.order ?? (options.transactional === true ? 'partition' : defaultOrder);
   checkOrderAndFrom(name, order, options.from ?? 'earliest');
   if (options.transactional === true) checkTransactional(name, order, spec);
-  if (order === 'key' && !deps.engine.features.orderedByKey)
+  if (order === 'key' && lacksFeature(deps.engine, 'orderedByKey'))
     throw unsupportedFeature(deps.engine, name, `order: 'key'`, 'orderedByKey');
-  if (options.from === 'earliest' && !deps.engine.features.replay)
+  if (options.from === 'earliest' && lacksFeature(deps.engine, 'replay'))
     throw unsupportedFeature(deps.engine, name, `from: 'earliest'`, 'replay');
   const deadLetters = new DeadLetterWriter(deps, group);
   const interceptors = [...(options.interceptors ?? []), ...dedupeInterceptors(deps, name, options)];

@@ -1,6 +1,6 @@
 import type { Clock, Logger, Random } from '@trunkline/kernel';
 import type { ClaimCheck } from './claims.js';
-import type { Engine } from './engine.js';
+import type { AnyEngine } from './deprecated-port/types.js';
 import type { Interceptor, SendInterceptor } from './interceptor.js';
 import type { LimitOptions } from './limits.js';
 import type { BusObserver } from './observer.js';
@@ -10,7 +10,7 @@ import type { RetryPolicy } from './retry.js';
 export interface BusOptions {
   /** The service name: its subscribers' group, its inbox's prefix and its `ce_source`. 1 to 150 of `[a-zA-Z0-9._-]`. */
   readonly service: string;
-  readonly engine: Engine;
+  readonly engine: AnyEngine;
   readonly clock: Clock;
   readonly random: Random;
   /** Also used by an engine that has no `logger` of its own. Default: no logging. */

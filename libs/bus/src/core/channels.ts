@@ -1,5 +1,5 @@
 import { type Contract, isCall } from './contract.js';
-import type { ChannelSpec, Engine } from './engine.js';
+import type { BusEngine, ChannelSpec } from './engine.js';
 import { TrunklineError } from './error.js';
 
 /** Tracks which channels exist, and which contract each name stands for in this process. */
@@ -8,7 +8,7 @@ export class Channels {
   readonly #ready = new Set<string>();
   readonly #creating = new Map<string, Promise<void>>();
 
-  constructor(readonly engine: Engine) {}
+  constructor(readonly engine: BusEngine) {}
 
   /** Registers a contract's name. Throws `MISUSE` if an incompatible contract already uses it. */
   claim(contract: Contract): void {

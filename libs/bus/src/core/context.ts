@@ -2,7 +2,8 @@ import { type Clock, type Logger, type Random, silentLogger } from '@trunkline/k
 import type { BusOptions } from './bus-options.js';
 import type { ClaimCheck } from './claims.js';
 import { channelName } from './contract.js';
-import type { Engine } from './engine.js';
+import { adaptEngine } from './deprecated-port/adapter.js';
+import type { BusEngine } from './engine.js';
 import { TrunklineError } from './error.js';
 import type { Interceptor, SendInterceptor } from './interceptor.js';
 import { type BusLimits, resolveLimits } from './limits.js';
@@ -13,7 +14,7 @@ import { type SharedChannels, sharedChannels } from './shared-channels.js';
 /** The ports and validated settings of one bus. Each component picks the ones that it uses. */
 export interface BusContext {
   readonly service: string;
-  readonly engine: Engine;
+  readonly engine: BusEngine;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -34,7 +35,8 @@ export interface BusContext {
 
 /** Validates the options and applies their defaults. Throws `MISUSE` for an invalid name, limit or retry policy. */
 export function createContext(options: BusOptions): BusContext {
-  const { engine, clock, random } = options;
+  const { clock, random } = options;
+  const engine = adaptEngine(options.engine);
   const instance = random.uuid();
   const idPrefix = `${instance}.`;
   let ids = 0;

@@ -1,4 +1,5 @@
 import type { Timer } from '@trunkline/kernel';
+import { localStateOf } from './deprecated-port/renamed-fields.js';
 import type { Failures } from './engine.js';
 import { TrunklineError } from './error.js';
 
@@ -9,7 +10,9 @@ import { TrunklineError } from './error.js';
  * Any other rejection gets the engine's own backoff.
  */
 export class RedeliverAfter extends Error {
-  /** Passed to the next delivery of the message as `memory`. */
+  /** Passed to the next delivery of the message as `localState`. */
+  readonly localState: unknown;
+  /** @deprecated Use {@link localState}. */
   readonly memory: unknown;
   /** See {@link RedeliverOptions.failures}. */
   readonly failures: Failures | undefined;
@@ -22,13 +25,17 @@ export class RedeliverAfter extends Error {
   ) {
     super(`redeliver in ${delayMs} ms`, options);
     this.name = 'RedeliverAfter';
-    this.memory = options?.memory;
+    this.localState = localStateOf(options ?? {});
+    this.memory = this.localState;
     this.failures = options?.failures;
     this.until = options?.until;
   }
 }
 
 export interface RedeliverOptions extends ErrorOptions {
+  /** Passed to the next delivery as `localState`, in this process only. */
+  readonly localState?: unknown;
+  /** @deprecated Use {@link localState}. */
   readonly memory?: unknown;
   /** Passed to the next delivery as `failures`, in another process too if the engine can. Default: unchanged. */
   readonly failures?: Failures;

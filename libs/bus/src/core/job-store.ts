@@ -9,7 +9,8 @@ import type {
   JobSettlement,
   JobStats,
 } from '@trunkline/jobs';
-import type { ChannelSpec, Delivery } from './engine.js';
+import type { ChannelSpec } from './port/channels.js';
+import type { Delivery } from './port/messages.js';
 
 /**
  * The capability of an engine whose server owns each job of a queue, from its record to its end.

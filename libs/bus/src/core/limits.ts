@@ -1,4 +1,4 @@
-import type { Engine } from './engine.js';
+import { type LimitingEngine, limitsOfEngine } from './deprecated-port/adapter.js';
 import { TrunklineError } from './error.js';
 
 /** The limits of a bus. Each name includes its unit. */
@@ -114,15 +114,13 @@ const UPPER_BOUNDS: BusLimits = {
   inboxRetentionMs: 604_800_000,
 };
 
-/** The engine properties that affect the limits. */
-type LimitingEngine = Pick<Engine, 'name' | 'messageBytesMax' | 'emptyGroupMs'>;
-
 /** Applies `options` over the defaults. Throws `MISUSE` with the limit's name, its value and the allowed range. */
 export function resolveLimits(options: LimitOptions | undefined, engine: LimitingEngine): BusLimits {
+  const { maxMessageBytes, emptyGroupMs } = limitsOfEngine(engine);
   const limits = {
     ...DEFAULT_BUS_LIMITS,
-    maxMessageBytes: Math.min(DEFAULT_BUS_LIMITS.maxMessageBytes, engine.messageBytesMax),
-    responderAbsenceMs: engine.emptyGroupMs ?? DEFAULT_BUS_LIMITS.responderAbsenceMs,
+    maxMessageBytes: Math.min(DEFAULT_BUS_LIMITS.maxMessageBytes, maxMessageBytes),
+    responderAbsenceMs: emptyGroupMs ?? DEFAULT_BUS_LIMITS.responderAbsenceMs,
   };
   for (const [given, value] of Object.entries(options ?? {})) {
     const name = currentName(given);
@@ -131,8 +129,8 @@ export function resolveLimits(options: LimitOptions | undefined, engine: Limitin
       const detail = `limits.${given} must be an integer from 1 to ${UPPER_BOUNDS[name]}, got ${value}`;
       throw new TrunklineError('MISUSE', detail);
     }
-    if (name === 'maxMessageBytes' && value > engine.messageBytesMax) {
-      const detail = `limits.${given} is ${value}, but the ${engine.name} engine accepts at most ${engine.messageBytesMax} bytes`;
+    if (name === 'maxMessageBytes' && value > maxMessageBytes) {
+      const detail = `limits.${given} is ${value}, but the ${engine.name} engine accepts at most ${maxMessageBytes} bytes`;
       throw new TrunklineError('MISUSE', `${detail}; lower it, or raise the engine's limit`);
     }
     limits[name] = value;

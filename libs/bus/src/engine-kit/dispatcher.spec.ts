@@ -143,19 +143,19 @@ describe('a partition dispatcher', () => {
     expect(partition.position).toBe(1);
   });
 
-  it('passes memory to the next attempt, but not to another assignment', async () => {
+  it('passes localState to the next attempt, but not to another assignment', async () => {
     const { dispatcher, clock, running } = setUp();
-    const memories = (): unknown[] => running.map((entry) => entry.delivery.memory);
+    const memories = (): unknown[] => running.map((entry) => entry.delivery.localState);
     const partition = dispatcher.assign('c', 0, 0);
     partition.offer(delivery(0));
-    running[0]!.reject(new RedeliverAfter(10, { memory: 'failed once' }));
+    running[0]!.reject(new RedeliverAfter(10, { localState: 'failed once' }));
     await nextTick();
     clock.advance(10);
     expect(memories()).toEqual(['failed once']);
     const late = running[0]!; // Still running when its partition is revoked and assigned again.
     partition.revoke();
     dispatcher.assign('c', 0, 0).offer(delivery(0));
-    late.reject(new RedeliverAfter(10, { memory: 'failed twice' }));
+    late.reject(new RedeliverAfter(10, { localState: 'failed twice' }));
     await nextTick();
     expect(memories()).toEqual([undefined]);
     running[0]!.reject(new Error('unexpected error'));

@@ -1,4 +1,5 @@
 import { type Clock, backoffDelayMs, invariant } from '@trunkline/kernel';
+import { localStateFields } from '../core/deprecated-port/renamed-fields.js';
 import { RedeliverAfter } from '../core/engine-errors.js';
 import type { Deliver, Delivery, DeliveryOrder } from '../core/engine.js';
 import { IdleWaiter, waitAtMost } from '../core/waiting.js';
@@ -331,7 +332,7 @@ export class PartitionDispatcher {
     return {
       attempt: isQueued ? attempt : attempt + 1,
       failures: requested?.failures ?? retry?.failures,
-      memory: requested === undefined ? retry?.memory : requested.memory,
+      localState: requested === undefined ? retry?.localState : requested.localState,
       dueMs: isQueued ? nowMs : nowMs + delayMs,
       isQueued,
       timer: undefined,
@@ -374,8 +375,8 @@ export class PartitionDispatcher {
 
 const PREFERRED_STARTS_MAX = 7;
 
-function redeliveryOf(first: Delivery, { attempt, failures, memory }: Retry): Delivery {
-  return { ...first, attempt, memory, ...(failures !== undefined && { failures }) };
+function redeliveryOf(first: Delivery, { attempt, failures, localState }: Retry): Delivery {
+  return { ...first, attempt, ...localStateFields(localState), ...(failures !== undefined && { failures }) };
 }
 
 /** A FIFO list of the messages that may start. */

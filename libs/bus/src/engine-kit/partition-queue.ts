@@ -29,8 +29,8 @@ export interface Entry {
 export interface Retry {
   readonly attempt: number;
   readonly failures: Failures | undefined;
-  /** See `Delivery.memory`. */
-  readonly memory: unknown;
+  /** See `Delivery.localState`. */
+  readonly localState: unknown;
   /** Milliseconds since the epoch. */
   readonly dueMs: number;
   /** It waits in a rate limiter's queue, not for a time. */
@@ -42,7 +42,7 @@ export interface Retry {
 const UNORDERED = -1;
 
 /**
- * The unfinished messages of one partition, linked by offset and by key. Finished messages between them take no memory.
+ * The unfinished messages of one partition, linked by offset and by key. Finished messages between them take no localState.
  * Timing and concurrency are the dispatcher's concern.
  */
 export class PartitionQueue {
@@ -213,7 +213,7 @@ export class PartitionQueue {
     const known = this.#inherited?.retryOf(offset);
     if (known === undefined) return undefined;
     const { attempt, dueMs, failures } = known;
-    return { attempt, dueMs, failures, memory: undefined, isQueued: false, timer: undefined };
+    return { attempt, dueMs, failures, localState: undefined, isQueued: false, timer: undefined };
   }
 
   /** Two keys with the same hash run one at a time. That reduces concurrency, but never breaks ordering. */

@@ -1,5 +1,6 @@
 import type { Clock } from '@trunkline/kernel';
-import type { Delivery, Engine, HistoryMode } from '../core/engine.js';
+import type { AnyEngine } from '../core/deprecated-port/types.js';
+import type { Delivery, HistoryMode } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 
 /** The number of messages fetched ahead of the reader. */
@@ -18,7 +19,7 @@ interface Offered {
  * subscription. Throws `ENGINE_UNAVAILABLE` if the engine is unreachable and delivers nothing for 30 seconds.
  */
 export async function* readHistory(
-  { engine, clock }: { readonly engine: Engine; readonly clock: Clock },
+  { engine, clock }: { readonly engine: AnyEngine; readonly clock: Clock },
   channel: string,
   mode: Omit<HistoryMode, 'kind'> = {},
   signal?: AbortSignal,

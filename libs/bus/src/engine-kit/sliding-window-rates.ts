@@ -1,4 +1,5 @@
-import type { GlobalRate, RatePlace } from '../core/engine.js';
+import type { RatePlace } from '../core/deprecated-port/types.js';
+import type { GlobalRate, RatePermit } from '../core/engine.js';
 
 /** The number of tracked names. Past it, the window of the least recently used name is reset. */
 const NAMES_MAX = 10_000;
@@ -14,17 +15,23 @@ export class SlidingWindowRates {
   readonly #windows = new Map<string, Window>();
 
   /** Acquires a permit if fewer than `count` were acquired in the last `perMs`. `nowMs` must never decrease. */
-  take({ group, name, count, perMs }: GlobalRate, nowMs: number): RatePlace {
+  acquire({ group, name, count, perMs }: GlobalRate, nowMs: number): RatePermit {
     const id = `${group}/${count}/${perMs}/${name}`;
     const window = this.#windows.get(id) ?? { timesMs: [], at: 0 };
     const remainingMs = (): number => Math.max(0, (window.timesMs[window.at] ?? -Infinity) + perMs - nowMs);
-    if (remainingMs() > 0) return { isTaken: false, nextMs: remainingMs() };
+    if (remainingMs() > 0) return { isAcquired: false, nextMs: remainingMs() };
     window.timesMs[window.at] = nowMs;
     window.at = (window.at + 1) % count;
     this.#windows.delete(id);
     this.#windows.set(id, window);
     const [oldest] = this.#windows.keys();
     if (this.#windows.size > NAMES_MAX && oldest !== undefined) this.#windows.delete(oldest);
-    return { isTaken: true, nextMs: remainingMs() };
+    return { isAcquired: true, nextMs: remainingMs() };
+  }
+
+  /** @deprecated Use {@link acquire}. */
+  take(rate: GlobalRate, nowMs: number): RatePlace {
+    const { isAcquired, nextMs } = this.acquire(rate, nowMs);
+    return { isTaken: isAcquired, nextMs };
   }
 }

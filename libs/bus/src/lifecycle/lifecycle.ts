@@ -77,7 +77,7 @@ export class Lifecycle implements HandlerControl {
   constructor(deps: LifecycleDependencies, components: ManagedComponents, connectInBackground: boolean) {
     this.#deps = deps;
     this.#components = components;
-    if (connectInBackground && deps.engine.canRetryStart === true) this.#background = new BackgroundStart(deps);
+    if (connectInBackground && deps.engine.capabilities.retriableStart) this.#background = new BackgroundStart(deps);
   }
 
   get state(): BusHealth['state'] {
@@ -104,7 +104,7 @@ export class Lifecycle implements HandlerControl {
   async release(): Promise<void> {
     const held = this.#held;
     if (held === undefined) return;
-    if (this.#deps.engine.negotiatesTransactions !== true) this.#checkTransactions();
+    if (this.#deps.engine.capabilities.negotiates !== true) this.#checkTransactions();
     this.#held = undefined;
     held.release();
     const consuming = this.#allReady();
@@ -113,7 +113,7 @@ export class Lifecycle implements HandlerControl {
   }
 
   async stop(deadlineMs: number): Promise<void> {
-    this.#deps.engine.shutdownStarted?.();
+    this.#deps.engine.capabilities.shutdownStarted?.();
     const handlers = [...this.#components.consumers.values()].filter(({ spec }) => spec.isTable !== true);
     const { discovery } = this.#components;
     await Promise.allSettled([...handlers, ...discovery.subscribers].map((each) => each.close(deadlineMs)));
@@ -160,7 +160,7 @@ export class Lifecycle implements HandlerControl {
     this.#state = 'starting';
     if (this.#background === undefined) return await this.#connectAndBind();
     try {
-      if (this.#deps.engine.negotiatesTransactions !== true) this.#checkTransactions();
+      if (this.#deps.engine.capabilities.negotiates !== true) this.#checkTransactions();
     } catch (reason) {
       this.#state = 'failed';
       this.#background.watch(Promise.reject(reason));
@@ -267,7 +267,7 @@ export class Lifecycle implements HandlerControl {
     this.#background?.stop();
     await this.#started.catch(() => {});
     await this.#background?.settled;
-    this.#deps.engine.shutdownStarted?.();
+    this.#deps.engine.capabilities.shutdownStarted?.();
     try {
       await this.#drain(deadlineMs);
     } finally {

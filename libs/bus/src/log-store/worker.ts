@@ -35,7 +35,7 @@ export function createWorker(
     handler,
     options,
     tracker,
-    ...(!deps.engine.features.nativeDelay && {
+    ...(!deps.engine.capabilities.nativeDelay && {
       divert: (delivery, consumer) => delayIfEarly(deps, delivery, consumer),
     }),
     prepare: () => {

@@ -18,7 +18,8 @@ interface InboxWriter {
 export function planResources(sources: UseSources, options: PlanOptions): ResourcePlan {
   const { service, engine } = sources;
   const { peers = [], brokerType = 'kafka' } = options;
-  if (engine.plan === undefined) {
+  const plan = engine.capabilities.admin?.plan;
+  if (plan === undefined) {
     throw new TrunklineError(
       'UNSUPPORTED',
       `plan: the ${engine.name} engine has no topics or ACLs to plan; use kafka()`,
@@ -42,8 +43,8 @@ export function planResources(sources: UseSources, options: PlanOptions): Resour
   const optional = optionalUsesOf(sources);
   return {
     service,
-    ...engine.plan([...usesOf(sources), ...replies], { brokerType }),
-    ...(optional.length > 0 && { optional: engine.plan(optional, { brokerType }) }),
+    ...plan([...usesOf(sources), ...replies], { brokerType }),
+    ...(optional.length > 0 && { optional: plan(optional, { brokerType }) }),
     warnings: [...new Set(warnings)],
   };
 }

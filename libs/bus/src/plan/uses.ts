@@ -45,7 +45,7 @@ export function optionalUsesOf({ telemetry, shared }: UseSources): ResourceUse[]
  * one error names every missing channel, including those that are otherwise created on first use.
  */
 export function channelsAtStart(sources: UseSources): ChannelSpec[] {
-  if (sources.engine.createsChannels !== false) return sources.declarations.sends.flatMap(channelsOf);
+  if (sources.engine.capabilities.createsChannels) return sources.declarations.sends.flatMap(channelsOf);
   return usesOf(sources).flatMap((use) => ('spec' in use ? [use.spec] : []));
 }
 
@@ -112,7 +112,7 @@ function jobStateUses(by: string, contract: Contract): ResourceUse[] {
 }
 
 function delayLogsOf({ engine, delays }: UseSources, queue: Contract): ChannelSpec[] {
-  if (engine.features.nativeDelay) return [];
+  if (engine.capabilities.nativeDelay) return [];
   return channelsOf(queue).map(({ channel }) => delayLogSpec(delays.logOf(channel)));
 }
 

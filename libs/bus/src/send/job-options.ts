@@ -1,7 +1,7 @@
 import { type Clock, utf8 } from '@trunkline/kernel';
 import { highChannel } from '../core/channels.js';
 import { type Queue, isTracked } from '../core/contract.js';
-import type { Dedupe, Engine } from '../core/engine.js';
+import type { BusEngine, Dedupe } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { HEADER } from '../core/headers.js';
 import { typeName, wrongType } from '../core/input-types.js';
@@ -94,14 +94,14 @@ export function addJobHeaders(
 }
 
 /** Throws `MISUSE` for an invalid window, and `UNSUPPORTED` if the engine cannot deduplicate. */
-export function dedupeOf(name: string, { dedupeId, dedupeMs }: EnqueueOptions, engine: Engine): Dedupe | undefined {
+export function dedupeOf(name: string, { dedupeId, dedupeMs }: EnqueueOptions, engine: BusEngine): Dedupe | undefined {
   if (dedupeMs === undefined) return undefined;
   if (dedupeId === undefined) throw new TrunklineError('MISUSE', `${name}: dedupeMs needs a dedupeId`);
   if (!(Number.isInteger(dedupeMs) && dedupeMs >= 1 && dedupeMs <= DELAY_MS_MAX)) {
     const detail = `${name}: dedupeMs must be an integer from 1 to ${DELAY_MS_MAX} (366 days), got ${dedupeMs}`;
     throw new TrunklineError('MISUSE', detail);
   }
-  if (!engine.features.dedupes) {
+  if (!engine.capabilities.dedupes) {
     const detail = `${name}: dedupeMs needs the dedupes feature, which the ${engine.name} engine lacks; use the worker option idempotent instead`;
     throw new TrunklineError('UNSUPPORTED', detail);
   }

@@ -1,6 +1,6 @@
 import { soon } from '@trunkline/kernel';
 import { PublishFailed } from '../core/engine-errors.js';
-import type { Engine, OutgoingMessage } from '../core/engine.js';
+import type { BusEngine, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError, releaseStackFrames, tooLarge } from '../core/error.js';
 import type { BusLimits } from '../core/limits.js';
 import { IdleWaiter } from '../core/waiting.js';
@@ -25,10 +25,10 @@ export class SendBatcher {
   #pendingBytes = 0;
   readonly #empty = new IdleWaiter(() => this.#pending === 0);
 
-  readonly #engine: Pick<Engine, 'publish'>;
+  readonly #engine: Pick<BusEngine, 'publish'>;
   readonly #limits: BatcherLimits;
 
-  constructor(engine: Pick<Engine, 'publish'>, limits: BatcherLimits) {
+  constructor(engine: Pick<BusEngine, 'publish'>, limits: BatcherLimits) {
     this.#engine = engine;
     this.#limits = limits;
   }

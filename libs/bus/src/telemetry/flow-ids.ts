@@ -1,5 +1,5 @@
 import type { AsyncContext } from '@trunkline/kernel';
-import type { Deliver, Engine, OutgoingMessage } from '../core/engine.js';
+import type { Deliver, EngineCapabilities, OutgoingMessage } from '../core/engine.js';
 import { HEADER, idHeader } from '../core/headers.js';
 import type { BusLimits } from '../core/limits.js';
 import { type Identified, idOf } from '../core/message-ids.js';
@@ -21,7 +21,7 @@ export class FlowIds {
   readonly #handling: AsyncContext | undefined;
 
   constructor(
-    { runtime }: Pick<Engine, 'runtime'>,
+    { runtime }: Pick<EngineCapabilities, 'runtime'>,
     private readonly limits: Pick<BusLimits, 'maxHeaders' | 'maxHeaderBytes'>,
     readonly isEnabled: boolean,
   ) {

@@ -31,7 +31,7 @@ export class TelemetryWriter {
     private readonly spec: ChannelSpec,
     private readonly option: string,
   ) {
-    this.maxRecordBytes = Math.min(MAX_RECORD_BYTES, deps.engine.messageBytesMax);
+    this.maxRecordBytes = Math.min(MAX_RECORD_BYTES, deps.engine.capabilities.maxMessageBytes);
   }
 
   /** False while a write is pending, and for some minutes after the engine has rejected one. */

@@ -3,6 +3,7 @@ import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { SharedLimits } from '../consume/handler-limits.js';
 import type { Handler } from '../consume/intercepted-handler.js';
 import type { Topic } from '../core/contract.js';
+import { lacksFeature } from '../core/deprecated-port/missing-features.js';
 import { TrunklineError } from '../core/error.js';
 import type { Batched, RegisteredHandler, SubscribeOptions } from '../core/handler-options.js';
 import { fnv1a } from '../engine-kit/partition-queue.js';
@@ -98,7 +99,7 @@ export class Subscriptions {
   #subscribeToPattern(pattern: TopicPattern<unknown>, handler: Handler, options: Options): SubscriberSet {
     const { engine, service, logger } = this.deps;
     const name = nameOf(pattern, options);
-    if (engine.listChannels === undefined) {
+    if (engine.capabilities.listChannels === undefined) {
       const detail = `the ${engine.name} engine cannot list its topics; subscribe to a list of topics instead`;
       throw new TrunklineError('UNSUPPORTED', `${name}: ${detail}`);
     }
@@ -112,7 +113,7 @@ export class Subscriptions {
     const subscribeTo: SubscribeTo = (topic, isNew) => {
       if (this.registry.has(nameOf(topic, options))) return undefined;
       // Every message of a new topic was published after the subscription started, including those before the listing.
-      const own: Options = isNew && engine.features.replay ? { ...options, from: 'earliest' } : options;
+      const own: Options = isNew && !lacksFeature(engine, 'replay') ? { ...options, from: 'earliest' } : options;
       const create = (): HandlerConsumer => createSubscriber(this.deps, topic, handler, own, limits);
       return this.registry.register(nameOf(topic, options), ADVICE, create);
     };

@@ -3,6 +3,7 @@ import { type ConsumerDependencies, HandlerConsumer } from '../consume/handler-c
 import { channelsOf } from '../core/channels.js';
 import type { Topic } from '../core/contract.js';
 import { type DecoderSettings, decodePayload } from '../core/decoding.js';
+import { lacksFeature } from '../core/deprecated-port/missing-features.js';
 import type { Delivery } from '../core/engine.js';
 import { TrunklineError, isStoreUnavailable, unsupportedFeature } from '../core/error.js';
 import type { RegisteredHandler } from '../core/handler-options.js';
@@ -46,7 +47,8 @@ export class Table<T> {
     options: TableOptions,
   ) {
     const { name } = topic;
-    if (!deps.engine.features.replay) throw unsupportedFeature(deps.engine, `table ${name}`, 'a table', 'replay');
+    if (lacksFeature(deps.engine, 'replay'))
+      throw unsupportedFeature(deps.engine, `table ${name}`, 'a table', 'replay');
     this.#maxKeys = options.maxKeys ?? options.keysMax ?? 1_000_000;
     const channels = channelsOf(topic);
     const mode = { kind: 'broadcast' } as const;

@@ -63,7 +63,9 @@ export class TopicDiscovery {
     const isCurrent = (): boolean => listing === this.#latestListing && this.#state === 'running';
     const waiting = this.subscribers;
     try {
-      const topics = applicationTopics(await this.deps.engine.listChannels!()).filter((name) => this.#isTopic(name));
+      const topics = applicationTopics(await this.deps.engine.capabilities.listChannels!()).filter((name) =>
+        this.#isTopic(name),
+      );
       if (this.#state !== 'running') return;
       for (const subscriber of waiting) if (!subscriber.isClosed) subscriber.update(topics);
     } catch (reason) {

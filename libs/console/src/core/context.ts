@@ -1,5 +1,5 @@
 import type { Bus } from '@trunkline/bus';
-import type { Engine } from '@trunkline/bus/engine';
+import type { AdaptedEngine } from '@trunkline/bus/engine';
 import type { KafkaClient } from '@trunkline/client';
 import type { Clock, Logger } from '@trunkline/kernel';
 
@@ -8,7 +8,7 @@ export interface ConsoleContext {
   /** A started bus. In a Nest app it is the app's own, so the console must not register handlers on it. */
   readonly bus: Bus;
   /** The engine of `bus`. */
-  readonly engine: Engine;
+  readonly engine: AdaptedEngine;
   /** The engine's client, if it speaks the Kafka protocol. */
   readonly kafka: KafkaClient | undefined;
   readonly sharedTopicPrefix: string;

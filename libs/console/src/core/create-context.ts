@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { Bus } from '@trunkline/bus';
-import type { Engine } from '@trunkline/bus/engine';
+import { type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
 import { KafkaClient } from '@trunkline/client';
 import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
@@ -9,7 +9,7 @@ import type { ConsoleContext } from './context.js';
 /** The bus that a console shows. Closing the console does not close it. */
 export interface ConsoleSource {
   readonly bus: Bus;
-  readonly engine: Engine;
+  readonly engine: AnyEngine;
   readonly sharedTopicPrefix?: string | undefined;
   readonly logger?: Logger | undefined;
   readonly clock?: Clock | undefined;
@@ -20,7 +20,7 @@ export function createContext(source: ConsoleSource, signal: AbortSignal): Conso
   setMaxListeners(0, signal); // Every open request listens to it.
   return {
     bus,
-    engine,
+    engine: adaptEngine(engine),
     sharedTopicPrefix,
     logger,
     clock,

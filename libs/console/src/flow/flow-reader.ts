@@ -87,7 +87,7 @@ export class FlowReader {
     if (!this.#hasOriginal(rootId)) {
       this.#gaps.push('The first message of this flow was not found. It may have expired.');
     }
-    if (this.context.engine.features.nativeDelay) {
+    if (this.context.engine.capabilities.nativeDelay) {
       this.#gaps.push(`On the ${this.context.engine.name} engine, a delayed job appears only once it is due.`);
     }
     this.#phase = 'done';
@@ -214,7 +214,7 @@ export class FlowReader {
   #notFound(): HttpError {
     const unread = [...this.#unread.values()].map(({ channel, reason }) => `Cannot read ${channel}: ${reason}.`);
     const reasons = [...this.#gaps, ...unread.slice(0, 3)];
-    const delayed = this.context.engine.features.nativeDelay ? ', or be a delayed job that is not due yet' : '';
+    const delayed = this.context.engine.capabilities.nativeDelay ? ', or be a delayed job that is not due yet' : '';
     const detail = reasons.join(' ') || `It may have expired${delayed}.`;
     return new HttpError(404, `No message with the id ${this.request.id} was found. ${detail}`);
   }

@@ -18,10 +18,10 @@ export class EngineSource implements Source {
 
   async state(): Promise<ClusterState> {
     const { engine, clock } = this.context;
-    if (engine.inspect === undefined) {
+    if (engine.capabilities.admin?.inspect === undefined) {
       throw new HttpError(501, `the ${engine.name} engine cannot list its channels and groups`);
     }
-    const channels = await engine.inspect();
+    const channels = await engine.capabilities.admin.inspect();
     const groups = groupsOf(channels);
     const internal = busTopics(
       channels.map(({ channel }) => channel),
@@ -34,7 +34,13 @@ export class EngineSource implements Source {
       topics.set(name, { name, isInternal: internal.has(name), isWork, partitions });
       if (own !== undefined) delayed.set(name, own);
     }
-    return { takenAtMs: clock.nowMs(), brokers: [], topics, groups, ...(engine.features.nativeDelay && { delayed }) };
+    return {
+      takenAtMs: clock.nowMs(),
+      brokers: [],
+      topics,
+      groups,
+      ...(engine.capabilities.nativeDelay && { delayed }),
+    };
   }
 
   async withOffsets(topics: readonly TopicView[]): Promise<readonly TopicView[]> {

@@ -83,7 +83,10 @@ export class Inventory {
   /** The stored offsets of one channel, from `sinceMs` on, without the cache. Empty if the channel does not exist. */
   async currentRanges(channel: string, sinceMs?: number): Promise<LogRange[]> {
     if (!CHANNEL_NAME.test(channel)) return [];
-    const ranges = await this.context.engine.offsetRanges?.(channel, sinceMs === undefined ? {} : { sinceMs });
+    const ranges = await this.context.engine.capabilities.admin?.offsetRanges?.(
+      channel,
+      sinceMs === undefined ? {} : { sinceMs },
+    );
     return (ranges ?? []).map((range) => ({ channel, ...range }));
   }
 

@@ -102,7 +102,9 @@ export class QueueStatistics {
     });
     const counts = await Promise.allSettled(
       inexact.slice(0, EXACT_COUNTS_MAX).map(async (name) => {
-        const lags = channelsOf(state, name).map((channel) => this.context.engine.lag(channel, `${name}.workers`));
+        const lags = channelsOf(state, name).map((channel) =>
+          this.context.engine.capabilities.lag!(channel, `${name}.workers`),
+        );
         return [name, sum(await Promise.all(lags))] as const;
       }),
     );

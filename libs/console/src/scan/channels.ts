@@ -1,4 +1,4 @@
-import type { Engine, PartitionRange, TimeRange } from '@trunkline/bus/engine';
+import type { BusEngine, PartitionRange, TimeRange } from '@trunkline/bus/engine';
 import { asError } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
 import type { UnreadChannel } from './api-types.js';
@@ -16,9 +16,9 @@ export interface ChannelList {
 }
 
 /** The existing channels, sorted by name. */
-export async function listChannels(engine: Engine): Promise<ChannelList> {
-  if (engine.listChannels === undefined) throw unsupported(engine);
-  const names = new Set((await engine.listChannels()).map(({ channel }) => channel).toSorted());
+export async function listChannels(engine: BusEngine): Promise<ChannelList> {
+  if (engine.capabilities.listChannels === undefined) throw unsupported(engine);
+  const names = new Set((await engine.capabilities.listChannels()).map(({ channel }) => channel).toSorted());
   const isInternal = (name: string): boolean =>
     STATE_CHANNEL.test(name) || (name.endsWith('.control') && names.has(name.slice(0, -'.control'.length)));
   return { messages: [...names].filter((name) => !isInternal(name)), internal: [...names].filter(isInternal) };
@@ -26,7 +26,7 @@ export async function listChannels(engine: Engine): Promise<ChannelList> {
 
 /** The partitions of one channel. Responds with 404 if it does not exist. */
 export async function requireChannel(
-  engine: Engine,
+  engine: BusEngine,
   channel: string,
   times: TimeRange = {},
 ): Promise<readonly ChannelRange[]> {
@@ -43,12 +43,12 @@ export interface ScanPlan {
 
 /** Looks up what a scan of these channels has to read. Those not reached when `signal` aborts count as unread. */
 export async function planScan(
-  engine: Engine,
+  engine: BusEngine,
   channels: readonly string[],
   times: TimeRange,
   signal: AbortSignal,
 ): Promise<ScanPlan> {
-  if (engine.offsetRanges === undefined) throw unsupported(engine);
+  if (engine.capabilities.admin?.offsetRanges === undefined) throw unsupported(engine);
   const ranges: ChannelRange[] = [];
   const unread: UnreadChannel[] = [];
   const queue = channels.values();
@@ -67,11 +67,11 @@ export async function planScan(
   return { ranges, unread };
 }
 
-function offsetRanges(engine: Engine, channel: string, times: TimeRange): Promise<readonly PartitionRange[]> {
-  if (engine.offsetRanges === undefined) throw unsupported(engine);
-  return engine.offsetRanges(channel, times);
+function offsetRanges(engine: BusEngine, channel: string, times: TimeRange): Promise<readonly PartitionRange[]> {
+  if (engine.capabilities.admin?.offsetRanges === undefined) throw unsupported(engine);
+  return engine.capabilities.admin.offsetRanges(channel, times);
 }
 
-function unsupported({ name }: Engine): HttpError {
+function unsupported({ name }: BusEngine): HttpError {
   return new HttpError(501, `The ${name} engine cannot list its channels and offsets, so it cannot be searched.`);
 }

@@ -1,4 +1,4 @@
-import type { Delivery, Engine } from '@trunkline/bus/engine';
+import type { BusEngine, Delivery } from '@trunkline/bus/engine';
 import { type Clock, sleep } from '@trunkline/kernel';
 import { messageBytes } from '../payloads/bytes-view.js';
 import type { StoredMessage } from '../payloads/decoder.js';
@@ -18,7 +18,7 @@ export class EngineWindowReader implements WindowReader {
   readonly #slicer = new TimeSlicer();
 
   constructor(
-    private readonly engine: Engine,
+    private readonly engine: BusEngine,
     private readonly clock: Clock,
   ) {}
 

@@ -1,9 +1,7 @@
 import { Bus, type SendInterceptor } from '@trunkline/bus';
-import type { Engine } from '@trunkline/bus/engine';
+import { type BusEngine, wrapEngine } from '@trunkline/bus/engine';
 import { nodeRandom } from '@trunkline/platform';
 import type { ConsoleContext } from '../core/context.js';
-
-const LIFECYCLE_METHODS = new Set<string | symbol>(['start', 'shutdownStarted', 'close']);
 
 /**
  * Runs `use` with a bus of its own on the console's engine. A bus remembers and announces every contract that it sends
@@ -33,12 +31,8 @@ export async function withSendingBus<T>(
 }
 
 /** A bus starts and closes its engine. This view of a running engine ignores both. */
-function borrow(engine: Engine): Engine {
-  return new Proxy(engine, {
-    get(target, name): unknown {
-      if (LIFECYCLE_METHODS.has(name)) return () => Promise.resolve();
-      const member: unknown = Reflect.get(target, name);
-      return typeof member === 'function' ? member.bind(target) : member;
-    },
-  });
+function borrow(engine: BusEngine): BusEngine {
+  const ignore = (): Promise<void> => Promise.resolve();
+  const { shutdownStarted: _shutdownStarted, ...capabilities } = engine.capabilities;
+  return wrapEngine(engine, { capabilities, start: ignore, close: ignore });
 }

@@ -1,4 +1,4 @@
-import { type Delivery, type Subscription, readHistory, sharedChannels } from '@trunkline/bus/engine';
+import { type Delivery, type Subscription, lacksFeature, readHistory, sharedChannels } from '@trunkline/bus/engine';
 import { asError, backoffDelayMs, sleep } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { DirectoryStatus } from './api-types.js';
@@ -55,9 +55,10 @@ export class AnnouncementReader {
 
   async #exists(): Promise<boolean> {
     const { engine } = this.context;
-    if (engine.partitionCount !== undefined) return (await engine.partitionCount(this.#channel)) > 0;
-    if (engine.listChannels === undefined) throw new Error(`the engine ${engine.name} cannot list its channels`);
-    return (await engine.listChannels()).some(({ channel }) => channel === this.#channel);
+    const { partitionCount, listChannels } = engine.capabilities;
+    if (partitionCount !== undefined) return (await partitionCount(this.#channel)) > 0;
+    if (listChannels === undefined) throw new Error(`the engine ${engine.name} cannot list its channels`);
+    return (await listChannels()).some(({ channel }) => channel === this.#channel);
   }
 
   async #follow(caughtUp: () => void): Promise<void> {
@@ -84,7 +85,7 @@ export class AnnouncementReader {
 
   async #readHistory(): Promise<void> {
     const { engine, clock, signal } = this.context;
-    if (!engine.features.replay) return;
+    if (lacksFeature(engine, 'replay')) return;
     const since = { timeMs: Math.max(0, clock.nowMs() - HISTORY_MS) };
     for await (const delivery of readHistory(this.context, this.#channel, { since }, signal)) {
       this.#deliver(delivery, false);

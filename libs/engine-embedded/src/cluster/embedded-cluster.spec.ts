@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import type { Delivery, Engine } from '@trunkline/bus/engine';
+import type { BusEngine, Delivery } from '@trunkline/bus/engine';
 import { kafka } from '@trunkline/engine-kafka';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { freePorts } from '@trunkline/testing';
@@ -14,7 +14,7 @@ import { EmbeddedCluster } from './embedded-cluster.js';
 const message = (value: string) => ({ channel: 'jobs', value: utf8(value), headers: new Map() });
 
 /** Reads `count` messages of `jobs` from its start. */
-async function read(engine: Engine, group: string, count: number): Promise<readonly string[]> {
+async function read(engine: BusEngine, group: string, count: number): Promise<readonly string[]> {
   const values: string[] = [];
   let done = (): void => {};
   const all = new Promise<void>((resolve) => (done = resolve));
@@ -47,7 +47,7 @@ const newDir = async (): Promise<string> => {
   return dir;
 };
 const startThree = async (): Promise<EmbeddedCluster> => open(await EmbeddedCluster.start({ nodes: 3, memory: true }));
-const startEngine = async (cluster: EmbeddedCluster): Promise<Engine> => {
+const startEngine = async (cluster: EmbeddedCluster): Promise<BusEngine> => {
   const engine = open(cluster.engine());
   await engine.start();
   await engine.ensure([{ channel: 'jobs', partitions: 1 }]);

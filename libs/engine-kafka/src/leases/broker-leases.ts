@@ -111,7 +111,7 @@ export class BrokerLeases implements LeaseMember<BrokerLease> {
         // A lease that expired only here is still held, so the broker would not count it.
         const isRetry = settlement.kind === 'retry';
         const { attempt, failures } = isRetry ? settlement : delivery;
-        const deaths = isRetry ? 0 : (delivery.deaths ?? 0) + 1;
+        const deaths = isRetry ? 0 : (delivery.crashes ?? 0) + 1;
         const state = encodeJobState({ attempt, failures, deaths });
         this.#consumer.release(record, { delayMs: isRetry ? Math.ceil(settlement.delayMs) : 0, state });
       }

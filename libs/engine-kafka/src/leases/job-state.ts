@@ -1,11 +1,11 @@
-import type { Delivery, Failures } from '@trunkline/bus/engine';
+import { type Delivery, type Failures, crashFields } from '@trunkline/bus/engine';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 
 /** What a leased job keeps between deliveries. Our broker stores it with the record; on Kafka it is a header. */
 export interface JobState {
   readonly attempt: number;
   readonly failures?: Failures | undefined;
-  /** The crash count when the state was written. Leases that are lost later add to it. */
+  /** The crash count when the state was written. Leases that are lost later add to it. The name is stored. */
   readonly deaths: number;
   /** For a copy: when it may start, in milliseconds since the epoch. */
   readonly dueMs?: number;
@@ -35,7 +35,12 @@ export function decodeJobState(bytes: Uint8Array | null | undefined): JobState {
   }
 }
 
-/** `deaths` is the job's current crash count. */
-export function withJobState(delivery: Delivery, { attempt, failures }: JobState, deaths: number): Delivery {
-  return { ...delivery, attempt, ...(failures !== undefined && { failures }), ...(deaths > 0 && { deaths }) };
+/** `crashes` is the job's current crash count. */
+export function withJobState(delivery: Delivery, { attempt, failures }: JobState, crashes: number): Delivery {
+  return {
+    ...delivery,
+    attempt,
+    ...(failures !== undefined && { failures }),
+    ...(crashes > 0 && crashFields(crashes)),
+  };
 }

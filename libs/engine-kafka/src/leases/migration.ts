@@ -55,17 +55,17 @@ export async function importProgress(cluster: Cluster, admin: Admin, groupId: st
 /** Translates a commit and its metadata. If its owner crashed, the started messages count that crash. */
 export function leaseStartOf(partition: number, offset: number, metadata: string): LeaseStart {
   const { finished, retries } = decodeProgress(offset, metadata);
-  const { deaths } = countCrashes(decodeCrashRecord(metadata), '');
+  const { crashes } = countCrashes(decodeCrashRecord(metadata), '');
   const retryAt = new Map(retries.map((retry) => [retry.offset, retry]));
   const isOpen = (at: number): boolean => at >= offset && !finished.some(({ from, until }) => from <= at && at < until);
-  const open = [...new Set([...retryAt.keys(), ...deaths.keys()])].filter(isOpen).sort((left, right) => left - right);
+  const open = [...new Set([...retryAt.keys(), ...crashes.keys()])].filter(isOpen).sort((left, right) => left - right);
   return {
     partition,
     startOffset: offset,
     finished: finished.filter(({ from, until }) => from < until).map(({ from, until }) => [from, until - 1]),
     pending: open.map((at) => {
       const { attempt = 1, failures, dueMs = 0 } = retryAt.get(at) ?? {};
-      return { offset: at, dueMs, state: encodeJobState({ attempt, failures, deaths: deaths.get(at) ?? 0 }) };
+      return { offset: at, dueMs, state: encodeJobState({ attempt, failures, deaths: crashes.get(at) ?? 0 }) };
     }),
   };
 }

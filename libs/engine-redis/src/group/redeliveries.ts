@@ -1,4 +1,10 @@
-import type { AssignedPartition, Delivery, DeliveryOrder, Progress } from '@trunkline/bus/engine';
+import {
+  type AssignedPartition,
+  type Delivery,
+  type DeliveryOrder,
+  type Progress,
+  crashFields,
+} from '@trunkline/bus/engine';
 import type { Logger } from '@trunkline/kernel';
 import type { LeaseLoss, Acquired } from './lease.js';
 import { partitionName } from '../context.js';
@@ -48,7 +54,7 @@ export class Redeliveries {
       `group ${this.group}: delivering ${name} offset ${delivery.offset} as attempt ${attempt}: ${cause}; ` +
         'later unfinished messages are redelivered too, with their attempt unchanged',
     );
-    return { ...delivery, attempt, ...(takeovers > 0 && { deaths: takeovers }) };
+    return { ...delivery, attempt, ...(takeovers > 0 && crashFields(takeovers)) };
   }
 
   #countAt(name: string, position: number): number {

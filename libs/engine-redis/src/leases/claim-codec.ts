@@ -1,4 +1,4 @@
-import type { Delivery, Lease, Settlement } from '@trunkline/bus/engine';
+import { type Delivery, type Lease, type Settlement, crashFields } from '@trunkline/bus/engine';
 import { readDelivery } from '../delivery.js';
 import { ValueReader } from '../value-reader.js';
 import type { BatchOffer } from './pushed-jobs.js';
@@ -29,7 +29,7 @@ export type ClaimReply = readonly [
   cursorMs: number,
 ];
 
-type RetryRecord = readonly [attempt: number, deaths: number, dueMs: number, failures?: number, firstMs?: number];
+type RetryRecord = readonly [attempt: number, crashes: number, dueMs: number, failures?: number, firstMs?: number];
 
 export function decodeLeases(
   channel: string,
@@ -59,8 +59,13 @@ export function decodeLeases(
   return leases;
 }
 
-function withRecord(delivery: Delivery, [attempt, deaths, , count, firstMs = 0]: RetryRecord): Delivery {
-  return { ...delivery, attempt, deaths, ...(count !== undefined && { failures: { count, firstMs } }) };
+function withRecord(delivery: Delivery, [attempt, crashes, , count, firstMs = 0]: RetryRecord): Delivery {
+  return {
+    ...delivery,
+    attempt,
+    ...crashFields(crashes),
+    ...(count !== undefined && { failures: { count, firstMs } }),
+  };
 }
 
 /** The argument of `SETTLE_JOBS`. */

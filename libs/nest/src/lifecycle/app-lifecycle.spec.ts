@@ -215,10 +215,14 @@ describe('a start-up hook', () => {
 
   it('does not make the process join the group of a worker', async () => {
     const engine = memory();
-    await inHook('onApplicationBootstrap', async () => expect(await engine.members('jobs', 'jobs.workers')).toBe(0), {
-      engine,
-    });
-    expect(await engine.members('jobs', 'jobs.workers')).toBe(1);
+    await inHook(
+      'onApplicationBootstrap',
+      async () => expect(await engine.capabilities.members!.count('jobs', 'jobs.workers')).toBe(0),
+      {
+        engine,
+      },
+    );
+    expect(await engine.capabilities.members!.count('jobs', 'jobs.workers')).toBe(1);
   });
 
   it('is followed by a failed start-up and a closed engine if a handler cannot subscribe', async () => {

@@ -9,7 +9,7 @@ import { MemoryEngine, MemoryStore, memory } from '@trunkline/engine-memory';
 import { until } from '@trunkline/testing';
 import {
   Bus,
-  type Engine,
+  type BusEngine,
   type Interceptor,
   Respond,
   Subscribe,
@@ -52,7 +52,7 @@ class Handlers {
   }
 }
 
-async function start(engine: Engine, ...providers: Provider[]): Promise<Bus> {
+async function start(engine: BusEngine, ...providers: Provider[]): Promise<Bus> {
   seen = [];
   const imports = [TrunklineModule.forRoot({ service: 'shop', engine })];
   app = await Test.createTestingModule({ imports, providers: [Handlers, ...providers] }).compile();

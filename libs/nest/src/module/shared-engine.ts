@@ -1,12 +1,19 @@
-import { type Engine, TrunklineError } from '@trunkline/bus';
-import { engineLogger } from '@trunkline/bus/engine';
+import { TrunklineError } from '@trunkline/bus';
+import {
+  type AdaptedEngine,
+  type AnyEngine,
+  adaptEngine,
+  engineLogger,
+  lacksFeature,
+  wrapEngine,
+} from '@trunkline/bus/engine';
 import { nodeRuntime, withIsolatedContext } from '@trunkline/platform';
 import { nestLogger } from './nest-logger.js';
 
 /** The number of users that have started each engine and not yet closed it. */
-const users = new WeakMap<Engine, number>();
+const users = new WeakMap<AnyEngine, number>();
 /** Engines that their last user has closed. */
-const closed = new WeakSet<Engine>();
+const closed = new WeakSet<AnyEngine>();
 
 /**
  * Returns a reference-counted view of an engine for one of its users in a process: a bus, a `TrunklineServer` or a
@@ -16,7 +23,9 @@ const closed = new WeakSet<Engine>();
  * The engine logs through the logger of the user that starts it, or through Nest's if that user passes none. Each
  * delivery gets a clean async context, so the view has a `runtime` even if the engine has none.
  */
-export function sharedEngine(engine: Engine): Engine {
+export function sharedEngine(engine: AnyEngine): AdaptedEngine {
+  const adapted = adaptEngine(engine);
+  const isolates = adapted.capabilities.runtime !== undefined && !lacksFeature(adapted, 'isolatesDeliveries');
   let isCounted = false;
   const count = (delta: 1 | -1): number => {
     isCounted = delta === 1;
@@ -24,7 +33,10 @@ export function sharedEngine(engine: Engine): Engine {
     users.set(engine, total);
     return total;
   };
-  const overrides: Pick<Engine, 'start' | 'close' | 'subscribe'> = {
+  return wrapEngine(adapted, {
+    get capabilities() {
+      return { ...adapted.capabilities, runtime: nodeRuntime };
+    },
     start: async (options = { logger: engineLogger(nestLogger()) }) => {
       const wasClosed = closed.has(engine);
       if (!isCounted) count(1);
@@ -44,20 +56,11 @@ export function sharedEngine(engine: Engine): Engine {
       closed.add(engine);
       await engine.close();
     },
-    subscribe: (options, deliver) =>
-      engine.subscribe(options, engine.isolatesDeliveries === true ? deliver : withIsolatedContext(deliver)),
-  };
-  return new Proxy(engine, {
-    get(target, name) {
-      if (name === 'start' || name === 'close' || name === 'subscribe') return overrides[name];
-      if (name === 'runtime') return nodeRuntime;
-      const value: unknown = Reflect.get(target, name, target);
-      return typeof value === 'function' ? (value.bind(target) as unknown) : value;
-    },
+    subscribe: (options, deliver) => engine.subscribe(options, isolates ? deliver : withIsolatedContext(deliver)),
   });
 }
 
-function alreadyClosed({ name }: Engine, cause: Error): TrunklineError {
+function alreadyClosed({ name }: AnyEngine, cause: Error): TrunklineError {
   const remedy =
     'create one for each application, in the factory of TrunklineModule.forRootAsync, or use createTestBus()';
   return new TrunklineError('CLOSED', `the ${name} engine was closed with an earlier application; ${remedy}`, {

@@ -28,8 +28,8 @@ import { until } from '@trunkline/testing';
 import { type Observable, of, throwError } from 'rxjs';
 import {
   Bus,
+  type BusEngine,
   type Deliver,
-  type Engine,
   Reject,
   RetryLater,
   Respond,
@@ -54,7 +54,7 @@ afterEach(() => app?.close());
 
 type Metadata = Parameters<typeof Test.createTestingModule>[0];
 
-async function start(metadata: Metadata, engine: Engine = memory(), logger?: LoggerService): Promise<Bus> {
+async function start(metadata: Metadata, engine: BusEngine = memory(), logger?: LoggerService): Promise<Bus> {
   const builder = Test.createTestingModule({
     ...metadata,
     imports: [TrunklineModule.forRoot({ service: 'outcomes', engine }), ...(metadata.imports ?? [])],

@@ -1,14 +1,15 @@
 import {
   type Bus,
+  type BusEngine,
   type Call,
   type DeadLetter,
-  type Engine,
   type Queue,
   type StreamCall,
   type Topic,
   TrunklineError,
   type UploadCall,
 } from '@trunkline/bus';
+import { type AdaptedEngine, type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
 import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
 import { SeededRandom, VirtualClock, nodeClock } from '@trunkline/platform';
 import type { TrunklineModuleOptions } from '../module/module-options.js';
@@ -26,7 +27,7 @@ export interface TestBusOptions {
    * The engine that replaces those of the application, such as `embedded({ memory: true })` for a real broker in the
    * test's process. Default: the memory engine with virtual time.
    */
-  readonly engine?: Engine;
+  readonly engine?: AnyEngine;
   /** Seeds the random source of ids, retry backoff and chaos. Default: 1. */
   readonly seed?: number;
   /** The initial virtual time. It cannot be combined with `engine`. Default: now. */
@@ -55,6 +56,9 @@ export class TestBus {
     Chaos,
     'duplicate' | 'delay' | 'rejectSends' | 'dropConnection' | 'reset' | 'refuse' | 'drop' | 'end'
   >;
+  readonly engine: AdaptedEngine;
+  /** The engine as it was given, by which `sharedEngine` counts its users. */
+  readonly #source: AnyEngine;
   readonly #spies = new Spies();
   readonly #chaos: Chaos;
   readonly #random: SeededRandom;
@@ -63,11 +67,13 @@ export class TestBus {
   readonly #buses: Bus[] = [];
 
   constructor(
-    readonly engine: Engine,
+    engine: AnyEngine,
     readonly clock: Clock,
     seed: number,
     private readonly logger: Logger = silentLogger,
   ) {
+    this.engine = adaptEngine(engine);
+    this.#source = engine;
     this.#random = new SeededRandom(seed);
     this.#activity = new ActivityTracker(clock, clock instanceof VirtualClock);
     this.#chaos = new Chaos(new SeededRandom(seed), clock);
@@ -167,7 +173,7 @@ export class TestBus {
     const onOpenChange = (delta: 1 | -1): void => void (open += delta);
     return {
       mapOptions: (given) =>
-        this.#options(given, new TrackedEngine(sharedEngine(this.engine), this.#activity, this.#chaos, onOpenChange)),
+        this.#options(given, new TrackedEngine(sharedEngine(this.#source), this.#activity, this.#chaos, onOpenChange)),
       onBusCreated: (bus) => void this.#buses.push(bus),
       wrapHandler: (run, found) => this.#spies.handler(run, found),
       onClosing: () => void this.#time?.advanceWhile(() => open > 0),
@@ -175,7 +181,7 @@ export class TestBus {
     };
   }
 
-  #options(given: TrunklineModuleOptions, engine: Engine): TrunklineModuleOptions {
+  #options(given: TrunklineModuleOptions, engine: BusEngine): TrunklineModuleOptions {
     const sendInterceptors = [...(given.sendInterceptors ?? []), this.#spies.sender];
     const logger = given.logger ?? this.logger;
     // Telemetry would count as activity, use up injected faults, and slow down long stretches of virtual time.

@@ -1,14 +1,11 @@
-import type { Delivery, Engine, OutgoingMessage } from '@trunkline/bus';
+import type { BusEngine, Delivery, OutgoingMessage } from '@trunkline/bus';
 import {
   type ChannelSpec,
   type Deliver,
   type DeliveryTransaction,
+  type EngineCapabilities,
   type EngineStartOptions,
-  type GlobalConcurrency,
-  type GlobalRate,
-  type ListedChannel,
   PublishFailed,
-  type RatePlace,
   RedeliverAfter,
   type Subscription,
   type SubscriptionOptions,
@@ -24,48 +21,28 @@ const DEFAULT_RETRY_DELAY_MS = 100;
  * Wraps the engine for one bus of a test. It reports all traffic to the activity tracker and injects the faults of
  * `Chaos`.
  */
-export class TrackedEngine implements Engine {
+export class TrackedEngine implements BusEngine {
   readonly name: string;
-  readonly negotiatesTransactions: boolean;
-  readonly messageBytesMax: number;
-  readonly emptyGroupMs?: number;
   readonly native?: () => object;
-  readonly listChannels?: () => Promise<readonly ListedChannel[]>;
-  readonly offsetRanges?: NonNullable<Engine['offsetRanges']>;
-  readonly inspect?: NonNullable<Engine['inspect']>;
-  readonly takePlace?: (rate: GlobalRate) => Promise<RatePlace>;
-  readonly updatePermits?: (update: GlobalConcurrency) => Promise<number>;
 
   /** `onOpenChange` is called with 1 when the bus starts and with -1 when it closes. */
   constructor(
-    readonly inner: Engine,
+    readonly inner: BusEngine,
     readonly activity: ActivityTracker,
     readonly chaos: Chaos,
     readonly onOpenChange: (delta: 1 | -1) => void,
   ) {
     this.name = inner.name;
-    this.negotiatesTransactions = inner.negotiatesTransactions === true;
-    this.messageBytesMax = inner.messageBytesMax;
-    if (inner.emptyGroupMs !== undefined) this.emptyGroupMs = inner.emptyGroupMs;
     if (inner.native !== undefined) this.native = inner.native.bind(inner);
-    if (inner.listChannels !== undefined) this.listChannels = inner.listChannels.bind(inner);
-    if (inner.offsetRanges !== undefined) this.offsetRanges = inner.offsetRanges.bind(inner);
-    if (inner.inspect !== undefined) this.inspect = inner.inspect.bind(inner);
-    if (inner.takePlace !== undefined) this.takePlace = inner.takePlace.bind(inner);
-    if (inner.updatePermits !== undefined) this.updatePermits = inner.updatePermits.bind(inner);
   }
 
-  get features(): Engine['features'] {
-    return this.inner.features;
+  get capabilities(): EngineCapabilities {
+    return this.inner.capabilities;
   }
 
   async start(options: EngineStartOptions = {}): Promise<void> {
     this.onOpenChange(1);
     await this.inner.start(options);
-  }
-
-  shutdownStarted(): void {
-    this.inner.shutdownStarted?.();
   }
 
   async close(): Promise<void> {
@@ -78,14 +55,6 @@ export class TrackedEngine implements Engine {
 
   async ensure(channels: readonly ChannelSpec[]): Promise<void> {
     await this.activity.track(this.inner.ensure(channels));
-  }
-
-  async lag(channel: string, group: string): Promise<number> {
-    return await this.inner.lag(channel, group);
-  }
-
-  async members(channel: string, group: string): Promise<number> {
-    return await this.inner.members(channel, group);
   }
 
   async publish(messages: readonly OutgoingMessage[]): Promise<void> {

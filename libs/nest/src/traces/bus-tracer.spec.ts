@@ -15,7 +15,7 @@ import { utf8 } from '@trunkline/kernel';
 import { until } from '@trunkline/testing';
 import {
   Bus,
-  type Engine,
+  type BusEngine,
   Respond,
   Subscribe,
   TrunklineModule,
@@ -70,7 +70,7 @@ const spans = new InMemorySpanExporter();
 const provider = new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(spans)] });
 let app: TestingModule;
 let bus: Bus;
-let engine: Engine;
+let engine: BusEngine;
 
 async function start(traces?: boolean): Promise<void> {
   engine = memory();

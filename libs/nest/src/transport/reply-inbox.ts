@@ -1,4 +1,4 @@
-import type { Delivery, Engine } from '@trunkline/bus';
+import type { BusEngine, Delivery } from '@trunkline/bus';
 import type { Subscription } from '@trunkline/bus/engine';
 
 /** The partition count of a new reply channel. If there are more clients, they share partitions. */
@@ -18,7 +18,7 @@ export class ReplyInbox {
   constructor(
     service: string,
     public partition: number,
-    readonly engine: Engine,
+    readonly engine: BusEngine,
     readonly receive: (response: Delivery) => Promise<void>,
   ) {
     this.channel = `${service}.replies`;
@@ -43,7 +43,7 @@ export class ReplyInbox {
   async #open(): Promise<Subscription> {
     const { channel, engine } = this;
     await engine.ensure([{ channel, partitions: PARTITIONS, retentionMs: RETENTION_MS, flush: 'os' }]);
-    const count = (await engine.partitionCount?.(channel)) ?? 0;
+    const count = (await engine.capabilities.partitionCount?.(channel)) ?? 0;
     if (count > 0) this.partition %= count; // An existing channel may have fewer partitions.
     return await engine.subscribe(
       {

@@ -1,8 +1,15 @@
 import { ClientProxy, KafkaHeaders, KafkaParser, type ReadPacket, type WritePacket } from '@nestjs/microservices';
 import { KafkaResponseDeserializer } from '@nestjs/microservices/deserializers/kafka-response.deserializer.js';
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
-import { type Delivery, type Engine, HEADER, type LimitOptions, type BusLimits, TrunklineError } from '@trunkline/bus';
-import { FlowIds, SendBatcher, checkMessage, resolveLimits } from '@trunkline/bus/engine';
+import { type Delivery, HEADER, type LimitOptions, type BusLimits, TrunklineError } from '@trunkline/bus';
+import {
+  type AdaptedEngine,
+  type AnyEngine,
+  FlowIds,
+  SendBatcher,
+  checkMessage,
+  resolveLimits,
+} from '@trunkline/bus/engine';
 import { type Clock, type Random, utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { type Observable, from } from 'rxjs';
@@ -20,7 +27,7 @@ export interface TrunklineClientOptions extends PacketOptions {
   /** The name of the calling service. Its responses arrive on `<service>.replies`. */
   readonly service: string;
   /** The engine can be shared with the module, a `TrunklineServer` and other clients. */
-  readonly engine: Engine;
+  readonly engine: AnyEngine;
   /** How long to wait for the first response, and between two responses. Default: 30,000. */
   readonly timeoutMs?: number;
   /**
@@ -55,7 +62,7 @@ interface Pending {
  */
 export class TrunklineClient extends ClientProxy {
   readonly #options: TrunklineClientOptions;
-  readonly #engine: Engine;
+  readonly #engine: AdaptedEngine;
   readonly #clock: Clock;
   readonly #limits: BusLimits;
   readonly #batcher: SendBatcher;
@@ -63,7 +70,7 @@ export class TrunklineClient extends ClientProxy {
   readonly #inbox: ReplyInbox;
   readonly #parser: KafkaParser;
   readonly #pending = new Map<string, Pending>();
-  #connecting: Promise<Engine> | undefined;
+  #connecting: Promise<AdaptedEngine> | undefined;
 
   constructor(options: TrunklineClientOptions) {
     super();
@@ -76,15 +83,15 @@ export class TrunklineClient extends ClientProxy {
     this.#clock = clock;
     this.#limits = resolveLimits(limits, engine);
     this.#batcher = new SendBatcher(engine, this.#limits);
-    this.#flowIds = new FlowIds(this.#engine, this.#limits, options.flowIds ?? true);
-    this.#inbox = new ReplyInbox(service, randomPartition(random), engine, (response) => this.#receive(response));
+    this.#flowIds = new FlowIds(this.#engine.capabilities, this.#limits, options.flowIds ?? true);
+    this.#inbox = new ReplyInbox(service, randomPartition(random), this.#engine, (response) => this.#receive(response));
     this.#parser = new KafkaParser({ keepBinary: parser?.keepBinary ?? false });
     this.serializer = options.serializer ?? new KafkaRequestSerializer();
     this.deserializer = options.deserializer ?? new KafkaResponseDeserializer();
   }
 
   /** Rejects if the engine is unreachable. The next call tries again. */
-  async connect(): Promise<Engine> {
+  async connect(): Promise<AdaptedEngine> {
     this.#connecting ??= this.#engine.start().then(() => {
       this._status$.next('connected');
       return this.#engine;
@@ -124,7 +131,7 @@ export class TrunklineClient extends ClientProxy {
   }
 
   /** Returns the engine. */
-  unwrap<T = Engine>(): T {
+  unwrap<T = AdaptedEngine>(): T {
     return this.#engine as T;
   }
 

@@ -22,7 +22,7 @@ import {
   topic,
   topicPattern,
 } from '@trunkline/bus';
-import { FlowIds, SendBatcher, resolveLimits } from '@trunkline/bus/engine';
+import { FlowIds, SendBatcher, adaptEngine, resolveLimits } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { types } from 'node:util';
@@ -81,7 +81,11 @@ export class TrunklineServer
     this.bus = createBus(options);
     this.startupGate = new StartupGate(this.bus);
     this.#batcher = new SendBatcher(engine, resolveLimits(limits, engine));
-    this.#flowIds = new FlowIds(engine, resolveLimits(limits, engine), options.flowIds ?? true);
+    this.#flowIds = new FlowIds(
+      adaptEngine(engine).capabilities,
+      resolveLimits(limits, engine),
+      options.flowIds ?? true,
+    );
     this.#parser = new KafkaParser({ keepBinary: parser?.keepBinary ?? false });
     this.serializer = options.serializer ?? new KafkaRequestSerializer();
     this.deserializer = options.deserializer ?? new KafkaRequestDeserializer();

@@ -1,15 +1,16 @@
 import { afterAll, afterEach, beforeAll } from '@jest/globals';
 import {
+  type BusEngine,
   type BusOptions,
   Bus,
   type Deliver,
   type Delivery,
-  type Engine,
   type EngineFeatures,
   type OutgoingMessage,
   type Subscription,
   type SubscriptionOptions,
 } from '@trunkline/bus';
+import { type AdaptedEngine, type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { HeldClock } from './clock.js';
 import { until } from '../until.js';
@@ -17,7 +18,7 @@ import { until } from '../until.js';
 /** The backend of the engines under test: a memory store, an embedded broker or a cluster. */
 export interface EngineWorld {
   /** Creates another engine on the same backend, as another process would. It is not started. */
-  engine(): Engine;
+  engine(): AnyEngine;
   /** Restarts the backend. Omit it if closing all engines is enough. */
   restart?(): Promise<void>;
   close(): Promise<void>;
@@ -79,15 +80,15 @@ export class Kit {
   }
 
   /** Creates and starts an engine, which is closed after the test. */
-  async engine(): Promise<Engine> {
-    const engine = this.world.engine();
+  async engine(): Promise<AdaptedEngine> {
+    const engine = adaptEngine(this.world.engine());
     await engine.start();
     this.#opened.push(() => engine.close());
     return engine;
   }
 
   /** Creates a channel with a unique name. */
-  async channel(engine: Engine, partitions = 4): Promise<string> {
+  async channel(engine: BusEngine, partitions = 4): Promise<string> {
     const channel = this.name('channel');
     await engine.ensure([{ channel, partitions }]);
     return channel;
@@ -118,7 +119,7 @@ export class Kit {
 
 /** Subscribes in a group, with common defaults. */
 export function subscribe(
-  engine: Engine,
+  engine: BusEngine,
   channel: string,
   group: string,
   deliver: Deliver,

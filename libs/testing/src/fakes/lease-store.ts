@@ -108,10 +108,10 @@ export class ModelLeaseStore {
     job.lease = undefined;
     this.settled.push(settlement);
     if (settlement.kind === 'accept') this.jobs.delete(job);
-    if (settlement.kind === 'expire') job.delivery = { ...delivery, deaths: (delivery.deaths ?? 0) + 1 };
+    if (settlement.kind === 'expire') job.delivery = { ...delivery, crashes: (delivery.crashes ?? 0) + 1 };
     if (settlement.kind !== 'retry') return;
     const { attempt, failures, delayMs } = settlement;
-    job.delivery = { ...delivery, attempt, deaths: 0, ...(failures !== undefined && { failures }) };
+    job.delivery = { ...delivery, attempt, crashes: 0, ...(failures !== undefined && { failures }) };
     job.dueMs = this.clock.monotonicMs() + delayMs;
   }
 

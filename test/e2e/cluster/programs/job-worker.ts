@@ -24,12 +24,12 @@ const report = (event: WorkerEvent): void => console.log(`event ${JSON.stringify
 async function work(value: number, message: Message): Promise<number> {
   const { offset, signal } = message;
   // `message.attempt` also counts interruptions, which the retry policy does not.
-  const { deaths = 0, failures } = Reflect.get(message, 'delivery') as Delivery;
+  const { crashes = 0, failures } = Reflect.get(message, 'delivery') as Delivery;
   const run = runs++;
   report({ kind: 'start', run, atMs: machineMs(), value, offset, attempt: (failures?.count ?? 0) + 1 });
   signal.addEventListener('abort', () => report({ kind: 'aborted', run, atMs: machineMs() }));
   // Only the first run is long. Otherwise five faults in a row could make the job look like a poison message.
-  await sleep(outlastsLease(value) && deaths === 0 ? LEASE_MS * 1.5 : nodeRandom.below(MAX_WORK_MS));
+  await sleep(outlastsLease(value) && crashes === 0 ? LEASE_MS * 1.5 : nodeRandom.below(MAX_WORK_MS));
   report({ kind: alwaysFails(value) ? 'failed' : 'done', run, atMs: machineMs() });
   if (alwaysFails(value)) throw new Error(`job ${value} always fails`);
   return resultOf(value);

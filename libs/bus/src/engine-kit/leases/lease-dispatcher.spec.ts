@@ -48,7 +48,7 @@ class Cluster {
         order: 'key',
         concurrency: 1,
         from: 'earliest',
-        countsDeaths: true,
+        countsCrashes: true,
         leaseLost: (_channel, _partition, offset) => void lost.push(offset),
         ...options,
       },
@@ -209,7 +209,7 @@ describe('a lease', () => {
     expect([lostBefore, first.dispatcher.inFlight]).toEqual([[[0]], 1]);
     await cluster.pass(LEASE_MS);
     expect(first.dispatcher.status([])).toMatchObject({ state: 'running', inFlight: 0 });
-    expect([cluster.kinds(), second.started[0]?.deaths]).toEqual([['expire 0'], 1]);
+    expect([cluster.kinds(), second.started[0]?.crashes]).toEqual([['expire 0'], 1]);
   });
 
   it('that the store has ended is reported at the next renewal', async () => {
@@ -306,12 +306,12 @@ describe('crashes', () => {
   it('are charged to the poison jobs, and at most twice to the others', async () => {
     const cluster = new Cluster();
     cluster.add(300, (index) => (index % 2 === 0 ? undefined : `key ${index % 7}`));
-    const deaths = new Map<number, number>();
+    const crashes = new Map<number, number>();
     const start = (): void => {
       const member = cluster.member(
         async (delivery) => {
-          deaths.set(delivery.offset, delivery.deaths ?? 0);
-          if (![150, 153].includes(delivery.offset) || delivery.deaths === 5) return await cluster.sleep(1);
+          crashes.set(delivery.offset, delivery.crashes ?? 0);
+          if (![150, 153].includes(delivery.offset) || delivery.crashes === 5) return await cluster.sleep(1);
           member.crash();
           cluster.clock.after(LEASE_MS + 10, start);
           await NEVER;
@@ -321,16 +321,16 @@ describe('crashes', () => {
     };
     start();
     await cluster.finish();
-    expect([...deaths].filter(([, count]) => count > 2).toSorted(([a], [b]) => a - b)).toEqual([
+    expect([...crashes].filter(([, count]) => count > 2).toSorted(([a], [b]) => a - b)).toEqual([
       [150, 5],
       [153, 5],
     ]);
-    expect([...deaths.values()].filter((count) => count === 2).length).toBeGreaterThan(0);
+    expect([...crashes.values()].filter((count) => count === 2).length).toBeGreaterThan(0);
   });
 
   it('do not make the jobs of a worker that was killed once run alone', async () => {
     const cluster = new Cluster();
-    for (let index = 0; index < 4; index++) cluster.store.add(undefined, { deaths: 1 });
+    for (let index = 0; index < 4; index++) cluster.store.add(undefined, { crashes: 1 });
     const { dispatcher } = cluster.member(() => NEVER, { concurrency: 4 });
     await cluster.pass(10);
     expect(dispatcher.inFlight).toBe(4);
@@ -341,7 +341,7 @@ describe('crashes', () => {
     cluster.add(1);
     const busy = cluster.member(() => NEVER, { concurrency: 4 });
     await cluster.pass(10);
-    cluster.store.add(undefined, { deaths: 2 });
+    cluster.store.add(undefined, { crashes: 2 });
     await cluster.pass(500);
     expect(busy.dispatcher.stalledMs).toBeGreaterThan(400);
     const idle = cluster.member(done);
@@ -388,7 +388,7 @@ async function simulate(seed: number): Promise<string[]> {
       const outcome = random.below(40);
       if (outcome === 0) throw new Error('failed');
       if (outcome === 1) throw new RedeliverAfter(random.below(50));
-      if (outcome === 2) throw new RedeliverAfter(random.below(50), { memory: 'kept' });
+      if (outcome === 2) throw new RedeliverAfter(random.below(50), { localState: 'kept' });
       if (outcome === 3) throw new RedeliverAfter(20, { until: (again) => clock.after(20, again) });
       succeeded.add(delivery.offset);
     };

@@ -1,4 +1,5 @@
 import { type Clock, type Timer, backoffDelayMs, invariant, soon } from '@trunkline/kernel';
+import { countsCrashes, crashFields, crashesOf, localStateFields } from '../../core/deprecated-port/renamed-fields.js';
 import { RedeliverAfter } from '../../core/engine-errors.js';
 import type { Deliver, Delivery, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
 import type { TrunklineError } from '../../core/error.js';
@@ -34,7 +35,7 @@ export interface LeaseDispatcherOptions<L extends Lease> {
 /** The backoff for a rejection that does not specify a delay. */
 const REDELIVERY_BACKOFF = { initialMs: 100, maxMs: 10_000 };
 /** One crash is usually a killed process, whose jobs should restart together. After this many, a message runs alone. */
-const SUSPECT_DEATHS = 2;
+const SUSPECT_CRASHES = 2;
 /** How long a suspect waits for running jobs here, and then how long it is left to other members. */
 const SUSPECT_WAIT_MS = 1_000;
 /** How long `close` waits for the store to confirm the last settlements. */
@@ -156,7 +157,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     const firsts = this.#held.add(leases, clock.monotonicMs(), sinceMs + source.leaseMs);
     this.#expectsSuspect = false;
     for (const held of firsts) if (held.state === 'behind') this.#admit(held);
-    if (leases.some(({ delivery }) => (delivery.deaths ?? 0) > 0)) this.#window.reset();
+    if (leases.some(({ delivery }) => crashesOf(delivery) > 0)) this.#window.reset();
     this.#renewer.start();
     this.#pump();
   }
@@ -216,7 +217,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   #admit(held: HeldLease<L>): void {
     const isStopped = this.#isClosing || (this.#isPaused && !isRetriedHere(held));
     if (isStopped || this.#suspect !== undefined) return this.#release(held);
-    if (this.#options.subscription.countsDeaths !== true || (held.delivery.deaths ?? 0) < SUSPECT_DEATHS)
+    if (!countsCrashes(this.#options.subscription) || crashesOf(held.delivery) < SUSPECT_CRASHES)
       return this.#held.move(held, 'ready');
     this.#suspect = held;
     this.#expectsSuspect = true;
@@ -322,8 +323,8 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     if (requested === undefined && this.#isClosing) return this.#release(held);
     const { attempt } = held.delivery;
     const delayMs = requested?.delayMs ?? backoffDelayMs(REDELIVERY_BACKOFF, attempt);
-    held.delivery = { ...redeliveryOf(held.delivery, requested), attempt: attempt + 1, deaths: 0 };
-    const staysHere = held.delivery.memory !== undefined || source.storesRetries === false;
+    held.delivery = { ...redeliveryOf(held.delivery, requested), attempt: attempt + 1, ...crashFields(0) };
+    const staysHere = held.delivery.localState !== undefined || source.storesRetries === false;
     if (!staysHere || this.#isClosing || this.#suspect !== undefined) return this.#release(held, delayMs);
     this.#held.move(held, 'delayed');
     held.dueMs = clock.monotonicMs() + delayMs;
@@ -403,7 +404,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
 
   #end(held: HeldLease<L>, settlement: Settlement<L> | undefined): void {
     if (held.state === 'ended') return;
-    const isRetrying = settlement?.kind !== 'accept' && held.delivery.memory !== undefined && isRetriedHere(held);
+    const isRetrying = settlement?.kind !== 'accept' && held.delivery.localState !== undefined && isRetriedHere(held);
     const isLost = isRetrying || (held.state === 'running' && this.#abandoned.has(held));
     this.#held.move(held, 'ended');
     if (this.#suspect === held) this.#suspect = undefined;
@@ -421,6 +422,6 @@ function isRetriedHere({ delivery, lease }: HeldLease<Lease>): boolean {
 
 function redeliveryOf(delivery: Delivery, requested: RedeliverAfter | undefined): Delivery {
   if (requested === undefined) return delivery;
-  const { memory, failures } = requested;
-  return { ...delivery, memory, ...(failures !== undefined && { failures }) };
+  const { localState, failures } = requested;
+  return { ...delivery, ...localStateFields(localState), ...(failures !== undefined && { failures }) };
 }

@@ -3,7 +3,7 @@ import type { Delivery, Failures } from '../../core/engine.js';
 /** A leased message. An engine extends it with whatever identifies the lease, such as a fencing token. */
 export interface Lease {
   /**
-   * `attempt` and `failures` are those of the message's last `retry` settlement; before one, `attempt` is 1. `deaths`
+   * `attempt` and `failures` are those of the message's last `retry` settlement; before one, `attempt` is 1. `crashes`
    * counts the leases of the message that expired since then, whether or not it had started.
    */
   readonly delivery: Delivery;
@@ -34,7 +34,7 @@ export interface ClaimRequest {
 export type Settlement<L extends Lease = Lease> =
   /** The message is finished. */
   | { readonly kind: 'accept'; readonly lease: L }
-  /** It did not start, or was interrupted. It is available immediately, with unchanged attempt, failures and deaths. */
+  /** It did not start, or was interrupted. It is available immediately, with unchanged attempt, failures and crashes. */
   | { readonly kind: 'release'; readonly lease: L }
   /** It could not be renewed in time, and counts as expired. An engine whose leases expire on their own may skip it. */
   | { readonly kind: 'expire'; readonly lease: L }
@@ -45,7 +45,7 @@ export interface RetrySettlement<L extends Lease = Lease> {
   readonly kind: 'retry';
   readonly lease: L;
   readonly delayMs: number;
-  /** The `attempt` and `failures` of its next delivery, to any member. Its `deaths` restart at 0. */
+  /** The `attempt` and `failures` of its next delivery, to any member. Its `crashes` restart at 0. */
   readonly attempt: number;
   readonly failures: Failures | undefined;
 }

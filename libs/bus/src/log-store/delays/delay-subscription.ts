@@ -72,10 +72,11 @@ export class DelaySubscription {
   /** Joins or leaves, depending on whether the log exists. Resolves with the time until the next check, if one is needed. */
   async #reconcile(): Promise<number | undefined> {
     const { engine, channels } = this.deps;
-    if (engine.partitionCount === undefined) return await this.#join(() => channels.create([delayLogSpec(this.log)]));
+    if (engine.capabilities.partitionCount === undefined)
+      return await this.#join(() => channels.create([delayLogSpec(this.log)]));
     let count: number;
     try {
-      count = await engine.partitionCount(this.log);
+      count = await engine.capabilities.partitionCount(this.log);
     } catch (reason) {
       return this.#lookupFailed(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
     }
@@ -112,7 +113,8 @@ export class DelaySubscription {
     try {
       await prepare?.();
       // This reports a missing permission immediately, while a join would be retried for a minute.
-      if (engine.partitionCount !== undefined && engine.features.countsMembers) await engine.members(this.log, group);
+      if (engine.capabilities.partitionCount !== undefined && engine.capabilities.members)
+        await engine.capabilities.members.count(this.log, group);
       if (this.#isClosed) return undefined;
       this.#subscription = await engine.subscribe(options, (delivery) => this.#forwarder.deliver(delivery));
       this.#joinFailure = undefined;

@@ -26,7 +26,7 @@ export class Delays {
     const { clock, engine, batcher } = this.deps;
     const delayMs = dueAtMs - clock.nowMs();
     if (delayMs <= 0) return await batcher.send(message);
-    if (engine.features.nativeDelay) return await batcher.send({ ...message, notBeforeMs: dueAtMs });
+    if (engine.capabilities.nativeDelay) return await batcher.send({ ...message, notBeforeMs: dueAtMs });
     const headers = new Map(message.headers);
     headers.set(HEADER.delayFor, utf8(message.channel));
     headers.set(HEADER.notBefore, utf8(String(dueAtMs)));
@@ -42,7 +42,7 @@ export class Delays {
   /** Forwards the delayed messages of these channels and of the shared log, regardless of their sender. */
   forward(channels: readonly string[]): void {
     const { engine, shared } = this.deps;
-    if (engine.features.nativeDelay) return;
+    if (engine.capabilities.nativeDelay) return;
     for (const log of [...channels.map((channel) => this.logOf(channel)), shared.delays]) {
       const subscription = this.#subscriptionOf(log);
       if (subscription !== undefined) subscription.isRequired = true;
@@ -52,7 +52,7 @@ export class Delays {
   /** The log in which the delayed messages of a channel wait, unless the engine delays them itself. */
   logOf(channel: string): string {
     const { engine, shared } = this.deps;
-    return engine.partitionCount === undefined ? shared.delays : delayLogOf(channel);
+    return engine.capabilities.partitionCount === undefined ? shared.delays : delayLogOf(channel);
   }
 
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {

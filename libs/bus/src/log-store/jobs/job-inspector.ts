@@ -1,6 +1,8 @@
 import type { Clock } from '@trunkline/kernel';
 import { highChannel } from '../../core/channels.js';
-import type { Delivery, Engine, OutgoingMessage } from '../../core/engine.js';
+import { adaptEngine } from '../../core/deprecated-port/adapter.js';
+import type { AnyEngine } from '../../core/deprecated-port/types.js';
+import type { Delivery, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/error.js';
 import { readHistory } from '../../engine-kit/read-history.js';
 import { restoreMessage } from './attachments.js';
@@ -54,11 +56,11 @@ export class JobInspector {
 
   /** The state log of `queue` must exist. */
   constructor(
-    private readonly deps: { readonly engine: Engine; readonly clock: Clock; readonly signal: AbortSignal },
+    private readonly deps: { readonly engine: AnyEngine; readonly clock: Clock; readonly signal: AbortSignal },
     readonly queue: string,
     private readonly maxJobs: number,
   ) {
-    this.#snapshots = new SnapshotReader(deps, queue);
+    this.#snapshots = new SnapshotReader({ ...deps, engine: adaptEngine(deps.engine) }, queue);
   }
 
   /** The number of jobs in memory. */

@@ -1,6 +1,7 @@
 import type { Clock, Logger, Random } from '@trunkline/kernel';
 import { Channels } from '../../core/channels.js';
-import type { Engine } from '../../core/engine.js';
+import { adaptEngine } from '../../core/deprecated-port/adapter.js';
+import type { AnyEngine } from '../../core/deprecated-port/types.js';
 import { TrunklineError } from '../../core/error.js';
 import { resolveLimits } from '../../core/limits.js';
 import { JobSender } from './job-sender.js';
@@ -11,7 +12,7 @@ import { SendBatcher } from '../../send/send-batcher.js';
 import type { JobInspector } from './job-inspector.js';
 
 interface OperatorDependencies {
-  readonly engine: Engine;
+  readonly engine: AnyEngine;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -29,15 +30,13 @@ export class JobOperator {
     private readonly deps: OperatorDependencies,
     private readonly inspector: JobInspector,
   ) {
-    const limits = { ...resolveLimits({}, deps.engine), ...HEADER_LIMITS };
+    const engine = adaptEngine(deps.engine);
+    const limits = { ...resolveLimits({}, engine), ...HEADER_LIMITS };
     const delays = {
       send: () => Promise.reject(new TrunklineError('UNSUPPORTED', 'an operator sends no delayed job')),
     };
-    this.#writer = new StateWriter({ ...deps, limits, channels: new Channels(deps.engine) }, inspector.queue);
-    this.#sender = new JobSender(
-      { ...deps, limits, delays, batcher: new SendBatcher(deps.engine, limits) },
-      this.#writer,
-    );
+    this.#writer = new StateWriter({ ...deps, engine, limits, channels: new Channels(engine) }, inspector.queue);
+    this.#sender = new JobSender({ ...deps, limits, delays, batcher: new SendBatcher(engine, limits) }, this.#writer);
   }
 
   /** False if the job is unknown, or finished in another way first. */

@@ -90,7 +90,10 @@ export class Snapshots extends SnapshotReader {
     const token = this.writer.token();
     let chunks = 0;
     // A character takes up to three bytes.
-    for (const chunk of chunksOf(rowsOf(replica), Math.min(CHUNK_CHARACTERS_MAX, engine.messageBytesMax / 4))) {
+    for (const chunk of chunksOf(
+      rowsOf(replica),
+      Math.min(CHUNK_CHARACTERS_MAX, engine.capabilities.maxMessageBytes / 4),
+    )) {
       signal.throwIfAborted();
       await this.writer.put(chunkKey(token, chunks++), utf8(chunk), NO_HEADERS);
     }

@@ -2,6 +2,7 @@ import type { HandlerConsumer } from '../../consume/handler-consumer.js';
 import type { Handler } from '../../consume/intercepted-handler.js';
 import type { BusContext } from '../../core/context.js';
 import { type Contract, isTracked } from '../../core/contract.js';
+import { lacksFeature } from '../../core/deprecated-port/missing-features.js';
 import type { SubscriptionStatus } from '../../core/engine.js';
 import { unsupportedFeature } from '../../core/error.js';
 import type { Batched, WorkOptions } from '../../core/handler-options.js';
@@ -126,7 +127,7 @@ export class TrackedQueues {
     let state = this.#states.get(name);
     if (state !== undefined) return state;
     const { deps } = this;
-    if (!deps.engine.features.replay) throw unsupportedFeature(deps.engine, name, 'tracked: true', 'replay');
+    if (lacksFeature(deps.engine, 'replay')) throw unsupportedFeature(deps.engine, name, 'tracked: true', 'replay');
     const writer = new StateWriter(deps, name);
     state = {
       writer,

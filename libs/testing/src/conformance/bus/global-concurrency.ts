@@ -57,7 +57,8 @@ export function describeGlobalConcurrency(kit: Kit): void {
         wanted: number,
         leaseMs = 60_000,
         sequence = next++,
-      ): Promise<number> => engine.updatePermits!({ group, holderId, sequence, limit: 2, inUse, wanted, leaseMs });
+      ): Promise<number> =>
+        engine.capabilities.permits!.update({ group, holderId, sequence, limit: 2, inUse, wanted, leaseMs });
       expect(await update('a', 0, 5)).toBe(2);
       expect(await update('a', 0, 0, 60_000, 0)).toBe(0);
       expect(await update('a', 2, 0)).toBe(0);

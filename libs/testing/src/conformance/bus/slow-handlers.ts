@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Engine, RedeliverAfter, call, json, queue, topic } from '@trunkline/bus';
+import { type BusEngine, RedeliverAfter, call, json, queue, topic } from '@trunkline/bus';
 import { Gate, type Kit, WAIT_MS, atLeast, message, subscribe, valueOf } from '../kit.js';
 import { until } from '../../until.js';
 
 const MANY = 3_000;
 
 /** Each value is the message's index. */
-async function publishMany(engine: Engine, channel: string): Promise<void> {
+async function publishMany(engine: BusEngine, channel: string): Promise<void> {
   const messages = Array.from({ length: MANY }, (_, at) => message(channel, String(at)));
   for (let at = 0; at < MANY; at += 500) await engine.publish(messages.slice(at, at + 500));
 }
@@ -133,7 +133,8 @@ export function describeSlowHandlers(kit: Kit): void {
       const second = worker('second');
       const starting = second.bus.start();
       const engine = await kit.engine();
-      const joined = async (): Promise<boolean> => (await engine.members(jobs.name, `${jobs.name}.workers`)) === 2;
+      const joined = async (): Promise<boolean> =>
+        (await engine.capabilities.members!.count(jobs.name, `${jobs.name}.workers`)) === 2;
       await until('the other has joined', joined, WAIT_MS);
       gate.open();
       await starting;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Deliver, type Engine, RedeliverAfter, type Subscription } from '@trunkline/bus';
+import { type BusEngine, type Deliver, RedeliverAfter, type Subscription } from '@trunkline/bus';
 import { type Kit, atLeast, message, valueOf } from '../kit.js';
 
-function listen(engine: Engine, channel: string, deliver: Deliver, partition?: number): Promise<Subscription> {
+function listen(engine: BusEngine, channel: string, deliver: Deliver, partition?: number): Promise<Subscription> {
   const mode = { kind: 'broadcast', ...(partition !== undefined && { partition }) } as const;
   return engine.subscribe({ channels: [channel], mode, order: 'partition', concurrency: 4, from: 'latest' }, deliver);
 }

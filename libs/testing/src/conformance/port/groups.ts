@@ -65,9 +65,9 @@ export function describeGroups(kit: Kit): void {
       await engine.publish(numbers(0, 10).map((value) => message(channel, value)));
       await atLeast(10, seen);
       await subscription.close(5_000);
-      expect(await engine.lag(channel, group)).toBe(0);
+      expect(await engine.capabilities.lag!(channel, group)).toBe(0);
       await engine.publish(numbers(10, 17).map((value) => message(channel, value)));
-      expect(await engine.lag(channel, group)).toBe(7);
+      expect(await engine.capabilities.lag!(channel, group)).toBe(7);
     });
 
     it('each get every message', async () => {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Deliver, type Engine, type HistoryMode, RedeliverAfter, type Subscription } from '@trunkline/bus';
+import { type BusEngine, type Deliver, type HistoryMode, RedeliverAfter, type Subscription } from '@trunkline/bus';
 import { type Kit, message, valueOf } from '../kit.js';
 
 function read(
-  engine: Engine,
+  engine: BusEngine,
   channel: string,
   deliver: Deliver,
   mode: Omit<HistoryMode, 'kind'> = {},
@@ -13,7 +13,7 @@ function read(
 }
 
 /** Reads a history to its end, and returns the sorted values. */
-async function all(engine: Engine, channel: string, mode: Omit<HistoryMode, 'kind'> = {}): Promise<string[]> {
+async function all(engine: BusEngine, channel: string, mode: Omit<HistoryMode, 'kind'> = {}): Promise<string[]> {
   const seen: string[] = [];
   const history = await read(engine, channel, async (delivery) => void seen.push(valueOf(delivery) ?? ''), mode);
   await history.ended;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import {
+  type BusEngine,
   type Deliver,
   type Delivery,
-  type Engine,
   type OutgoingMessage,
   RedeliverAfter,
   type Subscription,
@@ -13,7 +13,7 @@ import { until } from '../../until.js';
 
 /** A channel with a lease group. */
 interface LeaseQueue {
-  readonly engine: Engine;
+  readonly engine: BusEngine;
   readonly channel: string;
   readonly group: string;
   /** Adds a member with an engine of its own. */
@@ -36,9 +36,10 @@ async function leaseQueue(kit: Kit, partitions = 1): Promise<LeaseQueue> {
     channel,
     group,
     join: async (deliver, options) =>
-      subscribe(await kit.engine(), channel, group, deliver, { mode, isWork: true, countsDeaths: true, ...options }),
+      subscribe(await kit.engine(), channel, group, deliver, { mode, isWork: true, countsCrashes: true, ...options }),
     publish: (values, to = channel) => engine.publish(values.map((value) => job(to, value))),
-    lagIs: (count) => until(`a lag of ${count}`, async () => (await engine.lag(channel, group)) === count, WAIT_MS),
+    lagIs: (count) =>
+      until(`a lag of ${count}`, async () => (await engine.capabilities.lag!(channel, group)) === count, WAIT_MS),
   };
 }
 
@@ -75,8 +76,12 @@ function describeSharing(kit: Kit): void {
     const status = { state: 'running', inFlight: 2, sharing: 'leases', assigned: [`${queue.channel}/0`] };
     for (const member of members) expect(member.status()).toMatchObject(status);
     await queue.lagIs(9);
-    if (queue.engine.features.countsMembers)
-      await until('3 members', async () => (await queue.engine.members(queue.channel, queue.group)) === 3, WAIT_MS);
+    if (queue.engine.capabilities.members)
+      await until(
+        '3 members',
+        async () => (await queue.engine.capabilities.members!.count(queue.channel, queue.group)) === 3,
+        WAIT_MS,
+      );
     gate.open();
     await queue.lagIs(0);
     expect(seen.toSorted()).toEqual(numbered(9));
@@ -94,7 +99,7 @@ function describeSharing(kit: Kit): void {
     gate.open();
     expect(quick.length + later.length).toBe(251);
     expect(later.length).toBeGreaterThan(0);
-    expect(later.filter(({ attempt, deaths = 0 }) => attempt !== 1 || deaths !== 0)).toEqual([]);
+    expect(later.filter(({ attempt, crashes = 0 }) => attempt !== 1 || crashes !== 0)).toEqual([]);
   });
 
   it('prefers a channel, and gives the other every eighth start', async () => {
@@ -191,7 +196,7 @@ function describeLeaseRetries(kit: Kit): void {
       seen.push(delivery);
     });
     await atLeast(2, seen);
-    expect(seen.map((each) => [valueOf(each), each.attempt, each.failures, each.deaths ?? 0])).toEqual([
+    expect(seen.map((each) => [valueOf(each), each.attempt, each.failures, each.crashes ?? 0])).toEqual([
       ['a:0', 2, failures, 0],
       ['a:1', 1, undefined, 0],
     ]);
@@ -212,7 +217,7 @@ function describeLeaseRetries(kit: Kit): void {
     expect(seen.toSorted()).toEqual(['a:0', 'b:0']);
   });
 
-  it('passes memory on, and spends no attempt on a wait for an event', async () => {
+  it('passes localState on, and spends no attempt on a wait for an event', async () => {
     const queue = await leaseQueue(kit);
     const [seen, waiting] = [[] as Delivery[], [] as (() => void)[]];
     const wait = (again: () => void): { cancel(): void } => {
@@ -221,13 +226,13 @@ function describeLeaseRetries(kit: Kit): void {
     };
     await queue.join(async (delivery) => {
       seen.push(delivery);
-      if (seen.length === 1) throw new RedeliverAfter(1, { memory: 'waited', until: wait });
-      if (seen.length === 2) throw new RedeliverAfter(1, { memory: 'failed' });
+      if (seen.length === 1) throw new RedeliverAfter(1, { localState: 'waited', until: wait });
+      if (seen.length === 2) throw new RedeliverAfter(1, { localState: 'failed' });
     });
     await queue.publish(['a:0']);
     (await atLeast(1, waiting))[0]!();
     await atLeast(3, seen);
-    expect(seen.map(({ attempt, memory }) => [attempt, memory])).toEqual([
+    expect(seen.map(({ attempt, localState }) => [attempt, localState])).toEqual([
       [1, undefined],
       [1, 'waited'],
       [2, 'failed'],
@@ -282,7 +287,7 @@ function describeStopping(kit: Kit): void {
     late.open();
     await ticks(5);
     await queue.lagIs(2);
-    expect(again.map(({ offset, attempt, deaths = 0 }) => [offset, attempt, deaths])).toEqual([[0, 1, 0]]);
+    expect(again.map(({ offset, attempt, crashes = 0 }) => [offset, attempt, crashes])).toEqual([[0, 1, 0]]);
     gate.open();
     expect(await atLeast(3, seen)).toEqual(['a:0', 'a:0', 'a:1']);
   });
@@ -305,10 +310,10 @@ function describeMigration(kit: Kit): void {
     expect(upgraded.status().sharing ?? 'partitions').toBe('partitions');
     await queue.publish(['a:0', 'b:0', 'a:1']);
     await atLeast(2, seen);
-    await expect(engine.migrateToLeases!([channel], group)).rejects.toThrow(/member|worker/);
+    await expect(engine.capabilities.admin!.migrateToLeases!([channel], group)).rejects.toThrow(/member|worker/);
     await upgraded.close(WAIT_MS);
-    expect(await engine.migrateToLeases!([channel], group)).toBe('migrated');
-    expect(await engine.migrateToLeases!([channel], group)).toBe('unchanged');
+    expect(await engine.capabilities.admin!.migrateToLeases!([channel], group)).toBe('migrated');
+    expect(await engine.capabilities.admin!.migrateToLeases!([channel], group)).toBe('unchanged');
     await queue.publish(['c:0']);
     expect((await queue.join(into(seen))).status().sharing).toBe('leases');
     await queue.lagIs(0);

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Delivery, TrunklineError } from '@trunkline/bus';
+import { adaptEngine } from '@trunkline/bus/engine';
 import { type Kit, atLeast, bytesOf, message, rejection, subscribe, textOf, valueOf } from '../kit.js';
 
 export function describePublishing(kit: Kit): void {
@@ -60,7 +61,7 @@ export function describePublishing(kit: Kit): void {
     it('no oversized message, and rejects it permanently', async () => {
       const engine = await kit.engine();
       const channel = await kit.channel(engine, 1);
-      const value = new Uint8Array(engine.messageBytesMax + 1);
+      const value = new Uint8Array(engine.capabilities.maxMessageBytes + 1);
       const error = await rejection(engine.publish([message(channel, '', { value })]));
       expect(error).toBeInstanceOf(TrunklineError);
       expect((error as TrunklineError).retriable).toBe(false);
@@ -71,7 +72,7 @@ export function describePublishing(kit: Kit): void {
       const channel = await kit.channel(engine, 1);
       const sizes: (number | undefined)[] = [];
       await subscribe(engine, channel, kit.name('g'), async ({ value }) => void sizes.push(value?.byteLength));
-      const value = new Uint8Array(engine.messageBytesMax + 1);
+      const value = new Uint8Array(engine.capabilities.maxMessageBytes + 1);
       await engine.publish([{ ...message(channel, '', { value }), isCopy: true }]);
       await atLeast(1, sizes);
       expect(sizes).toEqual([value.byteLength]);
@@ -155,7 +156,7 @@ export function describePublishing(kit: Kit): void {
     });
 
     it('nothing once it is closed', async () => {
-      const engine = kit.world.engine();
+      const engine = adaptEngine(kit.world.engine());
       await engine.start();
       const channel = await kit.channel(engine);
       await engine.close();

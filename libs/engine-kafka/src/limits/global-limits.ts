@@ -1,24 +1,24 @@
-import type { GlobalConcurrency, GlobalRate, RatePlace } from '@trunkline/bus/engine';
+import type { GlobalConcurrency, GlobalRate, RatePermit } from '@trunkline/bus/engine';
 import { type Cluster, PermitClient } from '@trunkline/client';
 import { utf8 } from '@trunkline/kernel';
 import { asTrunklineError } from '../errors.js';
 import { digestOf } from './digest.js';
 
 /** The engine's global rate and concurrency limits, on Trunkline's broker. */
-export class GlobalPermits {
+export class GlobalLimits {
   readonly #client: PermitClient;
 
   constructor(cluster: Cluster) {
     this.#client = new PermitClient(cluster);
   }
 
-  async takePlace({ group, name, count, perMs }: GlobalRate): Promise<RatePlace> {
+  async acquire({ group, name, count, perMs }: GlobalRate): Promise<RatePermit> {
     const request = { groupId: group, name: name === '' ? '' : digestOf(utf8(name)), count, perMs: Math.ceil(perMs) };
     const { acquired, nextMs } = await this.#client.acquireRatePermit(request).catch(rethrow);
-    return { isTaken: acquired, nextMs };
+    return { isAcquired: acquired, nextMs };
   }
 
-  updatePermits({ group, ...update }: GlobalConcurrency): Promise<number> {
+  update({ group, ...update }: GlobalConcurrency): Promise<number> {
     return this.#client.updatePermits(group, update).catch(rethrow);
   }
 }

@@ -1,0 +1,44 @@
+import type { InspectedChannel } from '../inspection.js';
+import type { PlannedResources } from '../resources.js';
+import type { ChannelSpec, PartitionRange, TimeRange } from './channels.js';
+import type { SubscriptionMode, SubscriptionOptions } from './subscriptions.js';
+
+/** The operations that only tools need, such as the CLI and the console. A running bus calls none of them. */
+export interface EngineAdmin {
+  /** Translates what a bus does into topics, groups and ACLs. It needs no connection. */
+  readonly plan?: (
+    uses: readonly ResourceUse[],
+    options: { readonly brokerType: 'kafka' | 'trunkline' },
+  ) => PlannedResources;
+  /** Describes all channels and their groups, and changes nothing. Engines whose client has an admin API omit it. */
+  readonly inspect?: () => Promise<readonly InspectedChannel[]>;
+  /**
+   * The offsets that a `history` subscription from `sinceMs` until `untilMs` would read in each partition. Empty if the
+   * channel does not exist; it is never created. The console needs it to read the newest messages first.
+   */
+  readonly offsetRanges?: (channel: string, times?: TimeRange) => Promise<readonly PartitionRange[]>;
+  /**
+   * Moves a group that owns partitions to leases. Its unfinished messages are delivered, and its finished ones are not.
+   * Rejects while the group has members. It may be called again after a failure.
+   */
+  readonly migrateToLeases?: (channels: readonly string[], group: string) => Promise<'migrated' | 'unchanged'>;
+  /** The reverse of `migrateToLeases`. It also rejects if a finished message would be delivered again. */
+  readonly migrateToPartitions?: (channels: readonly string[], group: string) => Promise<'migrated' | 'unchanged'>;
+}
+
+/** The part of a group's subscription that decides which rights it needs. */
+export interface GroupSubscription extends Pick<
+  SubscriptionOptions,
+  'channels' | 'preferred' | 'order' | 'transactional'
+> {
+  readonly mode: Extract<SubscriptionMode, { readonly kind: 'group' }>;
+}
+
+/** One thing that a bus does with a channel or group. `by` names the handler or declaration that does it. */
+export type ResourceUse = { readonly by: string } & (
+  | { readonly kind: 'read' | 'write'; readonly spec: ChannelSpec }
+  | { readonly kind: 'reply'; readonly channel: string } // It writes to an inbox that another bus ensures.
+  | { readonly kind: 'join'; readonly subscription: GroupSubscription }
+  | { readonly kind: 'count'; readonly group: string } // It counts the members.
+  | { readonly kind: 'permits'; readonly group: string } // It uses `rates` or `permits`.
+);

@@ -1,0 +1,102 @@
+import type { PermitUpdate, Runtime } from '@trunkline/kernel';
+import type { JobStore } from '../job-store.js';
+import type { EngineAdmin } from './admin.js';
+import type { ListedChannel } from './channels.js';
+
+/**
+ * Everything that differs between engines. A capability is present or absent. The conformance suite tests each one, and
+ * a handler that needs an absent one fails at start-up.
+ *
+ * Its functions do not depend on `this`, so the object can be copied with a spread.
+ */
+export interface EngineCapabilities {
+  /** The maximum size of a message value. */
+  readonly maxMessageBytes: number;
+  /** Acknowledged messages survive a restart of this process. */
+  readonly durable?: true;
+  /** Several processes share one engine. */
+  readonly multiProcess?: true;
+  /** The engine delays messages itself (`notBeforeMs`), without the bus's delay logs. */
+  readonly nativeDelay?: true;
+  /** The engine stores only the first of several messages with the same id and key, and acknowledges the others. */
+  readonly dedupes?: true;
+  /** Transactional subscriptions. */
+  readonly transactions?: true;
+  /** `LeaseMode` in the orders `key` and `none`. */
+  readonly leases?: true;
+  /** The server keeps the state of each job. Without it, the bus builds queues from logs. */
+  readonly jobs?: JobStore;
+  /** Rate limits across all processes. */
+  readonly rates?: GlobalRates;
+  /** Concurrency limits across all processes. */
+  readonly permits?: GlobalPermits;
+  /** Counts the members of groups. A call without a responder then fails before its timeout. */
+  readonly members?: GroupMembers;
+  /**
+   * The number of messages in a channel that a group has not committed. It queries the server, so call it only
+   * periodically. Offsets without a message, such as transaction markers, may be counted.
+   */
+  readonly lag?: (channel: string, group: string) => Promise<number>;
+  /**
+   * The number of partitions of a channel, which may be cached; 0 if the channel does not exist. An engine that has this
+   * and no `nativeDelay` gets a delay log for each queue instead of a shared one.
+   */
+  readonly partitionCount?: (channel: string) => Promise<number>;
+  /** The channels that this process may see, in any order. Subscribing to a pattern needs it. */
+  readonly listChannels?: () => Promise<readonly ListedChannel[]>;
+  /** `ensure` creates missing channels. Otherwise it only checks them, and the bus passes all its channels at start. */
+  readonly createsChannels?: true;
+  /** The engine learns further capabilities from its server in `start`, so the bus checks its handlers only then. */
+  readonly negotiates?: true;
+  /** `start` may be called again after it rejected, and `close` aborts it. `connectInBackground` needs that. */
+  readonly retriableStart?: true;
+  /**
+   * Lets the bus pass root and cause ids from a handler to its sends, and announce its host. An engine that has it must
+   * call `deliver` in a clean async context of its own for each delivery.
+   */
+  readonly runtime?: Runtime;
+  /** Called when the bus starts to close, so that the engine can log what the shutdown is waiting for. */
+  readonly shutdownStarted?: () => void;
+  readonly admin?: EngineAdmin;
+}
+
+export interface GlobalRates {
+  /** Acquires a permit if one is available. */
+  readonly acquire: (rate: GlobalRate) => Promise<RatePermit>;
+}
+
+export interface GlobalPermits {
+  /** Resolves with the number of further permits that the holder gets. */
+  readonly update: (update: GlobalConcurrency) => Promise<number>;
+}
+
+export interface GroupMembers {
+  /** The current number of members of a group, in all processes. */
+  readonly count: (channel: string, group: string) => Promise<number>;
+  /**
+   * How long `count` must report 0 before a group is considered empty. Default: the time that a Kafka group may need to
+   * re-form. 0 means that the first result is reliable.
+   */
+  readonly emptyGroupMs?: number;
+}
+
+/** A rate limit shared by all processes: `count` permits in any window of `perMs`, for each group and name. */
+export interface GlobalRate {
+  readonly group: string;
+  /** Any string; `''` if the group has a single rate limit. */
+  readonly name: string;
+  readonly count: number;
+  readonly perMs: number;
+}
+
+/** A process's update of its permits under a concurrency limit that all processes of a group share. */
+export interface GlobalConcurrency extends PermitUpdate {
+  readonly group: string;
+}
+
+/** The result of requesting a rate-limit permit. */
+export interface RatePermit {
+  readonly isAcquired: boolean;
+  /** Milliseconds until the next permit is available; 0 if one is available now. */
+  readonly nextMs: number;
+}

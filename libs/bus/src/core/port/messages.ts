@@ -1,0 +1,108 @@
+/**
+ * Header values are bytes. The bus writes lower-case ASCII names; other names pass unchanged. If a name occurs twice,
+ * the last value applies. Received headers are untrusted.
+ */
+export interface MessageHeaders extends ReadonlyMap<string, Uint8Array> {
+  /** For lazily parsed headers: true if their count and total size are certainly within these limits. */
+  areWithin?(countMax: number, bytesMax: number): boolean;
+}
+
+/** A message to be published. */
+export interface OutgoingMessage {
+  /** The topic's name in the engine: 1 to 249 of `[a-zA-Z0-9._-]`. */
+  readonly channel: string;
+  /** Messages with the same key keep their order. Without a key, the engine chooses the partition. */
+  readonly key?: Uint8Array;
+  /** null is a tombstone. */
+  readonly value: Uint8Array | null;
+  readonly headers: MessageHeaders;
+  /** For reply inboxes only: the partition that the caller reads. It overrides the key. */
+  readonly partition?: number;
+  /** The earliest time of delivery, in milliseconds since the epoch. Only for engines with `nativeDelay`. */
+  readonly notBeforeMs?: number;
+  /** The message is dropped if one with this id was accepted within the window. Only for engines with `dedupes`. */
+  readonly dedupe?: Dedupe;
+  /**
+   * A copy of a message that the engine has stored before, such as a dead letter. `maxMessageBytes` does not apply to it,
+   * because its original sender may have had a higher limit. The server may still reject it.
+   */
+  readonly isCopy?: boolean;
+  /** Nothing waits for its success, so the engine may report that a few milliseconds late. Errors must not be delayed. */
+  readonly deferAck?: boolean;
+  /**
+   * Telemetry, which may be lost. Its failure must not affect other messages, and `close` waits for it only briefly. It
+   * is never published in one call with other messages.
+   */
+  readonly isBestEffort?: boolean;
+}
+
+/** Identifies duplicate sends. */
+export interface Dedupe {
+  readonly id: string;
+  /** Measured from the first message with this id. */
+  readonly windowMs: number;
+}
+
+/** A message handed to a handler, with its attempt. */
+export interface Delivery {
+  readonly channel: string;
+  readonly partition: number;
+  /** Its offset, which increases within a partition. */
+  readonly offset: number;
+  /**
+   * Incremented each time a broadcast subscription finds that the partition lost data and reuses offsets. Default: 0.
+   */
+  readonly epoch?: number;
+  readonly key: Uint8Array | null;
+  readonly value: Uint8Array | null;
+  readonly headers: MessageHeaders;
+  /** When the message was written, in milliseconds since the epoch. */
+  readonly timestampMs: number;
+  /**
+   * 1 for the first delivery, incremented each time `deliver` rejects. If the engine stores a partition's progress, the
+   * next owner continues the count; otherwise it restarts at 1.
+   */
+  readonly attempt: number;
+  /** The `failures` of the last `RedeliverAfter`. It is stored like `attempt`. */
+  readonly failures?: Failures;
+  /** How many processes crashed while handling it, if the engine knows. Rejections do not count. See `countsCrashes`. */
+  readonly crashes?: number;
+  /**
+   * The `localState` of the last `RedeliverAfter`. Absent on the first delivery, and discarded when the partition is
+   * revoked.
+   */
+  readonly localState?: unknown;
+  /**
+   * With leases: a safe integer above that of every earlier lease of a message with this key, also across restarts. It
+   * is at most the server's time in microseconds, unless leases outpace that. Absent if the engine cannot issue one.
+   */
+  readonly fencingToken?: number;
+  /** Set for a transactional subscription. It is open until `deliver` settles. */
+  readonly transaction?: DeliveryTransaction;
+  /** @deprecated Use {@link crashes}. */
+  readonly deaths?: number;
+  /** @deprecated Use {@link localState}. */
+  readonly memory?: unknown;
+}
+
+/** The failed attempts that count against a message's retry policy. */
+export interface Failures {
+  readonly count: number;
+  /** The time of the first failure, in milliseconds since the epoch. */
+  readonly firstMs: number;
+}
+
+/**
+ * Messages published in it become visible atomically with the delivery's acknowledgement, and never if it is rejected.
+ */
+export interface DeliveryTransaction {
+  /** Resolves once the engine has accepted the messages. It may buffer them until the delivery is committed. */
+  publish(messages: readonly OutgoingMessage[]): Promise<void>;
+  /** Discards everything published so far. */
+  restart(): Promise<void>;
+  /**
+   * Calls `listener` once: with true after the commit, or with false if the messages published so far were discarded or
+   * the outcome is unknown. The next delivery of the partition waits for it. The listener must not reject.
+   */
+  onOutcome?(listener: (isCommitted: boolean) => Promise<void>): void;
+}

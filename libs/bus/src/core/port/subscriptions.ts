@@ -1,0 +1,133 @@
+import type { Delivery } from './messages.js';
+
+export type SubscriptionMode =
+  | { readonly kind: 'group'; readonly group: string } // Each message goes to one member.
+  | LeaseMode
+  | { readonly kind: 'broadcast'; readonly partition?: number } // Each new message goes to every subscriber.
+  | HistoryMode;
+
+/**
+ * A group whose members lease single messages instead of owning partitions: any member takes the next available one,
+ * and keeps it for as long as it renews the lease. In the order `key`, a message is not handed out while an earlier one
+ * with its key is unfinished, keys take turns, and messages without a key are unordered.
+ *
+ * An engine that cannot lease with the requested order, or whose group already owns partitions, treats it as a plain
+ * group. `SubscriptionStatus.sharing` reports which applies.
+ */
+export interface LeaseMode {
+  readonly kind: 'group';
+  readonly group: string;
+  readonly leases: true;
+}
+
+/**
+ * Delivers the stored messages from `since` up to `until`, then closes the subscription (see `ended`). It joins no
+ * group and commits nothing, and the subscription's `from` is ignored.
+ */
+export interface HistoryMode {
+  readonly kind: 'history';
+  /** Default: all partitions. */
+  readonly partition?: number;
+  /** Starts with the first message at or after this point. Default: the oldest retained message. */
+  readonly since?: HistoryPoint;
+  /** The exclusive end. Default, and upper bound: the end of the log when `subscribe` resolved. */
+  readonly until?: HistoryPoint;
+  /**
+   * Without `until`: reads on until a read reaches the current end of the log. Compaction may remove a message from the
+   * range in favour of a newer one after it, so only this sees every key. Engines that do not compact may ignore it.
+   */
+  readonly catchUp?: boolean;
+}
+
+/** A position in a partition: a message timestamp in milliseconds since the epoch, or an offset. */
+export type HistoryPoint = { readonly timeMs: number } | { readonly offset: number };
+
+/**
+ * The ordering guarantee of a subscription, which holds at any concurrency. In every mode, a partition's messages start
+ * in offset order; `none` means that no message waits for another to finish.
+ */
+export type DeliveryOrder = 'key' | 'partition' | 'none';
+
+export interface SubscriptionOptions {
+  readonly channels: readonly string[];
+  readonly mode: SubscriptionMode;
+  /** With `key`, messages with the same key run one at a time, and different keys run concurrently. */
+  readonly order: DeliveryOrder;
+  /** Concurrent deliveries over all partitions of this subscription. At least 1. */
+  readonly concurrency: number;
+  /** The `channels` whose messages start first; see `DispatcherOptions.preferred`. */
+  readonly preferred?: readonly string[];
+  /** Where a group without a committed offset starts. */
+  readonly from: 'earliest' | 'latest';
+  /** Called when a partition is revoked while deliveries are running. Its next owner receives those messages again. */
+  readonly lost?: (channel: string, partition: number) => void;
+  /** Called when this member loses the lease of a message that is running, or that waits here for a retry. Its result is
+   * ignored, and any member may receive it again. */
+  readonly leaseLost?: (channel: string, partition: number, offset: number) => void;
+  /** With leases: how many messages may wait in this member for a `RedeliverOptions.until`. Default: 1,000. */
+  readonly waitingMax?: number;
+  /** With leases: up to `concurrency` of these deliveries do not count against `concurrency`. An engine may ignore it. */
+  readonly finishing?: FinishingDeliveries;
+  /** Called when a channel was deleted and created again, before its first delivery. Its offsets restart at 0. */
+  readonly recreated?: (channel: string) => void;
+  /** Its messages are jobs, which may run long. A rebalance waits longer for running ones. */
+  readonly isWork?: boolean;
+  /** Requests `Delivery.crashes`, the crash count by which the bus detects poison messages. For groups only. */
+  readonly countsCrashes?: boolean;
+  /** Each delivery gets a transaction. Requires a group, the order `partition`, and the `transactions` capability. */
+  readonly transactional?: boolean;
+  /** Starts as if {@link Subscription.pause} had been called: nothing is delivered before `resume`. */
+  readonly paused?: boolean;
+  /** @deprecated Use {@link countsCrashes}. */
+  readonly countsDeaths?: boolean;
+}
+
+/** The deliveries that run no more application code but have not settled. They keep their leases and their keys. */
+export interface FinishingDeliveries {
+  readonly count: number;
+  /** Replaces the previous listener. */
+  onIncrease(listener: () => void): void;
+}
+
+/**
+ * Resolving acknowledges the message. Rejecting requests a redelivery with `attempt` incremented: after the delay and
+ * with the `localState` of a `RedeliverAfter`, or otherwise after the engine's own backoff. Until then the message is
+ * unfinished. In the order `key`, later messages with its key wait and all others continue. It does not count against
+ * `concurrency`.
+ */
+export type Deliver = (delivery: Delivery) => Promise<void>;
+
+/** The status of a subscription. One that cannot consume must never report `running`. */
+export interface SubscriptionStatus {
+  readonly state: 'starting' | 'running' | 'paused' | 'failed' | 'closed';
+  /** Why it is not running. */
+  readonly reason?: string;
+  /** Something that an operator should know, although nothing has failed. */
+  readonly notice?: string;
+  /** Running deliveries. */
+  readonly inFlight: number;
+  /** How long a delivery has blocked others, in milliseconds. 0 or absent if none does. */
+  readonly stalledMs?: number;
+  /** The partitions that this subscription currently reads, as `channel/partition`. */
+  readonly assigned: readonly string[];
+  /** How the members of its group divide the messages. Default: `partitions`. */
+  readonly sharing?: 'leases' | 'partitions';
+}
+
+/** An active subscription. */
+export interface Subscription {
+  /**
+   * Resolves when the subscription is closed. A `history` subscription closes itself once all its messages are
+   * acknowledged. Never rejects: `status` reports read failures in the meantime.
+   */
+  readonly ended: Promise<void>;
+  status(): SubscriptionStatus;
+  /** No new deliveries start. Running ones finish. */
+  pause(): void;
+  resume(): void;
+  /**
+   * Stops fetching, waits at most `deadlineMs` for running deliveries, commits, and leaves the group. Deliveries that
+   * did not settle in time stay unacknowledged, and another member receives them.
+   */
+  close(deadlineMs: number): Promise<void>;
+}

@@ -1,0 +1,31 @@
+import { type EngineCapabilities, TrunklineError } from '@trunkline/bus/engine';
+import type { EmbeddedOptions } from './options.js';
+
+/**
+ * A single broker always has its coordinator. In a cluster, groups need time to re-form after the coordinator fails.
+ */
+const EMPTY_GROUP_MS = { alone: 1_000, several: 10_000 };
+
+const notStarted = (): Promise<never> => Promise.reject(new TrunklineError('CLOSED', 'the engine is not started'));
+
+/** A wrapper that implements the deprecated `Engine` may copy `features` before the engine has started. */
+export const KNOWN_BEFORE_START: Partial<EngineCapabilities> = {
+  dedupes: true,
+  transactions: true,
+  leases: true,
+  rates: { acquire: notStarted },
+  permits: { update: notStarted },
+};
+
+/** All capabilities of the inner Kafka engine, except those that do not hold for a broker in this process. */
+export function embeddedCapabilities(inner: EngineCapabilities, options: EmbeddedOptions): EngineCapabilities {
+  const { durable: _durable, retriableStart: _retriableStart, ...forwarded } = inner;
+  const { plan: _plan, ...admin } = inner.admin ?? {};
+  const emptyGroupMs = EMPTY_GROUP_MS['nodes' in options ? 'several' : 'alone'];
+  return {
+    ...forwarded,
+    ...((options.memory ?? false) === false && { durable: true }),
+    ...(inner.members && { members: { ...inner.members, emptyGroupMs } }),
+    admin,
+  };
+}
