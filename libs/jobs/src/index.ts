@@ -1,4 +1,10 @@
+export type { MachineLease } from './claim.js';
 export * from './job-headers.js';
+export * from './job-machine.js';
+export * from './job-replay.js';
 export * from './job-states.js';
+export { InvalidJournal } from './journal/entry-bytes.js';
 export * from './limits.js';
+export type { MachineJob, MachinePage } from './queries.js';
+export type { JobListener, MachineSettlement } from './transitions.js';
 export type * from './types.js';

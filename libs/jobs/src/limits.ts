@@ -9,6 +9,7 @@ export const JOB_LIMITS = {
   batchSizeMax: 20_000,
   claimKindsMax: 256,
   progressLengthMax: 1_024,
+  errorCodeLengthMax: 64,
   errorLengthMax: 500,
   failedAttemptsMax: 10,
   pageSizeMax: 1_000,

@@ -162,6 +162,6 @@ export type JobChange = 'cancel' | 'runNow' | 'retry';
 export interface JobStats {
   /** Untracked jobs count while they are unfinished. */
   readonly counts: Readonly<Record<JobState, number>>;
-  /** How long the longest-waiting job that a worker could start has been available. 0 if there is none. */
+  /** The longest wait among the jobs that are next to start in each priority and kind. 0 if there is none. */
   readonly oldestWaitingMs: number;
 }

@@ -1,0 +1,66 @@
+import { JOB_LIMITS } from './limits.js';
+import { idOf } from './queries.js';
+import type { JobTable } from './table/job-table.js';
+import { NONE, WAITING } from './table/rows.js';
+import type { Transitions } from './transitions.js';
+import type { JobClaim, JobLease, Now } from './types.js';
+
+/** A lease, with what the machine's host needs to read the job's record. */
+export interface MachineLease extends JobLease {
+  readonly offset: number;
+  readonly payload: number;
+  readonly bytes: number;
+}
+
+/** The numbers of the named kinds that any job has. */
+export function kindNumbers({ kinds }: JobTable, names: readonly string[] | undefined): number[] {
+  return names === undefined ? [0] : names.flatMap((name) => kinds.find(name) ?? []);
+}
+
+/** Leases ready jobs, each with the run of its key that follows it. */
+export function claimJobs(transitions: Transitions, claim: JobClaim, now: Now): MachineLease[] {
+  const { rows, ready } = transitions.table;
+  const kinds = kindNumbers(transitions.table, claim.kinds);
+  const count = Math.min(claim.count, JOB_LIMITS.batchSizeMax);
+  const leases: MachineLease[] = [];
+  let bytes = 0;
+  const isFull = (): boolean => leases.length >= count || bytes >= claim.bytes;
+  while (!isFull()) {
+    let slot = ready.take(kinds);
+    if (slot === NONE) break;
+    if (claim.ignoresKeys === true && rows.key[slot] !== 0) transitions.detach(slot);
+    for (let length = 1; ; length++) {
+      leases.push(lease(transitions, slot, claim, now));
+      bytes += rows.bytes[slot]!;
+      slot = rows.nextInKey[slot]!; // The list is circular, and ends at the first job, which is now running.
+      if (slot === NONE || length >= claim.runMax || isFull()) break;
+      if (rows.state[slot] !== WAITING || !kinds.includes(rows.kind[slot]!)) break;
+    }
+  }
+  return leases;
+}
+
+function lease(transitions: Transitions, slot: number, { worker, number, leaseMs }: JobClaim, now: Now): MachineLease {
+  const { table } = transitions;
+  const { rows, counters } = table;
+  // The clock keeps tokens rising after a queue has been recreated or has lost data.
+  const token = (counters.lastToken = Math.max(counters.lastToken + 1, Math.floor(now.wallMs) * 1_000));
+  const expiresAtMs = now.monotonicMs + leaseMs;
+  const details = transitions.start({ slot, token, worker, claim: number, leaseMs, expiresAtMs }, now.wallMs);
+  counters.touched = 1;
+  return {
+    token,
+    id: idOf(table, slot),
+    kind: table.kinds.nameOf(rows.kind[slot]!),
+    attempt: details.retries + 1,
+    failures:
+      details.firstFailedMs + details.failureCount === 0
+        ? undefined
+        : { count: details.failureCount, firstMs: details.firstFailedMs },
+    crashes: details.crashes,
+    isRestarted: details.isRestarted,
+    offset: rows.offset[slot]!,
+    payload: rows.payload[slot]!,
+    bytes: rows.bytes[slot]!,
+  };
+}

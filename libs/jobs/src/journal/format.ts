@@ -1,0 +1,132 @@
+import { JOB_LIMITS } from '../limits.js';
+import type { Counters, JobTable } from '../table/job-table.js';
+import { type Details, FREE } from '../table/rows.js';
+import { type EntryReader, type EntryWriter, InvalidJournal } from './entry-bytes.js';
+
+/*
+ * An entry is: VERSION, its flags, the counters, any number of items, and END. An item is JOB with an offset and the
+ * whole image of that job, or REMOVED with an offset.
+ *
+ * The changes of one flush are atomic. They may take several entries, and apply only once the last has been read.
+ */
+export const VERSION = 1;
+export const FLAG = { isFirst: 1, isLast: 2 } as const;
+export const ITEM = { end: 0, job: 1, removed: 2 } as const;
+
+/** Which optional parts an image has. */
+const PART = { details: 1, restarted: 2, lease: 4, notes: 8, resultBytes: 16, resultHandle: 32 } as const;
+
+export const COUNTER_NAMES = [
+  'nextOffset',
+  'sequence',
+  'lastToken',
+  'keepFinishedMs',
+  'keepFinishedCount',
+  'higherPicks',
+  'lastLowerPriority',
+  'touched',
+] as const satisfies readonly (keyof Counters)[];
+
+type Notes = Pick<Details, 'progress' | 'error' | 'failedAttempts'>;
+
+/** Writes everything but the offset. */
+export function writeImage(writer: EntryWriter, { rows, ids, kinds }: JobTable, slot: number): void {
+  writer.number(rows.state[slot]!);
+  writer.number(rows.priority[slot]!);
+  // The handle is usually the offset itself, which then takes one byte.
+  writer.number(rows.payload[slot] === rows.offset[slot] ? 0 : rows.payload[slot]! + 2);
+  writer.number(rows.order[slot]!);
+  writer.number(rows.rank[slot]!);
+  writer.number(rows.enqueuedAtMs[slot]!);
+  writer.number(rows.dueAtMs[slot]!);
+  writer.number(rows.key[slot]!);
+  writer.number(rows.bytes[slot]!);
+  writer.text(kinds.nameOf(rows.kind[slot]!));
+  const id = ids.get(slot);
+  if (id === undefined) writer.number(0);
+  else writer.bytes(id);
+  const details = rows.details.get(slot);
+  if (details === undefined) writer.number(0);
+  else writeDetails(writer, details);
+}
+
+/** Fills a slot that has no kind, id or details, and adds it to no index but that of the ids. */
+export function readImage(reader: EntryReader, table: JobTable, slot: number): void {
+  const { rows, ids, kinds } = table;
+  const state = reader.number();
+  const priority = reader.number();
+  if (!(state < FREE && priority >= 1 && priority <= JOB_LIMITS.priorityLevels)) {
+    throw new InvalidJournal(`the journal has a job with the state ${state} and the priority ${priority}`);
+  }
+  rows.state[slot] = state;
+  rows.priority[slot] = priority;
+  const payload = reader.number();
+  rows.payload[slot] = payload === 0 ? rows.offset[slot]! : payload - 2;
+  rows.order[slot] = reader.number();
+  rows.rank[slot] = reader.number();
+  rows.enqueuedAtMs[slot] = reader.number();
+  rows.dueAtMs[slot] = reader.number();
+  rows.key[slot] = reader.number();
+  rows.bytes[slot] = reader.number();
+  rows.kind[slot] = kinds.acquire(reader.text());
+  const id = reader.bytes();
+  if (id.length > 0) ids.set(slot, id);
+  const parts = reader.number();
+  if (parts !== 0) table.charge(readDetails(reader, parts, rows.detailsOf(slot), slot));
+}
+
+function writeDetails(writer: EntryWriter, details: Details): void {
+  const { lease, progress, error, failedAttempts, result } = details;
+  const hasNotes = (progress ?? error ?? failedAttempts) !== undefined;
+  const resultPart = result === undefined ? 0 : typeof result === 'number' ? PART.resultHandle : PART.resultBytes;
+  const parts = (details.isRestarted ? PART.restarted : 0) | (lease ? PART.lease : 0) | (hasNotes ? PART.notes : 0);
+  writer.number(PART.details | parts | resultPart);
+  writer.number(details.starts);
+  writer.number(details.retries);
+  writer.number(details.failureCount);
+  writer.number(details.firstFailedMs);
+  writer.number(details.crashes);
+  writer.number(details.startedAtMs);
+  writer.number(details.finishedAtMs);
+  writer.number(details.availableAtMs);
+  if (lease !== undefined) {
+    writer.number(lease.token);
+    writer.text(lease.worker);
+    writer.number(lease.claim);
+    writer.number(lease.leaseMs);
+  }
+  if (hasNotes) writer.text(JSON.stringify({ progress, error, failedAttempts } satisfies Notes));
+  if (typeof result === 'number') writer.number(result);
+  else if (result !== undefined) writer.bytes(result);
+}
+
+function readDetails(reader: EntryReader, parts: number, details: Details, slot: number): Details {
+  details.isRestarted = (parts & PART.restarted) !== 0;
+  details.starts = reader.number();
+  details.retries = reader.number();
+  details.failureCount = reader.number();
+  details.firstFailedMs = reader.number();
+  details.crashes = reader.number();
+  details.startedAtMs = reader.number();
+  details.finishedAtMs = reader.number();
+  details.availableAtMs = reader.number();
+  if ((parts & PART.lease) !== 0) {
+    const [token, worker, claim, leaseMs] = [reader.number(), reader.text(), reader.number(), reader.number()];
+    details.lease = { slot, token, worker, claim, leaseMs, expiresAtMs: 0 };
+  }
+  if ((parts & PART.notes) !== 0) {
+    ({ progress: details.progress, error: details.error, failedAttempts: details.failedAttempts } = readNotes(reader));
+  }
+  if ((parts & PART.resultHandle) !== 0) details.result = reader.number();
+  if ((parts & PART.resultBytes) !== 0) details.result = Uint8Array.from(reader.bytes());
+  return details;
+}
+
+function readNotes(reader: EntryReader): Notes {
+  const text = reader.text();
+  try {
+    return { ...(JSON.parse(text) as Notes) };
+  } catch (cause) {
+    throw new InvalidJournal('the journal has progress or errors that are not JSON', { cause });
+  }
+}

@@ -1,0 +1,73 @@
+import type { JobTable } from '../table/job-table.js';
+import { FREE } from '../table/rows.js';
+import { EntryWriter } from './entry-bytes.js';
+import { COUNTER_NAMES, FLAG, ITEM, VERSION, writeImage } from './format.js';
+
+/** An entry takes no further job once it has this size. */
+const ENTRY_BYTES = 256 * 1_024;
+const FLAGS_AT = 1;
+
+/** The changes since the last call, as the entries of one atomic flush. */
+export function changeEntries(table: JobTable): Uint8Array[] {
+  if (!table.changes.hasChanges) return [];
+  const writer = startEntry(new EntryWriter(), table);
+  const entries: Uint8Array[] = [];
+  writeChanges(writer, table, () => {
+    if (writer.length < ENTRY_BYTES) return;
+    entries.push(endEntry(writer, entries.length === 0 ? FLAG.isFirst : 0));
+    startEntry(writer, table);
+  });
+  entries.push(endEntry(writer, FLAG.isLast | (entries.length === 0 ? FLAG.isFirst : 0)));
+  return entries;
+}
+
+/**
+ * One entry with the jobs from a slot on, and the slot at which the next entry continues. It includes the pending
+ * changes, because an image must not be newer than the rest of the journal.
+ */
+export function snapshotEntry(table: JobTable, fromSlot: number): { entry: Uint8Array; nextSlot: number } {
+  const writer = startEntry(new EntryWriter(), table);
+  const { rows, changes } = table;
+  writeChanges(writer, table, () => {});
+  const endBytes = writer.length + ENTRY_BYTES;
+  let slot = fromSlot;
+  for (; slot < rows.end && writer.length < endBytes; slot++) {
+    if (rows.state[slot] === FREE) continue;
+    writeJob(writer, table, slot);
+    changes.journaled(slot);
+  }
+  return { entry: endEntry(writer, FLAG.isFirst | FLAG.isLast), nextSlot: slot };
+}
+
+function writeChanges(writer: EntryWriter, table: JobTable, beforeItem: () => void): void {
+  const { slots, removedOffsets } = table.changes.take();
+  for (const offset of removedOffsets) {
+    beforeItem();
+    writer.number(ITEM.removed);
+    writer.number(offset);
+  }
+  for (const slot of slots) {
+    beforeItem();
+    writeJob(writer, table, slot);
+  }
+}
+
+function writeJob(writer: EntryWriter, table: JobTable, slot: number): void {
+  writer.number(ITEM.job);
+  writer.number(table.rows.offset[slot]!);
+  writeImage(writer, table, slot);
+}
+
+function startEntry(writer: EntryWriter, { counters }: JobTable): EntryWriter {
+  writer.number(VERSION);
+  writer.number(0);
+  for (const name of COUNTER_NAMES) writer.number(counters[name]);
+  return writer;
+}
+
+function endEntry(writer: EntryWriter, flags: number): Uint8Array {
+  writer.number(ITEM.end);
+  const entry = writer.take();
+  entry[FLAGS_AT] = flags;
+  return entry;
+}

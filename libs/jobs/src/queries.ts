@@ -1,0 +1,111 @@
+import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { JOB_STATES, type JobState } from './job-states.js';
+import type { JobTable } from './table/job-table.js';
+import { Details, FREE, NONE, isFinished } from './table/rows.js';
+import type { JobInfo, JobQuery, JobStats } from './types.js';
+
+/** A job, with what only the machine's host can resolve. */
+export interface MachineJob extends JobInfo {
+  /** The handle of its record. A completed or cancelled job has none. */
+  readonly payload: number | undefined;
+  readonly result: Uint8Array | number | undefined;
+}
+
+export interface MachinePage {
+  readonly jobs: readonly MachineJob[];
+  readonly hasMore: boolean;
+}
+
+const NO_DETAILS = new Details();
+
+export function idOf({ ids }: JobTable, slot: number): string | undefined {
+  const id = ids.get(slot);
+  return id && fromUtf8(id);
+}
+
+export function describeJob(table: JobTable, slot: number): MachineJob {
+  const { rows, kinds } = table;
+  const details = rows.details.get(slot) ?? NO_DETAILS;
+  return {
+    id: idOf(table, slot),
+    offset: rows.offset[slot]!,
+    state: JOB_STATES[rows.state[slot]!]!,
+    priority: rows.priority[slot]!,
+    kind: kinds.nameOf(rows.kind[slot]!),
+    starts: details.starts,
+    enqueuedAtMs: rows.enqueuedAtMs[slot]!,
+    dueAtMs: rows.dueAtMs[slot]!,
+    startedAtMs: details.startedAtMs,
+    finishedAtMs: details.finishedAtMs,
+    progress: details.progress,
+    error: details.error,
+    failedAttempts: details.failedAttempts ?? [],
+    payload: rows.payload[slot] === NONE ? undefined : rows.payload[slot],
+    result: details.result,
+  };
+}
+
+/** False for a job that stays only for its revoked lease. */
+export function isVisible({ rows }: JobTable, slot: number): boolean {
+  return rows.idAt[slot] !== 0 || !isFinished(rows.state[slot]!);
+}
+
+export function statsOf(table: JobTable, nowMs: number): JobStats {
+  const { rows, ready, counts } = table;
+  let oldestMs = nowMs;
+  for (const slot of ready.firsts()) {
+    const availableAtMs = rows.details.get(slot)?.availableAtMs ?? 0;
+    oldestMs = Math.min(oldestMs, Math.max(rows.enqueuedAtMs[slot]!, rows.dueAtMs[slot]!, availableAtMs));
+  }
+  const byState = Object.fromEntries(JOB_STATES.map((state, code) => [state, counts[code]!]));
+  return { counts: byState as Record<JobState, number>, oldestWaitingMs: nowMs - oldestMs };
+}
+
+/** Scans the rows once, and keeps at most two pages of them. */
+export function listJobs(table: JobTable, query: JobQuery): MachinePage {
+  const { rows, kinds } = table;
+  const state = query.state === undefined ? NONE : JOB_STATES.indexOf(query.state);
+  const kind = query.kind === undefined ? NONE : kinds.find(query.kind);
+  const { isAfterCursor, compare } = orderingOf(table, query);
+  const wanted = query.limit + 1;
+  let slots: number[] = [];
+  let bound = NONE;
+  for (let index = 0; index < rows.end; index++) {
+    // Newer jobs tend to have higher slots, and most rows are rejected sooner if the best come first.
+    const slot = query.order === 'newest' ? rows.end - 1 - index : index;
+    if (rows.state[slot] === FREE || (state !== NONE && rows.state[slot] !== state)) continue;
+    if ((kind !== NONE && rows.kind[slot] !== kind) || !isAfterCursor(slot)) continue;
+    if ((bound !== NONE && compare(slot, bound) > 0) || slots.push(slot) < 2 * wanted) continue;
+    slots = slots.sort(compare).slice(0, wanted);
+    bound = slots.at(-1)!;
+  }
+  const page = slots.sort(compare).slice(0, query.limit);
+  return { jobs: page.map((slot) => describeJob(table, slot)), hasMore: slots.length > query.limit };
+}
+
+interface Ordering {
+  readonly isAfterCursor: (slot: number) => boolean;
+  readonly compare: (a: number, b: number) => number;
+}
+
+function orderingOf(table: JobTable, { order, after }: JobQuery): Ordering {
+  const { ids, rows } = table;
+  if (order === 'id') {
+    const cursor = utf8(String(after ?? ''));
+    let boundSlot = NONE;
+    let boundId = cursor;
+    return {
+      isAfterCursor: (slot) => rows.idAt[slot] !== 0 && ids.compareTo(slot, cursor) > 0,
+      compare(a, b) {
+        if (b !== boundSlot) [boundSlot, boundId] = [b, ids.get(b)!];
+        return ids.compareTo(a, boundId);
+      },
+    };
+  }
+  const sign = order === 'oldest' ? 1 : -1;
+  const cursor = after === undefined ? -Infinity : sign * Number(after);
+  return {
+    isAfterCursor: (slot) => sign * rows.offset[slot]! > cursor && isVisible(table, slot),
+    compare: (a, b) => sign * (rows.offset[a]! - rows.offset[b]!),
+  };
+}

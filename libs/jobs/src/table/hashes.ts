@@ -1,0 +1,18 @@
+/** A 32-bit hash. Each seed gives an independent one. */
+export function hashBytes(bytes: Uint8Array, seed: number): number {
+  let hash = seed ^ 0x811c9dc5;
+  for (let at = 0; at < bytes.length; at++) {
+    hash = Math.imul(hash ^ bytes[at]!, 0x85ebca6b);
+    hash ^= hash >>> 15;
+  }
+  return Math.imul(hash ^ bytes.length, 0xc2b2ae35) >>> 0;
+}
+
+/**
+ * Stands for a key within one priority, as a positive integer of 52 bits. Journals store it, so it must never change.
+ * Two keys with one hash share an order, which only reduces concurrency.
+ */
+export function hashKey(key: Uint8Array, priority: number): number {
+  const seed = Math.imul(priority, 0x9e3779b1);
+  return (hashBytes(key, ~seed) >>> 12) * 2 ** 32 + hashBytes(key, seed) || 1;
+}

@@ -1,0 +1,89 @@
+import { hashBytes } from './hashes.js';
+import { FREE, type Rows, copied } from './rows.js';
+import { SlotIndex } from './slot-index.js';
+
+/** An entry is the id's hash (4 bytes), its length (2 bytes), and its UTF-8. */
+const HEADER_BYTES = 6;
+const LENGTH_AT = 4;
+/** Position 0 means that a job has no id. */
+const FIRST_AT = 1;
+
+/** The ids of the tracked jobs. They share one byte array, because a million strings would take three times as much. */
+export class IdIndex {
+  liveBytes = 0;
+  #bytes = new Uint8Array(256);
+  #view = new DataView(this.#bytes.buffer);
+  #end = FIRST_AT;
+  readonly #index = new SlotIndex((slot) => this.#view.getUint32(this.rows.idAt[slot]!));
+  readonly #matches = (slot: number, id: Uint8Array): boolean => this.compareTo(slot, id) === 0;
+
+  constructor(
+    private readonly rows: Rows,
+    private readonly seed: number,
+  ) {}
+
+  /** `NONE` if no job has it. */
+  find(id: Uint8Array): number {
+    return this.#index.find(hashBytes(id, this.seed), id, this.#matches);
+  }
+
+  /** Valid until the next `set`. */
+  get(slot: number): Uint8Array | undefined {
+    const at = this.rows.idAt[slot]!;
+    return at === 0 ? undefined : this.#bytes.subarray(at + HEADER_BYTES, at + this.#sizeAt(at));
+  }
+
+  set(slot: number, id: Uint8Array): void {
+    const size = HEADER_BYTES + id.length;
+    if (this.#end + size > this.#bytes.length) this.#reallocate(size);
+    const at = this.#end;
+    this.#view.setUint32(at, hashBytes(id, this.seed));
+    this.#view.setUint16(at + LENGTH_AT, id.length);
+    this.#bytes.set(id, at + HEADER_BYTES);
+    this.#end += size;
+    this.liveBytes += size;
+    this.rows.idAt[slot] = at;
+    this.#index.add(slot);
+  }
+
+  delete(slot: number): void {
+    const at = this.rows.idAt[slot]!;
+    if (at === 0) return;
+    this.#index.remove(slot);
+    this.liveBytes -= this.#sizeAt(at);
+    this.rows.idAt[slot] = 0;
+  }
+
+  /** Negative if the slot's id sorts before `id`, bytewise. */
+  compareTo(slot: number, id: Uint8Array): number {
+    const at = this.rows.idAt[slot]!;
+    const length = this.#sizeAt(at) - HEADER_BYTES;
+    for (let index = 0; index < length && index < id.length; index++) {
+      const difference = this.#bytes[at + HEADER_BYTES + index]! - id[index]!;
+      if (difference !== 0) return difference;
+    }
+    return length - id.length;
+  }
+
+  #sizeAt(at: number): number {
+    return HEADER_BYTES + this.#view.getUint16(at + LENGTH_AT);
+  }
+
+  /** Leaves as much space as the live ids take, and drops the deleted ones if they are a quarter of the array. */
+  #reallocate(neededBytes: number): void {
+    const { idAt, state, end } = this.rows;
+    const bytes = new Uint8Array(2 * (this.liveBytes + neededBytes) + end + FIRST_AT);
+    if (4 * this.liveBytes >= 3 * this.#end) copied(this.#bytes.subarray(0, this.#end), bytes);
+    else {
+      this.#end = FIRST_AT;
+      for (let slot = 0; slot < end; slot++) {
+        const at = idAt[slot]!;
+        if (at === 0 || state[slot] === FREE) continue;
+        idAt[slot] = this.#end;
+        for (let from = at, to = at + this.#sizeAt(at); from < to; from++) bytes[this.#end++] = this.#bytes[from]!;
+      }
+    }
+    this.#bytes = bytes;
+    this.#view = new DataView(bytes.buffer);
+  }
+}

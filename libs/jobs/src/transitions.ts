@@ -1,0 +1,219 @@
+import { JOB_LIMITS } from './limits.js';
+import { type MachineJob, describeJob } from './queries.js';
+import { hashKey } from './table/hashes.js';
+import type { JobTable } from './table/job-table.js';
+import { CANCELLED, COMPLETED, DELAYED, type Details, FAILED, type Lease, NONE } from './table/rows.js';
+import { RETRYING, RUNNING, WAITING, isFinished } from './table/rows.js';
+import type { JobError, JobSettlement, NewJob } from './types.js';
+
+/** A listener is called in the middle of an operation, so it must not call the machine. */
+export interface JobListener {
+  /** A tracked job has finished. Retention may remove it, and free its result, immediately afterwards. */
+  finished?(job: MachineJob): void;
+  /** The job of this lease was cancelled or replaced. */
+  revoked?(worker: string, token: number): void;
+  /** No job needs this payload or result any more. */
+  freed?(handle: number): void;
+}
+
+/** A result is its bytes, which the machine keeps and journals, or a handle of the host's. */
+export type MachineSettlement = JobSettlement<Uint8Array | number>;
+
+type RetrySettlement = Extract<MachineSettlement, { readonly kind: 'retry' }>;
+
+/** The changes of one job's state. Each leaves the table consistent. */
+export class Transitions {
+  constructor(
+    readonly table: JobTable,
+    private readonly listener: JobListener,
+  ) {}
+
+  /** Its id must be free. */
+  insert(job: NewJob): void {
+    const { rows, ids, kinds, counters } = this.table;
+    const { priority = JOB_LIMITS.priorityLevels, dueAtMs = 0 } = job;
+    const slot = rows.allocate();
+    rows.offset[slot] = rows.payload[slot] = job.offset;
+    rows.bytes[slot] = job.bytes;
+    rows.enqueuedAtMs[slot] = job.timestampMs;
+    rows.dueAtMs[slot] = dueAtMs;
+    rows.priority[slot] = priority;
+    rows.key[slot] = job.key === null ? 0 : hashKey(job.key, priority);
+    rows.kind[slot] = kinds.acquire(job.kind ?? '');
+    if (job.id !== undefined) ids.set(slot, job.id);
+    if (dueAtMs === 0) return this.#enqueue(slot);
+    rows.order[slot] = ++counters.sequence;
+    rows.rank[slot] = dueAtMs;
+    this.table.enter(slot, DELAYED);
+  }
+
+  /** Ends the wait of a delayed or retrying job. */
+  makeAvailable(slot: number): void {
+    const { table } = this;
+    table.leave(slot);
+    if (table.rows.state[slot] === DELAYED) return this.#enqueue(slot);
+    const details = table.rows.detailsOf(slot);
+    details.availableAtMs = table.rows.rank[slot]!;
+    details.error = undefined;
+    table.charge(details);
+    table.rows.rank[slot] = 0;
+    table.enter(slot, WAITING);
+    table.offer(slot);
+  }
+
+  /** Enqueues a failed job again. */
+  restart(slot: number, nowMs: number): void {
+    const { table } = this;
+    table.leave(slot);
+    table.dropDetails(slot);
+    table.rows.detailsOf(slot).isRestarted = true;
+    table.rows.enqueuedAtMs[slot] = nowMs;
+    table.rows.dueAtMs[slot] = 0;
+    this.#enqueue(slot);
+  }
+
+  /** Takes a waiting job that is not ready out of its key's order. */
+  detach(slot: number): void {
+    const { rows, keys } = this.table;
+    const key = rows.key[slot]!;
+    keys.remove(slot);
+    rows.key[slot] = 0;
+    this.table.offerKey(key);
+  }
+
+  start(lease: Lease, nowMs: number): Details {
+    const { table } = this;
+    table.leave(lease.slot);
+    table.addLease(lease);
+    table.enter(lease.slot, RUNNING);
+    const details = table.rows.detailsOf(lease.slot);
+    details.starts += 1;
+    details.startedAtMs = nowMs;
+    details.progress = undefined;
+    table.charge(details);
+    return details;
+  }
+
+  settle(lease: Lease, settlement: MachineSettlement, nowMs: number): void {
+    const { table } = this;
+    const { slot } = lease;
+    const details = table.rows.detailsOf(slot);
+    table.deleteLease(lease);
+    if (table.rows.state[slot] !== RUNNING) return this.#endRevoked(slot);
+    switch (settlement.kind) {
+      case 'complete':
+        details.result = settlement.result;
+        return this.finish(slot, COMPLETED, nowMs);
+      case 'fail':
+        details.error = truncated(settlement.error);
+        return this.finish(slot, FAILED, nowMs);
+      case 'retry':
+        return this.#retry(slot, settlement, nowMs);
+      case 'release':
+        if (!settlement.hasStarted && --details.starts === 0) details.startedAtMs = 0;
+        if (details.starts === 0 && !details.isRestarted) table.dropDetails(slot);
+        return this.#giveBack(slot);
+      case 'expire':
+        details.crashes += 1;
+        return this.#giveBack(slot);
+    }
+  }
+
+  /** Finishes an unfinished job. A lease that it has is revoked, and keeps its key closed. */
+  finish(slot: number, state: number, nowMs: number): void {
+    const { table } = this;
+    const { rows } = table;
+    const lease = rows.details.get(slot)?.lease;
+    const isTracked = rows.idAt[slot] !== 0;
+    table.leave(slot);
+    rows.rank[slot] = ++table.counters.sequence;
+    table.enter(slot, state);
+    if (lease === undefined) this.#leaveKey(slot);
+    else this.listener.revoked?.(lease.worker, lease.token);
+    if (!isTracked) return this.forget(slot);
+    const details = rows.detailsOf(slot);
+    details.finishedAtMs = nowMs;
+    if (state !== FAILED) {
+      details.error = undefined;
+      this.#freePayload(slot);
+    }
+    table.charge(details);
+    this.listener.finished?.(describeJob(table, slot));
+  }
+
+  /** Frees the id of a job in any state, without reporting an outcome. */
+  discard(slot: number, nowMs: number): void {
+    if (isFinished(this.table.rows.state[slot]!)) return this.forget(slot);
+    this.table.ids.delete(slot);
+    this.finish(slot, CANCELLED, nowMs);
+  }
+
+  /** Removes a finished job. Its row stays for as long as a revoked lease needs it. */
+  forget(slot: number): void {
+    const { table } = this;
+    const details = table.rows.details.get(slot);
+    table.leave(slot);
+    table.ids.delete(slot);
+    this.#freePayload(slot);
+    if (typeof details?.result === 'number') this.listener.freed?.(details.result);
+    if (details?.lease === undefined) table.remove(slot);
+    else table.changes.changed(slot);
+  }
+
+  #enqueue(slot: number): void {
+    const { rows, keys, counters } = this.table;
+    rows.order[slot] = ++counters.sequence;
+    rows.rank[slot] = 0;
+    if (rows.key[slot] !== 0) keys.append(slot);
+    this.table.enter(slot, WAITING);
+    this.table.offer(slot);
+  }
+
+  #retry(slot: number, { delayMs, attempt, failures, error }: RetrySettlement, nowMs: number): void {
+    const { table } = this;
+    const details = table.rows.detailsOf(slot);
+    details.retries = attempt - 1;
+    details.failureCount = failures?.count ?? 0;
+    details.firstFailedMs = failures?.firstMs ?? 0;
+    details.crashes = 0;
+    if (error !== undefined && table.rows.idAt[slot] !== 0) {
+      details.error = truncated(error);
+      const failed = { attempt: details.starts, startedAtMs: details.startedAtMs, failedAtMs: nowMs };
+      const attempts = [...(details.failedAttempts ?? []), { ...failed, error: details.error }];
+      details.failedAttempts = attempts.slice(-JOB_LIMITS.failedAttemptsMax);
+      table.charge(details);
+    }
+    table.leave(slot);
+    table.rows.rank[slot] = nowMs + delayMs;
+    table.enter(slot, RETRYING);
+    table.offer(slot); // An earlier job of its run may have been released, and have waited for this lease.
+  }
+
+  #giveBack(slot: number): void {
+    this.table.leave(slot);
+    this.table.enter(slot, WAITING);
+    this.table.offer(slot);
+  }
+
+  #endRevoked(slot: number): void {
+    this.#leaveKey(slot);
+    if (this.table.rows.idAt[slot] === 0) this.table.remove(slot);
+  }
+
+  #leaveKey(slot: number): void {
+    const key = this.table.rows.key[slot]!;
+    if (key === 0) return;
+    this.table.keys.remove(slot);
+    this.table.offerKey(key);
+  }
+
+  #freePayload(slot: number): void {
+    const { payload } = this.table.rows;
+    if (payload[slot] !== NONE) this.listener.freed?.(payload[slot]!);
+    payload[slot] = NONE;
+  }
+}
+
+function truncated({ code, text }: JobError): JobError {
+  return { code: code.slice(0, JOB_LIMITS.errorCodeLengthMax), text: text.slice(0, JOB_LIMITS.errorLengthMax) };
+}
