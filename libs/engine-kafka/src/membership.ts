@@ -28,6 +28,8 @@ export interface MembershipOptions extends StartPolicy {
   readonly revokeDeadlineMs: number;
   /** If set, transactions commit the finished messages instead of the member. */
   readonly transactions: TransactionalDeliveries | undefined;
+  /** See `SubscriptionOptions`. */
+  readonly resumed?: ((channel: string, partition: number, offset: number) => void) | undefined;
   /** Supplies the crash record of the commit metadata. */
   readonly crashTracker: CrashTracker | undefined;
 }
@@ -214,6 +216,7 @@ export class Membership implements TransactionalMember {
       this.#topicIds.set(name, topicIds[index]!);
       const crashMetadata = this.options.crashTracker?.assign(partition, offset, metadata);
       this.options.transactions?.of(partition)?.start(offset, decodeCrashRecord(metadata).holder !== undefined);
+      if (committed[index] !== undefined) this.options.resumed?.(partition.topic, partition.partition, offset);
       // Committing the start pins "latest": a later owner must not skip messages by resolving it again.
       const isLatest = committed[index] === undefined && this.options.from === 'latest';
       if (crashMetadata !== undefined || isLatest) first.push(this.#offsetOf(partition, state, crashMetadata ?? ''));

@@ -201,6 +201,7 @@ export class KafkaSubscription implements Subscription {
         this.#topics!.isNew(partition) || partition.partition >= (covered?.get(partition.topic) ?? Infinity),
       revokeDeadlineMs: isWork === true ? jobDeadlineMs : revokeDeadlineMs,
       transactions: this.#transactions,
+      resumed: this.options.resumed,
       crashTracker: this.#crashTracker,
     });
     this.#member = member;

@@ -48,6 +48,8 @@ export interface ConsumerSpec {
   readonly isTable?: boolean;
   /** See `SubscriptionOptions`. */
   readonly recreated?: (channel: string) => void;
+  /** See `SubscriptionOptions`. */
+  readonly resumed?: (channel: string, partition: number, offset: number) => void;
   /** Channels that must exist before it consumes. */
   readonly channels: readonly ChannelSpec[];
   /** The one of `channels` that it writes instead of reading. */
@@ -353,6 +355,7 @@ export class HandlerConsumer implements RegisteredHandler {
         ...('leases' in mode && { leaseLost: this.#onLeaseLost, ...(waitingMax !== undefined && { waitingMax }) }),
         ...(finishing !== undefined && { finishing }),
         ...(this.spec.recreated !== undefined && { recreated: this.spec.recreated }),
+        ...(this.spec.resumed !== undefined && { resumed: this.spec.resumed }),
       };
       const options = transactional ? { ...base, transactional } : base;
       this.#subscription = await engine.subscribe(options, this.deps.flowIds.tracking(this.deliver));

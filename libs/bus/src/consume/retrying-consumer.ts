@@ -75,6 +75,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
     tracker: spec.tracker,
   };
   const pipeline = new DeliveryPipeline(deps, pipelineOptions);
+  const commits = options.transactional === true ? spec.tracker?.commits : undefined;
   const hasPriorities = contract.kind === 'queue' && contract.priorities;
   const consumer: HandlerConsumer = new HandlerConsumer(
     deps,
@@ -87,6 +88,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       ...(hasPriorities && { preferred: [highChannel(channel)] }),
       from: options.from ?? 'earliest',
       transactional: options.transactional ?? false,
+      ...(commits !== undefined && { resumed: commits.committedUpTo.bind(commits) }),
       isRedelivered: true,
       settings: { attempts: retry.attempts, timeoutMs, batchSize: options.batch?.size },
       isWork: contract.kind === 'queue',
@@ -106,8 +108,9 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       permits?.run(delivery, () => pipeline.deliver(delivery, consumer)) ??
       pipeline.deliver(delivery, consumer),
   );
-  for (const source of [timeout, rate, permits]) consumer.blockers.watch(source?.problem);
+  for (const source of [timeout, rate, permits, commits]) consumer.blockers.watch(source?.problem);
   if (permits !== undefined) consumer.onClose(() => permits.close());
+  if (commits !== undefined) consumer.onClose(() => commits.close());
   return consumer;
 }
 

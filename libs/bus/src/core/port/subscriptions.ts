@@ -70,6 +70,11 @@ export interface SubscriptionOptions {
   readonly finishing?: FinishingDeliveries;
   /** Called when a channel was deleted and created again, before its first delivery. Its offsets restart at 0. */
   readonly recreated?: (channel: string) => void;
+  /**
+   * With `transactional`: called when a partition is assigned for which the group has committed `offset`. No transaction
+   * of an earlier owner can commit afterwards.
+   */
+  readonly resumed?: (channel: string, partition: number, offset: number) => void;
   /** Its messages are jobs, which may run long. A rebalance waits longer for running ones. */
   readonly isWork?: boolean;
   /** Requests `Delivery.crashes`, the crash count by which the bus detects poison messages. For groups only. */

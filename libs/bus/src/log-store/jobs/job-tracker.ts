@@ -1,3 +1,4 @@
+import type { Clock } from '@trunkline/kernel';
 import type { DeliveryTracker } from '../../consume/delivery-tracker.js';
 import { FinishingCount } from '../../consume/finishing-count.js';
 import type { Delivery } from '../../core/engine.js';
@@ -9,10 +10,11 @@ import { errorMessage } from '../../core/thrown-value.js';
 import type { PayloadEncoder } from '../../send/payload-encoder.js';
 import { storeMessage } from './attachments.js';
 import { JobAttempt } from './job-attempt.js';
-import { type Operation, type StoredResult, attachmentKey } from './operations.js';
+import { type Outcome, type StoredResult, attachmentKey } from './operations.js';
 import { JOB_ID_LENGTH_MAX } from '../../core/tracking-options.js';
 import type { StateReader } from './state-reader.js';
 import type { StateWriter } from './state-writer.js';
+import { TransactionalOutcomes } from './transactional-outcomes.js';
 import type { AnyTrackedQueue, JobError } from '../../queues/job-types.js';
 
 /** Longer results are attachments, so that no process keeps them in memory. */
@@ -33,6 +35,7 @@ interface JobReference {
 /** The worker's side of a tracked queue. It decides from the state log whether a message runs, and records the outcome. */
 export class JobTracker implements DeliveryTracker {
   readonly finishing = new FinishingCount();
+  readonly commits: TransactionalOutcomes;
   /** The owner of each attempt that failed, until the pipeline has decided what follows. */
   readonly #failedOwners = new WeakMap<Delivery, string>();
   #lastDelivery: Delivery | undefined;
@@ -43,7 +46,10 @@ export class JobTracker implements DeliveryTracker {
     private readonly writer: StateWriter,
     private readonly reader: StateReader,
     private readonly encoder: PayloadEncoder,
-  ) {}
+    clock: Clock,
+  ) {
+    this.commits = new TransactionalOutcomes(clock, writer, reader);
+  }
 
   async prepare(): Promise<void> {
     await this.reader.commit(['keep', this.queue.keepFinishedMs, this.queue.keepFinishedCount]);
@@ -81,8 +87,7 @@ export class JobTracker implements DeliveryTracker {
     if (message.aborted !== undefined) throw message.aborted;
     let isRevoked = false;
     const listener = (): void => {
-      if (reader.table.isActive(id, run)) return;
-      if (reader.hasSeenLoss && reader.table.get(id) === undefined) return; // It was forgotten, not cancelled.
+      if (!this.#isRevoked(id, run)) return;
       isRevoked = true;
       const detail = `${this.queue.name}: job "${id}" was cancelled, replaced or finished by another worker`;
       message.abort(new TrunklineError('JOB_CANCELLED', detail));
@@ -103,7 +108,7 @@ export class JobTracker implements DeliveryTracker {
     }
     const result = this.#storeResult(attempt);
     const stored = result instanceof Promise ? await result : result;
-    const finished = this.#finish(['complete', id, run, attempt.owner, position, stored]);
+    const finished = this.#finish(delivery, ['complete', id, run, attempt.owner, position, stored]);
     // The next job takes the slot now, so its `start` follows this `complete` in the same write.
     this.finishing.increase();
     try {
@@ -111,7 +116,15 @@ export class JobTracker implements DeliveryTracker {
     } finally {
       this.finishing.decrease();
     }
-    return true;
+    if (!reportsCommit(delivery) || !this.#isRevoked(id, run)) return true;
+    await delivery.transaction?.restart(); // It was cancelled while its outcome was being stored.
+    return false;
+  }
+
+  /** A job that a lost state log has forgotten is not revoked. */
+  #isRevoked(id: string, run: string): boolean {
+    const { table, hasSeenLoss } = this.reader;
+    return !table.isActive(id, run) && !(hasSeenLoss && table.get(id) === undefined);
   }
 
   async retrying(delivery: Delivery, reason: unknown): Promise<void> {
@@ -139,12 +152,20 @@ export class JobTracker implements DeliveryTracker {
       // Without its message the job cannot be retried, but it must still finish.
       if (TrunklineError.from(reason).code !== 'MESSAGE_TOO_LARGE') throw this.#outage(reason);
     });
-    await this.#finish(['fail', id, run, this.#failedOwners.get(delivery) ?? '', positionOf(delivery), error]);
+    await this.#finish(delivery, [
+      'fail',
+      id,
+      run,
+      this.#failedOwners.get(delivery) ?? '',
+      positionOf(delivery),
+      error,
+    ]);
   }
 
-  /** A message is acknowledged only once its job is finished, so a job never stays `running` without a message. */
-  async #finish(operation: Extract<Operation, { 0: 'complete' | 'fail' }>): Promise<void> {
+  /** A message is acknowledged only once its outcome is stored, so a job never stays `running` without a message. */
+  async #finish(delivery: Delivery, operation: Outcome): Promise<void> {
     try {
+      if (reportsCommit(delivery)) return await this.commits.applyAfterCommit(delivery, operation);
       await this.reader.commit(operation);
     } catch (reason) {
       throw this.#outage(reason);
@@ -200,6 +221,10 @@ export class JobTracker implements DeliveryTracker {
     this.#lastDelivery = delivery;
     return this.#lastReference;
   }
+}
+
+function reportsCommit({ transaction }: Delivery): boolean {
+  return transaction?.onOutcome !== undefined;
 }
 
 /** Headers are untrusted. Without a usable one, the message's position identifies it. */

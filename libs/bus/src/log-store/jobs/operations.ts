@@ -24,17 +24,20 @@ export type Operation =
   | readonly ['release', id: string, run: string]
   /** Adds a job whose sender made no reservation. */
   | readonly ['adopt', id: string, run: string, enqueuedAtMs: number]
-  /** Undoes the outcome of a transactional attempt that was not committed. */
+  /** Undoes the outcome of a transactional attempt that was not committed. Earlier releases record it first. */
   | readonly ['reopen', id: string, run: string, position: string]
   | readonly ['start', id: string, run: string, owner: string, position: string]
   | readonly ['progress', id: string, run: string, owner: string, progress: JobProgress]
   | readonly ['retry', id: string, run: string, owner: string, error: JobError]
   | readonly ['complete', id: string, run: string, owner: string, position: string, result: StoredResult]
-  /** `owner` is empty if the handler did not run. */
+  /** `owner` is empty if the handler did not run. In `complete` too, it is empty for a committed transaction. */
   | readonly ['fail', id: string, run: string, owner: string, position: string, error: JobError]
   | readonly ['cancel', id: string]
   | readonly ['purge']
   | readonly ['keep', ms: number, count: number];
+
+/** An operation that finishes a job with the result of an attempt. */
+export type Outcome = Extract<Operation, { 0: 'complete' | 'fail' }>;
 
 /** The value of one record: the writer's time, and its operations. */
 export type OperationBatch = readonly [atMs: number, operations: readonly Operation[]];
@@ -44,6 +47,9 @@ export const KEY_PREFIX = { operations: 'o', attachment: 'a', snapshot: 's' } as
 
 /** The name of the attachment that holds a job's queue message. */
 export const MESSAGE_ATTACHMENT = 'message';
+
+/** The name of the attachment that holds the {@link Outcome} of a transactional attempt until it is committed. */
+export const OUTCOME_ATTACHMENT = 'outcome';
 
 /** Neither a name nor a run contains a space. */
 export function attachmentKey(name: string, run: string, id: string): string {

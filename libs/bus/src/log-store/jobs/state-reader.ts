@@ -4,7 +4,7 @@ import { TrunklineError } from '../../core/error.js';
 import { errorMessage } from '../../core/thrown-value.js';
 import { readHistory } from '../../engine-kit/read-history.js';
 import type { JobEntry, JobTable } from './job-table.js';
-import type { Operation } from './operations.js';
+import { KEY_PREFIX, type Operation } from './operations.js';
 import { Replica } from './replica.js';
 import { Snapshots } from './snapshots.js';
 import { type PendingBatch, type StateDependencies, type StateWriter, snapshotChannel } from './state-writer.js';
@@ -116,6 +116,12 @@ export class StateReader {
     const others = this.#listeners.get(id)?.filter((each) => each !== listener) ?? [];
     if (others.length === 0) this.#listeners.delete(id);
     else this.#listeners.set(id, others);
+  }
+
+  /** The keys of the attachments with this name. */
+  attachmentKeys(name: string): string[] {
+    const prefix = `${KEY_PREFIX.attachment}${name} `;
+    return [...this.#replica.attachments.keys()].filter((key) => key.startsWith(prefix));
   }
 
   /** Reads an attachment from the engine. Undefined if it does not exist. */

@@ -61,7 +61,7 @@ export class TrackedQueues {
 
   createWorker(queue: AnyTrackedQueue, handler: Handler, options: WorkOptions & Partial<Batched>): HandlerConsumer {
     const { writer, reader } = this.#stateOf(queue);
-    const tracker = new JobTracker(queue, writer, reader, this.deps.encoder);
+    const tracker = new JobTracker(queue, writer, reader, this.deps.encoder, this.deps.clock);
     let run = handler;
     if (queue.result !== undefined) {
       run = options.batch === undefined ? capturingResult(handler) : capturingResults(queue.name, handler);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { BatchFailed, type Bus, type JobHandle, Reject, fixed, json, queue } from '@trunkline/bus';
+import { BatchFailed, type Bus, type JobHandle, type Message, Reject, fixed, json, queue } from '@trunkline/bus';
 import { until } from '../../until.js';
 import { Gate, type Kit, WAIT_MS, atLeast } from '../kit.js';
 
@@ -224,6 +224,23 @@ function describeOtherSenders(kit: Kit): void {
   });
 
   if (!kit.tested.features.transactions) return;
+  it('skip or replace the job that their transaction has enqueued with their id', async () => {
+    const [orders, reports] = [trackedQueue(kit), trackedQueue(kit)];
+    const bus = await started(kit, 'worker');
+    const handler = async (input: string, cause: Message): Promise<string> => {
+      await bus.enqueue(reports, 'replaced', { id: 'a', cause });
+      await bus.enqueue(reports, 'kept', { id: 'a', ifExists: 'replace', cause });
+      await bus.enqueue(reports, 'skipped', { id: 'a', cause });
+      return input;
+    };
+    const seen: string[] = [];
+    bus.work(reports, (input) => (seen.push(input), input));
+    bus.work(orders, handler, { transactional: true });
+    await bus.job(orders, (await bus.enqueue(orders, 'order')).id).result();
+    expect(await bus.job(reports, 'a').result()).toBe('kept');
+    expect(seen.at(-1)).toBe('kept');
+  });
+
   it('exist only if the transaction that enqueued them commits', async () => {
     const [orders, reports] = [trackedQueue(kit), trackedQueue(kit)];
     const bus = await started(kit, 'worker');
