@@ -1,23 +1,33 @@
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
-import { describeEngine } from '@trunkline/testing';
+import { describeEngine, describeEngineWithJobStore } from '@trunkline/testing';
+
+const features = {
+  durable: false,
+  orderedByKey: true,
+  multiProcess: false,
+  replay: true,
+  partitionedBroadcast: true,
+  nativeDelay: false,
+  dedupes: true,
+  transactions: false,
+  countsMembers: true,
+  globalRates: true,
+  globalConcurrency: true,
+  leases: true,
+};
 
 describeEngine('memory', {
-  features: {
-    durable: false,
-    orderedByKey: true,
-    multiProcess: false,
-    replay: true,
-    partitionedBroadcast: true,
-    nativeDelay: false,
-    dedupes: true,
-    transactions: false,
-    countsMembers: true,
-    globalRates: true,
-    globalConcurrency: true,
-    leases: true,
-  },
+  features,
   open: async () => {
     const store = new MemoryStore();
     return { engine: () => new MemoryEngine({ store }), close: async () => {} };
+  },
+});
+
+describeEngineWithJobStore('memory', {
+  features,
+  open: async () => {
+    const store = new MemoryStore();
+    return { engine: () => new MemoryEngine({ store, jobStore: true }), close: async () => {} };
   },
 });

@@ -15,6 +15,8 @@ import {
 } from '@trunkline/bus/engine';
 import { nodeRuntime, withIsolatedContext } from '@trunkline/platform';
 import { inspectStore } from './inspection.js';
+import { MemoryJobStore } from './jobs/job-store.js';
+import { type MemoryQueue, nowOf } from './jobs/queue.js';
 import { MemoryLeaseSubscription } from './lease-subscription.js';
 import { type MemoryOptions, type MemorySettings, memorySettings } from './options.js';
 import { MemorySubscription } from './subscription.js';
@@ -31,20 +33,23 @@ export class MemoryEngine extends EngineWithAliases implements BusEngine {
   readonly capabilities: EngineCapabilities;
   readonly #settings: MemorySettings;
   readonly #subscriptions = new Set<Subscription>();
+  readonly #jobs: MemoryJobStore;
   #isOpen = false;
 
   constructor(options: MemoryOptions = {}) {
     super();
     this.#settings = memorySettings(options);
-    const { store, clock, maxMessageBytes } = this.#settings;
+    const { store, clock, maxMessageBytes, jobStore } = this.#settings;
+    this.#jobs = new MemoryJobStore({ store, clock, requireOpen: () => this.#requireOpen() });
     this.capabilities = {
       maxMessageBytes,
+      ...(jobStore && { jobs: this.#jobs }),
       dedupes: true,
       leases: true,
       rates: { acquire: async (rate) => store.rates.acquire(rate, clock.monotonicMs()) },
       permits: { update: (update) => this.#updatePermits(update) },
-      members: { count: (_, group) => this.#countMembers(group), emptyGroupMs: 0 },
-      lag: async (channel, group) => store.group(group).lag(channel),
+      members: { count: (channel, group) => this.#countMembers(channel, group), emptyGroupMs: 0 },
+      lag: async (channel, group) => this.#lag(channel, group),
       listChannels: async () => store.listChannels(),
       createsChannels: true,
       runtime: nodeRuntime,
@@ -103,15 +108,27 @@ export class MemoryEngine extends EngineWithAliases implements BusEngine {
   async close(): Promise<void> {
     const { closeDeadlineMs } = this.#settings;
     await Promise.all([...this.#subscriptions].map((subscription) => subscription.close(closeDeadlineMs)));
+    await this.#jobs.close();
     this.#isOpen = false;
   }
 
-  async #countMembers(group: string): Promise<number> {
+  async #countMembers(channel: string, group: string): Promise<number> {
     const { store } = this.#settings;
-    const { size } = store.group(group);
-    if (size > 0) return size;
-    await store.calm(); // Counts members that are just starting.
-    return store.group(group).size;
+    const count = (): number => (this.#queueOf(channel, group)?.members ?? store.group(group)).size;
+    if (count() === 0) await store.calm(); // Counts members that are just starting.
+    return count();
+  }
+
+  #lag(channel: string, group: string): number {
+    const { store, clock } = this.#settings;
+    const now = nowOf(clock);
+    const counts = this.#queueOf(channel, group)?.machineAt(now).stats(now).counts;
+    return counts === undefined ? store.group(group).lag(channel) : counts.waiting + counts.running + counts.retrying;
+  }
+
+  /** The queue of the job store whose workers form this group. */
+  #queueOf(channel: string, group: string): MemoryQueue | undefined {
+    return group === `${channel}.workers` ? this.#settings.store.queueOf(channel) : undefined;
   }
 
   async #offsetRanges(channel: string, times: TimeRange = {}): Promise<readonly PartitionRange[]> {

@@ -10,6 +10,13 @@ export interface PartitionLimits {
   readonly bytesMax: number;
 }
 
+/** The queue of a job store. It keeps the messages that it needs, so its partitions may drop them. */
+export interface JobSink {
+  readonly count: number;
+  fits(message: OutgoingMessage): boolean;
+  add(message: Delivery): void;
+}
+
 /** The messages of one partition, in write order. */
 export class MemoryPartition {
   #messages: (Delivery | undefined)[] = [];
@@ -24,6 +31,8 @@ export class MemoryPartition {
   #compaction: { readonly keys: KeyIndex; readonly committed: () => number; atCount: number } | undefined;
   /** Set for queues. Returns the offset before which all jobs are done. */
   doneBefore: (() => number) | undefined;
+  /** Set instead of `doneBefore` for a queue of the job store. */
+  jobs: JobSink | undefined;
 
   constructor(
     readonly channel: string,
@@ -58,7 +67,7 @@ export class MemoryPartition {
   /** Drops finished jobs as needed, and returns whether the message fits. */
   makeRoomFor(message: OutgoingMessage): boolean {
     if (this.#compaction !== undefined) return this.#fitsLatestValues(this.#compaction.keys, message);
-    if (this.doneBefore === undefined) return true;
+    if (this.doneBefore === undefined) return this.jobs?.fits(message) ?? true;
     const bytes = sizeOf(message);
     const isFull = (): boolean => {
       return this.count + 1 > this.limits.messagesMax || this.#bytes + bytes > this.limits.bytesMax;
@@ -87,6 +96,7 @@ export class MemoryPartition {
     this.#compaction?.keys.add(stored);
     if (this.#compaction === undefined) this.#trim();
     else this.#compact();
+    this.jobs?.add(stored);
     for (const wake of this.#readers.keys()) wake();
   }
 

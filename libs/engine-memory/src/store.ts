@@ -4,6 +4,7 @@ import { PublishFailed, SlidingWindowRates, TrunklineError, fnv1a } from '@trunk
 import { PermitPool } from '@trunkline/kernel';
 import type { DeprecatedStoreOptions } from './deprecated.js';
 import { MemoryGroup } from './group.js';
+import { MemoryQueue } from './jobs/queue.js';
 import { MemoryPartition, type PartitionLimits } from './partition.js';
 
 /** The options of a {@link MemoryStore}. */
@@ -32,6 +33,7 @@ export class MemoryStore {
   /** Incremented when an engine starts, creates channels or subscribes. */
   changes = 0;
   readonly #channels = new Map<string, readonly MemoryPartition[]>();
+  readonly #queues = new Map<string, MemoryQueue>();
   readonly #groups = new Map<string, MemoryGroup>();
   readonly #partitions: number;
   readonly #limits: PartitionLimits;
@@ -51,11 +53,40 @@ export class MemoryStore {
   ensure(spec: ChannelSpec): void {
     const { channel, isWork = false } = spec;
     if (!this.#channels.has(channel)) this.#create(spec);
-    if (!isWork) return;
+    if (!isWork || this.#queues.has(channel)) return;
     for (const partition of this.partitionsOf(channel)) partition.doneBefore ??= () => this.#doneBefore(partition);
   }
 
-  #create({ channel, partitions = this.#partitions, compact = false, retentionBytes = Infinity }: ChannelSpec): void {
+  /** Creates a channel as a queue of the job store, if it is missing. */
+  ensureQueue({ channel, partitions }: ChannelSpec): void {
+    if (this.#channels.has(channel)) return;
+    // Its jobs are sent to one partition, which therefore gets the capacity of all.
+    const count = partitions ?? this.#partitions;
+    const limits = { messagesMax: count * this.#limits.messagesMax, bytesMax: count * this.#limits.bytesMax };
+    this.#create({ channel, partitions: partitions ?? 1 }, limits);
+    const queue = new MemoryQueue(channel, limits);
+    for (const partition of this.partitionsOf(channel)) partition.jobs = queue;
+    this.#queues.set(channel, queue);
+  }
+
+  /** Undefined unless the job store owns the channel. */
+  queueOf(channel: string): MemoryQueue | undefined {
+    return this.#queues.get(channel);
+  }
+
+  /** See `JobStore.disown`. */
+  disown(channel: string): boolean {
+    const queue = this.#queues.get(channel);
+    if (queue === undefined) return true;
+    if (!queue.disown()) return false;
+    this.#queues.delete(channel);
+    for (const partition of this.partitionsOf(channel)) partition.jobs = undefined;
+    this.ensure({ channel, isWork: true });
+    return true;
+  }
+
+  #create(spec: ChannelSpec, capacity: PartitionLimits = this.#limits): void {
+    const { channel, partitions = this.#partitions, compact = false, retentionBytes = Infinity } = spec;
     if (!/^[a-zA-Z0-9._-]{1,249}$/.test(channel)) {
       throw new TrunklineError(
         'ENGINE_REFUSED',
@@ -67,7 +98,7 @@ export class MemoryStore {
         'ENGINE_REFUSED',
         `cannot create channel ${channel}: the store already has ${MAX_CHANNELS} channels`,
       );
-    const limits = { ...this.#limits, bytesMax: Math.min(this.#limits.bytesMax, retentionBytes) };
+    const limits = { ...capacity, bytesMax: Math.min(capacity.bytesMax, retentionBytes) };
     const created = Array.from({ length: partitions }, (_, index) => new MemoryPartition(channel, index, limits));
     if (compact)
       for (const partition of created) partition.enableCompaction(() => this.#doneBefore(partition, Infinity));
@@ -79,7 +110,10 @@ export class MemoryStore {
   }
 
   listChannels(): readonly ListedChannel[] {
-    return [...this.#channels].map(([channel, [first]]) => ({ channel, isWork: first?.doneBefore !== undefined }));
+    return [...this.#channels].map(([channel, [first]]) => ({
+      channel,
+      isWork: (first?.doneBefore ?? first?.jobs) !== undefined,
+    }));
   }
 
   /** Throws `ENGINE_REFUSED` if the channel does not exist. */
@@ -170,7 +204,7 @@ export class MemoryStore {
     const advice = 'start a worker, or raise maxMessages or maxBytes of the store';
     return new TrunklineError(
       'OVERLOADED',
-      `${channel}: partition ${index} is full with ${partition.count} unfinished jobs; ${advice}`,
+      `${channel}: partition ${index} is full with ${(partition.jobs ?? partition).count} unfinished jobs; ${advice}`,
     );
   }
 }

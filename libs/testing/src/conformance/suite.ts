@@ -24,6 +24,7 @@ import { describeDuplicates } from './bus/duplicates.js';
 import { describeGroups } from './port/groups.js';
 import { type EngineUnderTest, Kit } from './kit.js';
 import { describeHistory } from './port/history.js';
+import { describeJobStore } from './port/job-store.js';
 import { describeLeases } from './port/leases.js';
 import { describePoison } from './bus/poison-messages.js';
 import { describePublishing } from './port/publishing.js';
@@ -79,5 +80,25 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     describeSlowHandlers(kit);
     if (tested.features.replay) describePoison(kit);
     if (tested.features.replay) describeRestarts(kit);
+  });
+}
+
+/** The tests of the port `JobStore`, for an engine that has it. With `withBus`, also those of queues on top of it. */
+export function describeEngineWithJobStore(name: string, tested: EngineUnderTest, { withBus = false } = {}): void {
+  describe(`the job store of ${name}`, () => {
+    jest.setTimeout(TEST_MS);
+    const kit = new Kit(tested);
+    describeJobStore(kit);
+    if (!withBus) return;
+    describeBusQueues(kit);
+    describeBusDelays(kit);
+    describeBusRates(kit);
+    describeGlobalConcurrency(kit);
+    describeBusHandling(kit);
+    describeBusDeadLetters(kit);
+    describeTrackedJobs(kit);
+    describeJobRaces(kit);
+    describeBusPausing(kit);
+    describeRestarts(kit);
   });
 }

@@ -1,0 +1,113 @@
+import type { Delivery, OutgoingMessage, StoredJob } from '@trunkline/bus/engine';
+import { JobMachine, type MachineJob, type Now, jobOptionsOf } from '@trunkline/jobs';
+import { type Clock, soon } from '@trunkline/kernel';
+import { sizeOf } from '../compaction.js';
+import type { JobSink, PartitionLimits } from '../partition.js';
+
+/** A worker, as seen by its queue. */
+export interface QueueMember {
+  revoked(token: number): void;
+}
+
+export function nowOf(clock: Clock): Now {
+  return { wallMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };
+}
+
+/**
+ * The jobs of one channel: one machine for all its partitions, and the records that the machine needs. The partitions
+ * drop their oldest messages like those of a topic. It has no timer, because each caller brings its clock.
+ */
+export class MemoryQueue implements JobSink {
+  readonly members = new Map<string, QueueMember>();
+  /** Called after the jobs have changed, for claims that wait. */
+  readonly watchers = new Set<() => void>();
+  /** By id. Undefined means that the queue was disowned. */
+  readonly finishWaiters = new Map<string, Set<(job: StoredJob | undefined) => void>>();
+  isDisowned = false;
+  readonly #machine: JobMachine;
+  readonly #records = new Map<number, Delivery>();
+  #recordBytes = 0;
+  #isNotifying = false;
+  #workers = 0;
+
+  constructor(
+    readonly channel: string,
+    private readonly limits: PartitionLimits,
+  ) {
+    this.#machine = new JobMachine({
+      listener: {
+        finished: (job) => {
+          for (const resolve of this.finishWaiters.get(job.id!) ?? []) resolve(storedJob(job, true));
+        },
+        revoked: (worker, token) => this.members.get(worker)?.revoked(token),
+        freed: (handle) => {
+          this.#recordBytes -= sizeOf(this.#records.get(handle)!);
+          this.#records.delete(handle);
+        },
+      },
+    });
+  }
+
+  /** The unfinished jobs, and the failed ones that can be retried. */
+  get count(): number {
+    return this.#records.size;
+  }
+
+  fits(message: OutgoingMessage): boolean {
+    const { messagesMax, bytesMax } = this.limits;
+    return this.count === 0 || (this.count < messagesMax && this.#recordBytes + sizeOf(message) <= bytesMax);
+  }
+
+  add(record: Delivery): void {
+    const { key, value, headers, timestampMs } = record;
+    const offset = this.#machine.nextOffset;
+    const bytes = (key?.length ?? 0) + (value?.length ?? 0);
+    // Leases never expire here, so the monotonic time does not matter.
+    const now = { wallMs: timestampMs, monotonicMs: 0 };
+    this.#machine.advance(now);
+    if (this.#machine.add({ ...jobOptionsOf(headers), offset, bytes, timestampMs, key }, now)) {
+      this.#records.set(offset, record);
+      this.#recordBytes += sizeOf(record);
+    }
+    this.changed();
+  }
+
+  /** The machine, brought up to the caller's time. */
+  machineAt(now: Now): JobMachine {
+    this.#machine.advance(now);
+    return this.#machine;
+  }
+
+  record(handle: number | undefined): Delivery | undefined {
+    return handle === undefined ? undefined : this.#records.get(handle);
+  }
+
+  /** Adds a worker, and returns its name. */
+  join(member: QueueMember): string {
+    const name = String(++this.#workers);
+    this.members.set(name, member);
+    return name;
+  }
+
+  /** Notifies the watchers at the end of this tick, so that they see all of its changes together. */
+  changed(): void {
+    if (this.#isNotifying || this.watchers.size === 0) return;
+    this.#isNotifying = true;
+    soon(() => {
+      this.#isNotifying = false;
+      for (const notify of Array.from(this.watchers)) notify();
+    });
+  }
+
+  /** Returns false if the channel's messages no longer tell the whole state. */
+  disown(): boolean {
+    if (!this.#machine.isUntouched || this.members.size > 0) return false;
+    this.isDisowned = true;
+    for (const waiters of this.finishWaiters.values()) for (const resolve of waiters) resolve(undefined);
+    return true;
+  }
+}
+
+export function storedJob({ payload: _payload, result, ...info }: MachineJob, withResult = false): StoredJob {
+  return withResult && typeof result === 'object' ? { ...info, result } : info;
+}
