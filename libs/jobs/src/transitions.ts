@@ -36,10 +36,8 @@ export class Transitions {
     rows.offset[slot] = rows.payload[slot] = job.offset;
     rows.bytes[slot] = job.bytes;
     rows.enqueuedAtMs[slot] = job.timestampMs;
-    rows.dueAtMs[slot] = dueAtMs;
     rows.priority[slot] = priority;
-    rows.key[slot] = job.key === null ? 0 : hashKey(job.key, priority);
-    rows.kind[slot] = kinds.acquire(job.kind ?? '');
+    rows.setOptional(slot, dueAtMs, job.key === null ? 0 : hashKey(job.key, priority), kinds.acquire(job.kind ?? ''));
     if (job.id !== undefined) ids.set(slot, job.id);
     if (dueAtMs === 0) return this.#enqueue(slot);
     rows.order[slot] = ++counters.sequence;

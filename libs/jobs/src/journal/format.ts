@@ -65,10 +65,10 @@ export function readImage(reader: EntryReader, table: JobTable, slot: number): v
   rows.order[slot] = reader.number();
   rows.rank[slot] = reader.number();
   rows.enqueuedAtMs[slot] = reader.number();
-  rows.dueAtMs[slot] = reader.number();
-  rows.key[slot] = reader.number();
+  const dueAtMs = reader.number();
+  const key = reader.number();
   rows.bytes[slot] = reader.number();
-  rows.kind[slot] = kinds.acquire(reader.text());
+  rows.setOptional(slot, dueAtMs, key, kinds.acquire(reader.text()));
   const id = reader.bytes();
   if (id.length > 0) ids.set(slot, id);
   const parts = reader.number();

@@ -1,5 +1,5 @@
 import { hashBytes } from './hashes.js';
-import { FREE, type Rows, copied } from './rows.js';
+import { FREE, GROWTH_FACTOR, type Rows, copied } from './rows.js';
 import { SlotIndex } from './slot-index.js';
 
 /** An entry is the id's hash (4 bytes), its length (2 bytes), and its UTF-8. */
@@ -69,11 +69,12 @@ export class IdIndex {
     return HEADER_BYTES + this.#view.getUint16(at + LENGTH_AT);
   }
 
-  /** Leaves as much space as the live ids take, and drops the deleted ones if they are a quarter of the array. */
+  /** Drops the deleted ids if they are a quarter of the array. A byte for each slot pays for the next scan of the rows. */
   #reallocate(neededBytes: number): void {
     const { idAt, state, end } = this.rows;
-    const bytes = new Uint8Array(2 * (this.liveBytes + neededBytes) + end + FIRST_AT);
-    if (4 * this.liveBytes >= 3 * this.#end) copied(this.#bytes.subarray(0, this.#end), bytes);
+    const isGrowing = 4 * this.liveBytes >= 3 * this.#end;
+    const bytes = new Uint8Array((isGrowing ? GROWTH_FACTOR : 2) * (this.liveBytes + neededBytes) + end + FIRST_AT);
+    if (isGrowing) copied(this.#bytes.subarray(0, this.#end), bytes);
     else {
       this.#end = FIRST_AT;
       for (let slot = 0; slot < end; slot++) {

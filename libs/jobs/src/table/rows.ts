@@ -16,6 +16,8 @@ export const FREE = 7;
 export const NONE = -1;
 
 const CAPACITY_MIN = 16;
+/** Unused pages of a large array take no memory, whereas the array that it replaces does until it is collected. */
+export const GROWTH_FACTOR = 4;
 
 export interface Lease {
   readonly slot: number;
@@ -84,7 +86,7 @@ export class Rows {
     let slot = this.#free;
     if (slot !== NONE) this.#free = this.nextInKey[slot]!;
     else {
-      if (this.end === this.state.length) this.#grow(Math.max(CAPACITY_MIN, 2 * this.end));
+      if (this.end === this.state.length) this.#grow(Math.max(CAPACITY_MIN, GROWTH_FACTOR * this.end));
       slot = this.end++;
     }
     this.heapIndex[slot] = NONE;
@@ -99,6 +101,13 @@ export class Rows {
     this.nextInKey[slot] = this.#free;
     this.#free = slot;
     this.size -= 1;
+  }
+
+  /** Many queues leave these columns at 0, and a page that is never written takes no memory. */
+  setOptional(slot: number, dueAtMs: number, key: number, kind: number): void {
+    if (this.dueAtMs[slot] !== dueAtMs) this.dueAtMs[slot] = dueAtMs;
+    if (this.key[slot] !== key) this.key[slot] = key;
+    if (this.kind[slot] !== kind) this.kind[slot] = kind;
   }
 
   /** Creates them if necessary. */
