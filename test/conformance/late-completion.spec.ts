@@ -61,7 +61,7 @@ it('a job that outlives its session does not affect the next assignment of its p
   await publishJobs();
   await until('two more jobs have started', () => finish.length === 4);
   for (const done of finish) done();
-  await until('all jobs are committed', async () => (await first.lag('jobs', 'workers')) === 0);
+  await until('all jobs are committed', async () => (await first.capabilities.lag!('jobs', 'workers')) === 0);
   expect(member.status()).toMatchObject({ state: 'running', inFlight: 0 });
 });
 

@@ -86,7 +86,10 @@ it('a rejected commit is no longer reported once another member has taken over t
   await until('the subscription reports the error', () => member.status().reason?.includes('not authorized') === true);
   network.hold(Heartbeat);
   await second.subscribe(OPTIONS, () => Promise.resolve());
-  await until('the other member has committed everything', async () => (await second.lag('mail', 'readers')) === 0);
+  await until(
+    'the other member has committed everything',
+    async () => (await second.capabilities.lag!('mail', 'readers')) === 0,
+  );
   network.release(Heartbeat);
   await until(
     'the subscription has recovered',

@@ -4,7 +4,7 @@ import { asTrunklineError } from './errors.js';
 
 const LOOKUP = { timeoutMs: 10_000, isolationLevel: 'read_committed' } as const;
 
-/** See `Engine.offsetRanges`. A range ends at the last stable offset, so reading it never waits for a transaction. */
+/** See `EngineAdmin.offsetRanges`. A range ends at the last stable offset, so reading it never waits for a transaction. */
 export async function offsetRanges(
   cluster: Cluster,
   topic: string,

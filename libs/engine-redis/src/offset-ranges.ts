@@ -2,7 +2,7 @@ import { type PartitionRange, type TimeRange, rangeBetween } from '@trunkline/bu
 import type { RedisContext } from './context.js';
 import { CONFIG_FIELDS, ENDS, OFFSET_FOR_TIME } from './scripts.js';
 
-/** See `Engine.offsetRanges`. It bypasses the cache of channel settings, from which deleted channels are restored. */
+/** See `EngineAdmin.offsetRanges`. It bypasses the cache of channel settings, from which deleted channels are restored. */
 export async function offsetRanges(
   { keys, reads }: RedisContext,
   channel: string,

@@ -175,7 +175,7 @@ describeUnless(whyLeftOut('redis-server'), 'leased jobs that arrive inside notif
       await (await fixture.engine({ url: server.url })).subscribe(LEASING, deliver);
     for (let from = 0, size = 1; from < jobs.length; from += size, size = (size * 7) % 199)
       await sender.publish(jobs.slice(from, from + size).map(jobOf));
-    await until('all are finished', async () => (await sender.lag('jobs', 'g')) === 0, 60_000);
+    await until('all are finished', async () => (await sender.capabilities.lag!('jobs', 'g')) === 0, 60_000);
     expect([done.toSorted(), overlapping]).toEqual([jobs.toSorted(), []]);
     for (const key of keys) {
       const hasKey = (job: string): boolean => job.startsWith(`${key}:`);

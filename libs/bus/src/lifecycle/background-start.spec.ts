@@ -12,7 +12,7 @@ const Double = call('double', { request: json<number>(), reply: json<number>() }
 
 /** An engine whose steps fail while they are listed in `failing`. */
 class FlakyEngine extends MemoryEngine {
-  readonly canRetryStart = true;
+  override readonly canRetryStart = true;
   readonly failing = new Set(['start']);
   code: ErrorCode = 'ENGINE_UNAVAILABLE';
 

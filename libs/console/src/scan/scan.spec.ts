@@ -1,5 +1,4 @@
 import { describe, expect, it } from '@jest/globals';
-import type { BusEngine } from '@trunkline/bus/engine';
 import { memory } from '@trunkline/engine-memory';
 import { nodeClock } from '@trunkline/platform';
 import { Scan, type ScanBudget } from './scan.js';
@@ -10,7 +9,7 @@ const COUNT = 100;
 const NEVER = new AbortController().signal;
 
 async function setUp(budget: Partial<ScanBudget> = {}, visit = () => {}, channels = ['a']) {
-  const engine: BusEngine = memory();
+  const engine = memory();
   await engine.start();
   await engine.ensure([{ channel: 'a', partitions: 1 }]);
   await engine.publish(Array.from({ length: COUNT }, () => ({ channel: 'a', value: null, headers: new Map() })));

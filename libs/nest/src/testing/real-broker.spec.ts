@@ -4,6 +4,7 @@ import { Test, type TestingModule } from '@nestjs/testing';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { KafkaClient, embedded } from '@trunkline/engine-embedded';
 import { memory } from '@trunkline/engine-memory';
+import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { Bus, type Message, Reject, Subscribe, TrunklineModule, Work, fixed, json, queue, topic } from '../index.js';
 import { type TestBus, createTestBus } from './index.js';
 
@@ -76,6 +77,29 @@ it('they are idle once the committed sends of a transactional handler are handle
 it('exposes the native client of its engine', async () => {
   const { topics } = apps[0]!.get(Bus).native(KafkaClient).admin();
   expect(await topics.list()).toContainEqual(expect.objectContaining({ name: 'orders.placed' }));
+});
+
+it('has all capabilities of its engine', () => {
+  expect(apps[0]!.get(Bus).connection.engine.capabilities).toEqual(bus.engine.capabilities);
+});
+
+it('keeps delayed jobs where the same engine keeps them outside a test', async () => {
+  const Reminders = queue('reminders', json<string>());
+  const topicsAfterDelay = async (sender: Bus): Promise<string[]> => {
+    await sender.enqueue(Reminders, 'tomorrow', { delayMs: 86_400_000 });
+    const channels = await sender.connection.engine.capabilities.listChannels!();
+    return channels
+      .map(({ channel }) => channel)
+      .filter((name) => /^reminders|^trunkline\.delays/.test(name))
+      .toSorted();
+  };
+  const plain = new Bus({ service: 'shop', engine: embedded({ memory: true }), clock: nodeClock, random: nodeRandom });
+  try {
+    await plain.start();
+    expect(await topicsAfterDelay(apps[0]!.get(Bus))).toEqual(await topicsAfterDelay(plain));
+  } finally {
+    await plain.close();
+  }
 });
 
 it('has no virtual time', () => {

@@ -48,8 +48,8 @@ const LINGER_BATCHES = 4;
  * every engine that supports `LeaseMode` uses it. It starts to claim in the tick after its construction.
  *
  * - The messages of a run start in order, each after the previous one was accepted. Otherwise the rest is released.
- * - A failed message goes back to the store with its attempt. One that waits for an event, or carries `memory`, keeps
- *   its lease. Neither counts against `concurrency`.
+ * - A failed message goes back to the store with its attempt. One that waits for an event, or carries `localState`,
+ *   keeps its lease. Neither counts against `concurrency`.
  * - The result of a delivery whose lease was lost is ignored, and a message never starts on an expired lease.
  * - A message that was present at two crashes runs while the member holds nothing else, so a further crash is its own.
  */

@@ -1,0 +1,94 @@
+// The memory engine of each release implements the deprecated `Engine`, with the dispatchers of `trunkline/engine`.
+// Here its unchanged source is a third party's engine: its imports resolve to the working tree.
+import { spawnSync } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from '@jest/globals';
+import { describeAsyncContext } from '../../../libs/testing/src/conformance/bus/async-context.ts';
+import { describeBusDeadLetters } from '../../../libs/testing/src/conformance/bus/dead-letters.ts';
+import { describeBusDelays } from '../../../libs/testing/src/conformance/bus/delays.ts';
+import { describeDuplicates } from '../../../libs/testing/src/conformance/bus/duplicates.ts';
+import { describeGlobalConcurrency } from '../../../libs/testing/src/conformance/bus/global-concurrency.ts';
+import { describeBusHandling } from '../../../libs/testing/src/conformance/bus/handlers.ts';
+import { describeBusOptions } from '../../../libs/testing/src/conformance/bus/options.ts';
+import { describeBusPausing } from '../../../libs/testing/src/conformance/bus/pausing.ts';
+import { describePoison } from '../../../libs/testing/src/conformance/bus/poison-messages.ts';
+import { describeBusPubSub } from '../../../libs/testing/src/conformance/bus/pub-sub.ts';
+import { describeBusQueues } from '../../../libs/testing/src/conformance/bus/queues.ts';
+import { describeBusRates } from '../../../libs/testing/src/conformance/bus/rate-limits.ts';
+import { describeBusReplies } from '../../../libs/testing/src/conformance/bus/replies.ts';
+import { describeBusRequests } from '../../../libs/testing/src/conformance/bus/requests.ts';
+import { describeRestarts } from '../../../libs/testing/src/conformance/bus/restarts.ts';
+import { describeTelemetry } from '../../../libs/testing/src/conformance/bus/telemetry.ts';
+import { describeTrackedJobs } from '../../../libs/testing/src/conformance/bus/tracked-jobs.ts';
+import { Kit } from '../../../libs/testing/src/conformance/kit.ts';
+import { describeBroadcast } from '../../../libs/testing/src/conformance/port/broadcast.ts';
+import { describeGroups } from '../../../libs/testing/src/conformance/port/groups.ts';
+import { describeHistory } from '../../../libs/testing/src/conformance/port/history.ts';
+import { describeLeases } from '../../../libs/testing/src/conformance/port/leases.ts';
+import { describePublishing } from '../../../libs/testing/src/conformance/port/publishing.ts';
+import { describeRetries } from '../../../libs/testing/src/conformance/port/retries.ts';
+import { FIRST_RELEASE, REPOSITORY, SECOND_RELEASE, SourceTree, whyUnavailable } from '../release.mjs';
+
+const SECTIONS = [
+  describeGroups,
+  describeRetries,
+  describeBroadcast,
+  describeHistory,
+  describeBusQueues,
+  describeBusDelays,
+  describeBusRates,
+  describeGlobalConcurrency,
+  describeBusHandling,
+  describeBusDeadLetters,
+  describeTrackedJobs,
+  describeBusPausing,
+  describeBusRequests,
+  describeBusReplies,
+  describeBusOptions,
+  describeDuplicates,
+  describePoison,
+  describeRestarts,
+];
+/** These need members that the first release's port did not have. */
+const LATER_SECTIONS = [describeAsyncContext, describePublishing, describeBusPubSub, describeLeases, describeTelemetry];
+
+const ENGINE = 'libs/engine-memory/src/index.ts';
+/** A wrapper that implements `Engine` and forwards each member of another engine. */
+const WRAPPER = 'libs/nest/src/testing/tracked-engine.ts';
+
+await describeRelease(FIRST_RELEASE, SECTIONS, [ENGINE]);
+await describeRelease(SECOND_RELEASE, [...SECTIONS, ...LATER_SECTIONS], [ENGINE, WRAPPER]);
+
+async function describeRelease(commit, sections, files) {
+  const name = `an engine written against ${commit}`;
+  const reason = whyUnavailable(commit);
+  if (reason !== undefined) return it.skip(`${name} (${reason})`, () => {});
+  const tree = SourceTree.released(commit);
+  const { MemoryEngine, MemoryStore } = await import(join(tree.root, ENGINE));
+
+  describe(name, () => {
+    afterAll(() => tree.close());
+
+    it('compiles', () => expect(compile(tree.root, files)).toEqual({ status: 0, output: '' }));
+
+    const kit = new Kit({
+      features: new MemoryEngine().features,
+      open: async () => {
+        const store = new MemoryStore();
+        return { engine: () => new MemoryEngine({ store }), close: async () => {} };
+      },
+    });
+    for (const describeSection of sections) describeSection(kit);
+  });
+}
+
+function compile(root, files) {
+  const project = join(root, 'engine.tsconfig.json');
+  const compilerOptions = { rootDir: '/' };
+  const config = { extends: join(REPOSITORY, 'test/tsconfig.json'), compilerOptions, files, include: [] };
+  writeFileSync(project, JSON.stringify(config));
+  const args = [join(REPOSITORY, 'node_modules/typescript-native/bin/tsc'), '-p', project, '--pretty', 'false'];
+  const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+  return { status, output: stdout + stderr };
+}
