@@ -115,7 +115,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     this.#willRetry ||= willRetry;
     this.#starting ??= this.#start(this.#ownLogger ?? logger).catch((reason: unknown) => {
       this.#starting = undefined;
-      if (!this.#willRetry) this.#releaseProcess();
+      if (!this.#willRetry) this.#allowExit();
       throw reason;
     });
     await this.#starting;
@@ -157,14 +157,14 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     await this.#starting?.catch(() => {});
     const running = this.#running;
     this.#running = undefined;
-    if (running === undefined) return this.#releaseProcess();
+    if (running === undefined) return this.#allowExit();
     running.outages.shutdownStarted();
     await Promise.all([...this.#shared.open].map((subscription) => subscription.close(CLOSE_DEADLINE_MS)));
     await running.publisher.close();
     await running.channels.close();
     await running.client.close();
     running.outages.close();
-    this.#releaseProcess();
+    this.#allowExit();
   }
 
   /** The capabilities that it has on every broker. */
@@ -208,7 +208,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     }
   }
 
-  #releaseProcess(): void {
+  #allowExit(): void {
     clearInterval(this.#keepAlive);
     this.#keepAlive = undefined;
   }

@@ -162,7 +162,7 @@ export class HandlerConsumer implements RegisteredHandler {
   }
 
   async ready(): Promise<void> {
-    this.#release();
+    this.#activate();
     await this.#started;
     await this.#starting;
   }
@@ -312,7 +312,7 @@ export class HandlerConsumer implements RegisteredHandler {
     return this.#paused || this.#isGroupPaused || this.#isHeld;
   }
 
-  #release(): void {
+  #activate(): void {
     if (!this.#isHeld) return;
     this.#isHeld = false;
     if (!this.#mustPause() && !this.#closed) this.#subscription?.resume();

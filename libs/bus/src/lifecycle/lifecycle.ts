@@ -52,11 +52,13 @@ export interface ManagedComponents {
 /** Lets a framework run handlers for a shorter time than the bus is connected. */
 export interface HandlerControl {
   /**
-   * Keeps handlers from consuming until `release`, including those registered later; `start` does not wait for them. A
-   * handler that the application waits for, through `ready()` or a request from this bus, is released early.
+   * Keeps handlers from consuming until `activate`, including those registered later; `start` does not wait for them. A
+   * handler that the application waits for, through `ready()` or a request from this bus, starts early.
    */
   hold(): void;
   /** Resolves when every handler is consuming, and rejects as `start` does. Does not wait with `connectInBackground`. */
+  activate(): Promise<void>;
+  /** @deprecated Use {@link activate}. */
   release(): Promise<void>;
   /** Closes every handler, waiting at most `deadlineMs` for running ones. Sending and tables keep working. */
   stop(deadlineMs: number): Promise<void>;
@@ -72,7 +74,7 @@ export class Lifecycle implements HandlerControl {
   #started: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
   /** Set while handlers are held. */
-  #held: { readonly released: Promise<void>; readonly release: () => void } | undefined;
+  #held: { readonly activated: Promise<void>; readonly activate: () => void } | undefined;
 
   constructor(deps: LifecycleDependencies, components: ManagedComponents, connectInBackground: boolean) {
     this.#deps = deps;
@@ -95,18 +97,22 @@ export class Lifecycle implements HandlerControl {
   }
 
   hold(): void {
-    let release = (): void => {};
-    const released = new Promise<void>((resolve) => (release = resolve));
-    this.#held ??= { released, release };
+    let activate = (): void => {};
+    const activated = new Promise<void>((resolve) => (activate = resolve));
+    this.#held ??= { activated, activate };
     for (const consumer of this.#components.consumers.values()) consumer.hold();
   }
 
-  async release(): Promise<void> {
+  release(): Promise<void> {
+    return this.activate();
+  }
+
+  async activate(): Promise<void> {
     const held = this.#held;
     if (held === undefined) return;
     if (this.#deps.engine.capabilities.negotiates !== true) this.#checkTransactions();
     this.#held = undefined;
-    held.release();
+    held.activate();
     const consuming = this.#allReady();
     if (this.#background === undefined) await consuming;
     else consuming.catch(() => {}); // The background start reports it.
@@ -184,7 +190,7 @@ export class Lifecycle implements HandlerControl {
       await this.#startPatterns();
       if (this.#background !== undefined && wasHeld) {
         // No caller waits for the held handlers of a background start, so their errors are reported here.
-        await this.#step(async () => await this.#held?.released);
+        await this.#step(async () => await this.#held?.activated);
         await this.#allReady();
       }
       if (this.#state !== 'starting') return;

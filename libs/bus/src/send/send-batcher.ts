@@ -1,7 +1,7 @@
 import { soon } from '@trunkline/kernel';
 import { PublishFailed } from '../core/engine-errors.js';
 import type { BusEngine, OutgoingMessage } from '../core/engine.js';
-import { TrunklineError, releaseStackFrames, tooLarge } from '../core/error.js';
+import { TrunklineError, dropStackFrames, tooLarge } from '../core/error.js';
 import type { BusLimits } from '../core/limits.js';
 import { IdleWaiter } from '../core/waiting.js';
 
@@ -53,7 +53,7 @@ export class SendBatcher {
     const bytes = message.value?.byteLength ?? 0;
     const rejection = this.#rejection(message, bytes);
     if (rejection !== undefined) {
-      releaseStackFrames(rejection);
+      dropStackFrames(rejection);
       return callback(rejection);
     }
     this.#pending += 1;

@@ -1,6 +1,6 @@
 import type { BusContext } from '../core/context.js';
 import type { Contract } from '../core/contract.js';
-import { releaseStackFrames } from '../core/error.js';
+import { dropStackFrames } from '../core/error.js';
 import { addUserHeaders, copyTraceContext } from '../core/headers.js';
 import { type SendKind, type SendNext, compose } from '../core/interceptor.js';
 import { type SendMetrics, Outcomes } from '../core/metrics.js';
@@ -43,7 +43,7 @@ export class SendPipeline {
     const { outcomes } = this.#metrics.get(contract.name) ?? this.#addMetrics(kind, contract.name);
     const startedMs = clock.monotonicMs();
     const failed = (reason: unknown): void => {
-      releaseStackFrames(reason);
+      dropStackFrames(reason);
       outcomes.add(startedMs, reason);
     };
     let sending: Promise<unknown>;

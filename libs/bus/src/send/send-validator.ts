@@ -71,8 +71,8 @@ export class SendValidator {
     checked: unknown,
     proceed: (payload: unknown) => Promise<unknown>,
   ): Promise<unknown> {
-    let release = (): void => {};
-    const tail = new Promise<void>((resolve) => (release = resolve));
+    let finish = (): void => {};
+    const tail = new Promise<void>((resolve) => (finish = resolve));
     if (queue !== undefined) this.#tails.set(queue, tail);
     this.#pending += 1;
     let sending: Promise<unknown>;
@@ -83,7 +83,7 @@ export class SendValidator {
       sending = proceed(result.value);
     } finally {
       if (queue !== undefined && this.#tails.get(queue) === tail) this.#tails.delete(queue);
-      release();
+      finish();
       this.#pending -= 1;
       this.#empty.changed();
     }

@@ -25,8 +25,8 @@ export class JobInspectors {
     private readonly context: Pick<ConsoleContext, 'engine' | 'clock' | 'signal'>,
     private readonly maxJobs = JOBS_MAX,
   ) {
-    const releaseAll = (): void => [...this.#held.keys()].forEach((queue) => this.#release(queue));
-    context.signal.addEventListener('abort', releaseAll, { once: true });
+    const evictAll = (): void => [...this.#held.keys()].forEach((queue) => this.#evict(queue));
+    context.signal.addEventListener('abort', evictAll, { once: true });
   }
 
   /** The current state of a tracked queue. */
@@ -45,20 +45,20 @@ export class JobInspectors {
     for (const other of this.#held.keys()) {
       const jobs = [...this.#held.values()].reduce((total, each) => total + each.inspector.size, 0);
       if (jobs <= this.maxJobs && this.#held.size <= QUEUES_MAX) break;
-      if (other !== queue) this.#release(other);
+      if (other !== queue) this.#evict(other);
     }
     return inspector;
   }
 
   #hold(inspector: JobInspector, isTooLarge: boolean): void {
     const { clock, signal } = this.context;
-    this.#release(inspector.queue);
+    this.#evict(inspector.queue);
     if (signal.aborted) return;
-    const timer = clock.after(isTooLarge ? TOO_LARGE_MS : IDLE_MS, () => this.#release(inspector.queue));
+    const timer = clock.after(isTooLarge ? TOO_LARGE_MS : IDLE_MS, () => this.#evict(inspector.queue));
     this.#held.set(inspector.queue, { inspector, timer, isTooLarge });
   }
 
-  #release(queue: string): void {
+  #evict(queue: string): void {
     this.#held.get(queue)?.timer.cancel();
     this.#held.delete(queue);
   }

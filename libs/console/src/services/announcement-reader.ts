@@ -62,15 +62,15 @@ export class AnnouncementReader {
   }
 
   async #follow(caughtUp: () => void): Promise<void> {
-    let release = (): void => {};
-    const history = new Promise<void>((resolve) => (release = resolve));
+    let finish = (): void => {};
+    const history = new Promise<void>((resolve) => (finish = resolve));
     const subscription = await this.context.engine.subscribe(
       { channels: [this.#channel], mode: { kind: 'broadcast' }, order: 'partition', concurrency: 1, from: 'latest' },
       (delivery) => history.then(() => this.#deliver(delivery, true)),
     );
     try {
       await this.#readHistory();
-      release();
+      finish();
       this.#subscription = subscription;
       this.#status = { state: 'following' };
       caughtUp();
@@ -78,7 +78,7 @@ export class AnnouncementReader {
     } finally {
       this.#status = this.status();
       this.#subscription = undefined;
-      release();
+      finish();
       await subscription.close(0);
     }
   }

@@ -55,7 +55,7 @@ export class AppLifecycle {
       this.#bindNewHandlers(); // A hook may have loaded a module.
       for (const binder of this.#binders) binder.finish();
       await Promise.all([
-        ...this.#binders.map(({ bus }) => bus.handlerControl.release()),
+        ...this.#binders.map(({ bus }) => bus.handlerControl.activate()),
         ...[...this.#servers].map(({ startupGate }) => startupGate.open()),
       ]);
     });

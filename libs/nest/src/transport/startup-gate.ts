@@ -61,7 +61,7 @@ export class StartupGate {
   /** Resolves when the held handlers are consuming, and rejects if one cannot start. */
   async open(): Promise<void> {
     this.cancel();
-    await this.#bus.handlerControl.release();
+    await this.#bus.handlerControl.activate();
   }
 
   /** Stops waiting, without starting the handlers. */
