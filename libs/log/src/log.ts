@@ -61,6 +61,11 @@ export interface Log {
    * replica that missed one would keep the deleted key or the open transaction. Default: true.
    */
   isFullyReplicated?: (() => boolean) | undefined;
+  /**
+   * In the log of a queue, retention deletes nothing above the start offset. It reports the segments that it would
+   * delete, oldest first, and the listener decides how far to advance the start offset.
+   */
+  onExpired?: ((segments: readonly ExpiredSegment[]) => void) | undefined;
 
   /**
    * Checks the sequence of an idempotent producer (KIP-98), assigns offsets and the leader epoch, and appends. The
@@ -68,6 +73,8 @@ export interface Log {
    * OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH, RECORD_LIST_TOO_LARGE or KAFKA_STORAGE_ERROR.
    */
   appendAsLeader(batch: RecordBatch, epoch: Epoch): AppendInfo;
+  /** Whether {@link appendAsLeader} would treat the batch as a retry. Throws its errors for a wrong sequence. */
+  isDuplicate?(batch: RecordBatch): boolean;
   /**
    * Appends the leader's batches byte for byte. They must start at `endOffset`, also in a compacted log. Sequences
    * and sizes are not checked again, because the leader checked them (KAFKA-6003). Throws ApiError KAFKA_STORAGE_ERROR,
@@ -137,6 +144,12 @@ export interface LogRead {
   readonly nextOffset: Offset;
 }
 
+/** A segment that exceeds the retention time or size. */
+export interface ExpiredSegment {
+  readonly endOffset: Offset;
+  readonly sizeBytes: number;
+}
+
 export interface TimedOffset {
   readonly offset: Offset;
   readonly timestampMs: number;
@@ -172,6 +185,8 @@ export interface LogConfig {
   readonly deletes: boolean;
   /** Whether cleanup.policy includes `compact`. */
   readonly compacts: boolean;
+  /** trunkline.job.store; see {@link Log.onExpired}. Default: false. */
+  readonly isQueue?: boolean;
   /** delete.retention.ms. Default: one day. */
   readonly deleteRetentionMs?: number;
   /** min.compaction.lag.ms. Default: 0. */

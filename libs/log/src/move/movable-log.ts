@@ -1,6 +1,6 @@
 import { asError, type Epoch, invariant, SerialQueue, type Offset, offset } from '@trunkline/kernel';
 import { RecordBatch } from '@trunkline/records';
-import type { ActiveProducer, AppendInfo, Log, LogConfig, LogRead, TimedOffset } from '../log.js';
+import type { ActiveProducer, AppendInfo, ExpiredSegment, Log, LogConfig, LogRead, TimedOffset } from '../log.js';
 import { FutureLog } from './future-log.js';
 import type { PartitionLog } from '../partition/partition-log.js';
 import type { LogTransactions } from '../transactions/log-transactions.js';
@@ -40,6 +40,7 @@ export class MovableLog implements Log {
   onDamaged: (() => void) | undefined;
   replicatedEnd: (() => Offset) | undefined;
   isFullyReplicated: (() => boolean) | undefined;
+  onExpired: ((segments: readonly ExpiredSegment[]) => void) | undefined;
   #current: PartitionLog;
   #future: FutureLog | undefined;
   /** The durable end that had been reported when the future log joined. `durableEnd` must not drop below it. */
@@ -88,6 +89,9 @@ export class MovableLog implements Log {
     const appended = this.#current.appendAsLeader(batch, epoch);
     if (this.#future !== undefined && !appended.duplicate) this.#future.appended(batch);
     return appended;
+  }
+  isDuplicate(batch: RecordBatch): boolean {
+    return this.#current.isDuplicate(batch);
   }
   appendAsFollower(borrowed: readonly RecordBatch[]): AppendInfo {
     // During a move, one of the two logs may still need the bytes after `durableEnd` has passed them.
@@ -264,6 +268,7 @@ export class MovableLog implements Log {
       this.onFailed?.(reason);
     };
     log.onDamaged = () => this.onDamaged?.();
+    log.onExpired = (segments) => this.onExpired?.(segments);
     log.replicatedEnd = () => this.replicatedEnd?.() ?? log.durableEnd;
     // A copy in progress is a replica that may not have reached a tombstone yet.
     log.isFullyReplicated = () => this.#future === undefined && (this.isFullyReplicated?.() ?? true);

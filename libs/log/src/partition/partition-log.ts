@@ -3,7 +3,7 @@ import type { RecordBatch } from '@trunkline/records';
 import { LogCompaction } from '../compaction/log-compaction.js';
 import { SegmentDamage } from '../segment/batch-check.js';
 import type { EpochCache } from './epoch-cache.js';
-import type { ActiveProducer, AppendInfo, Log, LogConfig, LogRead, TimedOffset } from '../log.js';
+import type { ActiveProducer, AppendInfo, ExpiredSegment, Log, LogConfig, LogRead, TimedOffset } from '../log.js';
 import { LogCheckpoints } from './log-checkpoints.js';
 import { truncateLog, restartLog, type OffsetRange, type LogState } from './truncation.js';
 import { logFaultOf } from '../log-fault.js';
@@ -35,6 +35,7 @@ export class PartitionLog implements Log {
   onDamaged: (() => void) | undefined;
   replicatedEnd: (() => Offset) | undefined;
   isFullyReplicated: (() => boolean) | undefined;
+  onExpired: ((segments: readonly ExpiredSegment[]) => void) | undefined;
   readonly compaction: LogCompaction;
   #startOffset: Offset;
   #endOffset: Offset;
@@ -155,7 +156,7 @@ export class PartitionLog implements Log {
 
   appendAsLeader(batch: RecordBatch, epoch: Epoch): AppendInfo {
     this.#checkAppend(batch);
-    if (batch.sizeBytes > this.#config.segmentBytesMax) {
+    if (batch.sizeBytes > this.#config.segmentBytesMax && !this.#isJournal(batch)) {
       const problem = `a batch of ${batch.sizeBytes} bytes is larger than segment.bytes (${this.#config.segmentBytesMax})`;
       throw new ApiError('RECORD_LIST_TOO_LARGE', problem);
     }
@@ -168,8 +169,12 @@ export class PartitionLog implements Log {
     return this.#append(batch, 'owned');
   }
 
+  isDuplicate(batch: RecordBatch): boolean {
+    return batch.hasProducerId && this.#producers.check(batch) !== undefined;
+  }
+
   appendAsFollower(batches: readonly RecordBatch[]): AppendInfo {
-    this.options.room?.assertCanReplicate(this.identity);
+    if (!batches.every((batch) => this.#isJournal(batch))) this.options.room?.assertCanReplicate(this.identity);
     let info: AppendInfo | undefined;
     for (const batch of batches) {
       this.#checkAppend(batch);
@@ -272,7 +277,8 @@ export class PartitionLog implements Log {
     // This task is queued after the sealing of a segment that was rolled above.
     return this.#runMaintenance(async () => {
       const end = deletableEnd();
-      const count = segmentsToDelete(this.#chain.all, this.#config, nowMs, this.#startOffset, end);
+      const expired = segmentsToDelete(this.#chain.all, this.#config, nowMs, this.#startOffset, end);
+      const count = this.#config.isQueue === true ? this.#reportExpired(expired) : expired;
       if (count === 0) return 0;
       await this.#advanceStart(this.#chain.all[count]!.baseOffset);
       await this.#chain.removeFirst(count);
@@ -338,10 +344,24 @@ export class PartitionLog implements Log {
     if (this.#stopped === 'closed') throw new ApiError('KAFKA_STORAGE_ERROR', `${this.dir}: the log is closed`);
   }
 
-  #checkAppend({ sizeBytes }: RecordBatch): void {
+  /** Reports the first `count` segments, except those below the start offset. Returns the number of the latter. */
+  #reportExpired(count: number): number {
+    const { all } = this.#chain;
+    const released = Math.min(count, this.#chain.countBefore(this.#startOffset));
+    const expired = all.slice(0, count).map(({ sizeBytes }, at) => ({ sizeBytes, endOffset: all[at + 1]!.baseOffset }));
+    if (count > released) this.onExpired?.(expired.slice(released));
+    return released;
+  }
+
+  /** A queue's own batches are exempt from the limits on producers, so that a queue can always be drained. */
+  #isJournal(batch: RecordBatch): boolean {
+    return batch.isControl && !batch.hasProducerId;
+  }
+
+  #checkAppend(batch: RecordBatch): void {
     this.#assertOpen();
     invariant(this.#stopped === undefined, 'nothing is appended to a log that is being truncated');
-    if (this.#writer.pendingBytes + sizeBytes > PENDING_BYTES_MAX) {
+    if (this.#writer.pendingBytes + batch.sizeBytes > PENDING_BYTES_MAX && !this.#isJournal(batch)) {
       throw new ApiError(
         'KAFKA_STORAGE_ERROR',
         `the write queue is full: ${this.#writer.pendingBytes} bytes are waiting for the disk`,
