@@ -27,10 +27,10 @@ export const describeBody = (
 });
 
 /**
- * Configs that are excluded when all configs are compared. Only our broker has the first; the second depends on the ELR
- * feature.
+ * Configs that are excluded when all configs are compared. Only our broker has the first two; the last depends on
+ * the ELR feature.
  */
-export const OTHER_CONFIGS = new Set(['trunkline.flush', 'min.insync.replicas']);
+export const OTHER_CONFIGS = new Set(['trunkline.flush', 'trunkline.job.store', 'min.insync.replicas']);
 
 /** The order of described configs is not significant. */
 export const ANY_ORDER = { unordered: ['configs'] };

@@ -105,6 +105,13 @@ const LIMITS: readonly ConfigDefinition[] = [
     { check: atLeast(-1) },
   ),
   define(
+    'trunkline.job.store.max.bytes',
+    'LONG',
+    '-1',
+    'Memory for the jobs of all queues that the broker leads, above which new jobs are rejected. -1: derived from the heap size.',
+    { check: atLeast(-1) },
+  ),
+  define(
     'trunkline.transaction.state.max.bytes',
     'LONG',
     '-1',

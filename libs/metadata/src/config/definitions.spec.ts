@@ -77,7 +77,7 @@ describe('the config definitions', () => {
   it('include every topic config of Apache Kafka, and trunkline.flush', () => {
     const rows = KAFKA_TOPIC_CONFIGS.trim().split('\n');
     const ours = [...TOPIC_CONFIG_DEFINITIONS.values()]
-      .filter(({ name }) => name !== 'trunkline.flush')
+      .filter(({ name }) => !name.startsWith('trunkline.'))
       .map(({ name, type, defaultValue, synonyms }) => {
         const shown = defaultValue === '' ? '-' : String(defaultValue);
         return `${name} ${type} ${shown} ${synonyms[0]?.name ?? '-'}`;

@@ -4,6 +4,7 @@ import type { ConfigsImage } from '../image/image.js';
 import type { ConfigValue } from './definition.js';
 import { brokerConfigText, topicConfigText, type StaticBrokerConfig } from './effective.js';
 import { BROKER_CONFIG_DEFINITIONS } from './broker-configs.js';
+import { isJobQueue } from './job-queues.js';
 import { TOPIC_CONFIG_DEFINITIONS } from './topic-configs.js';
 import { parseConfig } from './value.js';
 
@@ -33,6 +34,9 @@ export function topicConfigOf(
   const value = (name: string): ConfigValue => parsedTopicConfig(configs, statics, topic, name);
   const integer = (name: string): number => numberOf(value(name));
   const policy = value('cleanup.policy');
+  const deletes = Array.isArray(policy) && policy.includes('delete');
+  const compacts = Array.isArray(policy) && policy.includes('compact');
+  const isQueue = isJobQueue(configs, topic);
   const flushMs = integer('flush.ms');
   return {
     segmentBytesMax: integer('segment.bytes'),
@@ -41,8 +45,10 @@ export function topicConfigOf(
     indexIntervalBytes: integer('index.interval.bytes'),
     retentionMs: integer('retention.ms'),
     retentionBytes: integer('retention.bytes'),
-    deletes: Array.isArray(policy) && policy.includes('delete'),
-    compacts: Array.isArray(policy) && policy.includes('compact'),
+    // Compaction would drop a job for a later one with its key, so a queue's finished jobs expire instead.
+    deletes: deletes || (compacts && isQueue),
+    compacts: compacts && !isQueue,
+    isQueue,
     deleteRetentionMs: integer('delete.retention.ms'),
     minCompactionLagMs: integer('min.compaction.lag.ms'),
     maxCompactionLagMs: integer('max.compaction.lag.ms'),

@@ -1,5 +1,6 @@
 import { atLeast, between, either, exactly, listFrom, unsupported, oneOf, throttledReplicas } from './checks.js';
 import { define, definitions, type ConfigDefinition } from './definition.js';
+import { JOB_STORE_CONFIG } from './job-queues.js';
 
 const LONG_MAX = '9223372036854775807';
 const COMPRESSION = oneOf('uncompressed', 'zstd', 'lz4', 'snappy', 'gzip', 'producer');
@@ -201,5 +202,14 @@ const REPLICATION: readonly ConfigDefinition[] = [
   }),
 ];
 
-/** Every supported topic config: the 33 of Kafka 4.3, and `trunkline.flush`. */
-export const TOPIC_CONFIG_DEFINITIONS = definitions(LOG, FLUSH, COMPACTION, REPLICATION);
+const JOB_STORE: readonly ConfigDefinition[] = [
+  define(
+    JOB_STORE_CONFIG,
+    'BOOLEAN',
+    'false',
+    'Whether the records are jobs whose state the broker keeps. It can be enabled only when the topic is created.',
+  ),
+];
+
+/** Every supported topic config: the 33 of Kafka 4.3, `trunkline.flush` and `trunkline.job.store`. */
+export const TOPIC_CONFIG_DEFINITIONS = definitions(LOG, FLUSH, COMPACTION, REPLICATION, JOB_STORE);

@@ -2,6 +2,7 @@ import { ApiError, utf8 } from '@trunkline/kernel';
 import { BROKER_CONFIG_DEFINITIONS } from '../config/broker-configs.js';
 import type { ConfigDefinition, ConfigDefinitions } from '../config/definition.js';
 import { brokerConfigText, inheritedText, type StaticBrokerConfig } from '../config/effective.js';
+import { JOB_STORE_CONFIG, marksJobQueue } from '../config/job-queues.js';
 import { CLIENT_METRICS_CONFIG_DEFINITIONS, GROUP_CONFIG_DEFINITIONS } from '../config/other-configs.js';
 import { checkGroupConfigs, checkTopicConfigs } from '../config/related-configs.js';
 import { TOPIC_CONFIG_DEFINITIONS } from '../config/topic-configs.js';
@@ -81,6 +82,7 @@ export function definitionsOf(type: ConfigResourceType): ConfigDefinitions {
 
 /** Returns the configs that survive a `replace` even if it does not list them. */
 function retainedOnReplace({ type, name }: ConfigResource, before: ConfigMap): readonly (readonly [string, string])[] {
+  if (type === CONFIG_RESOURCE_TYPES.topic && marksJobQueue(before)) return [[JOB_STORE_CONFIG, 'true']];
   const minIsr = type === CONFIG_RESOURCE_TYPES.broker && name === '' ? before.get(MIN_ISR) : undefined;
   return minIsr === undefined ? [] : [[MIN_ISR, minIsr]];
 }

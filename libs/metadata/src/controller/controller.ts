@@ -12,6 +12,7 @@ import { withBrokerFacts } from '../config/broker-facts.js';
 import type { StaticBrokerConfig } from '../config/effective.js';
 import { ConfigBudget } from './config-budget.js';
 import { Configs } from './configs.js';
+import { checkJobQueueChange, checkJobStoreDowngrade } from './job-queue-rules.js';
 import { Controllers, type ControllerRegistration } from './nodes/controllers.js';
 import {
   balanceLeaders,
@@ -182,6 +183,7 @@ export class Controller implements ReplicatedState<MetadataRecord> {
         definitionsOf(resource.type);
         this.#checkResource(resource);
         const changes = decideConfigs(alteration, this.#configs, this.#staticsFor(resource));
+        checkJobQueueChange(changes, this.#configs);
         budget.reserve(changes);
         records.push(...changes);
         return { resource, error: undefined };
@@ -310,6 +312,7 @@ export class Controller implements ReplicatedState<MetadataRecord> {
     updates: readonly FeatureUpdate[],
     { voters = [], ...validation }: ValidateOnlyOptions & { readonly voters?: readonly NodeId[] } = {},
   ): Decision<MetadataRecord, void> {
+    checkJobStoreDowngrade(updates, this.#configs);
     return dropRecordsIfValidating(updateFeatures(this.#features, this.#featureUsers(voters), updates), validation);
   }
 

@@ -1,4 +1,5 @@
 import type { Decision, ReplicatedState } from '@trunkline/kernel';
+import { JOB_STORE_FEATURE } from '../config/job-queues.js';
 import type { FeatureRange, MetadataRecord } from '../records.js';
 
 /**
@@ -14,6 +15,7 @@ export const SUPPORTED_FEATURES: readonly FeatureRange[] = [
   { name: 'transaction.version', minSupportedVersion: 0, maxSupportedVersion: 2 },
   { name: 'group.version', minSupportedVersion: 0, maxSupportedVersion: 1 },
   { name: 'share.version', minSupportedVersion: 0, maxSupportedVersion: 1 },
+  { name: JOB_STORE_FEATURE, minSupportedVersion: 0, maxSupportedVersion: 1 },
 ];
 
 /** The feature levels that every release supports. The first broker registration writes them. */

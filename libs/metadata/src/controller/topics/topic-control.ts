@@ -2,6 +2,7 @@ import { ApiError, asError, type Decision, type Random, type Uuid } from '@trunk
 import type { Brokers } from '../nodes/brokers.js';
 import { ConfigBudget } from '../config-budget.js';
 import { decideConfigs } from '../config-decisions.js';
+import { admitJobQueue } from '../job-queue-rules.js';
 import { brokerConfigText, type StaticBrokerConfig } from '../../config/effective.js';
 import { brokerNumber } from '../../config/topic-config.js';
 import type { Configs } from '../configs.js';
@@ -148,6 +149,7 @@ export class TopicControl {
     }
     this.#rejectCollision(name, taken.get(similarityKey(name)) ?? []);
     const configs = this.#configsOf(topic);
+    const features = admitJobQueue(name, configs, this.brokers);
     const defaults = {
       partitionCount: brokerNumber(this.configs, this.statics, 'num.partitions'),
       replicationFactor: brokerNumber(this.configs, this.statics, 'default.replication.factor'),
@@ -167,7 +169,7 @@ export class TopicControl {
       partitionCount: placement.length,
       replicationFactor: placement[0]?.length ?? 0,
     };
-    return { records: [...topicRecords(name, topicId, placement, this.brokers), ...configs], outcome };
+    return { records: [...features, ...topicRecords(name, topicId, placement, this.brokers), ...configs], outcome };
   }
 
   #rejectCollision(name: string, inRequest: readonly string[]): void {
