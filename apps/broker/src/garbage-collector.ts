@@ -29,7 +29,8 @@ export function tuneGarbageCollector(): void {
 export function saveMemoryDuringBacklogs(broker: Broker): void {
   let current = FAST;
   setInterval(() => {
-    const waiting = broker.components.shares.leases.all().reduce((sum, { backlog }) => sum + backlog, 0);
+    const { shares, jobs } = broker.components;
+    const waiting = shares.leases.all().reduce((sum, { backlog }) => sum + backlog, jobs.size);
     const wanted = waiting >= LARGE_BACKLOG ? FRUGAL : FAST;
     if (wanted !== current) setFlags((current = wanted));
   }, CHECK_MS).unref();

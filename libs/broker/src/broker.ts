@@ -25,6 +25,7 @@ import { type BrokerStats, collectStats } from './metrics/broker-stats.js';
 import { MetadataEvents } from './metrics/metadata-events.js';
 import { HANDLERS } from './handlers/index.js';
 import { type BrokerProblem, problemsOf } from './health.js';
+import { JobQueues } from './jobs/job-queues.js';
 import { DataPath } from './data-path.js';
 import { DescriptorRetryDisk } from './directories/descriptor-retry-disk.js';
 import type { FoundDirectory } from './directories/log-directory.js';
@@ -345,6 +346,8 @@ async function openComponents(
   const platform = { config, clock, random, logger, crc32c, compression, scheduler };
   const coordinating = { ...platform, metadata, autoTopics, replicas, peers, markers, producerIds };
   const coordinators = await openCoordinators(coordinating, options, closeStack);
+  const jobs = new JobQueues({ ...coordinating, forwarding, bytesMax: limits.jobStoreBytesMax });
+  closeStack.add(async () => jobs.close());
   const access = createAccessControl({ ...platform, metadata });
   const suspects = new SuspectedBrokers({ metadata, peers, clock });
   const node = { ...access, ...coordinators, peers, suspects, controllerChannel, activeController, forwarding, quorum };
@@ -359,6 +362,7 @@ async function openComponents(
     flows,
     producerIds,
     cleaner,
+    jobs,
     authentication: options.authentication,
   };
   const events = new MetadataEvents(nodeId);

@@ -4,6 +4,7 @@ import type { MetadataManager, QuorumMetadataLog, TopicAutoCreation } from '@tru
 import type { BrokerConfig } from './config.js';
 import type { LogDirectories } from './directories/log-directories.js';
 import type { Fetches } from './fetch/fetches.js';
+import type { JobQueues } from './jobs/job-queues.js';
 import type { GlobalLimits } from './limits/global-limits.js';
 import type { MetadataEvents } from './metrics/metadata-events.js';
 import type { GroupCoordinator } from './groups/group-coordinator.js';
@@ -87,6 +88,8 @@ export interface BrokerComponents {
   readonly groups: GroupCoordinator;
   /** Share sessions, share partitions and the share coordinator. */
   readonly shares: Shares;
+  /** The queues of the job store that this node leads. */
+  readonly jobs: JobQueues;
   /** The permits of global limits, and dedupe ids. */
   readonly globalLimits: GlobalLimits;
   /** The transactions that this node coordinates. */

@@ -61,6 +61,7 @@ export function problemsOf(
   for (const transaction of late.slice(0, PARTITIONS_SHOWN_MAX)) add('degraded', describeLate(transaction));
   for (const message of components.transactions.problems()) add('degraded', message);
   for (const message of components.shares.problems().slice(0, PARTITIONS_SHOWN_MAX)) add('degraded', message);
+  for (const message of components.jobs.problems().slice(0, PARTITIONS_SHOWN_MAX)) add('degraded', message);
   for (const message of components.authentication?.problems() ?? []) add('degraded', message);
   for (const message of components.globalLimits.problems()) add('degraded', message);
   return problems;

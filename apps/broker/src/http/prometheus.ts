@@ -22,6 +22,7 @@ export class Prometheus {
     this.#cleaner();
     this.#coordinator();
     this.#shares();
+    this.#jobs();
     this.#accessControl();
   }
 
@@ -202,6 +203,25 @@ export class Prometheus {
     }
   }
 
+  /** Metrics of the job store's queues that this node leads. */
+  #jobs(): void {
+    const prefix = 'trunkline_job_store';
+    this.#gauges(prefix, [
+      ['memory_bytes', 'Estimated memory of the jobs', ({ jobs }) => jobs?.memoryBytes ?? 0],
+      ['memory_max_bytes', 'Memory at which new jobs are rejected', ({ jobs }) => jobs?.memoryBytesMax ?? 0],
+    ]);
+    const queues = (): NonNullable<Figures['jobs']>['queues'] => this.#stats.jobs?.queues ?? [];
+    this.#labelledGauge(`${prefix}_jobs`, 'Jobs in each state', ['queue', 'partition', 'state'], (set) => {
+      for (const { topic: queue, partition, counts } of queues())
+        for (const [state, count] of Object.entries(counts)) set({ queue, partition: String(partition), state }, count);
+    });
+    const help = 'Wait of the oldest job that a worker could start';
+    this.#labelledGauge(`${prefix}_oldest_waiting_seconds`, help, ['queue', 'partition'], (set) => {
+      for (const { topic: queue, partition, oldestWaitingMs } of queues())
+        set({ queue, partition: String(partition) }, oldestWaitingMs / 1000);
+    });
+  }
+
   /** Metrics of the transactions that this node coordinates. */
   #coordinator(): void {
     const prefix = 'trunkline_transactions';
@@ -275,16 +295,8 @@ export class Prometheus {
       ],
     ]);
     const lag = 'trunkline_quorum_voter_lag_records';
-    const lags = (): ReadonlyMap<number, number> => this.#stats.quorum.lagOfVoters;
-    new Gauge({
-      name: lag,
-      help: 'Metadata records that a voter lacks; reported by the leader only',
-      labelNames: ['voter'],
-      registers: [this.#registry],
-      collect() {
-        this.reset();
-        for (const [voter, records] of lags()) this.set({ voter: String(voter) }, records);
-      },
+    this.#labelledGauge(lag, 'Metadata records that a voter lacks; reported by the leader only', ['voter'], (set) => {
+      for (const [voter, records] of this.#stats.quorum.lagOfVoters) set({ voter: String(voter) }, records);
     });
   }
 
@@ -306,6 +318,24 @@ export class Prometheus {
       registers: [this.#registry],
       collect() {
         this.set(read());
+      },
+    });
+  }
+
+  #labelledGauge(
+    name: string,
+    help: string,
+    labelNames: readonly string[],
+    collect: (set: (labels: Record<string, string>, value: number) => void) => void,
+  ): void {
+    new Gauge({
+      name,
+      help,
+      labelNames: [...labelNames],
+      registers: [this.#registry],
+      collect() {
+        this.reset();
+        collect((labels, value) => this.set(labels, value));
       },
     });
   }

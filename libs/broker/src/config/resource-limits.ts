@@ -25,6 +25,8 @@ export interface ResourceLimits {
   readonly groupStateBytesMax: number;
   /** trunkline.transaction.state.max.bytes */
   readonly transactionStateBytesMax: number;
+  /** trunkline.job.store.max.bytes */
+  readonly jobStoreBytesMax: number;
   /** Partitions in all fetch sessions. */
   readonly sessionPartitionsMax: number;
   /** Partitions in all parked fetches. */
@@ -42,6 +44,8 @@ export function resourceLimits(config: BrokerConfig, { heapBytes = 2048 * MIB }:
     ),
     groupStateBytesMax: configured(config.integer('trunkline.group.state.max.bytes'), heapBytes / 8),
     transactionStateBytesMax: configured(config.integer('trunkline.transaction.state.max.bytes'), heapBytes / 16),
+    // Most of it is outside the heap.
+    jobStoreBytesMax: configured(config.integer('trunkline.job.store.max.bytes'), heapBytes / 2),
     sessionPartitionsMax: Math.min(500_000, Math.floor(heapBytes / HEAP_BYTES_PER_SESSION_PARTITION)),
     parkedPartitionsMax: Math.floor(heapBytes / 8 / PARKED_PARTITION_BYTES),
   };

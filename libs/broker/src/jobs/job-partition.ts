@@ -14,8 +14,7 @@ import type { ApiError } from '@trunkline/kernel';
 import type { LogRecord } from '@trunkline/records';
 import type { Partition } from '../replica/partition.js';
 
-/** The topic config that marks a queue of the job store, with the value `true`. It is set when the topic is created. */
-export const JOB_STORE_CONFIG = 'trunkline.job.store';
+export { JOB_STORE_CONFIG } from '@trunkline/metadata';
 
 /** The queues that this broker leads: `components.jobs`. */
 export interface JobPartitions {

@@ -1,6 +1,7 @@
 import type { LogCleanerStats } from '@trunkline/log';
 import { topicConfigText } from '@trunkline/metadata';
 import type { BrokerComponents } from '../components.js';
+import type { JobStoreStats } from '../jobs/job-queues.js';
 import type { ThrottleStats } from '../quotas/client-quotas.js';
 import type { TransactionStats } from '../transactions/transaction-stats.js';
 import type { ShareStats } from '../share/shares.js';
@@ -33,6 +34,7 @@ export interface BrokerStats {
   /** The largest distance of a led partition's last stable offset from its high watermark, in records. */
   readonly lastStableOffsetLagMax?: number;
   readonly shares?: ShareStats;
+  readonly jobs?: JobStoreStats;
   readonly acls?: number;
   /** Denials by the authorizer since startup. */
   readonly accessDenials?: number;
@@ -61,6 +63,7 @@ export function collectStats(components: BrokerComponents): BrokerStats {
     ...replicaStats(components),
     ...transactionStats(components),
     shares: components.shares.stats(),
+    jobs: components.jobs.stats(),
     acls: image.acls?.size ?? 0,
     accessDenials: components.authorizer?.audit.denials ?? 0,
     throttles: components.quotas?.stats,

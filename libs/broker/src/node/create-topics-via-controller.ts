@@ -4,6 +4,7 @@ import { CreateTopics, errorName } from '@trunkline/protocol';
 import type { PeerRequest } from '../peers/peers.js';
 import type { Forwarding } from '../handlers/controller/forwarding.js';
 import type { ActiveController } from './active-controller.js';
+import { ownRequestContext } from './own-request-context.js';
 
 type CreateTopicsResult = {
   readonly topics: readonly { name: string; errorCode: number; errorMessage: string | null }[];
@@ -13,17 +14,7 @@ const VERSION = CreateTopics.versions[1];
 /** The timeout in the forwarded request. */
 const TIMEOUT_MS = 10_000;
 
-/** The context of a request that this broker sends on its own behalf. */
-const OWN = {
-  apiVersion: VERSION,
-  correlationId: 0,
-  clientId: null,
-  clientHost: '/127.0.0.1',
-  listenerName: '',
-  internal: true as const,
-  connectionId: -1,
-  closed: new AbortController().signal,
-};
+const OWN = ownRequestContext(VERSION);
 
 /** Creates topics for this broker through the active controller, and waits for the change to reach all brokers. */
 export function createTopicsViaController(

@@ -15,6 +15,7 @@ import type {
   ReplicationContext,
 } from './partition-types.js';
 import { produceRules } from './produce-rules.js';
+import type { QueueHooks } from './queue-hooks.js';
 import { TransactionGate } from './transactions/transaction-gate.js';
 import type { CommitWaiter } from './uncommitted.js';
 
@@ -38,6 +39,8 @@ export class Partition implements IsrProposer {
   readonly topicId: Uuid;
   readonly index: number;
   readonly log: Log;
+  /** Defined on the leader of a queue of the job store. */
+  queue: QueueHooks | undefined;
   readonly #context: ReplicationContext;
   readonly #commits: CommitTracker;
   readonly #watchers = new Set<PartitionWatcher>();
@@ -183,6 +186,8 @@ export class Partition implements IsrProposer {
   append(batch: RecordBatch, waiter: CommitWaiter | undefined, waitsFor: WaitsFor = 'commit'): AppendInfo {
     this.mustLead();
     const { leaderEpoch } = this.#state;
+    const queue = this.queue === undefined || (batch.isControl && !batch.isTransactional) ? undefined : this.queue;
+    if (queue !== undefined && !batch.isControl) queue.admit(batch);
     const appended =
       this.#gate !== undefined && batch.isTransactional
         ? this.#gate.append(batch, leaderEpoch)
@@ -191,8 +196,15 @@ export class Partition implements IsrProposer {
     const until = this.#replication === undefined ? 'commit' : waitsFor;
     if (!appended.duplicate) this.#commits.appended(nextOffset, batch.sizeBytes, waiter, until);
     else if (waiter !== undefined) this.#commits.await(nextOffset, waiter, until);
-    if (!appended.duplicate) this.#notifyAll(this.#followerWatchers);
+    if (appended.duplicate) return appended;
+    queue?.appended();
+    this.#notifyAll(this.#followerWatchers);
     return appended;
+  }
+
+  /** Notifies `waiter` when everything below `end` is committed. If it already is, this happens synchronously. */
+  awaitCommit(end: Offset, waiter: CommitWaiter): void {
+    this.#commits.await(end, waiter, 'commit');
   }
 
   /**
@@ -267,15 +279,25 @@ export class Partition implements IsrProposer {
 
   /**
    * Advances the log start to `before` (-1: the high watermark), and resolves with the new start. A lower offset has no
-   * effect. Throws OFFSET_OUT_OF_RANGE above the high watermark, POLICY_VIOLATION for a compact-only topic, and the
-   * errors of {@link mustLead}.
+   * effect. Throws OFFSET_OUT_OF_RANGE above the high watermark, POLICY_VIOLATION for a compact-only topic or for
+   * records that a queue still needs, and the errors of {@link mustLead}.
    */
   async deleteRecords(before: Offset): Promise<Offset> {
     this.mustLead();
     const start = deletionStart(this, before);
+    if (this.#config.isQueue === true && start > this.log.startOffset) {
+      if (this.queue === undefined) throw new ApiError('NOT_LEADER_OR_FOLLOWER', `${this.name} is not loaded yet`);
+      await this.queue.release(start);
+    }
+    await this.advanceStart(start);
+    return this.log.startOffset;
+  }
+
+  /** Deletes the committed records below `start` on the leader. Its followers do the same after their next fetch. */
+  async advanceStart(start: Offset): Promise<void> {
+    this.mustLead();
     if (start > this.log.startOffset) await this.log.advanceStartOffset(start);
     this.#notifyAll(this.#followerWatchers);
-    return this.log.startOffset;
   }
 
   /** The lowest log start of the in-sync replicas; -1 while one has not reported its start. */

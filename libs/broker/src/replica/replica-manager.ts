@@ -103,6 +103,8 @@ const OPEN_CONCURRENCY = 16;
 export class ReplicaManager {
   /** Called when a log fails or does not open, and when a read finds damage. */
   onFault: (() => void) | undefined;
+  /** Called when a partition is opened, and when its role or its config may have changed. */
+  onChanged: ((partition: Partition) => void) | undefined;
   readonly #approved = new WeakSet<Partition>();
   readonly #byName = new Map<string, HostedTopic>();
   readonly #byId = new Map<Uuid, HostedTopic>();
@@ -407,6 +409,7 @@ export class ReplicaManager {
       const placed = topic.partitions[partition.index] as Partition;
       if (topic.config !== config) placed.reconfigure(topic.config); // It changed while a deferred log was opened.
       this.#listener?.placed(placed);
+      this.onChanged?.(placed);
     } catch (reason) {
       const { message } = asError(reason);
       this.options.logger.error(`${topic.name}-${partition.index} is offline: ${message}`);
@@ -493,7 +496,11 @@ export class ReplicaManager {
     }
     for (const topic of changed) {
       topic.config = topicConfigOf(image, this.options.statics, topic.name);
-      for (const found of topic.partitions) if (found instanceof Partition) found.reconfigure(topic.config);
+      for (const found of topic.partitions) {
+        if (!(found instanceof Partition)) continue;
+        found.reconfigure(topic.config);
+        this.onChanged?.(found);
+      }
     }
   }
 }

@@ -36,10 +36,14 @@ export function readForGroup(
   const read = readCommitted
     ? partition.readCommitted(from as Offset, bytesMax, true)
     : partition.read(from as Offset, partition.highWatermark, bytesMax, true);
-  return read instanceof Promise ? read.then((result) => classify(result, from)) : classify(read, from);
+  return read instanceof Promise ? read.then((result) => classifyRead(result, from)) : classifyRead(read, from);
 }
 
-function classify(read: LogRead & { readonly aborted?: readonly AbortedTransaction[] }, from: number): ShareRead {
+/** Selects the batches of a read that have records to deliver. */
+export function classifyRead(
+  read: LogRead & { readonly aborted?: readonly AbortedTransaction[] },
+  from: number,
+): ShareRead {
   const batches: DeliverableBatch[] = [];
   const holes: [number, number][] = [];
   const isAborted = abortedFilter(read.aborted ?? []);

@@ -1,5 +1,6 @@
 import { type SharePartitionKey, coordinatorKeyOf } from '@trunkline/coordinator';
 import { ApiError } from '@trunkline/kernel';
+import { requireOrdinaryReader } from '../jobs/workers-group.js';
 import type { Partition } from '../replica/partition.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';
 import { type ShareLeaderServices, SharePartitionLeader } from './share-partition-leader.js';
@@ -49,11 +50,12 @@ export class SharePartitions {
     return leader?.checkLeadership() === true ? leader : undefined;
   }
 
-  #ledPartition({ topicId, partition }: SharePartitionKey): Partition {
+  #ledPartition({ groupId, topicId, partition }: SharePartitionKey): Partition {
     if (this.#closed !== undefined) throw this.#closed;
     const found = this.replicas.findById(topicId, partition);
     if (typeof found === 'string') throw new ApiError(found, `partition ${partition} of topic ${topicId}`);
     found.mustLead();
+    requireOrdinaryReader(groupId, found);
     return found;
   }
 }

@@ -2,6 +2,7 @@ import type { ShareHeartbeatRequest, ShareHeartbeatResponse } from '@trunkline/c
 import { ApiError, sleep } from '@trunkline/kernel';
 import { ShareGroupHeartbeat } from '@trunkline/protocol';
 import type { BrokerComponents } from '../../components.js';
+import { requireOrdinaryGroup } from '../../jobs/workers-group.js';
 import { handler } from '../../server/handler.js';
 import { requireShareGroups } from '../../share/share-group-settings.js';
 import { errorFields } from './error-fields.js';
@@ -22,6 +23,7 @@ export const shareGroupHeartbeat = handler({
     const { metadata, groups } = components;
     requireShareGroups(metadata.image);
     if (groupId === '') throw new ApiError('INVALID_REQUEST', 'The group id must not be empty');
+    if (memberEpoch >= 0) requireOrdinaryGroup(groupId, metadata.image);
     const { clientHost } = context;
     const member = {
       groupId,

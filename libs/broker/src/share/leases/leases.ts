@@ -1,5 +1,6 @@
 import { type SharePartitionKey, coordinatorKeyOf } from '@trunkline/coordinator';
 import { ApiError, printable } from '@trunkline/kernel';
+import { requireOrdinaryReader } from '../../jobs/workers-group.js';
 import type { ReplicaManager } from '../../replica/replica-manager.js';
 import { IN_PROCESS_HOST } from '../../server/in-process-link.js';
 import type { RequestContext } from '../../server/request-context.js';
@@ -89,6 +90,7 @@ export class Leases {
     if (typeof partition === 'string')
       throw new ApiError(partition, `partition ${key.partition} of topic ${key.topicId}`);
     partition.mustLead();
+    requireOrdinaryReader(key.groupId, partition);
     const id = coordinatorKeyOf(key);
     const current = this.#leaders.get(id);
     // While members disagree, the stricter order applies. Leases are stored, so they survive the reload.

@@ -1,0 +1,150 @@
+import { ApiError, asError, type Epoch, ExponentialBackoff, type Offset, type Timer } from '@trunkline/kernel';
+import { JOB_STORE_CONFIG } from '@trunkline/metadata';
+import type { RecordBatch } from '@trunkline/records';
+import type { Partition } from '../replica/partition.js';
+import type { PartitionWatcher } from '../replica/partition-types.js';
+import type { QueueHooks } from '../replica/queue-hooks.js';
+import { JobEvents } from './job-events.js';
+import { JobLeader } from './job-leader.js';
+import type { JobServices } from './job-services.js';
+import { loadJournal } from './load-journal.js';
+
+export interface HostedQueueServices extends JobServices {
+  /** Returns the error for new jobs while the broker's memory for jobs is used up. */
+  readonly fullError: () => ApiError | undefined;
+  readonly onClosed: (queue: HostedQueue) => void;
+}
+
+const RELOAD_BACKOFF = { initialMs: 1_000, maxMs: 60_000 } as const;
+
+/** Throws unless this broker leads the partition, and its topic is a queue of the job store. */
+export function mustLeadQueue(partition: Partition): void {
+  partition.mustLead();
+  if (partition.config.isQueue === true) return;
+  throw new ApiError('INVALID_TOPIC_EXCEPTION', `${partition.topic} is not a queue: ${JOB_STORE_CONFIG} is false`);
+}
+
+/** A queue's partition during one leader epoch. It loads the jobs, and loads them again after a failure. */
+export class HostedQueue implements QueueHooks, PartitionWatcher {
+  /** Defined while the jobs are loaded. */
+  leader: JobLeader | undefined;
+  readonly #epoch: Epoch;
+  readonly #backoff = new ExponentialBackoff(RELOAD_BACKOFF);
+  #loading: Promise<void> | undefined;
+  #failure: ApiError | undefined;
+  #reload: Timer | undefined;
+  #closed: ApiError | undefined;
+
+  constructor(
+    readonly partition: Partition,
+    private readonly services: HostedQueueServices,
+  ) {
+    this.#epoch = partition.leaderEpoch;
+    partition.queue = this;
+    partition.log.onExpired = (segments) => this.leader?.expire(segments);
+    partition.watch(this);
+    this.#startLoading();
+  }
+
+  /** What keeps jobs of this partition from running. */
+  get problem(): string | undefined {
+    return this.#failure?.detail ?? this.leader?.problem;
+  }
+
+  find(): JobLeader | Promise<JobLeader> {
+    if (this.leader !== undefined) return this.leader;
+    if (this.#closed !== undefined) throw this.#closed;
+    if (this.#loading !== undefined) return this.#loading.then(() => this.find());
+    throw new ApiError('KAFKA_STORAGE_ERROR', `queue ${this.partition.name} is unavailable: ${this.problem}`);
+  }
+
+  admit(batch: RecordBatch): void {
+    const error = this.services.fullError();
+    // The retry of a stored batch must succeed, or its sender would take a job that runs for rejected.
+    if (error !== undefined && this.partition.log.isDuplicate?.(batch) !== true) throw error;
+  }
+
+  appended(): void {
+    this.leader?.update();
+  }
+
+  async release(offset: Offset): Promise<void> {
+    await (await this.find()).release(offset);
+  }
+
+  moved(): void {
+    if (this.verify()) this.leader?.watermarkMoved();
+  }
+
+  /** Closes the queue if its leader epoch has ended or its topic is no longer marked. Returns whether it is open. */
+  verify(): boolean {
+    try {
+      this.#checkLeadership();
+    } catch (reason) {
+      this.close(reason as ApiError);
+    }
+    return this.#closed === undefined;
+  }
+
+  close(reason: ApiError): void {
+    if (this.#closed !== undefined) return;
+    this.#closed = reason;
+    const { partition } = this;
+    partition.queue = undefined;
+    partition.log.onExpired = undefined;
+    partition.unwatch(this);
+    this.#reload?.cancel();
+    this.services.onClosed(this);
+    this.#unload(reason);
+  }
+
+  #checkLeadership(): void {
+    if (this.#closed !== undefined) throw this.#closed;
+    mustLeadQueue(this.partition);
+    if (this.partition.leaderEpoch === this.#epoch) return;
+    throw new ApiError('NOT_LEADER_OR_FOLLOWER', `${this.partition.name} has a new leader epoch`);
+  }
+
+  #startLoading(): void {
+    this.#loading = this.#load()
+      .catch((reason: unknown) => this.#fail(reason))
+      .finally(() => (this.#loading = undefined));
+  }
+
+  async #load(): Promise<void> {
+    const { partition, services } = this;
+    const checkLeadership = (): void => this.#checkLeadership();
+    const nextSlice = (): Promise<void> => services.scheduler.run(() => {}).then(checkLeadership);
+    const events = new JobEvents((reason) =>
+      services.onProblem(partition, `a watcher failed: ${asError(reason).stack}`),
+    );
+    const options = { seed: services.random.below(2 ** 31), isJournaled: true, listener: events };
+    const loaded = await loadJournal(partition.log, options, nextSlice);
+    checkLeadership();
+    const onFailed = (reason: unknown): void => this.#fail(reason);
+    const leader = new JobLeader({ partition, services, events, loaded, checkLeadership, onFailed });
+    this.leader = leader;
+    leader.update();
+    // The failure stays in health until the records that may have caused it are indexed.
+    void leader.whenIndexed().then(
+      () => (this.#failure = undefined),
+      () => {},
+    );
+  }
+
+  #fail(reason: unknown): void {
+    if (!this.verify()) return;
+    const problem = `its jobs cannot be loaded: ${asError(reason).message}`;
+    this.#failure = new ApiError('KAFKA_STORAGE_ERROR', problem, { cause: reason });
+    this.services.onProblem(this.partition, problem);
+    this.#unload(this.#failure);
+    this.#reload?.cancel();
+    this.#reload = this.services.clock.after(this.#backoff.next(), () => this.#startLoading());
+  }
+
+  #unload(reason: ApiError): void {
+    const { leader } = this;
+    this.leader = undefined;
+    leader?.close(reason);
+  }
+}

@@ -1,0 +1,341 @@
+import type { JobMachine, JobReplay, JobStats, Now } from '@trunkline/jobs';
+import { ApiError, type Offset, type Timer } from '@trunkline/kernel';
+import type { ExpiredSegment } from '@trunkline/log';
+import type { LogRecord } from '@trunkline/records';
+import type { Partition } from '../replica/partition.js';
+import type { JobEvents } from './job-events.js';
+import { JobIndexer } from './job-indexer.js';
+import { JobJournal } from './job-journal.js';
+import { jobOperations } from './job-operations.js';
+import type { JobOperations, JobPartition, JobWatcher } from './job-partition.js';
+import type { JobServices } from './job-services.js';
+import type { JournalExtent } from './load-journal.js';
+import { decodeCopy, decodeResult } from './queue-records.js';
+import { QueueRetention } from './queue-retention.js';
+import { RecordReader } from './record-reader.js';
+
+export interface JobLeaderOptions {
+  readonly partition: Partition;
+  readonly services: JobServices;
+  readonly events: JobEvents;
+  readonly loaded: JournalExtent & { readonly replay: JobReplay };
+  /** Throws once the leader epoch has ended. */
+  readonly checkLeadership: () => void;
+  /** The machine may no longer match the log. The callee must call {@link JobLeader.close}. */
+  readonly onFailed: (reason: unknown) => void;
+}
+
+interface PendingOperation {
+  /** It runs once the records below this offset are indexed. */
+  readonly until: number;
+  readonly run: () => void;
+  readonly reject: (reason: unknown) => void;
+}
+
+/** Indexing that nobody has observed is journaled after this much of the log, which bounds the search for the journal. */
+const UNJOURNALED = { offsets: 4_096, bytes: 1024 * 1024 } as const;
+const PENDING_OPERATIONS_MAX = 10_000;
+/** Due times follow the wall clock, whose steps a timer does not notice. */
+const TIMER_MS_MAX = 60_000;
+/** The memory that is set aside for a record that is not indexed yet. */
+const UNINDEXED_BYTES = 100;
+
+/** Runs the machine of a queue's partition on its leader, from the replay of its journal until it is closed. */
+export class JobLeader implements JobPartition {
+  readonly partition: Partition;
+  readonly #services: JobServices;
+  readonly #events: JobEvents;
+  readonly #machine: JobMachine;
+  readonly #indexer: JobIndexer;
+  readonly #journal: JobJournal;
+  readonly #reader: RecordReader;
+  readonly #retention: QueueRetention;
+  readonly #operations: JobOperations;
+  #pending: PendingOperation[] = [];
+  #isCatchingUp = false;
+  #isDisowning = false;
+  #flushedOffset: number;
+  #unjournaledBytes = 0;
+  #chargedBytes = 0;
+  #timer: { readonly atMs: number; readonly handle: Timer } | undefined;
+  #ended: ApiError | undefined;
+
+  constructor(private readonly options: JobLeaderOptions) {
+    const { partition, services, loaded } = options;
+    this.partition = partition;
+    this.#services = services;
+    this.#events = options.events;
+    const machine = (this.#machine = loaded.replay.finish(this.#now()));
+    this.#flushedOffset = machine.nextOffset;
+    const shared = { ...services, partition, machine, nextSlice: () => this.#nextSlice() };
+    const onAppended = (offset: number): void => {
+      if (machine.nextOffset === offset) machine.skipTo(offset + 1);
+    };
+    const { replayFrom, journalBytes, otherBytes } = loaded;
+    const journal = new JobJournal({ ...shared, onAppended }, { replayFrom, journalBytes, otherBytes });
+    this.#journal = journal;
+    this.#indexer = new JobIndexer(partition, machine, services.compression, (sizeBytes) => {
+      journal.countSkipped(sizeBytes);
+      this.#unjournaledBytes += sizeBytes;
+    });
+    this.#reader = new RecordReader({
+      ...services,
+      log: partition.log,
+      checkLeadership: () => this.#check(),
+      onUnreadable: (problem) => services.onProblem(partition, problem),
+    });
+    this.#retention = new QueueRetention({ ...shared, journal, reader: this.#reader });
+    this.#operations = jobOperations(machine, journal);
+  }
+
+  /** The unfinished jobs, and the finished ones that are kept. */
+  get size(): number {
+    return this.#machine.size;
+  }
+
+  get problem(): string | undefined {
+    return this.#reader.problem;
+  }
+
+  stats(): JobStats {
+    return this.#machine.stats(this.#now());
+  }
+
+  run<T>(operation: (jobs: JobOperations, now: Now) => T): T | Promise<T> {
+    this.#checkServing();
+    const { log } = this.partition;
+    const until = log.transactions?.oldestOpen()?.firstOffset ?? log.endOffset;
+    if (this.#pending.length === 0 && !this.#isDisowning) {
+      const now = this.#now();
+      this.#guarded(() => this.#catchUp(now));
+      this.#check();
+      if (this.#machine.nextOffset >= until) return this.#execute(operation, now);
+    }
+    if (this.#pending.length >= PENDING_OPERATIONS_MAX) {
+      throw new ApiError('REQUEST_TIMED_OUT', `too many requests are waiting for the jobs of ${this.partition.name}`);
+    }
+    return new Promise((resolve, reject) => {
+      const run = (): void => {
+        this.#checkServing();
+        resolve(this.#execute(operation, this.#now()));
+      };
+      this.#pending.push({ until, run, reject });
+    });
+  }
+
+  committed(): Promise<void> | undefined {
+    this.#check();
+    return this.#journal.committed();
+  }
+
+  readRecords(handles: readonly number[]): (LogRecord | undefined)[] | Promise<(LogRecord | undefined)[]> {
+    return this.#reader.read(handles, (record) => (record.isWrapped ? decodeCopy(record) : record));
+  }
+
+  readResult(result: Uint8Array | number): Uint8Array | Promise<Uint8Array> {
+    if (typeof result !== 'number') return result;
+    return Promise.resolve(this.#reader.read([result], decodeResult)).then(([bytes]) => {
+      if (bytes !== undefined) return bytes;
+      throw new ApiError(
+        'KAFKA_STORAGE_ERROR',
+        `the result at offset ${result} of ${this.partition.name} is unreadable`,
+      );
+    });
+  }
+
+  watch(watcher: JobWatcher): void {
+    this.#check();
+    this.#events.watchers.add(watcher);
+  }
+
+  unwatch(watcher: JobWatcher): void {
+    this.#events.watchers.delete(watcher);
+  }
+
+  async disown(): Promise<boolean> {
+    try {
+      if (!(await this.run((jobs) => (this.#isDisowning = jobs.isUntouched)))) return false;
+    } catch (reason) {
+      if (this.partition.config.isQueue === true) throw reason;
+      return true; // An earlier call has succeeded.
+    }
+    try {
+      await this.#services.unmark(this.partition.topic);
+      return true;
+    } finally {
+      this.#isDisowning = false;
+      this.update();
+    }
+  }
+
+  /** Indexes new records, applies the passing of time, and runs the operations that waited for either. */
+  update(): void {
+    this.#guarded(() => {
+      const now = this.#now();
+      this.#catchUp(now);
+      this.#runPending();
+      if (this.#ended !== undefined) return;
+      const isFlushDue =
+        this.#machine.nextOffset - this.#flushedOffset >= UNJOURNALED.offsets ||
+        this.#unjournaledBytes >= UNJOURNALED.bytes;
+      if (isFlushDue || this.#events.hasPending) this.#flush();
+      this.#afterChanges(true, now);
+    });
+  }
+
+  /** Resolves when the records that can be indexed now have been. Rejects if the leader is closed first. */
+  whenIndexed(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      if (this.#ended !== undefined) reject(this.#ended);
+      else if (this.#indexer.isBehind) this.#pending.push({ until: this.#indexer.end, run: resolve, reject });
+      else resolve();
+    });
+  }
+
+  /** Handles a move of the high watermark, which can decide a transaction. */
+  watermarkMoved(): void {
+    if (!this.#isCatchingUp && this.#indexer.isBehind) this.update();
+  }
+
+  expire(segments: readonly ExpiredSegment[]): void {
+    this.#inBackground(this.#retention.expire(segments));
+  }
+
+  async release(offset: Offset): Promise<void> {
+    await this.run(() => {});
+    await this.#retention.release(offset);
+  }
+
+  close(reason: ApiError): void {
+    if (this.#ended !== undefined) return;
+    this.#ended = reason;
+    this.#timer?.handle.cancel();
+    this.#reader.close();
+    this.#services.memory.bytes -= this.#chargedBytes;
+    for (const { reject } of this.#pending.splice(0)) reject(reason);
+    this.#events.end(reason);
+  }
+
+  #catchUp(now: Now): void {
+    this.#machine.advance(now);
+    if (this.#isCatchingUp || !this.#indexer.isBehind) return;
+    const reading = this.#indexer.step(now);
+    if (reading === undefined && !this.#indexer.isBehind) return;
+    this.#isCatchingUp = true;
+    const resume = async (): Promise<void> => {
+      await reading;
+      await this.#services.scheduler.run(() => {
+        this.#isCatchingUp = false;
+        this.update();
+      });
+    };
+    this.#inBackground(resume());
+  }
+
+  #runPending(): void {
+    while (!this.#isDisowning && (this.#pending[0]?.until ?? Infinity) <= this.#machine.nextOffset) {
+      const { run, reject } = this.#pending.shift()!;
+      try {
+        run();
+      } catch (reason) {
+        reject(reason);
+      }
+    }
+  }
+
+  #execute<T>(operation: (jobs: JobOperations, now: Now) => T, now: Now): T {
+    try {
+      return operation(this.#operations, now);
+    } catch (reason) {
+      if (!(reason instanceof ApiError)) this.options.onFailed(reason); // The machine may be half changed.
+      throw reason;
+    } finally {
+      this.#guarded(() => {
+        const { hasChanges } = this.#machine;
+        this.#flush();
+        this.#afterChanges(hasChanges || this.#events.hasPending, now);
+      });
+      this.#check();
+    }
+  }
+
+  #flush(): void {
+    this.#journal.flush();
+    this.#flushedOffset = this.#machine.nextOffset;
+    this.#unjournaledBytes = 0;
+  }
+
+  #afterChanges(hasChanged: boolean, now: Now): void {
+    if (hasChanged) this.#events.notify();
+    if (this.#ended !== undefined) return;
+    const unindexed = this.partition.log.endOffset - this.#machine.nextOffset;
+    const bytes = this.#machine.sizeBytes + UNINDEXED_BYTES * unindexed;
+    this.#services.memory.bytes += bytes - this.#chargedBytes;
+    this.#chargedBytes = bytes;
+    if (this.#journal.isSnapshotDue) this.#inBackground(this.#journal.snapshot());
+    this.#schedule(now);
+  }
+
+  /** A timer that is too early is kept, because deadlines move with every lease. */
+  #schedule(now: Now): void {
+    const inMs = this.#machine.nextDeadlineInMs(now);
+    const delayMs = Math.min(Math.ceil(inMs), TIMER_MS_MAX);
+    const atMs = now.monotonicMs + delayMs;
+    if (inMs !== Infinity && (this.#timer?.atMs ?? Infinity) <= atMs) return;
+    this.#timer?.handle.cancel();
+    this.#timer = undefined;
+    if (inMs === Infinity) return;
+    const handle = this.#services.clock.after(delayMs, () => {
+      this.#timer = undefined;
+      this.update();
+      this.#guarded(() => this.#flush());
+    });
+    this.#timer = { atMs, handle };
+  }
+
+  #guarded(work: () => void): void {
+    if (this.#ended !== undefined) return;
+    try {
+      this.options.checkLeadership();
+      work();
+    } catch (reason) {
+      this.options.onFailed(reason);
+    }
+  }
+
+  /** Snapshots and retention start again later if too few replicas are in sync. */
+  #inBackground(work: Promise<void>): void {
+    work.catch((reason: unknown) => {
+      const isTransient = reason instanceof ApiError && reason.code.startsWith('NOT_ENOUGH_REPLICAS');
+      if (this.#ended === undefined && !isTransient) this.options.onFailed(reason);
+    });
+  }
+
+  async #nextSlice(): Promise<void> {
+    await this.#services.scheduler.run(() => {});
+    this.#check();
+  }
+
+  #check(): void {
+    if (this.#ended !== undefined) throw this.#ended;
+    this.options.checkLeadership();
+  }
+
+  /** A renewal appends nothing, so without this check a leader that is cut off would confirm leases indefinitely. */
+  #checkServing(): void {
+    this.#check();
+    const { partition } = this;
+    const { clock, silentMs } = this.#services;
+    partition.mustHaveMinIsr();
+    if (partition.replication?.isFollowed(clock.monotonicMs(), silentMs) !== false) return;
+    throw new ApiError(
+      'NOT_LEADER_OR_FOLLOWER',
+      `no follower is fetching ${partition.name}, so its leader may have changed`,
+    );
+  }
+
+  #now(): Now {
+    const { clock } = this.#services;
+    return { wallMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };
+  }
+}

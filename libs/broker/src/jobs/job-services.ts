@@ -1,0 +1,24 @@
+import type { Clock, Compression, Crc32c, Random } from '@trunkline/kernel';
+import type { Partition } from '../replica/partition.js';
+import type { Scheduler } from '../server/scheduler.js';
+import type { WindowCache } from './record-reader.js';
+
+export interface JobPlatform {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly crc32c: Crc32c;
+  readonly compression: Compression;
+  readonly scheduler: Pick<Scheduler, 'run'>;
+}
+
+/** What the queues of a broker share. */
+export interface JobServices extends JobPlatform {
+  readonly cache: WindowCache;
+  /** The estimated memory of all machines. */
+  readonly memory: { bytes: number };
+  /** A leader that no follower has fetched from for this long may have been replaced. */
+  readonly silentMs: number;
+  /** Removes a topic's mark, and resolves once this broker has applied that. */
+  readonly unmark: (topic: string) => Promise<void>;
+  readonly onProblem: (partition: Partition, problem: string) => void;
+}

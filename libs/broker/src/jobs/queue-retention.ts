@@ -1,0 +1,153 @@
+import type { JobMachine } from '@trunkline/jobs';
+import { ApiError, type Crc32c, type Offset, type Random } from '@trunkline/kernel';
+import type { ExpiredSegment } from '@trunkline/log';
+import { BATCH_HEADER_BYTES } from '@trunkline/records';
+import type { Partition } from '../replica/partition.js';
+import type { JobJournal } from './job-journal.js';
+import type { NextSlice } from './load-journal.js';
+import type { StoredRecord } from './log-window.js';
+import { encodeCopy } from './queue-records.js';
+import type { RecordReader } from './record-reader.js';
+
+export interface QueueRetentionOptions {
+  readonly partition: Partition;
+  readonly machine: JobMachine;
+  readonly journal: JobJournal;
+  readonly reader: RecordReader;
+  readonly crc32c: Crc32c;
+  readonly random: Random;
+  readonly nextSlice: NextSlice;
+}
+
+/** Records are rewritten only to free this many times their size, so a backlog is not copied over and over. */
+const GAIN_MIN = 2;
+const SAMPLE_SIZE = 32;
+const SNAPSHOT_BYTES = { fixed: 256, perJob: 64 } as const;
+const COPY_STEP = { records: 1_024, bytes: 1024 * 1024 } as const;
+/** A relocation scans all jobs, so it waits for this many copies. */
+const MOVES_PER_RELOCATION = 32_768;
+
+/**
+ * Decides how much of a queue's log is deleted. Only the leader does: followers delete what it has deleted.
+ *
+ * The log start never passes the record of a job that still needs it, a kept result, a record that is not indexed, or
+ * the latest snapshot. It moves only after the state that no longer needs the records is committed.
+ */
+export class QueueRetention {
+  #isRunning = false;
+
+  constructor(private readonly options: QueueRetentionOptions) {}
+
+  /** Deletes the segments as far as possible, after copying what is left in them to the log's end if that pays. */
+  async expire(segments: readonly ExpiredSegment[]): Promise<void> {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    try {
+      const { machine, partition, nextSlice } = this.options;
+      await nextSlice();
+      const indexed = segments.filter(({ endOffset }) => endOffset <= machine.nextOffset);
+      const handles = machine.handlesBefore(indexed.at(-1)?.endOffset ?? 0);
+      const averageBytes = await this.#averageBytes(handles);
+      const plan = this.#plan(indexed, handles, averageBytes);
+      if (plan === undefined) return;
+      await this.#copyForward(handles.slice(0, plan.copyCount), averageBytes, plan.freedBytes);
+      const limit = this.#firstNeeded(plan.endOffset);
+      const start = indexed.findLast(({ endOffset }) => endOffset <= limit)?.endOffset;
+      if (start === undefined) return;
+      await this.#release(start);
+      await partition.advanceStart(start);
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+
+  /** Prepares DeleteRecords. Rejects with POLICY_VIOLATION if a record below `offset` is still needed. */
+  async release(offset: Offset): Promise<void> {
+    const needed = this.#firstNeeded(offset);
+    if (needed >= offset) return this.#release(offset);
+    const { name } = this.options.partition;
+    const message = `${name} is a queue, and offset ${needed} holds an unfinished job, a failed one or a result`;
+    throw new ApiError(
+      'POLICY_VIOLATION',
+      `${message}; purge the queue, or delete only the records before that offset`,
+    );
+  }
+
+  #firstNeeded(limit: number): number {
+    const { machine } = this.options;
+    return Math.min(limit, machine.nextOffset, machine.handlesBefore(limit)[0] ?? limit);
+  }
+
+  /** Commits a journal that needs nothing below `offset`. The machine must have no handle below it. */
+  async #release(offset: Offset): Promise<void> {
+    const { journal, reader, nextSlice } = this.options;
+    journal.flush();
+    // A snapshot in progress may have started before the offset.
+    while (journal.replayFrom < offset) await journal.snapshot();
+    await journal.committed();
+    await nextSlice(); // Requests that waited for the same commit start their reads.
+    await reader.settled();
+    await nextSlice();
+  }
+
+  /** Finds the longest prefix of the segments whose deletion is worth its copies and its snapshot. */
+  #plan(
+    segments: readonly ExpiredSegment[],
+    handles: readonly number[],
+    averageBytes: number,
+  ): { readonly endOffset: number; readonly copyCount: number; readonly freedBytes: number } | undefined {
+    const { machine, journal } = this.options;
+    const snapshotBytes = SNAPSHOT_BYTES.fixed + SNAPSHOT_BYTES.perJob * machine.size;
+    let [copyCount, freedBytes] = [0, 0];
+    let plan;
+    for (const { endOffset, sizeBytes } of segments) {
+      freedBytes += sizeBytes;
+      while ((handles[copyCount] ?? Infinity) < endOffset) copyCount++;
+      // An untouched queue can still become a plain topic, whose consumers would not see copies.
+      if (copyCount > 0 && machine.isUntouched) break;
+      const costBytes = copyCount * averageBytes + (journal.replayFrom < endOffset ? snapshotBytes : 0);
+      if (GAIN_MIN * costBytes <= freedBytes) plan = { endOffset, copyCount, freedBytes };
+    }
+    return plan;
+  }
+
+  /** Estimates the size of a copy from a sample, because the machine does not know the sizes of headers and results. */
+  async #averageBytes(handles: readonly number[]): Promise<number> {
+    const { reader, random } = this.options;
+    const count = Math.min(SAMPLE_SIZE, handles.length);
+    const stride = handles.length / count;
+    const sample = Array.from(
+      { length: count },
+      (_, at) => handles[Math.floor(at * stride) + random.below(Math.floor(stride))]!,
+    );
+    const sizes = await reader.read(sample, (record) => BATCH_HEADER_BYTES + this.#copyOf(record).length);
+    return sizes.reduce((sum: number, size) => sum + (size ?? 0), 0) / Math.max(1, count);
+  }
+
+  /** Stops early if the estimate was so wrong that the copies reach `bytesMax`. An unreadable record stays in place. */
+  async #copyForward(handles: readonly number[], averageBytes: number, bytesMax: number): Promise<void> {
+    const { machine, journal, reader, nextSlice } = this.options;
+    const count = Math.max(1, Math.min(COPY_STEP.records, Math.floor(COPY_STEP.bytes / averageBytes)));
+    const moves = new Map<number, number>();
+    for (let [at, copiedBytes] = [0, 0]; at < handles.length && copiedBytes < bytesMax; at += count) {
+      const step = handles.slice(at, at + count);
+      const copies = await reader.read(step, (record) => this.#copyOf(record));
+      await nextSlice();
+      for (const [index, copy] of copies.entries()) {
+        if (copy === undefined) continue;
+        moves.set(step[index]!, journal.appendRecord(copy));
+        copiedBytes += copy.length;
+      }
+      if (moves.size >= MOVES_PER_RELOCATION) {
+        machine.relocate(moves);
+        moves.clear();
+      }
+      await journal.committed();
+    }
+    if (moves.size > 0) machine.relocate(moves);
+  }
+
+  #copyOf(record: StoredRecord): Uint8Array {
+    return record.isWrapped && record.value !== null ? record.value : encodeCopy(record, this.options.crc32c);
+  }
+}
