@@ -71,6 +71,9 @@ export interface Log {
    * Checks the sequence of an idempotent producer (KIP-98), assigns offsets and the leader epoch, and appends. The
    * batch must already be validated, and the log takes ownership of its bytes. Throws an ApiError such as
    * OUT_OF_ORDER_SEQUENCE_NUMBER, INVALID_PRODUCER_EPOCH, RECORD_LIST_TOO_LARGE or KAFKA_STORAGE_ERROR.
+   *
+   * The job store's batches are exempt from the limits on size, write queue and free space, also on a follower, so that
+   * a queue can always be drained.
    */
   appendAsLeader(batch: RecordBatch, epoch: Epoch): AppendInfo;
   /** Whether {@link appendAsLeader} would treat the batch as a retry. Throws its errors for a wrong sequence. */

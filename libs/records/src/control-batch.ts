@@ -28,6 +28,11 @@ export function controlTypeOf(batch: RecordBatch): ControlType | undefined {
   return CONTROL_NAMES.find((name) => CONTROL_TYPES[name] === id);
 }
 
+/** Whether the job store wrote a batch. The only other control batches of a topic are transaction markers. */
+export function isQueueBatch(batch: RecordBatch): boolean {
+  return batch.isControl && !batch.hasProducerId;
+}
+
 /** Returns the transaction marker in a control batch, or undefined if there is none. */
 export function endTransactionMarkerOf(batch: RecordBatch): EndTransactionMarker | undefined {
   const type = controlTypeOf(batch);

@@ -1,7 +1,6 @@
 import { ApiError, type Compression, type Offset } from '@trunkline/kernel';
 import type { LogRead } from '@trunkline/log';
-import { batchesIn, headersAt, type LogRecord, type RecordBatch, RecordCursor } from '@trunkline/records';
-import { isQueueBatch } from './queue-records.js';
+import { batchesIn, headersAt, isQueueBatch, type LogRecord, type RecordBatch, RecordCursor } from '@trunkline/records';
 
 /** A record as it is in the log. */
 export interface StoredRecord extends LogRecord {

@@ -1,5 +1,5 @@
 import { ApiError, type Crc32c } from '@trunkline/kernel';
-import { BatchSlab, buildBatch, type LogRecord, RecordBatch } from '@trunkline/records';
+import { BatchSlab, buildBatch, isQueueBatch, type LogRecord, RecordBatch } from '@trunkline/records';
 
 /*
  * The records that the job store adds to a queue's log. They are control records, which Kafka clients skip.
@@ -38,11 +38,6 @@ export function encodeCopy({ offset, timestampMs, key, value, headers }: LogReco
 /** Builds a control batch with one record. */
 export function buildQueueBatch(value: Uint8Array, timestampMs: number, crc32c: Crc32c): RecordBatch {
   return RecordBatch.parse(buildBatch([{ key: CONTROL_KEY, value, timestampMs }], { crc32c, isControl: true, slab }));
-}
-
-/** Whether the job store wrote a batch. The only other control batches of a queue are transaction markers. */
-export function isQueueBatch(batch: RecordBatch): boolean {
-  return batch.isControl && !batch.hasProducerId;
 }
 
 /** Returns undefined for any other batch. Throws ApiError CORRUPT_MESSAGE for a record of an unknown kind. */

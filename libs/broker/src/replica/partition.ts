@@ -1,7 +1,7 @@
 import { ApiError, type Epoch, type NodeId, type Offset, type Uuid } from '@trunkline/kernel';
 import type { AppendInfo, CommittedRead, Log, LogRead } from '@trunkline/log';
 import type { TopicConfig } from '@trunkline/metadata';
-import { type ProduceRules, RecordBatch } from '@trunkline/records';
+import { isQueueBatch, type ProduceRules, RecordBatch } from '@trunkline/records';
 import { CommitTracker, type WaitsFor } from './commit-tracker.js';
 import { deletionStart } from './deletion.js';
 import { FollowerRole } from './follower-role.js';
@@ -186,7 +186,7 @@ export class Partition implements IsrProposer {
   append(batch: RecordBatch, waiter: CommitWaiter | undefined, waitsFor: WaitsFor = 'commit'): AppendInfo {
     this.mustLead();
     const { leaderEpoch } = this.#state;
-    const queue = this.queue === undefined || (batch.isControl && !batch.isTransactional) ? undefined : this.queue;
+    const queue = this.queue === undefined || isQueueBatch(batch) ? undefined : this.queue;
     if (queue !== undefined && !batch.isControl) queue.admit(batch);
     const appended =
       this.#gate !== undefined && batch.isTransactional

@@ -1,5 +1,5 @@
 import { ApiError, asError, type Epoch, invariant, SerialQueue, type Offset, offset } from '@trunkline/kernel';
-import type { RecordBatch } from '@trunkline/records';
+import { isQueueBatch, type RecordBatch } from '@trunkline/records';
 import { LogCompaction } from '../compaction/log-compaction.js';
 import { SegmentDamage } from '../segment/batch-check.js';
 import type { EpochCache } from './epoch-cache.js';
@@ -15,7 +15,7 @@ import { LogWriter, PENDING_BYTES_MAX, storageError } from './log-writer.js';
 import { encodeSnapshot } from '../producers/producer-snapshot.js';
 import type { BatchMetadata } from '../producers/producer-entry.js';
 import type { ProducerState } from '../producers/producer-state.js';
-import { activeHasExpired, segmentsToDelete } from './retention.js';
+import { activeHasExpired, reportExpired, segmentsToDelete } from './retention.js';
 import { SegmentChain } from '../segment/segment-chain.js';
 import { emptyRead } from '../segment/segment-read.js';
 import { TailCache } from './tail-cache.js';
@@ -156,7 +156,7 @@ export class PartitionLog implements Log {
 
   appendAsLeader(batch: RecordBatch, epoch: Epoch): AppendInfo {
     this.#checkAppend(batch);
-    if (batch.sizeBytes > this.#config.segmentBytesMax && !this.#isJournal(batch)) {
+    if (batch.sizeBytes > this.#config.segmentBytesMax && !isQueueBatch(batch)) {
       const problem = `a batch of ${batch.sizeBytes} bytes is larger than segment.bytes (${this.#config.segmentBytesMax})`;
       throw new ApiError('RECORD_LIST_TOO_LARGE', problem);
     }
@@ -174,7 +174,7 @@ export class PartitionLog implements Log {
   }
 
   appendAsFollower(batches: readonly RecordBatch[]): AppendInfo {
-    if (!batches.every((batch) => this.#isJournal(batch))) this.options.room?.assertCanReplicate(this.identity);
+    if (!batches.every(isQueueBatch)) this.options.room?.assertCanReplicate(this.identity);
     let info: AppendInfo | undefined;
     for (const batch of batches) {
       this.#checkAppend(batch);
@@ -278,7 +278,7 @@ export class PartitionLog implements Log {
     return this.#runMaintenance(async () => {
       const end = deletableEnd();
       const expired = segmentsToDelete(this.#chain.all, this.#config, nowMs, this.#startOffset, end);
-      const count = this.#config.isQueue === true ? this.#reportExpired(expired) : expired;
+      const count = this.#config.isQueue === true ? reportExpired(this.#chain, expired, this) : expired;
       if (count === 0) return 0;
       await this.#advanceStart(this.#chain.all[count]!.baseOffset);
       await this.#chain.removeFirst(count);
@@ -344,24 +344,10 @@ export class PartitionLog implements Log {
     if (this.#stopped === 'closed') throw new ApiError('KAFKA_STORAGE_ERROR', `${this.dir}: the log is closed`);
   }
 
-  /** Reports the first `count` segments, except those below the start offset. Returns the number of the latter. */
-  #reportExpired(count: number): number {
-    const { all } = this.#chain;
-    const released = Math.min(count, this.#chain.countBefore(this.#startOffset));
-    const expired = all.slice(0, count).map(({ sizeBytes }, at) => ({ sizeBytes, endOffset: all[at + 1]!.baseOffset }));
-    if (count > released) this.onExpired?.(expired.slice(released));
-    return released;
-  }
-
-  /** A queue's own batches are exempt from the limits on producers, so that a queue can always be drained. */
-  #isJournal(batch: RecordBatch): boolean {
-    return batch.isControl && !batch.hasProducerId;
-  }
-
   #checkAppend(batch: RecordBatch): void {
     this.#assertOpen();
     invariant(this.#stopped === undefined, 'nothing is appended to a log that is being truncated');
-    if (this.#writer.pendingBytes + batch.sizeBytes > PENDING_BYTES_MAX && !this.#isJournal(batch)) {
+    if (this.#writer.pendingBytes + batch.sizeBytes > PENDING_BYTES_MAX && !isQueueBatch(batch)) {
       throw new ApiError(
         'KAFKA_STORAGE_ERROR',
         `the write queue is full: ${this.#writer.pendingBytes} bytes are waiting for the disk`,

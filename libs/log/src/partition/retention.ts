@@ -1,5 +1,6 @@
-import type { LogConfig } from '../log.js';
+import type { Log, LogConfig } from '../log.js';
 import type { Segment } from '../segment/segment.js';
+import type { SegmentChain } from '../segment/segment-chain.js';
 
 /**
  * Returns how many of the oldest segments can be deleted, because of their age, the log's size or the start offset. As
@@ -30,6 +31,18 @@ export function segmentsToDelete(
     count += 1;
   }
   return count;
+}
+
+/**
+ * Reports the first `count` segments of a queue to its listener, except those below the start offset. Returns the number
+ * of the latter, which are the only ones that retention may delete.
+ */
+export function reportExpired(chain: SegmentChain, count: number, log: Pick<Log, 'startOffset' | 'onExpired'>): number {
+  const { all } = chain;
+  const released = Math.min(count, chain.countBefore(log.startOffset));
+  const expired = all.slice(0, count).map(({ sizeBytes }, at) => ({ sizeBytes, endOffset: all[at + 1]!.baseOffset }));
+  if (count > released) log.onExpired?.(expired.slice(released));
+  return released;
 }
 
 /** Whether the active segment has expired. The log then rolls, so that retention can delete it. */
