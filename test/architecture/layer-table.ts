@@ -55,7 +55,7 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
   'schema-registry': { imports: ['kernel', 'bus'], pure: false, thirdParty: ['@bufbuild/protobuf', 'ajv', 'avsc'] },
   postgres: { imports: ['kernel', 'bus', 'platform'], pure: false },
   'engine-memory': { imports: ['kernel', 'jobs', 'bus', 'platform'], pure: false },
-  'engine-redis': { imports: ['kernel', 'bus', 'platform'], pure: false, thirdParty: ['ioredis'] },
+  'engine-redis': { imports: ['kernel', 'jobs', 'bus', 'platform'], pure: false, thirdParty: ['ioredis'] },
   'engine-kafka': { imports: ['kernel', 'bus', 'client', 'platform'], pure: false },
   streams: { imports: ['kernel', 'bus'], pure: false, thirdParty: ['lmdb'] },
 

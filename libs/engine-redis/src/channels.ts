@@ -3,7 +3,7 @@ import type { Logger, Timer } from '@trunkline/kernel';
 import type { Connection } from './connection/connection.js';
 import type { Keys } from './keys.js';
 import type { RedisSettings } from './options.js';
-import { CONFIG_FIELDS, CREATE_CHANNEL, RESTORE } from './scripts.js';
+import { CONFIG_FIELDS, CREATE_CHANNEL, DISOWN_CHANNEL, RESTORE } from './scripts.js';
 
 /** What a channel was made with. It may later turn out to be a queue, or gain partitions by being re-created. */
 export interface ChannelConfig {
@@ -13,6 +13,8 @@ export interface ChannelConfig {
   readonly isTelemetry?: boolean;
   /** The messages are jobs. Unacknowledged jobs are kept regardless of `retentionMs`. */
   readonly isWork: boolean;
+  /** It was created as a queue of the job store. Another process may have disowned it since. */
+  readonly isStored: boolean;
   /** The messages are requests or replies, which are read within moments or never. */
   readonly isEphemeral: boolean;
   /** The source of a table: only superseded messages and old tombstones are removed. */
@@ -74,15 +76,31 @@ export class Channels {
     await Promise.all(specs.map((spec) => this.#create(spec)));
   }
 
+  /** Like `ensure`, but a new channel belongs to the job store. */
+  async ensureStored(spec: ChannelSpec): Promise<ChannelConfig> {
+    return await this.#create({ ...spec, partitions: spec.partitions ?? 1 }, true);
+  }
+
+  /** Records that a channel no longer belongs to the job store. */
+  async disown(channel: string): Promise<void> {
+    await this.connection.run(DISOWN_CHANNEL, [this.keys.config(channel)], []);
+    const known = this.#known.get(channel);
+    if (known !== undefined) this.#known.set(channel, { ...known, isStored: false });
+  }
+
   /** Throws `ENGINE_REFUSED` if the channel does not exist. */
   async find(channel: string): Promise<ChannelConfig> {
+    const config = this.#known.get(channel) ?? (await this.lookup(channel));
+    if (config !== undefined) return config;
+    throw new TrunklineError('ENGINE_REFUSED', `channel ${channel} does not exist; create it first with ensure()`);
+  }
+
+  /** Like `find`, but resolves with undefined if the channel does not exist. */
+  async lookup(channel: string): Promise<ChannelConfig | undefined> {
     const known = this.#known.get(channel);
     if (known !== undefined) return known;
     const found = await this.connection.command('hmget', [this.keys.config(channel), ...CONFIG_FIELDS]);
-    if (!Array.isArray(found) || found[0] === null) {
-      throw new TrunklineError('ENGINE_REFUSED', `channel ${channel} does not exist; create it first with ensure()`);
-    }
-    return this.#cache(channel, found);
+    return Array.isArray(found) && found[0] !== null ? this.#cache(channel, found) : undefined;
   }
 
   /**
@@ -94,7 +112,8 @@ export class Channels {
     for (const channel of channels) {
       const config = this.#known.get(channel);
       if (config === undefined) continue;
-      const args = [config.partitions, config.retentionMs, Number(config.isEphemeral), Number(config.isWork)];
+      const flags = [config.isEphemeral, config.isWork, config.isStored].map(Number);
+      const args = [config.partitions, config.retentionMs, ...flags];
       const partitions = await this.connection.run(RESTORE, [this.keys.config(channel)], args).catch(() => 0);
       this.#grow(channel, Number(partitions));
     }
@@ -111,9 +130,10 @@ export class Channels {
     for (const listener of this.#growthListeners) listener(channel, config);
   }
 
-  async #create({ channel, partitions, retentionMs, flush, compact, isWork }: ChannelSpec): Promise<void> {
+  async #create(spec: ChannelSpec, isStored = false): Promise<ChannelConfig> {
+    const { channel, partitions, retentionMs, flush, compact, isWork } = spec;
     const known = this.#known.get(channel);
-    if (known !== undefined && (known.isWork || isWork !== true)) return;
+    if (known !== undefined && (known.isWork || isWork !== true)) return known;
     if (!/^[a-zA-Z0-9._-]{1,249}$/.test(channel)) {
       throw new TrunklineError(
         'ENGINE_REFUSED',
@@ -122,18 +142,20 @@ export class Channels {
     }
     const { settings } = this;
     const effectiveMs = compact === true ? FOREVER_MS : (retentionMs ?? settings.retentionMs);
-    const args = [partitions ?? settings.partitions, effectiveMs, flush === 'os' ? 1 : 0, isWork === true ? 1 : 0];
-    this.#cache(channel, await this.connection.run(CREATE_CHANNEL, [this.keys.config(channel)], args));
+    const flags = [flush === 'os', isWork === true, isStored].map(Number);
+    const args = [partitions ?? settings.partitions, effectiveMs, ...flags];
+    return this.#cache(channel, await this.connection.run(CREATE_CHANNEL, [this.keys.config(channel)], args));
   }
 
   #cache(channel: string, reply: unknown): ChannelConfig {
-    const [partitions, retentionMs, brief, work] = reply as readonly string[];
+    const [partitions, retentionMs, brief, work, store] = reply as readonly string[];
     this.#grow(channel, Number(partitions));
     const config = {
       partitions: Math.max(Number(partitions), this.#known.get(channel)?.partitions ?? 0),
       retentionMs: Number(retentionMs),
       isEphemeral: brief === '1',
       isWork: work === '1',
+      isStored: store === '1',
       isCompact: Number(retentionMs) === FOREVER_MS,
       isTelemetry: /trunkline\.(announcements|journal)$/.test(channel),
       isEssential: channel.endsWith('.dead') || channel.endsWith('trunkline.pauses'),

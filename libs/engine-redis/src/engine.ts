@@ -8,6 +8,7 @@ import {
   EngineWithAliases,
   OutageLog,
   type OutgoingMessage,
+  type StoredQueue,
   type Subscription,
   type SubscriptionOptions,
   TrunklineError,
@@ -21,7 +22,8 @@ import { Connection } from './connection/connection.js';
 import { acquireRatePermit, updatePermits } from './global-limits.js';
 import { countLag, countMembers } from './group-stats.js';
 import { inspectChannels } from './inspection.js';
-import { Keys } from './keys.js';
+import { RedisJobStore } from './jobs/store.js';
+import { Keys, workersGroup } from './keys.js';
 import { LeasingSubscription } from './leases/leasing-subscription.js';
 import { GroupSharing } from './leases/sharing.js';
 import { offsetRanges } from './offset-ranges.js';
@@ -51,6 +53,7 @@ interface Running {
   readonly publisher: Publisher;
   /** For telemetry, which has its own buffer. */
   readonly bestEffort: Publisher;
+  readonly jobs: RedisJobStore;
   readonly outages: OutageLog;
 }
 
@@ -85,6 +88,13 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       nativeDelay: true,
       dedupes: true,
       leases: true,
+      ...(options.jobStore === true && {
+        jobs: {
+          open: async (spec) => await this.#requireRunning().jobs.open(spec),
+          find: async (channel) => await this.#requireRunning().jobs.find(channel),
+          disown: async (channel) => await this.#requireRunning().jobs.disown(channel),
+        },
+      }),
       rates: { acquire: (rate) => this.#withContext((context) => acquireRatePermit(context, rate)) },
       permits: { update: (update) => this.#withContext((context) => updatePermits(context, update)) },
       members: {
@@ -130,7 +140,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     const { mode, channels, order, from } = options;
     const isolated = withIsolatedContext(deliver);
     if (mode.kind === 'group') {
-      const sharing = await GroupSharing.of(context, channels, mode.group);
+      const sharing = await this.#sharingOf(channels, mode.group);
       const leases = 'leases' in mode && order !== 'partition' && (await sharing.joinLeasing(from));
       if (!leases) await sharing.requirePartitions();
       this.#requireRunning();
@@ -144,6 +154,8 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
    * workers hold are kept. Meant for tools. Rejects with `ENGINE_REFUSED` while workers own its partitions.
    */
   async purge(channels: readonly string[], group: string): Promise<number> {
+    const stored = await this.#storedQueue(channels, group);
+    if (stored !== undefined) return await stored.purge({ includesDelayed: false });
     return await (await this.#sharingOf(channels, group)).purge();
   }
 
@@ -173,6 +185,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     if (running === undefined) return;
     running.outages.shutdownStarted();
     await Promise.all([...this.#subscriptions].map((subscription) => subscription.close(CLOSE_DEADLINE_MS)));
+    await running.jobs.close();
     const bestEffort = waitAtMost(this.#settings.clock, BEST_EFFORT_CLOSE_MS, running.bestEffort.close());
     await Promise.all([running.publisher.close(), bestEffort]);
     await running.context.trimmer.close();
@@ -215,15 +228,26 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     channels.start();
     const outages = new OutageLog(logger, settings.clock);
     for (const connection of [writes, reads, notifications]) connection.reportOutages(outages);
-    this.#running = { context, outages, publisher: new Publisher(context), bestEffort: new Publisher(context) };
+    const jobs = new RedisJobStore(context);
+    this.#running = { context, outages, jobs, publisher: new Publisher(context), bestEffort: new Publisher(context) };
   }
 
   async #withContext<T>(call: (context: RedisContext) => Promise<T>): Promise<T> {
     return await call(this.#requireRunning().context);
   }
 
-  #sharingOf(channels: readonly string[], group: string): Promise<GroupSharing> {
-    return this.#withContext((context) => GroupSharing.of(context, channels, group));
+  async #sharingOf(channels: readonly string[], group: string): Promise<GroupSharing> {
+    const { context } = this.#requireRunning();
+    if ((await this.#storedQueue(channels, group)) === undefined)
+      return await GroupSharing.of(context, channels, group);
+    const detail = `group ${group} gets its jobs from the job store, so it can neither lease them nor own partitions`;
+    throw new TrunklineError('ENGINE_REFUSED', `${detail}; use another group`);
+  }
+
+  /** The queue of the job store that a group works on, if it does. */
+  async #storedQueue(channels: readonly string[], group: string): Promise<StoredQueue | undefined> {
+    const channel = channels.find((each) => workersGroup(each) === group);
+    return channel === undefined ? undefined : await this.#requireRunning().jobs.find(channel);
   }
 
   #requireRunning(): Running {

@@ -1,6 +1,7 @@
 import type { InspectedChannel, InspectedGroup } from '@trunkline/bus/engine';
 import type { RedisContext } from './context.js';
-import { leaseKey } from './keys.js';
+import { type PartitionStats, storedStats, totalStats } from './jobs/stats.js';
+import { leaseKey, workersGroup } from './keys.js';
 import { FIRST_UNFINISHED_LUA } from './leases/lua/first-unfinished.js';
 import { channelNames } from './overview.js';
 import { script } from './script.js';
@@ -33,7 +34,7 @@ type PartitionReply = readonly [
   groups: readonly (readonly [name: string, position: number, lag: number, leases: number])[],
 ];
 
-/** Describes all channels. It scans all keys of the server once, and writes nothing. */
+/** Describes all channels. It scans all keys of the server once, and changes no message or position. */
 export async function inspectChannels(context: RedisContext): Promise<InspectedChannel[]> {
   const names = await channelNames(context);
   const channels: InspectedChannel[] = [];
@@ -45,9 +46,10 @@ export async function inspectChannels(context: RedisContext): Promise<InspectedC
 }
 
 /** It bypasses the cache of channel settings, because this process would restore every cached channel if deleted. */
-async function inspectChannel({ keys, reads }: RedisContext, channel: string): Promise<InspectedChannel> {
+async function inspectChannel(context: RedisContext, channel: string): Promise<InspectedChannel> {
+  const { keys, reads } = context;
   const config = await reads.command('hmget', [keys.config(channel), ...CONFIG_FIELDS]);
-  const [count, , , work] = config as readonly (string | null)[];
+  const [count, , , work, store] = config as readonly (string | null)[];
   const replies = await Promise.all(
     Array.from({ length: Number(count) }, async (_, index) => {
       const partition = keys.partition(channel, index);
@@ -68,7 +70,7 @@ async function inspectChannel({ keys, reads }: RedisContext, channel: string): P
     };
   });
   const dueTimes = replies.map(([, , , dueMs]) => Number(dueMs)).filter((dueMs) => dueMs > 0);
-  return {
+  const inspected = {
     channel,
     isWork: work === '1',
     partitions: replies.map(([start, end]) => ({ start, end })),
@@ -77,5 +79,21 @@ async function inspectChannel({ keys, reads }: RedisContext, channel: string): P
       nextMs: dueTimes.length === 0 ? undefined : Math.min(...dueTimes),
     },
     groups: await Promise.all(groups),
+  };
+  const stored = store === '1' ? await storedStats(context, channel) : undefined;
+  return stored === undefined ? inspected : withStoredJobs(inspected, stored);
+}
+
+/** The stream's group says nothing about the workers of the job store. */
+function withStoredJobs(inspected: Required<InspectedChannel>, stored: readonly PartitionStats[]): InspectedChannel {
+  const { channel, delayed, groups } = inspected;
+  const { counts, workers: members } = totalStats(stored);
+  const nextMs = Math.min(delayed.nextMs ?? Infinity, ...stored.map(({ nextDueMs }) => nextDueMs || Infinity));
+  const partitions = stored.map(({ position, lag }, partition) => ({ partition, position, lag }));
+  const workers = { group: workersGroup(channel), members, sharing: 'leases', partitions } as const;
+  return {
+    ...inspected,
+    delayed: { count: delayed.count + counts.delayed, nextMs: nextMs === Infinity ? undefined : nextMs },
+    groups: [workers, ...groups.filter(({ group }) => group !== workers.group)],
   };
 }

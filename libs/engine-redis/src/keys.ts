@@ -26,6 +26,10 @@ const MAX_NAME_LENGTH = 100;
  * tl:{orders/3}:expiries:billing     zset    leasing groups: claims, scored by their expiry time
  * tl:{orders/3}:retries:billing      hash    leasing groups: the attempt, failures and lost leases of a job
  * tl:{orders/3}:delayed:billing      zset    leasing groups: keys and jobs that wait for a retry, scored by its time
+ * tl:{orders/3}:jobs:state           string  the job store: counters
+ * tl:{orders/3}:jobs:records         hash    the job store: jobs, results, IDs, keys and leases
+ * tl:{orders/3}:jobs:index           zset    the job store: ready, delayed and finished jobs, and lease expiries
+ * tl:{orders/3}:jobs:workers         zset    the job store: workers, scored by their expiry time
  * tl:{orders/3}:sender:<id>          string  a sender's last batch number, kept for ten minutes
  * ```
  */
@@ -48,6 +52,11 @@ export class Keys {
     return `${this.prefix}:{${channel}}:heartbeats:${group}`;
   }
 
+  /** The pub/sub channel of a worker of the job store, which is also its name. */
+  worker(id: string): string {
+    return `${this.prefix}:worker:${id}`;
+  }
+
   /** Names may come from messages, so long ones are replaced by their hash. */
   rate(group: string, name: string): string {
     const short = name.length <= MAX_NAME_LENGTH ? name : createHash('sha256').update(name).digest('hex');
@@ -57,6 +66,7 @@ export class Keys {
   partition(channel: string, partition: number): PartitionKeys {
     const base = `${this.prefix}:{${channel}/${partition}}`;
     return {
+      channel,
       base,
       log: `${base}:log`,
       end: `${base}:end`,
@@ -89,8 +99,32 @@ export function leasingKeys({ base, log, end, groups }: PartitionKeys, group: st
   return { ready: key('ready'), expiries: key('expiries'), all: [log, end, groups, ...own] };
 }
 
+/** The group of a queue's workers. */
+export function workersGroup(channel: string): string {
+  return `${channel}.workers`;
+}
+
+/** The keys of the job store in a partition. */
+export interface JobKeys {
+  readonly state: string;
+  /** Also the name of the pub/sub channel that announces finished jobs. */
+  readonly records: string;
+  /** Also the name of the pub/sub channel that wakes workers. */
+  readonly index: string;
+  /** The last keys of every script, in order. */
+  readonly all: readonly string[];
+}
+
+export function jobKeys(partition: PartitionKeys): JobKeys {
+  const key = (name: string): string => `${partition.base}:jobs:${name}`;
+  const [state, records, index] = [key('state'), key('records'), key('index')];
+  const lock = leaseKey(partition, workersGroup(partition.channel));
+  return { state, records, index, all: [partition.groups, lock, state, records, index, key('workers')] };
+}
+
 /** The keys of a partition that do not depend on a group or sender. */
 export interface PartitionKeys {
+  readonly channel: string;
   /** Their common prefix. */
   readonly base: string;
   /** Also the name of the pub/sub channel that announces new messages. */

@@ -82,6 +82,16 @@ export interface RedisOptions extends DeprecatedRedisOptions {
    * Redis 7.2 or newer, and is not supported in a cluster. Default 0: the primary has it in memory.
    */
   readonly waitAof?: number;
+  /**
+   * Offers the job store, so that new queues keep the state of their jobs in Redis. Default: false.
+   * @internal
+   */
+  readonly jobStore?: boolean;
+  /**
+   * Replaces Redis's clock in the job store, for tests.
+   * @internal
+   */
+  readonly jobTimeMs?: () => number;
 }
 
 /** The validated options, with defaults applied. */
@@ -89,9 +99,19 @@ export type RedisSettings = Readonly<
   Required<
     Omit<
       RedisOptions,
-      keyof DeprecatedRedisOptions | 'url' | 'nodes' | 'sentinel' | 'username' | 'password' | 'tls' | 'logger'
+      | keyof DeprecatedRedisOptions
+      | 'url'
+      | 'nodes'
+      | 'sentinel'
+      | 'username'
+      | 'password'
+      | 'tls'
+      | 'logger'
+      | 'jobStore'
+      | 'jobTimeMs'
     >
   > & {
+    readonly jobTimeMs?: () => number;
     readonly url: string | undefined;
     readonly nodes: readonly Address[];
     readonly sentinel: (Omit<SentinelOptions, 'nodes'> & { readonly nodes: readonly Address[] }) | undefined;

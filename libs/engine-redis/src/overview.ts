@@ -2,7 +2,8 @@ import type { ListedChannel } from '@trunkline/bus/engine';
 import type { Redis } from 'ioredis';
 import { ioredis } from './connection/ioredis.js';
 import { asTrunklineError } from './errors.js';
-import { leaseKey } from './keys.js';
+import { storedStats, totalStats } from './jobs/stats.js';
+import { leaseKey, workersGroup } from './keys.js';
 import type { RedisContext } from './context.js';
 import { CONFIG_FIELDS, PARTITION_STATS, MEMBERS } from './scripts.js';
 
@@ -82,7 +83,8 @@ async function channelsAt(node: Redis, { keys, settings }: RedisContext): Promis
   return channels;
 }
 
-async function channelOverview({ channels, keys, reads }: RedisContext, channel: string): Promise<ChannelOverview> {
+async function channelOverview(context: RedisContext, channel: string): Promise<ChannelOverview> {
+  const { channels, keys, reads } = context;
   const { partitions, isWork } = await channels.find(channel);
   const stats = await Promise.all(
     Array.from({ length: partitions }, async (_, partition) => {
@@ -103,19 +105,24 @@ async function channelOverview({ channels, keys, reads }: RedisContext, channel:
       if (groups[at + 2] === 1) leasing.add(group);
     }
   }
-  const groups = [...lags].map(async ([group, lag]) => {
+  const stored = await storedStats(context, channel);
+  const jobs = stored && totalStats(stored);
+  const groups = [...lags].map(async ([group, lag]): Promise<GroupOverview> => {
+    if (jobs && group === workersGroup(channel))
+      return { group, lag: jobs.lag, members: jobs.workers, sharing: 'leases' };
     const members = (await reads.run(MEMBERS, [keys.members(channel, group)], [NO_MEMBER, 0])) as readonly string[];
-    return { group, lag, members: members.length, sharing: leasing.has(group) ? 'leases' : 'partitions' } as const;
+    return { group, lag, members: members.length, sharing: leasing.has(group) ? 'leases' : 'partitions' };
   });
   const times = (at: 1 | 3): readonly number[] => stats.map((each) => Number(each[at])).filter((timeMs) => timeMs > 0);
+  const dueTimes = [...times(3), ...(stored ?? []).flatMap(({ nextDueMs }) => nextDueMs || [])];
   return {
     channel,
     isWork,
     ends: stats.map(([, , , , end]) => end),
     messages: stats.reduce((sum, [messages]) => sum + messages, 0),
     lastMs: times(1).length === 0 ? undefined : Math.max(...times(1)),
-    delayed: stats.reduce((sum, [, , delayed]) => sum + delayed, 0),
-    nextMs: times(3).length === 0 ? undefined : Math.min(...times(3)),
+    delayed: stats.reduce((sum, [, , delayed]) => sum + delayed, jobs?.counts.delayed ?? 0),
+    nextMs: dueTimes.length === 0 ? undefined : Math.min(...dueTimes),
     groups: await Promise.all(groups),
   };
 }

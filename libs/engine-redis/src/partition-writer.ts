@@ -4,7 +4,8 @@ import { type BatchMessage, encodeBatch } from './batch-codec.js';
 import { RETRY_BACKOFF } from './connection/client.js';
 import { type ChannelConfig, streamTtlMs } from './channels.js';
 import { isOutOfMemory } from './errors.js';
-import type { PartitionKeys } from './keys.js';
+import { APPEND_JOBS } from './jobs/scripts.js';
+import { type PartitionKeys, jobKeys } from './keys.js';
 import type { RedisContext } from './context.js';
 import { APPEND, APPEND_WHEN_FULL } from './scripts.js';
 
@@ -94,8 +95,8 @@ export class PartitionWriter {
   async #append(batch: readonly PendingMessage[]): Promise<void> {
     const { writes, settings } = this.context;
     const { log, end, due, ids, groups, base } = this.keys;
-    // In a cluster, every node receives every notification, so batches are not pushed.
-    const isPushed = bytesOf(batch) <= MAX_PUSHED_BYTES && settings.nodes.length === 0;
+    // In a cluster, every node receives every notification, so batches are not pushed. Nor are stored jobs.
+    const isPushed = bytesOf(batch) <= MAX_PUSHED_BYTES && settings.nodes.length === 0 && !this.config.isStored;
     const { database } = writes;
     const head = {
       number: this.#batchNumber,
@@ -104,20 +105,15 @@ export class PartitionWriter {
       database,
       isPushed,
     };
-    const append = this.config.isEssential ? APPEND_WHEN_FULL : APPEND;
-    await writes.run(append, [log, end, due, `${base}:sender:${this.sender}`, ids, groups], [encodeBatch(head, batch)]);
+    const keys = [log, end, due, `${base}:sender:${this.sender}`, ids];
+    const encoded = encodeBatch(head, batch);
+    if (this.config.isStored) {
+      await writes.run(APPEND_JOBS, [...keys, ...jobKeys(this.keys).all], [encoded, settings.jobTimeMs?.() ?? '']);
+    } else {
+      await writes.run(this.config.isEssential ? APPEND_WHEN_FULL : APPEND, [...keys, groups], [encoded]);
+    }
     this.#backoff.reset();
-    if (settings.waitAof > 0) await this.#waitForAof();
-  }
-
-  async #waitForAof(): Promise<void> {
-    const { writes, settings } = this.context;
-    const copies = settings.waitAof;
-    const reply = await writes.command('waitaof', [1, copies - 1, Math.floor(settings.requestTimeoutMs / 2)]);
-    const [local, replicas] = reply as readonly [number, number];
-    if (local >= 1 && replicas >= copies - 1) return;
-    const detail = `only ${local + replicas} of ${copies} copies (waitAof) have the messages on disk; check that the replicas are connected`;
-    throw new TrunklineError('ENGINE_UNAVAILABLE', `Redis at ${settings.where}: ${detail}`);
+    if (settings.waitAof > 0) await writes.waitForAof();
   }
 
   /** Rejects the messages whose delivery timeout has expired, and returns the others. */

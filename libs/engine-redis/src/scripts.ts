@@ -2,24 +2,32 @@ import { PUSH_MARKER } from './batch-codec.js';
 import { LEASED, script, senderScript, workerScript } from './script.js';
 
 /** The fields of a channel's hash, in reply order. */
-export const CONFIG_FIELDS = ['partitions', 'retentionMs', 'brief', 'work'] as const;
+export const CONFIG_FIELDS = ['partitions', 'retentionMs', 'brief', 'work', 'store'] as const;
 
 /**
  * Creates a channel if it is missing. Keys: about. Arguments: partitions, retention ms, `1` for an ephemeral channel,
- * `1` for a queue. Returns the four stored values.
+ * `1` for a queue, `1` to give a new channel to the job store. Returns the stored values.
  */
 export const CREATE_CHANNEL = workerScript(`
+if ARGV[5] == '1' and redis.call('EXISTS', KEYS[1]) == 0 then redis.call('HSET', KEYS[1], 'work', 1, 'store', 1) end
 for at, name in ipairs({ 'partitions', 'retentionMs', 'brief' }) do redis.call('HSETNX', KEYS[1], name, ARGV[at]) end
 -- The flag is only ever set: the creator of the channel may not have known that it is a queue.
 if ARGV[4] == '1' then redis.call('HSET', KEYS[1], 'work', 1) end
 return redis.call('HMGET', KEYS[1], '${CONFIG_FIELDS.join("', '")}')`);
 
+/** Marks a queue of the job store as a plain channel. Keys: about. */
+export const DISOWN_CHANNEL = workerScript(`
+if redis.call('HEXISTS', KEYS[1], 'store') == 1 then redis.call('HSET', KEYS[1], 'store', '0') end
+return 1`);
+
 /**
  * Appends a batch once, however often it is sent. Returns the number of delayed messages.
  *
  * Keys: log, end, due, sender, ids, groups. Argument: the result of `encodeBatch`.
+ *
+ * `afterEntry` is Lua that runs for each new entry, and `beforeNotifying` may replace the notification.
  */
-const APPEND_BODY = `
+export const appendBody = (afterEntry = '', beforeNotifying = ''): string => `
 local args = cmsgpack.unpack(ARGV[1])
 if tonumber(args[1]) <= tonumber(redis.call('GET', KEYS[4]) or 0) then
   redis.call('PEXPIRE', KEYS[4], 600000) -- A write, so that WAITAOF also waits for the earlier attempt.
@@ -50,7 +58,7 @@ while at <= size do
     if not redis.call('XADD', KEYS[1], 'NOMKSTREAM', entry, unpack(fields, 1, count)) then
       restore_groups(KEYS[1], KEYS[6], seq - 1)
       redis.call('XADD', KEYS[1], entry, unpack(fields, 1, count))
-    end
+    end${afterEntry}
   end
 end
 redis.call('SET', KEYS[4], args[1], 'PX', 600000)
@@ -59,14 +67,14 @@ if seq > before then
   expire(KEYS[1], KEYS[3], args[3])
 end
 local notification = delayed_count > 0 and 'delayed' or ''
-if seq > before and seq - before == args[5] then notification = '${PUSH_MARKER}' .. cmsgpack.pack(before, now) .. ARGV[1] end
+if seq > before and seq - before == args[5] then notification = '${PUSH_MARKER}' .. cmsgpack.pack(before, now) .. ARGV[1] end${beforeNotifying}
 redis.call('PUBLISH', KEYS[1], notification)
 return delayed_count`;
 
-export const APPEND = senderScript(APPEND_BODY);
+export const APPEND = senderScript(appendBody());
 
 /** {@link APPEND} for the messages that workers need in order to drain a full Redis. */
-export const APPEND_WHEN_FULL = workerScript(APPEND_BODY);
+export const APPEND_WHEN_FULL = workerScript(appendBody());
 
 /** Fails with `OOM` when Redis is at `maxmemory`. Keys: any key on the node in question. */
 export const CHECK_MEMORY = senderScript('return 1');
@@ -323,4 +331,5 @@ if stored < tonumber(ARGV[1]) then redis.call('HSET', KEYS[1], 'partitions', ARG
 redis.call('HSETNX', KEYS[1], 'retentionMs', ARGV[2])
 redis.call('HSETNX', KEYS[1], 'brief', ARGV[3])
 if ARGV[4] == '1' then redis.call('HSETNX', KEYS[1], 'work', 1) end
+if ARGV[5] == '1' then redis.call('HSETNX', KEYS[1], 'store', 1) end
 return math.max(stored, tonumber(ARGV[1]))`);

@@ -4,6 +4,8 @@ import type { ChannelConfig } from './channels.js';
 import { Compactor } from './compactor.js';
 import type { Connection } from './connection/connection.js';
 import { isOutOfMemory } from './errors.js';
+import { JobPartition } from './jobs/job-partition.js';
+import { SWEEP } from './jobs/scripts.js';
 import type { PartitionKeys } from './keys.js';
 import type { RedisSettings } from './options.js';
 import { CHECK_MEMORY, TRIM } from './scripts.js';
@@ -85,8 +87,10 @@ export class Trimmer {
   /** Trims one partition now. Never rejects: a failed trim is repeated next time. */
   async trim(keys: PartitionKeys, config: ChannelConfig): Promise<void> {
     const { retentionMs, isWork } = config;
-    const args = [retentionMs, ...(await this.#replayLimits(keys, config)), isWork ? retentionMs : 0];
+    const limits = await this.#replayLimits(keys, config);
+    const args = [retentionMs, ...limits, isWork ? retentionMs : 0];
     try {
+      if (config.isStored && (await this.#sweep(keys, [...limits.slice(0, 2), retentionMs]))) return;
       await this.connection.run(TRIM, [keys.log, keys.end, keys.due, keys.groups], args);
       if (config.isCompact) await this.#compactor.compact(keys);
     } catch (reason) {
@@ -95,6 +99,15 @@ export class Trimmer {
       if (code !== 'ENGINE_REFUSED' || this.#hasWarned) return;
       this.#hasWarned = true;
       this.logger.warn(`cannot trim ${keys.log}, so it keeps growing: ${message}`);
+    }
+  }
+
+  /** Trims a partition of the job store. Resolves with false if it has become a plain one. */
+  async #sweep(keys: PartitionKeys, args: readonly number[]): Promise<boolean> {
+    const partition = new JobPartition(this.connection, this.settings, keys);
+    for (;;) {
+      const hasMore = (await partition.requestIfOwned(SWEEP, args))?.integer();
+      if (hasMore !== 1) return hasMore !== undefined;
     }
   }
 

@@ -118,6 +118,16 @@ export class Connection {
     }
   }
 
+  /** Waits until as many copies as the option `waitAof` requires have this connection's writes on disk. */
+  async waitForAof(): Promise<void> {
+    const { waitAof: copies, requestTimeoutMs, where } = this.settings;
+    const reply = await this.command('waitaof', [1, copies - 1, Math.floor(requestTimeoutMs / 2)]);
+    const [local, replicas] = reply as readonly [number, number];
+    if (local >= 1 && replicas >= copies - 1) return;
+    const detail = `only ${local + replicas} of ${copies} copies (waitAof) have the messages on disk; check that the replicas are connected`;
+    throw new TrunklineError('ENGINE_UNAVAILABLE', `Redis at ${where}: ${detail}`);
+  }
+
   #call(command: string, args: readonly Argument[], asBytes: boolean): Promise<unknown> {
     // ioredis would send a SUBSCRIBE ahead of its own handshake, which then fails in subscriber mode.
     if (this.client.status === 'connect') return Promise.reject(new Error('the connection is not ready yet'));

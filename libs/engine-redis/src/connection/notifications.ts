@@ -16,6 +16,7 @@ export type NotificationListener = (notification: Buffer | undefined) => void;
 export class Notifications {
   readonly #connection: Connection;
   readonly #listeners = new Map<string, Set<NotificationListener>>();
+  readonly #reconnectListeners: (() => void)[] = [];
   #timer: Timer | undefined;
   #lastCommand: Promise<unknown> = Promise.resolve();
 
@@ -42,6 +43,11 @@ export class Notifications {
 
   reconnect(): void {
     this.#connection.reconnect();
+  }
+
+  /** Calls `listener` whenever the subscriptions are back after a disconnect, during which notifications were lost. */
+  onReconnect(listener: () => void): void {
+    this.#reconnectListeners.push(listener);
   }
 
   close(): void {
@@ -85,6 +91,7 @@ export class Notifications {
       await this.#connection.command('subscribe', [...this.#listeners.keys()]).catch(() => {});
     }
     this.#pollAll();
+    for (const listener of this.#reconnectListeners) listener();
   }
 
   #tick(): void {

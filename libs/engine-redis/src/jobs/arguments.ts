@@ -1,0 +1,46 @@
+import { JOB_LIMITS, type JobDemand, type JobError, type JobSettlement } from '@trunkline/jobs';
+import type { Packable } from '../pack-values.js';
+
+/** The nearest number that a script can take. */
+export function integerOf(value: number): number {
+  return value > 0 ? Math.min(Math.ceil(value), Number.MAX_SAFE_INTEGER) : 0;
+}
+
+/** The arguments of claim.lua from the count on. */
+export function demandArguments({ count, bytes, runMax, ignoresKeys, kinds = [''] }: JobDemand): Packable[] {
+  return [integerOf(count), integerOf(bytes), Math.max(1, integerOf(runMax)), ignoresKeys === true ? 1 : 0, ...kinds];
+}
+
+/** The arguments of settle.lua. */
+export function settlementArguments(settlements: readonly JobSettlement[]): Packable[] {
+  const args: Packable[] = [settlements.length];
+  for (const { token } of settlements) args.push(integerOf(token));
+  for (const settlement of settlements) {
+    switch (settlement.kind) {
+      case 'complete':
+        if (settlement.result === undefined) args.push(1);
+        else args.push(2, settlement.result);
+        break;
+      case 'fail':
+        args.push(3, ...errorArguments(settlement.error));
+        break;
+      case 'release':
+        args.push(4, settlement.hasStarted ? 1 : 0);
+        break;
+      case 'expire':
+        args.push(5);
+        break;
+      case 'retry': {
+        const { delayMs, attempt, failures, error } = settlement;
+        args.push(6, integerOf(delayMs), integerOf(attempt));
+        args.push(...(failures === undefined ? ['', ''] : [integerOf(failures.count), integerOf(failures.firstMs)]));
+        args.push(...(error === undefined ? [0, 0] : errorArguments(error)));
+      }
+    }
+  }
+  return args;
+}
+
+function errorArguments({ code, text }: JobError): Packable[] {
+  return [code.slice(0, JOB_LIMITS.errorCodeLengthMax), text.slice(0, JOB_LIMITS.errorLengthMax)];
+}

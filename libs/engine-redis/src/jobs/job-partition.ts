@@ -1,0 +1,58 @@
+import { TrunklineError } from '@trunkline/bus/engine';
+import type { Connection } from '../connection/connection.js';
+import { type JobKeys, type PartitionKeys, jobKeys } from '../keys.js';
+import type { RedisSettings } from '../options.js';
+import { type Packable, packValues } from '../pack-values.js';
+import type { Script } from '../script.js';
+import { ValueReader } from '../value-reader.js';
+
+/** The most jobs, leases or ids that one script takes. */
+export const STEP_JOBS = 1_000;
+
+/** Runs the scripts of the job store on one partition. lua/lib/request.lua describes the protocol. */
+export class JobPartition {
+  readonly jobKeys: JobKeys;
+  readonly #scriptKeys: readonly string[];
+
+  constructor(
+    private readonly connection: Connection,
+    private readonly settings: RedisSettings,
+    readonly keys: PartitionKeys,
+  ) {
+    this.jobKeys = jobKeys(keys);
+    this.#scriptKeys = [keys.log, keys.end, keys.due, ...this.jobKeys.all];
+  }
+
+  /** Resolves with a reader of the result. Rejects with `UNSUPPORTED` if the store does not own the partition. */
+  async request(script: Script, args: readonly Packable[]): Promise<ValueReader> {
+    const result = await this.requestIfOwned(script, args);
+    if (result !== undefined) return result;
+    const detail = `queue ${this.keys.channel} no longer belongs to the job store: other workers own its partitions`;
+    throw new TrunklineError('UNSUPPORTED', detail);
+  }
+
+  /** Like `request`, but also waits for the copies that the option `waitAof` requires. */
+  async requestDurably(script: Script, args: readonly Packable[]): Promise<ValueReader> {
+    const result = await this.request(script, args);
+    if (this.settings.waitAof > 0) await this.connection.waitForAof();
+    return result;
+  }
+
+  async requestIfOwned(script: Script, args: readonly Packable[]): Promise<ValueReader | undefined> {
+    const packed = packValues(args);
+    for (let target: readonly number[] = []; ;) {
+      const timeMs = this.settings.jobTimeMs?.() ?? '';
+      const reply = await this.connection.run(script, this.#scriptKeys, [packed, timeMs, ...target], true);
+      if (reply === 0) return undefined;
+      if (!Array.isArray(reply)) return new ValueReader(reply as Buffer);
+      target = reply as readonly number[];
+    }
+  }
+}
+
+/** Splits items into the batches that one script takes. */
+export function stepsOf<T>(items: readonly T[]): (readonly T[])[] {
+  const steps: (readonly T[])[] = [];
+  for (let at = 0; at < items.length; at += STEP_JOBS) steps.push(items.slice(at, at + STEP_JOBS));
+  return steps;
+}

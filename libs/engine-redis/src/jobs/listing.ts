@@ -1,0 +1,57 @@
+import type { StoredJob } from '@trunkline/bus/engine';
+import { JOB_LIMITS, JOB_STATES, type JobQuery } from '@trunkline/jobs';
+import type { Packable } from '../pack-values.js';
+import { integerOf } from './arguments.js';
+import type { JobPartition } from './job-partition.js';
+import { readJob, readList } from './replies.js';
+import { LIST } from './scripts.js';
+import { partitionStats } from './stats.js';
+
+/** The index by id has no states. It is faster to sort the jobs of a state that has at most this share and number. */
+const RARE_STATE_SHARE = 1 / 20;
+const RARE_STATE_JOBS = 20_000;
+
+export async function listJobs(
+  partition: JobPartition,
+  query: JobQuery,
+): Promise<{ readonly jobs: readonly StoredJob[]; readonly hasMore: boolean }> {
+  const limit = Math.min(integerOf(query.limit), JOB_LIMITS.pageSizeMax);
+  const isSorted = query.order === 'id' && (await hasRareState(partition, query));
+  const jobs = isSorted ? await sortById(partition, query) : await scan(partition, query, limit + 1);
+  return { jobs: jobs.slice(0, limit), hasMore: jobs.length > limit };
+}
+
+async function hasRareState(partition: JobPartition, { state }: JobQuery): Promise<boolean> {
+  if (state === undefined) return false;
+  const { counts } = await partitionStats(partition);
+  const total = Object.values(counts).reduce((sum, count) => sum + count, 0);
+  return counts[state] <= Math.min(RARE_STATE_JOBS, RARE_STATE_SHARE * total);
+}
+
+async function sortById(partition: JobPartition, query: JobQuery): Promise<StoredJob[]> {
+  const after = Buffer.from(String(query.after ?? ''));
+  const jobs = await scan(partition, { ...query, order: 'oldest', after: undefined }, 2 * RARE_STATE_JOBS);
+  return jobs
+    .map((job) => ({ job, id: Buffer.from(job.id ?? '') }))
+    .filter(({ id }) => id.compare(after) > 0)
+    .toSorted((a, b) => a.id.compare(b.id))
+    .map(({ job }) => job);
+}
+
+async function scan(partition: JobPartition, query: JobQuery, limit: number): Promise<StoredJob[]> {
+  const filter = [query.order, query.state === undefined ? 0 : JOB_STATES.indexOf(query.state) + 1, query.kind ?? 0];
+  const jobs: StoredJob[] = [];
+  for (let from = startOf(query); from !== 0 && jobs.length < limit;) {
+    const reader = await partition.request(LIST, [...filter, limit - jobs.length, from]);
+    reader.count();
+    jobs.push(...readList(reader, () => readJob(reader, partition.keys.channel)));
+    from = reader.isAtInteger ? reader.integer() : reader.string();
+  }
+  return jobs;
+}
+
+/** The previous id, or the first seq. A seq is an offset plus 1. */
+function startOf({ order, after }: JobQuery): Packable {
+  if (order === 'id') return String(after ?? '');
+  return order === 'oldest' ? Math.max(1, integerOf(Number(after ?? -1) + 2)) : integerOf(Number(after ?? Infinity));
+}

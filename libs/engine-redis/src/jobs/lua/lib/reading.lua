@@ -1,0 +1,73 @@
+-- Reads jobs for lookups and lists.
+
+-- The form in which `readJob` reads a job. An absent value is 0.
+local function describe(job, with_result, with_record)
+  local extra, seq = extra_of(job), text(job.seq)
+  return {
+    job.seq - 1, job.id, job.state - 1, string.byte(job.lane), kind_of(job), job.starts,
+    extra.enqueued_at or job.written_at, extra.due_at or 0, job.started_at,
+    job.state >= COMPLETED and job.since or 0, extra.progress or 0, extra.error or 0, extra.failed_attempts or {},
+    with_result and extra.has_result and get_field(result_field(job)) or 0,
+    with_record and needs_record(job) and redis.call('XRANGE', log_key, seq, seq)[1] or 0,
+  }
+end
+
+-- Returns the numbers of the first blocks with jobs in one of the states, from a block on.
+local function blocks_from(states, block, is_descending, count)
+  local blocks, is_listed = {}, {}
+  for _, job_state in ipairs(states) do
+    local prefix = pack('>c1B', 'b', job_state)
+    local members = redis.call(is_descending and 'ZREVRANGEBYLEX' or 'ZRANGEBYLEX', index_key,
+      pack('>c1c0d', '[', prefix, block), is_descending and '[' .. prefix or '(' .. prefix .. '\255',
+      'LIMIT', '0', text(count))
+    for _, member in ipairs(members) do
+      local found = last_number(member)
+      if not is_listed[found] then blocks[#blocks + 1], is_listed[found] = found, true end
+    end
+  end
+  table.sort(blocks, is_descending and function(a, b) return a > b end or nil)
+  return { unpack(blocks, 1, min(count, #blocks)) }
+end
+
+-- Calls `visit` with the jobs in the given states, in the order of their seqs from `from` on, until it returns true or
+-- a step is full. Returns the seq to continue from, or 0 if there is none.
+local function scan(states, from, is_descending, visit)
+  local is_wanted, step, count = {}, is_descending and -1 or 1, floor(STEP_JOBS / BLOCK)
+  for _, job_state in ipairs(states) do is_wanted[job_state] = true end
+  local blocks = blocks_from(states, floor(from / BLOCK), is_descending, count)
+  for _, block in ipairs(blocks) do
+    local low, high, seqs = block * BLOCK, (block + 1) * BLOCK - 1, {}
+    for seq = is_descending and min(from, high) or max(from, low), is_descending and low or high, step do
+      seqs[#seqs + 1] = seq
+    end
+    prefetch_jobs(seqs)
+    for _, seq in ipairs(seqs) do
+      local job = jobs[seq]
+      from = seq + step
+      if job and is_wanted[job.state] and not extra_of(job).is_dropped and visit(job) then return from end
+    end
+  end
+  return #blocks == count and max(from, 0) or 0
+end
+
+-- Returns the first ready member of each lane, of as many lanes as one step allows.
+local function lane_heads()
+  local heads, member = {}, first_members('r', 1)[1]
+  while member and #heads < STEP_JOBS do
+    heads[#heads + 1] = member
+    member = first_members('r', 1, sub(member, 1, -17) .. '\255')[1]
+  end
+  return heads
+end
+
+-- No job before this seq is in one of the states.
+local function lowest_seq(states)
+  local block = blocks_from(states, 0, false, 1)[1]
+  if not block then return NEVER end
+  local found = block * BLOCK
+  scan(states, found, false, function(job)
+    found = job.seq
+    return true
+  end)
+  return found
+end

@@ -1,0 +1,24 @@
+-- The frame of every script except the append.
+--
+-- ARGV[3] and ARGV[4] are absent at first. A script returns
+--   its result, as a MessagePack value;
+--   0 if the store does not own the partition; or
+--   { seq, time } if it must first index or advance more than one step allows. The caller repeats it with these as
+--   ARGV[3] and ARGV[4], so that later entries and due times cannot keep it waiting.
+local args = cmsgpack.unpack(ARGV[1])
+
+-- With `is_timeless`, leases whose time is over stay until another request ends them.
+local function respond(handle, is_timeless)
+  if not load_state() then return 0 end
+  local until_seq, until_time = min(tonumber(ARGV[3]) or last_seq, last_seq), min(tonumber(ARGV[4]) or now, now)
+  if not is_timeless then advance() end
+  catch_up()
+  local is_behind = state.cursor < until_seq or not is_timeless and min(state.wake_at, state.forget_at) <= until_time
+  local reply = is_behind and { until_seq, until_time } or cmsgpack.pack(handle())
+  commit()
+  if excess_finished() > 0 then forget_finished() end
+  local message = take_wake_message()
+  -- Idle workers also check periodically, so a request need not fail without this.
+  if message then redis.pcall('PUBLISH', index_key, message) end
+  return reply
+end

@@ -1,0 +1,72 @@
+-- The counters of a partition, which `state` holds as a MessagePack array of STATE_FIELDS. New fields go to the end.
+local STATE_FIELDS = {
+  'cursor', -- The last seq that was indexed.
+  'counts', -- The number of jobs in each state.
+  'sequence', -- The last turn.
+  'token', -- The last token.
+  'priorities', -- A bit for each priority that a job has had.
+  'contested', -- The picks since the last one that went to a lower priority.
+  'lower', -- The priority of that pick.
+  'wake_at', -- No job is due and no lease ends before this time.
+  'forget_at', -- No finished job reaches its age limit before this time.
+  'keep_ms',
+  'keep_count',
+  'freed', -- The highest seq whose job no longer needs its record.
+  'swept', -- Up to this seq, the log holds only records that jobs need.
+  'is_touched', -- The records no longer tell the whole state.
+}
+local NEVER = 2 ^ 53 - 1
+-- The value of `state` after the queue has become a plain channel.
+local DISOWNED = 'disowned'
+-- The owner of the partition in `lock`. It never expires, so workers of every release wait for it.
+local LOCK_OWNER = 'job-store'
+
+local state, stored_state, last_seq
+
+local function workers_group() return string.match(lock_key, '}:lease:(.*)$') end
+
+-- Takes the partition, also after Redis has lost it. The group stays at the start of the log, so that no trimmer
+-- deletes a record. Returns false if other workers have taken the partition first.
+local function create_state()
+  if redis.call('EXISTS', lock_key) == 1 and redis.call('HGET', lock_key, 'member') ~= LOCK_OWNER then return false end
+  local group, has_group = workers_group(), false
+  for _, each in ipairs(groups_of(log_key)) do has_group = has_group or each.name == group end
+  write('UNLINK', records_key, index_key)
+  write('HSET', lock_key, 'member', LOCK_OWNER, 'untilMs', text(NEVER))
+  write('SADD', groups_key, group)
+  if not has_group then write('XGROUP', 'CREATE', log_key, group, '0', 'MKSTREAM') end
+  -- A long member keeps Redis from storing a small set as a list, which it would search linearly.
+  write('ZADD', index_key, '0', string.rep('~', 65))
+  flush()
+  state = {
+    cursor = 0, counts = { 0, 0, 0, 0, 0, 0, 0 }, sequence = 0, token = 0, priorities = 0, contested = 0, lower = 0,
+    wake_at = NEVER, forget_at = NEVER, keep_ms = KEEP_FINISHED_MS, keep_count = KEEP_FINISHED_COUNT, freed = 0,
+    swept = 0, is_touched = false,
+  }
+  return true
+end
+
+-- Returns false if the store does not own the partition.
+local function load_state()
+  local stored = redis.call('MGET', state_key, end_key)
+  stored_state, last_seq = stored[1], tonumber(stored[2]) or 0
+  if stored_state == DISOWNED then return false end
+  if not stored_state then return create_state() end
+  local values = cmsgpack.unpack(stored_state)
+  state = {}
+  for at, name in ipairs(STATE_FIELDS) do state[name] = values[at] end
+  return state.cursor <= last_seq or create_state()
+end
+
+local function write_state()
+  local values = {}
+  for at, name in ipairs(STATE_FIELDS) do values[at] = state[name] end
+  local packed = cmsgpack.pack(values)
+  if packed ~= stored_state then write('SET', state_key, packed) end
+  stored_state = packed
+end
+
+local function next_turn()
+  state.sequence = state.sequence + 1
+  return state.sequence
+end

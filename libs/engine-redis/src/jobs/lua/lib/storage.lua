@@ -1,0 +1,91 @@
+-- The keys of a partition's jobs, and a buffer for writes to them. Redis does not undo the writes of a script that
+-- fails, so code only records changes, and `flush` applies them.
+--
+-- KEYS: log, end, due, any others, then groups, lock, state, records, index, workers.
+-- ARGV: the script's own arguments as a MessagePack array; the time in ms, or '' for Redis's clock.
+--
+-- The first byte of a field of `records` or of a member of `index` names its type. Numbers in them are big-endian
+-- doubles, which sort by value. A seq is an offset plus 1.
+--
+--   records (hash)                               index (sorted set, in the order of its members' bytes)
+--   j seq          a job                         r lane turn seq   a job that can start
+--   o seq          its result                    t time order seq  a job that is due at that time
+--   i id           the seq of a tracked job      n id              a tracked job
+--   k name         the jobs of a key             f turn seq        a finished job
+--   l token        a lease                       e time token      a lease that ends at that time
+--   b state block  the jobs in that state        b state block     a block that has jobs in that state
+--   w worker       the worker's latest claim
+local log_key, end_key, due_key = KEYS[1], KEYS[2], KEYS[3]
+local groups_key, lock_key, state_key, records_key, index_key, workers_key = unpack(KEYS, #KEYS - 5)
+local pack, unpack_from, sub, floor, min, max = struct.pack, struct.unpack, string.sub, math.floor, math.min, math.max
+local now = tonumber(ARGV[2]) or now_ms()
+
+-- The limits on the work of one step.
+local STEP_JOBS, STEP_BYTES = 1000, 8388608
+-- The Lua stack holds only a few thousand arguments.
+local MAX_ARGUMENTS = 2000
+
+-- In these tables, false stands for a field or member that is absent or to be removed.
+local known_fields, field_changes, member_changes = {}, {}, {}
+local commands = {}
+
+-- Reads fields of `records` with few commands, so that `get_field` needs none.
+local function prefetch_fields(fields)
+  for from = 1, #fields, MAX_ARGUMENTS do
+    local values = redis.call('HMGET', records_key, unpack(fields, from, min(#fields, from + MAX_ARGUMENTS - 1)))
+    for at = 1, #values do known_fields[fields[from + at - 1]] = values[at] end
+  end
+end
+
+local function get_field(field)
+  local value = field_changes[field]
+  if value == nil then value = known_fields[field] end
+  if value == nil then
+    value = redis.call('HGET', records_key, field)
+    known_fields[field] = value
+  end
+  return value
+end
+
+-- Returns the first members of `index` with a prefix, optionally after a member. It does not see buffered changes.
+-- No member continues a prefix with the byte 255.
+local function first_members(prefix, count, after)
+  local from = after and '(' .. after or '[' .. prefix
+  return redis.call('ZRANGEBYLEX', index_key, from, '(' .. prefix .. '\255', 'LIMIT', '0', text(count))
+end
+
+-- The number in the last 8 bytes of a member.
+local function last_number(member) return (unpack_from('>d', member, #member - 7)) end
+
+-- Buffers a command, whose words must be strings.
+local function write(...) commands[#commands + 1] = { ... } end
+
+local function write_all(name, key, words)
+  for from = 1, #words, MAX_ARGUMENTS do write(name, key, unpack(words, from, min(#words, from + MAX_ARGUMENTS - 1))) end
+end
+
+local function write_changes()
+  local added, removed, size = {}, {}, 0
+  for field, value in pairs(field_changes) do
+    if value then added[size + 1], added[size + 2], size = field, value, size + 2 else removed[#removed + 1] = field end
+  end
+  write_all('HSET', records_key, added)
+  write_all('HDEL', records_key, removed)
+  added, removed, size = {}, {}, 0
+  for member, is_added in pairs(member_changes) do
+    if is_added then added[size + 1], added[size + 2], size = '0', member, size + 2 else removed[#removed + 1] = member end
+  end
+  write_all('ZADD', index_key, added)
+  write_all('ZREM', index_key, removed)
+end
+
+-- Runs the buffered commands, or none if the user lacks the permission for one.
+local function flush()
+  for _, command in ipairs(commands) do
+    if not redis.acl_check_cmd(unpack(command, 1, min(#command, 5))) then
+      error(redis.error_reply('NOPERM this user may not run ' .. command[1] .. ' on ' .. command[2]))
+    end
+  end
+  for _, command in ipairs(commands) do redis.call(unpack(command)) end
+  known_fields, field_changes, member_changes, commands = {}, {}, {}, {}
+end

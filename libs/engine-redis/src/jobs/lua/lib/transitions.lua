@@ -1,0 +1,122 @@
+-- The transitions of a job that need no lease. They follow `JobMachine` in libs/jobs.
+
+-- How long a job that somebody waits for stays readable after it has finished, whatever the retention.
+local AWAITED_MS = 5000
+
+-- The ids of the entries to delete from the log.
+local freed_entries = {}
+
+local function timer_member(job, time) return pack('>c1ddd', 't', time, job.order, job.seq) end
+
+local function finished_member(job) return pack('>c1dd', 'f', job.turn, job.seq) end
+
+local function result_field(job) return pack('>c1d', 'o', job.seq) end
+
+local function set_timer(job, time)
+  member_changes[timer_member(job, time)] = true
+  wake_at(time)
+end
+
+-- Puts a job at the end of its key.
+local function enqueue(job)
+  job.order, job.turn = next_turn(), 0
+  if job.key ~= '' then join_key(job) end
+  offer(job)
+end
+
+-- The record stays in the log for `history` until the sweep reaches it.
+local function free_record(job)
+  state.freed = max(state.freed, job.seq)
+  if job.seq <= state.swept then freed_entries[#freed_entries + 1] = text(job.seq) .. '-' .. text(job.written_at) end
+end
+
+local function delete_if_unused(job)
+  local extra = extra_of(job)
+  if not extra.is_dropped or extra.is_awaited or job.token > 0 then return end
+  if extra.has_result then field_changes[result_field(job)] = false end
+  jobs[job.seq], changed_jobs[job.seq] = false, true
+end
+
+-- Removes a finished job from all counts, lists and lookups.
+local function drop(job)
+  if job.state == FAILED then free_record(job) end
+  count_job(job, -1)
+  if job.id ~= '' then
+    field_changes['i' .. job.id], member_changes['n' .. job.id], member_changes[finished_member(job)] = false, false, false
+  end
+  if not job.extra and job.token == 0 then
+    jobs[job.seq] = false
+    return
+  end
+  set_extra(job, 'is_dropped', true)
+  if job.extra.is_awaited and job.since + AWAITED_MS > now then set_timer(job, job.since + AWAITED_MS)
+  else job.extra.is_awaited = nil end
+  delete_if_unused(job)
+end
+
+local function revoke(token)
+  local worker = sub(get_field(pack('>c1d', 'l', token)), 25)
+  local tokens = revoked_tokens[worker] or {}
+  revoked_tokens[worker], tokens[#tokens + 1] = tokens, token
+end
+
+-- Ends an unfinished job. If it still has a lease, that lease is revoked.
+local function finish(job, final_state)
+  local before = job.state
+  if before == DELAYED or before == RETRYING then member_changes[timer_member(job, job.since)] = false
+  elseif before == WAITING and job.turn > 0 then member_changes[ready_member(job)] = false
+  elseif job.token > 0 then revoke(job.token) end
+  set_state(job, final_state)
+  job.since, state.is_touched = now, true
+  if job.key ~= '' and before ~= DELAYED then
+    local was_first = job.previous == 0
+    leave_key(job)
+    if was_first or before == RUNNING then open_key(job.key) end
+  end
+  if final_state ~= FAILED then
+    free_record(job)
+    set_extra(job, 'error', nil)
+  end
+  if job.id == '' then return drop(job) end
+  job.turn = next_turn()
+  member_changes[finished_member(job)], state.forget_at = true, min(state.forget_at, now + state.keep_ms)
+  if extra_of(job).is_awaited then
+    finished_events[#finished_events + 1], finished_events[#finished_events + 2] = job.id, job.seq
+  end
+end
+
+local function set_id(job, id)
+  job.id, changed_jobs[job.seq] = id, true
+  field_changes['i' .. id], member_changes['n' .. id] = pack('>d', job.seq), true
+end
+
+-- Adds a result of `read_job`, unless its id is taken.
+local function add(job, replaces)
+  local holder = job.id ~= '' and job_with_id(job.id)
+  if holder then state.is_touched = true end
+  if holder and holder.state < COMPLETED then
+    if not replaces then return free_record(job) end
+    set_extra(job, 'is_awaited', extra_of(holder).is_awaited)
+    set_extra(holder, 'is_awaited', nil)
+    finish(holder, CANCELLED)
+  end
+  if holder then drop(holder) end
+  jobs[job.seq] = job
+  if job.id ~= '' then set_id(job, job.id) end
+  count_job(job, 1)
+  if job.state == WAITING then return enqueue(job) end
+  job.order = next_turn()
+  set_timer(job, job.since)
+end
+
+-- Writes all that this step has changed. Afterwards the index can be read again.
+local function commit()
+  write_jobs()
+  write_keys()
+  write_changes()
+  write_all('XDEL', log_key, freed_entries)
+  write_state()
+  write_events()
+  flush()
+  freed_entries = {}
+end

@@ -1,0 +1,21 @@
+-- The part of the append that indexes its entries. The append calls `read_job` for each, and then this function, which
+-- returns the notification. The entries are stored by then, so an error must not fail the script: the next request
+-- indexes them, and reports it.
+local function index_appended(before, has_due_messages)
+  local is_done, message = pcall(function()
+    if not load_state() then return '' end
+    advance()
+    if state.cursor == before then
+      add_new_jobs(last_seq)
+      commit()
+    end
+    catch_up()
+    -- Idle workers respond to any other notification with a request, which continues the work.
+    if state.cursor < last_seq or has_due_messages then return '' end
+    return take_wake_message() or '!' .. cmsgpack.pack({ wake_in_ms() })
+  end)
+  return is_done and message or ''
+end
+
+-- The append uses the store's time.
+local function now_ms() return now end

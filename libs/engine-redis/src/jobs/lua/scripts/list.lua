@@ -1,0 +1,30 @@
+-- Lists jobs, as far as one step reaches.
+-- Arguments: `id`, `oldest` or `newest`; the state, or 0 for all; the kind, or 0 for all; the limit; where to continue.
+-- That is the previous id ('' at first) for the order `id`, and otherwise the first seq.
+-- Result: { the jobs, where to continue or 0 }.
+local order, wanted_state, kind, limit, from = unpack(args)
+local found = {}
+
+-- Returns true when the list is full.
+local function collect(job)
+  if (wanted_state == 0 or job.state == wanted_state) and (kind == 0 or kind_of(job) == kind) then
+    found[#found + 1] = describe(job)
+  end
+  return #found == limit
+end
+
+local function scan_ids()
+  local count = wanted_state == 0 and kind == 0 and min(limit, STEP_JOBS) or STEP_JOBS
+  local ids = redis.call('ZRANGEBYLEX', index_key, '(n' .. from, '(o', 'LIMIT', '0', text(count))
+  for at = 1, #ids do ids[at] = sub(ids[at], 2) end
+  prefetch_ids(ids)
+  for _, id in ipairs(ids) do
+    if collect(job_with_id(id)) then return id end
+  end
+  return #ids == count and ids[count] or 0
+end
+
+return respond(function()
+  local states = wanted_state > 0 and { wanted_state } or { 1, 2, 3, 4, 5, 6, 7 }
+  return { found, order == 'id' and scan_ids() or scan(states, from, order == 'newest', collect) }
+end)

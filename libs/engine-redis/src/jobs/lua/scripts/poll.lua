@@ -1,0 +1,21 @@
+-- Registers the workers of a process, and finds out what they have to do.
+-- Arguments: for how many ms they count as members, then the workers.
+-- Result: { the ms until `wake_at`, the kinds with ready jobs, 1 if that list is incomplete, 1 if the log has entries
+-- that no job needs, the ms until the first message in `due` }.
+return respond(function()
+  for _, worker in ipairs(redis.call('ZRANGEBYSCORE', workers_key, '-inf', text(now - args[1]), 'LIMIT', '0', '100')) do
+    field_changes['w' .. worker] = false
+    write('ZREM', workers_key, worker)
+  end
+  local members, kinds = {}, lane_heads()
+  for at = 2, #args do members[2 * at - 3], members[2 * at - 2] = text(now + args[1]), args[at] end
+  write_all('ZADD', workers_key, members)
+  for at, member in ipairs(kinds) do kinds[at] = sub(member, 5, -17) end
+  local counts = state.counts
+  local needed = counts[DELAYED] + counts[WAITING] + counts[RUNNING] + counts[RETRYING] + counts[FAILED]
+  local due_at = tonumber(redis.call('ZRANGE', due_key, '0', '0', 'WITHSCORES')[2]) or NEVER
+  return {
+    wake_in_ms(), kinds, #kinds == STEP_JOBS and 1 or 0, redis.call('XLEN', log_key) > needed and 1 or 0,
+    min(max(0, due_at - now), MAX_WAIT_MS),
+  }
+end)

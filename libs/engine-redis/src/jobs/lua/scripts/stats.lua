@@ -1,0 +1,12 @@
+-- Counts jobs and workers.
+-- Arguments: none. Result: { the count of each state, for how many ms the oldest ready job has been available, the
+-- workers, the offset of the first unfinished job, when the next delayed or retrying job is due (0 without delayed
+-- jobs) }.
+return respond(function()
+  local oldest, due_at = now, first_time('t')
+  for _, job in ipairs(jobs_of(lane_heads())) do oldest = min(oldest, job.since) end
+  return {
+    state.counts, now - oldest, redis.call('ZCOUNT', workers_key, '(' .. text(now), '+inf'),
+    min(lowest_seq({ DELAYED, WAITING, RUNNING, RETRYING }) - 1, state.cursor), state.counts[DELAYED] > 0 and due_at or 0,
+  }
+end)

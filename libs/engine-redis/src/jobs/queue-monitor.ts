@@ -1,0 +1,130 @@
+import type { Timer } from '@trunkline/kernel';
+import { RETRY_BACKOFF } from '../connection/client.js';
+import { PROMOTE_DELAYED } from '../scripts.js';
+import { ValueReader } from '../value-reader.js';
+import type { JobPartition } from './job-partition.js';
+import type { QueuePartitions } from './queue-partitions.js';
+import { readList } from './replies.js';
+import { POLL } from './scripts.js';
+import { jobTiming } from './timing.js';
+
+/** Starts a message of lua/lib/events.lua. Any other message on the log's channel comes from a plain append. */
+const WAKE_MARKER = '!'.charCodeAt(0);
+
+export interface MonitoredWorker {
+  readonly name: string;
+  /** Jobs of these kinds may be ready. Without kinds, the worker should claim in any case. */
+  wake(kinds?: readonly string[]): void;
+}
+
+/**
+ * Wakes the workers that a process has for one queue. It follows notifications, and polls only when a job is due, a lease
+ * ends, another sender has appended, or the store's periodic check calls it.
+ */
+export class QueueMonitor {
+  readonly #workers = new Set<MonitoredWorker>();
+  readonly #subscriptions = new Map<string, Promise<() => void>>();
+  #timer: Timer | undefined;
+  #timerAtMs = Infinity;
+  #isPolling = false;
+  #needsPoll = false;
+
+  constructor(private readonly queue: QueuePartitions) {}
+
+  /** Resolves once the worker counts as a member. Call `remove` even if it rejects. */
+  async add(worker: MonitoredWorker): Promise<void> {
+    this.#workers.add(worker);
+    await this.#pollAll([worker]);
+  }
+
+  remove(worker: MonitoredWorker): void {
+    if (!this.#workers.delete(worker) || this.#workers.size > 0) return;
+    this.#cancelTimer();
+    for (const subscription of this.#subscriptions.values()) subscription.then((stop) => stop()).catch(() => {});
+    this.#subscriptions.clear();
+  }
+
+  /** Calls during a poll cause one more afterwards. */
+  poll(): void {
+    this.#needsPoll = true;
+    if (!this.#isPolling) void this.#pollWhileNeeded();
+  }
+
+  async #pollWhileNeeded(): Promise<void> {
+    this.#isPolling = true;
+    while (this.#needsPoll && this.#workers.size > 0) {
+      this.#needsPoll = false;
+      try {
+        await this.#pollAll();
+      } catch {
+        this.#wake(); // Their claims report the error.
+        this.#pollIn(RETRY_BACKOFF.maxMs);
+      }
+    }
+    this.#isPolling = false;
+  }
+
+  async #pollAll(workers?: readonly MonitoredWorker[]): Promise<void> {
+    await Promise.all(
+      this.queue.all.map(async (partition) => {
+        await Promise.all([this.#listen(partition.keys.log), this.#listen(partition.jobKeys.index)]);
+        await this.#pollPartition(partition, workers ?? [...this.#workers]);
+      }),
+    );
+  }
+
+  async #pollPartition(partition: JobPartition, workers: readonly MonitoredWorker[]): Promise<void> {
+    const { settings, reads } = this.queue.context;
+    const reader = await partition.request(POLL, [jobTiming(settings).memberMs, ...workers.map(({ name }) => name)]);
+    reader.count();
+    this.#pollIn(reader.integer());
+    const kinds = readList(reader, () => reader.text());
+    this.#wake(reader.integer() === 1 ? undefined : kinds);
+    if (reader.integer() === 1) this.queue.freed(partition, 0);
+    // Senders without the store keep delayed messages outside the log. Moving them there causes a notification.
+    const dueInMs = reader.integer();
+    const { log, end, due, groups } = partition.keys;
+    if (dueInMs > 0) this.#pollIn(dueInMs);
+    else await reads.run(PROMOTE_DELAYED, [log, end, due, groups], [0, 0, 1]);
+  }
+
+  #listen(name: string): Promise<unknown> {
+    let subscription = this.#subscriptions.get(name);
+    if (subscription === undefined) {
+      subscription = this.queue.context.notifications.listen(name, (message) => message && this.#receive(message));
+      this.#subscriptions.set(name, subscription);
+      subscription.catch(() => this.#subscriptions.get(name) === subscription && this.#subscriptions.delete(name));
+    }
+    return subscription;
+  }
+
+  #receive(message: Buffer): void {
+    if (message[0] !== WAKE_MARKER) return this.poll();
+    const reader = new ValueReader(message, 1);
+    const length = reader.count() - 1;
+    this.#pollIn(reader.integer());
+    this.#wake(Array.from({ length }, () => reader.text()));
+  }
+
+  #wake(kinds?: readonly string[]): void {
+    for (const worker of this.#workers) worker.wake(kinds);
+  }
+
+  /** Keeps an earlier timer. */
+  #pollIn(delayMs: number): void {
+    const { clock } = this.queue.context.settings;
+    const atMs = clock.monotonicMs() + delayMs;
+    if (atMs >= this.#timerAtMs - 1 || this.#workers.size === 0) return;
+    this.#cancelTimer();
+    this.#timerAtMs = atMs;
+    this.#timer = clock.after(delayMs, () => {
+      this.#timerAtMs = Infinity;
+      this.poll();
+    });
+  }
+
+  #cancelTimer(): void {
+    this.#timer?.cancel();
+    this.#timerAtMs = Infinity;
+  }
+}

@@ -1,0 +1,62 @@
+import { DEFAULT_JOB_RETENTION, JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
+import { type Script, senderScript, workerScript } from '../script.js';
+import { appendBody } from '../scripts.js';
+import { BODIES, LIBRARIES } from './lua.generated.js';
+
+// Each script is a file in lua/scripts, which documents its arguments and result, after the files of lua/lib that it needs.
+
+const CONSTANTS = Object.entries({
+  ID_HEADER: JOB_HEADER.id,
+  IF_EXISTS_HEADER: JOB_HEADER.ifExists,
+  DUE_AT_HEADER: JOB_HEADER.dueAt,
+  PRIORITY_HEADER: JOB_HEADER.priority,
+  KIND_HEADER: JOB_HEADER.kind,
+  REDRIVES_HEADER: JOB_HEADER.redrives,
+  PRIORITY_LEVELS: JOB_LIMITS.priorityLevels,
+  LOWER_PRIORITY_EVERY: JOB_LIMITS.lowerPriorityEvery,
+  MAX_ID_BYTES: JOB_LIMITS.idBytesMax,
+  MAX_KIND_BYTES: JOB_LIMITS.kindBytesMax,
+  MAX_FAILED_ATTEMPTS: JOB_LIMITS.failedAttemptsMax,
+  KEEP_FINISHED_MS: DEFAULT_JOB_RETENTION.keepFinishedMs,
+  KEEP_FINISHED_COUNT: DEFAULT_JOB_RETENTION.keepFinishedCount,
+}).map(([name, value]) => `local ${name} = ${JSON.stringify(value)}`);
+
+const { storage, state, records, events, ordering, transitions, indexing, leases, advancing } = LIBRARIES;
+const CORE = [...CONSTANTS, storage, state, records, events, ordering, transitions, indexing, leases, advancing];
+
+function request(...parts: readonly string[]): Script {
+  return workerScript([...CORE, LIBRARIES.request, ...parts].join('\n'));
+}
+
+/** `APPEND` for a queue of the store. It takes the store's keys too, and the time as its second argument. */
+export const APPEND_JOBS = senderScript(
+  [
+    ...CORE,
+    BODIES.append,
+    appendBody(
+      '\nread_job(seq, now, fields, count)',
+      '\nif seq > before then notification = index_appended(before, delayed_count > 0) end',
+    ),
+  ].join('\n'),
+);
+
+export const CONFIGURE = request(BODIES.configure);
+export const DISOWN = request(BODIES.disown);
+export const SWEEP = request(LIBRARIES.reading, BODIES.sweep);
+
+export const POLL = request(LIBRARIES.reading, BODIES.poll);
+export const CLAIM = request(LIBRARIES.picking, BODIES.claim);
+export const UNDO_CLAIM = request(BODIES['undo-claim']);
+export const SETTLE = request(BODIES.settle);
+export const RENEW = request(BODIES.renew);
+export const PROGRESS = request(BODIES.progress);
+export const ADOPT = request(BODIES.adopt);
+export const LEAVE = request(BODIES.leave);
+
+export const LOOKUP = request(LIBRARIES.reading, BODIES.lookup);
+export const AWAIT = request(LIBRARIES.reading, BODIES.await);
+export const LIST = request(LIBRARIES.reading, BODIES.list);
+export const RECORD = request(LIBRARIES.reading, BODIES.record);
+export const STATS = request(LIBRARIES.reading, BODIES.stats);
+export const CHANGE = request(BODIES.change);
+export const PURGE = request(LIBRARIES.reading, BODIES.purge);

@@ -1,0 +1,94 @@
+import type { ChannelSpec, JobStore, StoredQueue } from '@trunkline/bus/engine';
+import type { Timer } from '@trunkline/kernel';
+import type { ChannelConfig } from '../channels.js';
+import type { RedisContext } from '../context.js';
+import type { JobPartition } from './job-partition.js';
+import { QueuePartitions } from './queue-partitions.js';
+import { CONFIGURE, DISOWN } from './scripts.js';
+import { RedisStoredQueue } from './stored-queue.js';
+import { jobTiming } from './timing.js';
+
+/** The job store of a running engine. See docs/internals/job-store-redis.md. */
+export class RedisJobStore implements JobStore {
+  readonly #queues = new Map<string, RedisStoredQueue>();
+  #timer: Timer | undefined;
+  #isClosed = false;
+
+  constructor(private readonly context: RedisContext) {
+    const { reads, writes, notifications } = context;
+    notifications.onReconnect(() => this.#check());
+    for (const { client } of [reads, writes]) {
+      client.on('close', () => this.#check()); // Waiting claims must report the outage.
+      client.on('ready', () => {
+        for (const queue of this.#queues.values()) queue.restore();
+        this.#check();
+      });
+    }
+  }
+
+  async open(spec: ChannelSpec): Promise<StoredQueue | undefined> {
+    return await this.#ownedQueue(spec.channel, await this.context.channels.ensureStored(spec));
+  }
+
+  async find(channel: string): Promise<StoredQueue | undefined> {
+    return await this.#ownedQueue(channel, await this.context.channels.lookup(channel));
+  }
+
+  async disown(channel: string): Promise<boolean> {
+    const { channels, reads } = this.context;
+    const config = await channels.lookup(channel);
+    if (config?.isStored !== true) return true;
+    const partitions = this.#queueOf(channel, config).partitions.all;
+    const canDisown = await Promise.all(partitions.map((partition) => disownPartition(partition, 'check')));
+    if (canDisown.includes(false)) return false;
+    for (const [index, partition] of partitions.entries()) {
+      if (await disownPartition(partition, 'apply')) continue;
+      // A worker was faster. Without their state, the earlier partitions are indexed again.
+      for (const { jobKeys } of partitions.slice(0, index)) await reads.command('del', [jobKeys.state]);
+      return false;
+    }
+    await channels.disown(channel);
+    return true;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    await Promise.all([...this.#queues.values()].map((queue) => queue.close()));
+  }
+
+  /** The partitions decide, because the channel's settings are in another hash slot and may be out of date. */
+  async #ownedQueue(channel: string, config: ChannelConfig | undefined): Promise<StoredQueue | undefined> {
+    if (config?.isStored !== true) return undefined;
+    const queue = this.#queueOf(channel, config);
+    const replies = await Promise.all(queue.partitions.all.map((partition) => partition.requestIfOwned(CONFIGURE, [])));
+    return replies.includes(undefined) ? undefined : queue;
+  }
+
+  #queueOf(channel: string, config: ChannelConfig): RedisStoredQueue {
+    let queue = this.#queues.get(channel);
+    if (queue === undefined) {
+      queue = new RedisStoredQueue(new QueuePartitions(this.context, channel, config));
+      this.#queues.set(channel, queue);
+    }
+    if (this.#timer === undefined) this.#scheduleCheck();
+    return queue;
+  }
+
+  #scheduleCheck(): void {
+    if (this.#isClosed) return;
+    const { settings } = this.context;
+    this.#timer = settings.clock.after(jobTiming(settings).checkMs, () => {
+      this.#check();
+      this.#scheduleCheck();
+    });
+  }
+
+  #check(): void {
+    if (!this.#isClosed) for (const queue of this.#queues.values()) queue.check();
+  }
+}
+
+async function disownPartition(partition: JobPartition, step: 'check' | 'apply'): Promise<boolean> {
+  return (await partition.requestIfOwned(DISOWN, [step === 'check' ? 1 : 0]))?.integer() !== 0;
+}

@@ -1,0 +1,205 @@
+import { randomBytes } from 'node:crypto';
+import {
+  type ClaimedJob,
+  type JobWorker,
+  type JobWorkerOptions,
+  type LeaseReference,
+  TrunklineError,
+} from '@trunkline/bus/engine';
+import { JOB_LIMITS, type JobDemand, type JobSettlement } from '@trunkline/jobs';
+import { ValueReader } from '../value-reader.js';
+import { demandArguments, integerOf, settlementArguments } from './arguments.js';
+import { type JobPartition, stepsOf } from './job-partition.js';
+import type { MonitoredWorker, QueueMonitor } from './queue-monitor.js';
+import type { QueuePartitions } from './queue-partitions.js';
+import { readClaimedJobs, readList } from './replies.js';
+import { ADOPT, CLAIM, CONFIGURE, LEAVE, PROGRESS, RENEW, SETTLE, UNDO_CLAIM } from './scripts.js';
+import { jobTiming } from './timing.js';
+
+const DEFAULT_KINDS = [''];
+
+/** A claim that Redis may have granted, although its response never arrived. */
+interface LostClaim {
+  readonly partition: JobPartition;
+  readonly number: number;
+}
+
+/** A worker of a queue of the store. */
+export class RedisJobWorker implements JobWorker, MonitoredWorker {
+  /** Also its pub/sub channel. The subscription shows that its process is alive. */
+  readonly name: string;
+  readonly leaseMs: number;
+  readonly #graceMs: number;
+  #claims = 0;
+  #lostClaim: LostClaim | undefined;
+  /** The kinds of the latest claim. */
+  #kinds: readonly string[] = [];
+  /** Jobs may have become ready since the latest claim was sent. */
+  #isWoken = false;
+  #endWait: (() => void) | undefined;
+  #unlisten: (() => void) | undefined;
+  #closing: Promise<void> | undefined;
+
+  constructor(
+    private readonly queue: QueuePartitions,
+    private readonly monitor: QueueMonitor,
+    private readonly options: JobWorkerOptions,
+    private readonly onClosed: () => void,
+  ) {
+    const { keys, settings } = queue.context;
+    this.name = keys.worker(randomBytes(9).toString('base64url'));
+    ({ leaseMs: this.leaseMs, graceMs: this.#graceMs } = jobTiming(settings));
+  }
+
+  /** Call `close` if it rejects. */
+  async start(): Promise<void> {
+    const { notifications } = this.queue.context;
+    this.#unlisten = await notifications.listen(this.name, (message) => message && this.#reportRevoked(message));
+    this.#requireOpen();
+    await Promise.all([this.configure(), this.monitor.add(this)]);
+  }
+
+  /** Stores the worker's retention. */
+  async configure(): Promise<void> {
+    const { retention } = this.options;
+    if (retention === undefined) return;
+    const args = [integerOf(retention.keepFinishedMs), integerOf(retention.keepFinishedCount)];
+    await Promise.all(this.queue.all.map((partition) => partition.request(CONFIGURE, args)));
+  }
+
+  wake(kinds?: readonly string[]): void {
+    if (kinds !== undefined && !kinds.some((kind) => this.#kinds.includes(kind))) return;
+    this.#isWoken = true;
+    this.#endWait?.();
+  }
+
+  async claim(demand: JobDemand, signal: AbortSignal): Promise<{ jobs: readonly ClaimedJob[]; sinceMs: number }> {
+    this.#requireOpen();
+    this.#kinds = demand.kinds ?? DEFAULT_KINDS;
+    if (this.#kinds.length > JOB_LIMITS.claimKindsMax) {
+      const detail = `a worker can claim at most ${JOB_LIMITS.claimKindsMax} kinds of jobs, got ${this.#kinds.length}`;
+      throw new TrunklineError('ENGINE_REFUSED', `queue ${this.queue.channel}: ${detail}`);
+    }
+    for (;;) {
+      if (this.#lostClaim !== undefined) await this.undoLostClaim();
+      this.#isWoken = false;
+      const sinceMs = this.queue.context.settings.clock.monotonicMs();
+      const jobs = await this.#claimFromAny(demand);
+      if (jobs.length === 0) await this.#waitForWake(signal);
+      if (jobs.length > 0 || signal.aborted) return { jobs, sinceMs };
+      this.#requireOpen();
+    }
+  }
+
+  async undoLostClaim(): Promise<void> {
+    const lost = this.#lostClaim;
+    if (lost === undefined) return;
+    await lost.partition.request(UNDO_CLAIM, [this.name, lost.number]);
+    if (this.#lostClaim === lost) this.#lostClaim = undefined;
+  }
+
+  async settle(settlements: readonly (JobSettlement & LeaseReference)[]): Promise<void> {
+    await this.#inSteps(settlements, async (partition, step) => {
+      await partition.requestDurably(SETTLE, settlementArguments(step));
+      this.queue.freed(partition, step.length);
+    });
+  }
+
+  async renew(leases: readonly LeaseReference[]): Promise<{ lost: LeaseReference[]; revoked: LeaseReference[] }> {
+    const lost: LeaseReference[] = [];
+    const revoked: LeaseReference[] = [];
+    await this.#inSteps(leases, async (partition, step) => {
+      const tokens = step.map(({ token }) => integerOf(token));
+      const reader = await partition.request(RENEW, [this.leaseMs, this.#graceMs, ...tokens]);
+      const readLease = (): LeaseReference => ({ partition: step[0]!.partition, token: reader.integer() });
+      reader.count();
+      lost.push(...readList(reader, readLease));
+      revoked.push(...readList(reader, readLease));
+    });
+    return { lost, revoked };
+  }
+
+  async progress({ partition, token }: LeaseReference, progress: string): Promise<void> {
+    if (progress.length > JOB_LIMITS.progressLengthMax) return;
+    await this.#partition(partition).request(PROGRESS, [integerOf(token), progress]);
+  }
+
+  async adopt({ partition, token }: LeaseReference, id: string): Promise<boolean> {
+    if (id === '' || Buffer.byteLength(id) > JOB_LIMITS.idBytesMax) return false;
+    return (await this.#partition(partition).requestDurably(ADOPT, [integerOf(token), id])).integer() === 1;
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  /** Tries the partitions in rotation, so that none starves. */
+  async #claimFromAny(demand: JobDemand): Promise<readonly ClaimedJob[]> {
+    const partitions = this.queue.all;
+    for (let left = partitions.length; left > 0; left--) {
+      const number = ++this.#claims;
+      const index = number % partitions.length;
+      const partition = partitions[index]!;
+      const args = [this.name, number, this.leaseMs, this.#graceMs, ...demandArguments(demand)];
+      try {
+        const jobs = readClaimedJobs(await partition.request(CLAIM, args), this.queue.channel, index);
+        if (jobs.length > 0) return jobs;
+      } catch (reason) {
+        this.#lostClaim = { partition, number };
+        throw reason;
+      }
+    }
+    return [];
+  }
+
+  async #waitForWake(signal: AbortSignal): Promise<void> {
+    if (this.#isWoken || signal.aborted) return;
+    let endWait = (): void => {};
+    await new Promise<void>((resolve) => {
+      this.#endWait = endWait = resolve;
+      signal.addEventListener('abort', endWait);
+    });
+    signal.removeEventListener('abort', endWait);
+  }
+
+  async #inSteps<T extends LeaseReference>(
+    leases: readonly T[],
+    run: (partition: JobPartition, step: readonly T[]) => Promise<void>,
+  ): Promise<void> {
+    for (const index of new Set(leases.map(({ partition }) => partition))) {
+      const partition = this.#partition(index);
+      for (const step of stepsOf(leases.filter((lease) => lease.partition === index))) await run(partition, step);
+    }
+  }
+
+  #partition(index: number): JobPartition {
+    const partition = this.queue.all[index];
+    if (partition !== undefined) return partition;
+    throw new TrunklineError('ENGINE_REFUSED', `queue ${this.queue.channel} has no partition ${index}`);
+  }
+
+  #reportRevoked(message: Buffer): void {
+    const reader = new ValueReader(message);
+    reader.count();
+    const log = reader.text();
+    const partition = this.queue.all.findIndex(({ keys }) => keys.log === log);
+    for (const token of readList(reader, () => reader.integer())) this.options.onRevoked(partition, token);
+  }
+
+  #requireOpen(): void {
+    if (this.#closing === undefined) return;
+    this.#unlisten?.();
+    throw new TrunklineError('CLOSED', `the worker of queue ${this.queue.channel} is closed`);
+  }
+
+  /** Never rejects: the membership and the leases also expire by themselves. */
+  async #close(): Promise<void> {
+    this.monitor.remove(this);
+    this.#unlisten?.();
+    this.wake();
+    await this.undoLostClaim().catch(() => {});
+    await Promise.allSettled(this.queue.all.map((partition) => partition.request(LEAVE, [this.name])));
+    this.onClosed();
+  }
+}

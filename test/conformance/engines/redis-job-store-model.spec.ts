@@ -1,0 +1,203 @@
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import type { StoredJob } from '@trunkline/bus/engine';
+import { redis } from '@trunkline/engine-redis';
+import { JOB_HEADER, JOB_STATES, JobMachine, type MachineJob, jobOptionsOf } from '@trunkline/jobs';
+import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { SeededRandom } from '@trunkline/platform';
+import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+
+// Runs the same random operations on the Redis scripts and on JobMachine, and compares every result.
+// SEEDS sets the number of runs, and SEED the first one.
+
+const FIRST_SEED = Number(process.env['SEED'] ?? 1);
+const SEEDS = Array.from({ length: Number(process.env['SEEDS'] ?? 8) }, (_, index) => FIRST_SEED + index);
+const STEPS = 600;
+const LEASE_MS = 60_000;
+const IDS = ['a', 'a\0', 'ab', 'b:c', '{tag}', 'é', '日本', '😀', '1e+8', '100000000', ' ', '(n', 'x'.repeat(1_024)];
+const KINDS = ['', 'mail', 'mail\0', '{é}', 'k'.repeat(256)];
+const KEYS = ['', 'ada', 'bob', '{x}', `${'long'.repeat(20)}1`, `${'long'.repeat(20)}2`];
+const ABORTED = AbortSignal.abort();
+
+type AnyJob = StoredJob | MachineJob;
+
+async function compareRun(server: RedisServer, seed: number, cleanups: (() => Promise<void>)[]) {
+  const random = new SeededRandom(seed);
+  const below = (bound: number) => random.below(Math.max(1, bound));
+  const chance = (share: number) => random.chance(100 * share);
+  const oneOf = <T>(values: readonly T[]): T => values[below(values.length)]!;
+  const anyId = () => (chance(0.5) ? oneOf(IDS) : `id-${below(30)}`);
+  const shares = { id: oneOf([0.3, 0.9]), key: oneOf([0, 0.5, 0.9]), kind: oneOf([0, 0.5]), priority: oneOf([0, 0.7]) };
+
+  let timeMs = 1_800_000_000_000;
+  const now = () => ({ wallMs: timeMs, monotonicMs: timeMs });
+  const engine = redis({ url: server.url, jobStore: true, jobTimeMs: () => timeMs, leaseMs: LEASE_MS });
+  cleanups.push(() => engine.close());
+  await engine.start();
+  const channel = `model-${seed}`;
+  const queue = (await engine.capabilities.jobs!.open({ channel, isWork: true }))!;
+  const revoked = { store: [] as number[], model: [] as number[] };
+  const machine = new JobMachine({ listener: { revoked: (_, token) => revoked.model.push(token) } });
+  const retention = { keepFinishedMs: oneOf([5_000, 1e9]), keepFinishedCount: oneOf([0, 3, 1_000]) };
+  machine.setRetention(retention);
+  const worker = await queue.join({ retention, onRevoked: (_, token) => revoked.store.push(token) });
+
+  const values: string[] = [];
+  const tokens: number[] = [];
+  const lease = () => ({ partition: 0, token: (chance(0.9) && oneOf(tokens.slice(-8))) || 7 });
+  const error = () => ({ code: oneOf(['REJECTED', 'C'.repeat(99)]), text: oneOf(['', 'née {x}', 'é'.repeat(600)]) });
+  const text = (bytes: unknown) => (bytes instanceof Uint8Array ? fromUtf8(bytes) : undefined);
+  const info = (job: AnyJob) => ({ ...job, payload: undefined, record: undefined, result: text(job.result) });
+  const listed = (page: { jobs: readonly AnyJob[] }) => ({
+    ...page,
+    jobs: page.jobs.map((job) => ({ ...info(job), result: undefined })),
+  });
+
+  const message = () => {
+    const headers = new Map<string, Uint8Array>();
+    const set = (name: string, share: number, value: unknown) =>
+      chance(share) && headers.set(name, utf8(String(value)));
+    set(JOB_HEADER.id, shares.id, chance(0.03) ? oneOf(['', 'y'.repeat(1_025)]) : anyId());
+    set(JOB_HEADER.ifExists, 0.3, oneOf(['replace', 'replace', 'other']));
+    set(JOB_HEADER.redrives, 0.05, '');
+    set(JOB_HEADER.dueAt, 0.25, chance(0.1) ? oneOf(['1e3', '-5', '9'.repeat(16)]) : timeMs + 1_000 * (below(9) - 2));
+    set(JOB_HEADER.priority, shares.priority, oneOf([1, 1, 2, 5, 16, 17, 0, '0x2']));
+    set(JOB_HEADER.kind, shares.kind, oneOf([...KINDS, 'k'.repeat(257)]));
+    const value = utf8(`${values.length} ${'v'.repeat(below(20))}`);
+    values.push(fromUtf8(value));
+    return { channel, value, headers, ...(chance(shares.key) && { key: utf8(oneOf(KEYS)) }) };
+  };
+  const settlement = () =>
+    oneOf([
+      { kind: 'complete' },
+      { kind: 'complete', result: utf8(oneOf(['', 'résultat'])) },
+      { kind: 'fail', error: error() },
+      { kind: 'retry', delayMs: 1_000 * below(4), attempt: 1 + below(5) },
+      { kind: 'retry', delayMs: below(2_000), attempt: 2, failures: { count: 1, firstMs: timeMs }, error: error() },
+      { kind: 'release', hasStarted: chance(0.5) },
+      { kind: 'expire' },
+    ] as const);
+
+  /** Each returns the store's result and the model's. */
+  const operations: Record<string, () => Promise<readonly [unknown, unknown]>> = {
+    async publish() {
+      const messages = Array.from({ length: 1 + below(chance(0.1) ? 60 : 4) }, message);
+      await engine.publish(messages);
+      for (const { key = null, value, headers } of messages) {
+        const bytes = value.length + (key?.length ?? 0);
+        machine.add({ ...jobOptionsOf(headers), offset: machine.nextOffset, bytes, timestampMs: timeMs, key }, now());
+      }
+      return [undefined, undefined];
+    },
+    async claim() {
+      const demand = {
+        count: below(chance(0.1) ? 60 : 6),
+        bytes: oneOf([30, 1e6, 1e6]),
+        runMax: oneOf([1, 3, 100]),
+        kinds: chance(0.3) ? undefined : KINDS.filter(() => chance(0.7)),
+        ignoresKeys: chance(0.1),
+      };
+      const { jobs } = await worker.claim(demand, ABORTED);
+      tokens.push(...jobs.map(({ token }) => token));
+      const leases = machine.claim({ ...demand, worker: 'w', number: 0, leaseMs: LEASE_MS }, now());
+      return [
+        jobs.map(({ record, ...job }) => ({ ...job, offset: record.offset, value: text(record.value) })),
+        leases.map(({ payload, bytes: _bytes, ...job }) => ({ ...job, value: values[payload] })),
+      ];
+    },
+    async settle() {
+      const leases = chance(0.3) ? tokens.splice(0).map((token) => ({ partition: 0, token })) : [lease(), lease()];
+      const settlements = leases.map((each) => ({ ...each, ...settlement() }));
+      await worker.settle(settlements);
+      for (const each of settlements) machine.settle(each, now());
+      return [undefined, undefined];
+    },
+    async renew() {
+      const leases = [lease(), lease(), lease()];
+      const tokensOf = (some: readonly { token: number }[]) => some.map(({ token }) => token);
+      const renewal = await worker.renew(leases);
+      return [
+        { lost: tokensOf(renewal.lost), revoked: tokensOf(renewal.revoked) },
+        machine.renew(tokensOf(leases), now()),
+      ];
+    },
+    async progress() {
+      const [held, json] = [lease(), JSON.stringify('é'.repeat(oneOf([3, 1_022, 1_023])))];
+      return [await worker.progress(held, json), machine.progress(held.token, json)];
+    },
+    async adopt() {
+      const [held, id] = [lease(), anyId()];
+      return [await worker.adopt(held, id), machine.adopt(held.token, id)];
+    },
+    async change() {
+      const [id, change] = [anyId(), oneOf(['cancel', 'runNow', 'retry'] as const)];
+      return [await queue.change(id, change), machine.change(id, change, now())];
+    },
+    async purge() {
+      const includesDelayed = chance(0.5);
+      return [await queue.purge({ includesDelayed }), machine.purge(includesDelayed, now())];
+    },
+    async lookup() {
+      const id = anyId();
+      const [job, expected] = [await queue.lookup(id, { withRecord: true }), machine.lookup(id)];
+      return [
+        job && { ...info(job), value: text(job.record?.value) },
+        expected && { ...info(expected), value: values[expected.payload ?? -1] },
+      ];
+    },
+    async record() {
+      const offset = below(values.length + 1);
+      return [text((await queue.record(offset))?.value), values[machine.at(offset)?.payload ?? -1]];
+    },
+    async list() {
+      const order = oneOf(['id', 'oldest', 'newest'] as const);
+      const query = {
+        order,
+        limit: oneOf([1, 5, 1_000]),
+        state: chance(0.5) ? oneOf(JOB_STATES) : undefined,
+        kind: chance(0.2) ? oneOf(KINDS) : undefined,
+        after: chance(0.5) ? undefined : order === 'id' ? anyId() : below(values.length),
+      };
+      return [listed(await queue.list(query)), listed(machine.list(query))];
+    },
+    async time() {
+      timeMs += chance(0.1) ? LEASE_MS - oneOf([0, 1, 1_000]) : oneOf([1, 500, 1_000, 3_000]);
+      return await operations['stats']!();
+    },
+    async stats() {
+      machine.advance(now());
+      const { counts, oldestWaitingMs } = await queue.stats();
+      return [{ counts, oldestWaitingMs }, machine.stats(now())];
+    },
+  };
+  const weights = { publish: 8, claim: 10, settle: 10, change: 5, lookup: 4, list: 4, time: 4, stats: 2, renew: 2 };
+  const names = Object.keys(operations).flatMap((name) => Array<string>(Reflect.get(weights, name) ?? 1).fill(name));
+  for (let step = 0; step < STEPS; step++) {
+    const name = oneOf(names);
+    const [result, expected] = await operations[name]!();
+    expect({ step, name, result }).toEqual({ step, name, result: expected });
+    // A retry without a delay is due immediately, and the store's own timer may notice that at any moment.
+    if (name === 'settle') expect(await operations['stats']!().then(([stats]) => stats)).toEqual(machine.stats(now()));
+  }
+
+  // Once every job has ended and is forgotten, nothing of it may be left in Redis.
+  timeMs += LEASE_MS;
+  await queue.purge({ includesDelayed: true });
+  timeMs += retention.keepFinishedMs;
+  await queue.stats();
+  await worker.close();
+  const left = (command: string, key: string) => Number(server.cli(command, `tl:{${channel}/0}:jobs:${key}`));
+  expect({ records: left('hlen', 'records'), index: left('zcard', 'index') }).toEqual({ records: 0, index: 1 });
+  expect(revoked.store).toEqual(revoked.model);
+}
+
+describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
+  let server: RedisServer;
+  const cleanups: (() => Promise<void>)[] = [];
+  beforeAll(async () => void (server = await startRedis('--appendonly', 'no')));
+  afterAll(async () => {
+    await Promise.all(cleanups.map((cleanup) => cleanup()));
+    await server.close();
+  });
+
+  it.each(SEEDS)('behaves like JobMachine with seed %d', (seed) => compareRun(server, seed, cleanups));
+});
