@@ -9,7 +9,7 @@ import { delayLogSpec, forwarderSubscription } from './delay-log.js';
 /** Short-lived workers exit before the first check, and never join. */
 const FIRST_CHECK_MS = 1_000;
 /** How often a process checks whether the log exists. */
-const POLL_MS = 3_000;
+export const POLL_MS = 3_000;
 /** The delay before the next attempt after the engine rejected one. */
 const REJECTED_MS = 30_000;
 const OPTIONS = { concurrency: 1_000, from: 'earliest' } as const;
@@ -20,8 +20,6 @@ export interface DelayDependencies extends ForwarderDependencies, Pick<BusContex
 
 /** The membership of this process in the group that forwards one delay log. It joins once the log exists. */
 export class DelaySubscription {
-  /** Whether a worker of this process depends on the log. A sender only helps, so its failure to join is just logged. */
-  isRequired = false;
   readonly #forwarder: DelayForwarder;
   #subscription: Subscription | undefined;
   #isChecking = false;
@@ -42,7 +40,7 @@ export class DelaySubscription {
 
   /** Why this process cannot forward the log's messages; undefined if it can, or if there is no log. */
   get failure(): string | undefined {
-    if (this.#subscription === undefined) return this.isRequired ? this.#joinFailure : undefined;
+    if (this.#subscription === undefined) return this.#joinFailure;
     const { state, reason, assigned } = this.#subscription.status();
     return state === 'failed' ? `${this.log}: ${reason}` : this.#forwarder.failure(assigned);
   }
@@ -124,9 +122,7 @@ export class DelaySubscription {
       // A full group has enough members without this process.
       if (this.#isClosed || error.message.includes('GROUP_MAX_SIZE_REACHED')) return REJECTED_MS;
       const failure = `cannot join ${group} to forward delayed jobs: ${error.message}`;
-      // A sender's minimal ACLs leave forwarding to the workers.
-      const isExpected = !this.isRequired && error.message.includes('AUTHORIZATION_FAILED');
-      if (this.#joinFailure === undefined) logger[isExpected ? 'debug' : 'warn'](failure);
+      if (this.#joinFailure === undefined) logger.warn(failure);
       this.#joinFailure = failure;
       return error.retriable ? POLL_MS : REJECTED_MS;
     }

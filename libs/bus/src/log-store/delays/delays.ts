@@ -1,20 +1,23 @@
 import { utf8 } from '@trunkline/kernel';
+import { WORKERS } from '../../core/contract.js';
 import type { OutgoingMessage, SubscriptionStatus } from '../../core/engine.js';
 import { TrunklineError } from '../../core/error.js';
 import { HEADER } from '../../core/headers.js';
 import { delayLogOf, delayLogSpec, inNextTier } from './delay-log.js';
 import { type DelayDependencies, DelaySubscription } from './delay-subscription.js';
 import { slackOf } from './delay-tiers.js';
+import { StandInForwarder } from './stand-in-forwarder.js';
 
 /**
  * Messages that are due later. On an engine without native delays they wait in a delay log, so they need no memory and
- * outlive their sender. Each queue has its own log, which its workers and senders forward.
+ * outlive their sender. Each queue has its own log, which its workers forward.
  *
  * Delivery is at least once: a process that crashes between forwarding and acknowledging a message causes a duplicate with
  * the same `ce_id`.
  */
 export class Delays {
   readonly #subscriptions = new Map<string, DelaySubscription>();
+  readonly #standIns = new Map<string, StandInForwarder>();
   /** By channel, the log that its delayed messages are written to. */
   readonly #logs = new Map<string, Promise<string>>();
   #isClosed = false;
@@ -33,7 +36,9 @@ export class Delays {
     // Duplicates must meet in one partition, delayed or not. A worker moves the first one to the delay log.
     if (message.dedupe !== undefined) return await batcher.send({ ...message, headers });
     const log = await this.#logFor(message.channel);
-    this.#subscriptionOf(log)?.joinNow();
+    const subscription = this.#subscriptions.get(log);
+    if (subscription === undefined) this.#watchForwarders(message.channel, log);
+    else subscription.joinNow();
     const slackMs = slackOf(delayMs);
     headers.set(HEADER.delaySlack, utf8(String(Math.floor(slackMs))));
     await batcher.send(inNextTier(log, { ...message, headers }, { nowMs: clock.nowMs(), dueAtMs, slackMs }));
@@ -42,10 +47,9 @@ export class Delays {
   /** Forwards the delayed messages of these channels and of the shared log, regardless of their sender. */
   forward(channels: readonly string[]): void {
     const { engine, shared } = this.deps;
-    if (engine.capabilities.nativeDelay) return;
+    if (engine.capabilities.nativeDelay || this.#isClosed) return;
     for (const log of [...channels.map((channel) => this.logOf(channel)), shared.delays]) {
-      const subscription = this.#subscriptionOf(log);
-      if (subscription !== undefined) subscription.isRequired = true;
+      if (!this.#subscriptions.has(log)) this.#subscriptions.set(log, new DelaySubscription(this.deps, log));
     }
   }
 
@@ -64,13 +68,17 @@ export class Delays {
 
   async close(deadlineMs: number): Promise<void> {
     this.#isClosed = true;
-    await Promise.all([...this.#subscriptions.values()].map((subscription) => subscription.close(deadlineMs)));
+    const forwarders = [...this.#subscriptions.values(), ...this.#standIns.values()];
+    await Promise.all(forwarders.map((forwarder) => forwarder.close(deadlineMs)));
   }
 
-  #subscriptionOf(log: string): DelaySubscription | undefined {
-    if (this.#isClosed) return undefined;
-    if (!this.#subscriptions.has(log)) this.#subscriptions.set(log, new DelaySubscription(this.deps, log));
-    return this.#subscriptions.get(log);
+  /** The shared log needs no stand-in, because the workers of every release forward it. */
+  #watchForwarders(channel: string, log: string): void {
+    const { engine, channels, shared } = this.deps;
+    const { members } = engine.capabilities;
+    if (this.#standIns.has(log) || this.#isClosed || log === shared.delays || members === undefined) return;
+    const queue = channels.contractOf(channel) === undefined ? channel.replace(/\.high$/, '') : channel;
+    this.#standIns.set(log, new StandInForwarder(this.deps, members, log, { channel, group: `${queue}.${WORKERS}` }));
   }
 
   #logFor(channel: string): Promise<string> {

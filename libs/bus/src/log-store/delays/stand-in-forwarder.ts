@@ -1,0 +1,66 @@
+import type { Timer } from '@trunkline/kernel';
+import type { GroupMembers } from '../../core/engine.js';
+import { TrunklineError } from '../../core/error.js';
+import { forwarderSubscription } from './delay-log.js';
+import { type DelayDependencies, DelaySubscription, POLL_MS } from './delay-subscription.js';
+
+/** A current worker joins within one poll of the log's creation, so this many checks in a row rule that out. */
+const UNATTENDED_CHECKS = 3;
+
+/**
+ * Lets a sender forward a queue's delay log while the queue has only workers of the first release, which do not know
+ * that log. In every other case the sender joins no group, so it cannot delay other jobs by freezing or crashing.
+ */
+export class StandInForwarder {
+  #subscription: DelaySubscription | undefined;
+  #unattendedChecks = 0;
+  #timer: Timer | undefined;
+  #isClosed = false;
+
+  constructor(
+    private readonly deps: DelayDependencies,
+    private readonly members: GroupMembers,
+    private readonly log: string,
+    private readonly workers: { readonly channel: string; readonly group: string },
+  ) {
+    this.#checkAfter(0);
+  }
+
+  async close(deadlineMs: number): Promise<void> {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    await this.#subscription?.close(deadlineMs);
+  }
+
+  #checkAfter(delayMs: number): void {
+    if (this.#isClosed) return;
+    this.#timer = this.deps.clock.after(delayMs, () => {
+      this.#check().then(
+        () => this.#checkAfter(POLL_MS),
+        (reason: unknown) => {
+          // A sender needs no rights on the groups. Without them it never stands in.
+          const mayRecover = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').retriable;
+          if (mayRecover || this.#subscription !== undefined) this.#checkAfter(POLL_MS);
+        },
+      );
+    });
+  }
+
+  async #check(): Promise<void> {
+    const { log, members, workers } = this;
+    const forwarders = await members.count(log, forwarderSubscription(log).mode.group);
+    const subscription = this.#subscription;
+    if (subscription !== undefined) {
+      if (forwarders <= 1) return;
+      this.#subscription = undefined;
+      return await subscription.close(POLL_MS);
+    }
+    const isUnattended = forwarders === 0 && (await members.count(workers.channel, workers.group)) > 0;
+    this.#unattendedChecks = isUnattended ? this.#unattendedChecks + 1 : 0;
+    if (this.#unattendedChecks < UNATTENDED_CHECKS || this.#isClosed) return;
+    this.#unattendedChecks = 0;
+    this.deps.logger.warn(`no worker of ${workers.channel} forwards ${log}, so this sender does; upgrade the workers`);
+    this.#subscription = new DelaySubscription(this.deps, log);
+    this.#subscription.joinNow();
+  }
+}
