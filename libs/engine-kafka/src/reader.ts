@@ -25,6 +25,11 @@ const FETCH_GRACE_MS = 3_000;
 /** The retry interval for a partition that cannot be read. */
 const RETRY_MS = 500;
 
+/** A history read of at most this many offsets is a lookup. It fetches this much for each, and at least one batch. */
+const LOOKUP_OFFSETS_MAX = 256;
+const LOOKUP_BYTES_PER_OFFSET = 4_096;
+const LOOKUP_CONNECTION = 'lookups';
+
 /** Where to resume when the position is past the end of the log. */
 export type ResetPolicy = 'start' | 'end';
 
@@ -65,22 +70,27 @@ export class PartitionReader {
     private readonly reset: ResetPolicy,
     private readonly rewound: Rewound,
     private readonly history?: HistoryWatch,
+    offsetCount = Infinity,
   ) {
     const sink: FetchSink = {
       records: (fetched) => this.#onRecords(fetched),
       failed: (topic, partition, error) => this.#failed(nameOfPartition({ topic, partition }), error),
     };
+    // A lookup reads records that exist, so the broker never holds its fetch, and lookups can share a connection.
+    const isLookup = offsetCount <= LOOKUP_OFFSETS_MAX;
     // The reader handles resets itself: it skips deleted messages, but never messages that still exist.
     this.#fetcher = new Fetcher(
       cluster,
       {
-        maxWaitMs: settings.fetchWaitMs,
         reset: 'none',
         requestTimeoutMs: FETCH_GRACE_MS,
         isolationLevel: 'read_committed',
-        push: settings.push,
+        ...(isLookup
+          ? { maxWaitMs: 0, partitionMaxBytes: Math.max(1, offsetCount) * LOOKUP_BYTES_PER_OFFSET }
+          : { maxWaitMs: settings.fetchWaitMs, push: settings.push }),
       },
       sink,
+      isLookup ? LOOKUP_CONNECTION : undefined,
     );
   }
 

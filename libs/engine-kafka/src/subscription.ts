@@ -98,6 +98,7 @@ export class KafkaSubscription implements Subscription {
       reset,
       (partition, isRecreated) => this.#member?.rewound(partition, isRecreated),
       history,
+      mode.kind === 'history' ? offsetCount(mode) : Infinity,
     );
     if (crashTracker !== undefined) shared.exclusiveRun.add(this.#dispatcher);
   }
@@ -323,6 +324,13 @@ export class KafkaSubscription implements Subscription {
       this.#end();
     }
   }
+}
+
+/** The most offsets that a history read covers in a partition. */
+function offsetCount({ since, until }: HistoryMode): number {
+  if (since === undefined || until === undefined || !('offset' in since && 'offset' in until)) return Infinity;
+  const count = Math.ceil(until.offset - since.offset);
+  return Number.isNaN(count) ? Infinity : count;
 }
 
 /** Lists all partitions of the topics, or only the given partition of each. */

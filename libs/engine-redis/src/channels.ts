@@ -19,7 +19,9 @@ export interface ChannelConfig {
   readonly isEphemeral: boolean;
   /** The source of a table: only superseded messages and old tombstones are removed. */
   readonly isCompact: boolean;
-  /** Dead letters, and pause and resume commands: a queue cannot drain without them, so a full Redis accepts them. */
+  /** The state of a tracked queue. Its readers reload a snapshot after a gap, so they need no old tombstones. */
+  readonly isJobState?: boolean;
+  /** Dead letters, job state and pause commands: a queue cannot drain without them, so a full Redis accepts them. */
   readonly isEssential: boolean;
 }
 
@@ -150,6 +152,7 @@ export class Channels {
   #cache(channel: string, reply: unknown): ChannelConfig {
     const [partitions, retentionMs, brief, work, store] = reply as readonly string[];
     this.#grow(channel, Number(partitions));
+    const isJobState = /\.tl-(jobs|snapshots)$/.test(channel);
     const config = {
       partitions: Math.max(Number(partitions), this.#known.get(channel)?.partitions ?? 0),
       retentionMs: Number(retentionMs),
@@ -158,7 +161,8 @@ export class Channels {
       isStored: store === '1',
       isCompact: Number(retentionMs) === FOREVER_MS,
       isTelemetry: /trunkline\.(announcements|journal)$/.test(channel),
-      isEssential: channel.endsWith('.dead') || channel.endsWith('trunkline.pauses'),
+      isJobState,
+      isEssential: isJobState || channel.endsWith('.dead') || channel.endsWith('trunkline.pauses'),
     };
     if (this.#known.size >= MAX_CACHED_CHANNELS) this.#known.clear();
     this.#known.set(channel, config);

@@ -1,5 +1,6 @@
 import { TrunklineError } from '@trunkline/bus/engine';
 import type { Logger, Timer } from '@trunkline/kernel';
+import type { ChannelConfig } from './channels.js';
 import type { Connection } from './connection/connection.js';
 import type { PartitionKeys } from './keys.js';
 import type { RedisSettings } from './options.js';
@@ -8,12 +9,15 @@ import { workerScript } from './script.js';
 /** How long a consumer group that has not read a message can keep it from being compacted. */
 const GROUP_GRACE_MS = 3_600_000;
 
+/** A tombstone expires in the step that applies it. */
+const NO_RETENTION_MS = -1;
+
 /**
  * One step of compaction: it indexes the entries after the last step's, and deletes those that they supersede. A step
  * reads at most 500 entries or about 1 MiB, and removes at most 100 expired tombstones.
  *
- * Keys: log, end, latest, tombstones. Arguments: compaction lag ms, group grace ms, tombstone retention ms. Returns the
- * ms until the next step has work: 0 for now, -1 if that depends on a write or a group.
+ * Keys: log, end, latest, tombstones. Arguments: compaction lag ms, group grace ms, tombstone retention ms, `1` to
+ * keep the last entry even if it is an expired tombstone. Returns the ms until the next step has work: 0 for now, -1 if that depends on a write or a group.
  *
  * The hash `latest` holds `cursor`, the ID of the last indexed entry, and for each key `k<key>`, the ID of its latest
  * entry. One hash holds both, so they cannot be lost separately.
@@ -58,11 +62,14 @@ end
 if count > 0 then redis.call('HSET', latest, 'cursor', cursor) end
 -- Retention counts from the step that deleted the key's values, so a reader that saw one has that long to see its end.
 local expired = redis.call('ZRANGEBYSCORE', tombstones, '-inf', '(' .. text(now - ARGV[3]), 'LIMIT', 0, 100)
+local kept = ARGV[4] == '1' and text(end_of(KEYS[2]))
 for _, key in ipairs(expired) do
   local id = redis.call('HGET', latest, 'k' .. key)
-  if id then redis.call('XDEL', log, id) end
-  redis.call('HDEL', latest, 'k' .. key)
-  redis.call('ZREM', tombstones, key)
+  if not id or text(seq_of(id)) ~= kept then
+    if id then redis.call('XDEL', log, id) end
+    redis.call('HDEL', latest, 'k' .. key)
+    redis.call('ZREM', tombstones, key)
+  end
 end
 return #expired == 100 and 0 or wait`);
 
@@ -86,16 +93,16 @@ export class Compactor {
   ) {}
 
   /** Compacts a partition until nothing is left to do. After `close` it runs one step. Never rejects. */
-  async compact(keys: PartitionKeys): Promise<void> {
+  async compact(keys: PartitionKeys, config: ChannelConfig): Promise<void> {
     if (this.#active.has(keys.base)) return;
     this.#active.set(keys.base, undefined);
     let waitMs: number;
-    do waitMs = await this.#step(keys);
+    do waitMs = await this.#step(keys, config);
     while (waitMs === 0 && !this.#isClosed);
     if (waitMs < 0 || this.#isClosed) return void this.#active.delete(keys.base);
     const timer = this.settings.clock.after(Math.max(waitMs, MIN_INTERVAL_MS), () => {
       this.#active.delete(keys.base);
-      void this.compact(keys);
+      void this.compact(keys, config);
     });
     this.#active.set(keys.base, timer);
   }
@@ -106,9 +113,14 @@ export class Compactor {
     this.#active.clear();
   }
 
-  async #step({ log, end, latest, tombstones }: PartitionKeys): Promise<number> {
+  async #step({ log, end, latest, tombstones }: PartitionKeys, { isJobState }: ChannelConfig): Promise<number> {
     const { compactionLagMs, tombstoneRetentionMs } = this.settings;
-    const args = [compactionLagMs, GROUP_GRACE_MS, tombstoneRetentionMs];
+    // Job state keeps its last entry, because a new reader would take a missing end for a gap and load everything again.
+    const args = [
+      compactionLagMs,
+      GROUP_GRACE_MS,
+      ...(isJobState === true ? [NO_RETENTION_MS, 1] : [tombstoneRetentionMs, 0]),
+    ];
     try {
       return Number(await this.connection.run(COMPACT, [log, end, latest, tombstones], args));
     } catch (reason) {

@@ -211,7 +211,8 @@ export class PartitionReader {
     const count = this.#readSize;
     this.#hasMore = false;
     // The range starts right after the id of the last entry read, so it includes a newer entry at the same offset.
-    const range = [this.#keys.log, `${cursor.offset}-${cursor.timeMs + 1}`, '+', 'COUNT', count];
+    const last = until === Infinity ? '+' : String(until);
+    const range = [this.#keys.log, `${cursor.offset}-${cursor.timeMs + 1}`, last, 'COUNT', count];
     const entries = (await this.context.reads.command('xrange', range, true)) as readonly unknown[];
     let bytes = 0;
     let isExhausted = entries.length < count;

@@ -65,7 +65,7 @@ export class Trimmer {
   /** Records a write to a partition, or a read if `messages` is 0. */
   used(keys: PartitionKeys, config: ChannelConfig, messages: number, bytes: number): void {
     // A backlog from before this process started should not wait for the first round.
-    if (config.isCompact && !this.#used.has(keys.base)) void this.#compactor.compact(keys);
+    if (config.isCompact && !this.#used.has(keys.base)) void this.#compactor.compact(keys, config);
     const usage = this.#used.get(keys.base) ?? { keys, config, messages: 0, bytes: 0 };
     this.#used.set(keys.base, usage);
     usage.messages += messages;
@@ -92,7 +92,7 @@ export class Trimmer {
     try {
       if (config.isStored && (await this.#sweep(keys, [...limits.slice(0, 2), retentionMs]))) return;
       await this.connection.run(TRIM, [keys.log, keys.end, keys.due, keys.groups], args);
-      if (config.isCompact) await this.#compactor.compact(keys);
+      if (config.isCompact) await this.#compactor.compact(keys, config);
     } catch (reason) {
       const { code, message } = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
       // Senders and subscriptions report an outage themselves.

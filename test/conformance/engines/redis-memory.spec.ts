@@ -6,11 +6,17 @@ import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/
 import { RedisFixture, collect, numbered, publish } from './redis-fixture.js';
 
 const Jobs = queue('renders', text(), { partitions: 1 });
+const TRACKED = { tracked: true, partitions: 1, sharing: 'partitions' } as const;
 /** A rejected send is not retried for long. */
 const SHORT_TIMEOUTS = { requestTimeoutMs: 2_000, deliveryTimeoutMs: 4_000 };
 
 function usedBytes(server: RedisServer): number {
   return Number(/used_memory:(\d+)/.exec(server.cli('info', 'memory'))?.[1]);
+}
+
+function stateBytes(server: RedisServer): number {
+  const keys = server.cli('keys', 'tl:{renders.tl-*').trim().split('\n');
+  return keys.reduce((sum, key) => sum + Number(server.cli('memory', 'usage', key, 'samples', '0')), 0);
 }
 
 describeUnless(whyLeftOut('redis-server'), 'Redis memory', () => {
@@ -41,6 +47,42 @@ describeUnless(whyLeftOut('redis-server'), 'Redis memory', () => {
     await until('the queue is drained', () => done === 101 && handler.health().deadLettered === 1);
     await until('sending works again', () => sender.enqueue(Jobs, 'later').then(() => true));
     await until('the new job is done', () => done === 102);
+  });
+
+  it('when full, rejects only the new jobs of a tracked queue, and keeps no copy of them', async () => {
+    const Tracked = queue('renders', text(), TRACKED);
+    const server = await fixture.server();
+    const api = fixture.bus({ url: server.url, ...SHORT_TIMEOUTS });
+    await api.start();
+    const image = 'x'.repeat(100_000);
+    await Promise.all(numbered('job', 100).map((id) => api.enqueue(Tracked, image, { id })));
+    server.cli('config', 'set', 'maxmemory', '8mb');
+    const sends = [api.enqueue(Tracked, image), api.enqueue(Tracked, image, { delayMs: 60_000 })];
+    await Promise.all(sends.map((send) => expect(send).rejects.toThrow('maxmemory')));
+    expect(stateBytes(server)).toBeLessThan(image.length);
+    expect(await api.job(Tracked, 'job 7').cancel()).toBe(true);
+    expect(await api.jobs(Tracked).counts()).toMatchObject({ waiting: 99, delayed: 0 });
+
+    const worker = fixture.bus({ url: server.url });
+    worker.work(Tracked, () => {});
+    await worker.start();
+    await until('the queue is drained', async () => (await api.jobs(Tracked).counts()).completed === 99);
+    await until('sending works again', () => api.enqueue(Tracked, 'later').then(() => true));
+  });
+
+  it('of a tracked queue follows the jobs that are kept, not those that were', async () => {
+    const Tracked = queue('renders', text(), { ...TRACKED, keepFinishedCount: 10 });
+    const server = await fixture.server();
+    const bus = fixture.bus({ url: server.url, compactionLagMs: 100 });
+    bus.work(Tracked, () => {});
+    await bus.start();
+    await Promise.all(numbered('x'.repeat(200), 1_000).map((job) => bus.enqueue(Tracked, job, { delayMs: 60_000 })));
+    expect(await bus.jobs(Tracked).purge()).toBe(1_000);
+    await until('their space is free', () => stateBytes(server) < 100_000, 30_000);
+    const other = fixture.bus({ url: server.url });
+    await other.start();
+    const counts = await Promise.all([bus, other].map((each) => each.jobs(Tracked).counts()));
+    expect(counts).toMatchObject([{ cancelled: 10 }, { cancelled: 10 }]);
   });
 
   it('warns the application about an eviction policy', async () => {

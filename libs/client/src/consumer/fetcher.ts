@@ -72,10 +72,12 @@ export class Fetcher {
   #isPumping = false;
   #isStopped = false;
 
+  /** Short-lived fetchers with a `maxWaitMs` of 0 can use a `sharedConnection`, which stays open, instead of their own. */
   constructor(
     private readonly cluster: Cluster,
     options: FetcherOptions,
     private readonly sink: FetchSink,
+    private readonly sharedConnection?: ConnectionName,
   ) {
     this.settings = fetcherSettings(options);
     const count = (counts.get(cluster) ?? 0) + 1;
@@ -258,7 +260,7 @@ export class Fetcher {
 
   #send(request: LeaderFetch): void {
     const options: RequestOptions = {
-      lane: request.connection,
+      lane: this.sharedConnection ?? request.connection,
       timeoutMs: request.waitMs + this.settings.requestTimeoutMs,
       ...(!request.hasTopicIds && { versionMax: BY_ID_VERSION - 1 }),
     };

@@ -77,7 +77,8 @@ export class JobSender {
       await batch.stored;
       if (transaction !== undefined) return await this.#sendInTransaction(id, run, message, transaction);
       if (dueAtMs === undefined) await batcher.send(message);
-      else await storeMessage(writer, id, run, message).then(() => delays.send(message, dueAtMs));
+      // The copy comes second: a full engine accepts it, so that of a rejected job would only take more space.
+      else await delays.send(message, dueAtMs).then(() => storeMessage(writer, id, run, message));
       await writer.write(['add', id, run]);
       return run;
     } catch (reason) {

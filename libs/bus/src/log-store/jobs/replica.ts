@@ -17,6 +17,12 @@ export class Replica {
   position = -1;
   /** The size of the log since anyone last wrote a snapshot. */
   tailBytes = 0;
+  /** The most jobs that the table has held since then. */
+  peakJobs = 0;
+
+  get jobs(): number {
+    return this.table.unfinished.size + this.table.finished.size;
+  }
 
   /** For a record with operations, returns the results of `JobTable.apply`. Throws if the record is malformed. */
   apply({ key: keyBytes, value, offset }: Delivery): readonly number[] | undefined {
@@ -30,12 +36,14 @@ export class Replica {
     this.tailBytes = key.startsWith(KEY_PREFIX.snapshot)
       ? 0
       : this.tailBytes + value.byteLength + RECORD_OVERHEAD_BYTES;
+    if (key.startsWith(KEY_PREFIX.snapshot)) this.peakJobs = 0;
     if (isAttachment) this.attachments.set(key, offset);
     else this.records.add(key);
     if (!key.startsWith(KEY_PREFIX.operations)) return undefined;
     const [atMs, operations] = JSON.parse(fromUtf8(value)) as OperationBatch;
     if (typeof atMs !== 'number') throw new TypeError('the record has no time');
     const results = operations.map((operation: Operation) => this.table.apply(operation, atMs));
+    this.peakJobs = Math.max(this.peakJobs, this.jobs);
     this.table.trim(atMs);
     return results;
   }

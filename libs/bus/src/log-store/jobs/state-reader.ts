@@ -3,6 +3,7 @@ import type { Delivery, Subscription } from '../../core/engine.js';
 import { TrunklineError } from '../../core/error.js';
 import { errorMessage } from '../../core/thrown-value.js';
 import { readHistory } from '../../engine-kit/read-history.js';
+import { AttachmentReader } from './attachment-reader.js';
 import type { JobEntry, JobTable } from './job-table.js';
 import { KEY_PREFIX, type Operation } from './operations.js';
 import { Replica } from './replica.js';
@@ -14,6 +15,8 @@ const READ_BACK_TIMEOUT_MS = 30_000;
 const STALLED_AFTER_MS = 10_000;
 /** A snapshot is due when the log has grown by this much, plus an amount in proportion to the snapshot's size. */
 const TAIL_BYTES_MIN = 1_048_576;
+/** A snapshot is also due when half the jobs, and at least this many, are forgotten. It frees their space. */
+const FORGOTTEN_JOBS_MIN = 100;
 
 /** Called when a job finishes or is replaced, or with undefined when it may have changed in any way. */
 export type JobListener = (entry: JobEntry | undefined) => void;
@@ -29,6 +32,7 @@ interface ReadBack {
 export class StateReader {
   #replica = new Replica();
   readonly #snapshots: Snapshots;
+  readonly #attachments: AttachmentReader;
   readonly #readBacks = new Map<string, ReadBack>();
   readonly #listeners = new Map<string, JobListener[]>();
   readonly #closing = new AbortController();
@@ -50,6 +54,7 @@ export class StateReader {
     private readonly writer: StateWriter,
   ) {
     this.#snapshots = new Snapshots(deps, writer);
+    this.#attachments = new AttachmentReader(deps, writer.channel);
     this.#snapshotJitter = 1 + deps.random.below(100) / 200;
   }
 
@@ -128,10 +133,8 @@ export class StateReader {
   async attachment(key: string): Promise<Delivery | undefined> {
     const offset = this.#replica.attachments.get(key);
     if (offset === undefined) return undefined;
-    const range = { since: { offset }, until: { offset: offset + 1 } };
-    for await (const record of readHistory(this.deps, this.writer.channel, range)) {
-      if (record.offset === offset) return record;
-    }
+    const record = await this.#attachments.read(offset);
+    if (record !== undefined) return record;
     // The message of a job can be stored again, and compaction then removes the earlier record.
     await this.commit();
     return this.#replica.attachments.get(key) === offset ? undefined : await this.attachment(key);
@@ -285,12 +288,15 @@ export class StateReader {
 
   #snapshotIfDue(): void {
     const replica = this.#replica;
-    const rows = replica.table.unfinished.size + replica.table.finished.size + replica.attachments.size;
+    const rows = replica.jobs + replica.attachments.size;
     // Small tables wait for a longer tail, relative to their size, because it is still quick to replay.
     const dueBytes = TAIL_BYTES_MIN + Math.min(rows, 20_000) * 1_000 + rows * 100;
-    if (this.#isSnapshotting || replica.tailBytes < dueBytes * this.#snapshotJitter) return;
+    const hasGrown = replica.tailBytes >= dueBytes * this.#snapshotJitter;
+    const hasShrunk =
+      replica.peakJobs - replica.jobs >= Math.max(FORGOTTEN_JOBS_MIN, replica.jobs) * this.#snapshotJitter;
+    if (this.#isSnapshotting || !(hasGrown || hasShrunk)) return;
     this.#isSnapshotting = true;
-    replica.tailBytes = 0;
+    replica.tailBytes = replica.peakJobs = 0;
     this.#snapshots
       .write(replica, this.#closing.signal)
       .then(
