@@ -118,6 +118,7 @@ export const BUS_FOLDERS = [
   'topics',
   'queues',
   'log-store',
+  'server-store',
   'calls',
   'streams',
   'admin',

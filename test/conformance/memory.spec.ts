@@ -24,10 +24,14 @@ describeEngine('memory', {
   },
 });
 
-describeEngineWithJobStore('memory', {
-  features,
-  open: async () => {
-    const store = new MemoryStore();
-    return { engine: () => new MemoryEngine({ store, jobStore: true }), close: async () => {} };
+describeEngineWithJobStore(
+  'memory',
+  {
+    features,
+    open: async () => {
+      const store = new MemoryStore();
+      return { engine: () => new MemoryEngine({ store, jobStore: true }), close: async () => {} };
+    },
   },
-});
+  { withBus: true },
+);

@@ -22,7 +22,6 @@ import {
   type Topic,
   type TrackedQueue,
   type UploadCall,
-  channelName,
   isTracked,
 } from './core/contract.js';
 import { type AdaptedEngine, adaptEngine } from './core/deprecated-port/adapter.js';
@@ -55,7 +54,7 @@ import type {
   StreamOptions,
   TrackedEnqueueOptions,
 } from './core/send-options.js';
-import { TrackedQueues } from './log-store/jobs/tracked-queues.js';
+import { JobAccess } from './queues/job-access.js';
 import type {
   EnqueuedJob,
   JobBatchHandler,
@@ -68,10 +67,10 @@ import { healthOf, withCodecProblem } from './lifecycle/health.js';
 import { type HandlerControl, Lifecycle } from './lifecycle/lifecycle.js';
 import { Declarations } from './plan/declarations.js';
 import { planResources } from './plan/plan.js';
-import { type UseSources, channelsAtStart } from './plan/uses.js';
+import { type UseSources, channelsAtStart, queuesAtStart } from './plan/uses.js';
 import type { Recurrence } from './queues/recurrence.js';
-import { Schedule } from './log-store/schedules/schedules.js';
-import { createWorker } from './log-store/worker.js';
+import { createSchedule } from './queues/schedule.js';
+import { createWorker } from './queues/worker.js';
 import { PreparedMessages } from './send/prepared.js';
 import { checkRequestOptions } from './send/send-checks.js';
 import { deferStreamErrors } from './streams/sources.js';
@@ -97,7 +96,7 @@ export class Bus implements BusApi {
   readonly #requests: Requests;
   readonly #streams: Streams;
   readonly #pauses: GroupPauses;
-  readonly #trackedQueues: TrackedQueues;
+  readonly #jobs: JobAccess;
   readonly #subscriptions: Subscriptions;
   readonly #lifecycle: Lifecycle;
   readonly #consumers = new Map<string, HandlerConsumer>();
@@ -116,7 +115,7 @@ export class Bus implements BusApi {
     this.#declarations = new Declarations(components);
     this.#requests = new Requests(components);
     this.#streams = new Streams(components);
-    this.#trackedQueues = new TrackedQueues(components, (queue) => this.#beforeSend(queue));
+    this.#jobs = new JobAccess(components, (queue) => this.#beforeSend(queue));
     this.#subscriptions = new Subscriptions(components, {
       has: (name) => this.#consumers.has(name),
       check: (name, advice) => this.#checkRegistration(name, advice),
@@ -126,12 +125,13 @@ export class Bus implements BusApi {
     const managed = {
       consumers: this.#consumers,
       declared: this.#declarations.sends,
+      queuesAtStart: () => queuesAtStart(this.#useSources()),
       channelsAtStart: () => channelsAtStart(this.#useSources()),
       cancellations,
       pauses: this.#pauses,
       inbox,
       callers,
-      trackedQueues: this.#trackedQueues,
+      jobs: this.#jobs,
       discovery: this.#subscriptions.discovery,
       announcer: new Announcer(components, this, this.#consumers),
     };
@@ -172,24 +172,25 @@ export class Bus implements BusApi {
   async enqueue(queue: Queue<unknown>, job: unknown, options: EnqueueOptions = {}): Promise<EnqueuedJob | void> {
     const connecting = this.#beforeSend(queue);
     if (connecting !== undefined) await connecting;
-    if (isTracked(queue)) return await this.#trackedQueues.enqueue(queue, job, options);
-    await this.#components.sender.send(queue, job, options);
+    const { stores } = this.#components;
+    if (isTracked(queue)) return await stores.use(queue, (store) => store.enqueueTracked(queue, job, options));
+    await stores.use(queue, (store) => store.enqueue(queue, job, options));
   }
 
   /**
-   * A handle for the job with this id. The first operation on a queue loads the state of its jobs into this process.
+   * A handle for the job with this id.
    *
    * @throws {TrunklineError} `MISUSE` if the queue is not tracked or the id is invalid.
    * @example
    * const report = await bus.job(Reports, id).result({ timeoutMs: 60_000 });
    */
   job<Result>(queue: TrackedQueue<unknown, never, Result, never>, id: string): JobHandle<Result> {
-    return this.#trackedQueues.job(queue, id) as JobHandle<Result>;
+    return this.#jobs.job(queue, id) as JobHandle<Result>;
   }
 
   /** Counts, lists and purges the jobs of a queue. Throws `MISUSE` if it is not tracked. */
   jobs(queue: TrackedQueue<unknown, never, unknown, never>): QueueJobs {
-    return this.#trackedQueues.jobs(queue);
+    return this.#jobs.jobs(queue);
   }
 
   /**
@@ -332,8 +333,8 @@ export class Bus implements BusApi {
   work(queue: Queue<unknown>, handler: Handler, options: WorkOptions & Partial<Batched> = {}): RegisteredHandler {
     this.#components.channels.claim(queue);
     return this.#register(`work ${queue.name}`, 'raise its concurrency instead', () => {
-      if (!isTracked(queue)) return createWorker(this.#components, queue, handler, options);
-      return this.#components.codecs.handles(this.#trackedQueues.createWorker(queue, handler, options), queue);
+      const worker = createWorker(this.#components, queue, handler, options);
+      return isTracked(queue) ? this.#components.codecs.handles(worker, queue) : worker;
     });
   }
 
@@ -345,11 +346,8 @@ export class Bus implements BusApi {
    * crashes during a run, another one repeats it.
    */
   schedule(name: string, when: Recurrence, handler: ScheduleHandler, options: ScheduleOptions = {}): RegisteredHandler {
-    const { channels } = this.#components;
-    const channel = `${this.service}.${channelName(`schedule "${name}"`, name)}.schedule`;
-    const schedule = new Schedule(channel, when, handler, this.#components);
-    channels.claim(schedule.contract);
-    return this.#register(`schedule ${name}`, 'choose another name', () => schedule.createConsumer(options));
+    const create = (): HandlerConsumer => createSchedule(this.#components, name, when, handler, options);
+    return this.#register(`schedule ${name}`, 'choose another name', create);
   }
 
   respond<Req, Rep, ReqIn, RepIn>(
@@ -471,7 +469,8 @@ export class Bus implements BusApi {
     const openStreams = this.#streams.open + this.#components.streamSlots.inUse;
     const counts = { pendingRequests: this.#requests.pending, openStreams, lateReplies: this.#components.inbox.late };
     const { state, reason } = this.#lifecycle;
-    const internal = [this.#components.cancellations, this.#pauses, this.#components.delays, this.#trackedQueues];
+    const { cancellations, delays, logStore } = this.#components;
+    const internal = [cancellations, this.#pauses, delays, logStore.tracked];
     const health = healthOf(
       state,
       [...this.#consumers.values()],

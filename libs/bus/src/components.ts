@@ -3,6 +3,9 @@ import { Inbox } from './calls/inbox.js';
 import type { BusOptions } from './core/bus-options.js';
 import { Channels } from './core/channels.js';
 import { type BusContext, booleanOption, createContext } from './core/context.js';
+import { LogStore } from './log-store/log-store.js';
+import { QueueRouter } from './queues/queue-router.js';
+import { StoreSelector } from './queues/store-selector.js';
 import { CodecPreparer } from './send/codec-preparer.js';
 import { Delays } from './log-store/delays/delays.js';
 import { MessageBuilder } from './send/message-builder.js';
@@ -11,6 +14,7 @@ import { SendBatcher } from './send/send-batcher.js';
 import { SendPipeline } from './send/send-pipeline.js';
 import { SendValidator } from './send/send-validator.js';
 import { Sender } from './send/sender.js';
+import { ServerQueue } from './server-store/server-queue.js';
 import { Semaphore } from './streams/semaphore.js';
 import { FlowIds } from './telemetry/flow-ids.js';
 import { Journal } from './telemetry/journal.js';
@@ -27,6 +31,9 @@ export interface Components extends BusContext {
   readonly sendPipeline: SendPipeline;
   readonly delays: Delays;
   readonly sender: Sender;
+  readonly logStore: LogStore;
+  readonly stores: StoreSelector;
+  readonly router: QueueRouter;
   readonly inbox: Inbox;
   readonly cancellations: CancellationListener;
   /** Limits the streams and uploads that this process responds to. */
@@ -53,6 +60,14 @@ export function createComponents(options: BusOptions): Components {
   const delays = new Delays({ ...context, channels, batcher });
   const telemetry = telemetrySettings(options);
   const flowIds = new FlowIds(engine.capabilities, limits, booleanOption('flowIds', options.flowIds ?? true));
+  const sender = new Sender({ channels, sendPipeline, builder, batcher, delays, flowIds });
+  const sending = { ...context, channels, batcher, encoder, sender };
+  const logStore = new LogStore({ ...sending, delays });
+  const stores = new StoreSelector({
+    ...context,
+    logStore,
+    serverStore: (channel, stored) => new ServerQueue(sending, channel, stored),
+  });
   return {
     ...context,
     channels,
@@ -62,7 +77,10 @@ export function createComponents(options: BusOptions): Components {
     validator,
     sendPipeline,
     delays,
-    sender: new Sender({ channels, sendPipeline, builder, batcher, delays, flowIds }),
+    sender,
+    logStore,
+    stores,
+    router: new QueueRouter(channels, stores),
     inbox: new Inbox({ ...context, channels }),
     cancellations: new CancellationListener(context),
     streamSlots: new Semaphore(limits.maxOpenStreams),

@@ -105,7 +105,7 @@ describe('with leases', () => {
   });
 
   it('rejects a worker that disagrees with the running ones, and lets it take over once they have left', async () => {
-    const fixture = new BusWorld();
+    const fixture = new BusWorld({ jobStore: false });
     const [first, seen] = [fixture.bus(), [] as string[]];
     const worker = first.work(Leased, (job) => void seen.push(job));
     await first.start();

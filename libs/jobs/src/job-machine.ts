@@ -104,6 +104,13 @@ export class JobMachine {
     return kindNumbers(this.#table, kinds).some((kind) => this.#table.ready.has(kind));
   }
 
+  /** Whether another job of its key follows the job of this lease. */
+  hasSuccessor(token: number): boolean {
+    const { leases, rows } = this.#table;
+    const slot = leases.get(token)?.slot;
+    return slot !== undefined && rows.nextInKey[slot] !== NONE && rows.nextInKey[slot] !== slot;
+  }
+
   claim(claim: JobClaim, now: Now): MachineLease[] {
     return claimJobs(this.#transitions, claim, now);
   }

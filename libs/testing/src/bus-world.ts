@@ -8,9 +8,12 @@ export class BusWorld {
   readonly store = new MemoryStore();
   readonly #buses: Bus[] = [];
 
+  /** `jobStore` chooses the store of new queues: the engine's, or the log-based one. Default: as `memory()` does. */
+  constructor(private readonly options: { readonly jobStore?: boolean } = {}) {}
+
   bus(service = 'shop', options: Partial<BusOptions> = {}): Bus {
     const { clock, store } = this;
-    const engine = new MemoryEngine({ store, clock });
+    const engine = new MemoryEngine({ ...this.options, store, clock });
     // Announcing through days of virtual time would take real minutes.
     const bus = new Bus({ service, engine, clock, random: nodeRandom, announcements: false, ...options });
     this.#buses.push(bus);

@@ -7,6 +7,7 @@ import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { HEADER } from '../core/headers.js';
 import { readHistory } from '../engine-kit/read-history.js';
+import type { StoredJobRouter } from '../send/prepared.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { DeadLetterMarkers, toDeadLetter } from './dead-letter-records.js';
 import type { DeadLetter, DeadLetterRange, DiscardOptions, RedriveOptions, RedriveReport } from './dead-letter.js';
@@ -23,12 +24,15 @@ const RATE_MAX = 1_000_000;
 
 /** The headers that describe the failure. They are removed from a redriven message. */
 const FAILURE_HEADERS = Object.values(HEADER).filter((name) => /^tl-(error|origin)-/.test(name));
+/** A job that was run early would otherwise wait for its original time again. */
+const DELAY_HEADERS = [HEADER.notBefore, HEADER.delayFor];
 
 type LetterId = Pick<DeadLetter, 'offset' | 'diedAtMs'>;
 
 interface BoxDependencies extends Pick<BusContext, 'engine' | 'clock'> {
   readonly channels: Channels;
   readonly batcher: SendBatcher;
+  readonly router: StoredJobRouter;
 }
 
 /** The channels of a group's dead letters, and of the markers of those that were redriven or discarded. */
@@ -207,8 +211,15 @@ export class DeadLetterBox {
 
   /** Marks every dead letter that was sent, even if another one fails, so that the next redrive does not repeat it. */
   async #send(letters: readonly DeadLetter[]): Promise<void> {
-    const { batcher, engine } = this.deps;
-    const results = await Promise.allSettled(letters.map((letter) => batcher.send(this.#redrivenMessage(letter))));
+    const { batcher, engine, router } = this.deps;
+    const messages = letters.map((letter) => this.#redrivenMessage(letter));
+    const routes = await router.routesOf(messages);
+    // Each partition of a job store has its own ids and keys, so a job returns to the one that it came from.
+    const sends = messages.map(
+      (message, at) =>
+        routes[at]?.({ message: { ...message, partition: letters[at]!.origin.partition } }) ?? batcher.send(message),
+    );
+    const results = await Promise.allSettled(sends);
     const sent = letters.filter((_, index) => results[index]?.status === 'fulfilled');
     // Not through the send buffer: if other sends had filled it, the next redrive would repeat these messages.
     if (sent.length > 0) await engine.publish(sent.map((letter) => this.#marker(letter)));
@@ -217,7 +228,7 @@ export class DeadLetterBox {
 
   #redrivenMessage({ key, value, headers, origin, redrives }: DeadLetter): OutgoingMessage {
     const copy = new Map(headers);
-    for (const name of FAILURE_HEADERS) copy.delete(name);
+    for (const name of [...FAILURE_HEADERS, ...DELAY_HEADERS]) copy.delete(name);
     copy.set(HEADER.forGroup, utf8(this.group));
     copy.set(HEADER.redrives, utf8(String(redrives + 1)));
     return { channel: origin.channel, value, headers: copy, isCopy: true, ...(key !== null && { key }) };

@@ -13,12 +13,19 @@ beforeEach(async () => {
 });
 afterEach(() => bus.close());
 
-it('the history of a queue includes its high-priority jobs', async () => {
-  await bus.enqueue(Job, 'urgent', { priority: 'high' });
-  await bus.enqueue(Job, 'normal');
+it.each([
+  ['the job store', true, ['job urgent', 'job normal']],
+  ['the log-based store', false, ['job normal', 'job.high urgent']],
+])('the history of a queue on %s includes its high-priority jobs', async (_, jobStore, expected) => {
+  const world = new BusWorld({ jobStore });
+  const sender = world.bus();
+  await sender.start();
+  await sender.enqueue(Job, 'urgent', { priority: 'high' });
+  await sender.enqueue(Job, 'normal');
   const jobs: string[] = [];
-  for await (const { payload, message } of bus.history(Job)) jobs.push(`${message.channel} ${payload}`);
-  expect(jobs).toEqual(['job normal', 'job.high urgent']);
+  for await (const { payload, message } of sender.history(Job)) jobs.push(`${message.channel} ${payload}`);
+  expect(jobs).toEqual(expected);
+  await world.close();
 });
 
 it.each([

@@ -8,6 +8,7 @@ import { TrunklineError } from '../core/error.js';
 import { typeName } from '../core/input-types.js';
 import { type Message, DeliveredMessage } from '../core/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
+import type { StoreSelector } from '../queues/store-selector.js';
 
 /** The range of messages to read. */
 export interface HistoryOptions {
@@ -27,11 +28,12 @@ export interface PastMessage<T> {
 
 interface HistoryDependencies extends Pick<BusContext, 'engine' | 'clock' | 'limits' | 'claims'> {
   readonly channels: Channels;
+  readonly stores: StoreSelector;
 }
 
 /**
- * Reads and decodes the stored messages of a topic or queue, with high-priority jobs after the normal ones. Throws at a
- * message that the contract cannot decode.
+ * Reads and decodes the stored messages of a topic or queue. On the log-based store, high-priority jobs follow the
+ * normal ones. Throws at a message that the contract cannot decode.
  */
 export async function* decodedHistory<T, In>(
   deps: HistoryDependencies,
@@ -47,8 +49,10 @@ export async function* decodedHistory<T, In>(
     ...(until && { until: point(`${subject}: until`, until) }),
     ...(partition !== undefined && { partition }),
   };
-  await deps.channels.ready(contract);
-  for (const { channel } of channelsOf(contract)) {
+  const specs =
+    contract.kind === 'queue' ? (await deps.stores.storeOf(contract)).channelsOf(contract) : channelsOf(contract);
+  await deps.channels.create(specs);
+  for (const { channel } of specs) {
     for await (const delivery of readHistory(deps, channel, mode)) {
       const isTombstone = delivery.value === null && contract.kind === 'topic' && contract.tombstones;
       const codec = contract.codec as Codec<T, never>;

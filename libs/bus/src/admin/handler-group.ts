@@ -16,6 +16,7 @@ import { TrunklineError, unsupportedFeature } from '../core/error.js';
 import { HEADER, headerNumber } from '../core/headers.js';
 import { equalsAscii } from '../core/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
+import type { StoreSelector } from '../queues/store-selector.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 
 export interface DrainOptions {
@@ -29,6 +30,7 @@ const POLL_BACKOFF = { initialMs: 200, maxMs: 2_000 };
 interface GroupDependencies extends Pick<BusContext, 'service' | 'engine' | 'clock' | 'uniqueId' | 'shared'> {
   readonly channels: Channels;
   readonly batcher: SendBatcher;
+  readonly stores: StoreSelector;
 }
 
 /**
@@ -103,7 +105,7 @@ export class HandlerGroup {
         const delayMs = Math.min(remainingMs, backoffDelayMs(POLL_BACKOFF, round));
         await sleep(clock, delayMs);
         const reported = drained;
-        const members = await engine.capabilities.members!.count(this.contract.name, this.name);
+        const members = await this.#countMembers();
         if (reported >= members) return;
         if (clock.monotonicMs() < untilMs) continue;
         const detail = `${this.name}: only ${reported} of ${members} members drained within ${timeoutMs} ms; the group stays paused`;
@@ -112,6 +114,13 @@ export class HandlerGroup {
     } finally {
       this.inbox.forget(id);
     }
+  }
+
+  async #countMembers(): Promise<number> {
+    const { engine, stores } = this.deps;
+    const { kind, name } = this.contract;
+    const store = kind === 'queue' ? await stores.find(name) : undefined;
+    return await (store?.workers() ?? engine.capabilities.members!.count(name, this.name));
   }
 
   async #writeState(value: Uint8Array | null, headers: readonly (readonly [string, Uint8Array])[] = []): Promise<void> {

@@ -12,7 +12,7 @@ export interface CommitListener {
 /** Follows the deliveries of a pipeline, for a tracked queue. A method rejects with `RetryLater` to request a redelivery. */
 export interface DeliveryTracker {
   /** The deliveries whose completion is being stored. */
-  readonly finishing: FinishingDeliveries;
+  readonly finishing?: FinishingDeliveries;
   /** Follows the commits of a transactional worker. */
   readonly commits?: CommitListener;
   /** Resolves with false if the message must be acknowledged without running. */

@@ -20,6 +20,7 @@ import { waitAtMost } from '../core/waiting.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
 import type { Journal } from '../telemetry/journal.js';
 import { Blockers } from './blockers.js';
+import type { SourceChoice } from './delivery-source.js';
 import { FailureLog } from './failure-log.js';
 import type { SkippedRuns } from './skipped-runs.js';
 
@@ -50,6 +51,8 @@ export interface ConsumerSpec {
   readonly recreated?: (channel: string) => void;
   /** See `SubscriptionOptions`. */
   readonly resumed?: (channel: string, partition: number, offset: number) => void;
+  /** For a worker: where its jobs come from. `channels` and `finishing` depend on it. */
+  readonly source?: SourceChoice | undefined;
   /** Channels that must exist before it consumes. */
   readonly channels: readonly ChannelSpec[];
   /** The one of `channels` that it writes instead of reading. */
@@ -282,10 +285,11 @@ export class HandlerConsumer implements RegisteredHandler {
     if (mode.kind !== 'group' || this.#subscription === undefined) return undefined;
     const { engine, clock } = this.deps;
     const lagOf = engine.capabilities.lag;
-    if (lagOf === undefined) return undefined;
+    const ownLag = this.spec.source?.current?.lag;
+    const lookups = ownLag ? [ownLag()] : lagOf && [channel, ...preferred].map((each) => lagOf(each, mode.group));
+    if (lookups === undefined) return undefined;
     let lag: number | undefined;
-    const lookups = Promise.all([channel, ...preferred].map((each) => lagOf(each, mode.group)));
-    const summed = lookups.then((lags) => (lag = lags.reduce((sum, each) => sum + each, 0)));
+    const summed = Promise.all(lookups).then((lags) => (lag = lags.reduce((sum, each) => sum + each, 0)));
     await waitAtMost(clock, LAG_TIMEOUT_MS, summed);
     return lag;
   }
@@ -334,11 +338,14 @@ export class HandlerConsumer implements RegisteredHandler {
 
   async #start(): Promise<void> {
     if (this.#closed) return;
-    const { channel, preferred = [], mode, order, concurrency, from, channels, transactional = false } = this.spec;
-    const { isRedelivered = false, isWork = false, waitingMax, finishing } = this.spec;
+    const { channel, preferred = [], mode, order, concurrency, from, source, transactional = false } = this.spec;
+    const { isRedelivered = false, isWork = false, waitingMax } = this.spec;
     const redelivery = isRedelivered && { lost: this.#onPartitionLost, ...crashOptions(mode.kind === 'group'), isWork };
     try {
       await this.spec.prepare?.();
+      await source?.choose(); // A sender may have created the queue on another store since the bus chose one at start.
+      await source?.current?.prepare?.();
+      const { channels, finishing } = this.spec;
       await this.deps.channels.create(channels);
       const paused = this.#mustPause();
       const { engine } = this.deps;
@@ -352,13 +359,17 @@ export class HandlerConsumer implements RegisteredHandler {
         from,
         paused,
         ...redelivery,
-        ...('leases' in mode && { leaseLost: this.#onLeaseLost, ...(waitingMax !== undefined && { waitingMax }) }),
+        ...(isWork && { leaseLost: this.#onLeaseLost }),
+        ...('leases' in mode && waitingMax !== undefined && { waitingMax }),
         ...(finishing !== undefined && { finishing }),
         ...(this.spec.recreated !== undefined && { recreated: this.spec.recreated }),
         ...(this.spec.resumed !== undefined && { resumed: this.spec.resumed }),
       };
       const options = transactional ? { ...base, transactional } : base;
-      this.#subscription = await engine.subscribe(options, this.deps.flowIds.tracking(this.deliver));
+      this.#subscription = await (source?.current ?? engine).subscribe(
+        options,
+        this.deps.flowIds.tracking(this.deliver),
+      );
       if (this.#retries?.signal.aborted === true) return await this.#subscription.close(0); // `close` did not wait for it.
       this.#failure = undefined;
       if (this.#mustPause()) this.#subscription.pause();

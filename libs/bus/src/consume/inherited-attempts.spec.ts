@@ -14,7 +14,7 @@ const Jobs = queue('jobs', text(), { partitions: 1, retry: { attempts: 3, backof
 /** Delivers messages that have already failed `count` times in another process. */
 class ResumingEngine extends MemoryEngine {
   constructor(readonly count: number) {
-    super();
+    super({ jobStore: false });
   }
 
   override subscribe(...[options, deliver]: Parameters<MemoryEngine['subscribe']>) {

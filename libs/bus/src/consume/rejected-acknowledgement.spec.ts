@@ -24,7 +24,7 @@ function rejectCommits(engine: BusEngine, rejections: number): void {
 describe('a job whose acknowledgement the engine rejects', () => {
   it('is redelivered and never dead-lettered', async () => {
     const [clock, store] = [new VirtualClock(), new MemoryStore()];
-    const engine = new MemoryEngine({ store, clock });
+    const engine = new MemoryEngine({ store, clock, jobStore: false });
     rejectCommits(engine, REJECTIONS);
     const bus = new Bus({ service: 'worker', engine, clock, random: nodeRandom });
     const attempts: number[] = [];

@@ -44,7 +44,7 @@ describe('sharing', () => {
 
   it('by leases aborts only the job whose lease was lost', async () => {
     const world = new BusWorld();
-    const engine = new MemoryEngine({ clock: world.clock });
+    const engine = new MemoryEngine({ clock: world.clock, jobStore: false });
     const subscribe = jest.spyOn(engine, 'subscribe');
     const bus = world.bus('shop', { engine });
     const running: Message[] = [];

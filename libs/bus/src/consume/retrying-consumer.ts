@@ -1,8 +1,8 @@
 import { channelsOf, highChannel } from '../core/channels.js';
 import type { Codec } from '../core/codec.js';
-import type { Contract } from '../core/contract.js';
+import { type Contract, isTracked } from '../core/contract.js';
 import { lacksFeature } from '../core/deprecated-port/missing-features.js';
-import type { Delivery, DeliveryOrder, SubscriptionMode } from '../core/engine.js';
+import type { DeliveryOrder, SubscriptionMode } from '../core/engine.js';
 import { TrunklineError, unsupportedFeature } from '../core/error.js';
 import type { BatchHandler, Batched, WorkOptions } from '../core/handler-options.js';
 import type { HandlerKind, Interceptor } from '../core/interceptor.js';
@@ -11,7 +11,8 @@ import type { RetryPolicy } from '../core/retry.js';
 import { BatchCollector } from './batches.js';
 import { type DeadLetterDependencies, DeadLetterWriter, deadLetterSpec } from './dead-letter-writer.js';
 import { type PipelineDependencies, DeliveryPipeline } from './delivery-pipeline.js';
-import type { DeliveryTracker } from './delivery-tracker.js';
+import type { SourceChoice } from './delivery-source.js';
+import type { CommitListener } from './delivery-tracker.js';
 import { type ConsumerDependencies, HandlerConsumer } from './handler-consumer.js';
 import { type SharedLimits, createHandlerLimits } from './handler-limits.js';
 import { HandlerTimeout } from './handler-timeout.js';
@@ -31,39 +32,28 @@ export interface ConsumerDefinition {
   readonly retry: RetryPolicy;
   readonly handler: Handler;
   readonly options: WorkOptions & Partial<Batched>;
-  /** Returns a promise if it deals with a delivery itself, which the handler then does not receive. */
-  readonly divert?: (delivery: Delivery, consumer: HandlerConsumer) => Promise<void> | undefined;
-  readonly tracker?: DeliveryTracker | undefined;
+  /** For a worker. Default: the engine's `subscribe`. */
+  readonly source?: SourceChoice;
   /** Default: limits of its own. */
   readonly limits?: SharedLimits | undefined;
-  /** Runs before it starts consuming. */
-  readonly prepare?: () => Promise<void> | void;
 }
 
 export type RetryingConsumerDependencies = ConsumerDependencies & PipelineDependencies & DeadLetterDependencies;
 
 /** Creates a consumer whose failed messages are retried and then dead-lettered. */
 export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec: ConsumerDefinition): HandlerConsumer {
-  const { kind, contract, codec, tombstones, mode, group, retry, options } = spec;
+  const { kind, contract, codec, tombstones, mode, group, retry, options, source } = spec;
   const name = `${kind} ${contract.name}`;
-  const defaultOrder = !lacksFeature(deps.engine, 'orderedByKey') ? 'key' : 'none';
-  const order = options.order ?? (options.transactional === true ? 'partition' : defaultOrder);
-  checkOrderAndFrom(name, order, options.from ?? 'earliest');
-  if (options.transactional === true) checkTransactional(name, order, spec);
-  if (order === 'key' && lacksFeature(deps.engine, 'orderedByKey'))
-    throw unsupportedFeature(deps.engine, name, `order: 'key'`, 'orderedByKey');
-  if (options.from === 'earliest' && lacksFeature(deps.engine, 'replay'))
-    throw unsupportedFeature(deps.engine, name, `from: 'earliest'`, 'replay');
+  const order = checkedOrder(deps, name, spec);
   const deadLetters = new DeadLetterWriter(deps, group);
   const interceptors = [...(options.interceptors ?? []), ...dedupeInterceptors(deps, name, options)];
-  const channel = contract.name;
-  const by = { kind, channel, group: mode.kind === 'group' ? group : undefined };
+  const by = { kind, channel: contract.name, group: mode.kind === 'group' ? group : undefined };
   const timeoutMs = options.timeoutMs ?? (contract.kind === 'queue' ? contract.timeoutMs : undefined);
   const timeout = HandlerTimeout.of(name, timeoutMs, deps.clock);
   const { handler, concurrency } = singleMessageHandler(deps, name, by, spec, timeout);
   const { rate, permits, waitingMax, checkFeatures } = createHandlerLimits(deps, name, group, options, spec.limits);
   if (permits !== undefined) interceptors.unshift(permits.interceptor);
-  const pipelineOptions = {
+  const pipeline = new DeliveryPipeline(deps, {
     by,
     codec,
     tombstones,
@@ -72,46 +62,65 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
     handler,
     deadLetters,
     rate,
-    tracker: spec.tracker,
-  };
-  const pipeline = new DeliveryPipeline(deps, pipelineOptions);
-  const commits = options.transactional === true ? spec.tracker?.commits : undefined;
-  const hasPriorities = contract.kind === 'queue' && contract.priorities;
+    get tracker() {
+      return source?.current?.tracker;
+    },
+  });
+  const commits = (): CommitListener | undefined =>
+    options.transactional === true ? source?.current?.tracker?.commits : undefined;
   const consumer: HandlerConsumer = new HandlerConsumer(
     deps,
     {
       name,
-      channel,
+      channel: contract.name,
       mode,
       order,
       concurrency,
-      ...(hasPriorities && { preferred: [highChannel(channel)] }),
+      ...(contract.kind === 'queue' && contract.priorities && { preferred: [highChannel(contract.name)] }),
       from: options.from ?? 'earliest',
       transactional: options.transactional ?? false,
-      ...(commits !== undefined && { resumed: commits.committedUpTo.bind(commits) }),
+      ...(options.transactional === true &&
+        isTracked(contract) && { resumed: (...position) => commits()?.committedUpTo(...position) }),
       isRedelivered: true,
       settings: { attempts: retry.attempts, timeoutMs, batchSize: options.batch?.size },
       isWork: contract.kind === 'queue',
       ...(waitingMax !== undefined && { waitingMax }),
       // A finishing delivery still holds its permit, which its successor would have to wait for.
-      finishing: permits === undefined ? spec.tracker?.finishing : undefined,
-      channels: [...channelsOf(contract), deadLetterSpec(group)],
+      get finishing() {
+        return permits === undefined ? source?.current?.tracker?.finishing : undefined;
+      },
+      get channels() {
+        return [...(source?.current?.channels ?? channelsOf(contract)), deadLetterSpec(group)];
+      },
+      source,
       deadLetterChannel: deadLetters.channel,
       ...((permits !== undefined || options.rate?.global === true) && { permitGroup: spec.limits?.group ?? group }),
-      prepare: () => {
-        checkFeatures();
-        return spec.prepare?.();
-      },
+      prepare: checkFeatures,
     },
     (delivery) =>
-      spec.divert?.(delivery, consumer) ??
+      source?.current?.divert?.(delivery, consumer) ??
       permits?.run(delivery, () => pipeline.deliver(delivery, consumer)) ??
       pipeline.deliver(delivery, consumer),
   );
-  for (const source of [timeout, rate, permits, commits]) consumer.blockers.watch(source?.problem);
+  for (const limit of [timeout, rate, permits]) consumer.blockers.watch(limit?.problem);
+  consumer.blockers.watch(() => commits()?.problem());
   if (permits !== undefined) consumer.onClose(() => permits.close());
-  if (commits !== undefined) consumer.onClose(() => commits.close());
+  consumer.onClose(() => commits()?.close());
   return consumer;
+}
+
+/** The handler's order. Throws if its options contradict each other or the engine. */
+function checkedOrder(deps: RetryingConsumerDependencies, name: string, spec: ConsumerDefinition): DeliveryOrder {
+  const { options } = spec;
+  const defaultOrder = !lacksFeature(deps.engine, 'orderedByKey') ? 'key' : 'none';
+  const order = options.order ?? (options.transactional === true ? 'partition' : defaultOrder);
+  checkOrderAndFrom(name, order, options.from ?? 'earliest');
+  if (options.transactional === true) checkTransactional(name, order, spec);
+  if (order === 'key' && lacksFeature(deps.engine, 'orderedByKey'))
+    throw unsupportedFeature(deps.engine, name, `order: 'key'`, 'orderedByKey');
+  if (options.from === 'earliest' && lacksFeature(deps.engine, 'replay'))
+    throw unsupportedFeature(deps.engine, name, `from: 'earliest'`, 'replay');
+  return order;
 }
 
 function checkTransactional(name: string, order: DeliveryOrder, { mode, options }: ConsumerDefinition): void {

@@ -1,3 +1,4 @@
+import { JOB_HEADER } from '@trunkline/jobs';
 import { bytesEqual, fromUtf8, utf8 } from '@trunkline/kernel';
 import type { MessageHeaders } from './engine.js';
 import { TrunklineError } from './error.js';
@@ -127,7 +128,16 @@ export function idHeader(headers: MessageHeaders, name: string): Uint8Array | un
 }
 
 /** The bus adds these to a message that was already accepted, so they do not count against the limits. */
-const UNCOUNTED_HEADERS = [HEADER.forGroup, HEADER.redrives, HEADER.rootId, HEADER.causeId];
+const UNCOUNTED_HEADERS = [
+  HEADER.forGroup,
+  HEADER.redrives,
+  HEADER.rootId,
+  HEADER.causeId,
+  HEADER.delayFor,
+  JOB_HEADER.ifExists,
+  JOB_HEADER.priority,
+  JOB_HEADER.kind,
+];
 
 /** Describes how the headers of a received message exceed the limits. Undefined if they do not. */
 export function headerProblem(headers: MessageHeaders, limits: BusLimits): string | undefined {

@@ -11,6 +11,7 @@ import type {
 } from '@trunkline/jobs';
 import type { ChannelSpec } from './port/channels.js';
 import type { Delivery } from './port/messages.js';
+import type { Deliver, Subscription, SubscriptionOptions } from './port/subscriptions.js';
 
 /**
  * The capability of an engine whose server owns each job of a queue, from its record to its end.
@@ -35,6 +36,21 @@ export interface JobStore {
    * the whole state. The operations of its `StoredQueue` afterwards reject with `UNSUPPORTED`.
    */
   disown(channel: string): Promise<boolean>;
+  /**
+   * For wrappers, not for engines. The bus runs a store's jobs without `Engine.subscribe`, and starts each worker through
+   * this instead.
+   */
+  readonly intercept?: (worker: StartingWorker) => Promise<Subscription>;
+}
+
+export interface StartingWorker {
+  readonly queue: StoredQueue;
+  /** The kinds of job that it claims. */
+  readonly kinds: readonly string[];
+  readonly options: SubscriptionOptions;
+  readonly deliver: Deliver;
+  /** Starts it. */
+  readonly subscribe: (options: SubscriptionOptions, deliver: Deliver) => Promise<Subscription>;
 }
 
 /** The record of a job. */
@@ -100,6 +116,8 @@ export interface LeaseReference {
 export interface JobWorker {
   /** How long a claim or a renewal lasts. */
   readonly leaseMs: number;
+  /** Its calls need no I/O, so the caller neither prefetches jobs nor batches calls. Default: false. */
+  readonly isLocal?: boolean;
   /**
    * Waits, without polling, until it has leased at least one job or the signal is aborted; the result may then be empty.
    * The jobs of one key are in order. `sinceMs` is a time on the engine's monotonic clock, shortly before the leases
@@ -119,6 +137,10 @@ export interface JobWorker {
    * ended.
    */
   adopt(lease: LeaseReference, id: string): Promise<boolean>;
+  /** For stall reports, if it is known without a request: whether a claim of these kinds would get a job. */
+  hasAvailable?(kinds: JobDemand['kinds']): boolean;
+  /** For stall reports, if it is known without a request: whether a job with its key waits for this one. */
+  hasSuccessor?(lease: LeaseReference): boolean;
   /** Leaves the group. Leases that were not settled expire. */
   close(): Promise<void>;
 }

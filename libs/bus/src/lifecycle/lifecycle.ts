@@ -13,6 +13,9 @@ import type { RequestOptions } from '../core/send-options.js';
 import type { RetrierDependencies } from '../core/start-retrier.js';
 import { waitAtMost } from '../core/waiting.js';
 import { engineLogger } from '../engine-kit/engine-logger.js';
+import type { LogStore } from '../log-store/log-store.js';
+import type { AnyQueue } from '../queues/queue-store.js';
+import type { StoreSelector } from '../queues/store-selector.js';
 import type { CodecPreparer } from '../send/codec-preparer.js';
 import type { Delays } from '../log-store/delays/delays.js';
 import type { SendBatcher } from '../send/send-batcher.js';
@@ -28,6 +31,8 @@ interface LifecycleDependencies extends RetrierDependencies, Pick<BusContext, 's
   readonly channels: Channels;
   readonly codecs: CodecPreparer;
   readonly delays: Delays;
+  readonly logStore: LogStore;
+  readonly stores: StoreSelector;
   readonly batcher: SendBatcher;
   readonly validator: SendValidator | undefined;
   readonly journal: Journal | undefined;
@@ -37,6 +42,8 @@ interface LifecycleDependencies extends RetrierDependencies, Pick<BusContext, 's
 export interface ManagedComponents {
   readonly consumers: ReadonlyMap<string, HandlerConsumer>;
   readonly declared: readonly Contract[];
+  /** The queues to open at start, besides those of `consumers`. Their stores decide which channels they need. */
+  readonly queuesAtStart: () => readonly AnyQueue[];
   /** The channels to ensure at start, besides those of `consumers`. */
   readonly channelsAtStart: () => readonly ChannelSpec[];
   readonly cancellations: CancellationListener;
@@ -44,10 +51,14 @@ export interface ManagedComponents {
   readonly inbox: Inbox;
   readonly discovery: TopicDiscovery;
   readonly announcer: Announcer;
-  readonly trackedQueues: { idle(): Promise<void>; close(): Promise<void> };
+  readonly jobs: { close(): void };
   /** The caller's side of requests and streams. */
   readonly callers: readonly { idle(): Promise<void>; close(): void }[];
 }
+
+type FurtherUses = Pick<ManagedComponents, 'declared' | 'queuesAtStart' | 'channelsAtStart'>;
+
+const NOTHING_FURTHER: FurtherUses = { declared: [], queuesAtStart: () => [], channelsAtStart: () => [] };
 
 /** Lets a framework run handlers for a shorter time than the bus is connected. */
 export interface HandlerControl {
@@ -129,7 +140,7 @@ export class Lifecycle implements HandlerControl {
   add(consumer: HandlerConsumer): void {
     if (this.#held !== undefined) consumer.hold();
     if (this.#state === 'new') return;
-    this.#startConsumers([consumer], [], []).catch((reason: unknown) => {
+    this.#startConsumers([consumer], NOTHING_FURTHER).catch((reason: unknown) => {
       consumer.fail(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
       if (this.#closed !== undefined) return;
       this.#deps.logger.error(`${consumer.name}: failed to start consuming`, { error: String(reason) });
@@ -185,8 +196,7 @@ export class Lifecycle implements HandlerControl {
       this.#components.announcer.connected();
       if (this.#background !== undefined) this.#checkTransactions();
       this.#background?.sends.open();
-      const { consumers, declared, channelsAtStart } = this.#components;
-      await this.#startConsumers([...consumers.values()], declared, channelsAtStart());
+      await this.#startConsumers([...this.#components.consumers.values()], this.#components);
       await this.#startPatterns();
       if (this.#background !== undefined && wasHeld) {
         // No caller waits for the held handlers of a background start, so their errors are reported here.
@@ -246,15 +256,17 @@ export class Lifecycle implements HandlerControl {
     return this.#background === undefined ? step() : this.#background.retrier.run(step);
   }
 
-  async #startConsumers(
-    consumers: readonly HandlerConsumer[],
-    declared: readonly Contract[],
-    further: readonly ChannelSpec[],
-  ): Promise<void> {
+  async #startConsumers(consumers: readonly HandlerConsumer[], further: FurtherUses): Promise<void> {
     await this.#connected;
     const { cancellations, pauses } = this.#components;
+    const { declared, queuesAtStart, channelsAtStart } = further;
+    // Before any channel is ensured, because the engine's job store owns only the channels that it has created.
+    await this.#step(async () => {
+      const opened = queuesAtStart().map((queue) => this.#deps.stores.storeOf(queue));
+      await Promise.all([...opened, ...consumers.flatMap(({ spec }) => spec.source?.choose() ?? [])]);
+    });
     const internal = pauses.channelsFor(consumers);
-    const channels = [...further, ...consumers.flatMap(({ spec }) => spec.channels), ...internal];
+    const channels = [...channelsAtStart(), ...consumers.flatMap(({ spec }) => spec.channels), ...internal];
     await this.#step(() => this.#deps.channels.create(channels));
     await this.#step(() => this.#deps.codecs.start(consumers, declared));
     const controlled = consumers.flatMap(({ spec }) => spec.control ?? []);
@@ -286,8 +298,8 @@ export class Lifecycle implements HandlerControl {
 
   /** Waits at most `deadlineMs` for handlers and callers, and then for the messages that they sent. */
   async #drain(deadlineMs: number): Promise<void> {
-    const { clock, delays, batcher, validator } = this.#deps;
-    const { cancellations, pauses, inbox, callers, trackedQueues } = this.#components;
+    const { clock, delays, batcher, validator, stores, logStore } = this.#deps;
+    const { cancellations, pauses, inbox, callers, jobs } = this.#components;
     const consumers = [...this.#components.consumers.values()];
     const untilMs = clock.monotonicMs() + deadlineMs;
     const remainingMs = (): number => Math.max(0, untilMs - clock.monotonicMs());
@@ -296,8 +308,13 @@ export class Lifecycle implements HandlerControl {
     if (validator !== undefined) await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), validator.idle());
     await waitAtMost(clock, remainingMs(), Promise.all(callers.map((each) => each.idle())));
     for (const each of callers) each.close();
-    await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), trackedQueues.idle());
-    await Promise.allSettled([cancellations, pauses, inbox, trackedQueues].map((each) => each.close()));
+    await waitAtMost(
+      clock,
+      Math.max(remainingMs(), SENDS_SETTLE_MS),
+      stores.idle().then(() => logStore.tracked.idle()),
+    );
+    jobs.close();
+    await Promise.allSettled([cancellations, pauses, inbox, logStore.tracked].map((each) => each.close()));
     await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), batcher.idle());
   }
 }

@@ -7,6 +7,8 @@ import type { ChannelSpec, ResourceUse } from '../core/engine.js';
 import { stateChannels } from '../log-store/jobs/state-writer.js';
 import { delayLogSpec, forwarderSubscription } from '../log-store/delays/delay-log.js';
 import type { Delays } from '../log-store/delays/delays.js';
+import type { AnyQueue } from '../queues/queue-store.js';
+import type { StoreSelector } from '../queues/store-selector.js';
 import type { TelemetrySettings } from '../telemetry/telemetry-options.js';
 import type { Declarations } from './declarations.js';
 
@@ -14,6 +16,7 @@ import type { Declarations } from './declarations.js';
 export interface UseSources extends Pick<BusContext, 'service' | 'engine' | 'shared'> {
   readonly channels: Channels;
   readonly delays: Pick<Delays, 'logOf'>;
+  readonly stores: Pick<StoreSelector, 'isStored'>;
   readonly inbox: { readonly spec: ChannelSpec };
   readonly consumers: readonly ConsumerSpec[];
   readonly declarations: Declarations;
@@ -29,7 +32,7 @@ export function usesOf(sources: UseSources): ResourceUse[] {
   return [
     ...consumers.flatMap((spec) => handlerUses(sources, spec)),
     ...declarations.sends.flatMap((contract) => senderUses(sources, contract)),
-    ...declarations.reads.flatMap((contract) => readerUses(contract)),
+    ...declarations.reads.flatMap((contract) => readerUses(sources, contract)),
     ...[...declarations.manages].flatMap(([group, contract]) => managerUses(sources, group, contract)),
   ];
 }
@@ -40,13 +43,25 @@ export function optionalUsesOf({ telemetry, shared }: UseSources): ResourceUse[]
   return features.flatMap((feature) => (telemetry[feature] === undefined ? [] : writes(feature, [shared[feature]])));
 }
 
+/** The declared queues whose channels {@link channelsAtStart} includes. */
+export function queuesAtStart({ engine, declarations }: UseSources): AnyQueue[] {
+  const others = engine.capabilities.createsChannels ? [] : [...declarations.reads, ...declarations.manages.values()];
+  return [...declarations.sends, ...others].filter((contract) => contract.kind === 'queue');
+}
+
 /**
  * The channels that a bus ensures at start besides those of its handlers. An engine that creates none gets all, so that
  * one error names every missing channel, including those that are otherwise created on first use.
  */
 export function channelsAtStart(sources: UseSources): ChannelSpec[] {
-  if (sources.engine.capabilities.createsChannels) return sources.declarations.sends.flatMap(channelsOf);
+  const { engine, declarations } = sources;
+  if (engine.capabilities.createsChannels) return declarations.sends.flatMap((each) => channelsUsed(sources, each));
   return usesOf(sources).flatMap((use) => ('spec' in use ? [use.spec] : []));
+}
+
+/** A queue of the engine's job store has one channel. */
+function channelsUsed({ stores }: UseSources, contract: Contract): readonly ChannelSpec[] {
+  return channelsOf(contract).slice(0, stores.isStored(contract.name) ? 1 : undefined);
 }
 
 function handlerUses(sources: UseSources, consumer: ConsumerSpec): ResourceUse[] {
@@ -64,7 +79,8 @@ function handlerUses(sources: UseSources, consumer: ConsumerSpec): ResourceUse[]
   }
   if (permitGroup !== undefined) uses.push({ by, kind: 'permits', group: permitGroup });
   if (contract?.kind === 'stream' || contract?.kind === 'upload') uses.push(...reads(by, [sources.inbox.spec]));
-  if (contract?.kind === 'queue') uses.push(...forwarderUses(sources, by, contract), ...jobStateUses(by, contract));
+  if (contract?.kind === 'queue' && !sources.stores.isStored(channel))
+    uses.push(...forwarderUses(sources, by, contract), ...jobStateUses(by, contract));
   return uses;
 }
 
@@ -81,8 +97,8 @@ function forwarderUses(sources: UseSources, by: string, queue: Contract): Resour
 
 function senderUses(sources: UseSources, contract: Contract): ResourceUse[] {
   const by = `send ${contract.name}`;
-  const uses = writes(by, channelsOf(contract));
-  if (contract.kind === 'queue')
+  const uses = writes(by, channelsUsed(sources, contract));
+  if (contract.kind === 'queue' && !sources.stores.isStored(contract.name))
     uses.push(...writes(by, delayLogsOf(sources, contract)), ...jobStateUses(by, contract));
   if (isCall(contract)) uses.push(...reads(by, [sources.inbox.spec]));
   // A request without a responder fails early; see `ResponderMonitor`.
@@ -91,18 +107,20 @@ function senderUses(sources: UseSources, contract: Contract): ResourceUse[] {
   return uses;
 }
 
-function readerUses(contract: Contract): ResourceUse[] {
+function readerUses(sources: UseSources, contract: Contract): ResourceUse[] {
   const by = `read ${contract.name}`;
-  return [...reads(by, channelsOf(contract)), ...jobStateUses(by, contract)];
+  const state = sources.stores.isStored(contract.name) ? [] : jobStateUses(by, contract);
+  return [...reads(by, channelsUsed(sources, contract)), ...state];
 }
 
-function managerUses({ shared, inbox }: UseSources, group: string, contract: Contract): ResourceUse[] {
+function managerUses(sources: UseSources, group: string, contract: Contract): ResourceUse[] {
+  const { shared, inbox } = sources;
   const by = `manage ${group}`;
   const uses = [...reads(by, [shared.pauses, inbox.spec]), ...writes(by, [shared.pauses])];
   uses.push({ by, kind: 'count', group });
   if (isCall(contract)) return uses;
   const { letters, markers } = deadLetterChannels(group);
-  return [...uses, ...reads(by, [letters, markers]), ...writes(by, [markers, ...channelsOf(contract)])];
+  return [...uses, ...reads(by, [letters, markers]), ...writes(by, [markers, ...channelsUsed(sources, contract)])];
 }
 
 /** Every reader of the state also writes: it marks its position in the log, and takes snapshots. */

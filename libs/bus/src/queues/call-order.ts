@@ -1,7 +1,10 @@
 import { type Timer, fromUtf8, soon } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
 import { TrunklineError } from '../core/error.js';
+import type { TrackedEnqueueOptions } from '../core/send-options.js';
 import { IdleWaiter } from '../core/waiting.js';
+import { transactionOf } from '../send/sender.js';
+import type { EnqueuedJob } from './job-types.js';
 import { KeyedLists, type ListNode } from './keyed-lists.js';
 
 /** Longer than an engine retries a send by default, so that a call outlasts the failure of the one before it. */
@@ -67,6 +70,24 @@ export class CallOrder {
     const key = keyText(call.key);
     const isUnrelated = call.isIdNew === true && (key === undefined || !this.#keys.has(key));
     return isUnrelated ? prepare(runNow) : this.#prepared(call, prepare);
+  }
+
+  /** Like `prepared`, for an enqueue. `prepare` gets its options with the job's id. */
+  async enqueue(
+    options: TrackedEnqueueOptions,
+    uniqueId: () => string,
+    prepare: (withId: TrackedEnqueueOptions & EnqueuedJob, inOrder: InOrder) => Promise<unknown>,
+  ): Promise<EnqueuedJob> {
+    const { id = uniqueId(), ifExists = 'skip', key } = options;
+    const isIdNew = options.id === undefined;
+    const call = { id, isIdNew, key, ifExists: transactionOf(options) === undefined ? ifExists : undefined };
+    await this.prepared(call, (inOrder) => prepare({ ...options, id }, inOrder));
+    return { id };
+  }
+
+  /** Resolves when the earlier calls with this id have finished. Undefined if there are none. */
+  earlierCalls(id: string): Promise<void> | undefined {
+    return this.#ids.has(id) ? this.run(id, () => Promise.resolve()) : undefined;
   }
 
   /** Resolves when no prepared call is waiting or running. */

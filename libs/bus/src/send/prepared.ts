@@ -1,6 +1,7 @@
 import { type Channels, channelsOf } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import type { Queue, Topic } from '../core/contract.js';
+import type { OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import type { EnqueueOptions, PublishOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import type { PreparedMessage } from './message-builder.js';
@@ -8,11 +9,20 @@ import type { SendBatcher } from './send-batcher.js';
 import { checkPrepared } from './send-checks.js';
 import type { Delays, Sender } from './sender.js';
 
+/** Sends a job to its queue on the engine's job store. Throws or rejects. */
+export type StoredJobRoute = (prepared: PreparedMessage) => Promise<void>;
+
+export interface StoredJobRouter {
+  /** The route of each message. It is undefined for an event, and for a job of the log-based store. */
+  routesOf(messages: readonly OutgoingMessage[]): Promise<readonly (StoredJobRoute | undefined)[]>;
+}
+
 interface PreparedDependencies extends Pick<BusContext, 'limits'> {
   readonly channels: Channels;
   readonly sender: Sender;
   readonly batcher: SendBatcher;
   readonly delays: Delays;
+  readonly router: StoredJobRouter;
 }
 
 /** Builds messages now and sends them later, possibly from another process. A database outbox is built on this. */
@@ -61,12 +71,15 @@ export class PreparedMessages {
    * channels cannot be created.
    */
   async send(prepared: readonly PreparedMessage[]): Promise<readonly (TrunklineError | undefined)[]> {
-    const { channels, batcher, delays, limits } = this.deps;
-    const names = new Set(prepared.map(({ message }) => message.channel));
+    const { channels, batcher, delays, limits, router } = this.deps;
+    const messages = prepared.map(({ message }) => message);
+    const routes = await router.routesOf(messages);
+    const names = new Set(messages.flatMap(({ channel }, at) => (routes[at] === undefined ? [channel] : [])));
     await channels.create([...names].flatMap((name) => specsOf(channels, name)));
-    const sent = prepared.map(async ({ message, dueAtMs }) => {
+    const sent = prepared.map(async (each, at) => {
+      const { message, dueAtMs } = each;
       checkPrepared(message, dueAtMs, limits);
-      await (dueAtMs === undefined ? batcher.send(message) : delays.send(message, dueAtMs));
+      await (routes[at]?.(each) ?? (dueAtMs === undefined ? batcher.send(message) : delays.send(message, dueAtMs)));
     });
     const results = await Promise.allSettled(sent);
     return results.map((result) => {

@@ -1,6 +1,6 @@
 import type { Channels } from '../core/channels.js';
 import { isPromise } from '../core/codec.js';
-import type { OutgoingMessage } from '../core/engine.js';
+import type { DeliveryTransaction, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { DeliveredMessage } from '../core/message.js';
 import type { EnqueueOptions, SendOptions } from '../core/send-options.js';
@@ -75,14 +75,26 @@ export class Sender {
   }
 
   /** A message goes into the transaction of its cause, to the delay log, or into the next batch. */
-  #route({ name }: OneWayContract, { message, dueAtMs }: PreparedMessage, { cause }: SendOptions): Promise<void> {
-    const transaction = cause instanceof DeliveredMessage ? cause.delivery.transaction : undefined;
+  #route({ name }: OneWayContract, prepared: PreparedMessage, options: SendOptions): Promise<void> {
+    const { message, dueAtMs } = prepared;
+    const transaction = transactionOf(options);
     if (transaction === undefined) {
       return dueAtMs === undefined ? this.deps.batcher.send(message) : this.deps.delays.send(message, dueAtMs);
     }
-    if (dueAtMs === undefined && message.dedupe === undefined) return transaction.publish([message]);
-    const job = dueAtMs === undefined ? 'a job with dedupeMs' : 'a delayed job';
-    const detail = `${name}: ${job} cannot be part of a transaction; omit cause to send it outside the transaction`;
-    throw new TrunklineError('UNSUPPORTED', detail);
+    checkTransactional(name, prepared);
+    return transaction.publish([message]);
   }
+}
+
+/** The transaction of a send's cause, if that has one. */
+export function transactionOf({ cause }: SendOptions): DeliveryTransaction | undefined {
+  return cause instanceof DeliveredMessage ? cause.delivery.transaction : undefined;
+}
+
+/** Throws `UNSUPPORTED` if the message cannot be part of a transaction. */
+export function checkTransactional(name: string, { message, dueAtMs }: PreparedMessage): void {
+  if (dueAtMs === undefined && message.dedupe === undefined) return;
+  const job = dueAtMs === undefined ? 'a job with dedupeMs' : 'a delayed job';
+  const detail = `${name}: ${job} cannot be part of a transaction; omit cause to send it outside the transaction`;
+  throw new TrunklineError('UNSUPPORTED', detail);
 }

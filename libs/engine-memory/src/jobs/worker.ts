@@ -11,6 +11,7 @@ type Claim = Awaited<ReturnType<JobWorker['claim']>>;
 /** A worker of a queue in memory. It cannot crash apart from its queue, so its leases last until it closes. */
 export class MemoryWorker implements JobWorker {
   readonly leaseMs = Infinity;
+  readonly isLocal = true;
   readonly #name: string;
   /** The partition of each lease, by token. */
   readonly #partitions = new Map<number, number>();
@@ -88,6 +89,14 @@ export class MemoryWorker implements JobWorker {
 
   async adopt({ token }: LeaseReference, id: string): Promise<boolean> {
     return this.#change((machine) => machine.adopt(token, id));
+  }
+
+  hasAvailable(kinds: JobDemand['kinds']): boolean {
+    return this.queue.machineAt(nowOf(this.clock)).hasAvailable(kinds);
+  }
+
+  hasSuccessor({ token }: LeaseReference): boolean {
+    return this.queue.machineAt(nowOf(this.clock)).hasSuccessor(token);
   }
 
   async close(): Promise<void> {

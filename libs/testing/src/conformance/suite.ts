@@ -17,6 +17,7 @@ import { describeBusTables } from './bus/tables.js';
 import { describeBusTransactions } from './bus/transactions.js';
 import { describeBusUploads } from './bus/uploads.js';
 import { describeJobRaces } from './bus/job-races.js';
+import { describeStoredQueues } from './bus/stored-queues.js';
 import { describeTelemetry } from './bus/telemetry.js';
 import { describeTrackedJobs } from './bus/tracked-jobs.js';
 import { describeRestarts } from './bus/restarts.js';
@@ -90,6 +91,7 @@ export function describeEngineWithJobStore(name: string, tested: EngineUnderTest
     const kit = new Kit(tested);
     describeJobStore(kit);
     if (!withBus) return;
+    describeStoredQueues(kit);
     describeBusQueues(kit);
     describeBusDelays(kit);
     describeBusRates(kit);

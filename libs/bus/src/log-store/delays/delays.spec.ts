@@ -10,7 +10,7 @@ const DAY_MS = 1_440 * MINUTE_MS;
 
 describe('a delayed job', () => {
   it('runs at most 100 ms plus 1 % late, for delays from 1 ms to a day', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore: false });
     const bus = harness.bus();
     const late = new Map<string, number>();
     const startedMs = harness.clock.nowMs();
@@ -30,7 +30,7 @@ describe('a delayed job', () => {
   });
 
   it('does not block other jobs, however many are waiting', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore: false });
     const bus = harness.bus();
     const seen: string[] = [];
     bus.work(Remind, (job) => void seen.push(job));
@@ -47,7 +47,7 @@ describe('a delayed job', () => {
   });
 
   it('outlives its sender, because workers forward it', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore: false });
     const sender = harness.bus('sender');
     await sender.start();
     await sender.enqueue(Remind, 'later', { at: new Date(harness.clock.nowMs() + 30_000) });
@@ -64,7 +64,7 @@ describe('a delayed job', () => {
   });
 
   it('is sent immediately if it is already due, and rejected if its time is invalid', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore: false });
     const bus = harness.bus();
     await bus.start();
     await bus.enqueue(Remind, 'past', { at: new Date(0) });
@@ -81,7 +81,7 @@ describe('a delayed job', () => {
   });
 
   it('is forwarded only to a queue, whatever its headers say', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore: false });
     const bus = harness.bus();
     bus.work(Remind, () => {});
     await bus.start();

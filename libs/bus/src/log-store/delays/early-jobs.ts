@@ -1,4 +1,4 @@
-import type { HandlerConsumer } from '../../consume/handler-consumer.js';
+import type { Blockers } from '../../consume/blockers.js';
 import type { BusContext } from '../../core/context.js';
 import type { Delivery } from '../../core/engine.js';
 import { HEADER, headerNumber } from '../../core/headers.js';
@@ -13,7 +13,7 @@ import type { Delays } from './delays.js';
 export function delayIfEarly(
   { clock, delays }: Pick<BusContext, 'clock'> & { readonly delays: Delays },
   delivery: Delivery,
-  { blockers }: HandlerConsumer,
+  { blockers }: { readonly blockers: Blockers },
 ): Promise<void> | undefined {
   const { channel, key, value, headers } = delivery;
   if (!headers.has(HEADER.delayFor)) return undefined;

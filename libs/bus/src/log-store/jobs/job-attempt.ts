@@ -1,12 +1,7 @@
-import { BatchFailed } from '../../consume/batches.js';
-import type { Handler } from '../../consume/intercepted-handler.js';
-import { isPromise } from '../../core/codec.js';
-import { Reject, TrunklineError } from '../../core/error.js';
-import type { DeliveredMessage, RunningJob } from '../../core/message.js';
+import type { RunningJob } from '../../core/message.js';
+import { progressText } from '../../queues/job-results.js';
 import type { StateWriter } from './state-writer.js';
 import type { JobProgress } from '../../queues/job-types.js';
-
-const PROGRESS_LENGTH_MAX = 1_024;
 
 /** One attempt at a tracked job. */
 export class JobAttempt implements RunningJob {
@@ -20,56 +15,12 @@ export class JobAttempt implements RunningJob {
   ) {}
 
   async progress(value: unknown): Promise<void> {
-    const progress = checkedProgress(this.writer.queue, value);
+    // A copy, because the operation is serialized later.
+    const progress = JSON.parse(progressText(this.writer.queue, value)) as JobProgress;
     try {
       await this.writer.writeProgress(['progress', this.id, this.run, this.owner, progress]);
     } catch {
       // Progress is not worth failing the job for. A lasting outage is reported when the attempt ends.
     }
   }
-}
-
-/** Returns a copy, because the operation is serialized later. */
-function checkedProgress(queue: string, value: unknown): JobProgress {
-  let text: string | undefined;
-  try {
-    text = JSON.stringify(value);
-  } catch {
-    // Reported below.
-  }
-  if (text !== undefined && text !== 'null' && text.length <= PROGRESS_LENGTH_MAX)
-    return JSON.parse(text) as JobProgress;
-  const expected = `a number, string or object of at most ${PROGRESS_LENGTH_MAX} characters as JSON`;
-  throw new TrunklineError('MISUSE', `${queue}: progress must be ${expected}`);
-}
-
-/** Records what a handler returns. It does so innermost, because interceptors need not pass a return value on. */
-export function capturingResult(handler: Handler): Handler {
-  return (payload: never, message: DeliveredMessage) => {
-    const returned = handler(payload, message as never);
-    if (isPromise(returned)) return returned.then((result) => setResult(message, result));
-    return setResult(message, returned);
-  };
-}
-
-/** Like {@link capturingResult}, for a batch handler. */
-export function capturingResults(queue: string, handler: Handler): Handler {
-  return async (payloads: never, messages: readonly DeliveredMessage[]) => {
-    let results: unknown;
-    try {
-      results = await handler(payloads, messages as never);
-    } catch (reason) {
-      if (reason instanceof BatchFailed) messages.forEach((message, at) => setResult(message, reason.results?.[at]));
-      throw reason;
-    }
-    if (!Array.isArray(results) || results.length !== messages.length) {
-      throw new Reject(`work ${queue}: a batch handler must return an array with one result for each job`);
-    }
-    for (const [at, message] of messages.entries()) setResult(message, results[at]);
-  };
-}
-
-function setResult({ job }: DeliveredMessage, result: unknown): unknown {
-  if (job !== undefined) job.result = result;
-  return result;
 }

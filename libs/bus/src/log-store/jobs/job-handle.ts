@@ -1,10 +1,11 @@
+import type { JobChange } from '@trunkline/jobs';
 import type { BusContext } from '../../core/context.js';
-import { checkedTimeout } from '../../core/contract.js';
 import { decodePayload } from '../../core/decoding.js';
 import type { Delivery } from '../../core/engine.js';
-import { TrunklineError } from '../../core/error.js';
-import { checkRequestOptions } from '../../send/send-checks.js';
+import type { TrunklineError } from '../../core/error.js';
 import type { CallOrder } from '../../queues/call-order.js';
+import { jobCancelled, jobFailed, jobNotFound } from '../../queues/job-errors.js';
+import type { JobOperations } from '../../queues/queue-store.js';
 import { statusOf } from './job-queries.js';
 import type { JobSender } from './job-sender.js';
 import { type JobEntry, isFinished } from './job-table.js';
@@ -12,21 +13,17 @@ import { attachmentKey } from './operations.js';
 import { sendAgain } from './send-again.js';
 import type { JobListener, StateReader } from './state-reader.js';
 import { NO_HEADERS } from './state-writer.js';
-import type { AnyTrackedQueue, JobHandle, JobResultOptions, JobStatus } from '../../queues/job-types.js';
-
-const RESULT_TIMEOUT_MS = 30_000;
+import type { AnyTrackedQueue, JobStatus } from '../../queues/job-types.js';
 
 export interface JobHandleDependencies extends Pick<BusContext, 'clock' | 'limits' | 'claims'> {
   readonly queue: AnyTrackedQueue;
   readonly reader: StateReader;
   readonly sender: JobSender;
   readonly order: CallOrder;
-  /** Resolves when the bus can send, and throws if it cannot. */
-  readonly connected: () => Promise<void> | undefined;
 }
 
-/** See {@link JobHandle}. */
-export class TrackedJob implements JobHandle<unknown> {
+/** The operations on one job id, through the queue's state log. */
+export class LoggedJob implements JobOperations {
   readonly #deps: JobHandleDependencies;
 
   constructor(
@@ -41,18 +38,11 @@ export class TrackedJob implements JobHandle<unknown> {
     return entry && statusOf(this.id, entry, this.#deps.clock.nowMs());
   }
 
-  async result(options: JobResultOptions = {}): Promise<unknown> {
-    checkRequestOptions(this.#name, options);
-    const entry = await this.#finished(
-      checkedTimeout(this.#name, options.timeoutMs ?? RESULT_TIMEOUT_MS),
-      options.signal,
-    );
-    const { state, error, result, run } = entry;
-    if (state === 'cancelled') throw new TrunklineError('JOB_CANCELLED', `${this.#name} was cancelled`);
-    if (error !== null) {
-      throw new TrunklineError('JOB_FAILED', `${this.#name} failed: ${error.text}`, { details: { ...error } });
-    }
+  async result(signal: AbortSignal): Promise<unknown> {
     const { queue, reader } = this.#deps;
+    const { state, error, result, run } = await this.#finished(signal);
+    if (state === 'cancelled') throw jobCancelled(queue.name, this.id);
+    if (error !== null) throw jobFailed(queue.name, this.id, error);
     if (queue.result === undefined || result === null) return undefined;
     const record =
       typeof result === 'string'
@@ -62,85 +52,43 @@ export class TrackedJob implements JobHandle<unknown> {
     return await decodePayload(queue.result, record, this.#deps);
   }
 
-  cancel(): Promise<boolean> {
-    return this.#inOrder(async () => (await this.#deps.reader.count(['cancel', this.id])) > 0);
-  }
-
-  runNow(): Promise<boolean> {
-    return this.#sendAgain('delayed');
-  }
-
-  retry(): Promise<boolean> {
-    return this.#sendAgain('failed');
-  }
-
-  get #name(): string {
-    return `${this.#deps.queue.name}: job "${this.id}"`;
+  change(change: JobChange): Promise<boolean> {
+    const { queue, reader, sender, clock, order } = this.#deps;
+    if (change === 'cancel') return order.run(this.id, async () => (await reader.count(['cancel', this.id])) > 0);
+    const deps = { sender, clock, attachment: (key: string) => reader.attachment(key) };
+    const job = { queue: queue.name, id: this.id, entry: () => this.#entry() };
+    return order.run(this.id, () => sendAgain(deps, job, change === 'runNow' ? 'delayed' : 'failed'));
   }
 
   async #entry(): Promise<JobEntry | undefined> {
-    const { connected, reader } = this.#deps;
-    await connected();
+    const { reader } = this.#deps;
     await reader.commit();
     return reader.table.get(this.id);
   }
 
-  #sendAgain(state: 'delayed' | 'failed'): Promise<boolean> {
-    const { queue, reader, sender, clock } = this.#deps;
-    const job = { queue: queue.name, id: this.id, entry: () => this.#entry() };
-    return this.#inOrder(() => sendAgain({ sender, clock, attachment: (key) => reader.attachment(key) }, job, state));
-  }
-
-  /** It waits for the connection exactly as `enqueue` does, so that neither overtakes the other. */
-  async #inOrder(change: () => Promise<boolean>): Promise<boolean> {
-    const connecting = this.#deps.connected();
-    if (connecting !== undefined) await connecting;
-    return await this.#deps.order.run(this.id, change);
-  }
-
-  #finished(timeoutMs: number, signal: AbortSignal | undefined): Promise<JobEntry> {
-    const { reader, clock } = this.#deps;
-    return new Promise((resolve, reject) => {
-      let isSettled = false;
-      const settle = (outcome: JobEntry | Error): void => {
-        isSettled = true;
-        timer.cancel();
-        reader.unlisten(this.id, listener);
-        signal?.removeEventListener('abort', onAbort);
-        if ('run' in outcome) resolve(outcome);
-        else reject(outcome);
-      };
+  async #finished(signal: AbortSignal): Promise<JobEntry> {
+    const { reader } = this.#deps;
+    await reader.commit();
+    signal.throwIfAborted();
+    return await new Promise((resolve, reject) => {
       const listener: JobListener = (entry = reader.table.get(this.id)) => {
-        if (entry !== undefined && isFinished(entry)) settle(entry);
-        else if (reader.isClosed)
-          settle(new TrunklineError('CLOSED', `${this.#name} did not finish before the bus closed`));
-        else if (entry === undefined) settle(this.#notFound());
+        if (entry !== undefined && !isFinished(entry)) return;
+        reader.unlisten(this.id, listener);
+        if (entry === undefined) reject(this.#notFound());
+        else resolve(entry);
       };
-      const onAbort = (): void => {
-        settle(new TrunklineError('ABORTED', `${this.#name}: the caller stopped waiting`, { cause: signal?.reason }));
-      };
-      const timer = clock.after(timeoutMs, () => {
-        settle(
-          new TrunklineError('TIMED_OUT', `${this.#name} did not finish within ${timeoutMs} ms; it was not cancelled`),
-        );
+      signal.addEventListener('abort', () => {
+        reader.unlisten(this.id, listener);
+        reject(signal.reason);
       });
-      if (signal?.aborted === true) return onAbort();
-      signal?.addEventListener('abort', onAbort);
-      this.#entry().then(() => {
-        if (isSettled) return;
-        reader.listen(this.id, listener);
-        listener(undefined);
-      }, settle);
+      reader.listen(this.id, listener);
+      listener(undefined);
     });
   }
 
   #notFound(): TrunklineError {
     const { keepMs, keepCount } = this.#deps.reader.table;
-    const retention = `finished jobs are kept for ${keepMs} ms (keepFinishedMs), and at most ${keepCount} (keepFinishedCount)`;
-    return new TrunklineError(
-      'JOB_NOT_FOUND',
-      `${this.#name} was never enqueued, or its result has expired: ${retention}`,
-    );
+    return jobNotFound(this.#deps.queue.name, this.id, keepMs, keepCount);
   }
 }
 

@@ -1,16 +1,6 @@
 import { TrunklineError } from '../../core/error.js';
-import { wrongType } from '../../core/input-types.js';
+import type { JobListOptions, JobPage, JobState, JobStatus } from '../../queues/job-types.js';
 import type { JobEntry, JobTable } from './job-table.js';
-import { checkInteger } from '../../core/tracking-options.js';
-import {
-  JOB_STATES,
-  type JobListOptions,
-  type JobPage,
-  type JobState,
-  type JobStatus,
-} from '../../queues/job-types.js';
-
-const PAGE_SIZE_MAX = 1_000;
 
 export function stateOf({ state, dueAtMs }: JobEntry, nowMs: number): JobState {
   return state === 'waiting' && dueAtMs > nowMs ? 'delayed' : state;
@@ -40,13 +30,6 @@ export function countJobs(table: JobTable, nowMs: number): Record<JobState, numb
   for (const jobs of [table.unfinished, table.finished])
     for (const entry of jobs.values()) counts[stateOf(entry, nowMs)] += 1;
   return counts;
-}
-
-export function checkListOptions(queue: string, { state, limit = 1, cursor = '' }: JobListOptions): void {
-  checkInteger(`${queue}: limit`, limit, PAGE_SIZE_MAX);
-  if (typeof cursor !== 'string') throw wrongType(`${queue}: cursor`, 'a string', cursor);
-  if (state === undefined || JOB_STATES.includes(state)) return;
-  throw new TrunklineError('MISUSE', `${queue}: state must be one of ${JOB_STATES.join(', ')}, got ${state}`);
 }
 
 /** Pages are ordered by id, so a cursor stays valid while jobs change, and in any process. */

@@ -2,11 +2,11 @@ import type { Clock } from '@trunkline/kernel';
 import type { DeliveryTracker } from '../../consume/delivery-tracker.js';
 import { FinishingCount } from '../../consume/finishing-count.js';
 import type { Delivery } from '../../core/engine.js';
-import { Reject, RetryLater, TrunklineError } from '../../core/error.js';
+import { RetryLater, TrunklineError } from '../../core/error.js';
 import { HEADER, headerNumber } from '../../core/headers.js';
 import { positionOf } from '../../core/log-position.js';
 import { type DeliveredMessage, headerText } from '../../core/message.js';
-import { errorMessage } from '../../core/thrown-value.js';
+import { EXPIRED, OUTAGE_RETRY_MS, jobError, stateOutage, unstorableResult } from '../../queues/job-errors.js';
 import type { PayloadEncoder } from '../../send/payload-encoder.js';
 import { storeMessage } from './attachments.js';
 import { JobAttempt } from './job-attempt.js';
@@ -19,9 +19,7 @@ import type { AnyTrackedQueue, JobError } from '../../queues/job-types.js';
 
 /** Longer results are attachments, so that no process keeps them in memory. */
 const INLINE_RESULT_BYTES_MAX = 128;
-const ERROR_LENGTH_MAX = 500;
 const RUN_LENGTH_MAX = 300;
-const OUTAGE_RETRY_MS = 1_000;
 const CLOCK_SKEW_MS = 60_000;
 
 /** The job that a message belongs to. */
@@ -139,7 +137,7 @@ export class JobTracker implements DeliveryTracker {
   }
 
   expired(delivery: Delivery): Promise<void> {
-    return this.#fail(delivery, { code: 'EXPIRED', text: 'the job did not start before its expiresAt' });
+    return this.#fail(delivery, EXPIRED);
   }
 
   failed(delivery: Delivery, reason: unknown): Promise<void> {
@@ -178,13 +176,11 @@ export class JobTracker implements DeliveryTracker {
     const { name, result: codec } = this.queue;
     if (codec === undefined || result === undefined) return null;
     const headers = new Map<string, Uint8Array>();
-    const rejection = (reason: unknown): Reject =>
-      new Reject(`the job's result cannot be stored: ${errorMessage(reason)}`, { cause: reason });
     let packed: Uint8Array | Promise<Uint8Array>;
     try {
       packed = this.encoder.pack(codec, name, result as never, headers);
     } catch (reason) {
-      throw rejection(reason);
+      throw unstorableResult(reason);
     }
     if (packed instanceof Uint8Array && packed.byteLength <= INLINE_RESULT_BYTES_MAX)
       return String.fromCharCode(...packed);
@@ -193,7 +189,9 @@ export class JobTracker implements DeliveryTracker {
       .then(
         () => ({ attachment: owner }),
         (reason: unknown) => {
-          throw TrunklineError.from(reason).code === 'MESSAGE_TOO_LARGE' ? rejection(reason) : this.#outage(reason);
+          throw TrunklineError.from(reason).code === 'MESSAGE_TOO_LARGE'
+            ? unstorableResult(reason)
+            : this.#outage(reason);
         },
       );
   }
@@ -206,12 +204,8 @@ export class JobTracker implements DeliveryTracker {
     }
   }
 
-  /** An outage uses no attempt, and shows in health. */
   #outage(reason: unknown): RetryLater {
-    const detail = `the state of the jobs of ${this.queue.name} is unavailable: ${errorMessage(reason)}`;
-    return new RetryLater(OUTAGE_RETRY_MS, detail, {
-      cause: new TrunklineError('STORE_UNAVAILABLE', detail, { cause: reason }),
-    });
+    return stateOutage(this.queue.name, reason);
   }
 
   /** `admit` and `run` usually follow each other, so the last reference is cached. */
@@ -244,10 +238,4 @@ function referenceOf(delivery: Delivery): JobReference {
 
 function isUsable(run: string): boolean {
   return run !== '' && run.length <= RUN_LENGTH_MAX && !run.includes(' ');
-}
-
-function jobError(reason: unknown): JobError {
-  const code =
-    reason instanceof TrunklineError ? reason.code : reason instanceof Reject ? 'REJECTED' : 'HANDLER_FAILED';
-  return { code, text: errorMessage(reason).slice(0, ERROR_LENGTH_MAX) };
 }

@@ -14,12 +14,12 @@ const Reports = queue('reports', json<string>(), { tracked: true, result: json<s
 const STATE = 'reports.tl-jobs';
 
 let world: BusWorld;
-beforeEach(() => void (world = new BusWorld()));
+beforeEach(() => void (world = new BusWorld({ jobStore: false })));
 afterEach(() => world.close());
 
 /** A started bus whose engine can be interfered with. */
 async function process(options = {}) {
-  const engine = new MemoryEngine({ store: world.store, clock: world.clock });
+  const engine = new MemoryEngine({ store: world.store, clock: world.clock, jobStore: false });
   const faults = {
     publish: (_messages: readonly OutgoingMessage[]): Promise<void> | void => {},
     receive: (_record: Delivery): Promise<void> | 'skip' | void => {},

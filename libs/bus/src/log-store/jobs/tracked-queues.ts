@@ -1,28 +1,24 @@
-import type { HandlerConsumer } from '../../consume/handler-consumer.js';
-import type { Handler } from '../../consume/intercepted-handler.js';
+import type { Channels } from '../../core/channels.js';
 import type { BusContext } from '../../core/context.js';
-import { type Contract, isTracked } from '../../core/contract.js';
 import { lacksFeature } from '../../core/deprecated-port/missing-features.js';
 import type { SubscriptionStatus } from '../../core/engine.js';
 import { unsupportedFeature } from '../../core/error.js';
-import type { Batched, WorkOptions } from '../../core/handler-options.js';
-import { DeliveredMessage } from '../../core/message.js';
 import type { TrackedEnqueueOptions } from '../../core/send-options.js';
-import { type WorkerDependencies, createWorker } from '../worker.js';
+import type { JobOperations } from '../../queues/queue-store.js';
 import type { PayloadEncoder } from '../../send/payload-encoder.js';
-import type { Sender } from '../../send/sender.js';
+import { type Sender, transactionOf } from '../../send/sender.js';
 import { CallOrder } from '../../queues/call-order.js';
-import { capturingResult, capturingResults } from './job-attempt.js';
-import { type JobHandleDependencies, TrackedJob } from './job-handle.js';
-import { checkListOptions, countJobs, listJobs } from './job-queries.js';
-import { JobSender } from './job-sender.js';
+import { LoggedJob } from './job-handle.js';
+import { countJobs, listJobs } from './job-queries.js';
+import { JobSender, type JobSenderDependencies } from './job-sender.js';
 import { JobTracker } from './job-tracker.js';
-import { checkJobId, notTracked } from '../../core/tracking-options.js';
 import { StateReader } from './state-reader.js';
 import { StateWriter } from './state-writer.js';
-import type { AnyTrackedQueue, EnqueuedJob, JobHandle, QueueJobs } from '../../queues/job-types.js';
+import type { AnyTrackedQueue, EnqueuedJob, QueueJobs } from '../../queues/job-types.js';
 
-interface TrackingDependencies extends WorkerDependencies, Pick<BusContext, 'uniqueId'> {
+export interface TrackingDependencies
+  extends JobSenderDependencies, Pick<BusContext, 'engine' | 'clock' | 'random' | 'claims' | 'uniqueId'> {
+  readonly channels: Channels;
   readonly sender: Sender;
   readonly encoder: PayloadEncoder;
 }
@@ -38,62 +34,42 @@ interface QueueState {
 export class TrackedQueues {
   readonly #states = new Map<string, QueueState>();
 
-  /** `beforeSend` returns what an operation must wait for, and throws if the bus is not running. */
-  constructor(
-    private readonly deps: TrackingDependencies,
-    private readonly beforeSend: (contract: Contract) => Promise<void> | undefined,
-  ) {}
+  constructor(private readonly deps: TrackingDependencies) {}
 
-  async enqueue(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
+  enqueue(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
     const { sender, order } = this.#stateOf(queue);
-    const { id = this.deps.uniqueId(), ifExists = 'skip', cause } = options;
-    const transaction = cause instanceof DeliveredMessage ? cause.delivery.transaction : undefined;
-    const withId: TrackedEnqueueOptions = options.id === undefined ? { ...options, id } : options;
-    const isIdNew = options.id === undefined;
-    const call = { id, isIdNew, key: options.key, ifExists: transaction === undefined ? ifExists : undefined };
-    await order.prepared(call, (inOrder) =>
+    const { ifExists = 'skip' } = options;
+    const transaction = transactionOf(options);
+    return order.enqueue(options, this.deps.uniqueId, (withId, inOrder) =>
       this.deps.sender.send(queue, payload, withId, (prepared) =>
-        inOrder(() => sender.send(id, ifExists, prepared, transaction), prepared.message.value?.byteLength),
+        inOrder(() => sender.send(withId.id, ifExists, prepared, transaction), prepared.message.value?.byteLength),
       ),
     );
-    return { id };
   }
 
-  createWorker(queue: AnyTrackedQueue, handler: Handler, options: WorkOptions & Partial<Batched>): HandlerConsumer {
+  createTracker(queue: AnyTrackedQueue): JobTracker {
     const { writer, reader } = this.#stateOf(queue);
-    const tracker = new JobTracker(queue, writer, reader, this.deps.encoder, this.deps.clock);
-    let run = handler;
-    if (queue.result !== undefined) {
-      run = options.batch === undefined ? capturingResult(handler) : capturingResults(queue.name, handler);
-    }
-    return createWorker(this.deps, queue, run, options, () => tracker.prepare(), tracker);
+    return new JobTracker(queue, writer, reader, this.deps.encoder, this.deps.clock);
   }
 
-  job(queue: Contract, id: string): JobHandle<unknown> {
-    const deps = this.#handleDependencies(queue, 'bus.job');
-    checkJobId(queue.name, id);
-    return new TrackedJob(deps, id);
+  job(queue: AnyTrackedQueue, id: string): JobOperations {
+    const { clock, limits, claims } = this.deps;
+    return new LoggedJob({ clock, limits, claims, queue, ...this.#stateOf(queue) }, id);
   }
 
-  jobs(queue: Contract): QueueJobs {
-    const { reader, connected, clock } = this.#handleDependencies(queue, 'bus.jobs');
+  jobs(queue: AnyTrackedQueue): QueueJobs {
+    const { clock } = this.deps;
+    const { reader } = this.#stateOf(queue);
     return {
       async counts() {
-        await connected();
         await reader.commit();
         return countJobs(reader.table, clock.nowMs());
       },
       async list(options = {}) {
-        checkListOptions(queue.name, options);
-        await connected();
         await reader.commit();
         return listJobs(reader.table, options, clock.nowMs());
       },
-      async purge() {
-        const connecting = connected();
-        if (connecting !== undefined) await connecting;
-        return await reader.count(['purge']);
-      },
+      purge: () => reader.count(['purge']),
     };
   }
 
@@ -114,13 +90,6 @@ export class TrackedQueues {
 
   async close(): Promise<void> {
     await Promise.allSettled([...this.#states.values()].map(({ reader }) => reader.close()));
-  }
-
-  #handleDependencies(queue: Contract, operation: string): JobHandleDependencies {
-    if (!isTracked(queue)) throw notTracked(queue.name, operation);
-    const { clock, limits, claims } = this.deps;
-    const { reader, sender, order } = this.#stateOf(queue);
-    return { clock, limits, claims, queue, reader, sender, order, connected: () => this.beforeSend(queue) };
   }
 
   #stateOf({ name }: AnyTrackedQueue): QueueState {

@@ -1,26 +1,21 @@
+import type { DeliverySource } from '../../consume/delivery-source.js';
 import type { HandlerConsumer } from '../../consume/handler-consumer.js';
-import { SkippedRuns } from '../../consume/skipped-runs.js';
-import { json } from '../../core/codec.js';
-import { type Queue, queue } from '../../core/contract.js';
-import type { Delivery } from '../../core/engine.js';
+import type { BusContext } from '../../core/context.js';
 import { RetryLater } from '../../core/error.js';
-import type { ScheduleHandler, ScheduleOptions, ScheduledRun } from '../../core/handler-options.js';
+import type { ScheduledRun } from '../../core/handler-options.js';
 import { HEADER } from '../../core/headers.js';
 import { type Message, DeliveredMessage } from '../../core/message.js';
 import { errorMessage } from '../../core/thrown-value.js';
+import type { ScheduleDefinition, ScheduleRunner } from '../../queues/queue-store.js';
+import { type WatchedSchedule, ScheduleWatchdog } from '../../queues/schedule-watchdog.js';
 import { DELAY_MS_MAX } from '../../send/job-options.js';
 import type { Sender } from '../../send/sender.js';
-import type { Recurrence } from '../../queues/recurrence.js';
-import { type WatchedSchedule, ScheduleWatchdog } from './schedule-watchdog.js';
-import { type WorkerDependencies, createWorker } from '../worker.js';
 
-/** Above 1, so that ticks can be received and skipped while a run is in progress. */
-const TICK_CONCURRENCY = 8;
 /** A postponed tick waits this much longer each time, so that its 1,000 deliveries last for days. */
 const RETRY_STEP_MS = 500;
 const BLOCKER_ID = 'next tick';
 
-interface ScheduleDependencies extends WorkerDependencies {
+interface ScheduleDependencies extends Pick<BusContext, 'clock' | 'logger'> {
   readonly sender: Sender;
 }
 
@@ -29,13 +24,12 @@ interface ScheduleDependencies extends WorkerDependencies {
  * process, and each tick goes to one worker of the service. A starting process also sends the next tick, because it
  * cannot know whether one exists; workers skip duplicates. A {@link ScheduleWatchdog} replaces lost ticks.
  */
-export class Schedule {
-  readonly #ticks: Queue<ScheduledRun>;
+export class Schedule implements ScheduleRunner {
+  readonly source: DeliverySource;
   /** The newest tick whose successor was sent, or is being sent. */
   #lastMs = 0;
   /** The time of the newest tick that this process has sent. */
   #sentMs = 0;
-  #consumer: HandlerConsumer | undefined;
   /** When the run in progress started. */
   #runningSinceMs: number | undefined;
   /** The offsets of ticks that were already due when the run in progress started, and wait for it to end. */
@@ -46,42 +40,25 @@ export class Schedule {
   readonly #withoutSuccessor = new Set<number>();
 
   constructor(
-    readonly name: string,
-    readonly recurrence: Recurrence,
-    readonly handler: ScheduleHandler,
     private readonly deps: ScheduleDependencies,
+    private readonly schedule: ScheduleDefinition,
+    ticks: DeliverySource,
   ) {
-    // One process must receive all ticks, to recognize duplicates and overlapping runs.
-    this.#ticks = queue(name, json<ScheduledRun>(), { partitions: 1, sharing: 'partitions' });
-  }
-
-  get contract(): Queue<ScheduledRun> {
-    return this.#ticks;
-  }
-
-  createConsumer(options: ScheduleOptions): HandlerConsumer {
-    const all = { ...options, order: 'none', concurrency: TICK_CONCURRENCY } as const;
-    const ignored = new WeakSet<Delivery>();
-    const tick: ScheduleHandler = async (run, message) => {
-      const hasRun = await this.#tick(run, message);
-      if (!hasRun && message instanceof DeliveredMessage) ignored.add(message.delivery);
+    const watchdog = new ScheduleWatchdog(this.#watched(schedule.consumer), deps.clock);
+    schedule.consumer.onClose(() => watchdog.stop());
+    this.source = {
+      ...ticks,
+      prepare: async () => {
+        await ticks.prepare?.();
+        await this.#sendNext(deps.clock.nowMs());
+        watchdog.start();
+      },
     };
-    const consumer: HandlerConsumer = createWorker(this.deps, this.#ticks, tick, all, async () => {
-      await this.#sendNext(this.deps.clock.nowMs());
-      watchdog.start();
-    });
-    const watchdog = new ScheduleWatchdog(this.#watched(consumer), this.deps.clock);
-    consumer.onClose(() => watchdog.stop());
-    consumer.recurrence = this.recurrence;
-    consumer.skippedRuns = new SkippedRuns(this.deps, consumer.name);
-    consumer.ignored = ignored;
-    this.#consumer = consumer;
-    return consumer;
   }
 
   #watched(consumer: HandlerConsumer): WatchedSchedule {
     return {
-      next: (afterMs) => this.recurrence.next(afterMs),
+      next: (afterMs) => this.schedule.recurrence.next(afterMs),
       isConsuming: () => consumer.isConsuming,
       wasSent: (atMs) => atMs <= this.#sentMs,
       wasReceived: (atMs) => atMs <= this.#lastMs || this.#withoutSuccessor.size > 0,
@@ -93,21 +70,21 @@ export class Schedule {
   /** Shows in health that the schedule cannot continue, and returns the reason. */
   #reportBlocked(error: unknown): string {
     const reason = `its next tick cannot be sent: ${errorMessage(error)}`;
-    this.#consumer?.blockers.set(BLOCKER_ID, reason, { channel: this.name, partition: 0 });
+    this.schedule.consumer.blockers.set(BLOCKER_ID, reason, { channel: this.schedule.ticks.name, partition: 0 });
     return reason;
   }
 
   /** Sends the next tick, delayed. */
   async #sendNext(afterMs: number): Promise<void> {
-    const atMs = this.recurrence.next(afterMs);
+    const atMs = this.schedule.recurrence.next(afterMs);
     if (atMs !== undefined) await this.#send(atMs);
   }
 
   async #send(atMs: number): Promise<void> {
     if (atMs - this.deps.clock.nowMs() > DELAY_MS_MAX) return; // The watchdog sends it when it is near enough.
-    await this.deps.sender.send(this.#ticks, { atMs }, { at: new Date(atMs), newFlow: true });
+    await this.deps.sender.send(this.schedule.ticks, { atMs }, { at: new Date(atMs), newFlow: true });
     this.#sentMs = Math.max(this.#sentMs, atMs);
-    this.#consumer?.blockers.clear(BLOCKER_ID);
+    this.schedule.consumer.blockers.clear(BLOCKER_ID);
   }
 
   /** Records the tick before sending its successor, because a duplicate from another process may arrive meanwhile. */
@@ -125,11 +102,10 @@ export class Schedule {
   }
 
   #postpone({ attempt }: Message, reason: string, options?: ErrorOptions): RetryLater {
-    return new RetryLater(attempt * RETRY_STEP_MS, `${this.name}: ${reason}`, options);
+    return new RetryLater(attempt * RETRY_STEP_MS, `${this.schedule.ticks.name}: ${reason}`, options);
   }
 
-  /** Resolves with whether the handler ran. */
-  async #tick(run: ScheduledRun, message: Message): Promise<boolean> {
+  async tick(run: ScheduledRun, message: Message): Promise<boolean> {
     const { atMs } = run;
     const isMissed = this.#missed.delete(message.offset);
     if (isMissed && atMs < this.#newestMs) return false;
@@ -138,7 +114,7 @@ export class Schedule {
     const isRetry = hasFailed ? atMs <= this.#lastMs : mayHaveRun && atMs === this.#lastMs;
     const isRedriven = message.headers.has(HEADER.redrives); // It looks like a duplicate, but must run.
     if (!isRetry && !isRedriven) {
-      if (atMs <= this.#lastMs || this.recurrence.next(atMs - 1) !== atMs) return false; // A duplicate, or from an earlier recurrence.
+      if (atMs <= this.#lastMs || this.schedule.recurrence.next(atMs - 1) !== atMs) return false; // A duplicate, or from an earlier recurrence.
       await this.#sendSuccessor(atMs, message);
     }
     if (this.#runningSinceMs === undefined) {
@@ -148,7 +124,7 @@ export class Schedule {
     }
     if (isMissed || (!hasFailed && !isRedriven)) {
       if (atMs > this.#runningSinceMs) {
-        this.#consumer?.skippedRuns?.add(atMs);
+        this.schedule.consumer.skippedRuns?.add(atMs);
         return false;
       }
       // The run in progress did not cause this time to be missed. It may be one that is repeated after a crash.
@@ -161,10 +137,10 @@ export class Schedule {
   async #run(run: ScheduledRun, message: Message): Promise<void> {
     this.#runningSinceMs = this.deps.clock.nowMs();
     try {
-      await this.handler(run, message);
+      await this.schedule.handler(run, message);
     } finally {
       this.#runningSinceMs = undefined;
-      this.#consumer?.skippedRuns?.runEnded();
+      this.schedule.consumer.skippedRuns?.runEnded();
     }
   }
 }

@@ -101,11 +101,11 @@ export function describePoison(kit: Kit): void {
     it('with high priority are redriven with high priority', async () => {
       const jobs = jobsOf({ priorities: true });
       const bus = kit.bus('shop');
-      const seen: (readonly [number, string])[] = [];
+      const seen: (readonly [number, boolean])[] = [];
       let isBroken = true;
-      const handler = bus.work(jobs, (job, { channel }) => {
+      const handler = bus.work(jobs, (job, message) => {
         if (isBroken) throw new Reject('not yet');
-        seen.push([job, channel]);
+        seen.push([job, message.channel === `${jobs.name}.high` || message.header('tl-priority') === '1']);
       });
       await bus.start();
       await bus.enqueue(jobs, 1, { priority: 'high' });
@@ -116,8 +116,8 @@ export function describePoison(kit: Kit): void {
       await atLeast(2, seen);
       expect(new Map(seen)).toEqual(
         new Map([
-          [1, `${jobs.name}.high`],
-          [2, jobs.name],
+          [1, true],
+          [2, false],
         ]),
       );
     });

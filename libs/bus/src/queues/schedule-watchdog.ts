@@ -13,10 +13,11 @@ const RETRY_MS = 5_000;
 /** The view of a schedule that its watchdog needs. */
 export interface WatchedSchedule {
   next(afterMs: number): number | undefined;
-  /** Whether this process consumes the ticks now. Only that process knows which ticks were sent and received. */
+  /** Whether this process consumes the ticks now. */
   isConsuming(): boolean;
   wasSent(atMs: number): boolean;
-  wasReceived(atMs: number): boolean;
+  /** Present if this process receives every tick while it consumes. A tick that does not arrive is then sent again. */
+  wasReceived?(atMs: number): boolean;
   send(atMs: number): Promise<void>;
   failed(reason: unknown): void;
 }
@@ -45,6 +46,13 @@ export class ScheduleWatchdog {
     this.#lateTimer?.cancel();
   }
 
+  /** Reports a failed send, and sends the next tick after a delay. */
+  retry(reason: unknown): void {
+    if (this.#isStopped) return;
+    this.schedule.failed(reason);
+    this.#checkAfter(RETRY_MS, () => this.#retry());
+  }
+
   #watch(afterMs: number): void {
     const atMs = this.schedule.next(afterMs);
     if (atMs === undefined) return;
@@ -60,9 +68,7 @@ export class ScheduleWatchdog {
       try {
         await check();
       } catch (reason) {
-        if (this.#isStopped) return;
-        this.schedule.failed(reason);
-        this.#checkAfter(RETRY_MS, () => this.#retry());
+        this.retry(reason);
       }
     };
     this.#checkTimer = this.clock.after(delayMs, () => void run());
@@ -71,7 +77,7 @@ export class ScheduleWatchdog {
   async #check(atMs: number, isLastCheck: boolean): Promise<void> {
     // After a long pause of this process, another one may have taken the partition and run the tick.
     if (this.schedule.isConsuming() && this.clock.nowMs() < atMs + TIMER_SLACK_MS) {
-      if (isLastCheck) this.#expect(atMs);
+      if (isLastCheck && this.schedule.wasReceived !== undefined) this.#expect(atMs);
       if (!this.schedule.wasSent(atMs)) await this.schedule.send(atMs);
     }
     this.#watch(Math.max(this.clock.nowMs(), isLastCheck ? atMs : 0));
@@ -87,7 +93,7 @@ export class ScheduleWatchdog {
     this.#lateTimer?.cancel(); // With a short period the next tick replaces the lost one.
     this.#lateTimer = this.clock.after(LEAD_MS + LATE_MS, () => {
       const { schedule } = this;
-      if (!schedule.isConsuming() || schedule.wasReceived(atMs)) return;
+      if (!schedule.isConsuming() || schedule.wasReceived?.(atMs) === true) return;
       schedule.send(atMs).catch((reason: unknown) => schedule.failed(reason));
     });
   }

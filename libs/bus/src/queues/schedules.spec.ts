@@ -1,16 +1,19 @@
 import { describe, expect, it } from '@jest/globals';
 import { BusWorld, RecordingLogger } from '@trunkline/testing';
-import { json } from '../../core/codec.js';
-import { queue } from '../../core/contract.js';
-import type { Interceptor, SendInterceptor } from '../../core/interceptor.js';
-import { fixed } from '../../core/retry.js';
-import { type Recurrence, every } from '../../queues/recurrence.js';
+import { json } from '../core/codec.js';
+import { queue } from '../core/contract.js';
+import type { Interceptor, SendInterceptor } from '../core/interceptor.js';
+import { fixed } from '../core/retry.js';
+import { type Recurrence, every } from './recurrence.js';
 
 const MINUTE_MS = 60_000;
 
-describe('a schedule', () => {
+describe.each([
+  ['the job store', true],
+  ['the log-based store', false],
+])('a schedule on %s', (_store, jobStore) => {
   it('runs at each of its times, in one process of the service', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore });
     const runs: [string, number][] = [];
     const buses = ['a', 'b', 'c'].map((name) => {
       const bus = harness.bus('reports');
@@ -26,20 +29,20 @@ describe('a schedule', () => {
   });
 
   it('continues with one tick, however many processes sent the first', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore });
     const buses = ['a', 'b', 'c'].map(() => harness.bus('reports'));
     for (const bus of buses) bus.schedule('minutely', every(MINUTE_MS), () => {});
     await Promise.all(buses.map((bus) => bus.start()));
     await harness.pass(5 * MINUTE_MS);
     const ticks: number[] = [];
-    const sent = queue('reports.minutely.schedule', json<{ atMs: number }>());
+    const sent = queue(jobStore ? 'reports.tl-schedules' : 'reports.minutely.schedule', json<{ atMs: number }>());
     for await (const { payload } of buses[0]!.history(sent)) ticks.push(payload.atMs);
-    expect(ticks).toHaveLength(3 + 4);
+    expect(ticks.filter((atMs) => atMs > ticks[0]! && atMs <= harness.clock.nowMs())).toHaveLength(4);
     await harness.close();
   });
 
   it('outlives its processes, and runs once for the times that it missed', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore });
     const runs: number[] = [];
     const start = async (): Promise<() => Promise<void>> => {
       const bus = harness.bus('reports');
@@ -62,7 +65,7 @@ describe('a schedule', () => {
   });
 
   it('skips a time while its handler is still running, and retries a failed run', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore });
     const attempts: [number, number][] = [];
     let finish = (): void => {};
     const bus = harness.bus('reports');
@@ -91,7 +94,7 @@ describe('a schedule', () => {
   });
 
   it('reports the times that it skips behind a hung run, and counts only runs as handled', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore });
     const logger = new RecordingLogger();
     const bus = harness.bus('reports', { logger });
     let finish = (): void => {};
@@ -113,7 +116,7 @@ describe('a schedule', () => {
   });
 
   it('gives a missed time its late run after the run that a stopped process left unacknowledged', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore });
     const firstMs = every(MINUTE_MS).next(harness.clock.nowMs())!;
     const stopped = harness.bus('reports');
     const interrupted = stopped.schedule('minutely', every(MINUTE_MS), () => new Promise(() => {}));
@@ -134,7 +137,7 @@ describe('a schedule', () => {
   });
 
   it('gives a failed run all its attempts after later times, never concurrently with another run, then dead-letters it', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore });
     const bus = harness.bus('reports');
     const firstMs = every(MINUTE_MS).next(harness.clock.nowMs())!;
     const attempts: boolean[] = [];
@@ -162,7 +165,7 @@ describe('a schedule', () => {
     ['once, while another process has sent the same tick', 1, 2],
     ['more often than a run has attempts', 7, 1],
   ])('runs each time once although the next tick cannot be sent %s', async (_, rejections, processes) => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore });
     const runs: number[] = [];
     let left = 0;
     const reject: SendInterceptor = (next) => (exchange) => {
@@ -186,7 +189,7 @@ describe('a schedule', () => {
   });
 
   it('follows only its newest recurrence', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore });
     const runs: number[] = [];
     const start = async (when: Recurrence): Promise<() => Promise<void>> => {
       const bus = harness.bus('reports');
@@ -206,7 +209,7 @@ describe('a schedule', () => {
   });
 
   it('continues after a rolling deploy that changes its recurrence', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore });
     const halfPast: Recurrence = { text: 'at :30', next: (ms) => every(MINUTE_MS).next(ms - 30_000)! + 30_000 };
     const runs: number[] = [];
     const [before, after] = [harness.bus('reports'), harness.bus('reports')];
@@ -224,7 +227,7 @@ describe('a schedule', () => {
   });
 
   it('runs each time once although a tick is lost', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore });
     const runs: number[] = [];
     let sends = 0;
     const loseSecond: SendInterceptor = (next) => async (exchange) => (++sends === 2 ? undefined : next(exchange));
@@ -239,7 +242,7 @@ describe('a schedule', () => {
   });
 
   it('reports health as down while it cannot send its next tick', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore });
     let isDown = false;
     const reject: SendInterceptor = (next) => (exchange) => {
       if (isDown) throw new Error('not authorized');
@@ -258,7 +261,7 @@ describe('a schedule', () => {
   });
 
   it('waits for a time that is further away than the longest delay of a job', async () => {
-    const harness = new BusWorld();
+    const harness = new BusWorld({ jobStore });
     const DAY_MS = 1_440 * MINUTE_MS;
     const dueMs = harness.clock.nowMs() + 370 * DAY_MS;
     const leapDay: Recurrence = { text: 'leap day', next: (ms) => (ms < dueMs ? dueMs : dueMs + 1_461 * DAY_MS) };
@@ -282,7 +285,7 @@ describe('a schedule', () => {
 
   it('rejects an invalid recurrence and a duplicate name', () => {
     expect(() => every(10)).toThrow('[MISUSE] every() needs an integer from 1000 to 31536000000 ms (365 days), got 10');
-    const bus = new BusWorld().bus('reports');
+    const bus = new BusWorld({ jobStore }).bus('reports');
     bus.schedule('report', every(MINUTE_MS), () => {});
     expect(() => bus.schedule('report', every(MINUTE_MS), () => {})).toThrow('registered twice');
   });

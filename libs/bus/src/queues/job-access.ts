@@ -1,0 +1,76 @@
+import { JOB_LIMITS } from '@trunkline/jobs';
+import type { Clock } from '@trunkline/kernel';
+import { type Contract, isTracked } from '../core/contract.js';
+import { TrunklineError } from '../core/error.js';
+import { wrongType } from '../core/input-types.js';
+import { checkInteger, checkJobId, notTracked } from '../core/tracking-options.js';
+import { TrackedJob } from './job-handle.js';
+import { type AnyTrackedQueue, JOB_STATES, type JobHandle, type JobListOptions, type QueueJobs } from './job-types.js';
+import type { QueueStore } from './queue-store.js';
+import type { StoreSelector } from './store-selector.js';
+
+/** Implements `bus.job` and `bus.jobs` on whichever store a queue has. */
+export class JobAccess {
+  readonly #waits = new Set<() => void>();
+
+  /** `beforeSend` returns what an operation must wait for, and throws if the bus is not running. */
+  constructor(
+    private readonly deps: { readonly clock: Clock; readonly stores: StoreSelector },
+    private readonly beforeSend: (contract: Contract) => Promise<void> | undefined,
+  ) {}
+
+  job(queue: Contract, id: string): JobHandle<unknown> {
+    if (!isTracked(queue)) throw notTracked(queue.name, 'bus.job');
+    checkJobId(queue.name, id);
+    return new TrackedJob(
+      {
+        clock: this.deps.clock,
+        queue: queue.name,
+        use: (operation) => this.#use(queue, (store) => operation(store.job(queue, id))),
+        waits: this.#waits,
+      },
+      id,
+    );
+  }
+
+  jobs(queue: Contract): QueueJobs {
+    if (!isTracked(queue)) throw notTracked(queue.name, 'bus.jobs');
+    return {
+      counts: () => this.#use(queue, (store) => store.jobs(queue).counts()),
+      list: async (options = {}) => {
+        checkListOptions(queue.name, options);
+        return await this.#use(queue, (store) => store.jobs(queue).list(options));
+      },
+      purge: () => this.#use(queue, (store) => store.jobs(queue).purge()),
+    };
+  }
+
+  /** Ends the waits for results. */
+  close(): void {
+    for (const end of this.#waits) end();
+  }
+
+  /** It waits for the connection exactly as `enqueue` does, so that neither overtakes the other. */
+  async #use<T>(queue: AnyTrackedQueue, operation: (store: QueueStore) => Promise<T>): Promise<T> {
+    const { stores } = this.deps;
+    const connecting = this.beforeSend(queue);
+    if (connecting !== undefined) await connecting;
+    return await stores.use(queue, async (store) => {
+      try {
+        return await operation(store);
+      } catch (reason) {
+        // A worker that owns partitions has moved the queue to the log-based store.
+        const isMoved = reason instanceof TrunklineError && reason.code === 'UNSUPPORTED';
+        if (isMoved && stores.forget(queue.name, store)) return await stores.use(queue, operation);
+        throw reason;
+      }
+    });
+  }
+}
+
+export function checkListOptions(queue: string, { state, limit = 1, cursor = '' }: JobListOptions): void {
+  checkInteger(`${queue}: limit`, limit, JOB_LIMITS.pageSizeMax);
+  if (typeof cursor !== 'string') throw wrongType(`${queue}: cursor`, 'a string', cursor);
+  if (state === undefined || JOB_STATES.includes(state)) return;
+  throw new TrunklineError('MISUSE', `${queue}: state must be one of ${JOB_STATES.join(', ')}, got ${state}`);
+}

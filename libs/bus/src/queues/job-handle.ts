@@ -1,0 +1,83 @@
+import type { JobChange } from '@trunkline/jobs';
+import type { Clock } from '@trunkline/kernel';
+import { checkedTimeout } from '../core/contract.js';
+import { TrunklineError } from '../core/error.js';
+import { checkRequestOptions } from '../send/send-checks.js';
+import { jobName } from './job-errors.js';
+import type { JobHandle, JobResultOptions, JobStatus } from './job-types.js';
+import type { JobOperations } from './queue-store.js';
+
+const RESULT_TIMEOUT_MS = 30_000;
+
+export interface JobHandleDependencies {
+  readonly clock: Clock;
+  readonly queue: string;
+  /** Runs an operation once the bus is connected and the queue's store is known. */
+  readonly use: <T>(operation: (job: JobOperations) => Promise<T>) => Promise<T>;
+  /** The pending waits for results, each as a function that ends it because the bus closes. */
+  readonly waits: Set<() => void>;
+}
+
+/** See {@link JobHandle}. */
+export class TrackedJob implements JobHandle<unknown> {
+  readonly #deps: JobHandleDependencies;
+
+  constructor(
+    deps: JobHandleDependencies,
+    readonly id: string,
+  ) {
+    this.#deps = deps;
+  }
+
+  status(): Promise<JobStatus | undefined> {
+    return this.#deps.use((job) => job.status());
+  }
+
+  async result(options: JobResultOptions = {}): Promise<unknown> {
+    const { clock, queue, use, waits } = this.#deps;
+    const name = jobName(queue, this.id);
+    checkRequestOptions(name, options);
+    const timeoutMs = checkedTimeout(name, options.timeoutMs ?? RESULT_TIMEOUT_MS);
+    const { signal } = options;
+    const aborted = (): TrunklineError =>
+      new TrunklineError('ABORTED', `${name}: the caller stopped waiting`, { cause: signal?.reason });
+    if (signal?.aborted === true) throw aborted();
+    const wait = new AbortController();
+    const onAbort = (): void => wait.abort(aborted());
+    const onClose = (): void =>
+      wait.abort(new TrunklineError('CLOSED', `${name} did not finish before the bus closed`));
+    const timer = clock.after(timeoutMs, () => {
+      wait.abort(
+        new TrunklineError('TIMED_OUT', `${name} did not finish within ${timeoutMs} ms; it was not cancelled`),
+      );
+    });
+    signal?.addEventListener('abort', onAbort);
+    waits.add(onClose);
+    try {
+      return await new Promise((resolve, reject) => {
+        wait.signal.addEventListener('abort', () => reject(wait.signal.reason));
+        use((job) => job.result(wait.signal)).then(resolve, reject);
+      });
+    } finally {
+      timer.cancel();
+      signal?.removeEventListener('abort', onAbort);
+      waits.delete(onClose);
+    }
+  }
+
+  cancel(): Promise<boolean> {
+    return this.#change('cancel');
+  }
+
+  runNow(): Promise<boolean> {
+    return this.#change('runNow');
+  }
+
+  retry(): Promise<boolean> {
+    return this.#change('retry');
+  }
+
+  #change(change: JobChange): Promise<boolean> {
+    return this.#deps.use((job) => job.change(change));
+  }
+}

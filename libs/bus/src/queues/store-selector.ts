@@ -1,0 +1,148 @@
+import { channelsOf } from '../core/channels.js';
+import type { BusContext } from '../core/context.js';
+import type { ChannelSpec } from '../core/engine.js';
+import { TrunklineError } from '../core/error.js';
+import type { JobStore, StoredQueue } from '../core/job-store.js';
+import type { AnyQueue, QueueStore, ServerQueueStore } from './queue-store.js';
+
+export interface SelectorDependencies extends Pick<BusContext, 'engine' | 'service'> {
+  readonly logStore: QueueStore;
+  readonly serverStore: (channel: string, stored: StoredQueue) => ServerQueueStore;
+}
+
+/** Undefined stands for the log-based store. */
+type Choice = ServerQueueStore | undefined;
+
+/** The queue that holds the ticks of all schedules of a service on the server-side store. */
+export function schedulesChannel(service: string): string {
+  return `${service}.tl-schedules`;
+}
+
+/**
+ * Chooses the store of each queue when it is first used. A queue is on the server-side store if the engine has one and
+ * that store owns the queue's channel.
+ */
+export class StoreSelector {
+  readonly #chosen = new Map<string, Choice>();
+  readonly #opening = new Map<string, Promise<Choice>>();
+  /** The queues that this process must not create on the server-side store. */
+  readonly #needingLog = new Set<string>();
+  readonly #storedSchedules = new Set<string>();
+  #listing: Promise<ReadonlySet<string>> | undefined;
+
+  constructor(private readonly deps: SelectorDependencies) {}
+
+  /** Whether this queue, or the schedule with these ticks, is known to be on the server-side store. */
+  isStored(name: string): boolean {
+    return this.#chosen.get(name) !== undefined || this.#storedSchedules.has(name);
+  }
+
+  /**
+   * Calls `operation` with the queue's store, synchronously if that is known. Operations that wait for the choice start
+   * in call order, and before any later one.
+   */
+  use<T>(queue: AnyQueue, operation: (store: QueueStore) => Promise<T>): Promise<T> {
+    const { name } = queue;
+    const { logStore } = this.deps;
+    const jobs = this.#jobs;
+    if (jobs === undefined || this.#chosen.has(name)) return operation(this.#chosen.get(name) ?? logStore);
+    const needsLog = queue.sharing === 'partitions' || this.#needingLog.has(name);
+    const opening = this.#open(name, () => (needsLog ? jobs.find(name) : jobs.open(specOf(queue))));
+    return opening.then((store) => operation(store ?? logStore));
+  }
+
+  storeOf(queue: AnyQueue): Promise<QueueStore> {
+    return this.use(queue, (store) => Promise.resolve(store));
+  }
+
+  /** The server-side store of a channel, if it has one. Without the queue's contract, nothing is created. */
+  async find(channel: string, queue?: AnyQueue): Promise<Choice> {
+    const jobs = this.#jobs;
+    if (jobs === undefined) return undefined;
+    if (queue !== undefined) await this.storeOf(queue);
+    else if (!this.#chosen.has(channel)) return await this.#open(channel, () => jobs.find(channel), false);
+    return this.#chosen.get(channel);
+  }
+
+  /** The next use opens the queue again, unless that has happened since `store` was chosen. */
+  forget(name: string, store: QueueStore): boolean {
+    if (store === this.deps.logStore) return false;
+    if (this.#chosen.get(name) === store) this.#chosen.delete(name);
+    return true;
+  }
+
+  /** A worker of this process will call {@link moveToLog}. */
+  expectLog(name: string): void {
+    this.#needingLog.add(name);
+  }
+
+  /** Takes the queue from the server-side store if a sender has created it there. Resolves with false if it is too late. */
+  async moveToLog(queue: AnyQueue): Promise<boolean> {
+    const { name } = queue;
+    const jobs = this.#jobs;
+    if (jobs === undefined) return true;
+    await this.storeOf(queue);
+    const isMoved = (await jobs.find(name)) === undefined || (await jobs.disown(name));
+    if (isMoved) this.#chosen.set(name, undefined);
+    else if (this.#chosen.get(name) === undefined) this.#chosen.delete(name);
+    return isMoved;
+  }
+
+  /** A schedule that already has a channel of its own stays on the log-based store. */
+  async storeOfSchedule(name: string, ticks: AnyQueue): Promise<QueueStore> {
+    const { logStore, service } = this.deps;
+    const jobs = this.#jobs;
+    if (jobs === undefined) return logStore;
+    const channel = schedulesChannel(service);
+    let store = await this.find(channel);
+    // The check for its own channel may list all channels, so it is left to a schedule's first start.
+    if ((await store?.hasKind(name)) !== true && (await this.#exists(ticks.name))) return logStore;
+    store ??= await this.#open(channel, () => jobs.open({ channel, isWork: true }));
+    if (store !== undefined) this.#storedSchedules.add(ticks.name);
+    return store ?? logStore;
+  }
+
+  /** Resolves when no send to the server-side store is pending. */
+  async idle(): Promise<void> {
+    await Promise.allSettled(this.#opening.values());
+    for (const store of this.#chosen.values()) await store?.idle();
+  }
+
+  get #jobs(): JobStore | undefined {
+    return this.deps.engine.capabilities.jobs;
+  }
+
+  /** With `isFinal` false, it matters whether the channel exists, so only a store that was found is remembered. */
+  #open(name: string, open: () => Promise<StoredQueue | undefined>, isFinal = true): Promise<Choice> {
+    const key = isFinal ? name : `find ${name}`;
+    let opening = this.#opening.get(key);
+    if (opening !== undefined) return opening;
+    opening = open().then(
+      (stored) => this.#chosen.get(name) ?? (stored && this.deps.serverStore(name, stored)),
+      (reason: unknown) => Promise.reject(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE')),
+    );
+    this.#opening.set(key, opening);
+    // This is the promise's first reaction, so nothing can run between it and the operations that wait.
+    opening.then(
+      (store) => {
+        this.#opening.delete(key);
+        if (isFinal || (store !== undefined && !this.#opening.has(name))) this.#chosen.set(name, store);
+      },
+      () => this.#opening.delete(key),
+    );
+    return opening;
+  }
+
+  async #exists(channel: string): Promise<boolean> {
+    const { listChannels } = this.deps.engine.capabilities;
+    if (listChannels === undefined) return true;
+    this.#listing ??= listChannels()
+      .then((listed) => new Set(listed.map((each) => each.channel)))
+      .finally(() => (this.#listing = undefined));
+    return (await this.#listing).has(channel);
+  }
+}
+
+function specOf(queue: AnyQueue): ChannelSpec {
+  return channelsOf(queue)[0]!;
+}

@@ -1,0 +1,121 @@
+import { type JobDemand, JOB_LIMITS } from '@trunkline/jobs';
+import type { Clock } from '@trunkline/kernel';
+import type { JobWorker, LeaseReference, StoredQueue } from '../core/job-store.js';
+import type { ClaimRequest, LeaseSource, Settlement } from '../engine-kit/leases/lease-source.js';
+import type { BacklogProbe } from './backlog-probe.js';
+import { LeasedJob, jobSettlement } from './leased-job.js';
+
+/** After a failure, a claim that has waited this long without another one shows that the store is back. */
+const RECOVERY_CLAIM_MS = 500;
+/** One `settle` request carries results of about this size. */
+const SETTLE_BYTES_MAX = 4_194_304;
+
+export interface JobLeasesDependencies {
+  readonly clock: Clock;
+  readonly stored: StoredQueue;
+  readonly worker: JobWorker;
+  readonly demand: Pick<JobDemand, 'kinds' | 'ignoresKeys'>;
+  readonly backlog: BacklogProbe;
+  /** Makes the dispatcher claim again. */
+  readonly wake: () => void;
+}
+
+/** Connects a `LeaseDispatcher` to a worker of a job store. */
+export class JobLeases implements LeaseSource<LeasedJob> {
+  /** The queue's partitions, as far as they are known. */
+  readonly partitions = new Set<number>();
+  /** By token, the unsettled leases. Two partitions rarely issue the same token. */
+  readonly #held = new Map<number, readonly LeasedJob[]>();
+  /** A revocation may overtake the response to the claim that is in flight. */
+  #revokedEarly: LeaseReference[] = [];
+  #claiming: AbortController | undefined;
+  #hasFailed = false;
+
+  constructor(private readonly deps: JobLeasesDependencies) {}
+
+  get leaseMs(): number {
+    return this.deps.worker.leaseMs;
+  }
+
+  async claim({ count, bytes, runMax }: ClaimRequest): Promise<readonly LeasedJob[]> {
+    const { clock, stored, worker, demand, wake } = this.deps;
+    const claiming = (this.#claiming = new AbortController());
+    const calledMs = clock.monotonicMs();
+    // The dispatcher reports a failure until a claim resolves, which on an idle queue would be never.
+    const recovery = this.#hasFailed ? clock.after(RECOVERY_CLAIM_MS, () => claiming.abort()) : undefined;
+    try {
+      const request = { ...demand, count: Math.min(count, JOB_LIMITS.batchSizeMax), bytes, runMax };
+      const { jobs, sinceMs } = await worker.claim(request, claiming.signal);
+      if (this.#hasFailed && jobs.length === 0) await stored.stats();
+      this.#hasFailed = false;
+      if (jobs.length === 0) wake();
+      // The bus and its engine may have different clocks.
+      const grantedMs = sinceMs >= calledMs && sinceMs <= clock.monotonicMs() ? sinceMs : calledMs;
+      const leases = jobs.map((job) => this.#hold(new LeasedJob(worker, job, grantedMs)));
+      for (const { partition, token } of this.#revokedEarly) this.#find(partition, token)?.revoke();
+      return leases;
+    } catch (reason) {
+      this.#hasFailed = true;
+      throw reason;
+    } finally {
+      recovery?.cancel();
+      this.#claiming = undefined;
+      this.#revokedEarly = [];
+    }
+  }
+
+  async settle(settlements: readonly Settlement<LeasedJob>[]): Promise<void> {
+    for (let start = 0, end = 0; start < settlements.length; start = end) {
+      const endMax = Math.min(settlements.length, start + JOB_LIMITS.batchSizeMax);
+      for (let bytes = 0; end < endMax && bytes < SETTLE_BYTES_MAX; end++)
+        bytes += settlements[end]!.lease.result?.length ?? 0;
+      await this.deps.worker.settle(settlements.slice(start, end).map(jobSettlement));
+    }
+    for (const { lease } of settlements) this.#drop(lease);
+  }
+
+  async renew(leases: readonly LeasedJob[]): Promise<readonly LeasedJob[]> {
+    const renewal = await this.deps.worker.renew(leases.map(({ partition, token }) => ({ partition, token })));
+    for (const { partition, token } of renewal.revoked) this.#find(partition, token)?.revoke();
+    const lost = renewal.lost.flatMap(({ partition, token }) => this.#find(partition, token) ?? []);
+    for (const lease of lost) this.#drop(lease);
+    return lost;
+  }
+
+  hasAvailable(): boolean {
+    return this.deps.worker.hasAvailable?.(this.deps.demand.kinds) ?? this.deps.backlog.exists;
+  }
+
+  hasSuccessor(lease: LeasedJob): boolean {
+    return this.deps.worker.hasSuccessor?.(lease) === true;
+  }
+
+  revoke(partition: number, token: number): void {
+    const lease = this.#find(partition, token);
+    if (lease !== undefined) lease.revoke();
+    else if (this.#claiming !== undefined && this.#revokedEarly.push({ partition, token }) > JOB_LIMITS.batchSizeMax)
+      this.#revokedEarly = []; // The next renewal reports them again.
+  }
+
+  /** Ends the claim that is in flight. */
+  interrupt(): void {
+    this.#claiming?.abort();
+  }
+
+  #hold(lease: LeasedJob): LeasedJob {
+    this.partitions.add(lease.partition);
+    const others = this.#held.get(lease.token);
+    this.#held.set(lease.token, others === undefined ? [lease] : [...others, lease]);
+    return lease;
+  }
+
+  #find(partition: number, token: number): LeasedJob | undefined {
+    return this.#held.get(token)?.find((lease) => lease.partition === partition);
+  }
+
+  #drop(lease: LeasedJob): void {
+    const others = this.#held.get(lease.token)?.filter((each) => each !== lease) ?? [];
+    if (others.length === 0) this.#held.delete(lease.token);
+    else this.#held.set(lease.token, others);
+  }
+}

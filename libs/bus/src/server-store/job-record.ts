@@ -1,0 +1,50 @@
+import { JOB_HEADER } from '@trunkline/jobs';
+import { utf8 } from '@trunkline/kernel';
+import { highChannel } from '../core/channels.js';
+import { isTracked } from '../core/contract.js';
+import type { OutgoingMessage } from '../core/engine.js';
+import { HEADER } from '../core/headers.js';
+import type { AnyQueue } from '../queues/queue-store.js';
+import type { PreparedMessage } from '../send/message-builder.js';
+
+const HIGHEST_PRIORITY = utf8('1');
+const REPLACE = utf8('replace');
+
+export interface RecordOptions {
+  /** The queue's contract, if this process knows it. */
+  readonly queue?: AnyQueue | undefined;
+  readonly replaces?: boolean;
+  readonly nowMs: number;
+}
+
+/** The record that adds a job to the queue `channel` of a job store. A high-priority job is built for `<queue>.high`. */
+export function jobRecord(
+  channel: string,
+  { message, dueAtMs }: PreparedMessage,
+  { queue, replaces = false, nowMs }: RecordOptions,
+): OutgoingMessage {
+  const isHigh = message.channel !== channel && message.channel === highChannel(channel);
+  const isDelayed = dueAtMs !== undefined && dueAtMs > nowMs;
+  const record = { ...message, channel };
+  if (isHigh || (message.partition === undefined && !isRoutedByKey(queue))) record.partition = 0;
+  if (!isHigh && !isDelayed && !replaces) return record;
+  const headers = new Map(message.headers);
+  if (replaces) headers.set(JOB_HEADER.ifExists, REPLACE);
+  if (isDelayed) {
+    headers.set(JOB_HEADER.dueAt, utf8(String(Math.ceil(dueAtMs))));
+    headers.set(HEADER.delayFor, utf8(channel)); // A worker that owns partitions moves such a job to its delay log.
+  }
+  if (isHigh) headers.set(JOB_HEADER.priority, HIGHEST_PRIORITY);
+  // Each priority has its own windows. No queue's name starts with a space.
+  if (isHigh && message.dedupe !== undefined) record.dedupe = { ...message.dedupe, id: ` ${message.dedupe.id}` };
+  record.headers = headers;
+  return record;
+}
+
+/**
+ * Ids and priorities need one partition. Other queues use all the partitions that they name. A worker that owns
+ * partitions may take such a queue over without its senders noticing, and a key must then stay in its partition.
+ */
+function isRoutedByKey(queue: AnyQueue | undefined): boolean {
+  return queue !== undefined && (queue.partitions ?? 1) > 1 && !queue.priorities && !isTracked(queue);
+}

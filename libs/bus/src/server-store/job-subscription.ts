@@ -1,0 +1,119 @@
+import type { JobRetention } from '@trunkline/jobs';
+import type { BusContext } from '../core/context.js';
+import type { Deliver, Subscription, SubscriptionOptions, SubscriptionStatus } from '../core/engine.js';
+import type { JobWorker, StoredQueue } from '../core/job-store.js';
+import { waitAtMost } from '../core/waiting.js';
+import { LeaseDispatcher } from '../engine-kit/leases/lease-dispatcher.js';
+import { BacklogProbe } from './backlog-probe.js';
+import { JobLeases } from './job-leases.js';
+import type { LeasedJob } from './leased-job.js';
+
+/** How long the calls to a remote store wait for each other while jobs arrive fast. */
+const BATCH_MS = 8;
+/** Leases expire on their own, so an unreachable store does not hold up a shutdown for longer. */
+const LEAVE_MS = 1_000;
+
+export interface JobSubscriptionDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger'> {
+  readonly channel: string;
+  readonly stored: StoredQueue;
+}
+
+export interface JobSelection {
+  readonly retention?: JobRetention | undefined;
+  /** How many partitions the queue is expected to have. Default: 1. */
+  readonly partitions?: number | undefined;
+  /** Default: the jobs without a kind. */
+  readonly kinds?: readonly string[];
+  /** Default: true. */
+  readonly prefetches?: boolean;
+}
+
+/** Runs the jobs of a store's queue, as `Engine.subscribe` runs the messages of a channel. */
+export function subscribeToJobs(
+  deps: JobSubscriptionDependencies,
+  selection: JobSelection,
+  options: SubscriptionOptions,
+  deliver: Deliver,
+): Promise<Subscription> {
+  const { jobs, runtime } = deps.engine.capabilities;
+  const subscribe = async (given: SubscriptionOptions, run: Deliver): Promise<Subscription> => {
+    let subscription: JobSubscription | undefined;
+    const worker = await deps.stored.join({
+      retention: selection.retention,
+      onRevoked: (partition, token) => subscription?.leases.revoke(partition, token),
+    });
+    subscription = new JobSubscription(deps, worker, selection, given, runtime?.isolated?.(run) ?? run);
+    return subscription;
+  };
+  const own = { ...options, channels: [deps.channel], preferred: [] };
+  if (jobs?.intercept === undefined) return subscribe(own, deliver);
+  return jobs.intercept({ queue: deps.stored, kinds: selection.kinds ?? [''], options: own, deliver, subscribe });
+}
+
+class JobSubscription implements Subscription {
+  readonly leases: JobLeases;
+  readonly #dispatcher: LeaseDispatcher<LeasedJob>;
+  readonly #backlog: BacklogProbe;
+  readonly #concurrency: number;
+  #closed: Promise<void> | undefined;
+  #end: () => void = () => {};
+  readonly ended = new Promise<void>((resolve) => (this.#end = resolve));
+
+  constructor(
+    private readonly deps: JobSubscriptionDependencies,
+    private readonly worker: JobWorker,
+    { kinds, prefetches = true, partitions = 1 }: JobSelection,
+    subscription: SubscriptionOptions,
+    deliver: Deliver,
+  ) {
+    const { clock, stored, logger, channel } = deps;
+    const demand = { kinds, ignoresKeys: subscription.order === 'none' };
+    const isLocal = worker.isLocal === true;
+    let lastError: string | undefined;
+    const backlog = (this.#backlog = new BacklogProbe(clock, stored));
+    this.#concurrency = subscription.concurrency;
+    this.leases = new JobLeases({ clock, stored, worker, demand, backlog, wake: () => this.#dispatcher.wake() });
+    for (let partition = 0; partition < partitions; partition++) this.leases.partitions.add(partition);
+    this.#dispatcher = new LeaseDispatcher({
+      subscription,
+      deliver,
+      clock,
+      source: this.leases,
+      pollMs: Infinity,
+      batchMs: isLocal ? 0 : BATCH_MS,
+      ...((isLocal || !prefetches) && { prefetchMax: 0 }),
+      onError: (operation, { message }) => {
+        if (message !== lastError) logger.warn(`${channel}: cannot ${operation} leases; retrying`, { error: message });
+        lastError = message;
+      },
+    });
+  }
+
+  status(): SubscriptionStatus {
+    const isFull = this.#closed === undefined && this.#dispatcher.inFlight >= this.#concurrency;
+    if (isFull && this.worker.hasAvailable === undefined) this.#backlog.refresh();
+    return this.#dispatcher.status([...this.leases.partitions].map((each) => `${this.deps.channel}/${each}`));
+  }
+
+  pause(): void {
+    this.#dispatcher.pause();
+    this.leases.interrupt();
+  }
+
+  resume(): void {
+    this.#dispatcher.resume();
+  }
+
+  close(deadlineMs: number): Promise<void> {
+    this.#closed ??= this.#close(deadlineMs);
+    return this.#closed;
+  }
+
+  async #close(deadlineMs: number): Promise<void> {
+    const closing = this.#dispatcher.close(deadlineMs);
+    this.leases.interrupt();
+    await closing;
+    await waitAtMost(this.deps.clock, LEAVE_MS, this.worker.close());
+    this.#end();
+  }
+}

@@ -1,0 +1,118 @@
+import type { DeliveryTracker } from '../consume/delivery-tracker.js';
+import { isPromise } from '../core/codec.js';
+import { isTracked } from '../core/contract.js';
+import type { Delivery } from '../core/engine.js';
+import { TrunklineError } from '../core/error.js';
+import { HEADER } from '../core/headers.js';
+import { positionOf } from '../core/log-position.js';
+import { type DeliveredMessage, headerText } from '../core/message.js';
+import { JOB_ID_LENGTH_MAX } from '../core/tracking-options.js';
+import { EXPIRED, jobError, stateOutage, unstorableResult } from '../queues/job-errors.js';
+import type { AnyTrackedQueue } from '../queues/job-types.js';
+import type { AnyQueue } from '../queues/queue-store.js';
+import type { PayloadEncoder } from '../send/payload-encoder.js';
+import { LeasedAttempt } from './leased-attempt.js';
+import { LeasedJob } from './leased-job.js';
+import { encodeResult } from './stored-result.js';
+
+const DONE = Promise.resolve();
+
+/** Notes the outcome of each delivery on its lease. The settlement stores it, so tracking needs no write of its own. */
+export class LeaseTracker implements DeliveryTracker {
+  readonly #tracked: AnyTrackedQueue | undefined;
+  /** The jobs that the store may have given an id, although it did not confirm that. */
+  readonly #maybeAdopted = new WeakSet<LeasedJob>();
+
+  constructor(
+    private readonly queue: AnyQueue,
+    private readonly encoder: PayloadEncoder,
+  ) {
+    this.#tracked = isTracked(queue) ? queue : undefined;
+  }
+
+  admit(delivery: Delivery): true | Promise<boolean> {
+    const job = LeasedJob.of(delivery);
+    if (job.isRevoked) return Promise.resolve(false);
+    if (this.#tracked === undefined) return true;
+    if (job.outcome !== undefined) return Promise.resolve(false);
+    return job.id !== undefined || this.#adopt(job);
+  }
+
+  async run(message: DeliveredMessage, handle: () => unknown): Promise<boolean> {
+    const { name } = this.queue;
+    const job = LeasedJob.of(message.delivery);
+    if (job.isRevoked) return false;
+    const attempt = this.#tracked && new LeasedAttempt(name, job);
+    message.job = attempt;
+    job.hasStarted = true;
+    job.onRevoked = () => {
+      message.abort(new TrunklineError('JOB_CANCELLED', `${name}: job "${job.id}" was cancelled or replaced`));
+    };
+    try {
+      const running = handle();
+      if (isPromise(running)) await running;
+    } catch (reason) {
+      if (!job.isRevoked) throw reason;
+    } finally {
+      job.onRevoked = undefined;
+      // Progress has no effect after the settlement.
+      if (attempt?.storing !== undefined) await attempt.storing;
+    }
+    if (job.isRevoked) return false;
+    const result = this.#encode(attempt?.result);
+    job.result = result instanceof Promise ? await result : result;
+    job.outcome = 'complete';
+    return true;
+  }
+
+  retrying(delivery: Delivery, reason: unknown): Promise<void> {
+    LeasedJob.of(delivery).error = jobError(reason);
+    return DONE;
+  }
+
+  expired(delivery: Delivery): Promise<void> {
+    Object.assign(LeasedJob.of(delivery), { outcome: 'fail', error: EXPIRED });
+    return DONE;
+  }
+
+  failed(delivery: Delivery, reason: unknown): Promise<void> {
+    Object.assign(LeasedJob.of(delivery), { outcome: 'fail', error: jobError(reason) });
+    return DONE;
+  }
+
+  /** Gives an id to the job of an untracked sender or an outbox. Resolves with false if the id is taken. */
+  async #adopt(job: LeasedJob): Promise<boolean> {
+    const given = headerText(job.delivery.headers, HEADER.ceId);
+    const id = given && given.length <= JOB_ID_LENGTH_MAX ? given : positionOf(job.delivery);
+    try {
+      // After a lost response, the job that has the id may be this one.
+      if (!(await job.worker.adopt(job, id)) && !this.#maybeAdopted.has(job)) return false;
+    } catch (reason) {
+      this.#maybeAdopted.add(job);
+      throw stateOutage(this.queue.name, reason);
+    }
+    job.id = id;
+    return true;
+  }
+
+  #encode(result: unknown): Uint8Array | Promise<Uint8Array> | undefined {
+    const { name } = this.queue;
+    const codec = this.#tracked?.result;
+    if (codec === undefined || result === undefined) return undefined;
+    const headers = new Map<string, Uint8Array>();
+    let packed: Uint8Array | Promise<Uint8Array>;
+    try {
+      packed = this.encoder.pack(codec, name, result as never, headers);
+    } catch (reason) {
+      throw unstorableResult(reason);
+    }
+    if (!isPromise(packed)) return encodeResult(packed, headers);
+    return packed.then(
+      (value) => encodeResult(value, headers),
+      (reason: unknown) => {
+        const isTooLarge = TrunklineError.from(reason).code === 'MESSAGE_TOO_LARGE';
+        throw isTooLarge ? unstorableResult(reason) : stateOutage(name, reason);
+      },
+    );
+  }
+}

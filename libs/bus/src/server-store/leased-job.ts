@@ -1,0 +1,87 @@
+import type { JobError, JobSettlement } from '@trunkline/jobs';
+import type { Delivery } from '../core/engine.js';
+import { HEADER } from '../core/headers.js';
+import type { ClaimedJob, JobWorker, LeaseReference } from '../core/job-store.js';
+import type { Lease, Settlement } from '../engine-kit/leases/lease-source.js';
+
+const JOB = Symbol('job');
+
+/** A symbol survives the copies that the dispatcher makes for redeliveries, and stays out of logs. */
+type JobDelivery = Delivery & { readonly [JOB]: LeasedJob };
+
+/** A lease of a job store, and what its deliveries have found out for its settlement. */
+export class LeasedJob implements Lease, LeaseReference {
+  readonly delivery: JobDelivery;
+  readonly partition: number;
+  readonly token: number;
+  id: string | undefined;
+  hasStarted = false;
+  /** The job was cancelled or replaced. */
+  isRevoked = false;
+  /** Set while its handler runs. */
+  onRevoked: (() => void) | undefined;
+  /** Set once the job has completed or failed permanently. */
+  outcome: 'complete' | 'fail' | undefined;
+  result: Uint8Array | undefined;
+  /** Why its latest attempt failed. */
+  error: JobError | undefined;
+
+  constructor(
+    readonly worker: JobWorker,
+    { record, token, id, attempt, failures, crashes, isRestarted }: ClaimedJob,
+    readonly sinceMs: number,
+  ) {
+    const { channel, partition, offset, key, value, timestampMs } = record;
+    this.partition = partition;
+    this.token = token;
+    this.id = id;
+    this.delivery = {
+      channel,
+      partition,
+      offset,
+      key,
+      value,
+      headers: isRestarted ? withoutExpiry(record.headers) : record.headers,
+      timestampMs,
+      attempt,
+      ...(failures !== undefined && { failures }),
+      crashes,
+      fencingToken: token,
+      [JOB]: this,
+    };
+  }
+
+  static of(delivery: Delivery): LeasedJob {
+    return (delivery as JobDelivery)[JOB];
+  }
+
+  revoke(): void {
+    this.isRevoked = true;
+    this.onRevoked?.();
+  }
+}
+
+/** The dispatcher decides how a lease ends, and the job supplies the outcome. */
+export function jobSettlement(settlement: Settlement<LeasedJob>): JobSettlement & LeaseReference {
+  const { partition, token, outcome, result, error, hasStarted } = settlement.lease;
+  switch (settlement.kind) {
+    case 'accept':
+      if (outcome === 'fail' && error !== undefined) return { partition, token, kind: 'fail', error };
+      return { partition, token, kind: 'complete', result };
+    case 'release':
+      return { partition, token, kind: 'release', hasStarted };
+    case 'expire':
+      return { partition, token, kind: 'expire' };
+    case 'retry': {
+      const { delayMs, attempt, failures } = settlement;
+      return { partition, token, kind: 'retry', delayMs: Math.ceil(delayMs), attempt, failures, error };
+    }
+  }
+}
+
+/** A job that is retried on request runs although its `expiresAt` has passed. */
+function withoutExpiry(headers: Delivery['headers']): Delivery['headers'] {
+  const copy = new Map(headers);
+  copy.delete(HEADER.expiresAt);
+  return copy;
+}

@@ -1,0 +1,133 @@
+import type { DeliverySource } from '../consume/delivery-source.js';
+import type { BusContext } from '../core/context.js';
+import { isTracked } from '../core/contract.js';
+import type { ChannelSpec, DeliveryTransaction } from '../core/engine.js';
+import type { StoredQueue } from '../core/job-store.js';
+import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
+import { CallOrder } from '../queues/call-order.js';
+import type { AnyTrackedQueue, EnqueuedJob, QueueJobs } from '../queues/job-types.js';
+import type {
+  AnyQueue,
+  JobOperations,
+  ScheduleDefinition,
+  ScheduleRunner,
+  ServerQueueStore,
+} from '../queues/queue-store.js';
+import type { PreparedMessage } from '../send/message-builder.js';
+import type { PayloadEncoder } from '../send/payload-encoder.js';
+import type { SendBatcher } from '../send/send-batcher.js';
+import { type Sender, checkTransactional, transactionOf } from '../send/sender.js';
+import { jobRecord } from './job-record.js';
+import { subscribeToJobs } from './job-subscription.js';
+import { LeaseTracker } from './lease-tracker.js';
+import { StoredJobOperations, statusOf } from './stored-job.js';
+import { StoredSchedule } from './stored-schedule.js';
+
+const PAGE_SIZE = 100;
+
+export interface ServerQueueDependencies extends Pick<
+  BusContext,
+  'engine' | 'clock' | 'logger' | 'limits' | 'claims' | 'uniqueId'
+> {
+  readonly sender: Sender;
+  readonly batcher: SendBatcher;
+  readonly encoder: PayloadEncoder;
+}
+
+/** A queue whose jobs belong to the engine's job store. This process keeps no state of them. */
+export class ServerQueue implements ServerQueueStore {
+  readonly #deps: ServerQueueDependencies & {
+    readonly channel: string;
+    readonly stored: StoredQueue;
+    readonly order: CallOrder;
+  };
+
+  constructor(deps: ServerQueueDependencies, channel: string, stored: StoredQueue) {
+    this.#deps = { ...deps, channel, stored, order: new CallOrder(deps, channel) };
+  }
+
+  channelsOf(): readonly ChannelSpec[] {
+    return [{ channel: this.#deps.channel, isWork: true }];
+  }
+
+  enqueue(queue: AnyQueue, payload: unknown, options: EnqueueOptions): Promise<unknown> {
+    return this.#deps.sender.build(queue, payload, options, (job) => this.send(job, queue, transactionOf(options)));
+  }
+
+  enqueueTracked(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
+    const { sender, order, uniqueId } = this.#deps;
+    return order.enqueue(options, uniqueId, (withId, inOrder) =>
+      sender.build(queue, payload, withId, (job) =>
+        inOrder(
+          async () => await this.send(job, queue, transactionOf(options), options.ifExists === 'replace'),
+          job.message.value?.byteLength,
+        ),
+      ),
+    );
+  }
+
+  /** Throws or rejects. */
+  send(
+    prepared: PreparedMessage,
+    queue: AnyQueue | undefined,
+    transaction?: DeliveryTransaction,
+    replaces = false,
+  ): Promise<void> {
+    const { channel, clock, batcher } = this.#deps;
+    const record = jobRecord(channel, prepared, { queue, replaces, nowMs: clock.nowMs() });
+    if (transaction === undefined) return batcher.send(record);
+    checkTransactional(channel, prepared);
+    return transaction.publish([record]);
+  }
+
+  job(queue: AnyTrackedQueue, id: string): JobOperations {
+    return new StoredJobOperations(this.#deps, queue, id);
+  }
+
+  jobs(): QueueJobs {
+    const { stored } = this.#deps;
+    return {
+      counts: async () => ({ ...(await stored.stats()).counts }),
+      list: async ({ state, limit = PAGE_SIZE, cursor = '' } = {}) => {
+        const page = await stored.list({ order: 'id', state, limit, after: cursor === '' ? undefined : cursor });
+        const jobs = page.jobs.map(statusOf);
+        const last = jobs.at(-1);
+        return page.hasMore && last !== undefined ? { jobs, cursor: last.id } : { jobs };
+      },
+      purge: () => stored.purge({ includesDelayed: true }),
+    };
+  }
+
+  sourceOf(queue: AnyQueue): DeliverySource {
+    const { stored, encoder } = this.#deps;
+    const retention = isTracked(queue)
+      ? { keepFinishedMs: queue.keepFinishedMs, keepFinishedCount: queue.keepFinishedCount }
+      : undefined;
+    return {
+      channels: [],
+      tracker: new LeaseTracker(queue, encoder),
+      subscribe: (options, deliver) =>
+        subscribeToJobs(this.#deps, { retention, partitions: queue.partitions }, options, deliver),
+      lag: async () => {
+        const { waiting, running, retrying } = (await stored.stats()).counts;
+        return waiting + running + retrying;
+      },
+    };
+  }
+
+  schedule(schedule: ScheduleDefinition): ScheduleRunner {
+    return new StoredSchedule(this.#deps, schedule);
+  }
+
+  async workers(): Promise<number> {
+    return (await this.#deps.stored.stats()).workers;
+  }
+
+  async hasKind(kind: string): Promise<boolean> {
+    return (await this.#deps.stored.list({ order: 'newest', kind, limit: 1 })).jobs.length > 0;
+  }
+
+  idle(): Promise<void> {
+    return this.#deps.order.idle();
+  }
+}

@@ -1,0 +1,249 @@
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { MemoryEngine } from '@trunkline/engine-memory';
+import { BusWorld } from '@trunkline/testing';
+import { json } from '../core/codec.js';
+import { queue } from '../core/contract.js';
+import { wrapEngine } from '../core/deprecated-port/adapter.js';
+import { TrunklineError } from '../core/error.js';
+import type { JobStore, JobWorker, JobWorkerOptions, StoredQueue } from '../core/job-store.js';
+import { fixed } from '../core/retry.js';
+import { every } from '../queues/recurrence.js';
+
+const Reports = queue('reports', json<string>(), { tracked: true, result: json<string>() });
+const MINUTE_MS = 60_000;
+const LEASE_MS = 3_000;
+
+let world: BusWorld;
+beforeEach(() => void (world = new BusWorld({ jobStore: true })));
+afterEach(() => world.close());
+
+const unavailable = () => Promise.reject(new TrunklineError('ENGINE_UNAVAILABLE', 'no connection'));
+
+/** A view of an object in which some members are replaced. */
+function patched<T extends object>(target: T, members: Partial<Record<keyof T, unknown>>): T {
+  return new Proxy(target, {
+    get(_, name) {
+      const member = name in members ? members[name as keyof T] : Reflect.get(target, name);
+      return typeof member === 'function' ? member.bind(target) : member;
+    },
+  });
+}
+
+interface Faults {
+  readonly worker?: (inner: JobWorker, options: JobWorkerOptions) => Partial<JobWorker>;
+  readonly open?: () => Promise<void>;
+}
+
+/** A bus whose workers behave like those of a remote store. */
+function remoteBus({ worker, open }: Faults = {}) {
+  const inner = new MemoryEngine({ store: world.store, clock: world.clock, jobStore: true });
+  const store = inner.capabilities.jobs!;
+  const remote = { leaseMs: LEASE_MS, isLocal: false, hasAvailable: undefined, hasSuccessor: undefined };
+  const queueOf = (stored: StoredQueue | undefined) =>
+    stored &&
+    patched(stored, {
+      async join(options: JobWorkerOptions) {
+        const joined = await stored.join(options);
+        return patched(joined, { ...remote, ...worker?.(joined, options) });
+      },
+    });
+  const jobs: JobStore = {
+    open: async (spec) => (await open?.(), queueOf(await store.open(spec))),
+    find: async (channel) => queueOf(await store.find(channel)),
+    disown: (channel) => store.disown(channel),
+  };
+  return world.bus('app', { engine: wrapEngine(inner, { capabilities: { ...inner.capabilities, jobs } }) });
+}
+
+describe('a worker of a job store', () => {
+  it('has no timer while it is idle, and starts a job that arrives after many lease times', async () => {
+    const bus = remoteBus();
+    bus.work(Reports, (input) => input);
+    await bus.start();
+    await world.pass(10 * LEASE_MS);
+    expect(world.clock.pending).toBe(0);
+    await bus.enqueue(Reports, 'a', { id: 'a' });
+    await world.pass(1);
+    expect(await bus.job(Reports, 'a').status()).toMatchObject({ state: 'completed', attempt: 1 });
+  });
+
+  it('is unhealthy while it cannot claim, and recovers although no job arrives', async () => {
+    let isDown = true;
+    const bus = remoteBus({
+      worker: (inner) => ({ claim: (...args) => (isDown ? unavailable() : inner.claim(...args)) }),
+    });
+    const handler = bus.work(Reports, (input) => input);
+    await bus.start();
+    await world.pass(5_000);
+    expect(handler.health()).toMatchObject({ state: 'failed', reason: expect.stringContaining('no connection') });
+    isDown = false;
+    await world.pass(2_000);
+    expect(handler.health().state).toBe('running');
+    await bus.enqueue(Reports, 'a', { id: 'a' });
+    expect(await bus.job(Reports, 'a').result()).toBe('a');
+  });
+
+  it('does not start a job whose cancellation overtakes its claim', async () => {
+    const bus = remoteBus({
+      worker: (inner) => ({
+        async claim(...args) {
+          const claimed = await inner.claim(...args);
+          if (claimed.jobs.length > 0) await new Promise<void>((resolve) => world.clock.after(10, resolve));
+          return claimed;
+        },
+      }),
+    });
+    const seen: string[] = [];
+    bus.work(Reports, (input) => (seen.push(input), input));
+    await bus.start();
+    await bus.enqueue(Reports, 'cancelled', { id: 'a', key: 'k' });
+    await world.pass(1);
+    await bus.job(Reports, 'a').cancel();
+    await bus.enqueue(Reports, 'next', { key: 'k' });
+    await world.pass(100);
+    expect(seen).toEqual(['next']);
+  });
+
+  it('aborts a job that a renewal reports as revoked, and one whose lease it has lost', async () => {
+    const bus = remoteBus({
+      worker: () => ({ renew: async (leases) => ({ revoked: leases.slice(0, 1), lost: leases.slice(1, 2) }) }),
+    });
+    const signals: AbortSignal[] = [];
+    bus.work(Reports, (_, { signal }) => (signals.push(signal), new Promise<string>(() => {})));
+    await bus.start();
+    await Promise.all(['revoked', 'lost', 'kept'].map((input) => bus.enqueue(Reports, input)));
+    await world.pass(LEASE_MS / 2);
+    expect(signals.map(({ reason }) => reason?.code)).toEqual(['JOB_CANCELLED', 'ABORTED', undefined]);
+    await Promise.all([bus.close(), world.pass(2_000)]);
+  });
+
+  it('runs the job of an untracked sender although the response to its adoption is lost', async () => {
+    let calls = 0;
+    const bus = remoteBus({
+      worker: (inner) => ({
+        adopt: (...args) => inner.adopt(...args).then((isAdopted) => (++calls === 1 ? unavailable() : isAdopted)),
+      }),
+    });
+    const ids: string[] = [];
+    bus.work(Reports, (input, { jobId }) => (ids.push(jobId), input));
+    const sender = world.bus('sender');
+    await Promise.all([bus.start(), sender.start()]);
+    await sender.enqueue(queue('reports', json<string>()), 'a');
+    await world.pass(2_000);
+    expect(ids).toHaveLength(1);
+    expect(await bus.job(Reports, ids[0]!).result()).toBe('a');
+  });
+
+  it('stores the last of many progress values before it settles, in two requests', async () => {
+    let requests = 0;
+    const bus = remoteBus({
+      worker: (inner) => ({
+        async progress(...args) {
+          requests += 1;
+          await new Promise<void>((resolve) => world.clock.after(10, resolve));
+          await inner.progress(...args);
+        },
+      }),
+    });
+    bus.work(Reports, async (input, { progress }) => {
+      for (let done = 1; done <= 1_000; done++) await Promise.race([progress(done), Promise.resolve()]);
+      return input;
+    });
+    await bus.start();
+    await bus.enqueue(Reports, 'a', { id: 'a' });
+    await world.pass(100);
+    expect(await bus.job(Reports, 'a').status()).toMatchObject({ state: 'completed', progress: 1_000 });
+    expect(requests).toBe(2);
+  });
+
+  it('splits a settlement whose results are large', async () => {
+    const sizes: number[] = [];
+    const bus = remoteBus({ worker: (inner) => ({ settle: (all) => (sizes.push(all.length), inner.settle(all)) }) });
+    await bus.start();
+    await Promise.all(Array.from({ length: 7 }, () => bus.enqueue(Reports, '')));
+    bus.work(Reports, () => 'x'.repeat(1_000_000));
+    await world.pass(100);
+    expect(sizes).toEqual([5, 2]);
+  });
+
+  it('counts as stalled only while a job waits for its slot', async () => {
+    const bus = remoteBus();
+    const slow = (input: string) => new Promise<string>((resolve) => world.clock.after(10_000, () => resolve(input)));
+    const handler = bus.work(Reports, slow, { concurrency: 1 });
+    const stalledMs = async (): Promise<number> => {
+      await world.pass(2_000);
+      handler.health();
+      await world.pass(0);
+      return handler.health().stalledMs;
+    };
+    await bus.start();
+    await bus.enqueue(Reports, 'a');
+    expect(await stalledMs()).toBe(0);
+    await bus.enqueue(Reports, 'b');
+    expect(await stalledMs()).toBe(4_000);
+    await world.pass(20_000);
+  });
+});
+
+it('a bus opens its queues concurrently at start, and again after a failure', async () => {
+  let [opening, most, isDown] = [0, 0, false];
+  const bus = remoteBus({
+    async open() {
+      if (isDown) await unavailable();
+      most = Math.max(most, ++opening);
+      await new Promise<void>((resolve) => world.clock.after(10, resolve));
+      opening -= 1;
+    },
+  });
+  for (let at = 0; at < 30; at++) bus.work(queue(`jobs-${at}`, json<string>()), () => {});
+  bus.declare([queue('declared', json<string>())]);
+  await Promise.all([bus.start(), world.pass(20)]);
+  expect(most).toBe(31);
+  isDown = true;
+  await expect(bus.enqueue(Reports, 'a')).rejects.toMatchObject({ code: 'ENGINE_UNAVAILABLE' });
+  isDown = false;
+  await Promise.all([bus.enqueue(Reports, 'a'), world.pass(20)]);
+  expect(await bus.jobs(Reports).counts()).toMatchObject({ waiting: 1 });
+});
+
+describe('a schedule of a job store', () => {
+  const start = async (run: (minute: number, attempt: number) => void, isPaused = false) => {
+    const bus = remoteBus();
+    const retry = { attempts: 2, backoff: fixed(2.5 * MINUTE_MS) };
+    const handler = bus.schedule(
+      'minutely',
+      every(MINUTE_MS),
+      ({ atMs }, { attempt }) => run((atMs - firstMs) / MINUTE_MS, attempt),
+      { retry },
+    );
+    if (isPaused) handler.pause();
+    await bus.start();
+    return bus;
+  };
+  let firstMs: number;
+  beforeEach(() => void (firstMs = every(MINUTE_MS).next(world.clock.nowMs())!));
+
+  it('runs its later times during the backoff of a failed run, and a redrive has all its attempts', async () => {
+    const runs: string[] = [];
+    const bus = await start((minute, attempt) => {
+      runs.push(`${minute}/${attempt}`);
+      if (minute === 0) throw new Error('not yet');
+    });
+    await world.pass(firstMs - world.clock.nowMs() + 3.25 * MINUTE_MS);
+    await bus.deadLetters('app.minutely.schedule.workers').redrive();
+    await world.pass(1);
+    // The backoff has jitter, so the retry may come before or after the third time.
+    expect(runs.filter((run) => run !== '2/1')).toEqual(['0/1', '1/1', '0/2', '3/1', '0/1']);
+  });
+
+  it('runs once for the missed times, although several processes have added ticks meanwhile', async () => {
+    const minutes: number[] = [];
+    for (let starts = 0; starts < 3; starts++) {
+      await (await start(() => {}, true)).close();
+      await world.pass(2 * MINUTE_MS);
+    }
+    await start((minute) => void minutes.push(minute));
+    await world.pass(MINUTE_MS);
+    expect(minutes).toEqual([0, 6]);
+  });
+});

@@ -1,0 +1,75 @@
+import type { JobChange, JobInfo } from '@trunkline/jobs';
+import type { BusContext } from '../core/context.js';
+import { decodePayload } from '../core/decoding.js';
+import type { StoredQueue } from '../core/job-store.js';
+import type { CallOrder } from '../queues/call-order.js';
+import { jobCancelled, jobFailed, jobNotFound } from '../queues/job-errors.js';
+import type { AnyTrackedQueue, JobProgress, JobStatus } from '../queues/job-types.js';
+import type { JobOperations } from '../queues/queue-store.js';
+import { decodeResult } from './stored-result.js';
+
+interface StoredJobDependencies extends Pick<BusContext, 'limits' | 'claims'> {
+  readonly stored: StoredQueue;
+  readonly order: CallOrder;
+}
+
+/** The operations on one job id, each of which is one request to the store. */
+export class StoredJobOperations implements JobOperations {
+  constructor(
+    private readonly deps: StoredJobDependencies,
+    private readonly queue: AnyTrackedQueue,
+    private readonly id: string,
+  ) {}
+
+  async status(): Promise<JobStatus | undefined> {
+    await this.deps.order.earlierCalls(this.id);
+    const job = await this.deps.stored.lookup(this.id);
+    return job && statusOf(job);
+  }
+
+  async result(signal: AbortSignal): Promise<unknown> {
+    const { id, deps } = this;
+    const { name, result: codec, keepFinishedMs, keepFinishedCount } = this.queue;
+    await deps.order.earlierCalls(id);
+    signal.throwIfAborted();
+    const job = await deps.stored.finished(id, signal);
+    if (job === undefined) throw jobNotFound(name, id, keepFinishedMs, keepFinishedCount);
+    if (job.state === 'cancelled') throw jobCancelled(name, id);
+    if (job.state === 'failed') throw jobFailed(name, id, job.error ?? { code: 'HANDLER_FAILED', text: '' });
+    if (codec === undefined || job.result === undefined || job.result.length === 0) return undefined;
+    const position = { channel: name, partition: 0, offset: job.offset, timestampMs: job.finishedAtMs };
+    return await decodePayload(codec, { ...position, ...decodeResult(name, job.result), key: null, attempt: 1 }, deps);
+  }
+
+  change(change: JobChange): Promise<boolean> {
+    return this.deps.order.run(this.id, () => this.deps.stored.change(this.id, change));
+  }
+}
+
+/** The status of a job that has an id. */
+export function statusOf(job: JobInfo): JobStatus {
+  const { id = '', state, starts, error, enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs } = job;
+  const progress = parsedProgress(job.progress);
+  return {
+    id,
+    state,
+    attempt: starts,
+    ...(progress !== undefined && { progress }),
+    ...(error !== undefined && { error: { ...error } }),
+    times: {
+      enqueuedAtMs,
+      ...(dueAtMs > 0 && { dueAtMs }),
+      ...(startedAtMs > 0 && { startedAtMs }),
+      ...(finishedAtMs > 0 && { finishedAtMs }),
+    },
+  };
+}
+
+/** The store does not check the text, and another client may have written it. */
+function parsedProgress(text: string | undefined): JobProgress | undefined {
+  try {
+    return text === undefined ? undefined : ((JSON.parse(text) as JobProgress | null) ?? undefined);
+  } catch {
+    return text;
+  }
+}
