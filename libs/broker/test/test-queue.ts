@@ -4,6 +4,7 @@ import { compression, crc32c } from '@trunkline/platform';
 import { CreateTopics, DeleteRecords, errorName, IncrementalAlterConfigs, Produce } from '@trunkline/protocol';
 import { type BatchOptions, buildBatch, type NewRecord } from '@trunkline/records';
 import type { Broker } from '../src/broker.js';
+import type { JobLeader } from '../src/jobs/job-leader.js';
 import type { JobOperations, JobPartition } from '../src/jobs/job-partition.js';
 import type { Partition } from '../src/replica/partition.js';
 import type { SendRequest } from './requests.js';
@@ -80,6 +81,17 @@ export class TestQueue {
   async deleteRecords(offset: number): Promise<void> {
     const topics = [{ name: this.name, partitions: [{ partitionIndex: 0, offset: BigInt(offset) }] }];
     check((await this.node().send(DeleteRecords, 2, { topics, timeoutMs: 10_000 })).topics[0]!.partitions[0]!);
+  }
+
+  /** Runs a retention check, and resolves once the queue has acted on it. */
+  async applyRetention(nowMs: number = Date.now()): Promise<void> {
+    const { log } = this.partition;
+    const leader = (await this.jobs()) as JobLeader;
+    const { onExpired } = log;
+    let expiring: Promise<void> | undefined;
+    log.onExpired = (segments) => void (expiring = leader.expire(segments));
+    await log.applyRetention(nowMs).finally(() => (log.onExpired = onExpired));
+    await expiring;
   }
 
   async jobs(): Promise<JobPartition> {

@@ -41,7 +41,7 @@ export class HostedQueue implements QueueHooks, PartitionWatcher {
   ) {
     this.#epoch = partition.leaderEpoch;
     partition.queue = this;
-    partition.log.onExpired = (segments) => this.leader?.expire(segments);
+    partition.log.onExpired = (segments) => void this.leader?.expire(segments);
     partition.watch(this);
     this.#startLoading();
   }

@@ -197,8 +197,9 @@ export class JobLeader implements JobPartition {
     if (!this.#isCatchingUp && this.#indexer.isBehind) this.update();
   }
 
-  expire(segments: readonly ExpiredSegment[]): void {
-    this.#inBackground(this.#retention.expire(segments));
+  /** Acts on a retention check. Never rejects. */
+  expire(segments: readonly ExpiredSegment[]): Promise<void> {
+    return this.#inBackground(this.#retention.expire(segments));
   }
 
   async release(offset: Offset): Promise<void> {
@@ -229,7 +230,7 @@ export class JobLeader implements JobPartition {
         this.update();
       });
     };
-    this.#inBackground(resume());
+    void this.#inBackground(resume());
   }
 
   #runPending(): void {
@@ -272,7 +273,7 @@ export class JobLeader implements JobPartition {
     const bytes = this.#machine.sizeBytes + UNINDEXED_BYTES * unindexed;
     this.#services.memory.bytes += bytes - this.#chargedBytes;
     this.#chargedBytes = bytes;
-    if (this.#journal.isSnapshotDue) this.#inBackground(this.#journal.snapshot());
+    if (this.#journal.isSnapshotDue) void this.#inBackground(this.#journal.snapshot());
     this.#schedule(now);
   }
 
@@ -304,8 +305,8 @@ export class JobLeader implements JobPartition {
   }
 
   /** Snapshots and retention start again later if too few replicas are in sync. */
-  #inBackground(work: Promise<void>): void {
-    work.catch((reason: unknown) => {
+  #inBackground(work: Promise<void>): Promise<void> {
+    return work.catch((reason: unknown) => {
       const isTransient = reason instanceof ApiError && reason.code.startsWith('NOT_ENOUGH_REPLICAS');
       if (this.#ended === undefined && !isTransient) this.options.onFailed(reason);
     });
