@@ -57,7 +57,7 @@ export class QueueMessages {
     }
     const ranges = await this.#rangesSince(inspector.queue, timestampMs - CLOCK_SKEW_MS);
     for await (const record of this.#read(ranges, SEARCHED_MAX, signal)) {
-      if (jobIdOf(record) === id && headerText(record.headers, HEADER.jobRun) === job.run)
+      if (jobIdOf(record) === id && headerText(record.headers, HEADER.jobRun) === job.enqueueId)
         return { message: this.decoder.view(record), isInQueue: true };
     }
     return { isInQueue: false };

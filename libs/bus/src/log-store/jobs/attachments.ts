@@ -20,12 +20,12 @@ const DELIVERY_HEADERS = [
 export function storeMessage(
   writer: StateWriter,
   id: string,
-  run: string,
+  enqueueId: string,
   { channel, key, value, headers }: OutgoingMessage | Delivery,
 ): Promise<void> {
   const stored = new Map(headers).set(HEADER.originChannel, utf8(channel));
   if (key !== undefined && key !== null) stored.set(KEY_HEADER, key);
-  return writer.put(attachmentKey(MESSAGE_ATTACHMENT, run, id), value ?? EMPTY_BYTES, stored);
+  return writer.put(attachmentKey(MESSAGE_ATTACHMENT, enqueueId, id), value ?? EMPTY_BYTES, stored);
 }
 
 /** The reverse of `storeMessage`. The stored channel is untrusted, so it must be one of `channels`. */

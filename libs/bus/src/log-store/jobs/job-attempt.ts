@@ -10,7 +10,7 @@ export class JobAttempt implements RunningJob {
   constructor(
     private readonly writer: StateWriter,
     readonly id: string,
-    readonly run: string,
+    readonly enqueueId: string,
     readonly owner: string,
   ) {}
 
@@ -18,7 +18,7 @@ export class JobAttempt implements RunningJob {
     // A copy, because the operation is serialized later.
     const progress = JSON.parse(progressText(this.writer.queue, value)) as JobProgress;
     try {
-      await this.writer.writeProgress(['progress', this.id, this.run, this.owner, progress]);
+      await this.writer.writeProgress(['progress', this.id, this.enqueueId, this.owner, progress]);
     } catch {
       // Progress is not worth failing the job for. A lasting outage is reported when the attempt ends.
     }

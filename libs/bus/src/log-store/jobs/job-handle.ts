@@ -40,14 +40,14 @@ export class LoggedJob implements JobOperations {
 
   async result(signal: AbortSignal): Promise<unknown> {
     const { queue, reader } = this.#deps;
-    const { state, error, result, run } = await this.#finished(signal);
+    const { state, error, result, run: enqueueId } = await this.#finished(signal);
     if (state === 'cancelled') throw jobCancelled(queue.name, this.id);
     if (error !== null) throw jobFailed(queue.name, this.id, error);
     if (queue.result === undefined || result === null) return undefined;
     const record =
       typeof result === 'string'
         ? inlineRecord(queue.name, result)
-        : await reader.attachment(attachmentKey(result.attachment, run, this.id));
+        : await reader.attachment(attachmentKey(result.attachment, enqueueId, this.id));
     if (record === undefined) throw this.#notFound();
     return await decodePayload(queue.result, record, this.#deps);
   }

@@ -35,6 +35,8 @@ export interface FailedAttempt {
 export interface InspectedJob {
   readonly status: JobStatus;
   /** The `tl-job-run` header of its message. */
+  readonly enqueueId: string;
+  /** @deprecated Use {@link enqueueId}. */
   readonly run: string;
   /** Where the message of its latest attempt is stored, as `channel/partition/offset`. Absent before the first. */
   readonly position?: string;
@@ -101,10 +103,10 @@ export class JobInspector {
   job(id: string): InspectedJob | undefined {
     const entry = this.entry(id);
     if (entry === undefined) return undefined;
-    const { run, position } = entry;
-    const failedAttempts = this.#history.get(`${run} ${id}`) ?? [];
+    const { run: enqueueId, position } = entry;
+    const failedAttempts = this.#history.get(`${enqueueId} ${id}`) ?? [];
     const status = statusOf(id, entry, this.deps.clock.nowMs());
-    return { status, run, failedAttempts, ...(position !== '' && { position }) };
+    return { status, enqueueId, run: enqueueId, failedAttempts, ...(position !== '' && { position }) };
   }
 
   /** The copy of its message that the state log keeps for a job that was delayed or has failed. */
@@ -210,8 +212,8 @@ export class JobInspector {
     if (sizeOf(replica) > this.maxJobs) throw this.#tooLarge();
   }
 
-  #remember(id: string, { run, attempt, startedAtMs }: JobEntry, error: JobError, failedAtMs: number): void {
-    const key = `${run} ${id}`;
+  #remember(id: string, { run: enqueueId, attempt, startedAtMs }: JobEntry, error: JobError, failedAtMs: number): void {
+    const key = `${enqueueId} ${id}`;
     const earlier = (this.#history.get(key) ?? []).filter((each) => each.attempt < attempt);
     this.#history.delete(key);
     this.#history.set(key, [...earlier, { attempt, startedAtMs, failedAtMs, error }].slice(-HISTORY_ATTEMPTS_MAX));

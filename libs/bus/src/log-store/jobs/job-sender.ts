@@ -18,10 +18,10 @@ export interface JobSenderDependencies extends Pick<BusContext, 'limits' | 'logg
   readonly delays: Pick<Delays, 'send'>;
 }
 
-/** The jobs of one batch share a run, which saves memory in every reader. An id occurs in a run only once. */
-interface SharedRun {
+/** The jobs of one batch share an enqueue id, which saves memory in every reader. Their own ids differ. */
+interface SharedEnqueueId {
   readonly batch: PendingBatch;
-  readonly run: string;
+  readonly enqueueId: string;
   readonly header: Uint8Array;
   readonly ids: Set<string>;
 }
@@ -31,8 +31,8 @@ interface SharedRun {
  * blocks nothing. If the message was published by then, its worker adds the job. A sender never reads the state.
  */
 export class JobSender {
-  #shared: SharedRun | undefined;
-  /** The run of each id that an open transaction has enqueued. */
+  #shared: SharedEnqueueId | undefined;
+  /** The enqueue id of each job that an open transaction has enqueued. */
   readonly #uncommitted = new WeakMap<DeliveryTransaction, Map<string, string>>();
   #pending = 0;
   #pendingBytes = 0;
@@ -43,7 +43,7 @@ export class JobSender {
     private readonly writer: StateWriter,
   ) {}
 
-  /** Resolves with the job's run. */
+  /** Resolves with the job's enqueue id. */
   async send(
     id: string,
     condition: Condition,
@@ -67,23 +67,23 @@ export class JobSender {
         'too many sends are pending (limits.maxPendingSends, limits.maxPendingSendBytes); await earlier ones first';
       throw new TrunklineError('OVERLOADED', `${writer.queue}: ${detail}`);
     }
-    const { batch, run, header } = this.#runFor(id);
+    const { batch, enqueueId, header } = this.#enqueueIdFor(id);
     (message.headers as Map<string, Uint8Array>).set(HEADER.jobRun, header);
     checkHeaders(message, limits, dueAtMs !== undefined);
-    batch.operations.push(['reserve', id, run, condition, dueAtMs ?? 0]);
+    batch.operations.push(['reserve', id, enqueueId, condition, dueAtMs ?? 0]);
     this.#pending += 1;
     this.#pendingBytes += bytes;
     try {
       await batch.stored;
-      if (transaction !== undefined) return await this.#sendInTransaction(id, run, message, transaction);
+      if (transaction !== undefined) return await this.#sendInTransaction(id, enqueueId, message, transaction);
       if (dueAtMs === undefined) await batcher.send(message);
       // The copy comes second: a full engine accepts it, so that of a rejected job would only take more space.
-      else await delays.send(message, dueAtMs).then(() => storeMessage(writer, id, run, message));
-      await writer.write(['add', id, run]);
-      return run;
+      else await delays.send(message, dueAtMs).then(() => storeMessage(writer, id, enqueueId, message));
+      await writer.write(['add', id, enqueueId]);
+      return enqueueId;
     } catch (reason) {
       // It has no effect if the job was added after all.
-      void this.#writeOrWarn('release', id, run);
+      void this.#writeOrWarn('release', id, enqueueId);
       throw TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
     } finally {
       this.#pending -= 1;
@@ -99,27 +99,27 @@ export class JobSender {
   /** A reservation stays if the transaction's outcome is not a known commit: the message may exist nevertheless. */
   async #sendInTransaction(
     id: string,
-    run: string,
+    enqueueId: string,
     message: OutgoingMessage,
     transaction: DeliveryTransaction,
   ): Promise<string> {
     await transaction.publish([message]);
-    if (transaction.onOutcome === undefined) return run;
-    const runs = this.#uncommitted.get(transaction) ?? new Map<string, string>();
+    if (transaction.onOutcome === undefined) return enqueueId;
+    const enqueueIds = this.#uncommitted.get(transaction) ?? new Map<string, string>();
     // Both messages become visible together, and a worker could add the replaced one last.
-    const replaced = runs.get(id);
+    const replaced = enqueueIds.get(id);
     if (replaced !== undefined) await this.writer.write(['release', id, replaced]);
-    this.#uncommitted.set(transaction, runs.set(id, run));
+    this.#uncommitted.set(transaction, enqueueIds.set(id, enqueueId));
     transaction.onOutcome(async (isCommitted) => {
-      runs.delete(id);
-      if (isCommitted) await this.#writeOrWarn('add', id, run);
+      enqueueIds.delete(id);
+      if (isCommitted) await this.#writeOrWarn('add', id, enqueueId);
     });
-    return run;
+    return enqueueId;
   }
 
-  async #writeOrWarn(kind: 'add' | 'release', id: string, run: string): Promise<void> {
+  async #writeOrWarn(kind: 'add' | 'release', id: string, enqueueId: string): Promise<void> {
     try {
-      await this.writer.write([kind, id, run]);
+      await this.writer.write([kind, id, enqueueId]);
     } catch (reason) {
       if (kind === 'release') return; // The caller gets the error of its send.
       const text = `${this.writer.queue}: a job cannot be looked up until a worker receives it`;
@@ -127,11 +127,11 @@ export class JobSender {
     }
   }
 
-  #runFor(id: string): SharedRun {
+  #enqueueIdFor(id: string): SharedEnqueueId {
     const batch = this.writer.batch();
     if (this.#shared?.batch !== batch || this.#shared.ids.has(id)) {
-      const run = this.writer.token();
-      this.#shared = { batch, run, header: utf8(run), ids: new Set() };
+      const enqueueId = this.writer.token();
+      this.#shared = { batch, enqueueId, header: utf8(enqueueId), ids: new Set() };
     }
     this.#shared.ids.add(id);
     return this.#shared;

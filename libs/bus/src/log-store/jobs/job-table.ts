@@ -7,11 +7,12 @@ import type { JobError, JobProgress, JobState } from '../../queues/job-types.js'
 const RESERVATIONS_MAX = 250_000;
 /** How many of the oldest finished jobs are looked up at a time. */
 const OLDEST_COUNT = 1_024;
-/** Beyond this number, the oldest discarded runs are forgotten. */
+/** Beyond this number, the oldest discarded jobs are forgotten. */
 const DISCARDED_MAX = 50_000;
 
 /** Immutable, so that jobs enqueued together share one object and a snapshot needs no deep copy. Absent times are 0. */
 export interface JobEntry {
+  /** Its enqueue id. Snapshots store it under this name. */
   readonly run: string;
   readonly state: Exclude<JobState, 'delayed'>;
   readonly attempt: number;
@@ -41,7 +42,7 @@ export class JobTable {
   /** In the order in which they finished. */
   readonly finished = new Map<string, JobEntry>();
   readonly reservations = new Reservations();
-  /** Adopted jobs that were cancelled or replaced, by `<run> <id>`. A redelivery must not adopt them again. */
+  /** Adopted jobs that were cancelled or replaced, by `<enqueueId> <id>`. A redelivery must not adopt them again. */
   readonly discarded = new Set<string>();
   keepMs = DEFAULT_KEEP_MS;
   keepCount = DEFAULT_KEEP_COUNT;
@@ -59,9 +60,9 @@ export class JobTable {
     return this.unfinished.get(id) ?? this.finished.get(id);
   }
 
-  /** Whether this run may still start. Once a reserved run may not, it never may again. */
-  isActive(id: string, run: string): boolean {
-    return this.unfinished.get(id)?.run === run || this.reservations.has(id, run);
+  /** Whether this job may still start. Once a reserved job may not, it never may again. */
+  isActive(id: string, enqueueId: string): boolean {
+    return this.unfinished.get(id)?.run === enqueueId || this.reservations.has(id, enqueueId);
   }
 
   /** Returns the number of jobs that a `cancel` or `purge` has cancelled, and otherwise 0. */
@@ -126,8 +127,8 @@ export class JobTable {
     operation: Extract<Operation, { 0: 'start' | 'progress' | 'retry' | 'complete' | 'fail' }>,
     atMs: number,
   ): void {
-    const [, id, run, owner] = operation;
-    const entry = this.#current(id, run);
+    const [, id, enqueueId, owner] = operation;
+    const entry = this.#current(id, enqueueId);
     if (entry === undefined) return;
     if (operation[0] === 'start') {
       const attempt = entry.attempt + 1;
@@ -166,15 +167,15 @@ export class JobTable {
     }
   }
 
-  /** The unfinished job of this run. If the run is only reserved, it is added first. */
-  #current(id: string, run: string): JobEntry | undefined {
+  /** The unfinished job with this enqueue id. If it is only reserved, it is added first. */
+  #current(id: string, enqueueId: string): JobEntry | undefined {
     const entry = this.unfinished.get(id);
-    if (entry?.run === run) return entry;
-    const reservation = this.reservations.take(id, run);
-    return reservation && this.#add(id, run, reservation);
+    if (entry?.run === enqueueId) return entry;
+    const reservation = this.reservations.take(id, enqueueId);
+    return reservation && this.#add(id, enqueueId, reservation);
   }
 
-  #add(id: string, run: string, [condition, enqueuedAtMs, dueAtMs]: Reservation): JobEntry | undefined {
+  #add(id: string, enqueueId: string, [condition, enqueuedAtMs, dueAtMs]: Reservation): JobEntry | undefined {
     const existing = this.unfinished.get(id);
     if (condition === 'skip' && existing !== undefined) return undefined;
     if (typeof condition !== 'string') {
@@ -183,8 +184,8 @@ export class JobTable {
       if (previous?.run !== condition[1] || previous.state !== state) return undefined;
     }
     let entry = this.#lastAdded;
-    if (entry?.run !== run || entry.enqueuedAtMs !== enqueuedAtMs || entry.dueAtMs !== dueAtMs) {
-      entry = this.#lastAdded = waitingEntry(run, enqueuedAtMs, dueAtMs);
+    if (entry?.run !== enqueueId || entry.enqueuedAtMs !== enqueuedAtMs || entry.dueAtMs !== dueAtMs) {
+      entry = this.#lastAdded = waitingEntry(enqueueId, enqueuedAtMs, dueAtMs);
     }
     this.finished.delete(id);
     this.unfinished.set(id, entry);
@@ -193,15 +194,15 @@ export class JobTable {
     return entry;
   }
 
-  #adopt(id: string, run: string, enqueuedAtMs: number): void {
-    if (this.get(id)?.run === run || this.discarded.has(`${run} ${id}`)) return;
-    const entry = this.#add(id, run, ['skip', enqueuedAtMs, 0]);
+  #adopt(id: string, enqueueId: string, enqueuedAtMs: number): void {
+    if (this.get(id)?.run === enqueueId || this.discarded.has(`${enqueueId} ${id}`)) return;
+    const entry = this.#add(id, enqueueId, ['skip', enqueuedAtMs, 0]);
     if (entry !== undefined) this.unfinished.set(id, { ...entry, isAdopted: true });
   }
 
-  #reopen(id: string, run: string, position: string): void {
+  #reopen(id: string, enqueueId: string, position: string): void {
     const entry = this.finished.get(id);
-    if (entry?.run !== run || entry.position !== position || entry.state === 'cancelled') return;
+    if (entry?.run !== enqueueId || entry.position !== position || entry.state === 'cancelled') return;
     this.finished.delete(id);
     this.unfinished.set(id, { ...entry, state: 'waiting', finishedAtMs: 0, error: null, result: null });
   }
@@ -244,9 +245,9 @@ function dropOldest(entries: Set<string>, sizeMax: number): void {
   }
 }
 
-function waitingEntry(run: string, enqueuedAtMs: number, dueAtMs: number): JobEntry {
+function waitingEntry(enqueueId: string, enqueuedAtMs: number, dueAtMs: number): JobEntry {
   return {
-    run,
+    run: enqueueId,
     state: 'waiting',
     attempt: 0,
     enqueuedAtMs,

@@ -19,13 +19,13 @@ import type { AnyTrackedQueue, JobError } from '../../queues/job-types.js';
 
 /** Longer results are attachments, so that no process keeps them in memory. */
 const INLINE_RESULT_BYTES_MAX = 128;
-const RUN_LENGTH_MAX = 300;
+const ENQUEUE_ID_LENGTH_MAX = 300;
 const CLOCK_SKEW_MS = 60_000;
 
 /** The job that a message belongs to. */
 interface JobReference {
   readonly id: string;
-  readonly run: string;
+  readonly enqueueId: string;
   /** False for a message of an untracked sender, an outbox or a redrive. */
   readonly isReserved: boolean;
 }
@@ -55,37 +55,37 @@ export class JobTracker implements DeliveryTracker {
 
   /** The table may lag, so a message is dropped only after a write has been read back. */
   admit(delivery: Delivery): true | Promise<boolean> {
-    const { id, run, isReserved } = this.#referenceOf(delivery);
-    if (this.reader.table.isActive(id, run)) return true;
+    const { id, enqueueId, isReserved } = this.#referenceOf(delivery);
+    if (this.reader.table.isActive(id, enqueueId)) return true;
     return this.#reportingOutage(async () => {
       // A committed transaction is never redelivered, so an outcome that was recorded for this message is void.
-      if (delivery.transaction !== undefined) void this.writer.write(['reopen', id, run, positionOf(delivery)]);
+      if (delivery.transaction !== undefined) void this.writer.write(['reopen', id, enqueueId, positionOf(delivery)]);
       if (isReserved) await this.reader.commit();
       // If the state log was lost, it lacks the reservations of the messages that are older than its successor.
       const skewMs = this.reader.hasSeenLoss ? 0 : CLOCK_SKEW_MS;
       const isUnknown = !isReserved || delivery.timestampMs < this.reader.table.createdAtMs - skewMs;
-      if (isUnknown) await this.reader.commit(['adopt', id, run, delivery.timestampMs]);
-      return this.reader.table.isActive(id, run);
+      if (isUnknown) await this.reader.commit(['adopt', id, enqueueId, delivery.timestampMs]);
+      return this.reader.table.isActive(id, enqueueId);
     });
   }
 
   async run(message: DeliveredMessage, handle: () => unknown): Promise<boolean> {
     const { delivery } = message;
-    const { id, run } = this.#referenceOf(delivery);
+    const { id, enqueueId } = this.#referenceOf(delivery);
     const { reader } = this;
-    const attempt = new JobAttempt(this.writer, id, run, this.writer.token());
+    const attempt = new JobAttempt(this.writer, id, enqueueId, this.writer.token());
     const position = positionOf(delivery);
     try {
-      if (delivery.transaction !== undefined) void this.writer.write(['reopen', id, run, position]);
-      await reader.commit(['start', id, run, attempt.owner, position]);
+      if (delivery.transaction !== undefined) void this.writer.write(['reopen', id, enqueueId, position]);
+      await reader.commit(['start', id, enqueueId, attempt.owner, position]);
     } catch (reason) {
       throw this.#outage(reason);
     }
-    if (!reader.table.isActive(id, run)) return false;
+    if (!reader.table.isActive(id, enqueueId)) return false;
     if (message.aborted !== undefined) throw message.aborted;
     let isRevoked = false;
     const listener = (): void => {
-      if (!this.#isRevoked(id, run)) return;
+      if (!this.#isRevoked(id, enqueueId)) return;
       isRevoked = true;
       const detail = `${this.queue.name}: job "${id}" was cancelled, replaced or finished by another worker`;
       message.abort(new TrunklineError('JOB_CANCELLED', detail));
@@ -106,7 +106,7 @@ export class JobTracker implements DeliveryTracker {
     }
     const result = this.#storeResult(attempt);
     const stored = result instanceof Promise ? await result : result;
-    const finished = this.#finish(delivery, ['complete', id, run, attempt.owner, position, stored]);
+    const finished = this.#finish(delivery, ['complete', id, enqueueId, attempt.owner, position, stored]);
     // The next job takes the slot now, so its `start` follows this `complete` in the same write.
     this.finishing.increase();
     try {
@@ -114,23 +114,23 @@ export class JobTracker implements DeliveryTracker {
     } finally {
       this.finishing.decrease();
     }
-    if (!reportsCommit(delivery) || !this.#isRevoked(id, run)) return true;
+    if (!reportsCommit(delivery) || !this.#isRevoked(id, enqueueId)) return true;
     await delivery.transaction?.restart(); // It was cancelled while its outcome was being stored.
     return false;
   }
 
   /** A job that a lost state log has forgotten is not revoked. */
-  #isRevoked(id: string, run: string): boolean {
+  #isRevoked(id: string, enqueueId: string): boolean {
     const { table, hasSeenLoss } = this.reader;
-    return !table.isActive(id, run) && !(hasSeenLoss && table.get(id) === undefined);
+    return !table.isActive(id, enqueueId) && !(hasSeenLoss && table.get(id) === undefined);
   }
 
   async retrying(delivery: Delivery, reason: unknown): Promise<void> {
     const owner = this.#failedOwners.get(delivery);
     if (owner === undefined) return;
-    const { id, run } = this.#referenceOf(delivery);
+    const { id, enqueueId } = this.#referenceOf(delivery);
     try {
-      await this.writer.write(['retry', id, run, owner, jobError(reason)]);
+      await this.writer.write(['retry', id, enqueueId, owner, jobError(reason)]);
     } catch {
       // The next attempt corrects the state, or reports the outage.
     }
@@ -145,15 +145,15 @@ export class JobTracker implements DeliveryTracker {
   }
 
   async #fail(delivery: Delivery, error: JobError): Promise<void> {
-    const { id, run } = this.#referenceOf(delivery);
-    await storeMessage(this.writer, id, run, delivery).catch((reason: unknown) => {
+    const { id, enqueueId } = this.#referenceOf(delivery);
+    await storeMessage(this.writer, id, enqueueId, delivery).catch((reason: unknown) => {
       // Without its message the job cannot be retried, but it must still finish.
       if (TrunklineError.from(reason).code !== 'MESSAGE_TOO_LARGE') throw this.#outage(reason);
     });
     await this.#finish(delivery, [
       'fail',
       id,
-      run,
+      enqueueId,
       this.#failedOwners.get(delivery) ?? '',
       positionOf(delivery),
       error,
@@ -172,7 +172,7 @@ export class JobTracker implements DeliveryTracker {
     throw new RetryLater(OUTAGE_RETRY_MS, `${this.queue.name}: another worker has taken over job "${operation[1]}"`);
   }
 
-  #storeResult({ id, run, owner, result }: JobAttempt): StoredResult | Promise<StoredResult> {
+  #storeResult({ id, enqueueId, owner, result }: JobAttempt): StoredResult | Promise<StoredResult> {
     const { name, result: codec } = this.queue;
     if (codec === undefined || result === undefined) return null;
     const headers = new Map<string, Uint8Array>();
@@ -185,7 +185,7 @@ export class JobTracker implements DeliveryTracker {
     if (packed instanceof Uint8Array && packed.byteLength <= INLINE_RESULT_BYTES_MAX)
       return String.fromCharCode(...packed);
     return Promise.resolve(packed)
-      .then((value) => this.writer.put(attachmentKey(owner, run, id), value, headers))
+      .then((value) => this.writer.put(attachmentKey(owner, enqueueId, id), value, headers))
       .then(
         () => ({ attachment: owner }),
         (reason: unknown) => {
@@ -226,16 +226,16 @@ function referenceOf(delivery: Delivery): JobReference {
   const { headers } = delivery;
   const given = headerText(headers, HEADER.jobId) ?? headerText(headers, HEADER.ceId);
   const id = given && given.length <= JOB_ID_LENGTH_MAX ? given : positionOf(delivery);
-  const run = headerText(headers, HEADER.jobRun);
+  const enqueueId = headerText(headers, HEADER.jobRun);
   const redrives = headerNumber(headers, HEADER.redrives);
-  if (run !== undefined && redrives === undefined && id === given && isUsable(run))
-    return { id, run, isReserved: true };
+  if (enqueueId !== undefined && redrives === undefined && id === given && isUsable(enqueueId))
+    return { id, enqueueId, isReserved: true };
   // A position is the last resort, because the retries of Kafka's share groups are copies at other offsets.
   const eventId = headerText(headers, HEADER.ceId) ?? '';
-  const origin = redrives === undefined || eventId === '' ? eventId : `${run ?? eventId}~${redrives}`;
-  return { id, run: isUsable(origin) ? origin : positionOf(delivery), isReserved: false };
+  const origin = redrives === undefined || eventId === '' ? eventId : `${enqueueId ?? eventId}~${redrives}`;
+  return { id, enqueueId: isUsable(origin) ? origin : positionOf(delivery), isReserved: false };
 }
 
-function isUsable(run: string): boolean {
-  return run !== '' && run.length <= RUN_LENGTH_MAX && !run.includes(' ');
+function isUsable(enqueueId: string): boolean {
+  return enqueueId !== '' && enqueueId.length <= ENQUEUE_ID_LENGTH_MAX && !enqueueId.includes(' ');
 }

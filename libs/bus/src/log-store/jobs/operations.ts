@@ -3,35 +3,35 @@ import type { JobError, JobProgress } from '../../queues/job-types.js';
 /*
  * The stored operations of a queue's state log, as JSON arrays.
  *
- * An id can be enqueued many times. A `run` identifies one of those jobs, and its queue message carries both. An `owner`
- * identifies one attempt, and a `position` one copy of the message.
+ * An id can be enqueued many times. An `enqueueId` identifies one of those jobs, and its queue message carries both.
+ * An `owner` identifies one attempt, and a `position` one copy of the message.
  */
 
 /**
  * When a reserved job takes over its id: `skip` unless an unfinished job has it, `replace` always, and the others only
- * if the run that they name is still delayed or failed.
+ * if the job that they name is still delayed or failed.
  */
-export type Condition = 'skip' | 'replace' | readonly ['delayed' | 'failed', run: string];
+export type Condition = 'skip' | 'replace' | readonly ['delayed' | 'failed', enqueueId: string];
 
 /** Short results are stored in the operation, one character per byte. `attachment` names a separate record. */
 export type StoredResult = string | { readonly attachment: string } | null;
 
 export type Operation =
   /** Precedes the queue message, so that a worker can distinguish a new job from a discarded one. */
-  | readonly ['reserve', id: string, run: string, condition: Condition, dueAtMs: number]
+  | readonly ['reserve', id: string, enqueueId: string, condition: Condition, dueAtMs: number]
   /** Follows the queue message, and decides whether the job exists. A worker's operations imply it. */
-  | readonly ['add', id: string, run: string]
-  | readonly ['release', id: string, run: string]
+  | readonly ['add', id: string, enqueueId: string]
+  | readonly ['release', id: string, enqueueId: string]
   /** Adds a job whose sender made no reservation. */
-  | readonly ['adopt', id: string, run: string, enqueuedAtMs: number]
+  | readonly ['adopt', id: string, enqueueId: string, enqueuedAtMs: number]
   /** Undoes the outcome of a transactional attempt that was not committed. Earlier releases record it first. */
-  | readonly ['reopen', id: string, run: string, position: string]
-  | readonly ['start', id: string, run: string, owner: string, position: string]
-  | readonly ['progress', id: string, run: string, owner: string, progress: JobProgress]
-  | readonly ['retry', id: string, run: string, owner: string, error: JobError]
-  | readonly ['complete', id: string, run: string, owner: string, position: string, result: StoredResult]
+  | readonly ['reopen', id: string, enqueueId: string, position: string]
+  | readonly ['start', id: string, enqueueId: string, owner: string, position: string]
+  | readonly ['progress', id: string, enqueueId: string, owner: string, progress: JobProgress]
+  | readonly ['retry', id: string, enqueueId: string, owner: string, error: JobError]
+  | readonly ['complete', id: string, enqueueId: string, owner: string, position: string, result: StoredResult]
   /** `owner` is empty if the handler did not run. In `complete` too, it is empty for a committed transaction. */
-  | readonly ['fail', id: string, run: string, owner: string, position: string, error: JobError]
+  | readonly ['fail', id: string, enqueueId: string, owner: string, position: string, error: JobError]
   | readonly ['cancel', id: string]
   | readonly ['purge']
   | readonly ['keep', ms: number, count: number];
@@ -51,13 +51,13 @@ export const MESSAGE_ATTACHMENT = 'message';
 /** The name of the attachment that holds the {@link Outcome} of a transactional attempt until it is committed. */
 export const OUTCOME_ATTACHMENT = 'outcome';
 
-/** Neither a name nor a run contains a space. */
-export function attachmentKey(name: string, run: string, id: string): string {
-  return `${KEY_PREFIX.attachment}${name} ${run} ${id}`;
+/** Neither a name nor an enqueue id contains a space. */
+export function attachmentKey(name: string, enqueueId: string, id: string): string {
+  return `${KEY_PREFIX.attachment}${name} ${enqueueId} ${id}`;
 }
 
-export function attachmentOwner(key: string): { readonly id: string; readonly run: string } {
-  const runAt = key.indexOf(' ') + 1;
-  const idAt = key.indexOf(' ', runAt) + 1;
-  return { id: key.slice(idAt), run: key.slice(runAt, idAt - 1) };
+export function attachmentOwner(key: string): { readonly id: string; readonly enqueueId: string } {
+  const enqueueIdAt = key.indexOf(' ') + 1;
+  const idAt = key.indexOf(' ', enqueueIdAt) + 1;
+  return { id: key.slice(idAt), enqueueId: key.slice(enqueueIdAt, idAt - 1) };
 }

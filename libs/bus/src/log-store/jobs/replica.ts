@@ -52,8 +52,8 @@ export class Replica {
   takeUnusedAttachments(): string[] {
     const unused: string[] = [];
     for (const key of this.attachments.keys()) {
-      const { id, run } = attachmentOwner(key);
-      if (this.table.get(id)?.run === run || this.table.isActive(id, run)) continue;
+      const { id, enqueueId } = attachmentOwner(key);
+      if (this.table.get(id)?.run === enqueueId || this.table.isActive(id, enqueueId)) continue;
       this.attachments.delete(key);
       unused.push(key);
     }

@@ -23,8 +23,8 @@ interface JobLookup {
 }
 
 /**
- * Enqueues the stored message of a job that is in `state`, and resolves with whether it did. The copy is a new run. It
- * takes over only if the job has not changed meanwhile, so concurrent calls add one job.
+ * Enqueues the stored message of a job that is in `state`, and resolves with whether it did. The copy gets a new
+ * enqueue id. It takes over only if the job has not changed meanwhile, so concurrent calls add one job.
  */
 export async function sendAgain(
   { clock, sender, attachment }: ResendDependencies,
@@ -43,6 +43,6 @@ export async function sendAgain(
   const message = restoreMessage(stored, [queue, highChannel(queue)]);
   message.headers.set(HEADER.jobId, utf8(id));
   if (state === 'failed') message.headers.delete(HEADER.expiresAt);
-  const run = await sender.send(id, [state, entry.run], { message });
-  return (await job.entry())?.run === run;
+  const enqueueId = await sender.send(id, [state, entry.run], { message });
+  return (await job.entry())?.run === enqueueId;
 }

@@ -53,7 +53,7 @@ export class SnapshotReader {
     for await (const { key, value } of readHistory(this.deps, stateChannel(this.queue), { since }, signal)) {
       if (key === null || value === null || fromUtf8(key) !== chunkKey(token, next)) continue;
       for (const row of JSON.parse(fromUtf8(value)) as Row[]) {
-        if (row[0] === 'reservation') table.reservations.set(...idAndRun(row[1]), row[2]);
+        if (row[0] === 'reservation') table.reservations.set(...splitReservationKey(row[1]), row[2]);
         else if (row[0] === 'discarded') table.discarded.add(row[1]);
         else if (row[0] === 'attachment') replica.attachments.set(row[1], row[2]);
         else if (row[0] === 'keep') [, table.keepMs, table.keepCount, table.createdAtMs] = row;
@@ -115,8 +115,8 @@ export class Snapshots extends SnapshotReader {
   }
 }
 
-/** Splits the key of a reservation, `<run> <id>`. A run contains no space. */
-function idAndRun(key: string): [id: string, run: string] {
+/** Splits the key of a reservation, `<enqueueId> <id>`. An enqueue id contains no space. */
+function splitReservationKey(key: string): [id: string, enqueueId: string] {
   const at = key.indexOf(' ');
   return [key.slice(at + 1), key.slice(0, at)];
 }
@@ -139,7 +139,7 @@ function rowsOf({ table, attachments }: Replica): Iterable<Row> {
       for (const [at, id] of ids.entries())
         yield at > 0 && entries[at] === entries[at - 1] ? ['job', id] : ['job', id, entries[at]!];
     }
-    for (const [id, run, reservation] of reservations) yield ['reservation', `${run} ${id}`, reservation];
+    for (const [id, enqueueId, reservation] of reservations) yield ['reservation', `${enqueueId} ${id}`, reservation];
     for (const key of discarded) yield ['discarded', key];
     for (const [at, key] of keys.entries()) yield ['attachment', key, offsets[at]!];
   })();

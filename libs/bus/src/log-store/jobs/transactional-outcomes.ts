@@ -30,8 +30,8 @@ export class TransactionalOutcomes {
 
   /** Resolves once the outcome is stored, so that the delivery may commit. Its transaction must have `onOutcome`. */
   async applyAfterCommit({ transaction, channel, partition, offset }: Delivery, outcome: Outcome): Promise<void> {
-    const [, id, run] = outcome;
-    await this.writer.put(attachmentKey(OUTCOME_ATTACHMENT, run, id), utf8(JSON.stringify(outcome)), NO_HEADERS);
+    const [, id, enqueueId] = outcome;
+    await this.writer.put(attachmentKey(OUTCOME_ATTACHMENT, enqueueId, id), utf8(JSON.stringify(outcome)), NO_HEADERS);
     transaction?.onOutcome?.(async (isCommitted) => {
       if (isCommitted) await this.#apply(outcome).catch(() => this.committedUpTo(channel, partition, offset + 1));
     });
@@ -67,8 +67,8 @@ export class TransactionalOutcomes {
 
   #unappliedKeys(): string[] {
     return this.reader.attachmentKeys(OUTCOME_ATTACHMENT).filter((key) => {
-      const { id, run } = attachmentOwner(key);
-      return this.reader.table.isActive(id, run);
+      const { id, enqueueId } = attachmentOwner(key);
+      return this.reader.table.isActive(id, enqueueId);
     });
   }
 
