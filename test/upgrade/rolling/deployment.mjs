@@ -3,18 +3,20 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { SourceTree } from '../release.mjs';
+import { FIRST_RELEASE, SourceTree } from '../release.mjs';
 import { waitFor } from '../wait.mjs';
 
 const SERVICE = fileURLToPath(new URL('service.mjs', import.meta.url));
 const LOG_TAIL_LENGTH = 6_000;
+/** The kinds of records that report a handler call that did not complete its message. */
+const UNFINISHED_KINDS = new Set(['failure', 'hanging', 'aborted']);
 
-/** Bundles the service and the broker in both versions, `old` (released) and `new` (the working tree). */
-export async function buildVersions() {
-  const trees = { old: SourceTree.released(), new: SourceTree.current() };
+/** Bundles a service and the broker in both versions, `old` (the released commit) and `new` (the working tree). */
+export async function buildVersions(commit = FIRST_RELEASE, service = SERVICE) {
+  const trees = { old: SourceTree.released(commit), new: SourceTree.current() };
   const versions = { close: () => Object.values(trees).forEach((tree) => tree.close()) };
   for (const [name, tree] of Object.entries(trees)) {
-    versions[name] = { service: await tree.bundle(SERVICE), broker: await tree.bundleBroker() };
+    versions[name] = { service: await tree.bundle(service), broker: await tree.bundleBroker() };
   }
   return versions;
 }
@@ -31,7 +33,7 @@ export class Deployment {
     this.#versions = versions;
   }
 
-  /** Starts service.mjs and returns `run(command, ...args)` and `stop()`. */
+  /** Starts the service and returns `run(command, ...args)`, `stop()` and `kill()`. */
   async startService(version, role, connection) {
     const service = this.launchService(version, role, connection);
     await service.run('start');
@@ -61,7 +63,11 @@ export class Deployment {
       child.disconnect();
       await exited;
     };
-    return { version, run, stop };
+    const kill = () => {
+      child.kill('SIGKILL');
+      return exited;
+    };
+    return { version, run, stop, kill };
   }
 
   formatNode(version, nodeId) {
@@ -100,7 +106,7 @@ export class Deployment {
 
   /** Waits until a handler has completed each of these messages, and returns the first record of each. */
   async handled(ids) {
-    const find = (id) => this.records.find((record) => record.id === id && record.kind !== 'failure');
+    const find = (id) => this.records.find((record) => record.id === id && !UNFINISHED_KINDS.has(record.kind));
     let missing = ids;
     await this.waitFor(
       () => `${missing.length} messages, such as ${missing.slice(0, 5).join(', ')}`,

@@ -5,6 +5,7 @@ import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom, stderrLogger } from '@trunkline/platform';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { serveCommands } from './serve-commands.mjs';
 
 const { version, role, brokers, redisUrl, isFixed = false } = JSON.parse(process.argv[2]);
 const DELAY_MS = 300;
@@ -89,11 +90,4 @@ if (role === 'worker') {
   bus.subscribe(Events, (event, message) => report('event', event, message));
   bus.respond(Double, (number) => ({ doubled: number * 2, handledBy: version }));
 }
-process.on('disconnect', () => process.exit());
-process.on('message', async ({ id, command, args }) => {
-  try {
-    process.send({ id, result: await commands[command](...args) });
-  } catch (error) {
-    process.send({ id, error: `${command}: ${error.stack}` });
-  }
-});
+serveCommands(commands);

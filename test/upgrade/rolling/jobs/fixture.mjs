@@ -1,0 +1,88 @@
+import { fileURLToPath } from 'node:url';
+import { afterAll, afterEach, beforeAll, beforeEach } from '@jest/globals';
+import { freePort, startRedis } from '@trunkline/testing';
+import { SECOND_RELEASE } from '../../release.mjs';
+import { Deployment, buildVersions } from '../deployment.mjs';
+
+const SERVICE = fileURLToPath(new URL('service.mjs', import.meta.url));
+
+/** Gives each test of a `describe` block a deployment of the second release and the working tree, with one server. */
+export class JobsFixture {
+  deployment;
+  #versions;
+  #connection;
+  #redis;
+  #broker;
+
+  constructor() {
+    beforeAll(async () => {
+      this.#versions = await buildVersions(SECOND_RELEASE, SERVICE);
+    });
+    afterAll(() => this.#versions?.close());
+    beforeEach(() => {
+      this.deployment = new Deployment(this.#versions);
+    });
+    afterEach(async () => {
+      await this.deployment.close();
+      await this.#redis?.close();
+      this.#redis = this.#broker = undefined;
+    });
+  }
+
+  /** Starts Redis, or the released broker. */
+  async startServer(engine) {
+    if (engine === 'Redis') {
+      this.#redis = await startRedis();
+      this.#connection = { redisUrl: this.#redis.url };
+    } else {
+      const port = await freePort();
+      this.#broker = { port, ...(await this.deployment.startBroker('old', 1, port)) };
+      this.#connection = { brokers: [`127.0.0.1:${port}`] };
+    }
+  }
+
+  /** Restarts the broker with the working tree, on the same data. Redis keeps running. */
+  async upgradeServer() {
+    if (this.#broker === undefined) return;
+    await this.#broker.stop();
+    await this.deployment.startBroker('new', 1, this.#broker.port);
+  }
+
+  startSender(version) {
+    return this.deployment.startService(version, 'sender', this.#connection);
+  }
+
+  startWorker(version, works, { hasSchedule = false } = {}) {
+    return this.deployment.startService(version, 'worker', { ...this.#connection, works, hasSchedule });
+  }
+
+  /** The reported handler calls of one kind that have the given fields. */
+  records(kind, fields = {}) {
+    const expected = Object.entries({ kind, ...fields });
+    return this.deployment.records.filter((record) => expected.every(([name, value]) => record[name] === value));
+  }
+
+  waitForRecord(kind, fields) {
+    return this.deployment.waitFor(`${kind} ${JSON.stringify(fields)}`, () => this.records(kind, fields).length > 0);
+  }
+
+  /** Waits until `service` sees a job of a tracked queue in `state`, and returns its status. */
+  async waitForState(service, queue, id, state) {
+    let status;
+    await this.deployment.waitFor(
+      () => `the ${service.version} process to see ${id} as ${state}, not ${JSON.stringify(status)}`,
+      async () => (status = await service.run('status', queue, id))?.state === state,
+    );
+    return status;
+  }
+
+  async waitUntilUp(services) {
+    for (const { version, run } of services) {
+      let health;
+      await this.deployment.waitFor(
+        () => `the ${version} process to be up: ${JSON.stringify(health)}`,
+        async () => (health = await run('health')).status === 'up',
+      );
+    }
+  }
+}

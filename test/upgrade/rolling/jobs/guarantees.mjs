@@ -1,0 +1,55 @@
+// What must hold for all handler calls of a test, whichever version made them.
+import { expect } from '@jest/globals';
+
+const byStart = (a, b) => a.startedUs - b.startedUs;
+const repeated = (values) => values.filter((value, index) => values.indexOf(value) !== index);
+
+/** Checks that exactly the jobs `ids` completed: once each, on time, in key order, and with their attempts counted. */
+export function expectGuarantees(fixture, ids) {
+  const completed = fixture.records('job');
+  const runs = [...completed, ...fixture.records('failure')].sort(byStart);
+  const completedIds = completed.map(({ id }) => id);
+  expect({
+    lost: ids.filter((id) => !completedIds.includes(id)),
+    unexpected: completedIds.filter((id) => !ids.includes(id)),
+    repeated: repeated(completedIds),
+    early: runs.filter(({ startedAtMs, dueAtMs }) => startedAtMs < dueAtMs),
+    outOfOrder: outOfOrder(runs),
+    miscounted: miscounted(runs),
+    repeatedTicks: repeated(fixture.records('tick').map(({ atMs }) => atMs)),
+  }).toEqual({ lost: [], unexpected: [], repeated: [], early: [], outOfOrder: [], miscounted: [], repeatedTicks: [] });
+}
+
+/** The runs that started before the previous run of their key ended, or after a later job. `position` is the send order. */
+function outOfOrder(runs) {
+  const keyed = runs.filter(({ position }) => position !== undefined);
+  return [...Map.groupBy(keyed, ({ queue, key }) => `${queue} ${key}`).values()].flatMap((ofKey) =>
+    ofKey.slice(1).flatMap((run, index) => {
+      const previous = ofKey[index];
+      const isInOrder = run.startedUs >= previous.endedUs && run.position >= previous.position;
+      return isInOrder ? [] : [{ previous, run }];
+    }),
+  );
+}
+
+/** The jobs whose attempts are not 1, 2, 3 and so on. A rejected job starts over when it is retried. */
+function miscounted(runs) {
+  const retried = runs.filter(({ rejectsOn }) => rejectsOn === undefined);
+  return [...Map.groupBy(retried, ({ id }) => id)]
+    .map(([id, ofJob]) => ({ id, attempts: ofJob.map(({ attempt }) => attempt) }))
+    .filter(({ attempts }) => attempts.some((attempt, index) => attempt !== index + 1));
+}
+
+/** Checks that `service` sees the state, attempt and result of every job of a tracked queue that a handler completed. */
+export async function expectTrackedOutcomes(fixture, service, queue) {
+  const completed = fixture.records('job', { queue }).sort((a, b) => (a.id < b.id ? -1 : 1));
+  const results = await Promise.all(completed.map(({ id }) => service.run('result', queue, id)));
+  expect(results).toEqual(completed.map(({ id, text, handledBy }) => ({ id, text, handledBy })));
+  const listed = (await service.run('list', queue)).filter(({ state }) => state === 'completed');
+  // A status counts every start. A message's `attempt` omits those that ended in a crash.
+  const starts = completed.map(({ id, attempt }) => ({
+    id,
+    attempt: attempt + fixture.records('hanging', { id }).length,
+  }));
+  expect(listed.map(({ id, attempt }) => ({ id, attempt }))).toEqual(starts);
+}

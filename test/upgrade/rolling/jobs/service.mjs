@@ -1,0 +1,105 @@
+// One process of a service with queues and a schedule, bundled with either version. It uses only the entry points of
+// the `trunkline` package, with default engine settings. It works the queues in `works`, and reports every handler call.
+//
+// A job's payload tells the handler what to do:
+//   durationMs   take this long
+//   failures     throw in this many attempts
+//   failsOn      always throw in this version
+//   rejectsOn    throw `Reject` in this version
+//   hangsOn      in this version, or in `any`, report progress and wait for the signal
+//   dueAtMs      the earliest correct start; `enqueue` adds it to a delayed job
+import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Bus, Reject, every, fixed, json, nodeClock, nodeRandom, queue, stderrLogger } from 'trunkline/bus';
+import { kafka } from 'trunkline/kafka';
+import { redis } from 'trunkline/redis';
+import { serveCommands } from '../serve-commands.mjs';
+
+const { version, brokers, redisUrl, works = [], hasSchedule = false } = JSON.parse(process.argv[2]);
+const RESULT_TIMEOUT_MS = 60_000;
+
+const engine = redisUrl === undefined ? kafka({ brokers }) : redis({ url: redisUrl });
+const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom, logger: stderrLogger('warn') });
+const contracts = new Map();
+
+/** A queue is tracked if its name starts with `tracked`. */
+function queueOf(name) {
+  if (!contracts.has(name)) {
+    const tracking = name.startsWith('tracked') && { tracked: true, result: json() };
+    const retry = { attempts: 100, backoff: fixed(600) };
+    contracts.set(name, queue(name, json(), { priorities: true, retry, ...tracking }));
+  }
+  return contracts.get(name);
+}
+
+/** All processes of a machine share this clock, so their runs can be put in order. */
+const monotonicUs = () => Number(process.hrtime.bigint() / 1_000n);
+
+async function work(name, job, message) {
+  const { key, attempt, signal } = message;
+  const run = { ...job, queue: name, key, attempt, sentBy: message.header('sent-by'), handledBy: version };
+  const started = { startedAtMs: Date.now(), startedUs: monotonicUs() };
+  const report = (kind) => process.send({ record: { kind, ...run, ...started, endedUs: monotonicUs() } });
+  if (job.hangsOn === version || job.hangsOn === 'any') {
+    if (name.startsWith('tracked')) await message.progress({ pages: 3 });
+    report('hanging');
+    if (!signal.aborted) await once(signal, 'abort');
+    report('aborted');
+    throw signal.reason;
+  }
+  if (job.durationMs !== undefined) await sleep(job.durationMs);
+  const fails = job.failsOn === version || attempt <= (job.failures ?? 0);
+  report(fails || job.rejectsOn === version ? 'failure' : 'job');
+  if (job.rejectsOn === version) throw new Reject('planned rejection');
+  if (fails) throw new Error('planned failure');
+  return { id: job.id, text: job.text, handledBy: version };
+}
+
+async function enqueue(name, job, options = {}) {
+  const delay = options.delayMs !== undefined && { dueAtMs: Date.now() + options.delayMs };
+  const id = name.startsWith('tracked') && { id: job.id };
+  await bus.enqueue(queueOf(name), { ...delay, ...job }, { ...id, headers: { 'sent-by': version }, ...options });
+}
+
+async function listJobs(name) {
+  const all = [];
+  let cursor;
+  do {
+    const page = await bus.jobs(queueOf(name)).list({ cursor });
+    all.push(...page.jobs);
+    cursor = page.cursor;
+  } while (cursor !== undefined);
+  return all;
+}
+
+const jobOf = (name, id) => bus.job(queueOf(name), id);
+
+for (const name of works) {
+  // One job at a time shows the order in which jobs start.
+  const options = name.endsWith('serial') ? { concurrency: 1 } : {};
+  bus.work(queueOf(name), (job, message) => work(name, job, message), options);
+}
+if (hasSchedule) {
+  bus.schedule('report', every(1_000), ({ atMs }) => {
+    process.send({ record: { kind: 'tick', atMs, handledBy: version } });
+  });
+}
+
+serveCommands({
+  start: () => bus.start(),
+  enqueue,
+  status: (name, id) => jobOf(name, id).status(),
+  /** The job's result, or the code of the error. */
+  result: (name, id) =>
+    jobOf(name, id)
+      .result({ timeoutMs: RESULT_TIMEOUT_MS })
+      .catch(({ code }) => code),
+  cancel: (name, id) => jobOf(name, id).cancel(),
+  runNow: (name, id) => jobOf(name, id).runNow(),
+  retry: (name, id) => jobOf(name, id).retry(),
+  list: listJobs,
+  counts: (name) => bus.jobs(queueOf(name)).counts(),
+  deadLetters: (name) => Array.fromAsync(bus.deadLetters(`${name}.workers`).list(), ({ error }) => error.text),
+  health: () => bus.health(),
+  drain: () => bus.drain(10_000),
+});
