@@ -1,5 +1,6 @@
-// `npm run bench -- [--all | --documented | --only NAME] [--json FILE] [--runs N]` measures Trunkline and its baselines alternately in
-// one run: by default the headline set, with `--documented` the suites of docs/performance.md, with `--all` every suite.
+// `npm run bench -- [--all | --documented | --jobs | --only NAME,...] [--json FILE] [--runs N]` measures Trunkline and its
+// baselines alternately in one run: by default the headline set, with `--documented` the suites of docs/performance.md,
+// with `--jobs` the job suites, with `--all` every suite. README.md describes the job suites and their options.
 // Each value is the median of the runs. Goals are ratios, because absolute numbers depend on the machine.
 // For the suites on three nodes, `--peer-only` measures only Apache Kafka, and `--trace` prints the logs of the nodes and the
 // client from a kill until the next acknowledged record.
@@ -7,55 +8,99 @@ import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { machine } from './lib/measure.mjs';
 import { Report } from './lib/report.mjs';
-import { DOCUMENTED, HEADLINE, suites } from './suites/index.mjs';
+import { DOCUMENTED, HEADLINE, JOBS, suites } from './suites/index.mjs';
+
+const JOB_STORES = new Map(Object.entries({ on: [true], off: [false], both: [true, false] }));
 
 const { values } = parseArgs({
   options: {
     all: { type: 'boolean', default: false },
     documented: { type: 'boolean', default: false },
+    jobs: { type: 'boolean', default: false },
     json: { type: 'string' },
     only: { type: 'string' },
     runs: { type: 'string' },
     'peer-only': { type: 'boolean', default: false },
     trace: { type: 'boolean', default: false },
+    'job-store': { type: 'string' },
+    engine: { type: 'string' },
+    load: { type: 'string' },
+    scale: { type: 'string', default: '1' },
+    'all-peers': { type: 'boolean', default: false },
   },
 });
 // Exiting runs the 'exit' handlers, which kill the child processes and remove their directories.
 for (const [signal, code] of Object.entries({ SIGINT: 130, SIGTERM: 143 }))
   process.on(signal, () => process.exit(code));
 process.setMaxListeners(50); // Each child process has an 'exit' handler.
+
+function exitWithUsage(message) {
+  console.error(message);
+  process.exit(2);
+}
+
 const runs = Number(values.runs ?? 3);
-if (!Number.isInteger(runs) || runs < 1 || runs > 100) {
-  console.error(`--runs must be an integer from 1 to 100, got ${values.runs}`);
-  process.exit(2);
-}
-const selectors = [values.all, values.documented, values.only !== undefined].filter(Boolean);
-if (selectors.length > 1) {
-  console.error('--all, --documented and --only cannot be combined');
-  process.exit(2);
-}
+if (!Number.isInteger(runs) || runs < 1 || runs > 100)
+  exitWithUsage(`--runs must be an integer from 1 to 100, got ${values.runs}`);
+const scale = Number(values.scale);
+if (!(scale > 0 && scale <= 10)) exitWithUsage(`--scale must be above 0 and at most 10, got ${values.scale}`);
+const jobStores = values['job-store'] === undefined ? [undefined] : JOB_STORES.get(values['job-store']);
+if (jobStores === undefined) exitWithUsage(`--job-store must be on, off or both, got ${values['job-store']}`);
+if (![undefined, 'broker', 'redis'].includes(values.engine))
+  exitWithUsage(`--engine must be broker or redis, got ${values.engine}`);
+const selectors = [values.all, values.documented, values.jobs, values.only !== undefined].filter(Boolean);
+if (selectors.length > 1) exitWithUsage('--all, --documented, --jobs and --only cannot be combined');
 const headline = selectors.length === 0;
-const candidates = headline ? HEADLINE : Object.keys(values.documented ? DOCUMENTED : suites);
-const selected = candidates.filter((name) => name.includes(values.only ?? ''));
-const runsOf = (name) => (values.documented && values.runs === undefined ? DOCUMENTED[name] : runs);
-if (selected.length === 0) {
-  console.error(`--only ${values.only} matches no suite; the suites are ${Object.keys(suites).join(', ')}`);
-  process.exit(2);
+
+function suitesContaining(text) {
+  const names = Object.keys(suites).filter((name) => name.includes(text));
+  if (names.length === 0)
+    exitWithUsage(`--only ${text} matches no suite; the suites are ${Object.keys(suites).join(', ')}`);
+  return names;
 }
+
+function selectSuites() {
+  if (values.only !== undefined) return [...new Set(values.only.split(',').flatMap(suitesContaining))];
+  if (headline) return HEADLINE;
+  return values.jobs ? JOBS : Object.keys(values.documented ? DOCUMENTED : suites);
+}
+
+const selected = selectSuites();
+const runsOf = (name) => (values.documented && values.runs === undefined ? DOCUMENTED[name] : runs);
+const options = {
+  headline,
+  peerOnly: values['peer-only'],
+  trace: values.trace,
+  scale,
+  jobStores,
+  engine: values.engine,
+  allPeers: values['all-peers'],
+  isLoadSelected: (name) => (values.load ?? '').split(',').some((text) => name.includes(text)),
+};
 const hardware = machine();
 console.log(
   `${hardware.cpu}, ${hardware.cores} cores, ${hardware.memoryGb} GB, Node ${hardware.node}, ${hardware.platform}\n`,
 );
 const report = new Report();
+const failed = [];
 for (const name of selected) {
   console.log(`--- ${name}, median of ${runsOf(name)}`);
-  await suites[name](report, runsOf(name), { headline, peerOnly: values['peer-only'], trace: values.trace });
+  const rowsBefore = report.rows.length;
+  try {
+    await suites[name](report, runsOf(name), options);
+    if (report.rows.length === rowsBefore) console.log(`left out: ${name} has no row that is selected and can run`);
+  } catch (error) {
+    // The results of the other suites are still worth having.
+    console.error(`failed: ${name}: ${error.stack}`);
+    failed.push(name);
+  }
 }
 if (values.json !== undefined) {
   const runsBySuite = Object.fromEntries(selected.map((name) => [name, runsOf(name)]));
-  const results = { machine: hardware, runs, runsBySuite, rows: report.rows };
+  const results = { machine: hardware, runs, runsBySuite, scale, failed, rows: report.rows };
   writeFileSync(values.json, `${JSON.stringify(results, null, 2)}\n`);
 }
 if (headline) console.log('\nThis was the headline set; --all runs every suite.');
 console.log(`\n${report.summary} in ${Math.round(process.uptime())} s`);
-process.exit(0);
+if (failed.length > 0) console.error(`these suites failed: ${failed.join(', ')}`);
+process.exit(failed.length === 0 ? 0 : 1);

@@ -1,4 +1,4 @@
-// Checks that every benchmark suite loads, and runs the three shortest ones through the benchmark's command line.
+// Checks that every benchmark suite loads, and runs the shortest ones through the benchmark's command line.
 import assert from 'node:assert/strict';
 import { readFileSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,8 +10,8 @@ const SUITES = new URL('../bench/suites/', import.meta.url);
 const suiteFiles = readdirSync(SUITES).filter((file) => file !== 'index.mjs');
 
 async function checkSuitesLoad() {
-  const { HEADLINE, suites } = await import(new URL('index.mjs', SUITES).href);
-  for (const name of HEADLINE) assert.ok(name in suites, `the headline suite ${name} does not exist`);
+  const { HEADLINE, JOBS, suites } = await import(new URL('index.mjs', SUITES).href);
+  for (const name of [...HEADLINE, ...JOBS]) assert.ok(name in suites, `the suite ${name} does not exist`);
   for (const file of suiteFiles) {
     for (const [name, suite] of Object.entries(await import(new URL(file, SUITES).href)))
       assert.ok(Object.values(suites).includes(suite), `${name} of ${file} is missing from suites/index.mjs`);
@@ -28,12 +28,12 @@ function checkRoleNames() {
   for (const [, role] of references) assert.ok(roles.includes(role), `roles/${role} does not exist`);
 }
 
-async function checkSuiteRuns(suite) {
+async function checkSuiteRuns(suite, ...options) {
   const dir = tempDirectory('smoke');
   try {
     const json = join(dir, 'results.json');
     // A jar folder without jars leaves out Apache Kafka, whose start would take most of the time.
-    const args = ['test/bench/main.mjs', '--only', suite, '--runs', '1', '--json', json];
+    const args = ['test/bench/main.mjs', '--only', suite, '--runs', '1', '--json', json, ...options];
     const output = await runScript(args, { TRUNKLINE_KAFKA_JARS: dir });
     const { machine, runs, rows } = JSON.parse(readFileSync(json, 'utf8'));
     assert.equal(machine.node, process.version);
@@ -58,10 +58,13 @@ function checkVerdicts() {
   assert.equal(verdict(8, 10, { atMost: 0.9, aim: 0.65 }), 'required <= 0.9: reached; aim <= 0.65: not reached');
   assert.equal(verdict(25, 10, { atLeast: 1.8, aim: 2.5 }), 'required >= 1.8: reached; aim >= 2.5: reached');
   assert.equal(verdict(9, 10, { atLeast: 0.95 }), 'required >= 0.95: MISSED');
+  assert.equal(verdict(11, 10, { aim: 1 }), 'aim <= 1: not reached');
   assert.equal(verdict(9, 10), undefined);
   assert.equal(verdict(9, undefined, { atMost: 1, aim: 0.5 }), undefined);
-  assert.equal(report.summary, '2 of 3 required goals and 1 of 2 aims reached');
+  assert.equal(report.summary, '2 of 3 required goals and 1 of 3 aims reached');
 }
+
+const TINY_JOB_LOAD = ['--load', 'plain', '--engine', 'broker', '--scale', '0.002'];
 
 export const benchChecks = [
   ['a result is judged against its required goal and its aim', checkVerdicts],
@@ -70,4 +73,5 @@ export const benchChecks = [
   ['the start benchmark reports results', () => checkSuiteRuns('start')],
   ['the developer benchmark reports results', () => checkSuiteRuns('developer')],
   ['the cluster-boot benchmark reports results', () => checkSuiteRuns('cluster-boot')],
+  ['the empty-jobs benchmark reports results', () => checkSuiteRuns('empty-jobs', ...TINY_JOB_LOAD)],
 ];

@@ -116,6 +116,17 @@ async function library(fixture) {
     assert.equal((await fixture.start('nest-start.mjs', { workload, port })).message, 'up');
 }
 
+async function jobs(fixture) {
+  const { port } = await fixture.broker();
+  await fixture.measure('job-app.mjs', { port, queues: 2, schedules: 1, isFirstStart: true }, 'startMs');
+  await fixture.measure('paced-jobs.mjs', { port, perSecond: 200, count: 5, warm: 2 }, 'toHandlerUs');
+  const { role: worker } = await fixture.start('failover-worker.mjs', { port });
+  const backlog = { port, tracked: true, partitions: 1, jobs: 500, warm: 0 };
+  await fixture.measure('job-queue.mjs', { ...backlog, role: 'producer' }, 'perSecond');
+  assert.equal(await worker.request({ action: 'resume' }), 'working');
+  assertPositive(await worker.request({ action: 'measure', killedAtMs: Date.now() }), 'seconds');
+}
+
 async function transactionsAndTables(fixture) {
   const { port } = await fixture.broker();
   const window = { warmMs: 0, measureMs: 100 };
@@ -148,6 +159,7 @@ async function redisPeers(fixture) {
   await fixture.measure('bullmq.mjs', { role: 'producer', port, name: 'smoke', ...JOBS, inFlight: 2 }, 'perSecond');
   assertPositive(await worker.role.next(), 'perSecond');
   await fixture.measure('one-job.mjs', { port, system: 'bullmq', ...ONE_JOB }, 'later');
+  await fixture.measure('job-app.mjs', { port, system: 'bullmq', queues: 2, schedules: 1 }, 'startMs');
 }
 
 const withFixture = (check) => async () => {
@@ -169,6 +181,7 @@ export const roleChecks = [
   ['the raw protocol roles report results', withFixture(rawProtocol)],
   ['the client roles report results', withFixture(clients)],
   ['the library roles report results', withFixture(library)],
+  ['the job roles report results', withFixture(jobs)],
   ['the transaction, table and telemetry roles report results', withFixture(transactionsAndTables)],
   ['the Redis, Nest transport and BullMQ roles report results', withFixture(redisPeers)],
   ['every role has been run', checkCoverage],

@@ -42,12 +42,12 @@ export class Role {
   }
 
   /** Resolves with the child's next message. */
-  next() {
+  next(timeoutMs = MESSAGE_TIMEOUT_MS) {
     if (this.#messages.length > 0) return Promise.resolve(this.#messages.shift());
     return new Promise((resolve, reject) => {
       const timer = setTimeout(
-        () => reject(new Error(`${this.#file} sent no message within ${MESSAGE_TIMEOUT_MS} ms`)),
-        MESSAGE_TIMEOUT_MS,
+        () => reject(new Error(`${this.#file} sent no message within ${timeoutMs} ms`)),
+        timeoutMs,
       );
       const settled = (settle) => (value) => {
         clearTimeout(timer);

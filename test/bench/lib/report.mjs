@@ -11,7 +11,7 @@ export class Report {
 
   /**
    * `goal` applies to `ours / yardstick`. It holds the required ratio as `atLeast` or `atMost`, and optionally a more
-   * ambitious `aim`. A row without a goal is informational.
+   * ambitious `aim`. An `aim` alone is an upper bound. A row without a goal is informational.
    * `yardstick` is undefined if the peer is not installed, and `ours` if only the peer was measured.
    */
   add({ name, unit, mode, ours = null, yardstickName, yardstick, goal }) {
@@ -71,8 +71,11 @@ function formatRow({ name, unit, mode, ours, yardstick, yardstickValue, ratio, g
     yardstick === null
       ? ''
       : `   ${yardstick}: ${yardstickValue === null ? 'not installed' : formatNumber(yardstickValue)}`;
-  const aimVerdict = aim === null ? '' : `; aim ${aim}: ${aimReached ? 'reached' : 'not reached'}`;
-  const goals = goal === null ? '' : ` (required ${goal}: ${reached ? 'reached' : 'MISSED'}${aimVerdict})`;
+  const verdicts = [
+    ...(goal === null ? [] : [`required ${goal}: ${reached ? 'reached' : 'MISSED'}`]),
+    ...(aim === null ? [] : [`aim ${aim}: ${aimReached ? 'reached' : 'not reached'}`]),
+  ];
+  const goals = verdicts.length === 0 ? '' : ` (${verdicts.join('; ')})`;
   const verdict = ratio === null ? '' : `   ratio ${formatNumber(ratio)}${goals}`;
   return `${label.padEnd(64)} ${formatNumber(ours).padStart(10)} ${unit}${baseline}${verdict}`;
 }

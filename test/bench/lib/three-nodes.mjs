@@ -92,14 +92,16 @@ class TrunklineNodes extends ThreeNodes {
   #dir = tempDirectory('cluster');
   #nodes = new Map();
   #settings;
+  #program;
   #cleanUpOnExit = () => {
     for (const { child } of this.#nodes.values()) child.kill('SIGKILL');
     this.#remove();
   };
 
-  constructor(ports, settings) {
+  constructor(ports, settings, program) {
     super(ports);
     this.#settings = settings;
+    this.#program = program;
     process.once('exit', this.#cleanUpOnExit);
   }
 
@@ -107,7 +109,7 @@ class TrunklineNodes extends ThreeNodes {
     const clusterId = randomUUID();
     const formatted = IDS.map((id) => {
       const args = ['--data-dir', this.#dirOf(id), '--cluster-id', clusterId, '--node-id', `${id}`];
-      return promisify(execFile)(process.execPath, [BROKER, 'format', ...args], { cwd: ROOT });
+      return promisify(execFile)(process.execPath, [this.#program, 'format', ...args], { cwd: ROOT });
     });
     await Promise.all(formatted);
   }
@@ -129,7 +131,7 @@ class TrunklineNodes extends ThreeNodes {
     };
     const set = Object.entries(all).flatMap(([key, value]) => ['--set', `${key}=${value}`]);
     const nodeOptions = ['--listeners', `PLAINTEXT://127.0.0.1:${this.port(id)}`, '--data-dir', this.#dirOf(id)];
-    const child = spawn(process.execPath, [BROKER, 'start', ...nodeOptions, ...set], {
+    const child = spawn(process.execPath, [this.#program, 'start', ...nodeOptions, ...set], {
       cwd: ROOT,
       // The node exits when the IPC channel closes, even if the benchmark was killed.
       env: { ...process.env, TRUNKLINE_ENDS_WITH_PARENT: 'true' },
@@ -244,7 +246,8 @@ async function formatted(nodes, controllerPorts) {
   return nodes;
 }
 
-const trunkline = async (settings = {}) => formatted(new TrunklineNodes(await freePorts(3), settings));
+export const trunklineNodes = async (settings = {}, program = BROKER) =>
+  formatted(new TrunklineNodes(await freePorts(3), settings, program));
 
 async function apacheKafka() {
   const ports = await freePorts(6);
@@ -253,7 +256,7 @@ async function apacheKafka() {
 
 /** Factories for the clusters to measure: Trunkline unless `peerOnly` is set, and Apache Kafka if it is installed. */
 export function clusterFactories({ peerOnly = false }) {
-  const kinds = peerOnly ? {} : { ours: trunkline };
+  const kinds = peerOnly ? {} : { ours: trunklineNodes };
   return hasApacheKafka() ? { ...kinds, kafka: apacheKafka } : kinds;
 }
 

@@ -6,7 +6,7 @@ import { args, nowMs, sendToParent, timeOperations } from '../lib/measure.mjs';
 
 const { port, action, count } = args();
 const Orders = topic('orders', json(), { partitions: 4 });
-const bus = createBus('broker', port);
+const bus = createBus({ port });
 await bus.start();
 
 async function fill() {

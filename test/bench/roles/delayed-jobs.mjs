@@ -1,14 +1,12 @@
 // Enqueues delayed jobs that all become due within one time window, and processes them. Reports how much memory the
-// waiting jobs took and how late they ran.
-import { Bus, json, queue } from '@trunkline/bus';
-import { kafka } from '@trunkline/engine-kafka';
-import { nodeClock, nodeRandom } from '@trunkline/platform';
+// waiting jobs took, how late they ran, and the times to enqueue and to work them.
+import { json, queue } from '@trunkline/bus';
+import { createBus } from '../lib/create-bus.mjs';
 import { args, latencies, residentMb, timeOperations, sendToParent } from '../lib/measure.mjs';
 
-const { port, brokerPid, count, delayMs, windowMs } = args();
+const { brokerPid, count, delayMs, windowMs } = args();
 const Later = queue('later', json());
-const engine = kafka({ brokers: [`127.0.0.1:${port}`] });
-const bus = new Bus({ service: 'later', engine, clock: nodeClock, random: nodeRandom });
+const bus = createBus(args());
 const lateUs = new Float64Array(count);
 let done = 0;
 bus.work(
@@ -29,8 +27,10 @@ await timeOperations(count, 256, async (at) => {
   const dueMs = startedMs + delayMs + Math.floor((at / count) * windowMs);
   await bus.enqueue(Later, { dueMs, p: 'x'.repeat(80) }, { at: new Date(dueMs) });
 });
+const enqueueMs = Date.now() - startedMs;
 const early = done;
 const heldMb = memory() - beforeMb;
 await all;
+const workMs = Date.now() - startedMs - delayMs;
 const { p50, p99 } = latencies(lateUs);
-sendToParent({ heldMb, early, lateMs: { p50: p50 / 1e3, p99: p99 / 1e3 } });
+sendToParent({ heldMb, early, enqueueMs, workMs, lateMs: { p50: p50 / 1e3, p99: p99 / 1e3 } });

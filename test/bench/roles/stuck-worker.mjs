@@ -15,7 +15,7 @@ if (system === 'bullmq') {
   const { json, queue } = await import('@trunkline/bus');
   const { createBus } = await import('../lib/create-bus.mjs');
   const Jobs = queue('stuck', json());
-  const bus = createBus(system, port);
+  const bus = createBus(args());
   bus.work(Jobs, work);
   await bus.start();
   process.on('message', () => void bus.enqueue(Jobs, {}));

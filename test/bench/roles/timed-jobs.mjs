@@ -44,11 +44,11 @@ async function trunkline() {
   const { json, queue } = await import('@trunkline/bus');
   const { createBus } = await import('../lib/create-bus.mjs');
   const jobs = queue('timed', json());
-  const sender = createBus(system, port);
+  const sender = createBus(args());
   await sender.start();
   return {
     startWorker() {
-      const bus = createBus(system, port);
+      const bus = createBus(args());
       bus.work(jobs, work, { concurrency });
       return bus.start();
     },

@@ -6,12 +6,15 @@ import { clusterCatchUpSuite } from './cluster-catch-up.mjs';
 import { clusterFailoverSuite } from './cluster-failover.mjs';
 import { clusterFlowSuite, clusterSharingSuite } from './cluster-flow.mjs';
 import { clusterGrowthSuite } from './cluster-growth.mjs';
+import { clusterEnqueueSuite, clusterJobFailoverSuite } from './cluster-jobs.mjs';
 import { compactionSuite } from './compaction.mjs';
 import { consoleSearchSuite } from './console-search.mjs';
 import { consoleOverviewSuite } from './console-overview.mjs';
 import { developerSuite } from './developer.mjs';
 import { footprintSuite } from './footprint.mjs';
-import { backlogSuite, emptyJobsSuite, killedWorkerSuite } from './job-queues.mjs';
+import { appGrowthSuite, idleAppSuite, jobAppSuite } from './job-app.mjs';
+import { backlogSuite, delayedGrowthSuite } from './job-backlog.mjs';
+import { emptyJobsSuite, killedWorkerSuite } from './job-queues.mjs';
 import { kafkaSuite } from './kafka.mjs';
 import { librarySteadySuite, librarySuite } from './library.mjs';
 import { librdkafkaFailoverSuite } from './librdkafka-failover.mjs';
@@ -31,6 +34,20 @@ import { timedJobsSuite } from './timed-jobs.mjs';
 
 /** The suites that run by default. Three runs of them must fit in five minutes on two cores. */
 export const HEADLINE = ['calls', 'job-latency', 'empty-jobs'];
+
+/** The suites of `--jobs`. They take the options for job suites; see main.mjs. */
+export const JOBS = [
+  'job-app',
+  'idle-app',
+  'empty-jobs',
+  'timed-jobs',
+  'backlog',
+  'cluster-enqueue',
+  'cluster-job-failover',
+  'delayed-growth',
+  'app-growth',
+  'killed-worker',
+];
 
 /** The suites behind docs/performance.md, with the number of runs of each. Slow suites whose results vary little run once. */
 export const DOCUMENTED = {
@@ -56,7 +73,7 @@ export const DOCUMENTED = {
   tables: 3,
 };
 
-/** The suites by name. `--only` selects every suite whose name contains its value. */
+/** The suites by name. `--only` selects every suite whose name contains one of its values. */
 export const suites = {
   broker: brokerSuite,
   rolls: rollsSuite,
@@ -71,6 +88,10 @@ export const suites = {
   'empty-jobs': emptyJobsSuite,
   'killed-worker': killedWorkerSuite,
   backlog: backlogSuite,
+  'job-app': jobAppSuite,
+  'idle-app': idleAppSuite,
+  'app-growth': appGrowthSuite,
+  'delayed-growth': delayedGrowthSuite,
   overhead: overheadSuite,
   telemetry: telemetrySuite,
   'console-search': consoleSearchSuite,
@@ -93,5 +114,7 @@ export const suites = {
   'cluster-catch-up': clusterCatchUpSuite,
   'cluster-failover': clusterFailoverSuite,
   'cluster-growth': clusterGrowthSuite,
+  'cluster-enqueue': clusterEnqueueSuite,
+  'cluster-job-failover': clusterJobFailoverSuite,
   'librdkafka-failover': librdkafkaFailoverSuite,
 };

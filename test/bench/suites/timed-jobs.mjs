@@ -1,6 +1,5 @@
-// Jobs that take time, against BullMQ: how well the work is spread over workers.
-import { median, runRole } from '../lib/measure.mjs';
-import { hasRedis, startBroker, startRedis } from '../lib/servers.mjs';
+// Jobs that take time, against BullMQ and the second release: how well the work is spread over workers.
+import { againstBullMq, againstRelease, compareJobs, scaled } from '../lib/compare-jobs.mjs';
 
 const durations = (count, durationMs) => Array.from({ length: count }, (_, index) => durationMs(index));
 const LOADS = [
@@ -23,25 +22,20 @@ const LOADS = [
   ],
 ];
 
-async function measure(system, load) {
-  const server = system === 'broker' ? await startBroker('os', { 'num.partitions': 4 }) : await startRedis();
-  try {
-    return (await runRole('timed-jobs.mjs', { system, port: server.port, ...load })).seconds;
-  } finally {
-    await server.stop();
-  }
-}
+/** At least 0.9 times the speed of the release. */
+const AGAINST = [againstBullMq({ atMost: 1.15, aim: 1 }), againstRelease({ atMost: 1.11 })];
 
-export async function timedJobsSuite(report, runs) {
-  const systems = hasRedis() ? ['broker', 'redis', 'bullmq'] : ['broker'];
-  for (const [name, load] of LOADS) {
-    const all = [];
-    // The jobs only wait, so the systems can run at the same time.
-    for (let run = 0; run < runs; run++) all.push(await Promise.all(systems.map((system) => measure(system, load))));
-    const seconds = Object.fromEntries(systems.map((system, at) => [system, median(all.map((row) => row[at]))]));
-    for (const mode of systems.filter((system) => system !== 'bullmq')) {
-      const baseline = { yardstickName: 'BullMQ', yardstick: seconds.bullmq, goal: { atMost: 1.15, aim: 1 } };
-      report.add({ name, mode, unit: 's', ours: seconds[mode], ...baseline });
-    }
+export async function timedJobsSuite(report, runs, options) {
+  for (const [name, load] of LOADS.filter(([title]) => options.isLoadSelected(title))) {
+    const args = {
+      ...load,
+      durationsMs: load.durationsMs.map((ms) => scaled(ms, options)),
+      joinAfterMs: scaled(load.joinAfterMs ?? 0, options, 0),
+    };
+    await compareJobs(report, runs, options, {
+      rows: [{ name, unit: 's', field: 'seconds', against: AGAINST }],
+      measure: (system) => system.withServer((site) => site.run('timed-jobs.mjs', args)),
+      isConcurrent: true,
+    });
   }
 }

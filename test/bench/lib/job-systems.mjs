@@ -1,0 +1,125 @@
+// The systems that the job suites measure: the working tree, the second release and BullMQ, each with its server.
+import { fileURLToPath } from 'node:url';
+import { SECOND_RELEASE, SourceTree, whyUnavailable } from '../../upgrade/release.mjs';
+import { Role } from './measure.mjs';
+import { isAvailable } from './report.mjs';
+import { startBroker, startRedis, whyNoRedis } from './servers.mjs';
+import { trunklineNodes, withNodes } from './three-nodes.mjs';
+
+export const BULLMQ = 'BullMQ';
+
+/** Filling a queue with a million jobs takes longer than a role usually may. */
+const RUN_TIMEOUT_MS = 600_000;
+
+/** The programs of the build. */
+const BUILT = { role: async (file) => file, broker: async () => 'apps/broker/bin/trunkline-broker.js' };
+const bundled = new Map();
+
+/** The programs of a commit, or of the working tree's sources. Each is bundled once. */
+function bundledPrograms(commit) {
+  if (!bundled.has(commit)) {
+    const tree = commit === undefined ? SourceTree.current() : SourceTree.released(commit);
+    process.once('exit', () => tree.close());
+    const roles = {};
+    let broker;
+    bundled.set(commit, {
+      role: (file) => (roles[file] ??= tree.bundle(fileURLToPath(new URL(`../roles/${file}`, import.meta.url)))),
+      broker: () => (broker ??= tree.bundleBroker()),
+    });
+  }
+  return bundled.get(commit);
+}
+
+/** A running server, and the roles that use it. */
+class Site {
+  #roles = [];
+  #programs;
+  #address;
+
+  constructor(programs, address) {
+    this.#programs = programs;
+    this.#address = address;
+  }
+
+  /** Starts a role, and resolves with it and its first message. It runs until it is stopped or the site closes. */
+  async start(file, args = {}) {
+    const role = new Role(await this.#programs.role(file), { ...this.#address, ...args });
+    this.#roles.push(role);
+    return { role, message: await role.next(RUN_TIMEOUT_MS) };
+  }
+
+  /** Runs a role until its first message, and returns that message. */
+  async run(file, args) {
+    const { role, message } = await this.start(file, args);
+    await role.stop();
+    return message;
+  }
+
+  async use(measure) {
+    try {
+      return await measure(this);
+    } finally {
+      await Promise.all(this.#roles.map((role) => role.stop()));
+    }
+  }
+}
+
+class JobSystem {
+  #programs;
+
+  /** `engine` is `broker`, `redis` or `bullmq`. `peer` is the name of a peer, and undefined for the working tree. */
+  constructor({ engine, peer, jobStore, programs = BUILT }) {
+    this.engine = engine;
+    this.peer = peer;
+    this.jobStore = jobStore;
+    this.mode = jobStore === undefined ? engine : `${engine}, job store ${jobStore ? 'on' : 'off'}`;
+    this.#programs = programs;
+  }
+
+  /** Calls `measure(site, server)` with a new server. */
+  async withServer(measure) {
+    const isBroker = this.engine === 'broker';
+    const server = isBroker
+      ? await startBroker('os', { 'num.partitions': 4 }, await this.#programs.broker())
+      : await startRedis();
+    try {
+      return await this.#siteAt(server.port).use((site) => measure(site, server));
+    } finally {
+      await server.stop();
+    }
+  }
+
+  /** Calls `measure(site, nodes)` with a new cluster of three brokers. */
+  async withCluster(measure) {
+    const program = await this.#programs.broker();
+    return withNodes(
+      () => trunklineNodes({}, program),
+      async (nodes) => {
+        await nodes.start();
+        return this.#siteAt([...nodes.ports.values()]).use((site) => measure(site, nodes));
+      },
+    );
+  }
+
+  #siteAt(port) {
+    return new Site(this.#programs, { system: this.engine, port, jobStore: this.jobStore });
+  }
+}
+
+/**
+ * The working tree on each of `engines` with each of `jobStores`, followed by those of `peers` that can run. The release
+ * is always bundled, and with `isBundled` the working tree is bundled the same way.
+ */
+export function jobSystems({ engines, jobStores, peers, isBundled }) {
+  const usable = engines.filter((engine) => engine !== 'redis' || isAvailable('Redis', whyNoRedis()));
+  const programs = isBundled ? bundledPrograms() : BUILT;
+  const systems = usable.flatMap((engine) => jobStores.map((jobStore) => ({ engine, jobStore, programs })));
+  if (systems.length === 0) return [];
+  if (peers.includes(SECOND_RELEASE) && isAvailable(SECOND_RELEASE, whyUnavailable(SECOND_RELEASE))) {
+    systems.push(
+      ...usable.map((engine) => ({ engine, peer: SECOND_RELEASE, programs: bundledPrograms(SECOND_RELEASE) })),
+    );
+  }
+  if (peers.includes(BULLMQ) && isAvailable(BULLMQ, whyNoRedis())) systems.push({ engine: 'bullmq', peer: BULLMQ });
+  return systems.map((system) => new JobSystem(system));
+}
