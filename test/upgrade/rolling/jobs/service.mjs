@@ -1,4 +1,4 @@
-// One process of a service with queues and a schedule, bundled with either version. It uses only the entry points of
+// One process of a service with queues and schedules, bundled with either version. It uses only the entry points of
 // the `trunkline` package, with default engine settings. It works the queues in `works`, and reports every handler call.
 //
 // A job's payload tells the handler what to do:
@@ -72,6 +72,12 @@ async function listJobs(name) {
   return all;
 }
 
+/** Starts a schedule whose only time within weeks is `dueAtMs`, a whole second and the 1,000th multiple of its period. */
+function startRareSchedule(dueAtMs) {
+  const report = ({ atMs }) => void process.send({ record: { kind: 'rare tick', atMs, handledBy: version } });
+  return bus.schedule('rare', every(dueAtMs / 1_000), report).ready();
+}
+
 const jobOf = (name, id) => bus.job(queueOf(name), id);
 
 for (const name of works) {
@@ -88,6 +94,7 @@ if (hasSchedule) {
 serveCommands({
   start: () => bus.start(),
   enqueue,
+  startRareSchedule,
   status: (name, id) => jobOf(name, id).status(),
   /** The job's result, or the code of the error. */
   result: (name, id) =>

@@ -14,12 +14,24 @@ const MORE_QUEUES = Array.from({ length: 18 }, (_, index) => `${index % 2 ? 'pla
 const HOUR_MS = 3_600_000;
 const NORMAL_JOBS = 24;
 
+const wholeSecondAfter = (delayMs) => Math.ceil((Date.now() + delayMs) / 1_000) * 1_000;
+
 describeUnless(whyUnavailable(SECOND_RELEASE), 'work that one version leaves unfinished', () => {
   const fixture = new JobsFixture();
 
+  /** Leaves a schedule whose time comes after its process has stopped, and returns that time. */
+  async function leaveSchedule(version, leadMs = 1_500) {
+    const service = await fixture.startSender(version);
+    const dueAtMs = wholeSecondAfter(leadMs);
+    await service.run('startRareSchedule', dueAtMs);
+    await service.stop();
+    return Date.now() < dueAtMs ? dueAtMs : leaveSchedule(version, leadMs * 2);
+  }
+
   /** Runs `version` until it has jobs in every state, and stops all its processes. */
   async function leaveWork(version, moreQueues) {
-    const [worker, crashing, sender] = await Promise.all([
+    const [missedAtMs, worker, crashing, sender] = await Promise.all([
+      leaveSchedule(version),
       fixture.startWorker(version, [...QUEUES, ...SERIAL_QUEUES, ...moreQueues], { hasSchedule: true }),
       fixture.startWorker(version, CRASHED_QUEUES),
       fixture.startSender(version),
@@ -76,7 +88,7 @@ describeUnless(whyUnavailable(SECOND_RELEASE), 'work that one version leaves unf
     for (const queue of QUEUES) await enqueue(unfinished, queue, 'delayed', {}, { delayMs: 5_000 });
     const statuses = await statusesOf(sender);
     await sender.stop();
-    return { finished, unfinished, statuses };
+    return { finished, unfinished, statuses, missedAtMs };
   }
 
   /** The tracked jobs by id. Time alone turns some states into `waiting`, so those count as `pending`. */
@@ -96,7 +108,7 @@ describeUnless(whyUnavailable(SECOND_RELEASE), 'work that one version leaves unf
   }
 
   /** Starts `version`, and checks that it sees the work as it was left and finishes it. */
-  async function finishWork(version, moreQueues, { finished, unfinished, statuses }) {
+  async function finishWork(version, moreQueues, { finished, unfinished, statuses, missedAtMs }) {
     const sender = await fixture.startSender(version);
     expect(statuses).toMatchObject({
       'tracked-short': { state: 'completed', attempt: 1 },
@@ -121,10 +133,14 @@ describeUnless(whyUnavailable(SECOND_RELEASE), 'work that one version leaves unf
     }
 
     const lastTickMs = fixture.records('tick').at(-1).atMs;
-    await fixture.deployment.waitFor('the schedule to miss two times', () => Date.now() > lastTickMs + 2_000);
+    await fixture.deployment.waitFor(
+      'both schedules to miss times',
+      () => Date.now() > Math.max(missedAtMs, lastTickMs + 2_000),
+    );
     const startedMs = Date.now();
     const queues = [...QUEUES, ...CRASHED_QUEUES, ...SERIAL_QUEUES, ...moreQueues];
     const worker = await fixture.startWorker(version, queues, { hasSchedule: true });
+    await worker.run('startRareSchedule', missedAtMs);
     const runs = await fixture.deployment.handled([...unfinished, ...added]);
     expect(runs.filter(({ handledBy }) => handledBy !== version)).toEqual([]);
     const textOf = (id) => runs.find((run) => run.id === id).text;
@@ -136,11 +152,14 @@ describeUnless(whyUnavailable(SECOND_RELEASE), 'work that one version leaves unf
 
     const ticks = () => fixture.records('tick').filter(({ atMs }) => atMs > lastTickMs);
     await fixture.deployment.waitFor('the schedule to continue', () => ticks().some(({ atMs }) => atMs > startedMs));
-    expect(ticks().filter(({ atMs }) => atMs <= startedMs)).toHaveLength(1);
+    // One late run makes up for all missed times. With a period of a second, a new time can arrive before it.
+    expect(ticks().filter(({ atMs }) => atMs <= startedMs).length).toBeLessThanOrEqual(1);
+    await fixture.waitForRecord('rare tick', { atMs: missedAtMs });
     for (const queue of queues.filter((name) => name.startsWith('tracked')))
       await expectTrackedOutcomes(fixture, sender, queue);
     await fixture.waitUntilUp([worker, sender]);
     await worker.stop();
+    expect(fixture.records('rare tick', { atMs: missedAtMs })).toMatchObject([{ handledBy: version }]);
     expectGuarantees(fixture, [...finished, ...unfinished, ...added]);
   }
 
@@ -157,6 +176,7 @@ describeUnless(whyUnavailable(SECOND_RELEASE), 'work that one version leaves unf
     const released = await fixture.startWorker('old', [...QUEUES, ...CRASHED_QUEUES, ...SERIAL_QUEUES], {
       hasSchedule: true,
     });
+    await released.run('startRareSchedule', wholeSecondAfter(HOUR_MS));
     await released.stop();
     await fixture.upgradeServer();
     await finishWork('old', [], await leaveWork('new', []));
