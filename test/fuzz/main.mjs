@@ -19,6 +19,7 @@ const SHARES = {
   requests: 0.005,
   'node-requests': 0.0014,
   push: 0.001,
+  jobs: 0.001,
   sessions: 0.0003,
   client: 0.0003,
 };

@@ -2,6 +2,7 @@
 import { inspect } from 'node:util';
 import { Round } from './round.js';
 import { fuzzBatches } from './targets/batches.js';
+import { fuzzJobs } from './targets/jobs.js';
 import { fuzzLogin } from './targets/login.js';
 import { fuzzGroupMetadata, fuzzMessages } from './targets/messages.js';
 import { fuzzPush } from './targets/push.js';
@@ -19,6 +20,7 @@ const TARGETS: Readonly<Record<string, (round: Round) => void | Promise<void>>> 
   requests: (round) => fuzzRequests(round, 'alone'),
   'node-requests': (round) => fuzzRequests(round, 'quorum'),
   push: fuzzPush,
+  jobs: fuzzJobs,
   sessions: (round) => fuzzTraffic(round, 'requests'),
   client: (round) => fuzzTraffic(round, 'responses'),
 };

@@ -22,6 +22,7 @@ import type { Voter } from '@trunkline/raft';
 import type { BrokerConfig } from './config.js';
 import { type HostResources, resourceLimits } from './config/resource-limits.js';
 import { type BrokerStats, collectStats } from './metrics/broker-stats.js';
+import { JobSessions } from './job-requests/job-sessions.js';
 import { MetadataEvents } from './metrics/metadata-events.js';
 import { HANDLERS } from './handlers/index.js';
 import { type BrokerProblem, problemsOf } from './health.js';
@@ -267,6 +268,7 @@ async function start(options: BrokerOptions, closeStack: CloseStack, create: Cre
   closeStack.add(async () => components.suspects?.close());
   closeStack.add(async () => components.transactions.drain());
   closeStack.add(async () => components.shares.leases.drain());
+  closeStack.add(async () => components.jobSessions.drain());
   closeStack.add(() => server.stopListening());
   const addresses = await bindListeners(server, config, (name) => authentication.listener(name));
   if (config.cluster.isAlone) {
@@ -363,6 +365,7 @@ async function openComponents(
     producerIds,
     cleaner,
     jobs,
+    jobSessions: new JobSessions(logger, options.onDefect ?? throwLater, options.resources),
     authentication: options.authentication,
   };
   const events = new MetadataEvents(nodeId);

@@ -5,6 +5,7 @@ import type { BrokerConfig } from './config.js';
 import type { LogDirectories } from './directories/log-directories.js';
 import type { Fetches } from './fetch/fetches.js';
 import type { JobQueues } from './jobs/job-queues.js';
+import type { JobSessions } from './job-requests/job-sessions.js';
 import type { GlobalLimits } from './limits/global-limits.js';
 import type { MetadataEvents } from './metrics/metadata-events.js';
 import type { GroupCoordinator } from './groups/group-coordinator.js';
@@ -92,6 +93,8 @@ export interface BrokerComponents {
   readonly jobs: JobQueues;
   /** The permits of global limits, and dedupe ids. */
   readonly globalLimits: GlobalLimits;
+  /** The clients of the job store. */
+  readonly jobSessions: JobSessions;
   /** The transactions that this node coordinates. */
   readonly transactions: TransactionCoordinator;
   /** Confirms transactional writes with their coordinator. */

@@ -22,6 +22,10 @@ const on = (api: apis.AnyApi, needs: Case['needs'], more: Omit<Case, 'api' | 'ne
   needs,
   ...more,
 });
+const jobCall = (name: apis.JobOperationName | undefined, needs: Case['needs'], label = `${name}`, values = {}) => {
+  const others = apis.JOB_OPERATION_NAMES.filter((other) => other !== name).map((other) => [other, null]);
+  return on(apis.JobExchange, needs, { label, values: { ...Object.fromEntries(others), cancels: [], ...values } });
+};
 const MISSING = { name: 'm-missing', 'topicNames[]': 'm-missing', topicId: ZERO_UUID };
 const NODE: Case['needs'] = ['Cluster:ClusterAction'];
 const CONFIGS = [
@@ -102,6 +106,16 @@ export const CASES: readonly Case[] = [
   on(apis.RatePermit, ['Group:Read']),
   on(apis.ConcurrencyPermits, ['Group:Read']),
   on(apis.DedupeProduce, ['Topic:Write']),
+  ...(['join', 'claim', 'settle', 'renew', 'progress', 'adopt', 'purge', 'disown'] as const).map((name) =>
+    jobCall(name, ['Group:Read', 'Topic:Read']),
+  ),
+  jobCall('change', ['Topic:Write']),
+  jobCall('read', ['Topic:Read']),
+  jobCall('lookup', ['Topic:Read'], 'lookup with its record', { withRecord: true }),
+  jobCall('lookup', [['Topic:Read', 'Topic:Write']]),
+  jobCall('list', [['Topic:Read', 'Topic:Write']]),
+  jobCall('stats', ['Topic:Describe']),
+  jobCall(undefined, ['Topic:Describe'], 'without an operation'),
 
   on(apis.InitProducerId, [['Cluster:IdempotentWrite', 'Topic:Write']], { values: { transactionalId: null } }),
   on(apis.InitProducerId, ['TransactionalId:Write'], { label: 'transactional' }),

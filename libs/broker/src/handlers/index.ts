@@ -83,6 +83,7 @@ import { dedupeProduce } from './limits/30012-dedupe-produce.js';
 import { leaseFetch } from './share/30000-lease-fetch.js';
 import { leaseReset } from './share/30001-lease-reset.js';
 import { leaseState } from './share/30002-lease-state.js';
+import { jobExchange } from './jobs/30030-job-exchange.js';
 import { afterLogsOpen } from './after-logs-open.js';
 import { openPush, pushControl } from './push/30020-30021-push.js';
 import { forwarded } from './controller/forwarded.js';
@@ -177,6 +178,7 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     leaseState,
     openPush,
     pushControl,
+    jobExchange,
   ]),
 );
 

@@ -1,6 +1,6 @@
 import type { LeaseFetchRequest, LeaseFetchResponse } from '@trunkline/protocol';
 import type { AnyHandler } from '../server/handler.js';
-import { fetchAllowanceBytes } from './request-meter.js';
+import { fetchAllowanceBytes } from './fetch-allowance.js';
 
 /**
  * Makes LeaseFetch lease no records to a client that is over `consumer_byte_rate`. Its connection is not muted, because

@@ -7,6 +7,7 @@ import { ConcurrencyPermits } from './30011-concurrency-permits.js';
 import { DedupeProduce } from './30012-dedupe-produce.js';
 import { OpenPush } from './30020-open-push.js';
 import { PushControl } from './30021-push-control.js';
+import { JobExchange } from './30030-job-exchange.js';
 
 export * from './30000-lease-fetch.js';
 export * from './30001-lease-reset.js';
@@ -16,6 +17,7 @@ export * from './30011-concurrency-permits.js';
 export * from './30012-dedupe-produce.js';
 export * from './30020-open-push.js';
 export * from './30021-push-control.js';
+export * from './30030-job-exchange.js';
 export * from './lease-records.js';
 export * from './offset-ranges.js';
 export * from './permit-records.js';
@@ -30,6 +32,7 @@ export const EXTENSION_APIS: readonly AnyApi[] = [
   DedupeProduce,
   OpenPush,
   PushControl,
+  JobExchange,
 ];
 
 /** ApiVersions lists the extensions only to a client with this software name, and to other nodes. */

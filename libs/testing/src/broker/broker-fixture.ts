@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type AnyHandler, Broker, brokerConfig } from '@trunkline/broker';
+import { type AnyHandler, Broker, type BrokerOptions, brokerConfig } from '@trunkline/broker';
 import { type Clock, type Disk, type Logger, type Network, silentLogger } from '@trunkline/kernel';
 import { NodeDisk, compression, crc32c, loadNodeSecurity, nodeClock, nodeRandom } from '@trunkline/platform';
 import type { AnyApi, Decoded, Encodable } from '@trunkline/protocol';
@@ -21,6 +21,7 @@ export interface TestBrokerOptions {
   readonly logger?: Logger;
   /** Default: every API of the broker. */
   readonly handlers?: readonly AnyHandler[];
+  readonly resources?: BrokerOptions['resources'];
 }
 
 /** A real broker in the test process, with real files and in-process links. */
@@ -58,6 +59,7 @@ export async function startTestBroker(options: TestBrokerOptions = {}): Promise<
       crc32c,
       compression,
       defer: setImmediate,
+      ...(options.resources !== undefined && { resources: options.resources }),
       onDefect: (defect) => void defects.push(defect),
       ...(options.handlers === undefined ? {} : { handlers: options.handlers }),
     });

@@ -4,7 +4,7 @@ import type { FetchContext } from '../../fetch/fetch-sessions.js';
 import type { FetchingReplica, PartitionRead } from '../../fetch/partition-read.js';
 import { SubscribedFetch } from '../../fetch/subscribed-fetch.js';
 import type { BrokerComponents } from '../../components.js';
-import { fetchAllowanceBytes } from '../../quotas/request-meter.js';
+import { fetchAllowanceBytes } from '../../quotas/fetch-allowance.js';
 import { handleRaftRequest } from '../../quorum/quorum-handler.js';
 import { fetchCodec } from '../../quorum/wire/fetch.js';
 import { isMetadataFetch } from '../../quorum/wire/metadata-partition.js';

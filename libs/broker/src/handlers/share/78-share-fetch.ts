@@ -1,7 +1,7 @@
 import { ApiError } from '@trunkline/kernel';
 import { ShareFetch, type ShareFetchRequest, type ShareFetchResponse } from '@trunkline/protocol';
 import type { BrokerComponents } from '../../components.js';
-import { fetchAllowanceBytes } from '../../quotas/request-meter.js';
+import { fetchAllowanceBytes } from '../../quotas/fetch-allowance.js';
 import { fetchReadable } from '../../security/authorization/share-session-access.js';
 import { handler } from '../../server/handler.js';
 import type { RequestContext } from '../../server/request-context.js';

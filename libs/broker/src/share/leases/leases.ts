@@ -38,7 +38,7 @@ export class Leases {
   #isDraining = false;
 
   constructor(private readonly options: LeasesOptions) {
-    const { clock, scheduler, state, counters, crc32c, compression, runId } = options;
+    const { clock, scheduler, state, counters, crc32c, compression } = options;
     this.#services = {
       clock,
       scheduler,
@@ -48,9 +48,7 @@ export class Leases {
       compression,
       cache: new SliceCache(),
       memory: { bytes: 0, bytesMax: options.bytesMax },
-      // A member inside an embedded broker cannot outlive its process.
-      isDead: ({ clientHost }) =>
-        runId !== undefined && clientHost.startsWith(`${IN_PROCESS}#`) && clientHost !== this.originOf(IN_PROCESS),
+      isDead: ({ clientHost }) => this.isDead(clientHost),
       onClosed: ({ key }) => this.#leaders.delete(coordinatorKeyOf(key)),
       onProblem: (leader, problem, isPermanent) =>
         options.onProblem(`partition ${leader.partition.name}`, describe(leader, problem), isPermanent),
@@ -74,6 +72,12 @@ export class Leases {
   originOf(clientHost: string): string {
     const { runId } = this.options;
     return clientHost === IN_PROCESS && runId !== undefined ? `${clientHost}#${runId}` : clientHost;
+  }
+
+  /** Whether an origin is an earlier process. A client inside an embedded broker cannot outlive its process. */
+  isDead(origin: string): boolean {
+    const { runId } = this.options;
+    return runId !== undefined && origin.startsWith(`${IN_PROCESS}#`) && origin !== this.originOf(IN_PROCESS);
   }
 
   /** The partition of an attached member. Throws an ApiError if the member must attach again. */

@@ -1,6 +1,7 @@
 import {
   ConcurrencyPermits,
   DedupeProduce,
+  JobExchange,
   LeaseFetch,
   LeaseReset,
   LeaseState,
@@ -41,4 +42,7 @@ export const EXTENSION_RULES: readonly Rule[] = [
   requires(RatePermit, ({ groupId }, access) => access.enforce('Read', 'Group', groupId)),
   requires(ConcurrencyPermits, ({ groupId }, access) => access.enforce('Read', 'Group', groupId)),
   requires(DedupeProduce, ({ topic }, access) => access.enforce('Write', 'Topic', topic)),
+
+  // Calls outlive their request, so the session judges each with `requireJobRights`, and again after a wait.
+  rule(JobExchange, (request, call) => call.handle(request)),
 ];

@@ -1,0 +1,19 @@
+import { JOB_EXCHANGE_LIMITS, JobExchange } from '@trunkline/protocol';
+import { handler } from '../../server/handler.js';
+import { SMALL_ELEMENT_HEAP_BYTES } from '../../server/request-limits.js';
+import { requireRange } from '../limits/require-range.js';
+import { errorFields } from '../share/error-fields.js';
+
+/** JobExchange (30030), Trunkline's extension: the calls of the job store. See docs/internals/job-store-protocol.md. */
+export const jobExchange = handler({
+  api: JobExchange,
+  overlaps: true,
+  elementHeapBytes: SMALL_ELEMENT_HEAP_BYTES,
+  async handle(request, components, context) {
+    const count = request.calls.length + request.cancels.length;
+    requireRange('the number of calls and cancellations', count, 0, JOB_EXCHANGE_LIMITS.callsMax);
+    const results = await components.jobSessions.exchange(request, components, context);
+    return { errorCode: 0, errorMessage: null, results };
+  },
+  failed: (_request, error) => ({ ...errorFields(error), results: [] }),
+});

@@ -1,0 +1,80 @@
+import type { JobClaim, JobSettlement } from '@trunkline/jobs';
+import { ApiError } from '@trunkline/kernel';
+import type { DecodedJobCall } from '@trunkline/protocol';
+import type { LogRecord } from '@trunkline/records';
+import type { JobPartition, LeasedJob } from '../jobs/job-partition.js';
+import { batchOf, leaseOf } from './encoding.js';
+import type { CallResult, JobCall } from './job-call.js';
+import type { ServedQueue } from './served-queue.js';
+
+/** The most that one claim leases, in keys and values. */
+const CLAIM_BYTES_MAX = 4 * 1024 * 1024;
+/** Headers are not part of a job's size, so the records of a claim have a limit of their own. */
+const RECORDS_BYTES_MAX = 2 * CLAIM_BYTES_MAX;
+/** A job whose record cannot be read is tried again after this time. It keeps its position in its key. */
+const UNREADABLE_DELAY_MS = 10_000;
+
+/** Leases jobs to a worker, and returns them with their records once the leases are committed. */
+export async function claimJobs(
+  call: JobCall,
+  queue: ServedQueue,
+  body: NonNullable<DecodedJobCall['claim']>,
+): Promise<CallResult> {
+  const { jobs, workers, claims } = queue;
+  const worker = workers.find(call, body.workerId, body.epoch);
+  if (worker.claim !== undefined) throw new ApiError('INVALID_REQUEST', 'a worker may have one claim at a time');
+  const { number, count, runMax, kinds, ignoresKeys } = body;
+  const { leaseMs } = worker.join;
+  const bytes = Math.min(body.maxBytes, CLAIM_BYTES_MAX);
+  const claim: JobClaim = { worker: worker.name, number, leaseMs, count, bytes, runMax, kinds, ignoresKeys };
+  worker.claim = call;
+  try {
+    for (;;) {
+      const { leases, isAvailable, atMs } = await claims.claim(call, claim, body.waits);
+      if (leases.length === 0) return { value: isAvailable ? 1 : 0 };
+      call.onUndelivered = () => void undo(queue, claim);
+      const reading = jobs.readRecords(leases.map(({ payload }) => payload));
+      const records = reading instanceof Promise ? await reading : reading;
+      if (records.includes(undefined)) {
+        await settle(jobs, leases, (lease, at) => (records[at] === undefined ? postponed(lease) : released(lease)));
+        call.release();
+        continue;
+      }
+      const batch = batchOf(records as readonly LogRecord[], call.components.crc32c, RECORDS_BYTES_MAX);
+      if (batch.count < leases.length) await settle(jobs, leases.slice(batch.count), released);
+      call.hold(call.session.budgets.claims, batch.bytes.length);
+      call.charge('consumer_byte_rate', batch.bytes.length);
+      const sent = leases.slice(0, batch.count).map((lease, at) => leaseOf(lease, records[at]!));
+      // Leases that take longer than this to commit are of no use to the worker.
+      await call.committed(jobs, leaseMs / 2);
+      return { leases: sent, records: batch.bytes, grantedAtMs: atMs };
+    }
+  } finally {
+    worker.claim = undefined;
+  }
+}
+
+/** If this fails, the worker's next join repeats it, or the leases expire. */
+async function undo(queue: ServedQueue, { worker, number }: JobClaim): Promise<void> {
+  try {
+    await queue.jobs.run((jobs, now) => jobs.undoClaim(worker, number, now));
+  } catch (reason) {
+    queue.host.errorOf(reason);
+  }
+}
+
+async function settle(
+  partition: JobPartition,
+  leases: readonly LeasedJob[],
+  settlementOf: (lease: LeasedJob, at: number) => JobSettlement,
+): Promise<void> {
+  await partition.run((jobs, now) => leases.forEach((lease, at) => jobs.settle(settlementOf(lease, at), now)));
+}
+
+function released({ token }: LeasedJob): JobSettlement {
+  return { token, kind: 'release', hasStarted: false };
+}
+
+function postponed({ token, attempt, failures }: LeasedJob): JobSettlement {
+  return { token, kind: 'retry', delayMs: UNREADABLE_DELAY_MS, attempt, failures };
+}

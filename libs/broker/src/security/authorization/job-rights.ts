@@ -1,0 +1,27 @@
+import type { DecodedJobCall } from '@trunkline/protocol';
+import type { Access } from './access.js';
+
+/** Throws the ApiError of a denial. Without `access`, the broker has no authorizer. */
+export function requireJobRights(call: DecodedJobCall, access: Access | undefined): void {
+  if (access === undefined) return;
+  const { topic, lookup } = call;
+  if (
+    call.join ??
+    call.claim ??
+    call.settle ??
+    call.renew ??
+    call.progress ??
+    call.adopt ??
+    call.purge ??
+    call.disown
+  ) {
+    access.enforce('Read', 'Group', `${topic}.workers`);
+    access.enforce('Read', 'Topic', topic);
+  } else if (call.change !== null) {
+    access.enforce('Write', 'Topic', topic); // A sender can already discard a job, by replacing it.
+  } else if (call.read !== null || lookup?.withRecord === true) {
+    access.enforce('Read', 'Topic', topic);
+  } else if (lookup !== null || call.list !== null) {
+    if (!access.allows('Write', 'Topic', topic)) access.enforce('Read', 'Topic', topic);
+  } else access.enforce('Describe', 'Topic', topic);
+}

@@ -1,0 +1,200 @@
+import { type RequestOf, type ResponseOf, api } from '../api.js';
+import {
+  type AnyType,
+  type Decoded,
+  type Encodable,
+  type Nullable,
+  type Optional,
+  array,
+  bool,
+  bytes,
+  float64,
+  int8,
+  int16,
+  int32,
+  nullable,
+  string,
+  struct,
+  uuid,
+  withDefault,
+} from '../schema.js';
+
+/** The limits that clients and brokers share. */
+export const JOB_EXCHANGE_LIMITS = {
+  /** The calls and cancellations of one request. */
+  callsMax: 1_000,
+  errorCodeLengthMax: 100,
+  delayMsMax: 1e15,
+} as const;
+
+// The index of a name in these lists is its code on the wire.
+export const JOB_SETTLEMENT_KINDS = ['complete', 'fail', 'retry', 'release', 'releaseStarted', 'expire'] as const;
+export const JOB_CHANGES = ['cancel', 'runNow', 'retry'] as const;
+export const JOB_ORDERS = ['id', 'oldest', 'newest'] as const;
+
+function optional<T extends AnyType>(type: T): Optional<Nullable<T>> {
+  return withDefault(nullable(type), null as Decoded<Nullable<T>>);
+}
+
+// Tokens, offsets and times are integers in a float64, which is read without allocating a bigint.
+
+const jobError = struct({ code: string, text: string });
+const failures = struct({ count: int32, firstMs: float64 });
+
+/** At most one is set. A call without an operation only checks that the partition belongs to the job store. */
+const operations = {
+  /** Adds a worker until the call is cancelled. Its first result confirms that, and later ones list `revoked` tokens. */
+  join: optional(
+    struct({
+      workerId: uuid,
+      /** Rises with each join of this worker. The calls of earlier epochs are fenced. */
+      epoch: int32,
+      leaseMs: int32,
+      /** How long its leases of jobs without a key outlast the connection. */
+      disconnectGraceMs: int32,
+      /** The numbers of the claims whose results it did not get. Their leases are given back. */
+      lostClaims: array(int32),
+      retention: nullable(struct({ keepFinishedMs: float64, keepFinishedCount: float64 })),
+    }),
+  ),
+  /** Returns `leases` and `records`. With a count of 0 it leases nothing, and `value` says whether it could. */
+  claim: optional(
+    struct({
+      workerId: uuid,
+      epoch: int32,
+      number: int32,
+      count: int32,
+      maxBytes: int32,
+      runMax: int32,
+      kinds: array(string),
+      ignoresKeys: bool,
+      /** Waits until there is a job or the call is cancelled. */
+      waits: bool,
+    }),
+  ),
+  settle: optional(
+    array(
+      struct({
+        token: float64,
+        kind: int8,
+        result: optional(bytes),
+        error: optional(jobError),
+        retry: optional(struct({ delayMs: float64, attempt: int32, failures: nullable(failures) })),
+      }),
+    ),
+  ),
+  /** Returns `lost` and `revoked`. */
+  renew: optional(array(float64)),
+  progress: optional(struct({ token: float64, json: string })),
+  /** With `waits`, it returns once the job has finished, with its result. */
+  lookup: optional(struct({ id: string, withRecord: bool, waits: bool })),
+  /** Returns the record of the job at this offset. */
+  read: optional(struct({ offset: float64 })),
+  /** A state of -1 is any state. */
+  list: optional(
+    struct({
+      order: int8,
+      state: int8,
+      kind: nullable(string),
+      limit: int32,
+      afterId: nullable(string),
+      afterOffset: float64,
+    }),
+  ),
+  stats: optional(struct({})),
+  // The next three return `value`. A leader returns the same one for a repeated `attemptId`.
+  adopt: optional(struct({ attemptId: uuid, token: float64, id: string })),
+  /** `value` is -1 for an unknown id. `retriedForMs` is the time since the first attempt, or 0 for that attempt. */
+  change: optional(struct({ attemptId: uuid, id: string, kind: int8, retriedForMs: int32 })),
+  purge: optional(struct({ attemptId: uuid, includesDelayed: bool })),
+  disown: optional(struct({})),
+};
+
+const call = struct({ callId: int32, topic: string, partition: int32, ...operations });
+
+const request = struct({
+  /** 0 starts a session, and ends the previous one of the connection. Each further request has the next number. */
+  sequence: int32,
+  /** How long the broker may hold this request while it has no result. */
+  maxWaitMs: int32,
+  calls: array(call),
+  /** The ids of calls that should stop waiting. Each still gets its result. */
+  cancels: array(int32),
+});
+
+const lease = struct({
+  token: float64,
+  offset: float64,
+  timestampMs: float64,
+  id: nullable(string),
+  kind: string,
+  /** Null for a job's first delivery. */
+  history: nullable(struct({ attempt: int32, failures: nullable(failures), crashes: int32, isRestarted: bool })),
+});
+
+const job = struct({
+  id: nullable(string),
+  offset: float64,
+  state: int8,
+  priority: int8,
+  kind: string,
+  starts: float64,
+  enqueuedAtMs: float64,
+  dueAtMs: float64,
+  startedAtMs: float64,
+  finishedAtMs: float64,
+  progress: nullable(string),
+  error: nullable(jobError),
+  failedAttempts: array(struct({ attempt: int32, startedAtMs: float64, failedAtMs: float64, error: jobError })),
+  result: optional(bytes),
+});
+
+const result = struct({
+  callId: int32,
+  errorCode: withDefault(int16, 0),
+  errorMessage: optional(string),
+  /** The call continues, and has further results. */
+  isPartial: withDefault(bool, false),
+  /** The topic's partitions as this broker knows them. */
+  partitionCount: withDefault(int32, 0),
+  /** A count, or 1 for true and 0 for false. For `list`, whether there are more jobs. For one record, its timestamp. */
+  value: withDefault(float64, 0),
+  lost: withDefault(array(float64), []),
+  revoked: withDefault(array(float64), []),
+  leases: withDefault(array(lease), []),
+  /** When the leases were granted, relative to the arrival of the request that this response belongs to. */
+  grantedAfterMs: withDefault(float64, 0),
+  jobs: withDefault(array(job), []),
+  /** One uncompressed batch with a record for each lease or requested job. Its offsets and timestamps are not used. */
+  records: optional(bytes),
+  /** `counts` is by state. */
+  stats: optional(struct({ counts: array(float64), oldestWaitingMs: float64, workers: int32 })),
+});
+
+const response = struct({
+  /** An error ends the session. Its unfinished calls may have taken effect. */
+  errorCode: int16,
+  errorMessage: nullable(string),
+  /** The results of any calls of the session, in the order in which they became ready. */
+  results: array(result),
+});
+
+/** JobExchange (30030): starts calls on the queues of the job store, and collects the results that are ready. */
+export const JobExchange = api({
+  key: 30030,
+  name: 'JobExchange',
+  versions: [0, 0],
+  flexibleFrom: 0,
+  request,
+  response,
+});
+export type JobExchangeRequest = RequestOf<typeof JobExchange>;
+export type JobExchangeResponse = ResponseOf<typeof JobExchange>;
+
+export type JobOperationName = keyof typeof operations;
+export const JOB_OPERATION_NAMES = Object.keys(operations) as readonly JobOperationName[];
+
+export type DecodedJobCall = Decoded<typeof call>;
+export type EncodableJobCall = Encodable<typeof call>;
+export type DecodedJobResult = Decoded<typeof result>;
+export type EncodableJobResult = Encodable<typeof result>;
