@@ -40,7 +40,7 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
 
   log: { imports: ['kernel', 'records'], pure: PURE },
   coordinator: { imports: ['kernel', 'protocol'], pure: PURE },
-  client: { imports: ['kernel', 'records', 'protocol'], pure: PURE },
+  client: { imports: ['kernel', 'records', 'protocol', 'jobs'], pure: PURE },
 
   // The single-voter metadata log is a file of record batches. It needs `records`, and `log` for atomic file writes.
   metadata: { imports: ['kernel', 'records', 'protocol', 'raft', 'log'], pure: PURE },

@@ -30,6 +30,7 @@ export type { TransactionGroup, OffsetToCommit } from './producer/transaction-of
 export * from './read-records.js';
 export * from './share/exports.js';
 export { type TopicPartition, nameOfPartition } from './topic-partition.js';
+export * from './jobs/exports.js';
 export * from './lease/exports.js';
 export { supportsExtension } from './supports-extension.js';
 export * from './limits/exports.js';

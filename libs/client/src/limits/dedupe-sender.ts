@@ -12,6 +12,8 @@ export interface DedupeSenderDependencies extends DedupeWriterDependencies {
 
 export interface DedupeMessage {
   readonly channel: string;
+  /** Default: that of the key. */
+  readonly partition?: number;
   readonly key?: Uint8Array;
   readonly value: Uint8Array | null;
   readonly headers: ReadonlyMap<string, Uint8Array>;
@@ -61,7 +63,7 @@ export class DedupeSender {
     const record = { id: digestOf(scopedId), timestampMs: BigInt(Math.floor(clock.nowMs())), key, value, headers };
     const send = { record, windowMs, sizeBytes, deadlineMs: clock.monotonicMs() + deliveryTimeoutMs, done };
     const route: Done = (error) => {
-      const partition = this.#partitionOf(channel, key ?? scopedId);
+      const partition = this.#partitionOf(channel, key ?? scopedId, message.partition);
       if (partition !== undefined) this.#writerOf(channel, partition).queue.push(send);
       else done(error ?? new KafkaError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${channel} does not exist`));
     };
@@ -71,9 +73,9 @@ export class DedupeSender {
   }
 
   /** Calls `produce` once the deduplicated messages that may have this key are stored. */
-  inOrder(channel: string, key: Uint8Array, produce: () => void): void {
+  inOrder(channel: string, key: Uint8Array, produce: () => void, partition?: number): void {
     const route = (): void => {
-      const writer = this.#writers.get(`${channel}/${this.#partitionOf(channel, key)}`);
+      const writer = this.#writers.get(`${channel}/${this.#partitionOf(channel, key, partition)}`);
       if (writer === undefined) produce();
       else writer.queue.push(produce);
     };
@@ -87,9 +89,9 @@ export class DedupeSender {
     while (this.isBusy) await Promise.all(this.#running);
   }
 
-  #partitionOf(topic: string, key: Uint8Array): number | undefined {
+  #partitionOf(topic: string, key: Uint8Array, chosen?: number): number | undefined {
     const count = this.deps.cluster.image.topics.get(topic)?.partitions.length ?? 0;
-    return count === 0 ? undefined : partitionOfKey(key, count);
+    return count === 0 ? undefined : (chosen ?? partitionOfKey(key, count));
   }
 
   #writerOf(topic: string, partition: number): DedupePartitionWriter {

@@ -1,0 +1,16 @@
+import { JobExchange } from '@trunkline/protocol';
+import type { Cluster } from '../cluster/cluster.js';
+import { supportsExtension } from '../supports-extension.js';
+
+export { JobClient } from './job-client.js';
+export { type ClaimOutcome, JobMembership } from './job-membership.js';
+export { JobPartitionClient } from './job-partition-client.js';
+
+/**
+ * Whether the brokers have a job store.
+ *
+ * @internal
+ */
+export function hasJobStore(cluster: Cluster): Promise<boolean> {
+  return supportsExtension(cluster, JobExchange);
+}
