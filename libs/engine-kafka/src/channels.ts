@@ -6,6 +6,7 @@ import { requireTopics } from './missing-topics.js';
 import type { KafkaSettings } from './options.js';
 import {
   FLUSH_CONFIG,
+  JOB_STORE_CONFIG,
   MIN_JOB_RETENTION_MS,
   type TopicConfigOptions,
   checkTopicConfigs,
@@ -43,6 +44,8 @@ export class Channels {
   readonly #ensured = new Map<string, ChannelSpec>();
   /** Topics that were created here with configs that are known to keep their messages. */
   readonly #verified = new Set<string>();
+  /** The topics that are created as queues of the job store if they are missing. */
+  readonly #queues = new Set<string>();
   readonly #restoring = new Set<string>();
   #isClosed = false;
 
@@ -106,6 +109,22 @@ export class Channels {
     );
   }
 
+  /** Like `ensure`, but creates queues of the job store. Those keep their jobs whatever their configs are. */
+  async ensureQueues(specs: readonly ChannelSpec[]): Promise<void> {
+    for (const { channel } of specs) this.#queues.add(channel);
+    await this.#createMissing(specs);
+  }
+
+  /** The topic is a queue of the job store, so `ensure` does not check its configs, and `restore` keeps it one. */
+  markQueue(spec: ChannelSpec): void {
+    this.#ensured.set(spec.channel, spec);
+  }
+
+  /** The topic does not belong to the job store. */
+  markPlain(channel: string): void {
+    if (this.#queues.delete(channel)) this.#ensured.delete(channel);
+  }
+
   async #createMissing(specs: readonly ChannelSpec[]): Promise<void> {
     const { clock } = this.cluster.ports;
     const deadlineMs = clock.monotonicMs() + this.settings.deliveryTimeoutMs;
@@ -165,6 +184,7 @@ export class Channels {
         if (this.#ensured.has(name)) this.logger.warn(`topic ${name} was deleted and has been created again, empty`);
         const configs = { ...topics[index]!.configs, ...Object.fromEntries(created.get(name)?.value?.configs ?? []) };
         const retentionMs = Number(configs['retention.ms']);
+        if (this.#queues.has(name)) continue;
         if (spec.isWork === true && retentionMs >= 0 && retentionMs < MIN_JOB_RETENTION_MS) shortRetention.push(name);
         else if (
           spec.compact === true ||
@@ -172,7 +192,11 @@ export class Channels {
         )
           this.#verified.add(name);
       } else if (error.code === 'TOPIC_ALREADY_EXISTS') continue;
-      else if (error.is('POLICY_VIOLATION', 'INVALID_CONFIG') && this.#hasOptionalConfigs(spec, topics[index]!)) {
+      else if (error.is('INVALID_CONFIG') && error.detail.includes(JOB_STORE_CONFIG) && this.#queues.delete(name)) {
+        // A broker that is offline lacks the job store. The next attempt creates a plain topic.
+        this.logger.warn(`queue ${name} cannot use the job store`, { error: error.detail });
+        problem = error.message;
+      } else if (error.is('POLICY_VIOLATION', 'INVALID_CONFIG') && this.#hasOptionalConfigs(spec, topics[index]!)) {
         rejected.push(spec);
       } else if (error.code === 'INVALID_REPLICATION_FACTOR') underReplicated ??= { name, error };
       else if (error.retriable) problem = error.message;
@@ -190,7 +214,7 @@ export class Channels {
   /** Whether the engine has added segment configs that it can do without. Those of `topicConfigs` are always sent. */
   #hasOptionalConfigs(spec: ChannelSpec, { configs = {} }: NewTopic): boolean {
     const plain = newTopic(spec, this.settings, { withFlush: true, withSegmentMs: false, withPromptCompaction: false });
-    return Object.keys(configs).some((name) => !Object.hasOwn(plain.configs, name));
+    return Object.keys(configs).some((name) => name !== JOB_STORE_CONFIG && !Object.hasOwn(plain.configs, name));
   }
 
   /** A dry run of CreateTopics lists the configs that a topic would have. Only our broker lists the flush config. */
@@ -212,7 +236,8 @@ export class Channels {
 
   #newTopic(spec: ChannelSpec): NewTopic {
     const withSegmentConfigs = !this.#restricted.has(segmentKindOf(spec));
-    return newTopic(spec, this.settings, {
+    const create = this.#queues.has(spec.channel) ? newQueue : newTopic;
+    return create(spec, this.settings, {
       withFlush: this.#supportsFlush === true,
       withSegmentMs: withSegmentConfigs,
       withPromptCompaction: withSegmentConfigs,
@@ -227,6 +252,12 @@ function segmentKindOf({ compact, retentionBytes }: ChannelSpec): SegmentKind {
   if (compact === true) return 'compacted';
   return retentionBytes === undefined ? 'time-limited' : 'size-limited';
 }
+
+/** The topic for a queue of the job store. Its retention applies only to finished jobs. */
+export const newQueue: typeof newTopic = (spec, settings, supported) => {
+  const topic = newTopic({ ...spec, partitions: spec.partitions ?? 1, isWork: false }, settings, supported);
+  return { ...topic, configs: { ...topic.configs, [JOB_STORE_CONFIG]: 'true' } };
+};
 
 /** The topic for a channel, with those optional configs that the brokers accept. */
 export function newTopic(

@@ -20,6 +20,7 @@ import {
   KafkaError,
   LinkNetwork,
   hasGlobalLimits,
+  hasJobStore,
   hasTransactions,
   supportsLeases,
 } from '@trunkline/client';
@@ -39,6 +40,7 @@ import { Channels } from './channels.js';
 import { offsetRanges } from './offset-ranges.js';
 import { asTrunklineError } from './errors.js';
 import { countLag, countMembers } from './group-stats.js';
+import { KafkaJobStore } from './jobs/kafka-job-store.js';
 import { migrateToLeases, migrateToPartitions } from './leases/migration.js';
 import { openGroup } from './leases/open-group.js';
 import { KafkaSubscription, type SharedState } from './subscription.js';
@@ -65,6 +67,7 @@ interface Running {
   readonly limits: GlobalLimits;
   readonly channels: Channels;
   readonly outages: OutageLog;
+  readonly jobs: KafkaJobStore | undefined;
 }
 
 /**
@@ -160,6 +163,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     if (running === undefined) return this.#allowExit();
     running.outages.shutdownStarted();
     await Promise.all([...this.#shared.open].map((subscription) => subscription.close(CLOSE_DEADLINE_MS)));
+    await running.jobs?.close();
     await running.publisher.close();
     await running.channels.close();
     await running.client.close();
@@ -174,8 +178,14 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
       maxMessageBytes: settings.maxMessageBytes,
       durable: true,
       multiProcess: true,
-      members: { count: (_, group) => this.#withAdmin((cluster, admin) => countMembers(cluster, admin, group)) },
-      lag: (channel, group) => this.#withAdmin((cluster, admin) => countLag(cluster, admin, channel, group)),
+      members: {
+        count: async (channel, group) =>
+          (await this.#running?.jobs?.countWorkers(channel, group)) ??
+          (await this.#withAdmin((cluster, admin) => countMembers(cluster, admin, group))),
+      },
+      lag: async (channel, group) =>
+        (await this.#running?.jobs?.lag(channel, group)) ??
+        (await this.#withAdmin((cluster, admin) => countLag(cluster, admin, channel, group))),
       partitionCount: (channel) =>
         this.#withAdmin(async (cluster) => (await cluster.topic(channel))?.partitions.length ?? 0),
       listChannels: async () => {
@@ -226,10 +236,15 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     let transactions: boolean;
     let leases: boolean;
     let hasLimits: boolean;
+    let hasJobs: boolean;
     try {
       await this.#connect(client);
       transactions = await hasTransactions(client.cluster);
-      [hasLimits, leases] = await Promise.all([hasGlobalLimits(client.cluster), supportsLeases(client.cluster)]);
+      [hasLimits, leases, hasJobs] = await Promise.all([
+        hasGlobalLimits(client.cluster),
+        supportsLeases(client.cluster),
+        this.#settings.jobStore && hasJobStore(client.cluster),
+      ]);
     } catch (reason) {
       await client.close();
       const where = this.#settings.bootstrap.join(', ');
@@ -241,11 +256,13 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     }
     const channels = new Channels(client.cluster, this.#settings, logger);
     const publisher = new Publisher(client.cluster, this.#settings, (topic) => channels.restore(topic));
-    this.#running = { client, publisher, limits: new GlobalLimits(client.cluster), channels, outages };
+    const jobs = hasJobs ? new KafkaJobStore(client.cluster, this.#settings, channels, publisher) : undefined;
+    this.#running = { client, publisher, limits: new GlobalLimits(client.cluster), channels, outages, jobs };
     this.#capabilities = {
       ...this.#capabilities,
       ...(transactions && { transactions }),
       ...(leases && { leases }),
+      ...(jobs && { jobs }),
       ...(hasLimits && {
         dedupes: true,
         rates: { acquire: async (rate) => await this.#requireRunning().limits.acquire(rate) },

@@ -89,6 +89,12 @@ export interface KafkaOptions extends DeprecatedKafkaOptions {
    * Trunkline's broker is too. Default: true.
    */
   readonly push?: boolean;
+  /**
+   * Keeps new queues in the job store of Trunkline's broker, if every broker has one. Default: false.
+   *
+   * @internal
+   */
+  readonly jobStore?: boolean;
 }
 
 /** The validated options, with defaults applied. */
@@ -142,6 +148,7 @@ export const KAFKA_DEFAULTS = Object.freeze({
   replicationFactor: -1,
   createTopics: true as boolean,
   push: true as boolean,
+  jobStore: false as boolean,
 });
 
 /** The largest request size that the client accepts. */
@@ -192,7 +199,7 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
       );
     }
   }
-  for (const name of ['createTopics', 'push'] as const) {
+  for (const name of ['createTopics', 'push', 'jobStore'] as const) {
     if (typeof settings[name] === 'boolean') continue;
     throw new TrunklineError('MISUSE', `kafka: ${name} must be true or false, got ${JSON.stringify(settings[name])}`);
   }

@@ -20,6 +20,8 @@ const NO_HEADERS: readonly ProducerHeader[] = [];
 interface TopicState {
   /** Its messages are not flushed to disk before they are acknowledged. */
   isOs: boolean;
+  /** It is a queue of the job store. */
+  isQueue: boolean;
   readonly keyless: KeylessRotation;
   /** Messages that are not acknowledged yet. */
   pending: number;
@@ -74,6 +76,11 @@ export class Publisher {
     this.#stateOf(topic).isOs = true;
   }
 
+  /** The jobs of this topic name a partition, but are not replies. */
+  markQueue(topic: string): void {
+    this.#stateOf(topic).isQueue = true;
+  }
+
   publish(messages: readonly OutgoingMessage[]): Promise<void> {
     if (this.#isClosed) return Promise.reject(new TrunklineError('CLOSED', 'the engine is closed'));
     const call = new PublishCall(messages.length);
@@ -103,11 +110,11 @@ export class Publisher {
 
   /** Deduplicated messages bypass the producer, so plain messages with their key must wait for them. */
   #publishInOrder(message: OutgoingMessage, call: PublishCall, index: number): void {
-    const { channel, key, dedupe } = message;
+    const { channel, partition, key, dedupe } = message;
     if (dedupe !== undefined) {
       this.#dedupe.send(message, dedupe, (error) => call.done(index, error && this.#translateError(error, channel)));
     } else if (key === undefined) this.#produce(message, call, index);
-    else this.#dedupe.inOrder(channel, key, () => this.#produce(message, call, index));
+    else this.#dedupe.inOrder(channel, key, () => this.#produce(message, call, index), partition);
   }
 
   #produce(
@@ -117,8 +124,8 @@ export class Publisher {
     isAwaited = true,
   ): void {
     const state = this.#stateOf(channel);
-    // Only replies name a partition. Their caller has a timeout, so they need not be durable.
-    const producer = partition !== undefined || state.isOs ? this.#os : this.#flushed;
+    // Apart from jobs, only replies name a partition. Their caller has a timeout, so they need not be durable.
+    const producer = (partition !== undefined && !state.isQueue) || state.isOs ? this.#os : this.#flushed;
     const chosen = partition ?? (key === undefined ? this.#nextPartition(channel, state) : undefined);
     const record = { topic: channel, partition: chosen, key: key ?? null, value, headers: headersOf(headers) };
     const awaited = isAwaited && producer === this.#os ? 1 : 0;
@@ -168,7 +175,7 @@ export class Publisher {
   #stateOf(topic: string): TopicState {
     let state = this.#topics.get(topic);
     if (state === undefined) {
-      state = { isOs: false, keyless: new KeylessRotation(this.cluster.ports.clock), pending: 0 };
+      state = { isOs: false, isQueue: false, keyless: new KeylessRotation(this.cluster.ports.clock), pending: 0 };
       this.#topics.set(topic, state);
     }
     return state;

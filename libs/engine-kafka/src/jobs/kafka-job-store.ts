@@ -1,0 +1,104 @@
+import type { ChannelSpec, JobStore, QueueStats, StoredQueue } from '@trunkline/bus/engine';
+import { type Cluster, JobClient, JobPartitionClient } from '@trunkline/client';
+import type { Channels } from '../channels.js';
+import type { KafkaSettings } from '../options.js';
+import type { Publisher } from '../publisher.js';
+import { KafkaQueue } from './kafka-queue.js';
+import type { KafkaWorker } from './kafka-worker.js';
+import { isPlainTopic, rethrow } from './store-errors.js';
+
+/** The job store of Trunkline's broker. See docs/internals/job-store-protocol.md. */
+export class KafkaJobStore implements JobStore {
+  readonly #client: JobClient;
+  readonly #workers = new Set<KafkaWorker>();
+  /** The queues that were opened in this tick. */
+  #opening: { readonly specs: ChannelSpec[]; readonly ensured: Promise<void> } | undefined;
+
+  constructor(
+    private readonly cluster: Cluster,
+    { sessionTimeoutMs, requestTimeoutMs }: KafkaSettings,
+    private readonly channels: Channels,
+    private readonly publisher: Publisher,
+  ) {
+    this.#client = new JobClient(cluster, { leaseMs: sessionTimeoutMs, timeoutMs: requestTimeoutMs });
+  }
+
+  async open(spec: ChannelSpec): Promise<StoredQueue | undefined> {
+    if (spec.flush === 'os') this.publisher.markOs(spec.channel);
+    await this.#ensure(spec).catch(rethrow);
+    const queue = await this.#probe(spec.channel);
+    if (queue !== undefined) this.channels.markQueue(spec);
+    return queue;
+  }
+
+  async find(channel: string): Promise<StoredQueue | undefined> {
+    return (await this.#exists(channel)) ? await this.#probe(channel) : undefined;
+  }
+
+  async disown(channel: string): Promise<boolean> {
+    if (!(await this.#exists(channel))) return true;
+    try {
+      if (!(await new JobPartitionClient(this.#client, channel, 0).disown())) return false;
+    } catch (reason) {
+      if (!isPlainTopic(reason)) rethrow(reason);
+    }
+    this.channels.markPlain(channel);
+    return true;
+  }
+
+  /** Resolves with undefined unless the group is that of the workers of a queue of the store. */
+  async countWorkers(channel: string, group: string): Promise<number | undefined> {
+    return (await this.#statsOf(channel, group))?.workers;
+  }
+
+  /** The unfinished jobs that are not delayed. Resolves with undefined like {@link countWorkers}. */
+  async lag(channel: string, group: string): Promise<number | undefined> {
+    const counts = (await this.#statsOf(channel, group))?.counts;
+    return counts && counts.waiting + counts.running + counts.retrying;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#workers].map((worker) => worker.close()));
+    this.#client.close();
+  }
+
+  /** Creates the queues of one tick with one request. If that fails, each gets its own outcome. */
+  async #ensure(spec: ChannelSpec): Promise<void> {
+    if (this.#opening === undefined) {
+      const specs: ChannelSpec[] = [];
+      const ensured = new Promise<void>((resolve) => this.cluster.after(0, resolve)).then(() => {
+        this.#opening = undefined;
+        return this.channels.ensureQueues(specs);
+      });
+      this.#opening = { specs, ensured };
+    }
+    const { specs, ensured } = this.#opening;
+    specs.push(spec);
+    try {
+      await ensured;
+    } catch (reason) {
+      if (specs.length === 1 || Reflect.get(reason as Error, 'retriable') === true) throw reason;
+      await this.channels.ensureQueues([spec]);
+    }
+  }
+
+  async #statsOf(channel: string, group: string): Promise<QueueStats | undefined> {
+    return group === `${channel}.workers` ? await (await this.find(channel))?.stats() : undefined;
+  }
+
+  async #exists(channel: string): Promise<boolean> {
+    return (await this.cluster.topic(channel).catch(rethrow)) !== undefined;
+  }
+
+  async #probe(channel: string): Promise<StoredQueue | undefined> {
+    try {
+      await new JobPartitionClient(this.#client, channel, 0).probe();
+    } catch (reason) {
+      if (!isPlainTopic(reason)) rethrow(reason);
+      this.channels.markPlain(channel);
+      return undefined;
+    }
+    this.publisher.markQueue(channel);
+    return new KafkaQueue(this.#client, channel, this.#workers);
+  }
+}

@@ -1,0 +1,139 @@
+import {
+  JOB_LIMITS,
+  JOB_STATES,
+  type JobChange,
+  type JobQuery,
+  type JobRecord,
+  type JobWorker,
+  type JobWorkerOptions,
+  type QueueStats,
+  type StoredJob,
+  type StoredQueue,
+} from '@trunkline/bus/engine';
+import { type JobClient, JobPartitionClient } from '@trunkline/client';
+import { locate, positioned } from './job-positions.js';
+import { KafkaWorker } from './kafka-worker.js';
+import { rethrow } from './store-errors.js';
+
+type Page = Awaited<ReturnType<StoredQueue['list']>>;
+
+/** A queue of the broker's job store. Partition 0 is asked first, because the bus sends only to that one. */
+export class KafkaQueue implements StoredQueue {
+  readonly #first: JobPartitionClient;
+
+  constructor(
+    private readonly client: JobClient,
+    private readonly topic: string,
+    private readonly workers: Set<KafkaWorker>,
+  ) {
+    this.#first = new JobPartitionClient(client, topic, 0);
+  }
+
+  async join(options: JobWorkerOptions): Promise<JobWorker> {
+    const worker: KafkaWorker = new KafkaWorker(this.client, this.topic, options, () => this.workers.delete(worker));
+    this.workers.add(worker);
+    try {
+      await worker.joined();
+      return worker;
+    } catch (reason) {
+      await worker.close();
+      return rethrow(reason);
+    }
+  }
+
+  lookup(id: string, { withRecord = false }: { readonly withRecord?: boolean } = {}): Promise<StoredJob | undefined> {
+    return this.#findJob((partition) => partition.lookup(id, withRecord)).catch(rethrow);
+  }
+
+  async finished(id: string, signal: AbortSignal): Promise<StoredJob | undefined> {
+    try {
+      return await this.#findJob((partition) => partition.finished(id, signal));
+    } catch (reason) {
+      signal.throwIfAborted();
+      return rethrow(reason);
+    }
+  }
+
+  async list(query: JobQuery): Promise<Page> {
+    const pages = await this.#onAll((partition) => pageOf(partition, query));
+    if (pages.length === 1) return pages[0]!;
+    const limit = Math.min(query.limit, JOB_LIMITS.pageSizeMax);
+    const jobs = pages.flatMap((page) => page.jobs).sort(ORDERS[query.order]);
+    return { jobs: jobs.slice(0, limit), hasMore: jobs.length > limit || pages.some(({ hasMore }) => hasMore) };
+  }
+
+  async record(position: number): Promise<JobRecord | undefined> {
+    const { partition, offset } = locate(position);
+    if (partition > 0 && partition >= this.#knownPartitions()) return undefined;
+    return await new JobPartitionClient(this.client, this.topic, partition).record(offset).catch(rethrow);
+  }
+
+  async stats(): Promise<QueueStats> {
+    const all = await this.#onAll((partition) => partition.stats());
+    const counts = { ...all[0]!.counts };
+    for (const other of all.slice(1)) for (const state of JOB_STATES) counts[state] += other.counts[state];
+    const oldestWaitingMs = Math.max(...all.map((stats) => stats.oldestWaitingMs));
+    return { counts, oldestWaitingMs, workers: all[0]!.workers };
+  }
+
+  async change(id: string, change: JobChange): Promise<boolean> {
+    return (await this.#find((partition) => partition.change(id, change)).catch(rethrow)) === true;
+  }
+
+  async purge({ includesDelayed }: { readonly includesDelayed: boolean }): Promise<number> {
+    const counts = await this.#onAll((partition) => partition.purge(includesDelayed));
+    return counts.reduce((sum, count) => sum + count, 0);
+  }
+
+  #findJob(call: (partition: JobPartitionClient) => Promise<StoredJob | undefined>): Promise<StoredJob | undefined> {
+    return this.#find(async (partition) => {
+      const job = await call(partition);
+      return job && positioned(job, partition.partition);
+    });
+  }
+
+  /** Calls one partition after the other, until one knows the id. */
+  async #find<T>(call: (partition: JobPartitionClient) => Promise<T | undefined>): Promise<T | undefined> {
+    let found = await call(this.#first);
+    if (found === undefined) for (const partition of this.#others()) found ??= await call(partition);
+    return found;
+  }
+
+  async #onAll<T>(call: (partition: JobPartitionClient) => Promise<T>): Promise<T[]> {
+    const first = await call(this.#first).catch(rethrow);
+    return [first, ...(await Promise.all(this.#others().map(call)).catch(rethrow))];
+  }
+
+  #others(): JobPartitionClient[] {
+    const length = Math.max(0, this.#knownPartitions() - 1);
+    return Array.from({ length }, (_, at) => new JobPartitionClient(this.client, this.topic, at + 1));
+  }
+
+  /** A result names partitions that were added since the latest metadata. */
+  #knownPartitions(): number {
+    return Math.max(
+      this.#first.partitionCount,
+      this.client.cluster.image.topics.get(this.topic)?.partitions.length ?? 0,
+    );
+  }
+}
+
+const ORDERS: Record<JobQuery['order'], (left: StoredJob, right: StoredJob) => number> = {
+  id: (left, right) => Buffer.compare(Buffer.from(left.id ?? ''), Buffer.from(right.id ?? '')),
+  oldest: (left, right) => left.offset - right.offset,
+  newest: (left, right) => right.offset - left.offset,
+};
+
+/** The part of a page that one partition may contribute. Partition 0 is always asked, because it counts the others. */
+async function pageOf(client: JobPartitionClient, query: JobQuery): Promise<Page> {
+  const { partition } = client;
+  let own = query;
+  if (typeof query.after === 'number') {
+    const cursor = locate(query.after);
+    const isPassed = query.order === 'newest' ? partition > cursor.partition : partition < cursor.partition;
+    if (isPassed) return await client.probe().then(() => ({ jobs: [], hasMore: false }));
+    own = { ...query, after: partition === cursor.partition ? cursor.offset : undefined };
+  }
+  const { jobs, hasMore } = await client.list(own);
+  return { jobs: jobs.map((job) => positioned(job, partition)), hasMore };
+}

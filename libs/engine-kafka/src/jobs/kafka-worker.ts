@@ -1,0 +1,111 @@
+import {
+  type JobDemand,
+  type JobSettlement,
+  type JobWorker,
+  type JobWorkerOptions,
+  type LeaseReference,
+  TrunklineError,
+} from '@trunkline/bus/engine';
+import { type ClaimOutcome, type JobClient, JobMembership, JobPartitionClient } from '@trunkline/client';
+import { OtherPartitions } from './other-partitions.js';
+import { rethrow } from './store-errors.js';
+
+/** Passed to `abort`, which would otherwise create an exception with a stack trace. */
+const INTERRUPTED = 'the claim was interrupted';
+
+/** A worker of the broker's job store. Its claims wait in partition 0, and take turns with the others that have jobs. */
+export class KafkaWorker implements JobWorker {
+  readonly leaseMs: number;
+  readonly #first: JobMembership;
+  readonly #others: OtherPartitions;
+  /** Ends the claim that waits in partition 0. */
+  #waiting: AbortController | undefined;
+  #isFirstNext = true;
+  #closed: Promise<void> | undefined;
+
+  constructor(
+    private readonly client: JobClient,
+    private readonly topic: string,
+    { retention, onRevoked }: JobWorkerOptions,
+    private readonly onClosed: () => void,
+  ) {
+    const join = (partition: number): JobMembership =>
+      new JobMembership(client, { topic, partition, retention, onRevoked: (token) => onRevoked(partition, token) });
+    this.leaseMs = client.options.leaseMs;
+    this.#first = join(0);
+    this.#others = new OtherPartitions(client.cluster, topic, join, this.#interrupt);
+  }
+
+  joined(): Promise<void> {
+    return this.#first.joined(this.client.options.timeoutMs);
+  }
+
+  async claim(demand: JobDemand, signal: AbortSignal): Promise<ClaimOutcome> {
+    if (this.#closed !== undefined) throw new TrunklineError('CLOSED', `the worker of ${this.topic} is closed`);
+    signal.addEventListener('abort', this.#interrupt);
+    try {
+      for (;;) {
+        const outcome = await this.#claimNext(demand, signal);
+        if (outcome.jobs.length > 0 || signal.aborted || this.#closed !== undefined || demand.count < 1) return outcome;
+        this.#others.throwFailure();
+      }
+    } catch (reason) {
+      return rethrow(reason);
+    } finally {
+      signal.removeEventListener('abort', this.#interrupt);
+    }
+  }
+
+  async settle(settlements: readonly (JobSettlement & LeaseReference)[]): Promise<void> {
+    await Promise.all(this.#byPartition(settlements).map(([client, own]) => client.settle(own))).catch(rethrow);
+  }
+
+  async renew(leases: readonly LeaseReference[]): ReturnType<JobWorker['renew']> {
+    const renewals = this.#byPartition(leases).map(async ([client, own]) => {
+      const { lost, revoked } = await client.renew(own.map(({ token }) => token));
+      const reference = (token: number): LeaseReference => ({ partition: client.partition, token });
+      return { lost: lost.map(reference), revoked: revoked.map(reference) };
+    });
+    const all = await Promise.all(renewals).catch(rethrow);
+    return { lost: all.flatMap(({ lost }) => lost), revoked: all.flatMap(({ revoked }) => revoked) };
+  }
+
+  progress({ partition, token }: LeaseReference, progress: string): Promise<void> {
+    return this.#clientOf(partition).progress(token, progress).catch(rethrow);
+  }
+
+  adopt({ partition, token }: LeaseReference, id: string): Promise<boolean> {
+    return this.#clientOf(partition).adopt(token, id).catch(rethrow);
+  }
+
+  close(): Promise<void> {
+    this.#closed ??= Promise.all([this.#first.close(), this.#others.close()]).then(this.onClosed);
+    this.#interrupt();
+    return this.#closed;
+  }
+
+  #claimNext(demand: JobDemand, signal: AbortSignal): Promise<ClaimOutcome> {
+    const others = this.#others;
+    others.watch(demand);
+    const isFirst = this.#isFirstNext || !others.haveJobs;
+    this.#isFirstNext = !isFirst;
+    if (!isFirst) return others.claim(demand, signal);
+    if (this.#waiting === undefined || this.#waiting.signal.aborted) this.#waiting = new AbortController();
+    return this.#first.claim(demand, !others.needAttention, signal.aborted ? signal : this.#waiting.signal);
+  }
+
+  readonly #interrupt = (): void => this.#waiting?.abort(INTERRUPTED);
+
+  #byPartition<T extends LeaseReference>(items: readonly T[]): (readonly [JobPartitionClient, readonly T[]])[] {
+    if (items.every(({ partition }) => partition === 0)) return [[this.#clientOf(0), items]];
+    const partitions = new Set(items.map(({ partition }) => partition));
+    return Array.from(partitions, (index) => [
+      this.#clientOf(index),
+      items.filter(({ partition }) => partition === index),
+    ]);
+  }
+
+  #clientOf(partition: number): JobPartitionClient {
+    return new JobPartitionClient(this.client, this.topic, partition);
+  }
+}
