@@ -76,3 +76,21 @@ export async function drainWorkers(bus: Bus) {
 export function pauseLocally(bus: Bus) {
   bus.handler('work email.send')?.pause();
 }
+
+interface Balance {
+  readonly account: string;
+  readonly cents: number;
+}
+
+export const SetBalance = queue('balance.set', json<Balance>());
+
+@Injectable()
+export class BalanceWorker {
+  constructor(private readonly db: { query(sql: string, values: unknown[]): Promise<unknown> }) {}
+
+  @Work(SetBalance)
+  async setBalance({ account, cents }: Balance, { fencingToken }: Message) {
+    const sql = 'UPDATE accounts SET cents = $1, token = $2 WHERE id = $3 AND token <= $2';
+    await this.db.query(sql, [cents, fencingToken, account]);
+  }
+}

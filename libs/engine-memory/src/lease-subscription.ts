@@ -90,10 +90,11 @@ export class MemoryLeaseSubscription implements Subscription, LeaseMember {
 
   #claim({ count, bytes, normalCount }: ClaimRequest): MemoryLease[] {
     this.#refresh();
+    const nowMs = this.settings.clock.nowMs();
     const leases: MemoryLease[] = [];
     for (let bytesLeft = bytes; leases.length < count && bytesLeft > 0;) {
-      const normal = leases.length >= count - normalCount ? takeInTurn(this.#normal) : undefined;
-      const lease = normal ?? takeInTurn(this.#preferred) ?? takeInTurn(this.#normal);
+      const normal = leases.length >= count - normalCount ? takeInTurn(this.#normal, nowMs) : undefined;
+      const lease = normal ?? takeInTurn(this.#preferred, nowMs) ?? takeInTurn(this.#normal, nowMs);
       if (lease === undefined) break;
       leases.push(lease);
       bytesLeft -= (lease.delivery.value?.byteLength ?? 0) + (lease.delivery.key?.byteLength ?? 0);
@@ -127,9 +128,9 @@ export class MemoryLeaseSubscription implements Subscription, LeaseMember {
 }
 
 /** Takes a job of the first channel that has one, and moves that channel to the end. */
-function takeInTurn(channels: LeasedChannel[]): MemoryLease | undefined {
+function takeInTurn(channels: LeasedChannel[], nowMs: number): MemoryLease | undefined {
   for (const [index, channel] of channels.entries()) {
-    const lease = channel.take();
+    const lease = channel.take(nowMs);
     if (lease === undefined) continue;
     if (index < channels.length - 1) channels.push(...channels.splice(index, 1));
     return lease;

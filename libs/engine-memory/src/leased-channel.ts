@@ -1,5 +1,5 @@
 import type { Lease, Settlement } from '@trunkline/bus/engine';
-import { DeadlineHeap } from '@trunkline/kernel';
+import { DeadlineHeap, FencingTokens } from '@trunkline/kernel';
 import { type Job, JobQueue } from './job-queue.js';
 import type { MemoryPartition } from './partition.js';
 
@@ -22,6 +22,7 @@ interface Cursor {
 export class LeasedChannel {
   readonly #cursors: readonly Cursor[];
   readonly #delayed = new DeadlineHeap<Job>();
+  readonly #tokens = new FencingTokens();
   #queue = new JobQueue(true);
 
   constructor(
@@ -73,9 +74,9 @@ export class LeasedChannel {
     return !this.#queue.isEmpty;
   }
 
-  take(): MemoryLease | undefined {
+  take(nowMs: number): MemoryLease | undefined {
     const job = this.#queue.take();
-    return job && { delivery: job.delivery, job, channel: this };
+    return job && { delivery: { ...job.delivery, fencingToken: this.#tokens.issue(1, nowMs) }, job, channel: this };
   }
 
   settle(settlement: Settlement<MemoryLease>, nowMs: number): void {

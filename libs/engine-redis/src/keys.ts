@@ -88,6 +88,7 @@ export function leaseKey({ base }: Pick<PartitionKeys, 'base'>, group: string): 
 export interface LeasingKeys {
   /** Also the name of the pub/sub channel that announces jobs that became available again. */
   readonly ready: string;
+  readonly claims: string;
   readonly expiries: string;
   /** In the order in which the scripts take them. */
   readonly all: readonly string[];
@@ -96,7 +97,7 @@ export interface LeasingKeys {
 export function leasingKeys({ base, log, end, groups }: PartitionKeys, group: string): LeasingKeys {
   const key = (name: string): string => `${base}:${name}:${group}`;
   const own = ['lease', 'ready', 'queues', 'claims', 'expiries', 'retries', 'delayed'].map(key);
-  return { ready: key('ready'), expiries: key('expiries'), all: [log, end, groups, ...own] };
+  return { ready: key('ready'), claims: key('claims'), expiries: key('expiries'), all: [log, end, groups, ...own] };
 }
 
 /** The group of a queue's workers. */

@@ -64,7 +64,7 @@ export interface RedisOptions extends DeprecatedRedisOptions {
   readonly maxBufferBytes?: number;
   /**
    * A member that is silent for this long loses its partitions or jobs. Default 10,000, or 30,000 for leased jobs. A
-   * given value applies to both.
+   * given value applies to both. A disconnected member keeps its jobs with a key for the first of these times.
    */
   readonly leaseMs?: number;
   /**

@@ -7,6 +7,7 @@ export * from './deadline-heap.js';
 export * from './deprecated.js';
 export * from './disk.js';
 export * from './error.js';
+export * from './fencing-tokens.js';
 export * from './ids.js';
 export * from './in-flight.js';
 export * from './invariant.js';

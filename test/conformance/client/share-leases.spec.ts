@@ -120,18 +120,21 @@ describe('the lease extension', () => {
       ['c1', 'attempt 2', 0],
     ]);
     expect(worker.consumer.accept(a1!)).toBe(true);
-    expect(namesOf(await other.take(1, 10))).toEqual(['a2']);
+    const [a2] = await other.take(1, 10);
+    expect(namesOf([a2!])).toEqual(['a2']);
+    expect(retried[0]!.fencingToken).toBeGreaterThan(c1!.fencingToken!);
+    expect(a2!.fencingToken).toBeGreaterThan(a1!.fencingToken!);
     expect(worker.lost).toEqual([]);
   });
 
   it('keeps the leases of a worker that reconnects while the share coordinator is unavailable', async () => {
-    const queue = await queueOf('a1 b1');
+    const queue = await queueOf('-1 -2');
     const worker = await join({ ...queue, disconnectGraceMs: 400 });
-    const [a1, b1] = await worker.take(2);
+    const [running, done] = await worker.take(2);
     const { coordinator } = cluster.node(1).broker.components.shares;
     const outage = jest.spyOn(coordinator, 'submit').mockRejectedValue(new ApiError('COORDINATOR_NOT_AVAILABLE'));
     try {
-      worker.consumer.accept(b1!);
+      worker.consumer.accept(done!);
       await until('a write has failed', () => outage.mock.calls.length > 0);
       worker.client.cluster.closeLane(`lease-${worker.consumer.memberId}`);
       await until('the grace period is over', () => worker.consumer.status().stalledMs > 500);
@@ -139,7 +142,7 @@ describe('the lease extension', () => {
       outage.mockRestore();
     }
     await worker.consumer.flush();
-    expect([worker.consumer.holds(a1!), worker.lost, await lagOf(queue)]).toEqual([true, [], 1]);
+    expect([worker.consumer.holds(running!), worker.lost, await lagOf(queue)]).toEqual([true, [], 1]);
   });
 
   it('skips aborted records and transaction markers', async () => {
@@ -159,7 +162,7 @@ describe('the lease extension', () => {
   });
 
   it('counts the leases of a killed worker as lost, but not those that are given back', async () => {
-    const queue = await queueOf('a1 b1');
+    const queue = await queueOf('-1 -2');
     const killed = await join({ ...queue, leaseMs: 3_600_000, disconnectGraceMs: 20 });
     const closed = await join(queue);
     await killed.take(1);
@@ -168,6 +171,23 @@ describe('the lease extension', () => {
     await closed.consumer.close();
     const taken = await (await join(queue)).take(2);
     expect(taken.map(({ offset, lostCount }) => `${offset}:${lostCount}`).sort()).toEqual(['0:1', '1:0']);
+  });
+
+  it('hands out the unordered records of a disconnected worker early, but not its keys', async () => {
+    const queue = await queueOf('a1 -1');
+    const disconnected = await join({ ...queue, leaseMs: 1_000, disconnectGraceMs: 0 });
+    const [keyed] = await disconnected.take(2);
+    const arrivals: { name: string; isKeyHeld: boolean }[] = [];
+    const onRecords = (records: readonly LeasedRecord[]) =>
+      arrivals.push(...namesOf(records).map((name) => ({ name, isKeyHeld: disconnected.consumer.holds(keyed!) })));
+    (await join({ ...queue, onRecords })).consumer.setDemand(queue.topic, 2);
+    await disconnected.consumer.renew();
+    disconnected.client.cluster.close();
+    await until('both records move', () => arrivals.length === 2);
+    expect(arrivals).toEqual([
+      { name: '-1', isKeyHeld: true },
+      { name: 'a1', isKeyHeld: false },
+    ]);
   });
 
   it('removes a killed worker from its group after its lease time', async () => {

@@ -1,8 +1,10 @@
+import { once } from 'node:events';
 import { expect, it } from '@jest/globals';
-import { queue, text } from '@trunkline/bus';
+import { type Message, queue, text } from '@trunkline/bus';
 import type { RedisOptions } from '@trunkline/engine-redis';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { describeUnless, startProcess, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, freePort, startProcess, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import { Proxy } from '../../e2e/cluster/proxy.js';
 import { RedisFixture } from './redis-fixture.js';
 
 const MEMBER = 'test/conformance/engines/redis-leasing-member.mjs';
@@ -63,12 +65,12 @@ describeUnless(whyLeftOut('redis-server'), 'workers that lease jobs on Redis', (
     ['a server with the documented ACL', withAcl],
     ['a cluster', cluster],
   ])(
-    'take over from a killed one before its lease expires, on %s',
+    'take over the key of a killed one before its claim expires, on %s',
     async (_name, start) => {
-      const { engine, holder, seen, finish, drained } = await startWorkers({ ...(await start()), ...LONG_LEASE });
+      const { engine, holder, seen, finish, drained } = await startWorkers(await start());
       finish();
       await holder.kill();
-      await drained();
+      await drained(); // It waits for 20 s, and a claim lasts for 30.
       expect(seen).toEqual([
         ['a:0', 1],
         ['a:1', 0],
@@ -80,6 +82,39 @@ describeUnless(whyLeftOut('redis-server'), 'workers that lease jobs on Redis', (
     },
     60_000,
   );
+
+  it('start the keyless job of a disconnected one early, and its key only after it was aborted', async () => {
+    const Jobs = queue('writes', text());
+    const server = await fixture.server();
+    const proxy = new Proxy(await freePort(), server.port);
+    await proxy.start();
+    fixture.defer(() => proxy.close());
+    const [cutOff, other] = [fixture.bus({ url: `redis://127.0.0.1:${proxy.port}` }), fixture.bus({ url: server.url })];
+    fixture.defer(() => proxy.start()); // Lets its bus close gracefully.
+    const first = new Map<string, Message>();
+    cutOff.work(Jobs, (job, message) => (first.set(job, message), once(message.signal, 'abort')));
+    await cutOff.start();
+    for (const [job, options] of [
+      ['keyed', { key: 'a' }],
+      ['keyless', {}],
+    ] as const) {
+      await cutOff.enqueue(Jobs, job, options);
+      await until(`the ${job} job runs`, () => first.has(job));
+    }
+    const keyed = first.get('keyed')!;
+    const taken: object[] = [];
+    other.work(Jobs, (job, { fencingToken }) => {
+      taken.push({ job, isKeyAborted: keyed.signal.aborted, isNewer: fencingToken! > first.get(job)!.fencingToken! });
+    });
+    await other.start();
+    await proxy.close();
+    await until('both jobs are taken over', () => taken.length === 2, WAIT_MS);
+    expect(taken).toEqual([
+      { job: 'keyless', isKeyAborted: false, isNewer: true },
+      { job: 'keyed', isKeyAborted: true, isNewer: true },
+    ]);
+    await cutOff.handler('work writes')?.close(0);
+  }, 60_000);
 
   it('keep their jobs through a freeze within the lease, a reconnect and a restart of Redis', async () => {
     const server = await fixture.server('--appendonly', 'yes');

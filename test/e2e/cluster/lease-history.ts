@@ -18,6 +18,8 @@ export interface BlindPeriod {
   readonly toMs: number;
   /** Whether the worker may also start jobs. One that was frozen must check its leases first. */
   readonly mayStart: boolean;
+  /** True if it excuses only jobs without a key. */
+  readonly isKeylessOnly?: boolean;
 }
 
 /** The runs of one queue, in the order in which they started. */
@@ -56,8 +58,9 @@ function groupBy(runs: readonly LeasedRun[], keyOf: (run: LeasedRun) => string |
 const describe = ({ value, key, offset, worker, startMs }: LeasedRun): string =>
   `job ${value} (key ${key}, offset ${offset}) on ${worker} from ${startMs.toFixed(1)}`;
 
-function periodsAt({ worker }: LeasedRun, atMs: number, periods: readonly BlindPeriod[]): BlindPeriod[] {
-  return periods.filter((period) => period.worker === worker && period.fromMs <= atMs && atMs <= period.toMs);
+function periodsAt({ worker, key }: LeasedRun, atMs: number, periods: readonly BlindPeriod[]): BlindPeriod[] {
+  const own = periods.filter((period) => period.worker === worker && (key === null || period.isKeylessOnly !== true));
+  return own.filter(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs);
 }
 
 function isExcusedStart(run: LeasedRun, periods: readonly BlindPeriod[]): boolean {

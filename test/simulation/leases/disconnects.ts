@@ -13,7 +13,7 @@ const CORRELATION_ID_POSITION = 8;
 
 /**
  * Records the one case in which a running worker may outlive its leases: a running node sees the connection of those
- * leases close, and takes the worker for dead. A connection that ends with its node excuses nothing.
+ * leases close, and hands out its jobs without a key. A connection that ends with its node excuses nothing.
  */
 export function recordDisconnects(host: SimHost, nodes: readonly ClusterNode[], periods: BlindPeriod[]): void {
   const { network } = host.ports;
@@ -25,7 +25,7 @@ export function recordDisconnects(host: SimHost, nodes: readonly ClusterNode[], 
       const { name: worker, nowMs, sim } = host;
       if (!lifetime.alive) return;
       sim.recordFault('lease connection closed', worker);
-      periods.push({ worker, fromMs: nowMs + GRACE_MS, toMs: nowMs + LEASE_MS, mayStart: true });
+      periods.push({ worker, fromMs: nowMs + GRACE_MS, toMs: nowMs + LEASE_MS, mayStart: true, isKeylessOnly: true });
     });
     return link;
   };

@@ -30,6 +30,13 @@ export const LEASES = [
     'this.accept(member, record.offset);',
   ),
   mutant(
+    'a closed connection opens the keys of its member',
+    'a closed connection does not prove that the worker has stopped',
+    PARTITION,
+    'if (!isExpired && record.queue?.key !== NO_KEY) continue;',
+    '',
+  ),
+  mutant(
     'does not store that a leased job has finished',
     'an acknowledgement survives a leader change',
     PARTITION,

@@ -14,8 +14,9 @@ export interface LeaseConsumerOptions {
   /** How long leases last without a renewal, from 100 ms to one hour. Renewal is automatic. Default: 30,000. */
   readonly leaseMs?: number;
   /**
-   * How long leases outlast a closed connection, so that the member can reconnect. A member that is alive but cannot
-   * reconnect learns of the loss only after `leaseMs`; set both to the same value to rule that out. Default: 500.
+   * How long the leases of unordered records outlast a closed connection, so that the member can reconnect. A member
+   * that is alive but cannot reconnect learns of the loss only after `leaseMs`; set both to the same value to rule that
+   * out. Records that are ordered by key always stay leased for `leaseMs`. Default: 500.
    */
   readonly disconnectGraceMs?: number;
   /** The size of the records in one response. A larger first record is still delivered. Default: 4 MiB. */

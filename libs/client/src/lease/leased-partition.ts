@@ -241,8 +241,12 @@ export class LeasedPartition {
     return lost;
   }
 
-  #recordsOf({ records: bytes, details }: PartitionResponse, crc32c: Crc32c): readonly LeasedRecord[] {
+  #recordsOf(
+    { records: bytes, details, firstFencingToken }: PartitionResponse,
+    crc32c: Crc32c,
+  ): readonly LeasedRecord[] {
     const records: LeasedRecord[] = [];
+    const firstToken = Number(firstFencingToken);
     let [detailsAt, previous] = [0, -1];
     let detailsOffset = Number(details[0]?.offset ?? -1);
     for (const batch of batchesIn(bytes)) {
@@ -254,6 +258,7 @@ export class LeasedPartition {
       ) {
         if (cursor.offset <= previous) throw new KafkaError('PROTOCOL_VIOLATION', 'leased records are out of order');
         const record = new LeasedRecord(this.topic, this.partition, cursor);
+        if (firstToken > 0) record.fencingToken = firstToken + records.length;
         records.push(record);
         if (record.offset !== detailsOffset) continue;
         ({ lostCount: record.lostCount, state: record.state } = details[detailsAt++]!);

@@ -188,6 +188,7 @@ export class BrokerLeases implements LeaseMember<BrokerLease> {
 
 function leaseOf(record: LeasedRecord): BrokerLease {
   const delivery = deliveryOf(record);
+  if (record.fencingToken !== undefined) delivery.fencingToken = record.fencingToken;
   if (record.state === null && record.lostCount === 0) return { record, delivery };
   const state = decodeJobState(record.state);
   return { record, delivery: withJobState(delivery, state, state.deaths + record.lostCount) };

@@ -27,6 +27,7 @@ export type ClaimReply = readonly [
   retryInMs: number,
   cursor: number,
   cursorMs: number,
+  timeMicros: number,
 ];
 
 type RetryRecord = readonly [attempt: number, crashes: number, dueMs: number, failures?: number, firstMs?: number];
@@ -38,20 +39,26 @@ export function decodeLeases(
   reply: ClaimReply,
   offer: BatchOffer,
 ): RedisLease[] {
-  const [entries, records] = reply;
+  const [entries, records, , , , , , , timeMicros] = reply;
   const reader = new ValueReader(entries);
   const leases: RedisLease[] = [];
   const names: string[] = [];
+  let fencingToken = timeMicros;
+  const add = (delivery: { -readonly [Field in keyof Delivery]: Delivery[Field] }): void => {
+    // Redis needs more than a microsecond to lease and settle a keyed job, so the key's next claim starts above these.
+    delivery.fencingToken = delivery.key === null ? timeMicros : fencingToken++;
+    leases.push({ delivery, claim });
+  };
   for (let left = reader.count(); left > 0; left--) {
     if (reader.isAtInteger) {
-      leases.push({ delivery: offer.take(reader.integer() - 1), claim });
+      add(offer.take(reader.integer() - 1));
       continue;
     }
     reader.count(); // An entry is an array of its id and its fields.
     const id = reader.text();
     const dash = id.indexOf('-');
     const at = { channel, partition, offset: Number(id.slice(0, dash)) - 1, timestampMs: Number(id.slice(dash + 1)) };
-    leases.push({ delivery: readDelivery(reader, reader.count(), at, names), claim });
+    add(readDelivery(reader, reader.count(), at, names));
   }
   for (const [index, json] of records) {
     leases[index] = { delivery: withRecord(leases[index]!.delivery, JSON.parse(String(json)) as RetryRecord), claim };

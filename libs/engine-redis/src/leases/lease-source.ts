@@ -13,6 +13,7 @@ export class RedisLeaseSource implements LeaseSource<RedisLease> {
 
   constructor(
     readonly leaseMs: number,
+    readonly keyedLeaseMs: number,
     private readonly preferredChannels: readonly string[],
   ) {}
 

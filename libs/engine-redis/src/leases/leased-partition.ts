@@ -7,6 +7,7 @@ import { type Cursor, reportTruncation } from '../cursor.js';
 import { type LeasingKeys, type PartitionKeys, leasingKeys } from '../keys.js';
 import { PROMOTE_DELAYED } from '../scripts.js';
 import { type Claim, type ClaimReply, type RedisLease, decodeLeases, encodeSettlements } from './claim-codec.js';
+import { keyedLeaseMsOf } from './member-id.js';
 import { type BatchOffer, PushedJobs } from './pushed-jobs.js';
 import { CLAIM_JOBS, EXPIRE_CLAIMS, INSPECT_CLAIMS, RENEW_CLAIMS, SETTLE_JOBS } from './scripts.js';
 
@@ -162,10 +163,15 @@ export class LeasedPartition {
     return (await reads.run(RENEW_CLAIMS, [this.#leasing.expiries], [settings.jobLeaseMs, ...tokens])) as string[];
   }
 
-  /** Makes the jobs of a crashed member available. */
+  /**
+   * Makes the jobs of a disconnected member available. It may be alive and unaware, so its keys stay closed until it has
+   * given them up by itself. A renewal in the meantime restores the claim.
+   */
   async expireClaimsOf(member: string): Promise<void> {
+    const keys = [this.#leasing.expiries, this.#leasing.claims];
+    const keyedMs = keyedLeaseMsOf(member) ?? -1;
     let cursor = '0';
-    do cursor = (await this.context.reads.run(EXPIRE_CLAIMS, [this.#leasing.expiries], [member, cursor])) as string;
+    do cursor = (await this.context.reads.run(EXPIRE_CLAIMS, keys, [member, cursor, keyedMs])) as string;
     while (cursor !== '0');
     this.#schedule({ index: true });
   }

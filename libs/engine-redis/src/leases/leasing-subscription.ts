@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import {
   type Deliver,
   LeaseDispatcher,
@@ -13,13 +12,16 @@ import type { RedisContext } from '../context.js';
 import type { RedisLease } from './claim-codec.js';
 import { RedisLeaseSource } from './lease-source.js';
 import { LeasedPartition, type LeasingMember } from './leased-partition.js';
+import { newMemberId } from './member-id.js';
 import { Presence } from './presence.js';
 
 const START_RETRY_MS = 250;
+/** A member gives up its keys a little early, because its timers may be late and Redis's clock may run faster. */
+const TRUSTED_LEASE_SHARE = 0.97;
 
 /** A member of a group that leases jobs. */
 export class LeasingSubscription implements Subscription {
-  readonly #id = randomBytes(12).toString('hex');
+  readonly #id: string;
   readonly #member: LeasingMember;
   readonly #source: RedisLeaseSource;
   readonly #dispatcher: LeaseDispatcher<RedisLease>;
@@ -38,8 +40,10 @@ export class LeasingSubscription implements Subscription {
     deliver: Deliver,
     private readonly open: Set<Subscription>,
   ) {
-    const { clock, jobLeaseMs } = context.settings;
-    this.#source = new RedisLeaseSource(jobLeaseMs, options.preferred ?? []);
+    const { clock, jobLeaseMs, leaseMs } = context.settings;
+    this.#id = newMemberId(leaseMs);
+    const keyedLeaseMs = options.order === 'key' ? leaseMs * TRUSTED_LEASE_SHARE : jobLeaseMs;
+    this.#source = new RedisLeaseSource(jobLeaseMs, keyedLeaseMs, options.preferred ?? []);
     const leaseLost = (channel: string, partition: number, offset: number): void => {
       if (this.#closing === undefined) this.#warnLost(channel, partition, offset);
       options.leaseLost?.(channel, partition, offset);

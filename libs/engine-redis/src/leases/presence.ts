@@ -14,7 +14,7 @@ export interface PresenceOptions {
   readonly channel: string;
   readonly group: string;
   readonly member: string;
-  /** Takes the jobs of a crashed member away. It is called again if it rejects. */
+  /** Ends or shortens the leases of a member that has crashed or lost its connections. It is called again if it rejects. */
   readonly crashed: (member: string) => Promise<void>;
 }
 

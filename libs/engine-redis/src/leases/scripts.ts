@@ -55,9 +55,10 @@ if #leased > 0 then
 end
 save_all()
 local due_ms = redis.call('ZRANGE', delayed_key, 0, 0, 'WITHSCORES')[2]
+local time = redis.call('TIME')
 local has_work = has_expired or (state.keyed == 1 and needs_index(0))
 return { cmsgpack.pack(leased), records, state.ready, max(0, index_end - state.cursor), has_work and 1 or 0,
-  due_ms and min(max(0, due_ms - now), 86400000) or -1, state.cursor, state.cursorMs }`);
+  due_ms and min(max(0, due_ms - now), 86400000) or -1, state.cursor, state.cursorMs, time[1] * 1000000 + time[2] }`);
 
 /**
  * Ends leases, and skips those that have ended already. Argument: a JSON array with `[token, accepted seqs, others]` for
@@ -111,10 +112,24 @@ for at = 2, #ARGV do
 end
 return { ended, blocking }`);
 
-/** Makes a member's claims expire now. Keys: expiries. Arguments: member, scan cursor. Returns the next cursor. */
+/**
+ * Makes a disconnected member's claims expire: now, or after the given time if they hold a key. Keys: expiries, claims.
+ * Arguments: member, scan cursor, ms (negative to leave claims with keys unchanged). Returns the next cursor.
+ */
 export const EXPIRE_CLAIMS = workerScript(`
+local function holds_key(token)
+  local stored = redis.call('HGET', KEYS[2], token)
+  for _, name in pairs(stored and cmsgpack.unpack(stored) or {}) do
+    if name ~= '' then return true end
+  end
+  return false
+end
+local keyed_ms = tonumber(ARGV[3])
 local cursor, found = unpack(redis.call('ZSCAN', KEYS[1], ARGV[2], 'MATCH', ARGV[1] .. ':*', 'COUNT', 500))
-for at = 1, #found, 2 do redis.call('ZADD', KEYS[1], 0, found[at]) end
+for at = 1, #found, 2 do
+  if not holds_key(found[at]) then redis.call('ZADD', KEYS[1], '0', found[at])
+  elseif keyed_ms >= 0 then redis.call('ZADD', KEYS[1], 'LT', text(now_ms() + keyed_ms), found[at]) end
+end
 return cursor`);
 
 /**

@@ -197,6 +197,7 @@ const leaseFetchResponse = fc.record({
           backlog: seldom(fc.maxSafeInteger(), int64),
           records: seldom(bytes, few(bytes)),
           details: seldom(fc.constant([]), few(fc.record({ offset, lostCount: int32, state: fc.option(bytes) }))),
+          firstFencingToken: fc.oneof(omitted, fc.constant(0), fc.maxSafeInteger(), int64),
         }),
       ),
     }),

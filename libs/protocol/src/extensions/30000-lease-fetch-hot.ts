@@ -14,6 +14,9 @@ const PARTITION_DECODED_BYTES = 112;
 const NULL_LENGTH = 0;
 const EMPTY_LENGTH = 1;
 const NO_TAGS = 0;
+const ONE_TAG = 1;
+const TOKEN_TAG = 0;
+const TOKEN_BYTES = 8;
 
 interface Partition<Int64, Records, Detail> {
   readonly partition: number;
@@ -32,8 +35,10 @@ interface Response<P> {
   readonly topics: readonly { readonly topicId: Uuid; readonly partitions: readonly P[] }[];
 }
 
-type ReadPartition = Partition<bigint, Uint8Array, never>;
-type WrittenPartition = Partition<bigint | number, Uint8Array | readonly Uint8Array[], unknown>;
+type ReadPartition = Partition<bigint, Uint8Array, never> & { readonly firstFencingToken: bigint };
+type WrittenPartition = Partition<bigint | number, Uint8Array | readonly Uint8Array[], unknown> & {
+  readonly firstFencingToken?: bigint | number | undefined;
+};
 
 export const readHotResponse: HotReader<Response<ReadPartition>> = (reader) => {
   const errorCode = reader.int16();
@@ -61,8 +66,27 @@ function readPartition(reader: Reader): ReadPartition | undefined {
   const backlog = reader.int64();
   const records = readBytes(reader);
   if (records === undefined || reader.unsignedVarint() !== EMPTY_LENGTH) return undefined;
-  if (reader.unsignedVarint() !== NO_TAGS) return undefined;
-  return { partition, errorCode, errorMessage: null, notHeld, hasMore, backlog, records, details: NO_ELEMENTS };
+  const firstFencingToken = readToken(reader);
+  if (firstFencingToken === undefined) return undefined;
+  return {
+    partition,
+    errorCode,
+    errorMessage: null,
+    notHeld,
+    hasMore,
+    backlog,
+    records,
+    details: NO_ELEMENTS,
+    firstFencingToken,
+  };
+}
+
+/** Reads the tagged fields of a partition. */
+function readToken(reader: Reader): bigint | undefined {
+  const tags = reader.unsignedVarint();
+  if (tags === NO_TAGS) return 0n;
+  if (tags !== ONE_TAG || reader.unsignedVarint() !== TOKEN_TAG) return undefined;
+  return reader.unsignedVarint() === TOKEN_BYTES ? reader.int64() : undefined;
 }
 
 function readBytes(reader: Reader): Uint8Array | undefined {
@@ -93,6 +117,7 @@ function isPlain({ errorCode, errorMessage, topics }: Response<WrittenPartition>
 function isPlainPartition(result: WrittenPartition): boolean {
   if (!isInt32(result.partition) || !isInt16(result.errorCode) || result.errorMessage !== null) return false;
   if (!(result.notHeld instanceof Uint8Array) || !(result.records instanceof Uint8Array)) return false;
+  if (result.firstFencingToken !== undefined && !Number.isSafeInteger(result.firstFencingToken)) return false;
   return typeof result.hasMore === 'boolean' && Number.isSafeInteger(result.backlog) && result.details.length === 0;
 }
 
@@ -105,7 +130,12 @@ function writePartition(writer: Writer, result: WrittenPartition): void {
   writer.int64(result.backlog);
   writeBytes(writer, result.records as Uint8Array);
   writer.unsignedVarint(EMPTY_LENGTH);
-  writer.unsignedVarint(NO_TAGS);
+  const { firstFencingToken = 0 } = result;
+  if (firstFencingToken === 0) return writer.unsignedVarint(NO_TAGS);
+  writer.unsignedVarint(ONE_TAG);
+  writer.unsignedVarint(TOKEN_TAG);
+  writer.unsignedVarint(TOKEN_BYTES);
+  writer.int64(firstFencingToken);
 }
 
 function writeBytes(writer: Writer, bytes: Uint8Array): void {

@@ -1,5 +1,5 @@
 import { type RequestOf, type ResponseOf, api } from '../api.js';
-import { array, bool, bytes, int16, int32, int64, nullable, records, string, struct, uuid } from '../schema.js';
+import { array, bool, bytes, int16, int32, int64, nullable, records, string, struct, tagged, uuid } from '../schema.js';
 import { readHotResponse, writeHotResponse } from './30000-lease-fetch-hot.js';
 
 /** The limits that clients and brokers share. */
@@ -36,7 +36,7 @@ const request = struct({
   /** Where a partition starts if the group has no position in it. */
   startAtEarliest: bool,
   leaseMs: int32,
-  /** How long the leases outlast the connection. */
+  /** How long the leases of unordered records outlast the connection. The others last for `leaseMs`. */
   disconnectGraceMs: int32,
   /** The wait also ends when the next request arrives on the connection. */
   maxWaitMs: int32,
@@ -71,6 +71,8 @@ const responsePartition = struct({
   records,
   /** The acquired records that have a state or lost leases, in offset order. */
   details: array(struct({ offset: int64, lostCount: int32, state: nullable(bytes) })),
+  /** The fencing token of the first record. It rises by one for each further record. 0 if there is none. */
+  firstFencingToken: tagged(0, int64),
 });
 
 const response = struct({

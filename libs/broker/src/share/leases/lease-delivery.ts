@@ -9,6 +9,8 @@ export interface LeaseDelivery {
   readonly count: number;
   readonly batches: Uint8Array;
   readonly details: readonly RecordDetails[];
+  /** The token of the first record, if there are records. */
+  readonly firstFencingToken?: number;
 }
 
 export interface DeliverySource {

@@ -8,7 +8,16 @@ import {
   type SharePartitionKey,
   cacheCoordinatorKey,
 } from '@trunkline/coordinator';
-import { ApiError, type Clock, ExponentialBackoff, type Timer, sleep, soon, takeFirst } from '@trunkline/kernel';
+import {
+  ApiError,
+  type Clock,
+  ExponentialBackoff,
+  type FencingTokens,
+  type Timer,
+  sleep,
+  soon,
+  takeFirst,
+} from '@trunkline/kernel';
 import { LEASE_LIMITS } from '@trunkline/protocol';
 import type { Partition } from '../../replica/partition.js';
 import type { PartitionWatcher } from '../../replica/partition-types.js';
@@ -30,6 +39,7 @@ export interface LeaseLeaderServices extends RecordCodecs {
   /** The estimated heap of all lease partitions. */
   readonly memory: { bytes: number; readonly bytesMax: number };
   readonly counters: DeliveryCounters;
+  readonly tokens: FencingTokens;
   readonly isDead: (holder: LeaseHolder) => boolean;
   readonly onClosed: (leader: LeaseLeader) => void;
   /** Called with each problem that keeps the partition from making progress. */
@@ -143,12 +153,14 @@ export class LeaseLeader implements PartitionWatcher {
     const fitting = Math.ceil(bytesMax / Math.max(1, this.#bytesPerRecord));
     const acquired = state.acquire(member, Math.min(count, fitting), runMax);
     if (acquired.length === 0) return undefined;
+    const { tokens, clock } = this.services;
+    const firstFencingToken = tokens.issue(acquired.length, clock.nowMs());
     const source = { partition, state, reader: this.#reader, crc32c: this.services.crc32c };
     return readAcquired(source, member, acquired, bytesMax).then(
       (delivery) => {
         if (delivery.count > 0) this.#bytesPerRecord = delivery.batches.length / delivery.count;
         this.changed();
-        return delivery;
+        return { ...delivery, firstFencingToken };
       },
       (reason: unknown) => {
         this.changed();

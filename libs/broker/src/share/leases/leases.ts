@@ -1,5 +1,5 @@
 import { type SharePartitionKey, coordinatorKeyOf } from '@trunkline/coordinator';
-import { ApiError, printable } from '@trunkline/kernel';
+import { ApiError, FencingTokens, printable } from '@trunkline/kernel';
 import { requireOrdinaryReader } from '../../jobs/workers-group.js';
 import type { ReplicaManager } from '../../replica/replica-manager.js';
 import { IN_PROCESS_HOST } from '../../server/in-process-link.js';
@@ -47,6 +47,7 @@ export class Leases {
       crc32c,
       compression,
       cache: new SliceCache(),
+      tokens: new FencingTokens(),
       memory: { bytes: 0, bytesMax: options.bytesMax },
       isDead: ({ clientHost }) => this.isDead(clientHost),
       onClosed: ({ key }) => this.#leaders.delete(coordinatorKeyOf(key)),
@@ -111,7 +112,7 @@ export class Leases {
     return leader;
   }
 
-  /** When the connection closes, the leases of its members end after their grace period. */
+  /** When the connection closes, the unordered leases of its members end after their grace period. */
   connectionOf({ connectionId, closed }: RequestContext): LeaseConnection {
     let connection = this.#connections.get(connectionId);
     if (connection !== undefined) return connection;

@@ -136,6 +136,7 @@ export class PartitionExchange {
       backlog: leader?.backlog ?? 0,
       records: delivery.batches,
       details: delivery.details,
+      firstFencingToken: delivery.firstFencingToken ?? 0,
     };
   }
 

@@ -69,11 +69,11 @@ export class HeldLeases<L extends Lease> {
   }
 
   /** Adds the leases of one claim as `behind`, links its runs, and returns the first message of each. */
-  add(leases: readonly L[], nowMs: number, validUntilMs: number): HeldLease<L>[] {
+  add(leases: readonly L[], nowMs: number, validUntilMs: (lease: L) => number): HeldLease<L>[] {
     const firsts: HeldLease<L>[] = [];
     const lastByKey = new Map<number, HeldLease<L>>();
     for (const lease of leases) {
-      const held = this.#create(lease, nowMs, validUntilMs);
+      const held = this.#create(lease, nowMs, validUntilMs(lease));
       const { key, channel } = lease.delivery;
       if (key === null || !this.isOrdered) {
         firsts.push(held);

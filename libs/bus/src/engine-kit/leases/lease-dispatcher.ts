@@ -7,7 +7,7 @@ import { IdleWaiter, waitAtMost } from '../../core/waiting.js';
 import { type HeldLease, HeldLeases } from './held-leases.js';
 import { LeaseClaimer } from './lease-claimer.js';
 import { LeaseRenewer } from './lease-renewer.js';
-import type { Lease, LeaseSource, Settlement } from './lease-source.js';
+import { type Lease, type LeaseSource, type Settlement, leaseMsOf } from './lease-source.js';
 import { PrefetchWindow } from './prefetch-window.js';
 import { SettlementQueue } from './settlement-queue.js';
 import type { LeaseOperation } from './store-call.js';
@@ -154,7 +154,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   offer(leases: readonly L[], sinceMs: number): void {
     if (leases.length === 0) return;
     const { clock, source } = this.#options;
-    const firsts = this.#held.add(leases, clock.monotonicMs(), sinceMs + source.leaseMs);
+    const firsts = this.#held.add(leases, clock.monotonicMs(), (lease) => sinceMs + leaseMsOf(source, lease));
     this.#expectsSuspect = false;
     for (const held of firsts) if (held.state === 'behind') this.#admit(held);
     if (leases.some(({ delivery }) => crashesOf(delivery) > 0)) this.#window.reset();

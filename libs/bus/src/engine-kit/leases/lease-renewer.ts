@@ -1,6 +1,6 @@
 import type { Timer } from '@trunkline/kernel';
 import type { HeldLease, HeldLeases } from './held-leases.js';
-import type { Lease, LeaseSource } from './lease-source.js';
+import { type Lease, type LeaseSource, leaseMsOf } from './lease-source.js';
 import { type StoreCallDependencies, StoreCall } from './store-call.js';
 
 export interface RenewerDependencies<L extends Lease> extends StoreCallDependencies {
@@ -32,7 +32,7 @@ export class LeaseRenewer<L extends Lease> {
   start(): void {
     const { clock, source } = this.deps;
     if (source.leaseMs === Infinity) return;
-    if (this.#timer === undefined) this.#checkAt(clock.monotonicMs() + source.leaseMs / CHECKS_PER_LEASE);
+    if (this.#timer === undefined) this.#checkAt(clock.monotonicMs() + this.#intervalMs());
   }
 
   stop(): void {
@@ -44,15 +44,20 @@ export class LeaseRenewer<L extends Lease> {
   #check(): void {
     const { clock, source, held } = this.deps;
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#checkDueMs > source.leaseMs / CHECKS_PER_LEASE) this.#afterStall(nowMs);
+    if (nowMs - this.#checkDueMs > this.#intervalMs()) this.#afterStall(nowMs);
     this.deps.expired(held.select(({ validUntilMs }) => validUntilMs <= nowMs));
     if (held.size === 0) return this.stop();
-    const due = held.select(({ validUntilMs }) => validUntilMs - nowMs <= (source.leaseMs * 2) / 3);
+    const due = held.select(({ validUntilMs, lease }) => validUntilMs - nowMs <= (leaseMsOf(source, lease) * 2) / 3);
     if (due.length === 0) this.#call.reset();
-    else if (this.#call.canStart) this.#renew(due, nowMs + source.leaseMs);
-    const checkMs = nowMs + source.leaseMs / CHECKS_PER_LEASE;
+    else if (this.#call.canStart) this.#renew(due, nowMs);
+    const checkMs = nowMs + this.#intervalMs();
     const nextMs = due.reduce((earliest, { validUntilMs }) => Math.min(earliest, validUntilMs), checkMs);
     this.#checkAt(nextMs);
+  }
+
+  #intervalMs(): number {
+    const { leaseMs, keyedLeaseMs = leaseMs } = this.deps.source;
+    return keyedLeaseMs / CHECKS_PER_LEASE;
   }
 
   #checkAt(dueMs: number): void {
@@ -66,15 +71,16 @@ export class LeaseRenewer<L extends Lease> {
     const { source, held } = this.deps;
     if (source.renewsLate !== true || this.#call.failure !== undefined) return;
     for (const running of held.select(({ state }) => state === 'running'))
-      running.validUntilMs = Math.max(running.validUntilMs, nowMs + source.leaseMs / 3);
+      running.validUntilMs = Math.max(running.validUntilMs, nowMs + leaseMsOf(source, running.lease) / 3);
   }
 
-  #renew(due: readonly HeldLease<L>[], validUntilMs: number): void {
+  #renew(due: readonly HeldLease<L>[], sentMs: number): void {
+    const { source } = this.deps;
     void this.#call.run(
-      () => this.deps.source.renew(due.map(({ lease }) => lease)),
+      () => source.renew(due.map(({ lease }) => lease)),
       (leases) => {
         const lost = new Set(leases);
-        for (const held of due) held.validUntilMs = Math.max(held.validUntilMs, validUntilMs);
+        for (const held of due) held.validUntilMs = Math.max(held.validUntilMs, sentMs + leaseMsOf(source, held.lease));
         this.deps.lost(due.filter(({ lease }) => lost.has(lease)));
       },
     );

@@ -57,6 +57,8 @@ export interface RetrySettlement<L extends Lease = Lease> {
 export interface LeaseSource<L extends Lease = Lease> {
   /** How long a claim or renewal lasts, counted from its call. It is read before each use. May be `Infinity`. */
   readonly leaseMs: number;
+  /** A shorter time after which a message with a key is given up, if it could not be renewed. Default: `leaseMs`. */
+  readonly keyedLeaseMs?: number;
   /**
    * False if the store cannot delay a message or keep its attempt. The dispatcher then keeps the lease of a failed
    * message and retries it itself. It sends `retry` only when it gives the message up. Default: true.
@@ -96,4 +98,9 @@ export interface LeaseSource<L extends Lease = Lease> {
   hasAvailable?(): boolean;
   /** For stall reports: whether a message with its key waits for this one, as far as the engine knows. Default: false. */
   hasSuccessor?(lease: L): boolean;
+}
+
+/** How long a member may rely on a lease after it requested its claim or renewal. */
+export function leaseMsOf(source: Pick<LeaseSource, 'leaseMs' | 'keyedLeaseMs'>, { delivery }: Lease): number {
+  return (delivery.key === null ? undefined : source.keyedLeaseMs) ?? source.leaseMs;
 }

@@ -7,11 +7,13 @@ export interface LeaseAttachment extends LeaseHolder {
   readonly disconnectGraceMs: number;
 }
 
-/** A member of one partition. All its leases share one deadline. */
+/** A member of one partition. Its leases share one deadline, unless its connection has closed. */
 export interface LeaseMember {
   attachment: LeaseAttachment;
   /** Monotonic. */
   deadlineMs: number;
+  /** When the grace period of its closed connection ends, on the monotonic clock; Infinity if none is running. */
+  graceEndMs: number;
   heldCount: number;
 }
 
@@ -22,7 +24,7 @@ const MEMBERS_MAX = 10_000;
 /** The members of one partition, and their deadlines. */
 export class LeaseMembers {
   readonly #members = new Map<string, LeaseMember>();
-  /** No member expires before this time. */
+  /** No deadline or grace period ends before this time. */
   nextExpiryMs = Infinity;
 
   get size(): number {
@@ -32,7 +34,7 @@ export class LeaseMembers {
   /** Adds a stored holder. It may have renewed just before the load, so it gets a full lease time to come back. */
   restore(holder: LeaseHolder, deadlineMs: number): LeaseMember {
     const attachment = { ...holder, connectionId: NO_CONNECTION, disconnectGraceMs: 0 };
-    const member = { attachment, deadlineMs, heldCount: 0 };
+    const member = { attachment, deadlineMs, graceEndMs: Infinity, heldCount: 0 };
     this.#members.set(holder.memberId, member);
     this.#setDeadline(member, deadlineMs);
     return member;
@@ -45,8 +47,9 @@ export class LeaseMembers {
     if (known === undefined && this.size >= MEMBERS_MAX) {
       throw new ApiError('GROUP_MAX_SIZE_REACHED', `a partition can have at most ${MEMBERS_MAX} members`);
     }
-    const member = known ?? { attachment, deadlineMs: 0, heldCount: 0 };
+    const member = known ?? { attachment, deadlineMs: 0, graceEndMs: Infinity, heldCount: 0 };
     member.attachment = attachment;
+    member.graceEndMs = Infinity;
     this.#members.set(attachment.memberId, member);
     this.#setDeadline(member, nowMs + attachment.leaseMs);
     return member;
@@ -78,10 +81,11 @@ export class LeaseMembers {
 
   disconnected(connectionId: number, nowMs: number): void {
     for (const member of this.#members.values()) {
-      const { attachment, deadlineMs } = member;
+      const { attachment } = member;
       if (attachment.connectionId !== connectionId) continue;
       member.attachment = { ...attachment, connectionId: NO_CONNECTION };
-      this.#setDeadline(member, Math.min(deadlineMs, nowMs + attachment.disconnectGraceMs));
+      member.graceEndMs = nowMs + attachment.disconnectGraceMs;
+      this.nextExpiryMs = Math.min(this.nextExpiryMs, member.graceEndMs);
     }
   }
 
@@ -89,17 +93,20 @@ export class LeaseMembers {
     this.#members.delete(attachment.memberId);
   }
 
-  /** Removes and returns the members whose deadline has passed. */
-  takeExpired(nowMs: number): readonly LeaseMember[] {
+  /** Returns the members whose deadline has passed, and once each those whose grace period has ended. */
+  takeOverdue(nowMs: number): readonly LeaseMember[] {
     if (nowMs < this.nextExpiryMs) return [];
-    const expired: LeaseMember[] = [];
+    const overdue: LeaseMember[] = [];
     this.nextExpiryMs = Infinity;
     for (const member of this.#members.values()) {
-      if (member.deadlineMs <= nowMs) expired.push(member);
-      else this.nextExpiryMs = Math.min(this.nextExpiryMs, member.deadlineMs);
+      if (Math.min(member.deadlineMs, member.graceEndMs) <= nowMs) {
+        overdue.push(member);
+        member.graceEndMs = Infinity;
+      }
+      if (member.deadlineMs <= nowMs) continue;
+      this.nextExpiryMs = Math.min(this.nextExpiryMs, member.deadlineMs, member.graceEndMs);
     }
-    for (const member of expired) this.remove(member);
-    return expired;
+    return overdue;
   }
 
   #setDeadline(member: LeaseMember, deadlineMs: number): void {

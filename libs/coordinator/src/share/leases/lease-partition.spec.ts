@@ -287,8 +287,8 @@ describe('a lease partition', () => {
     expect(take(5, 5)).toEqual([5, 2, 3]);
   });
 
-  it('ends leases after the grace period of a closed connection, and fences earlier attachments', () => {
-    const { partition, take } = partitionOf([0]);
+  it('ends unordered leases after the grace period of a closed connection, and fences earlier attachments', () => {
+    const { partition, take } = partitionOf([NO_KEY]);
     take(1);
     partition.members.disconnected(1, 0);
     partition.tick(at(9));
@@ -300,6 +300,16 @@ describe('a lease partition', () => {
     expect(partition.leasedCount).toBe(1);
     partition.tick(at(30));
     expect(partition.acquire(partition.attach(attachment('b'), [], 30), 1, 1)).toMatchObject([{ lostCount: 1 }]);
+  });
+
+  it('keeps the keys of a disconnected member closed until its lease ends', () => {
+    const { partition, take } = partitionOf([0, NO_KEY, 0]);
+    take(2);
+    partition.members.disconnected(1, 0);
+    const other = partition.attach(attachment('b', 0, 2), [], LEASE_MS / 2);
+    const takeAt = (ms: number) => (partition.tick(at(ms)), partition.acquire(other, 5, 1).map(({ offset }) => offset));
+    expect({ early: takeAt(LEASE_MS - 1), late: takeAt(LEASE_MS) }).toEqual({ early: [1], late: [0] });
+    expect(partition.members.size).toBe(1);
   });
 
   it('keeps its journal and memory small while one record stays unfinished', () => {

@@ -3,7 +3,7 @@ import { LEASE_LIMITS, appendRange, ascending } from '@trunkline/protocol';
 import type { Now } from '../../state-machine.js';
 import { type DeliveryCounters, newDeliveryCounters } from '../share-partition.js';
 import { type LeaseChanges, type LeaseHolder, NO_HOLDER, type RecordDetails } from './journal-entries.js';
-import { type KeyQueue, KeyScheduler } from './key-scheduler.js';
+import { type KeyQueue, KeyScheduler, NO_KEY } from './key-scheduler.js';
 import { type LeaseAttachment, type LeaseMember, LeaseMembers } from './lease-members.js';
 import { ScanProgress } from './scan-progress.js';
 
@@ -154,15 +154,23 @@ export class LeasePartition {
     this.#hasSkipped = true;
   }
 
-  /** Ends the leases of members that did not renew in time, and the delays that are over. */
+  /**
+   * Ends the leases of members that did not renew in time, and the delays that are over.
+   *
+   * A closed connection ends only the leases of unordered records early. The member may be alive and unaware of it, so
+   * its keys stay closed until its deadline, before which it gives them up by itself.
+   */
   tick(now: Now): void {
-    for (const member of this.members.takeExpired(now.monotonicMs)) {
+    for (const member of this.members.takeOverdue(now.monotonicMs)) {
+      const isExpired = member.deadlineMs <= now.monotonicMs;
       for (const record of this.#heldBy(member)) {
+        if (!isExpired && record.queue?.key !== NO_KEY) continue;
         record.lostCount += 1;
         record.hasNewDetails = true;
         this.counters.expired += 1;
         this.#endLease(record, 'returned');
       }
+      if (member.heldCount === 0) this.members.remove(member);
     }
     if (this.#delays.size === 0) return;
     for (const offset of this.#delays.takeDue(now.wallMs)) {

@@ -148,6 +148,23 @@ function describeKeyOrder(kit: Kit): void {
     for (const key of keys) expect(done.filter((value) => value.startsWith(key))).toEqual(numbered(60, `${key}:`));
   });
 
+  it('gives each lease of a key a higher fencing token, in runs and across members and failures', async () => {
+    const queue = await leaseQueue(kit);
+    const tokens: (number | undefined)[] = [];
+    const deliver: Deliver = async ({ offset, attempt, fencingToken }) => {
+      tokens.push(fencingToken);
+      if (offset % 40 === 5 && attempt === 1) throw new RedeliverAfter(1);
+    };
+    for (const count of [100, 200]) {
+      const member = await queue.join(deliver);
+      await queue.publish(numbered(100, 'a:'));
+      await atLeast(count, tokens);
+      await queue.lagIs(0);
+      await member.close(WAIT_MS);
+    }
+    expect(tokens.filter((token, at) => !Number.isSafeInteger(token) || token! <= (tokens[at - 1] ?? 0))).toEqual([]);
+  });
+
   it('does not let the backlog of a blocked key hide another key', async () => {
     const queue = await leaseQueue(kit);
     const [gate, seen] = [new Gate(), [] as string[]];
