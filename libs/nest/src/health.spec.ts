@@ -104,7 +104,7 @@ it('is down when messages wait for a stalled handler, but not for a long job tha
   expect(await health()).toEqual([
     503,
     'down',
-    'work reports.make is stalled: messages are waiting for a handler that has run for 3600000 ms',
+    'work reports.make is stalled: an unfinished message has blocked others for 3600000 ms',
   ]);
   for (const release of reports.running.splice(0)) release();
   await until('the next one runs', () => reports.running.length === 1);

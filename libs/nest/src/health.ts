@@ -86,7 +86,7 @@ function problemOf(
     const limitMs = typeof stalledAfterMs === 'function' ? stalledAfterMs(handler) : stalledAfterMs;
     if (handler.stalledMs < limitMs || handler.stalledMs === 0) continue;
     problems.push(
-      `${handler.name} is stalled: messages are waiting for a handler that has run for ${Math.round(handler.stalledMs)} ms`,
+      `${handler.name} is stalled: an unfinished message has blocked others for ${Math.round(handler.stalledMs)} ms`,
     );
   }
   if (problems.length > 0) return problems.join(', ');

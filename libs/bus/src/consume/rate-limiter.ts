@@ -120,7 +120,11 @@ export class RateLimiter {
   /** `nextMs` is the time until the next permit, if it is known. */
   #postpone({ name, hasWaited, localState }: PermitRequest, nextMs: number | undefined): RedeliverAfter {
     const until = (redeliver: () => void): Timer => this.#join(name, hasWaited, redeliver, nextMs);
-    return new RedeliverAfter(nextMs ?? this.limit.perMs, { localState, until });
+    return new RedeliverAfter(nextMs ?? this.limit.perMs, {
+      localState,
+      until,
+      isSelective: this.limit.by !== undefined,
+    });
   }
 
   #join(name: string, hasWaited: boolean, redeliver: () => void, nextMs: number | undefined): Timer {

@@ -18,6 +18,8 @@ export class RedeliverAfter extends Error {
   readonly failures: Failures | undefined;
   /** See {@link RedeliverOptions.until}. */
   readonly until: RedeliverOptions['until'];
+  /** See {@link RedeliverOptions.isSelective}. */
+  readonly isSelective: boolean;
 
   constructor(
     readonly delayMs: number,
@@ -29,6 +31,7 @@ export class RedeliverAfter extends Error {
     this.memory = this.localState;
     this.failures = options?.failures;
     this.until = options?.until;
+    this.isSelective = options?.isSelective ?? false;
   }
 }
 
@@ -44,6 +47,11 @@ export interface RedeliverOptions extends ErrorOptions {
    * an estimate, and `attempt` is not incremented. The returned timer is cancelled if the partition is revoked.
    */
   readonly until?: (again: () => void) => Timer;
+  /**
+   * With `until`: later messages may not have to wait for the same event. It is then a stall if such messages fill the
+   * subscription's look-ahead. Default: false.
+   */
+  readonly isSelective?: boolean;
 }
 
 /**

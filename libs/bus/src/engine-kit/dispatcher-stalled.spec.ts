@@ -85,6 +85,22 @@ describe('stalledMs of a dispatcher', () => {
     expect(dispatcher.stalledMs).toBe(700);
   });
 
+  it('counts while a returned partition waits for the run of a key that it abandoned', async () => {
+    const { clock, dispatcher, partition, end } = setUp({ concurrency: 4 });
+    partition.offer(delivery(0, 'a'));
+    partition.revoke();
+    const returned = dispatcher.assign('c', 0, 0);
+    returned.offer(delivery(0, 'a'));
+    returned.offer(delivery(1, 'b'));
+    await clock.pass(1_000);
+    await end(1);
+    expect(dispatcher).toMatchObject({ inFlight: 1, stalledMs: 1_000 });
+    await end(0);
+    expect(dispatcher).toMatchObject({ inFlight: 1, stalledMs: 0 });
+    await end(0);
+    expect(returned.position).toBe(2);
+  });
+
   it('does not count while messages wait for a rate-limit permit', async () => {
     const { clock, dispatcher, partition, end } = setUp({ lookAheadMax: 2 });
     for (let offset = 0; offset < 2; offset++) partition.offer(delivery(offset, 'a'));

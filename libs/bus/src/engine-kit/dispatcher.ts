@@ -3,6 +3,7 @@ import { localStateFields } from '../core/deprecated-port/renamed-fields.js';
 import { RedeliverAfter } from '../core/engine-errors.js';
 import type { Deliver, Delivery, DeliveryOrder } from '../core/engine.js';
 import { IdleWaiter, waitAtMost } from '../core/waiting.js';
+import { AbandonedRuns } from './abandoned-runs.js';
 import { type Entry, type Retry, PartitionQueue } from './partition-queue.js';
 import type { Progress } from './progress.js';
 
@@ -90,13 +91,14 @@ export interface AssignedPartition {
  *   and continues with the same attempts and delays.
  *
  * A handler is not stopped when its partition is revoked. The `lost` event is emitted, and the handler's result is
- * ignored.
+ * ignored. If the partition returns, messages with its key wait for it.
  */
 export class PartitionDispatcher {
   readonly #options: Required<Omit<DispatcherOptions, 'events'>> & { readonly events: DispatcherEvents };
   readonly #partitions = new Map<PartitionQueue, AssignedPartition>();
   readonly #ready = new ReadyList();
   readonly #preferredReady = new ReadyList();
+  readonly #abandoned = new AbandonedRuns();
   /** Preferred messages started since the last other message. */
   #preferredStarts = 0;
   #running = 0;
@@ -133,7 +135,7 @@ export class PartitionDispatcher {
     const isFull = this.#running >= this.#options.concurrency && !(this.#ready.isEmpty && this.#preferredReady.isEmpty);
     const nowMs = this.#options.clock.monotonicMs();
     const since = [...this.#partitions.keys()].map((queue) => queue.blockedSinceMs(isFull) ?? nowMs);
-    return nowMs - Math.min(nowMs, ...since);
+    return nowMs - Math.min(nowMs, this.#abandoned.blockingSinceMs, ...since);
   }
 
   get partitions(): Iterable<AssignedPartition> {
@@ -205,7 +207,7 @@ export class PartitionDispatcher {
     }
     if (!queue.full && this.#exceedsLookAhead(queue, 1)) {
       queue.full = true;
-      queue.progressedMs = this.#options.clock.monotonicMs();
+      queue.fullSinceMs = queue.progressedMs = this.#options.clock.monotonicMs();
       this.#emit(queue, 'full');
     }
     this.#pump();
@@ -272,7 +274,7 @@ export class PartitionDispatcher {
       const entry = this.#dequeue();
       if (entry === undefined) break;
       entry.queue.ready -= 1;
-      if (entry.queue.state === 'assigned') this.#start(entry);
+      if (entry.queue.state === 'assigned' && !this.#abandoned.holdsBack(entry)) this.#start(entry);
     }
     this.#pumping = false;
   }
@@ -305,7 +307,7 @@ export class PartitionDispatcher {
         this.#emit(queue, 'ready');
       }
     }
-    this.#settled(queue);
+    this.#settled(entry);
   }
 
   #rejected(entry: Entry, reason: unknown): void {
@@ -322,7 +324,7 @@ export class PartitionDispatcher {
       if (isActive) retry.timer = requested?.until?.(redeliver) ?? this.#options.clock.after(delayMs, redeliver);
       this.#emit(queue, 'progressed');
     }
-    this.#settled(queue);
+    this.#settled(entry);
   }
 
   #retryAfter({ retry, delivery }: Entry, requested: RedeliverAfter | undefined, delayMs: number): Retry {
@@ -335,6 +337,7 @@ export class PartitionDispatcher {
       localState: requested === undefined ? retry?.localState : requested.localState,
       dueMs: isQueued ? nowMs : nowMs + delayMs,
       isQueued,
+      isSelective: requested?.isSelective ?? false,
       timer: undefined,
     };
   }
@@ -346,7 +349,9 @@ export class PartitionDispatcher {
     return backoffDelayMs(policy, (retry?.attempt ?? first) - first + 1);
   }
 
-  #settled(queue: PartitionQueue): void {
+  #settled(entry: Entry): void {
+    const { queue } = entry;
+    if (queue.state === 'revoked') for (const waiting of this.#abandoned.settled(entry)) this.#enqueue(waiting);
     this.#running -= 1;
     queue.running -= 1;
     queue.idle.changed();
@@ -357,6 +362,7 @@ export class PartitionDispatcher {
 
   #revoke(queue: PartitionQueue): void {
     if (queue.running > 0 && queue.state !== 'revoked') this.#emit(queue, 'lost');
+    for (const entry of queue.runningEntries()) this.#abandoned.add(entry);
     queue.state = 'revoked';
     queue.idle.changed();
     queue.drop();

@@ -35,11 +35,13 @@ export interface Retry {
   readonly dueMs: number;
   /** It waits in a rate limiter's queue, not for a time. */
   readonly isQueued: boolean;
+  /** See `RedeliverOptions.isSelective`. */
+  readonly isSelective?: boolean;
   timer: Timer | undefined;
 }
 
 /** The order key of messages that wait for no other. */
-const UNORDERED = -1;
+export const UNORDERED = -1;
 
 /**
  * The unfinished messages of one partition, linked by offset and by key. Finished messages between them take no localState.
@@ -54,6 +56,8 @@ export class PartitionQueue {
   ready = 0;
   /** Whether the reader was asked to stop fetching. */
   full = false;
+  /** When that was, on the monotonic clock. */
+  fullSinceMs = 0;
   /** When a message last started its first attempt or finished, on the monotonic clock. */
   progressedMs = 0;
   state: 'assigned' | 'releasing' | 'revoked' = 'assigned';
@@ -186,11 +190,17 @@ export class PartitionQueue {
     for (let entry = this.#first; entry !== undefined; entry = entry.next) {
       const { startedMs, nextWithKey, retry } = entry;
       isQueued ||= retry?.isQueued === true;
+      if (this.full && retry?.isSelective === true) sinceMs = Math.min(this.fullSinceMs, sinceMs ?? Infinity);
       if (startedMs === undefined || startedMs >= (sinceMs ?? Infinity)) continue;
       if (isWaitedFor || isHeld || nextWithKey !== undefined) sinceMs = startedMs;
     }
     // A rate-limited message starts eventually, whereas retries may never succeed.
     return isHeld && !isQueued ? Math.min(this.progressedMs, sinceMs ?? Infinity) : sinceMs;
+  }
+
+  *runningEntries(): Iterable<Entry> {
+    for (let entry = this.#first; entry !== undefined; entry = entry.next)
+      if (entry.startedMs !== undefined) yield entry;
   }
 
   /** Cancels its timers and discards everything but its progress. */

@@ -106,14 +106,14 @@ export class BrokerLeases implements LeaseMember<BrokerLease> {
     for (const settlement of settlements) {
       const { record, delivery } = settlement.lease;
       if (settlement.kind === 'accept') this.#consumer.accept(record);
-      else if (settlement.kind === 'release') this.#consumer.giveBack(record);
+      else if (settlement.kind === 'release' && settlement.delayMs === undefined) this.#consumer.giveBack(record);
       else {
-        // A lease that expired only here is still held, so the broker would not count it.
-        const isRetry = settlement.kind === 'retry';
-        const { attempt, failures } = isRetry ? settlement : delivery;
-        const deaths = isRetry ? 0 : (delivery.crashes ?? 0) + 1;
+        // The broker resets its own count of lost leases, and would not count one that expired only here.
+        const { attempt, failures } = settlement.kind === 'retry' ? settlement : delivery;
+        const isExpired = settlement.kind === 'expire';
+        const deaths = settlement.kind === 'retry' ? 0 : (delivery.crashes ?? 0) + Number(isExpired);
         const state = encodeJobState({ attempt, failures, deaths });
-        this.#consumer.release(record, { delayMs: isRetry ? Math.ceil(settlement.delayMs) : 0, state });
+        this.#consumer.release(record, { delayMs: isExpired ? 0 : Math.ceil(settlement.delayMs ?? 0), state });
       }
     }
     return this.#consumer.flush();

@@ -84,7 +84,8 @@ export function encodeSettlements(settlements: readonly Settlement<RedisLease>[]
     if (settled === undefined) byClaim.set(claim, (settled = [claim.token, [], []]));
     const seq = delivery.offset + 1;
     if (settlement.kind === 'accept') settled[1].push(seq);
-    else if (settlement.kind !== 'retry') settled[2].push([seq, settlement.kind]);
+    else if (settlement.kind === 'expire') settled[2].push([seq, 'expire']);
+    else if (settlement.kind === 'release') settled[2].push([seq, 'release', 0, Math.ceil(settlement.delayMs ?? 0)]);
     else {
       const { attempt, delayMs, failures } = settlement;
       const retry = [seq, 'retry', attempt, Math.min(Math.ceil(delayMs), Number.MAX_SAFE_INTEGER)];

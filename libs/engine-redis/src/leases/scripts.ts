@@ -62,8 +62,8 @@ return { cmsgpack.pack(leased), records, state.ready, max(0, index_end - state.c
 
 /**
  * Ends leases, and skips those that have ended already. Argument: a JSON array with `[token, accepted seqs, others]` for
- * each claim. One of the others is `[seq, 'release' | 'expire']` or `[seq, 'retry', attempt, delay ms, failures,
- * firstMs]`. Returns the number of ready keys and jobs.
+ * each claim. One of the others is `[seq, 'expire']`, `[seq, 'release', 0, delay ms]` or `[seq, 'retry', attempt, delay
+ * ms, failures, firstMs]`. Returns the number of ready keys and jobs.
  */
 export const SETTLE_JOBS = workerScript(`${STATE_LUA}${KEY_QUEUES_LUA}${SETTLING_LUA}
 if not load_state() then return 0 end

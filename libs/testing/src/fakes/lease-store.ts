@@ -109,6 +109,7 @@ export class ModelLeaseStore {
     this.settled.push(settlement);
     if (settlement.kind === 'accept') this.jobs.delete(job);
     if (settlement.kind === 'expire') job.delivery = { ...delivery, crashes: (delivery.crashes ?? 0) + 1 };
+    if (settlement.kind === 'release') job.dueMs = this.clock.monotonicMs() + (settlement.delayMs ?? 0);
     if (settlement.kind !== 'retry') return;
     const { attempt, failures, delayMs } = settlement;
     job.delivery = { ...delivery, attempt, crashes: 0, ...(failures !== undefined && { failures }) };

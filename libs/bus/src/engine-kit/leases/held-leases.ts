@@ -6,17 +6,20 @@ import type { Lease } from './lease-source.js';
 /**
  * - `behind`: an earlier message of its run is unfinished.
  * - `ready`: it needs only a concurrency slot.
+ * - `blocked`: a delivery with its key is still running here, under a lease that was lost.
  * - `suspect`: it waits to run alone.
  * - `queued`: it was rejected, and waits for an event such as a rate-limit permit.
  * - `delayed`: it was rejected, and waits for a retry in this process.
  */
-export type HeldState = 'behind' | 'ready' | 'suspect' | 'running' | 'queued' | 'delayed' | 'ended';
+export type HeldState = 'behind' | 'ready' | 'blocked' | 'suspect' | 'running' | 'queued' | 'delayed' | 'ended';
 
 /** A lease that this member holds. */
 export interface HeldLease<L extends Lease> {
   readonly lease: L;
   readonly bytes: number;
   readonly isPreferred: boolean;
+  /** The hash of its key and channel; undefined if it is not ordered. Equal hashes only reduce concurrency. */
+  readonly orderKey: number | undefined;
   /** The next delivery. It differs from that of the lease after a rejection. */
   delivery: Delivery;
   state: HeldState;
@@ -26,6 +29,8 @@ export interface HeldLease<L extends Lease> {
   /** When a `delayed` message is due. */
   dueMs: number;
   timer: Timer | undefined;
+  /** For a `queued` message: see `RedeliverOptions.isSelective`. */
+  isSelective: boolean;
   /** Whether its run had a later message, which now waits for it here or in the store. */
   hasSuccessor: boolean;
   nextInRun: HeldLease<L> | undefined;
@@ -41,6 +46,7 @@ export class HeldLeases<L extends Lease> {
   readonly counts: Record<HeldState, number> = {
     behind: 0,
     ready: 0,
+    blocked: 0,
     suspect: 0,
     running: 0,
     queued: 0,
@@ -74,15 +80,13 @@ export class HeldLeases<L extends Lease> {
     const lastByKey = new Map<number, HeldLease<L>>();
     for (const lease of leases) {
       const held = this.#create(lease, nowMs, validUntilMs(lease));
-      const { key, channel } = lease.delivery;
-      if (key === null || !this.isOrdered) {
+      const { orderKey } = held;
+      if (orderKey === undefined) {
         firsts.push(held);
         continue;
       }
-      // Keys with the same hash share a run, which only reduces concurrency.
-      const hash = fnv1a(key) ^ this.channels.indexOf(channel);
-      const last = lastByKey.get(hash);
-      lastByKey.set(hash, held);
+      const last = lastByKey.get(orderKey);
+      lastByKey.set(orderKey, held);
       if (last === undefined) firsts.push(held);
       else [last.nextInRun, last.hasSuccessor] = [held, true];
     }
@@ -122,16 +126,19 @@ export class HeldLeases<L extends Lease> {
 
   #create(lease: L, nowMs: number, validUntilMs: number): HeldLease<L> {
     const { delivery } = lease;
+    const { key, channel } = delivery;
     const held: HeldLease<L> = {
       lease,
-      bytes: (delivery.value?.byteLength ?? 0) + (delivery.key?.byteLength ?? 0),
-      isPreferred: this.preferredChannels.includes(delivery.channel),
+      bytes: (delivery.value?.byteLength ?? 0) + (key?.byteLength ?? 0),
+      isPreferred: this.preferredChannels.includes(channel),
+      orderKey: key === null || !this.isOrdered ? undefined : fnv1a(key) ^ this.channels.indexOf(channel),
       delivery,
       state: 'behind',
       sinceMs: nowMs,
       validUntilMs,
       dueMs: 0,
       timer: undefined,
+      isSelective: false,
       hasSuccessor: false,
       nextInRun: undefined,
       nextReady: undefined,

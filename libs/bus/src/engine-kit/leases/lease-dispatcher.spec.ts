@@ -1,94 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { SeededRandom, VirtualClock } from '@trunkline/platform';
-import { type ModelLease, ModelLeaseStore } from '@trunkline/testing';
+import { SeededRandom } from '@trunkline/platform';
+import type { ModelLease } from '@trunkline/testing';
+import { Cluster, LEASE_MS, NEVER, done } from '../../../test/lease-cluster.js';
 import { RedeliverAfter } from '../../core/engine-errors.js';
-import type { Deliver, Delivery, SubscriptionOptions } from '../../core/engine.js';
-import { type LeaseDispatcherOptions, LeaseDispatcher } from './lease-dispatcher.js';
-
-const LEASE_MS = 3_000;
-const NEVER = new Promise<void>(() => {});
-
-async function microtasks(): Promise<void> {
-  await new Promise((resolve) => process.nextTick(resolve));
-}
-
-interface MemberOptions extends Partial<SubscriptionOptions> {
-  readonly dispatcher?: Partial<LeaseDispatcherOptions<ModelLease>>;
-  readonly storesRetries?: boolean;
-  readonly renewsLate?: boolean;
-}
-
-class Cluster {
-  readonly clock = new VirtualClock();
-  readonly store = new ModelLeaseStore(this.clock, LEASE_MS);
-  latencyMs = (): number => 1;
-
-  add(count: number, keyOf: (index: number) => string | undefined = () => undefined): void {
-    for (let index = 0; index < count; index++) this.store.add(keyOf(index));
-  }
-
-  /** A member's calls fail while their name is in `down`. After `crash`, it does nothing more. */
-  member(
-    deliver: Deliver,
-    { dispatcher: more, storesRetries = true, renewsLate = false, ...options }: MemberOptions = {},
-  ) {
-    const [down, lost, started] = [new Set<string>(), [] as number[], [] as Delivery[]];
-    let isCrashed = false;
-    let stalledMs = 0;
-    const clock = {
-      nowMs: () => this.clock.nowMs(),
-      monotonicMs: () => this.clock.monotonicMs() + stalledMs,
-      after: (ms: number, run: () => void) => this.clock.after(ms, () => void (isCrashed || run())),
-    };
-    const link = { latencyMs: () => this.latencyMs(), isLost: (name: string) => isCrashed || down.has(name) };
-    const dispatcher = new LeaseDispatcher({
-      subscription: {
-        channels: ['jobs'],
-        mode: { kind: 'group', group: 'g', leases: true },
-        order: 'key',
-        concurrency: 1,
-        from: 'earliest',
-        countsCrashes: true,
-        leaseLost: (_channel, _partition, offset) => void lost.push(offset),
-        ...options,
-      },
-      deliver: (delivery) => {
-        if (isCrashed) return NEVER;
-        started.push(delivery);
-        return deliver(delivery);
-      },
-      clock,
-      source: { ...this.store.source(link), storesRetries, renewsLate },
-      pollMs: 100,
-      ...more,
-    });
-    const offsets = (): number[] => started.map(({ offset }) => offset);
-    const stall = (ms: number): void => void (stalledMs += ms);
-    return { dispatcher, down, lost, started, offsets, stall, crash: () => void (isCrashed = true) };
-  }
-
-  sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => this.clock.after(ms, resolve));
-  }
-
-  pass(ms: number): Promise<void> {
-    return this.clock.pass(ms, microtasks);
-  }
-
-  /** Returns how long it took to finish every job. */
-  async finish(limitMs = 120_000): Promise<number> {
-    let passedMs = 0;
-    for (; this.store.jobs.size > 0 && passedMs < limitMs; passedMs += 10) await this.pass(10);
-    expect(this.store.jobs.size).toBe(0);
-    return passedMs;
-  }
-
-  kinds(): string[] {
-    return this.store.settled.map(({ kind, lease }) => `${kind} ${lease.delivery.offset}`);
-  }
-}
-
-const done: Deliver = async () => {};
+import type { Deliver, Delivery } from '../../core/engine.js';
 
 describe('a job whose outcome is stored elsewhere', () => {
   const options = { finishing: { count: 0, onIncrease: () => {} }, dispatcher: { batchMs: 8 } };
@@ -212,6 +127,37 @@ describe('a lease', () => {
     expect([cluster.kinds(), second.started[0]?.crashes]).toEqual([['expire 0'], 1]);
   });
 
+  it.each([
+    ['after it was given up', LEASE_MS + 100],
+    ['before the member knows', 0],
+  ])('that is lost and granted again %s waits for the earlier delivery of its key', async (_, waitMs) => {
+    const cluster = new Cluster();
+    const job = cluster.store.add('a');
+    const deliver = () => cluster.sleep(member.started.length === 1 ? 3 * LEASE_MS : 1);
+    const member = cluster.member(deliver, { concurrency: 2 });
+    member.down.add('renew');
+    await cluster.pass(10 + waitMs);
+    member.down.clear();
+    if (waitMs === 0) job.lease = undefined;
+    cluster.store.add('b');
+    await cluster.pass(LEASE_MS);
+    expect(member.offsets()).toEqual([0, 1]);
+    expect(member.dispatcher.status([])).toMatchObject({ state: 'failed', reason: expect.stringMatching(/observe/) });
+    await cluster.finish();
+    expect(member.offsets()).toEqual([0, 1, 0]);
+    expect(member.dispatcher.status([]).state).toBe('running');
+  });
+
+  it('with a key is given up after keyedLeaseMs', async () => {
+    const cluster = new Cluster();
+    cluster.add(2, (index) => (index === 1 ? 'a' : undefined));
+    const link = { latencyMs: () => 1, isLost: (operation: string) => operation === 'renew' };
+    const source = { ...cluster.store.source(link), keyedLeaseMs: LEASE_MS / 3 };
+    const { lost } = cluster.member(() => NEVER, { concurrency: 2, dispatcher: { source } });
+    await cluster.pass(LEASE_MS / 3 + 1);
+    expect(lost).toEqual([1]);
+  });
+
   it('that the store has ended is reported at the next renewal', async () => {
     const cluster = new Cluster();
     const job = cluster.store.add();
@@ -299,54 +245,6 @@ describe('a rejected job', () => {
     await cluster.pass(10);
     expect([waiting, cluster.store.leased]).toEqual([0, 0]);
     expect(cluster.store.settled.every(({ kind }) => kind === 'release')).toBe(true);
-  });
-});
-
-describe('crashes', () => {
-  it('are charged to the poison jobs, and at most twice to the others', async () => {
-    const cluster = new Cluster();
-    cluster.add(300, (index) => (index % 2 === 0 ? undefined : `key ${index % 7}`));
-    const crashes = new Map<number, number>();
-    const start = (): void => {
-      const member = cluster.member(
-        async (delivery) => {
-          crashes.set(delivery.offset, delivery.crashes ?? 0);
-          if (![150, 153].includes(delivery.offset) || delivery.crashes === 5) return await cluster.sleep(1);
-          member.crash();
-          cluster.clock.after(LEASE_MS + 10, start);
-          await NEVER;
-        },
-        { concurrency: 10 },
-      );
-    };
-    start();
-    await cluster.finish();
-    expect([...crashes].filter(([, count]) => count > 2).toSorted(([a], [b]) => a - b)).toEqual([
-      [150, 5],
-      [153, 5],
-    ]);
-    expect([...crashes.values()].filter((count) => count === 2).length).toBeGreaterThan(0);
-  });
-
-  it('do not make the jobs of a worker that was killed once run alone', async () => {
-    const cluster = new Cluster();
-    for (let index = 0; index < 4; index++) cluster.store.add(undefined, { crashes: 1 });
-    const { dispatcher } = cluster.member(() => NEVER, { concurrency: 4 });
-    await cluster.pass(10);
-    expect(dispatcher.inFlight).toBe(4);
-  });
-
-  it('leave a suspect to an idle member while a long job runs', async () => {
-    const cluster = new Cluster();
-    cluster.add(1);
-    const busy = cluster.member(() => NEVER, { concurrency: 4 });
-    await cluster.pass(10);
-    cluster.store.add(undefined, { crashes: 2 });
-    await cluster.pass(500);
-    expect(busy.dispatcher.stalledMs).toBeGreaterThan(400);
-    const idle = cluster.member(done);
-    await cluster.pass(1_000);
-    expect([busy.offsets(), idle.offsets()]).toEqual([[0], [1]]);
   });
 });
 

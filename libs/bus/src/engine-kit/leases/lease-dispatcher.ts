@@ -1,4 +1,4 @@
-import { type Clock, type Timer, backoffDelayMs, invariant, soon } from '@trunkline/kernel';
+import { type Clock, type Timer, InFlightMap, backoffDelayMs, invariant, soon } from '@trunkline/kernel';
 import { countsCrashes, crashFields, crashesOf, localStateFields } from '../../core/deprecated-port/renamed-fields.js';
 import { RedeliverAfter } from '../../core/engine-errors.js';
 import type { Deliver, Delivery, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
@@ -8,9 +8,11 @@ import { type HeldLease, HeldLeases } from './held-leases.js';
 import { LeaseClaimer } from './lease-claimer.js';
 import { LeaseRenewer } from './lease-renewer.js';
 import { type Lease, type LeaseSource, type Settlement, leaseMsOf } from './lease-source.js';
+import { type Stall, findStall } from './lease-stalls.js';
 import { PrefetchWindow } from './prefetch-window.js';
 import { SettlementQueue } from './settlement-queue.js';
 import type { LeaseOperation } from './store-call.js';
+import { SUSPECT_CRASHES, SuspectIsolation } from './suspect-isolation.js';
 
 export interface LeaseDispatcherOptions<L extends Lease> {
   /** Its order must be `key` or `none`. */
@@ -34,10 +36,6 @@ export interface LeaseDispatcherOptions<L extends Lease> {
 
 /** The backoff for a rejection that does not specify a delay. */
 const REDELIVERY_BACKOFF = { initialMs: 100, maxMs: 10_000 };
-/** One crash is usually a killed process, whose jobs should restart together. After this many, a message runs alone. */
-const SUSPECT_CRASHES = 2;
-/** How long a suspect waits for running jobs here, and then how long it is left to other members. */
-const SUSPECT_WAIT_MS = 1_000;
 /** How long `close` waits for the store to confirm the last settlements. */
 const CLOSE_FLUSH_MS = 5_000;
 /** How many times `batchMs` an acknowledgement may wait, where it may. */
@@ -51,7 +49,8 @@ const LINGER_BATCHES = 4;
  * - A failed message goes back to the store with its attempt. One that waits for an event, or carries `localState`,
  *   keeps its lease. Neither counts against `concurrency`.
  * - The result of a delivery whose lease was lost is ignored, and a message never starts on an expired lease.
- * - A message that was present at two crashes runs while the member holds nothing else, so a further crash is its own.
+ * - A message waits for a delivery with its key that is still running here after its lease was lost.
+ * - A message that was present at two crashes is isolated: see {@link SuspectIsolation}.
  */
 export class LeaseDispatcher<L extends Lease = Lease> {
   readonly #options: LeaseDispatcherOptions<L>;
@@ -62,18 +61,17 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   readonly #claimer: LeaseClaimer<L>;
   readonly #renewer: LeaseRenewer<L>;
   readonly #settlements: SettlementQueue<L>;
+  readonly #isolation: SuspectIsolation<L>;
+  /** By `orderKey`, with or without a lease. */
+  readonly #runningKeys = new InFlightMap<number, HeldLease<L>>();
   /** Deliveries that are still running after their lease was lost. */
   readonly #abandoned = new Set<HeldLease<L>>();
   readonly #idle = new IdleWaiter(() => this.inFlight === 0);
   readonly #flushed = new IdleWaiter(
     () => this.#settlements.failure !== undefined || (this.#settlements.size === 0 && !this.#claimer.isInFlight),
   );
-  /** The message that runs alone, or waits to. */
-  #suspect: HeldLease<L> | undefined;
   /** Suspects come in groups, so the claim after one takes a single message. */
   #expectsSuspect = false;
-  /** Set while a suspect is left to other members. */
-  #yielding: Timer | undefined;
   #staleCheck: Timer | undefined;
   #isPaused: boolean;
   #isClosing = false;
@@ -105,6 +103,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
       lost: (leases) => this.#abandon(leases, undefined),
       expired: (leases) => this.#abandon(leases, 'expire'),
     });
+    this.#isolation = new SuspectIsolation({ ...deps, release: (held) => this.#release(held) });
     subscription.finishing?.onIncrease(() => this.#pump());
     this.#pump();
   }
@@ -116,26 +115,20 @@ export class LeaseDispatcher<L extends Lease = Lease> {
 
   /** The longest time for which a message has blocked others: later ones with its key, or all if no claim is possible. */
   get stalledMs(): number {
-    const { clock, source, subscription } = this.#options;
-    const isDraining = this.#suspect !== undefined || this.#yielding !== undefined;
-    const isFull = isDraining || this.inFlight >= subscription.concurrency || this.#bytesFree() <= 0;
-    const isJammed = this.#held.size >= this.#heldMax;
-    const hasWaiting = this.#held.counts.ready + this.#held.counts.suspect > 0 || (source.hasAvailable?.() ?? true);
-    const blocksAll = ({ state }: HeldLease<L>): boolean =>
-      hasWaiting &&
-      !this.#isPaused &&
-      (state === 'running' || state === 'ended' ? isFull : isJammed && state === 'delayed');
-    const blocksKey = ({ state, hasSuccessor, lease }: HeldLease<L>): boolean =>
-      state === 'running' && (hasSuccessor || source.hasSuccessor?.(lease) === true);
-    const blocking = [...this.#held.select(() => true), ...this.#abandoned].filter((h) => blocksAll(h) || blocksKey(h));
-    const nowMs = clock.monotonicMs();
-    return nowMs - blocking.reduce((earliest, { sinceMs }) => Math.min(earliest, sinceMs), nowMs);
+    return this.#stall().stalledMs;
   }
 
   /** `assigned` lists every partition of the subscription's channels, as `channel/partition`. */
   status(assigned: readonly string[]): SubscriptionStatus {
-    const common = { inFlight: this.inFlight, stalledMs: this.stalledMs, assigned, sharing: 'leases' } as const;
-    const reason = this.#settlements.failure ?? this.#renewer.failure ?? this.#claimer.failure;
+    const { stalledMs, failure, notice = this.#isolation.notice } = this.#stall();
+    const common = {
+      inFlight: this.inFlight,
+      stalledMs,
+      assigned,
+      sharing: 'leases',
+      ...(notice !== undefined && { notice }),
+    } as const;
+    const reason = this.#settlements.failure ?? this.#renewer.failure ?? this.#claimer.failure ?? failure;
     if (this.#isClosing) return { state: 'closed', ...common };
     if (reason !== undefined) return { state: 'failed', reason, ...common };
     return { state: this.#isPaused ? 'paused' : 'running', ...common };
@@ -201,7 +194,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     this.#renewer.stop();
     this.#claimer.stop();
     this.#staleCheck?.cancel();
-    this.#yielding?.cancel();
+    this.#isolation.stop();
   }
 
   #freeSlots(): number {
@@ -213,34 +206,44 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     return (this.#options.bytesMax ?? 67_108_864) - this.#held.bytes;
   }
 
+  #stall(): Stall {
+    const { clock, source, subscription } = this.#options;
+    const { ready, suspect, queued } = this.#held.counts;
+    const hasWaiting = !this.#isPaused && (ready + suspect > 0 || (source.hasAvailable?.() ?? true));
+    const isIsolating = this.#isolation.isActive || this.#isolation.isYielding;
+    const isOutOfBytes = this.#bytesFree() <= 0;
+    const limits = {
+      running: hasWaiting && (isIsolating || isOutOfBytes || this.inFlight >= subscription.concurrency),
+      held: hasWaiting && this.#held.size >= this.#heldMax,
+      // Each permit frees a position until the next claim, so a full list is seldom exactly at its limit.
+      queued: hasWaiting && (isOutOfBytes || queued >= this.#waitingMax / 2),
+    };
+    return findStall([...this.#held.select(() => true), ...this.#abandoned], limits, source, clock.monotonicMs());
+  }
+
   /** Handles a message that waits for no other message and no event. */
   #admit(held: HeldLease<L>): void {
     const isStopped = this.#isClosing || (this.#isPaused && !isRetriedHere(held));
-    if (isStopped || this.#suspect !== undefined) return this.#release(held);
+    if (isStopped || this.#isolation.isActive) return this.#release(held);
     if (!countsCrashes(this.#options.subscription) || crashesOf(held.delivery) < SUSPECT_CRASHES)
       return this.#held.move(held, 'ready');
-    this.#suspect = held;
+    const delayMs = this.#isolation.postponementMs(this.inFlight);
+    if (delayMs > 0) {
+      this.#end(held, { kind: 'release', lease: held.lease, delayMs });
+      return this.#release(held.nextInRun);
+    }
     this.#expectsSuspect = true;
     this.#held.move(held, 'suspect');
+    this.#isolation.isolate(held);
     this.#giveBack((other) => other !== held);
-    held.timer = this.#options.clock.after(SUSPECT_WAIT_MS, () => this.#yieldSuspect(held));
-  }
-
-  /** Long jobs are running here, so an idle member can run the suspect sooner. */
-  #yieldSuspect(held: HeldLease<L>): void {
-    this.#release(held);
-    this.#yielding = this.#options.clock.after(SUSPECT_WAIT_MS, () => {
-      this.#yielding = undefined;
-      this.#pump();
-    });
-    this.#pump();
   }
 
   #pump(): void {
     if (this.#isPumping) return;
     this.#isPumping = true;
-    const suspect = this.#suspect;
-    if (suspect?.state === 'suspect' && this.inFlight + this.#settlements.size === 0) this.#start(suspect);
+    // A crash would also be charged to the messages whose settlements the store does not have yet.
+    const suspect = this.#isolation.startable(this.inFlight);
+    if (suspect !== undefined && this.#settlements.size === 0 && this.#freeSlots() > 0) this.#start(suspect);
     while (!this.#isPaused && this.#freeSlots() > 0) {
       const next = this.#held.nextReady();
       if (next === undefined) break;
@@ -270,8 +273,8 @@ export class LeaseDispatcher<L extends Lease = Lease> {
 
   /** The number of messages to claim now. */
   #demand(): number {
-    if (this.#isPaused || this.#isClosing || this.#suspect !== undefined) return 0;
-    if (this.#yielding !== undefined && this.inFlight > 0) return 0;
+    if (this.#isPaused || this.#isClosing || this.#isolation.isActive) return 0;
+    if (this.#isolation.isYielding && this.inFlight > 0) return 0;
     if (this.#settlements.failure !== undefined || this.#settlements.size > this.#heldMax) return 0;
     const { ready, behind, queued } = this.#held.counts;
     const prefetch = this.#window.size;
@@ -294,6 +297,10 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     const nowMs = this.#options.clock.monotonicMs();
     if (held.validUntilMs <= nowMs || this.#options.source.holds?.(held.lease) === false) return this.#release(held);
     held.sinceMs = nowMs;
+    if (held.orderKey !== undefined) {
+      if (this.#runningKeys.get(held.orderKey) !== undefined) return this.#block(held);
+      this.#runningKeys.set(held.orderKey, held);
+    }
     this.#held.move(held, 'running');
     this.#options.deliver(held.delivery).then(
       () => this.#finished(held, true, undefined),
@@ -301,10 +308,21 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     );
   }
 
+  /** The lease is kept, so that no other member runs the key beside the earlier delivery either. */
+  #block(held: HeldLease<L>): void {
+    this.#isolation.stopped(held);
+    this.#held.move(held, 'blocked');
+  }
+
   #finished(held: HeldLease<L>, isAccepted: boolean, reason: unknown): void {
+    if (held.orderKey !== undefined) this.#runningKeys.delete(held.orderKey);
     if (held.state === 'ended') this.#abandoned.delete(held);
     else if (isAccepted) this.#accepted(held);
     else this.#rejected(held, reason instanceof RedeliverAfter ? reason : undefined);
+    if (this.#held.counts.blocked > 0) {
+      const unblocked = this.#held.select(({ state, orderKey }) => state === 'blocked' && orderKey === held.orderKey);
+      for (const next of unblocked) if (next.state === 'blocked') this.#admit(next);
+    }
     this.#idle.changed();
     this.#pump();
   }
@@ -317,7 +335,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
 
   #rejected(held: HeldLease<L>, requested: RedeliverAfter | undefined): void {
     const { clock, source } = this.#options;
-    if (this.#suspect === held) this.#suspect = undefined;
+    this.#isolation.stopped(held);
     if (requested?.until !== undefined) return this.#queue(held, requested, requested.until);
     // A handler failure counts as an attempt even during `close`. An interruption does not.
     if (requested === undefined && this.#isClosing) return this.#release(held);
@@ -325,7 +343,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     const delayMs = requested?.delayMs ?? backoffDelayMs(REDELIVERY_BACKOFF, attempt);
     held.delivery = { ...redeliveryOf(held.delivery, requested), attempt: attempt + 1, ...crashFields(0) };
     const staysHere = held.delivery.localState !== undefined || source.storesRetries === false;
-    if (!staysHere || this.#isClosing || this.#suspect !== undefined) return this.#release(held, delayMs);
+    if (!staysHere || this.#isClosing || this.#isolation.isActive) return this.#release(held, delayMs);
     this.#held.move(held, 'delayed');
     held.dueMs = clock.monotonicMs() + delayMs;
     held.timer = clock.after(delayMs, () => this.#redeliver(held));
@@ -335,11 +353,12 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   /** Keeps a message until an event, such as a rate-limit permit. */
   #queue(held: HeldLease<L>, requested: RedeliverAfter, until: (again: () => void) => Timer): void {
     const isNew = held.delivery === held.lease.delivery;
-    const isStopped = this.#isPaused || this.#isClosing || this.#suspect !== undefined;
+    const isStopped = this.#isPaused || this.#isClosing || this.#isolation.isActive;
     this.#window.reset();
     if (isStopped || (isNew && this.#held.counts.queued >= this.#waitingMax)) return this.#release(held);
     held.delivery = redeliveryOf(held.delivery, requested);
     this.#held.move(held, 'queued');
+    held.isSelective = requested.isSelective;
     held.timer = until(() => this.#redeliver(held));
     this.#release(held.nextInRun);
   }
@@ -406,8 +425,8 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     if (held.state === 'ended') return;
     const isRetrying = settlement?.kind !== 'accept' && held.delivery.localState !== undefined && isRetriedHere(held);
     const isLost = isRetrying || (held.state === 'running' && this.#abandoned.has(held));
+    this.#isolation.stopped(held);
     this.#held.move(held, 'ended');
-    if (this.#suspect === held) this.#suspect = undefined;
     if (settlement !== undefined) this.#settlements.add(settlement);
     if (!isLost) return;
     const { channel, partition, offset } = held.delivery;

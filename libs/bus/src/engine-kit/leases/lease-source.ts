@@ -34,8 +34,11 @@ export interface ClaimRequest {
 export type Settlement<L extends Lease = Lease> =
   /** The message is finished. */
   | { readonly kind: 'accept'; readonly lease: L }
-  /** It did not start, or was interrupted. It is available immediately, with unchanged attempt, failures and crashes. */
-  | { readonly kind: 'release'; readonly lease: L }
+  /**
+   * It did not start, or was interrupted. Its attempt, failures and crashes are unchanged. It is available immediately,
+   * or after `delayMs` so that the messages after it can be claimed.
+   */
+  | { readonly kind: 'release'; readonly lease: L; readonly delayMs?: number }
   /** It could not be renewed in time, and counts as expired. An engine whose leases expire on their own may skip it. */
   | { readonly kind: 'expire'; readonly lease: L }
   | RetrySettlement<L>;

@@ -142,7 +142,9 @@ export class ShareLeases implements LeaseMember<ShareJob> {
       const { lease: job, kind } = settlement;
       // A repeated call has nothing left to do, and Kafka counts an expired lock itself.
       if (!this.#dispatched.delete(job) || kind === 'expire') continue;
-      if (kind === 'accept' || (kind === 'release' && canRelease(job))) this.#acknowledge(job.record, kind);
+      if (settlement.kind === 'release' && settlement.delayMs !== undefined) {
+        copies.push(this.#parked.replace(job, { ...job.state, dueMs: nowMs + settlement.delayMs }));
+      } else if (kind === 'accept' || (kind === 'release' && canRelease(job))) this.#acknowledge(job.record, kind);
       else if (settlement.kind === 'retry') {
         const { attempt, failures, delayMs } = settlement;
         copies.push(this.#parked.replace(job, { ...job.state, attempt, failures, deaths: 0, dueMs: nowMs + delayMs }));
