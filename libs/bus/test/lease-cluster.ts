@@ -15,6 +15,7 @@ interface MemberOptions extends Partial<SubscriptionOptions> {
   readonly dispatcher?: Partial<LeaseDispatcherOptions<ModelLease>>;
   readonly storesRetries?: boolean;
   readonly renewsLate?: boolean;
+  readonly delaysReleases?: boolean;
 }
 
 /** Lease dispatchers on one model store, in virtual time. */
@@ -30,7 +31,13 @@ export class Cluster {
   /** A member's calls fail while their name is in `down`. After `crash`, it does nothing more. */
   member(
     deliver: Deliver,
-    { dispatcher: more, storesRetries = true, renewsLate = false, ...options }: MemberOptions = {},
+    {
+      dispatcher: more,
+      storesRetries = true,
+      renewsLate = false,
+      delaysReleases = true,
+      ...options
+    }: MemberOptions = {},
   ) {
     const [down, lost, started] = [new Set<string>(), [] as number[], [] as Delivery[]];
     let isCrashed = false;
@@ -58,7 +65,7 @@ export class Cluster {
         return deliver(delivery);
       },
       clock,
-      source: { ...this.store.source(link), storesRetries, renewsLate },
+      source: { ...this.store.source(link), storesRetries, renewsLate, delaysReleases },
       pollMs: 100,
       ...more,
     });

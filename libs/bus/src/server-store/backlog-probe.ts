@@ -4,7 +4,7 @@ import type { StoredQueue } from '../core/job-store.js';
 const VALID_MS = 1_000;
 
 /**
- * Finds out whether jobs wait for a worker whose slots are all busy. Such a worker does not claim, and it counts as
+ * Finds out whether jobs wait for a worker that is at one of its limits. Such a worker does not claim, and it counts as
  * stalled only if it holds others up. The probe has no timer: it sends a request when the worker's status is read.
  */
 export class BacklogProbe {

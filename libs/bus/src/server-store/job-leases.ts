@@ -83,7 +83,10 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   }
 
   hasAvailable(): boolean {
-    return this.deps.worker.hasAvailable?.(this.deps.demand.kinds) ?? this.deps.backlog.exists;
+    const { worker, demand, backlog } = this.deps;
+    if (worker.hasAvailable !== undefined) return worker.hasAvailable(demand.kinds);
+    backlog.refresh();
+    return backlog.exists;
   }
 
   hasSuccessor(lease: LeasedJob): boolean {

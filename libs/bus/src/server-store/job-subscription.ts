@@ -53,8 +53,6 @@ export function subscribeToJobs(
 class JobSubscription implements Subscription {
   readonly leases: JobLeases;
   readonly #dispatcher: LeaseDispatcher<LeasedJob>;
-  readonly #backlog: BacklogProbe;
-  readonly #concurrency: number;
   #closed: Promise<void> | undefined;
   #end: () => void = () => {};
   readonly ended = new Promise<void>((resolve) => (this.#end = resolve));
@@ -70,8 +68,7 @@ class JobSubscription implements Subscription {
     const demand = { kinds, ignoresKeys: subscription.order === 'none' };
     const isLocal = worker.isLocal === true;
     let lastError: string | undefined;
-    const backlog = (this.#backlog = new BacklogProbe(clock, stored));
-    this.#concurrency = subscription.concurrency;
+    const backlog = new BacklogProbe(clock, stored);
     this.leases = new JobLeases({ clock, stored, worker, demand, backlog, wake: () => this.#dispatcher.wake() });
     for (let partition = 0; partition < partitions; partition++) this.leases.partitions.add(partition);
     this.#dispatcher = new LeaseDispatcher({
@@ -90,8 +87,6 @@ class JobSubscription implements Subscription {
   }
 
   status(): SubscriptionStatus {
-    const isFull = this.#closed === undefined && this.#dispatcher.inFlight >= this.#concurrency;
-    if (isFull && this.worker.hasAvailable === undefined) this.#backlog.refresh();
     return this.#dispatcher.status([...this.leases.partitions].map((each) => `${this.deps.channel}/${each}`));
   }
 

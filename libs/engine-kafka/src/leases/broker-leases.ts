@@ -32,6 +32,7 @@ const NONE: readonly BrokerLease[] = [];
 /** Leases jobs through the extension of Trunkline's broker, which keeps their order, delays and state. */
 export class BrokerLeases implements LeaseMember<BrokerLease> {
   readonly leaseMs: number;
+  readonly delaysReleases = true;
   readonly #consumer: LeaseConsumer;
   readonly #preferred: readonly string[];
   readonly #normal: readonly string[];

@@ -6,6 +6,7 @@ import type { LeasedPartition } from './leased-partition.js';
 export class RedisLeaseSource implements LeaseSource<RedisLease> {
   /** Redis keeps an expired claim until another member recovers it. */
   readonly renewsLate = true;
+  readonly delaysReleases = true;
   readonly #byChannel = new Map<string, LeasedPartition[]>();
   /** In the order of their next turn. */
   readonly #normal = new Set<LeasedPartition>();

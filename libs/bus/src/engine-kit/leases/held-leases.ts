@@ -9,7 +9,7 @@ import type { Lease } from './lease-source.js';
  * - `blocked`: a delivery with its key is still running here, under a lease that was lost.
  * - `suspect`: it waits to run alone.
  * - `queued`: it was rejected, and waits for an event such as a rate-limit permit.
- * - `delayed`: it was rejected, and waits for a retry in this process.
+ * - `delayed`: it waits in this process for a retry, or is a postponed suspect.
  */
 export type HeldState = 'behind' | 'ready' | 'blocked' | 'suspect' | 'running' | 'queued' | 'delayed' | 'ended';
 

@@ -209,14 +209,15 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   #stall(): Stall {
     const { clock, source, subscription } = this.#options;
     const { ready, suspect, queued } = this.#held.counts;
-    const hasWaiting = !this.#isPaused && (ready + suspect > 0 || (source.hasAvailable?.() ?? true));
     const isIsolating = this.#isolation.isActive || this.#isolation.isYielding;
     const isOutOfBytes = this.#bytesFree() <= 0;
+    const holdsUpOthers = (isReached: boolean): boolean =>
+      isReached && !this.#isPaused && !this.#isClosing && (ready + suspect > 0 || (source.hasAvailable?.() ?? true));
     const limits = {
-      running: hasWaiting && (isIsolating || isOutOfBytes || this.inFlight >= subscription.concurrency),
-      held: hasWaiting && this.#held.size >= this.#heldMax,
+      running: holdsUpOthers(isIsolating || isOutOfBytes || this.inFlight >= subscription.concurrency),
+      held: holdsUpOthers(this.#held.size >= this.#heldMax),
       // Each permit frees a position until the next claim, so a full list is seldom exactly at its limit.
-      queued: hasWaiting && (isOutOfBytes || queued >= this.#waitingMax / 2),
+      queued: holdsUpOthers(isOutOfBytes || queued >= this.#waitingMax / 2),
     };
     return findStall([...this.#held.select(() => true), ...this.#abandoned], limits, source, clock.monotonicMs());
   }
@@ -227,15 +228,18 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     if (isStopped || this.#isolation.isActive) return this.#release(held);
     if (!countsCrashes(this.#options.subscription) || crashesOf(held.delivery) < SUSPECT_CRASHES)
       return this.#held.move(held, 'ready');
-    const delayMs = this.#isolation.postponementMs(this.inFlight);
-    if (delayMs > 0) {
-      this.#end(held, { kind: 'release', lease: held.lease, delayMs });
-      return this.#release(held.nextInRun);
-    }
+    const delayMs = this.#isolation.postponementMs(held, this.inFlight);
+    if (delayMs > 0) return this.#postpone(held, delayMs);
     this.#expectsSuspect = true;
     this.#held.move(held, 'suspect');
     this.#isolation.isolate(held);
     this.#giveBack((other) => other !== held);
+  }
+
+  #postpone(held: HeldLease<L>, delayMs: number): void {
+    if (this.#options.source.delaysReleases !== true) return this.#retryHere(held, delayMs);
+    this.#end(held, { kind: 'release', lease: held.lease, delayMs });
+    this.#release(held.nextInRun);
   }
 
   #pump(): void {
@@ -334,7 +338,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   }
 
   #rejected(held: HeldLease<L>, requested: RedeliverAfter | undefined): void {
-    const { clock, source } = this.#options;
+    const { source } = this.#options;
     this.#isolation.stopped(held);
     if (requested?.until !== undefined) return this.#queue(held, requested, requested.until);
     // A handler failure counts as an attempt even during `close`. An interruption does not.
@@ -344,6 +348,11 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     held.delivery = { ...redeliveryOf(held.delivery, requested), attempt: attempt + 1, ...crashFields(0) };
     const staysHere = held.delivery.localState !== undefined || source.storesRetries === false;
     if (!staysHere || this.#isClosing || this.#isolation.isActive) return this.#release(held, delayMs);
+    this.#retryHere(held, delayMs);
+  }
+
+  #retryHere(held: HeldLease<L>, delayMs: number): void {
+    const { clock } = this.#options;
     this.#held.move(held, 'delayed');
     held.dueMs = clock.monotonicMs() + delayMs;
     held.timer = clock.after(delayMs, () => this.#redeliver(held));

@@ -36,7 +36,7 @@ export type Settlement<L extends Lease = Lease> =
   | { readonly kind: 'accept'; readonly lease: L }
   /**
    * It did not start, or was interrupted. Its attempt, failures and crashes are unchanged. It is available immediately,
-   * or after `delayMs` so that the messages after it can be claimed.
+   * or after `delayMs` so that the messages after it can be claimed: see `delaysReleases`.
    */
   | { readonly kind: 'release'; readonly lease: L; readonly delayMs?: number }
   /** It could not be renewed in time, and counts as expired. An engine whose leases expire on their own may skip it. */
@@ -68,6 +68,11 @@ export interface LeaseSource<L extends Lease = Lease> {
    */
   readonly storesRetries?: boolean;
   /**
+   * True if the store applies the `delayMs` of a release. Otherwise the dispatcher keeps the leases of the suspects that
+   * it postpones, and cannot postpone one that another crash would dead-letter. Default: false.
+   */
+  readonly delaysReleases?: boolean;
+  /**
    * True if an expired lease can still be renewed until another member has taken the message. After a stall of this
    * process, the dispatcher then tries that before it gives a running message up. Default: false.
    */
@@ -97,7 +102,10 @@ export interface LeaseSource<L extends Lease = Lease> {
    * because after a blocked event loop the source's own timers may not have run yet. Default: true.
    */
   holds?(lease: L): boolean;
-  /** For stall reports: whether a claim would return a message, as far as the engine knows. Default: true. */
+  /**
+   * For stall reports: whether a claim would return a message, as far as the engine knows. It is called only while the
+   * member is at one of its limits. Default: true.
+   */
   hasAvailable?(): boolean;
   /** For stall reports: whether a message with its key waits for this one, as far as the engine knows. Default: false. */
   hasSuccessor?(lease: L): boolean;

@@ -41,6 +41,7 @@ const HELD_MAX = 20_000;
  * that is replaced: a copy with its state is appended to the topic, and then the original is accepted.
  */
 export class ShareLeases implements LeaseMember<ShareJob> {
+  readonly delaysReleases = true;
   readonly #consumer: ShareConsumer;
   readonly #parked: ParkedJobs;
   /** By partition, the highest offset at which this member has seen a job that is not a copy. */
