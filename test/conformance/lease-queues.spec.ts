@@ -1,5 +1,7 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Delivery, RedeliverAfter, type SubscriptionOptions } from '@trunkline/bus/engine';
+import { resetLeases } from '@trunkline/client';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import type { KafkaEngine } from '@trunkline/engine-kafka';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
@@ -68,6 +70,16 @@ describe('queues on the broker', () => {
   afterAll(async () => {
     await operator.close();
     await broker.close();
+  });
+
+  it('run other jobs between two suspects, which keep their crash counts', async () => {
+    await createQueue(['a1', 'b1', 'c1']);
+    const pending = [0, 1].map((offset) => ({ offset, lostCount: 2 }));
+    await resetLeases(operator.native().cluster, queue, queue, [{ partition: 0, startOffset: 0, pending }]);
+    // Suspects are postponed once they have taken a second.
+    await work('leases', () => sleep(seen.length === 1 ? 1_100 : 0), { countsCrashes: true });
+    await drained();
+    expect(seen.map(({ crashes = 0 }) => crashes)).toEqual([2, 0, 2]);
   });
 
   it('keep their partitions until they are migrated, which running workers prevent', async () => {

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { type Deliver, type Delivery, RedeliverAfter, type SubscriptionOptions } from '@trunkline/bus';
 import type { RedisOptions } from '@trunkline/engine-redis';
@@ -41,6 +42,18 @@ describeUnless(whyLeftOut('redis-server'), 'leased jobs on Redis', () => {
     const count = (command: string, key: string): number => Number(server.cli(command, key));
     return { server, engine, join, publish, lagIs, count };
   }
+
+  it('run between two suspects, which keep their crash counts', async () => {
+    const queue = await openQueue();
+    await (await queue.join(never)).close(0);
+    await queue.publish(['a:0', 'b:0', 'c:0']);
+    queue.server.cli('hset', keyOf('retries'), '1', '[1,2,0]', '2', '[1,2,0]');
+    const counts: number[] = [];
+    // Suspects are postponed once they have taken a second.
+    await queue.join(({ crashes = 0 }) => sleep(counts.push(crashes) === 1 ? 1_100 : 0), { countsCrashes: true });
+    await queue.lagIs(0);
+    expect(counts).toEqual([2, 0, 2]);
+  });
 
   it('run once and in key order under failures and closing members, with the documented ACL', async () => {
     const acl = '--user worker on >secret ~tl:* &tl:* +@all -@dangerous +info'.split(' ');
