@@ -3,7 +3,7 @@
 import jestSequencer from '@jest/test-sequencer';
 
 const LONG = [
-  /engines\/(kafka-apache|cluster|redis-cluster|kafka-trunkline)\.spec/,
+  /engines\/(kafka-apache|cluster|redis-cluster|kafka-trunkline|job-store)\.spec/,
   /groups-(restart|mixed)\.spec/,
   /conformance\/(embedded|memory|cluster-groups|retries-over-restarts|nest-health)\.spec/,
   /simulation\/corpus\.spec/,
