@@ -5,25 +5,50 @@ import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 const folder = new URL('../../libs/engine-redis/src/jobs/', import.meta.url);
 const target = new URL('lua.generated.ts', folder);
 
-/** Drops comments and indentation. */
-function compact(lua) {
-  const lines = lua.split('\n').map((line) => line.replace(/(^|\s)--(\s.*)?$/, '').trim());
-  return lines.filter((line) => line !== '').join('\n');
-}
-
-function constant(name, subfolder) {
+/** The files of a folder by name, without their comments. */
+function readFiles(subfolder) {
   const files = readdirSync(new URL(subfolder, folder)).filter((file) => file.endsWith('.lua'));
-  const entries = files.toSorted().map((file) => {
-    const lua = compact(readFileSync(new URL(subfolder + file, folder), 'utf8'));
-    return `  '${file.slice(0, -'.lua'.length)}': ${JSON.stringify(lua)},\n`;
-  });
-  return `\nexport const ${name} = {\n${entries.join('')}};\n`;
+  return files.toSorted().map((file) => ({
+    name: file.slice(0, -'.lua'.length),
+    lua: readFileSync(new URL(subfolder + file, folder), 'utf8').replaceAll(/(^| )--( .*)?$/gm, ''),
+  }));
 }
 
+/**
+ * A script is a concatenation of files, and Lua allows it 200 local variables. So each library becomes a block, and only
+ * the top-level names that other files mention are declared outside of it.
+ */
+function scoped(library, files) {
+  const others = files.filter((file) => file !== library);
+  const mentioned = new Set(others.flatMap(({ lua }) => lua.match(/\w+/g)));
+  const shared = [];
+  const body = library.lua.replaceAll(
+    /^local (function )?(\w+(?:, \w+)*)( =)?/gm,
+    (all, keyword = '', list, equals = '') => {
+      const names = list.split(', ');
+      if (!names.some((name) => mentioned.has(name))) return all;
+      shared.push(...names);
+      return keyword + equals === '' ? '' : keyword + list + equals;
+    },
+  );
+  return { ...library, lua: `local ${shared.join(', ')}\ndo\n${body}\nend` };
+}
+
+function constant(constantName, files) {
+  const entries = files.map(
+    ({ name, lua }) => `  '${name}': ${JSON.stringify(lua.replaceAll(/\s*\n\s*/g, '\n').trim())},\n`,
+  );
+  return `\nexport const ${constantName} = {\n${entries.join('')}};\n`;
+}
+
+const [libraries, bodies] = [readFiles('lua/lib/'), readFiles('lua/scripts/')];
 const source =
   '// Generated from the folder lua by `node test/scripts/embed-lua.mjs`. Do not edit.\n' +
-  constant('LIBRARIES', 'lua/lib/') +
-  constant('BODIES', 'lua/scripts/');
+  constant(
+    'LIBRARIES',
+    libraries.map((library) => scoped(library, [...libraries, ...bodies])),
+  ) +
+  constant('BODIES', bodies);
 
 if (!process.argv.includes('--check')) writeFileSync(target, source);
 else if (!existsSync(target) || readFileSync(target, 'utf8') !== source) {

@@ -25,8 +25,16 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   const below = (bound: number) => random.below(Math.max(1, bound));
   const chance = (share: number) => random.chance(100 * share);
   const oneOf = <T>(values: readonly T[]): T => values[below(values.length)]!;
-  const anyId = () => (chance(0.5) ? oneOf(IDS) : `id-${below(30)}`);
-  const shares = { id: oneOf([0.3, 0.9]), key: oneOf([0, 0.5, 0.9]), kind: oneOf([0, 0.5]), priority: oneOf([0, 0.7]) };
+  const anyId = () => oneOf([oneOf(IDS), `id-${below(30)}`, `new-${values.length - below(100)}`]);
+  const usualShares = {
+    due: 0.25,
+    id: oneOf([0.3, 0.9]),
+    key: oneOf([0, 0.5, 0.9]),
+    kind: oneOf([0, 0.5]),
+    priority: oneOf([0, 0.7]),
+  };
+
+  const uniformShare = oneOf([0.1, 0.9]);
 
   let timeMs = 1_800_000_000_000;
   const now = () => ({ wallMs: timeMs, monotonicMs: timeMs });
@@ -37,7 +45,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   const queue = (await engine.capabilities.jobs!.open({ channel, isWork: true }))!;
   const revoked = { store: [] as number[], model: [] as number[] };
   const machine = new JobMachine({ listener: { revoked: (_, token) => revoked.model.push(token) } });
-  const retention = { keepFinishedMs: oneOf([5_000, 1e9]), keepFinishedCount: oneOf([0, 3, 1_000]) };
+  const retention = { keepFinishedMs: oneOf([5_000, 1e9]), keepFinishedCount: oneOf([0, 3, 20, 1_000]) };
   machine.setRetention(retention);
   const worker = await queue.join({ retention, onRevoked: (_, token) => revoked.store.push(token) });
 
@@ -52,24 +60,35 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     jobs: page.jobs.map((job) => ({ ...info(job), result: undefined })),
   });
 
-  const message = () => {
+  /** Uniform messages are stored together, as spans. */
+  const message = (uniform?: Record<string, number>) => {
+    const shares = { ...usualShares, ...uniform };
     const headers = new Map<string, Uint8Array>();
     const set = (name: string, share: number, value: unknown) =>
       chance(share) && headers.set(name, utf8(String(value)));
-    set(JOB_HEADER.id, shares.id, chance(0.03) ? oneOf(['', 'y'.repeat(1_025)]) : anyId());
+    set(
+      JOB_HEADER.id,
+      shares.id,
+      chance(0.03) ? oneOf(['', 'y'.repeat(1_025)]) : uniform && chance(0.8) ? `new-${values.length}` : anyId(),
+    );
     set(JOB_HEADER.ifExists, 0.3, oneOf(['replace', 'replace', 'other']));
     set(JOB_HEADER.redrives, 0.05, '');
-    set(JOB_HEADER.dueAt, 0.25, chance(0.1) ? oneOf(['1e3', '-5', '9'.repeat(16)]) : timeMs + 1_000 * (below(9) - 2));
+    set(
+      JOB_HEADER.dueAt,
+      shares.due,
+      chance(0.1) ? oneOf(['1e3', '-5', '9'.repeat(16)]) : timeMs + 1_000 * (below(9) - 2),
+    );
     set(JOB_HEADER.priority, shares.priority, oneOf([1, 1, 2, 5, 16, 17, 0, '0x2']));
     set(JOB_HEADER.kind, shares.kind, oneOf([...KINDS, 'k'.repeat(257)]));
     const value = utf8(`${values.length} ${'v'.repeat(below(20))}`);
     values.push(fromUtf8(value));
     return { channel, value, headers, ...(chance(shares.key) && { key: utf8(oneOf(KEYS)) }) };
   };
+  const result = () => utf8(chance(0.1) ? 'r'.repeat(257) : oneOf(['', `résultat ${below(100)}`]));
+  const completion = () => ({ kind: 'complete', result: chance(0.7) ? result() : undefined }) as const;
   const settlement = () =>
     oneOf([
-      { kind: 'complete' },
-      { kind: 'complete', result: utf8(oneOf(['', 'résultat'])) },
+      completion(),
       { kind: 'fail', error: error() },
       { kind: 'retry', delayMs: 1_000 * below(4), attempt: 1 + below(5) },
       { kind: 'retry', delayMs: below(2_000), attempt: 2, failures: { count: 1, firstMs: timeMs }, error: error() },
@@ -80,7 +99,8 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   /** Each returns the store's result and the model's. */
   const operations: Record<string, () => Promise<readonly [unknown, unknown]>> = {
     async publish() {
-      const messages = Array.from({ length: 1 + below(chance(0.1) ? 60 : 4) }, message);
+      const uniform = chance(uniformShare) ? { id: below(2), key: 0, kind: 0, priority: 0.02, due: 0 } : undefined;
+      const messages = Array.from({ length: 1 + below(chance(0.1) ? 80 : uniform ? 12 : 4) }, () => message(uniform));
       await engine.publish(messages);
       for (const { key = null, value, headers } of messages) {
         const bytes = value.length + (key?.length ?? 0);
@@ -90,7 +110,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     },
     async claim() {
       const demand = {
-        count: below(chance(0.1) ? 60 : 6),
+        count: below(chance(0.2) ? 100 : 8),
         bytes: oneOf([30, 1e6, 1e6]),
         runMax: oneOf([1, 3, 100]),
         kinds: chance(0.3) ? undefined : KINDS.filter(() => chance(0.7)),
@@ -106,7 +126,8 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     },
     async settle() {
       const leases = chance(0.3) ? tokens.splice(0).map((token) => ({ partition: 0, token })) : [lease(), lease()];
-      const settlements = leases.map((each) => ({ ...each, ...settlement() }));
+      const completing = oneOf([0, 0.9]);
+      const settlements = leases.map((each) => ({ ...each, ...(chance(completing) ? completion() : settlement()) }));
       await worker.settle(settlements);
       for (const each of settlements) machine.settle(each, now());
       return [undefined, undefined];

@@ -13,9 +13,9 @@ export function demandArguments({ count, bytes, runMax, ignoresKeys, kinds = [''
 
 /** The arguments of settle.lua. */
 export function settlementArguments(settlements: readonly JobSettlement[]): Packable[] {
-  const args: Packable[] = [settlements.length];
-  for (const { token } of settlements) args.push(integerOf(token));
+  const args: Packable[] = [];
   for (const settlement of settlements) {
+    args.push(integerOf(settlement.token));
     switch (settlement.kind) {
       case 'complete':
         if (settlement.result === undefined) args.push(1);

@@ -5,7 +5,8 @@ import { BODIES, LIBRARIES } from './lua.generated.js';
 
 // Each script is a file in lua/scripts, which documents its arguments and result, after the files of lua/lib that it needs.
 
-const CONSTANTS = Object.entries({
+/** The Lua files use these names, which are replaced by their values. */
+const CONSTANTS: Readonly<Record<string, string | number>> = {
   ID_HEADER: JOB_HEADER.id,
   IF_EXISTS_HEADER: JOB_HEADER.ifExists,
   DUE_AT_HEADER: JOB_HEADER.dueAt,
@@ -19,22 +20,41 @@ const CONSTANTS = Object.entries({
   MAX_FAILED_ATTEMPTS: JOB_LIMITS.failedAttemptsMax,
   KEEP_FINISHED_MS: DEFAULT_JOB_RETENTION.keepFinishedMs,
   KEEP_FINISHED_COUNT: DEFAULT_JOB_RETENTION.keepFinishedCount,
-}).map(([name, value]) => `local ${name} = ${JSON.stringify(value)}`);
+};
 
-const { storage, state, records, events, ordering, transitions, indexing, leases, advancing } = LIBRARIES;
-const CORE = [...CONSTANTS, storage, state, records, events, ordering, transitions, indexing, leases, advancing];
+/** In the order in which they depend on each other. */
+const CORE_FILES = [
+  'storage',
+  'state',
+  'records',
+  'spans',
+  'events',
+  'lease-pages',
+  'ordering',
+  'transitions',
+  'indexing',
+  'leases',
+  'advancing',
+] as const;
+const CORE = withConstants(CORE_FILES.map((name) => LIBRARIES[name]));
+
+function withConstants(files: readonly string[]): string {
+  return files
+    .join('\n')
+    .replaceAll(/\b[A-Z_]{6,}\b/g, (name) => (name in CONSTANTS ? JSON.stringify(CONSTANTS[name]) : name));
+}
 
 function request(...parts: readonly string[]): Script {
-  return workerScript([...CORE, LIBRARIES.request, ...parts].join('\n'));
+  return workerScript(`${CORE}\n${withConstants([LIBRARIES.request, ...parts])}`);
 }
 
 /** `APPEND` for a queue of the store. It takes the store's keys too, and the time as its second argument. */
 export const APPEND_JOBS = senderScript(
   [
-    ...CORE,
+    CORE,
     BODIES.append,
     appendBody(
-      '\nread_job(seq, now, fields, count)',
+      '\nnote_entry(seq, now, fields, count)',
       '\nif seq > before then notification = index_appended(before, delayed_count > 0) end',
     ),
   ].join('\n'),

@@ -15,11 +15,9 @@ local function first_time(prefix)
 end
 
 local function run_timers()
-  local members = due_members('t')
-  local due = jobs_of(members)
-  prefetch_keys(due, 'last')
-  for at, job in ipairs(due) do
-    member_changes[members[at]] = false
+  for _, member in ipairs(due_members('t')) do
+    local job = get_stored(last_number(member))
+    member_changes[member] = false
     if job.state == DELAYED then
       set_state(job, WAITING)
       enqueue(job)
@@ -43,18 +41,24 @@ local function is_connected(worker, known)
 end
 
 local function expire_leases()
-  local tokens, connected = due_members('e'), {}
-  for at = 1, #tokens do tokens[at] = last_number(tokens[at]) end
-  table.sort(tokens)
-  prefetch_leases(tokens)
-  for _, token in ipairs(tokens) do
-    local job, ends_at, grace_until, worker = get_lease(token)
-    if grace_until > now and is_connected(worker, connected) then
-      member_changes[expiry_member(ends_at, token)] = false
-      put_lease(token, job.seq, min(grace_until, now + GRACE_STEP_MS), grace_until, worker)
-    elseif end_lease(token) then
-      count_crash(job)
+  local pages, connected, count = due_members('e'), {}, 0
+  for at = 1, #pages do pages[at] = last_number(pages[at]) end
+  table.sort(pages)
+  for _, page in ipairs(pages) do
+    for token = page * PAGE, (page + 1) * PAGE - 1 do
+      local seq = leased_seq(token)
+      local terms = lease_terms[token]
+      if seq and terms[ENDS_AT] <= now then
+        count = count + 1
+        if terms[GRACE_UNTIL] > now and is_connected(terms[WORKER], connected) then
+          put_leases(token, 1, seq, { min(terms[GRACE_UNTIL], now + GRACE_STEP_MS), terms[GRACE_UNTIL], terms[WORKER] })
+        else
+          local job = end_lease(token)
+          if job then count_crash(job) end
+        end
+      end
     end
+    if count >= STEP_JOBS then return end
   end
 end
 
@@ -64,23 +68,26 @@ end
 
 -- Drops the finished jobs beyond the retention.
 local function forget_finished()
-  local excess = excess_finished()
-  if excess <= 0 and state.forget_at > now then return end
-  local dropped, page, after = 0, max(excess, 0) + 1, nil
+  if excess_finished() <= 0 and state.forget_at > now then return end
+  local dropped, members, at = 0, {}, 1
   state.forget_at = now
-  while state.forget_at <= now and dropped < STEP_JOBS do
-    page = min(page, STEP_JOBS)
-    local members = first_members('f', page, after)
-    if #members < page then state.forget_at = NEVER end
-    for _, job in ipairs(jobs_of(members)) do
-      if dropped >= excess and job.since + state.keep_ms > now then
-        state.forget_at = job.since + state.keep_ms
-        break
-      end
-      drop(job)
-      dropped = dropped + 1
+  while dropped < STEP_JOBS do
+    if at > #members then members, at = first_members('f', 2 * #members + 2, members[#members]), 1 end
+    local job, excess = members[at] and get_stored(last_number(members[at])), excess_finished()
+    local forget_at = job and job.since + state.keep_ms or NEVER
+    if forget_at > now and excess <= 0 then
+      state.forget_at = min(forget_at, NEVER)
+      break
     end
-    page, after = 2 * page, members[#members]
+    if forget_at > now and excess < size_of(job) then
+      local rest
+      job, rest = split(job, excess)
+      members[at] = finished_member(rest)
+    else
+      at = at + 1
+    end
+    dropped = dropped + size_of(job)
+    drop(job)
   end
   commit()
 end

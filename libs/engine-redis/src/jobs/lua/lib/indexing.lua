@@ -1,58 +1,90 @@
 -- Turns the entries of the log into jobs. It reads headers like `jobOptionsOf` in libs/jobs.
-local OPTION_OF = {
-  [ID_HEADER] = 'id', [IF_EXISTS_HEADER] = 'if_exists', [DUE_AT_HEADER] = 'due_at', [PRIORITY_HEADER] = 'priority',
-  [KIND_HEADER] = 'kind', [REDRIVES_HEADER] = 'redrives',
+local IS_OPTION = {
+  [ID_HEADER] = true, [IF_EXISTS_HEADER] = true, [DUE_AT_HEADER] = true, [PRIORITY_HEADER] = true, [KIND_HEADER] = true,
+  [REDRIVES_HEADER] = true,
 }
-local NO_OPTIONS = {}
 local DEFAULT_LANE = pack('>BH', PRIORITY_LEVELS, 0)
 
--- The jobs that were read and not added yet, and the seqs of those that replace others.
-local new_jobs, replacing = {}, {}
+-- The jobs and spans that were read and not added yet, the fields of their ids, and the seqs that replace other jobs.
+local new_jobs, new_id_fields, replacing = {}, {}, {}
+-- The last of them if it can become a longer span, and the seq that would continue it.
+local open_span, span_end
 
 local function decimal(value) return value and #value <= 15 and string.find(value, '^%d+$') and tonumber(value) or 0 end
 
-local function bounded(value, max_bytes) return value and #value <= max_bytes and value or '' end
+local function lane_of(priority, kind)
+  if not priority and not kind then return DEFAULT_LANE end
+  priority, kind = decimal(priority), kind and #kind <= MAX_KIND_BYTES and kind or ''
+  return pack('>BHc0', priority >= 1 and priority <= PRIORITY_LEVELS and priority or PRIORITY_LEVELS, #kind, kind)
+end
+
+local function extend_span(span, id, bytes)
+  span.extra = span.extra or { sizes = { span.bytes }, ids = id ~= '' and { span.id } or nil }
+  local sizes, ids = span.extra.sizes, span.extra.ids
+  sizes[#sizes + 1] = bytes
+  if ids then ids[#sizes] = id end
+end
 
 -- Reads the first `count` fields of an entry: value, key, then the headers.
 local function read_job(seq, time, fields, count)
-  local options = NO_OPTIONS
+  local id, if_exists, due_at, priority, kind, redrives = ''
   for at = 5, count - 1, 2 do
-    local option = OPTION_OF[fields[at]]
-    if option then
-      if options == NO_OPTIONS then options = {} end
-      options[option] = fields[at + 1]
+    local name = fields[at]
+    if IS_OPTION[name] then
+      local value = fields[at + 1]
+      if name == ID_HEADER then id = #value <= MAX_ID_BYTES and value or ''
+      elseif name == IF_EXISTS_HEADER then if_exists = value
+      elseif name == DUE_AT_HEADER then due_at = value
+      elseif name == PRIORITY_HEADER then priority = value
+      elseif name == KIND_HEADER then kind = value
+      else redrives = value end
     end
   end
-  local priority, lane, id, due_at = PRIORITY_LEVELS, DEFAULT_LANE, '', 0
-  if options ~= NO_OPTIONS then
-    local given, kind = decimal(options.priority), bounded(options.kind, MAX_KIND_BYTES)
-    if given >= 1 and given <= PRIORITY_LEVELS then priority = given end
-    lane, id, due_at = pack('>BHc0', priority, #kind, kind), bounded(options.id, MAX_ID_BYTES), decimal(options.due_at)
-    replacing[seq] = options.if_exists == 'replace' and not options.redrives or nil
+  if id ~= '' then new_id_fields[#new_id_fields + 1] = 'i' .. id end
+  if if_exists == 'replace' and not redrives then replacing[seq] = true end
+  local key, lane, span = fields[4] or '', lane_of(priority, kind), open_span
+  local bytes, is_plain = #fields[2] + #key, fields[3] ~= 'key' and not due_at
+  if is_plain and seq == span_end and seq % BLOCK > 0 and lane == span.lane and time == span.written_at
+    and (id == '') == (span.id == '') then
+    span_end = seq + 1
+    return extend_span(span, id, bytes)
   end
-  new_jobs[#new_jobs + 1] = {
-    seq = seq, state = due_at > now and DELAYED or WAITING, starts = 0, bytes = #fields[2] + #(fields[4] or ''),
-    written_at = time, order = 0, started_at = 0, since = due_at > now and due_at or max(time, due_at), turn = 0,
-    token = 0, previous = 0, next = 0, id = id, lane = lane, extra = due_at > 0 and { due_at = due_at },
-    key = fields[3] == 'key' and key_name(priority, fields[4] or '') or '',
-  }
+  due_at = decimal(due_at)
+  open_span, span_end = {
+    seq = seq, state = due_at > now and DELAYED or WAITING, starts = 0, bytes = bytes, written_at = time, order = 0,
+    started_at = 0, since = (due_at > now or due_at > time) and due_at or time, turn = 0, token = 0, previous = 0,
+    next = 0, id = id, lane = lane, key = fields[3] == 'key' and key_name(string.byte(lane), key) or '',
+    extra = due_at > 0 and { due_at = due_at },
+  }, is_plain and seq + 1
+  new_jobs[#new_jobs + 1] = open_span
+end
+
+-- Adds a span, of which the jobs with a taken id are split off.
+local function add_span(span)
+  local from, ids = 1, span.extra.ids
+  if not ids then return insert(span) end
+  for at = 1, #ids do
+    local id, seq = ids[at], span.seq + at - 1
+    if get_field('i' .. id) then
+      if from < at then insert(slice(span, from, at - 1)) end
+      add(slice(span, at, at), replacing[seq])
+      from = at + 1
+    else
+      index_id(id, seq)
+    end
+  end
+  if from <= #ids then insert(from == 1 and span or slice(span, from, #ids)) end
 end
 
 -- Adds the jobs that were read, which are all that the log has after the cursor and up to `seq`.
 local function add_new_jobs(seq)
-  local ids, lane = {}, nil
-  for at = 1, #new_jobs do
-    local job = new_jobs[at]
-    if job.id ~= '' then ids[#ids + 1] = job.id end
-    if job.lane ~= lane then
-      lane = job.lane
-      state.priorities = bit.bor(state.priorities, 2 ^ string.byte(lane))
-    end
+  local lane
+  prefetch_fields(new_id_fields)
+  for _, job in ipairs(new_jobs) do
+    if job.lane ~= lane then lane, state.priorities = job.lane, bit.bor(state.priorities, 2 ^ string.byte(job.lane)) end
+    if size_of(job) > 1 then add_span(job) else add(job, replacing[job.seq]) end
   end
-  prefetch_ids(ids)
-  prefetch_keys(new_jobs, 'last')
-  for at = 1, #new_jobs do add(new_jobs[at], replacing[new_jobs[at].seq]) end
-  state.cursor, new_jobs = seq, {}
+  state.cursor = seq
 end
 
 -- Calls `visit` with the entries from one seq to another, until the limits of a step are reached. Returns the last seq
@@ -76,7 +108,7 @@ end
 -- Indexes entries that were appended without the store, as many as one step allows.
 local function catch_up()
   if state.cursor >= last_seq then return end
-  new_jobs = {}
+  new_jobs, new_id_fields, span_end = {}, {}, nil
   add_new_jobs(read_entries(state.cursor + 1, last_seq, function(seq, id, fields)
     read_job(seq, time_of(id), fields, #fields)
   end))

@@ -1,47 +1,12 @@
--- A lease's record holds its job's seq, when it ends, until when it is kept for a worker that is still connected, and
--- the worker's pub/sub channel. The lease of a finished job is revoked.
-local LEASE_FORMAT = '>dddc0'
+-- The ends of leases. The lease of a finished job is revoked.
 
-local function lease_field(token) return pack('>c1d', 'l', token) end
-
-local function expiry_member(ends_at, token) return pack('>c1dd', 'e', ends_at, token) end
-
-local function put_lease(token, seq, ends_at, grace_until, worker)
-  field_changes[lease_field(token)] = pack(LEASE_FORMAT, seq, ends_at, grace_until, worker)
-  member_changes[expiry_member(ends_at, token)] = true
-  wake_at(ends_at)
-end
-
--- Returns the job, the end, the grace time and the worker of a lease, or nil if it has ended.
-local function get_lease(token)
-  local stored = get_field(lease_field(token))
-  if not stored then return nil end
-  local seq, ends_at, grace_until = unpack_from('>ddd', stored)
-  return get_job(seq), ends_at, grace_until, sub(stored, 25)
-end
-
--- Reads leases, their jobs and their keys with few commands.
-local function prefetch_leases(tokens)
-  local fields, found = {}, {}
-  for at = 1, #tokens do fields[at] = lease_field(tokens[at]) end
-  prefetch_fields(fields)
-  for at = 1, #fields do
-    local stored = known_fields[fields[at]]
-    if stored then found[#found + 1] = unpack_from('>d', stored) end
-  end
-  prefetch_jobs(found)
-  for at = 1, #found do found[at] = jobs[found[at]] end
-  prefetch_keys(found)
-end
-
--- Removes a lease. Returns its job if that is running: the caller must then change its state.
-local function end_lease(token)
-  local field = lease_field(token)
-  local stored = get_field(field)
-  if not stored then return nil end
-  local seq, ends_at = unpack_from('>dd', stored)
-  local job = get_job(seq)
-  field_changes[field], member_changes[expiry_member(ends_at, token)] = false, false
+-- Ends a lease. Returns its job if that is running: the caller must then change its state. With a `count`, it may end
+-- up to that many consecutive leases, and return their span.
+local function end_lease(token, count)
+  local seq = leased_seq(token)
+  if not seq then return nil end
+  local job = get_job(seq, count)
+  put_leases(token, size_of(job))
   job.token, changed_jobs[seq] = 0, true
   if job.key ~= '' then
     local list = key_list(job.key)

@@ -20,34 +20,15 @@ local function key_list(name)
   return list
 end
 
--- Reads the keys of jobs with few commands, and their first or last jobs if `side` names one.
-local function prefetch_keys(of_jobs, side)
-  local fields, seqs = {}, {}
-  for at = 1, #of_jobs do
-    local name = of_jobs[at].key
-    if name ~= '' and not key_lists[name] then fields[#fields + 1] = 'k' .. name end
-  end
-  if #fields == 0 then return end
-  prefetch_fields(fields)
-  if not side then return end
-  for at = 1, #fields do
-    local seq = key_list(sub(fields[at], 2))[side]
-    if seq > 0 then seqs[#seqs + 1] = seq end
-  end
-  prefetch_jobs(seqs)
-end
-
-local function ready_member(job) return pack('>c1c0dd', 'r', job.lane, job.turn, job.seq) end
-
 local function make_ready(job)
-  if job.turn == 0 then job.turn, changed_jobs[job.seq] = next_turn(), true end
+  if job.turn == 0 then job.turn, changed_jobs[job.seq] = next_turns(size_of(job)), true end
   member_changes[ready_member(job)], ready_lanes[job.lane] = true, true
 end
 
 -- Makes the first job of a key ready if nothing holds it back, and returns it then.
 local function open_key(name)
   local list = key_list(name)
-  local first = list.leases == 0 and list.first > 0 and get_job(list.first)
+  local first = list.leases == 0 and list.first > 0 and get_stored(list.first)
   if not first or first.state ~= WAITING then return nil end
   make_ready(first)
   return first
@@ -61,14 +42,14 @@ end
 local function join_key(job)
   local list = key_list(job.key)
   job.previous, job.next = list.last, 0
-  if list.last == 0 then list.first = job.seq else get_job(list.last).next, changed_jobs[list.last] = job.seq, true end
+  if list.last == 0 then list.first = job.seq else get_stored(list.last).next, changed_jobs[list.last] = job.seq, true end
   list.last = job.seq
 end
 
 local function leave_key(job)
   local list, previous, next = key_list(job.key), job.previous, job.next
-  if previous == 0 then list.first = next else get_job(previous).next, changed_jobs[previous] = next, true end
-  if next == 0 then list.last = previous else get_job(next).previous, changed_jobs[next] = previous, true end
+  if previous == 0 then list.first = next else get_stored(previous).next, changed_jobs[previous] = next, true end
+  if next == 0 then list.last = previous else get_stored(next).previous, changed_jobs[next] = previous, true end
   job.previous, job.next = 0, 0
 end
 

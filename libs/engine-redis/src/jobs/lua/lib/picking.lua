@@ -24,7 +24,7 @@ local function peek(lane, wanted)
   if lane.has_more then
     local page = min(lane.page, wanted)
     lane.members = first_members(lane.prefix, page, lane.members[lane.at - 1])
-    lane.at, lane.page, lane.has_more, lane.is_prefetched = 1, 4 * page, #lane.members == page, false
+    lane.at, lane.page, lane.has_more = 1, 4 * page, #lane.members == page
     return peek(lane, wanted)
   end
   if #lane.added == 0 then return nil end
@@ -44,6 +44,7 @@ local function first_lane(level, wanted)
   return best
 end
 
+-- Returns the lane for the next job, and whether a second priority has jobs too.
 local function choose_lane(levels, wanted)
   local highest, lower, lower_priority
   for at = 1, #levels do
@@ -53,19 +54,30 @@ local function choose_lane(levels, wanted)
       lower, lower_priority = lane, priority
     end
   end
-  if not lower then return highest end
+  if not lower then return highest, false end
   state.contested = (state.contested + 1) % LOWER_PRIORITY_EVERY
-  if state.contested > 0 then return highest end
+  if state.contested > 0 then return highest, true end
   state.lower = lower_priority
-  return lower
+  return lower, true
 end
 
--- Removes the next job from the ready ones, and returns it. `wanted` is how many the claim may still take.
-local function pick(levels, wanted)
-  local lane = choose_lane(levels, wanted)
+-- Removes the next job or span from the ready ones, and returns it. The claim may still take `wanted` jobs, and adds
+-- none once they have `bytes`.
+local function pick(levels, wanted, bytes)
+  local lane, is_contested = choose_lane(levels, wanted)
   if not lane then return nil end
-  if not lane.is_prefetched then prefetch_keys(jobs_of(lane.members)) end
   local member = lane.members[lane.at]
-  lane.at, lane.is_prefetched, member_changes[member] = lane.at + 1, true, false
-  return get_job(last_number(member))
+  local job = get_stored(last_number(member))
+  local sizes, count = extra_of(job).sizes, 1
+  member_changes[member] = false
+  while sizes and not is_contested and count < wanted and count < #sizes and bytes > sizes[count] do
+    bytes, count = bytes - sizes[count], count + 1
+  end
+  if count == size_of(job) then
+    lane.at = lane.at + 1
+    return job
+  end
+  local head, rest = split(job, count)
+  lane.members[lane.at] = ready_member(rest)
+  return head
 end

@@ -1,5 +1,10 @@
 -- Reads jobs for lookups and lists.
 
+local function result_of(job)
+  local extra = extra_of(job)
+  return extra.result or extra.has_large_result and get_field(result_field(job))
+end
+
 -- The form in which `readJob` reads a job. An absent value is 0.
 local function describe(job, with_result, with_record)
   local extra, seq = extra_of(job), text(job.seq)
@@ -7,7 +12,7 @@ local function describe(job, with_result, with_record)
     job.seq - 1, job.id, job.state - 1, string.byte(job.lane), kind_of(job), job.starts,
     extra.enqueued_at or job.written_at, extra.due_at or 0, job.started_at,
     job.state >= COMPLETED and job.since or 0, extra.progress or 0, extra.error or 0, extra.failed_attempts or {},
-    with_result and extra.has_result and get_field(result_field(job)) or 0,
+    with_result and result_of(job) or 0,
     with_record and needs_record(job) and redis.call('XRANGE', log_key, seq, seq)[1] or 0,
   }
 end
@@ -29,22 +34,19 @@ local function blocks_from(states, block, is_descending, count)
   return { unpack(blocks, 1, min(count, #blocks)) }
 end
 
--- Calls `visit` with the jobs in the given states, in the order of their seqs from `from` on, until it returns true or
--- a step is full. Returns the seq to continue from, or 0 if there is none.
+-- Calls `visit` with the seqs of the jobs in the given states, in order from `from` on, until it returns true or a
+-- step is full. Returns the seq to continue from, or 0 if there is none.
 local function scan(states, from, is_descending, visit)
   local is_wanted, step, count = {}, is_descending and -1 or 1, floor(STEP_JOBS / BLOCK)
   for _, job_state in ipairs(states) do is_wanted[job_state] = true end
   local blocks = blocks_from(states, floor(from / BLOCK), is_descending, count)
   for _, block in ipairs(blocks) do
-    local low, high, seqs = block * BLOCK, (block + 1) * BLOCK - 1, {}
+    local low, high = block * BLOCK, (block + 1) * BLOCK - 1
+    prefetch_range(low, high)
     for seq = is_descending and min(from, high) or max(from, low), is_descending and low or high, step do
-      seqs[#seqs + 1] = seq
-    end
-    prefetch_jobs(seqs)
-    for _, seq in ipairs(seqs) do
-      local job = jobs[seq]
+      local job = find_stored(seq)
       from = seq + step
-      if job and is_wanted[job.state] and not extra_of(job).is_dropped and visit(job) then return from end
+      if job and is_wanted[job.state] and not extra_of(job).is_dropped and visit(seq) then return from end
     end
   end
   return #blocks == count and max(from, 0) or 0
@@ -65,8 +67,8 @@ local function lowest_seq(states)
   local block = blocks_from(states, 0, false, 1)[1]
   if not block then return NEVER end
   local found = block * BLOCK
-  scan(states, found, false, function(job)
-    found = job.seq
+  scan(states, found, false, function(seq)
+    found = seq
     return true
   end)
   return found

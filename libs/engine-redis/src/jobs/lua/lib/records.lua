@@ -10,15 +10,15 @@
 --   key              the name of its key
 --   previous, next   its neighbours in its key
 --   extra            what most jobs lack, or false: due_at, attempt, failures, crashes, is_restarted, progress, error,
---                    failed_attempts, has_result, is_awaited, enqueued_at if that differs from written_at, and
---                    is_dropped for a job that is kept only for its lease or its waiters
+--                    failed_attempts, result or has_large_result, is_awaited, enqueued_at if that differs from
+--                    written_at, and is_dropped for a job that is kept only for its lease or its waiters
 local DELAYED, WAITING, RUNNING, RETRYING, COMPLETED, FAILED, CANCELLED = 1, 2, 3, 4, 5, 6, 7
 local JOB_FORMAT = '>BI4I4ddddddddHc0Hc0Bc0'
 local NO_EXTRA = {}
 -- The number of consecutive seqs that share an entry of the index by offset.
-local BLOCK = 32
+local BLOCK = 64
 
--- The jobs that this step has read or changed, by seq. False stands for one that does not exist.
+-- The jobs and spans that this script has read or changed, by their first seq. False if none starts there.
 local jobs, changed_jobs, block_changes = {}, {}, {}
 
 local function job_field(seq) return pack('>c1d', 'j', seq) end
@@ -41,51 +41,30 @@ local function encode_job(job)
   return job.extra and next(job.extra) and stored .. cmsgpack.pack(job.extra) or stored
 end
 
--- Reads jobs with few commands, so that `get_job` needs none.
-local function prefetch_jobs(seqs)
-  local missing, fields, size = {}, {}, 0
-  for at = 1, #seqs do
-    local seq = seqs[at]
-    if jobs[seq] == nil then missing[size + 1], fields[size + 1], size = seq, job_field(seq), size + 1 end
-  end
-  for from = 1, size, MAX_ARGUMENTS do
-    local values = redis.call('HMGET', records_key, unpack(fields, from, min(size, from + MAX_ARGUMENTS - 1)))
-    for at = 1, #values do
-      local seq = missing[from + at - 1]
-      jobs[seq] = decode_job(seq, values[at])
-    end
+-- Reads the seqs from one to another with one command.
+local function prefetch_range(from, to)
+  local fields = {}
+  for seq = from, to do fields[seq - from + 1] = job_field(seq) end
+  for at, stored in ipairs(redis.call('HMGET', records_key, unpack(fields))) do
+    local seq = from + at - 1
+    if jobs[seq] == nil then jobs[seq] = decode_job(seq, stored) end
   end
 end
 
-local function get_job(seq)
-  if jobs[seq] == nil then jobs[seq] = decode_job(seq, redis.call('HGET', records_key, job_field(seq))) end
-  return jobs[seq]
-end
-
--- Returns the jobs that members of the index end with.
-local function jobs_of(members)
-  local found = {}
-  for at = 1, #members do found[at] = last_number(members[at]) end
-  prefetch_jobs(found)
-  for at = 1, #found do found[at] = jobs[found[at]] end
-  return found
-end
-
-local function job_with_id(id)
-  local seq = get_field('i' .. id)
-  return seq and get_job((unpack_from('>d', seq)))
-end
-
--- Like `prefetch_jobs`, for `job_with_id`.
-local function prefetch_ids(ids)
-  local fields, seqs = {}, {}
-  for at = 1, #ids do fields[at] = 'i' .. ids[at] end
-  prefetch_fields(fields)
-  for at = 1, #fields do
-    local seq = get_field(fields[at])
-    if seq then seqs[#seqs + 1] = unpack_from('>d', seq) end
+-- Returns the job or span that starts at a seq, or false.
+local function get_stored(seq)
+  local job = jobs[seq]
+  if job == nil then
+    job = decode_job(seq, redis.call('HGET', records_key, job_field(seq)))
+    jobs[seq] = job
   end
-  prefetch_jobs(seqs)
+  return job
+end
+
+-- The number of jobs in a span, or 1.
+local function size_of(job)
+  local sizes = job.extra and job.extra.sizes
+  return sizes and #sizes or 1
 end
 
 local function extra_of(job) return job.extra or NO_EXTRA end
@@ -102,11 +81,11 @@ local function needs_record(job)
   return job.state ~= COMPLETED and job.state ~= CANCELLED and not extra_of(job).is_dropped
 end
 
-local function count_job(job, change)
-  local job_state = job.state
-  local slot = floor(job.seq / BLOCK) * 8 + job_state
-  state.counts[job_state], block_changes[slot] = state.counts[job_state] + change, (block_changes[slot] or 0) + change
-  changed_jobs[job.seq] = true
+local function count_job(job, sign)
+  local seq, job_state, counts, change = job.seq, job.state, state.counts, sign * size_of(job)
+  local slot = (seq - seq % BLOCK) / BLOCK * 8 + job_state
+  counts[job_state], block_changes[slot] = counts[job_state] + change, (block_changes[slot] or 0) + change
+  changed_jobs[seq] = true
 end
 
 local function set_state(job, job_state)

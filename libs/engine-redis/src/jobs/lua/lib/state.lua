@@ -66,7 +66,8 @@ local function write_state()
   stored_state = packed
 end
 
-local function next_turn()
-  state.sequence = state.sequence + 1
-  return state.sequence
+-- Reserves consecutive turns, and returns the first.
+local function next_turns(count)
+  state.sequence = state.sequence + count
+  return state.sequence - count + 1
 end

@@ -8,11 +8,11 @@
 -- doubles, which sort by value. A seq is an offset plus 1.
 --
 --   records (hash)                               index (sorted set, in the order of its members' bytes)
---   j seq          a job                         r lane turn seq   a job that can start
---   o seq          its result                    t time order seq  a job that is due at that time
+--   j seq          a job or span                 r lane turn seq   a job that can start
+--   o seq          its large result              t time order seq  a job that is due at that time
 --   i id           the seq of a tracked job      n id              a tracked job
 --   k name         the jobs of a key             f turn seq        a finished job
---   l token        a lease                       e time token      a lease that ends at that time
+--   l page         leases                        e time page       a page whose first lease ends then
 --   b state block  the jobs in that state        b state block     a block that has jobs in that state
 --   w worker       the worker's latest claim
 local log_key, end_key, due_key = KEYS[1], KEYS[2], KEYS[3]

@@ -1,4 +1,4 @@
--- The transitions of a job that need no lease. They follow `JobMachine` in libs/jobs.
+-- The transitions of a job that need no lease. Some also take a span. They follow `JobMachine` in libs/jobs.
 
 -- How long a job that somebody waits for stays readable after it has finished, whatever the retention.
 local AWAITED_MS = 5000
@@ -7,8 +7,6 @@ local AWAITED_MS = 5000
 local freed_entries = {}
 
 local function timer_member(job, time) return pack('>c1ddd', 't', time, job.order, job.seq) end
-
-local function finished_member(job) return pack('>c1dd', 'f', job.turn, job.seq) end
 
 local function result_field(job) return pack('>c1d', 'o', job.seq) end
 
@@ -19,21 +17,24 @@ end
 
 -- Puts a job at the end of its key.
 local function enqueue(job)
-  job.order, job.turn = next_turn(), 0
+  job.order, job.turn = next_turns(size_of(job)), 0
   if job.key ~= '' then join_key(job) end
   offer(job)
 end
 
 -- The record stays in the log for `history` until the sweep reaches it.
 local function free_record(job)
-  state.freed = max(state.freed, job.seq)
-  if job.seq <= state.swept then freed_entries[#freed_entries + 1] = text(job.seq) .. '-' .. text(job.written_at) end
+  local last = job.seq + size_of(job) - 1
+  if last > state.freed then state.freed = last end
+  if job.seq > state.swept then return end
+  local time = '-' .. text(job.written_at)
+  for seq = job.seq, min(last, state.swept) do freed_entries[#freed_entries + 1] = text(seq) .. time end
 end
 
 local function delete_if_unused(job)
   local extra = extra_of(job)
   if not extra.is_dropped or extra.is_awaited or job.token > 0 then return end
-  if extra.has_result then field_changes[result_field(job)] = false end
+  if extra.has_large_result then field_changes[result_field(job)] = false end
   jobs[job.seq], changed_jobs[job.seq] = false, true
 end
 
@@ -41,10 +42,12 @@ end
 local function drop(job)
   if job.state == FAILED then free_record(job) end
   count_job(job, -1)
+  local extra = extra_of(job)
   if job.id ~= '' then
-    field_changes['i' .. job.id], member_changes['n' .. job.id], member_changes[finished_member(job)] = false, false, false
+    for _, id in ipairs(extra.ids or { job.id }) do field_changes['i' .. id], member_changes['n' .. id] = false, false end
+    member_changes[finished_member(job)] = false
   end
-  if not job.extra and job.token == 0 then
+  if job.token == 0 and not extra.is_awaited and not extra.has_large_result then
     jobs[job.seq] = false
     return
   end
@@ -55,7 +58,7 @@ local function drop(job)
 end
 
 local function revoke(token)
-  local worker = sub(get_field(pack('>c1d', 'l', token)), 25)
+  local worker = leased_seq(token) and lease_terms[token][WORKER]
   local tokens = revoked_tokens[worker] or {}
   revoked_tokens[worker], tokens[#tokens + 1] = tokens, token
 end
@@ -78,19 +81,25 @@ local function finish(job, final_state)
     set_extra(job, 'error', nil)
   end
   if job.id == '' then return drop(job) end
-  job.turn = next_turn()
+  job.turn = next_turns(size_of(job))
   member_changes[finished_member(job)], state.forget_at = true, min(state.forget_at, now + state.keep_ms)
   if extra_of(job).is_awaited then
     finished_events[#finished_events + 1], finished_events[#finished_events + 2] = job.id, job.seq
   end
 end
 
-local function set_id(job, id)
-  job.id, changed_jobs[job.seq] = id, true
-  field_changes['i' .. id], member_changes['n' .. id] = pack('>d', job.seq), true
+local function index_id(id, seq) field_changes['i' .. id], member_changes['n' .. id] = pack('>d', seq), true end
+
+-- Adds a job or span whose ids are indexed.
+local function insert(job)
+  jobs[job.seq] = job
+  count_job(job, 1)
+  if job.state == WAITING then return enqueue(job) end
+  job.order = next_turns(1)
+  set_timer(job, job.since)
 end
 
--- Adds a result of `read_job`, unless its id is taken.
+-- Adds a job, unless an unfinished one has its id.
 local function add(job, replaces)
   local holder = job.id ~= '' and job_with_id(job.id)
   if holder then state.is_touched = true end
@@ -101,18 +110,15 @@ local function add(job, replaces)
     finish(holder, CANCELLED)
   end
   if holder then drop(holder) end
-  jobs[job.seq] = job
-  if job.id ~= '' then set_id(job, job.id) end
-  count_job(job, 1)
-  if job.state == WAITING then return enqueue(job) end
-  job.order = next_turn()
-  set_timer(job, job.since)
+  if job.id ~= '' then index_id(job.id, job.seq) end
+  insert(job)
 end
 
 -- Writes all that this step has changed. Afterwards the index can be read again.
 local function commit()
   write_jobs()
   write_keys()
+  write_leases()
   write_changes()
   write_all('XDEL', log_key, freed_entries)
   write_state()

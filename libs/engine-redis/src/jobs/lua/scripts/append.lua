@@ -1,6 +1,11 @@
--- The part of the append that indexes its entries. The append calls `read_job` for each, and then this function, which
--- returns the notification. The entries are stored by then, so an error must not fail the script: the next request
--- indexes them, and reports it.
+-- The part of the append that indexes its entries.
+-- KEYS[4] and KEYS[5] are its sender and ids, and ARGV[1] is its batch.
+
+-- The append calls this for each entry.
+local note_entry = read_job
+
+-- The append calls this last, with the seq before its entries. It returns the notification. The entries are stored by
+-- then, so an error must not fail the script: the next request indexes them, and reports it.
 local function index_appended(before, has_due_messages)
   local is_done, message = pcall(function()
     if not load_state() then return '' end

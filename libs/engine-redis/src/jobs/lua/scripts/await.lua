@@ -3,20 +3,17 @@
 -- Result: for each job 0 if it is unknown, its seq if it is unfinished, or the job with its result. It covers only the
 -- first jobs if the results are large.
 return respond(function()
-  local ids, result, bytes = {}, {}, 0
-  for at = 1, #args, 2 do ids[#ids + 1] = args[at] end
-  prefetch_ids(ids)
-  for at, id in ipairs(ids) do
+  local result, bytes = {}, 0
+  for at = 1, #args / 2 do
     -- The retention or a new job with the id may have dropped it since. A job that was replaced is not awaited.
-    local job = args[2 * at] > 0 and get_job(args[2 * at])
+    local id, job = args[2 * at - 1], args[2 * at] > 0 and get_stored(args[2 * at])
     if not job or job.id ~= id or not extra_of(job).is_awaited then job = job_with_id(id) end
     if not job then result[at] = 0
     elseif job.state < COMPLETED then
       if not extra_of(job).is_awaited then set_extra(job, 'is_awaited', true) end
       result[at] = job.seq
     else
-      result[at] = describe(job, true, false)
-      if job.extra and job.extra.has_result then bytes = bytes + #get_field(result_field(job)) end
+      result[at], bytes = describe(job, true, false), bytes + #(result_of(job) or '')
       if bytes >= STEP_BYTES then break end
     end
   end

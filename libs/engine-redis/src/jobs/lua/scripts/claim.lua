@@ -3,27 +3,30 @@
 -- Result: for each job its token, id, kind, history and entry. The history is 0, or
 -- { attempt, crashes, 1 if restarted, failures or 0 }.
 local worker, number, lease_ms, grace_ms, count, max_bytes, run_max, ignores_keys = unpack(args, 1, 8)
-local kinds, leased, bytes = {}, {}, 0
+local kinds, terms = {}, { now + lease_ms, now + grace_ms, worker }
+-- The leased jobs and spans, and the number and size of their jobs.
+local leased, leased_count, bytes = {}, 0, 0
 for at = 9, #args do kinds[args[at]] = true end
 count, max_bytes = min(count, STEP_JOBS), min(max_bytes, STEP_BYTES)
 
 local function lease(job)
-  state.token = max(state.token + 1, now * 1000)
+  local size, sizes = size_of(job), extra_of(job).sizes
   set_state(job, RUNNING)
-  set_extra(job, 'progress', nil)
-  job.token, job.starts, job.started_at = state.token, job.starts + 1, now
-  put_lease(job.token, job.seq, now + lease_ms, now + grace_ms, worker)
-  leased[#leased + 1], bytes = job, bytes + job.bytes
+  if job.extra then job.extra.progress = nil end
+  job.token, job.starts, job.started_at = max(state.token + 1, now * 1000), job.starts + 1, now
+  put_leases(job.token, size, job.seq, terms)
+  leased[#leased + 1], leased_count, state.token = job, leased_count + size, job.token + size - 1
+  for at = 1, size do bytes = bytes + (sizes and sizes[at] or job.bytes) end
 end
 
-local function is_full() return #leased >= count or bytes >= max_bytes end
+local function is_full() return leased_count >= count or bytes >= max_bytes end
 
 local function lease_run(job)
   local list = key_list(job.key)
   repeat
     lease(job)
     list.leases = list.leases + 1
-    job = list.leases < run_max and not is_full() and job.next > 0 and get_job(job.next)
+    job = list.leases < run_max and not is_full() and job.next > 0 and get_stored(job.next)
   until not job or job.state ~= WAITING or not kinds[kind_of(job)]
 end
 
@@ -39,17 +42,15 @@ end
 
 -- Returns the entries of the leased jobs by seq. Consecutive ones are read together.
 local function read_leased()
-  local seqs, entries, at, is_sorted = {}, {}, 1, true
-  for index = 1, #leased do
-    seqs[index] = leased[index].seq
-    is_sorted = is_sorted and (index == 1 or seqs[index] > seqs[index - 1])
-  end
-  if not is_sorted then table.sort(seqs) end
-  while at <= #seqs do
-    local from = seqs[at]
-    while seqs[at + 1] == seqs[at] + 1 do at = at + 1 end
-    local found = redis.call('XRANGE', log_key, text(from), text(seqs[at]))
-    local has_gaps = #found <= seqs[at] - from
+  local starts, ends, entries, at = {}, {}, {}, 1
+  for index, job in ipairs(leased) do starts[index], ends[job.seq] = job.seq, job.seq + size_of(job) - 1 end
+  table.sort(starts)
+  while at <= #starts do
+    local from = starts[at]
+    while starts[at + 1] == ends[starts[at]] + 1 do at = at + 1 end
+    local to = ends[starts[at]]
+    local found = redis.call('XRANGE', log_key, text(from), text(to))
+    local has_gaps = #found <= to - from
     for index = 1, #found do entries[has_gaps and seq_of(found[index][1]) or from + index - 1] = found[index] end
     at = at + 1
   end
@@ -57,13 +58,33 @@ local function read_leased()
 end
 
 local function history_of(extra)
-  return extra and { extra.attempt or 1, extra.crashes or 0, extra.is_restarted and 1 or 0, extra.failures or 0 } or 0
+  if not (extra.attempt or extra.crashes or extra.is_restarted) then return 0 end
+  return { extra.attempt or 1, extra.crashes or 0, extra.is_restarted and 1 or 0, extra.failures or 0 }
+end
+
+local function describe_leases()
+  local entries, result, size = read_leased(), {}, 0
+  for _, job in ipairs(leased) do
+    local ids, token, kind, history = extra_of(job).ids, job.token, kind_of(job), history_of(extra_of(job))
+    for skipped = 0, size_of(job) - 1 do
+      local entry = entries[job.seq + skipped]
+      if entry then
+        result[size + 1], result[size + 2], result[size + 3], result[size + 4], result[size + 5], size =
+          token + skipped, ids and ids[skipped + 1] or job.id, kind, history, entry, size + 5
+      else
+        -- An operator has deleted its entry. The step announces the lane, so that the worker claims again.
+        finish(end_lease(token + skipped), CANCELLED)
+        ready_lanes[job.lane] = true
+      end
+    end
+  end
+  return result
 end
 
 return respond(function()
-  local levels, lanes = open_lanes(kinds, max(16, floor(count / (#args - 8) / run_max)))
+  local levels, lanes = open_lanes(kinds, 16)
   while not is_full() do
-    local job = pick(levels, count - #leased)
+    local job = pick(levels, count - leased_count, max_bytes - bytes)
     if not job then break end
     if job.key == '' then lease(job) elseif ignores_keys == 1 then lease_without_key(job, lanes) else lease_run(job) end
   end
@@ -74,17 +95,5 @@ return respond(function()
   -- The record is removed together with the worker.
   if not latest then write('ZADD', workers_key, 'NX', text(now), worker) end
   field_changes['w' .. worker], state.is_touched = pack('>ddd', number, leased[1].token, state.token), true
-  local entries, result, size = read_leased(), {}, 0
-  for at = 1, #leased do
-    local job = leased[at]
-    if entries[job.seq] then
-      result[size + 1], result[size + 2], result[size + 3], result[size + 4], result[size + 5], size =
-        job.token, job.id, kind_of(job), history_of(job.extra), entries[job.seq], size + 5
-    else
-      -- An operator has deleted its entry. The step announces the lane, so that the worker claims again.
-      finish(end_lease(job.token), CANCELLED)
-      ready_lanes[job.lane] = true
-    end
-  end
-  return result
+  return describe_leases()
 end)

@@ -6,9 +6,10 @@ local order, wanted_state, kind, limit, from = unpack(args)
 local found = {}
 
 -- Returns true when the list is full.
-local function collect(job)
+local function collect(seq)
+  local job = find_stored(seq)
   if (wanted_state == 0 or job.state == wanted_state) and (kind == 0 or kind_of(job) == kind) then
-    found[#found + 1] = describe(job)
+    found[#found + 1] = describe(view_job(seq))
   end
   return #found == limit
 end
@@ -17,9 +18,8 @@ local function scan_ids()
   local count = wanted_state == 0 and kind == 0 and min(limit, STEP_JOBS) or STEP_JOBS
   local ids = redis.call('ZRANGEBYLEX', index_key, '(n' .. from, '(o', 'LIMIT', '0', text(count))
   for at = 1, #ids do ids[at] = sub(ids[at], 2) end
-  prefetch_ids(ids)
   for _, id in ipairs(ids) do
-    if collect(job_with_id(id)) then return id end
+    if collect(seq_with_id(id)) then return id end
   end
   return #ids == count and ids[count] or 0
 end

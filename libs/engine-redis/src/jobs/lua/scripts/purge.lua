@@ -4,9 +4,9 @@
 return respond(function()
   local states, last, count = { WAITING, RETRYING, args[1] == 1 and DELAYED or nil }, args[3], 0
   if last == 0 then last = state.cursor end
-  local from = scan(states, args[2], false, function(job)
-    if job.seq > last then return true end
-    finish(job, CANCELLED)
+  local from = scan(states, args[2], false, function(seq)
+    if seq > last then return true end
+    finish(get_job(seq), CANCELLED)
     count = count + 1
   end)
   return { count, from <= last and from or 0, last }

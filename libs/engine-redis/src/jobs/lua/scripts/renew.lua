@@ -1,14 +1,15 @@
 -- Extends leases.
 -- Arguments: lease ms, grace ms, then the tokens. Result: { the tokens that have ended, those that are revoked }.
 return respond(function()
-  local tokens, lost, revoked = { unpack(args, 3) }, {}, {}
-  prefetch_leases(tokens)
-  for _, token in ipairs(tokens) do
-    local job, ends_at, _, worker = get_lease(token)
-    if job then
-      member_changes[expiry_member(ends_at, token)] = false
-      put_lease(token, job.seq, now + args[1], now + args[2], worker)
-      if job.state ~= RUNNING then revoked[#revoked + 1] = token end
+  local lost, revoked, terms = {}, {}, {}
+  for at = 3, #args do
+    local token = args[at]
+    local seq = leased_seq(token)
+    if seq then
+      local worker = lease_terms[token][WORKER]
+      if terms[WORKER] ~= worker then terms = { now + args[1], now + args[2], worker } end
+      put_leases(token, 1, seq, terms)
+      if find_stored(seq).state ~= RUNNING then revoked[#revoked + 1] = token end
     else
       lost[#lost + 1] = token
     end

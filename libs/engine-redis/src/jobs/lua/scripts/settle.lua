@@ -1,14 +1,16 @@
 -- Ends leases in order, and skips those that have ended.
--- Arguments: the number of settlements, their tokens, then for each its kind and values:
+-- Arguments: for each settlement its token, its kind and its values:
 --   1 complete; 2 complete, result; 3 fail, code, text; 4 release, 1 if it has started; 5 expire;
 --   6 retry, delay ms, attempt, failure count and first time ('' if none), code and text (0 if none).
 -- Result: 1.
+local COMPLETE, COMPLETE_WITH_RESULT = 1, 2
 local VALUE_COUNTS = { 0, 1, 2, 1, 0, 6 }
 
 local function complete(job, result)
   if result and job.id ~= '' then
-    field_changes[result_field(job)] = result
-    set_extra(job, 'has_result', true)
+    local is_large = #result > MAX_INLINE_BYTES
+    if is_large then field_changes[result_field(job)] = result end
+    set_extra(job, is_large and 'has_large_result' or 'result', is_large or result)
   end
   finish(job, COMPLETED)
 end
@@ -40,15 +42,38 @@ local function release(job, has_started) give_back(job, has_started == 1) end
 
 local APPLY = { complete, complete, fail, release, count_crash, retry }
 
-return respond(function()
-  local count = args[1]
-  local tokens, at = { unpack(args, 2, count + 1) }, count + 2
-  prefetch_leases(tokens)
-  for index = 1, count do
-    local kind, job = args[at], end_lease(tokens[index])
-    if job then APPLY[kind](job, unpack(args, at + 1, at + VALUE_COUNTS[kind])) end
-    at = at + 1 + VALUE_COUNTS[kind]
+-- Completes the jobs of a span together if at least two settlements from `at` on allow that. Returns where the next
+-- settlement starts, or nil.
+local function complete_span(at)
+  local token, seq = args[at], leased_seq(args[at])
+  local span = seq and find_stored(seq)
+  local limit = span and span.seq + size_of(span) - seq or 0
+  if limit < 2 then return nil end
+  local count, results, has_results = 0, {}, false
+  while count < limit and args[at] == token + count do
+    local kind = args[at + 1]
+    local result = kind == COMPLETE_WITH_RESULT and args[at + 2]
+    if kind ~= COMPLETE and (not result or #result > MAX_INLINE_BYTES) then break end
+    count, at, has_results = count + 1, at + 2 + VALUE_COUNTS[kind], has_results or result
+    results[count] = result
   end
+  if count < 2 then return nil end
+  span = end_lease(token, count)
+  span.extra.results = has_results and span.id ~= '' and results or nil
+  finish(span, COMPLETED)
+  return at
+end
+
+local function settle_one(at)
+  local job, kind = end_lease(args[at]), args[at + 1]
+  local following = at + 2 + VALUE_COUNTS[kind]
+  if job then APPLY[kind](job, unpack(args, at + 2, following - 1)) end
+  return following
+end
+
+return respond(function()
+  local at = 1
+  while at <= #args do at = complete_span(at) or settle_one(at) end
   -- A repeated call writes too, so that WAITAOF also waits for the earlier one.
   stored_state = nil
   return 1

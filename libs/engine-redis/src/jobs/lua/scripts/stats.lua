@@ -4,7 +4,7 @@
 -- jobs) }.
 return respond(function()
   local oldest, due_at = now, first_time('t')
-  for _, job in ipairs(jobs_of(lane_heads())) do oldest = min(oldest, job.since) end
+  for _, member in ipairs(lane_heads()) do oldest = min(oldest, get_stored(last_number(member)).since) end
   return {
     state.counts, now - oldest, redis.call('ZCOUNT', workers_key, '(' .. text(now), '+inf'),
     min(lowest_seq({ DELAYED, WAITING, RUNNING, RETRYING }) - 1, state.cursor), state.counts[DELAYED] > 0 and due_at or 0,

@@ -15,13 +15,10 @@ end
 
 -- Deletes entries between those that jobs need. Returns the last seq that it has covered.
 local function delete_between(from, to)
-  local seqs, ids = {}, {}
-  to = read_entries(from, to, function(seq, id) seqs[#seqs + 1], ids[#seqs + 1] = seq, id end)
-  prefetch_jobs(seqs)
-  for at, seq in ipairs(seqs) do
-    if not (jobs[seq] and needs_record(jobs[seq])) then freed_entries[#freed_entries + 1] = ids[at] end
-  end
-  return to
+  return read_entries(from, to, function(seq, id)
+    local job = find_stored(seq)
+    if not (job and needs_record(job)) then freed_entries[#freed_entries + 1] = id end
+  end)
 end
 
 return respond(function()

@@ -5,10 +5,7 @@ local worker, number = args[1], args[2]
 return respond(function()
   local latest, first, last = unpack_from('>ddd', get_field('w' .. worker) or pack('>ddd', 0, 1, 0))
   if latest > number then return 1 end
-  local tokens = {}
-  for token = first, latest == number and last or 0 do tokens[#tokens + 1] = token end
-  prefetch_leases(tokens)
-  for _, token in ipairs(tokens) do
+  for token = first, latest == number and last or 0 do
     local job = end_lease(token)
     if job then give_back(job, false) end
   end
