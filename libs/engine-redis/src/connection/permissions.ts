@@ -43,6 +43,7 @@ const COMMANDS = [
   'XADD KEY * f v',
   'XDEL KEY 0-1',
   'XGROUP CREATE KEY g 0',
+  'XGROUP DESTROY KEY g',
   'XGROUP SETID KEY g 0',
   'XINFO GROUPS KEY',
   'XLEN KEY',

@@ -8,6 +8,8 @@ end, true)
 if is_possible and args[1] ~= 1 then
   write('SET', state_key, DISOWNED)
   write('UNLINK', lock_key, records_key, index_key, workers_key)
+  write('SREM', groups_key, workers_group())
+  if redis.call('EXISTS', log_key) == 1 then write('XGROUP', 'DESTROY', log_key, workers_group()) end
   write('PUBLISH', log_key, '')
   flush()
 end
