@@ -166,6 +166,26 @@ describe('a worker of a job store', () => {
     expect(sizes).toEqual([5, 2]);
   });
 
+  it('runs new jobs between those that two crashes have made suspects', async () => {
+    const bus = remoteBus();
+    await bus.start();
+    for (let count = 0; count < 8; count++) await bus.enqueue(Reports, 'suspect');
+    const stored = await bus.connection.engine.capabilities.jobs!.find(Reports.name);
+    for (let crashes = 0; crashes < 2; crashes++) {
+      const crashing = await stored!.join({ onRevoked: () => {} });
+      await crashing.claim({ count: 8, bytes: 1_000, runMax: 1 }, new AbortController().signal);
+      await crashing.close();
+    }
+    await bus.enqueue(Reports, 'new');
+    const seen: string[] = [];
+    const run = (input: string) => new Promise<string>((resolve) => world.clock.after(2_000, () => resolve(input)));
+    bus.work(Reports, (input) => (seen.push(input), run(input)), { concurrency: 2 });
+    await world.pass(2_100);
+    expect(seen).toEqual(['suspect', 'new']);
+    await world.pass(60_000);
+    expect(await bus.jobs(Reports).counts()).toMatchObject({ completed: 9 });
+  });
+
   it('counts as stalled only while a job waits for its slot', async () => {
     const bus = remoteBus();
     const slow = (input: string) => new Promise<string>((resolve) => world.clock.after(10_000, () => resolve(input)));
