@@ -85,8 +85,8 @@ it('works as a Terminus indicator and is up while the bus is healthy', async () 
 
 it("is down when a handler's subscription was closed", async () => {
   const { engine, health } = await start();
-  await engine.subscriptions.get('reports.make')?.close(0);
-  expect(await health()).toEqual([503, 'down', 'work reports.make is closed']);
+  await engine.subscriptions.get('reports.made')?.close(0);
+  expect(await health()).toEqual([503, 'down', 'subscribe reports.made is closed']);
 });
 
 it('is down when messages wait for a stalled handler, but not for a long job that blocks nothing', async () => {

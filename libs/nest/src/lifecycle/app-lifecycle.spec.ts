@@ -5,7 +5,7 @@ import { EventPattern } from '@nestjs/microservices';
 import { FastifyAdapter } from '@nestjs/platform-fastify';
 import { Test } from '@nestjs/testing';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { MemoryEngine, MemoryStore, memory } from '@trunkline/engine-memory';
+import { MemoryEngine, memory } from '@trunkline/engine-memory';
 import { until } from '@trunkline/testing';
 import { Bus, InjectBus, Respond, Subscribe, TrunklineModule, Work, call, json, queue, topic } from '../index.js';
 import { createTestBus } from '../testing/index.js';
@@ -237,7 +237,7 @@ describe('a start-up hook', () => {
         await super.close();
       }
     }
-    const engine = new Denying({ store: new MemoryStore() });
+    const engine = new Denying({ jobStore: false });
     await expect(inHook('onModuleInit', async () => {}, { engine })).rejects.toThrow('no permission for jobs');
     expect(isClosed).toBe(true);
   });

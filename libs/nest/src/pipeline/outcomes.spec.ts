@@ -323,7 +323,7 @@ describe('start-up and shutdown', () => {
       @Work(Job)
       work(): void {}
     }
-    await start({ providers: [Worker] }, new Fragile({ store: new MemoryStore() }));
+    await start({ providers: [Worker] }, new Fragile({ jobStore: false }));
     const health = app.get(TrunklineHealthIndicator);
     await expect(health.check()).resolves.toMatchObject({ trunkline: { status: 'up' } });
     hasFailed = true;

@@ -3,6 +3,7 @@ import type { Delivery, OutgoingMessage } from '@trunkline/bus';
 import type { SubscriptionOptions } from '@trunkline/bus/engine';
 import type { Clock } from '@trunkline/kernel';
 import { ConsumerTracker } from './consumer-tracker.js';
+import { hasUnfinishedJobs } from './stored-work.js';
 
 /** The number of event-loop ticks without activity after which no more is expected. */
 const IDLE_TICKS = 4;
@@ -96,6 +97,16 @@ export class ActivityTracker {
     const sending = this.#sending === 0 ? [] : [`${this.#sending} sends are waiting for the engine`];
     const nowMs = this.clock.monotonicMs();
     return [...sending, ...this.consumers().flatMap((consumer) => consumer.describePending(nowMs, this.isVirtualTime))];
+  }
+
+  /** Describes the unfinished jobs of the engine's job store. With virtual time, all of them wait for the clock. */
+  async describeStoredJobs(): Promise<readonly string[]> {
+    if (this.isVirtualTime) return [];
+    const lines = [...this.#groups.values()].map(async ({ name, stored, consumers }) => {
+      const isPending = stored !== undefined && consumers > 0 && (await hasUnfinishedJobs(stored));
+      return isPending ? [`${name}: jobs are waiting for a handler or a retry`] : [];
+    });
+    return (await Promise.all(lines)).flat();
   }
 
   /**

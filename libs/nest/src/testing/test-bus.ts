@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type Bus,
   type BusEngine,
@@ -21,6 +22,9 @@ import { type SentMessage, Spies } from './spies.js';
 import { TestTime } from './test-time.js';
 import { TrackedEngine } from './tracked-engine.js';
 import { type WaitOptions, timeoutOf } from './wait-options.js';
+
+/** How often `idle` checks a job store that has unfinished jobs. */
+const STORE_POLL_MS = 5;
 
 export interface TestBusOptions {
   /**
@@ -111,16 +115,20 @@ export class TestBus {
   async idle(options: WaitOptions = {}): Promise<void> {
     const timeoutMs = timeoutOf(options);
     const untilMs = performance.now() + timeoutMs;
-    const isIdle = await this.#activity.waitUntilIdle(
-      () => this.#describePending().length === 0,
-      () => performance.now() > untilMs,
-    );
-    if (isIdle) return;
+    const isLate = (): boolean => performance.now() > untilMs;
+    let stored: readonly string[] = [];
+    while (await this.#activity.waitUntilIdle(() => this.#describePending().length === 0, isLate)) {
+      const { events } = this.#activity;
+      stored = await this.#activity.describeStoredJobs();
+      if (stored.length === 0 && this.#activity.events === events) return;
+      if (isLate()) break;
+      if (stored.length > 0) await sleep(STORE_POLL_MS);
+    }
     const hint =
       this.#time === undefined ? '' : '; if this work is waiting for the virtual clock, call bus.time.advance()';
     throw new TrunklineError(
       'TIMED_OUT',
-      `not idle after ${timeoutMs} ms: ${this.#describePending().join('; ')}${hint}`,
+      `not idle after ${timeoutMs} ms: ${[...this.#describePending(), ...stored].join('; ')}${hint}`,
     );
   }
 

@@ -5,6 +5,7 @@ import {
   type DeliveryTransaction,
   type EngineCapabilities,
   type EngineStartOptions,
+  type JobStore,
   PublishFailed,
   RedeliverAfter,
   type Subscription,
@@ -13,6 +14,7 @@ import {
 import type { ConsumerTracker } from './consumer-tracker.js';
 import type { Chaos } from './chaos.js';
 import type { ActivityTracker } from './activity-tracker.js';
+import type { StoredWork } from './stored-work.js';
 
 /** The assumed redelivery delay if a rejection specifies none. Any positive value works. */
 const DEFAULT_RETRY_DELAY_MS = 100;
@@ -37,7 +39,10 @@ export class TrackedEngine implements BusEngine {
   }
 
   get capabilities(): EngineCapabilities {
-    return this.inner.capabilities;
+    const { capabilities } = this.inner;
+    return capabilities.jobs === undefined
+      ? capabilities
+      : { ...capabilities, jobs: this.#trackedStore(capabilities.jobs) };
   }
 
   async start(options: EngineStartOptions = {}): Promise<void> {
@@ -63,8 +68,34 @@ export class TrackedEngine implements BusEngine {
 
   async subscribe(options: SubscriptionOptions, deliver: Deliver): Promise<Subscription> {
     if (options.mode.kind === 'history') return await this.inner.subscribe(options, deliver);
+    return await this.#subscribe((run) => this.inner.subscribe(options, run), options, deliver);
+  }
+
+  #trackedStore(store: JobStore): JobStore {
+    const { activity } = this;
+    return {
+      open: (spec) => activity.track(store.open(spec)),
+      find: (channel) => activity.track(store.find(channel)),
+      disown: (channel) => activity.track(store.disown(channel)),
+      intercept: (worker) =>
+        this.#subscribe(
+          (deliver) => store.intercept?.({ ...worker, deliver }) ?? worker.subscribe(worker.options, deliver),
+          worker.options,
+          worker.deliver,
+          worker,
+        ),
+    };
+  }
+
+  async #subscribe(
+    subscribe: (deliver: Deliver) => Promise<Subscription>,
+    options: SubscriptionOptions,
+    deliver: Deliver,
+    stored?: StoredWork,
+  ): Promise<Subscription> {
     const consumer = this.activity.subscribed(options);
-    const subscribing = this.inner.subscribe(options, (delivery) => this.#deliver(consumer, delivery, deliver));
+    consumer.stored = stored;
+    const subscribing = subscribe((delivery) => this.#deliver(consumer, delivery, deliver));
     return this.#tracked(await this.activity.track(subscribing), consumer);
   }
 

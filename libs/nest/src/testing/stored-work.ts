@@ -1,0 +1,22 @@
+import type { StartingWorker } from '@trunkline/bus/engine';
+
+/** The jobs that a worker takes from the engine's job store. */
+export type StoredWork = Pick<StartingWorker, 'queue' | 'kinds'>;
+
+const UNFINISHED = ['retrying', 'waiting', 'running'] as const;
+
+/**
+ * Whether the store has jobs for the worker that are due and unfinished. Counting its sends would not tell, because the
+ * store delays, skips and cancels jobs without delivering them.
+ */
+export async function hasUnfinishedJobs({ queue, kinds }: StoredWork): Promise<boolean> {
+  const { counts } = await queue.stats();
+  const states = UNFINISHED.filter((state) => counts[state] > 0);
+  if (states.length === 0 || kinds.includes('')) return states.length > 0;
+  // The queue of a service's schedules may have jobs for a paused one.
+  for (const state of UNFINISHED) {
+    const pages = await Promise.all(kinds.map((kind) => queue.list({ order: 'oldest', state, kind, limit: 1 })));
+    if (pages.some(({ jobs }) => jobs.length > 0)) return true;
+  }
+  return false;
+}
