@@ -4,7 +4,14 @@ export { DEFAULT_MAX_REDRIVES, deadLetterChannels } from './admin/dead-letter-bo
 export { JobInspector, type InspectedJob, type FailedAttempt } from './log-store/jobs/job-inspector.js';
 export { JobOperator } from './log-store/jobs/job-operator.js';
 export { schedulesChannel } from './queues/store-selector.js';
-export { tickRecord } from './server-store/stored-ticks.js';
+export { manualTickRecord, tickRecord } from './server-store/stored-ticks.js';
+export {
+  type QueueSummary,
+  type ScheduleSummary,
+  serviceOfSchedules,
+  summarizeQueue,
+  summarizeSchedules,
+} from './server-store/queue-summary.js';
 export { decodeResult } from './server-store/stored-result.js';
 export { statusOf as storedJobStatus } from './server-store/stored-job.js';
 export { manualTick } from './log-store/schedules/manual-tick.js';

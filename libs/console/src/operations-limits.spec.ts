@@ -18,7 +18,7 @@ let context: ConsoleContext;
 let closing: AbortController;
 
 beforeEach(async () => {
-  const engine = memory();
+  const engine = memory({ jobStore: false });
   bus = await startBus(engine, { service: 'shop', announcements: false });
   closing = new AbortController();
   const { signal } = closing;

@@ -7,8 +7,8 @@ import { queueTests } from '../test/queue-tests.js';
 
 jest.setTimeout(2 * WAIT_MS);
 
-describe('the operations API on the memory engine', () => {
-  const fixture = new OperationsFixture(memory);
+describe.each([true, false])('the operations API on the memory engine with jobStore: %s', (jobStore) => {
+  const fixture = new OperationsFixture(() => memory({ jobStore }));
   queueTests(fixture);
   deadLetterTests(fixture);
 

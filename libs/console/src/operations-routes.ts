@@ -6,10 +6,8 @@ import { DeadLetterReader } from './dead-letters/reader.js';
 import { deadLetterRoutes } from './dead-letters/routes.js';
 import type { Inventory } from './inventory/inventory.js';
 import { PayloadDecoder } from './payloads/decoder.js';
-import { JobInspectors } from './queues/job-inspectors.js';
 import { QueueActions } from './queues/queue-actions.js';
 import { QueueDirectory } from './queues/queue-directory.js';
-import { QueueMessages } from './queues/queue-messages.js';
 import { queueActionRoutes, queueQueryRoutes } from './queues/routes.js';
 import type { ServiceDirectory } from './services/directory.js';
 
@@ -18,12 +16,10 @@ export function operationsRoutes(context: ConsoleContext, directory: ServiceDire
   const decoder = new PayloadDecoder(directory);
   const reader = new DeadLetterReader(inventory, decoder, context.clock);
   const deadLetters = new DeadLetterActions(context, inventory, reader);
-  const inspectors = new JobInspectors(context);
-  const queues = new QueueDirectory(inventory, directory, inspectors);
-  const messages = new QueueMessages(inventory, decoder);
+  const queues = new QueueDirectory(context, inventory, directory, decoder);
   return [
-    ...queueQueryRoutes({ queues, inspectors, messages, decoder, directory }),
-    ...queueActionRoutes(new QueueActions(context, { inventory, queues, inspectors, deadLetters })),
+    ...queueQueryRoutes({ queues, decoder, directory }),
+    ...queueActionRoutes(new QueueActions(context, { inventory, queues, deadLetters })),
     ...deadLetterRoutes(inventory, reader, deadLetters),
     ...clusterRoutes(inventory),
   ];

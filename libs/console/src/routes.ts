@@ -11,7 +11,8 @@ export function consoleRoutes(context: ConsoleContext): readonly Route[] {
   const directory = new ServiceDirectory(context);
   const inventory = new Inventory(context, async () => {
     await directory.ready();
-    return [...directory.contracts().values()].flatMap(({ name, kind }) => (kind === 'queue' ? name : []));
+    const queues = [...directory.contracts().values()].filter(({ kind }) => kind === 'queue');
+    return queues.map(({ name, settings }) => [name, settings['tracked'] === true]);
   });
   return [
     // Services

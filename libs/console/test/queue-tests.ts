@@ -8,7 +8,7 @@ const HOUR_MS = 3_600_000;
 const confirm = true;
 
 export function queueTests(fixture: OperationsFixture) {
-  for (const define of [backlogTests, jobTests, retryAndScheduleTests, readOnlyTests]) define(fixture);
+  for (const define of [backlogTests, jobTests, pagingTests, retryAndScheduleTests, readOnlyTests]) define(fixture);
 }
 
 function backlogTests(fixture: OperationsFixture) {
@@ -73,7 +73,8 @@ function jobTests(fixture: OperationsFixture) {
     const messageOf = (id: string) =>
       api.get<JobMessageLookup>(`/queues/reports/job-message?id=${encodeURIComponent(id)}`);
     expect(await messageOf('a/b?c')).toMatchObject({ isInQueue: true, message: { preview: '"endless"' } });
-    expect(await messageOf('later')).toMatchObject({ isInQueue: false, message: { bytes: 402 } });
+    const isStored = fixture.engine.capabilities.jobs !== undefined;
+    expect(await messageOf('later')).toMatchObject({ isInQueue: isStored, message: { bytes: 402 } });
 
     const started: string[] = [];
     let wasAborted = false;
@@ -116,6 +117,31 @@ function jobTests(fixture: OperationsFixture) {
   });
 }
 
+function pagingTests(fixture: OperationsFixture) {
+  it('pages through jobs and limits the backlog, without a worker', async () => {
+    const { app, api } = fixture;
+    const Many = queue('many', json<number>(), { tracked: true, partitions: 1 });
+    const ids = Array.from({ length: 120 }, (_, at) => `job ${at}`);
+    await Promise.all(ids.map((id, at) => app.enqueue(Many, at, { id })));
+    await fixture.stats('many', ({ unfinished }) => unfinished === ids.length);
+    const pages: string[][] = [];
+    for (let cursor: string | undefined = ''; cursor !== undefined;) {
+      const page: JobList = await api.get(`/queues/many/jobs?cursor=${encodeURIComponent(cursor)}`);
+      pages.push(page.jobs.map(({ id }) => id));
+      ({ cursor } = page);
+    }
+    expect(pages.map(({ length }) => length)).toEqual([50, 50, 20]);
+    expect(pages.flat().sort()).toEqual(ids.toSorted());
+    await expect(api.get('/queues/many/jobs?cursor=nonsense')).rejects.toMatchObject({ status: 400 });
+    const { messages, hasMore } = await api.get<QueuedMessages>('/queues/many/messages');
+    expect({ count: messages.length, first: messages[0]?.preview, hasMore }).toEqual({
+      count: 100,
+      first: '0',
+      hasMore: true,
+    });
+  });
+}
+
 function retryAndScheduleTests(fixture: OperationsFixture) {
   it('lists the attempts of a failed job, and leaves no dead letter to run it twice after a retry', async () => {
     const { app, api } = fixture;
@@ -155,6 +181,10 @@ function retryAndScheduleTests(fixture: OperationsFixture) {
     const after = await fixture.stats(name, ({ lastAtMs, unfinished }) => lastAtMs !== undefined && unfinished === 0);
     expect(runs).toBe(1);
     expect(after).toMatchObject({ delayed: 1, nextDueAtMs: before.nextDueAtMs });
+    const { queues, schedules } = await api.get<QueueList>('/queues');
+    expect([...queues, ...schedules].filter((each) => each.name.startsWith('shop.'))).toMatchObject([
+      { name, workers: 1 },
+    ]);
     await expect(api.post('/queues/imports/run', { confirm })).rejects.toMatchObject({ status: 409 });
   });
 }

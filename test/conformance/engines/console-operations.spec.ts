@@ -24,3 +24,20 @@ describeUnless(whyLeftOut('redis-server'), "the console's operations API on Redi
   queueTests(fixture);
   deadLetterTests(fixture);
 });
+
+describe("the console's operations API on the embedded broker's job store", () => {
+  const fixture = new OperationsFixture(() => embedded({ memory: true, client: { commitMs: 20, jobStore: true } }));
+  queueTests(fixture);
+  deadLetterTests(fixture);
+});
+
+describeUnless(whyLeftOut('redis-server'), "the console's operations API on the job store in Redis", () => {
+  let server: RedisServer;
+  const fixture = new OperationsFixture(async () => {
+    server = await startRedis('--appendonly', 'no');
+    return redis({ url: server.url, jobStore: true });
+  });
+  afterAll(() => server.close());
+  queueTests(fixture);
+  deadLetterTests(fixture);
+});

@@ -5,6 +5,7 @@ import { RedeliverAfter } from '../core/engine-errors.js';
 import type { Deliver, Delivery, OutgoingMessage } from '../core/engine.js';
 import { HEADER } from '../core/headers.js';
 import type { StoredQueue } from '../core/job-store.js';
+import { headerText } from '../core/message.js';
 import type { ScheduleDefinition } from '../queues/queue-store.js';
 import { DELAY_MS_MAX } from '../send/job-options.js';
 import type { SendBatcher } from '../send/send-batcher.js';
@@ -27,9 +28,15 @@ export function tickRecord(channel: string, name: string, tick: Omit<OutgoingMes
   return { ...tick, channel, partition: 0, key, headers: new Map(tick.headers).set(JOB_HEADER.kind, key) };
 }
 
+/** A manual run as a job. It has an id, so that the store remembers when it ran. */
+export function manualTickRecord(channel: string, name: string, tick: OutgoingMessage): OutgoingMessage {
+  const id = `${name}@manual-${headerText(tick.headers, HEADER.ceId)}`;
+  return tickRecord(channel, name, { ...tick, headers: new Map(tick.headers).set(JOB_HEADER.id, utf8(id)) });
+}
+
 /**
  * The jobs of one schedule. A regular tick has an id that consists of the schedule's name and its time, so every process
- * may add it. Retries, redrives and manual runs have no id.
+ * may add it. Retries and redrives have no id.
  */
 export class StoredTicks {
   constructor(

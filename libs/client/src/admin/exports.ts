@@ -115,5 +115,6 @@ export {
   groupPositions,
   lagAt,
 } from './reports/group-lags.js';
+export { JOB_STORE_CONFIG, jobStoreTopics } from './reports/job-store-topics.js';
 export { type DescribedMember, groupMembers } from './reports/group-members.js';
 export { type OffsetTarget, offsetsAt, partitionOffsets } from './reports/partition-offsets.js';

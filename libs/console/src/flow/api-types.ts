@@ -3,7 +3,7 @@ import type { UnreadChannel } from '../scan/api-types.js';
 
 /** Something that happened to a message. */
 export interface FlowStep {
-  /** `sent`: it reached its channel. `delayed`: it entered a delay log. */
+  /** `sent`: it reached its channel. `delayed`: it was stored before it was due. */
   readonly type: 'sent' | 'delayed' | 'attempt' | 'reply' | 'dead-letter' | 'redrive' | 'discard';
   readonly atMs: number;
   /** For an attempt, how long it ran. For a delay, the time until the job is due. */

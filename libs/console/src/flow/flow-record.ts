@@ -74,7 +74,9 @@ function stepOf({ headers, timestampMs: atMs }: StoredMessage, message: MessageS
     const attempt = Number(header(HEADER.errorAttempts)) || 0;
     return { ...step, type: 'dead-letter', group: header(HEADER.originGroup), attempt, ...failure() };
   }
-  if (message.kind === 'delayed') {
+  // The job store keeps a delayed job in its queue.
+  const isEarly = header(HEADER.delayFor) === message.channel && Number(header(HEADER.notBefore)) > atMs;
+  if (message.kind === 'delayed' || (isEarly && !headers.has(HEADER.forGroup))) {
     return { ...step, type: 'delayed', durationMs: Math.max(0, Number(header(HEADER.notBefore)) - atMs) || 0 };
   }
   if (message.kind === 'reply') return { ...step, type: 'reply', ...(header(HEADER.frame) === 'error' && failure()) };

@@ -10,10 +10,13 @@ import { EngineSource } from './engine-source.js';
 import { KafkaSource } from './kafka-source.js';
 import { QueueStatistics, queueNames } from './queue-statistics.js';
 import { type ClusterState, type LogRange, type Source, isOffline, isUnderReplicated } from './source.js';
+import { type StoredEntry, type StoredQueues, loadStoredQueues } from './stored-queues.js';
 
 const CHANNEL_NAME = /^[a-zA-Z0-9._-]{1,249}$/;
 /** The topics whose offsets the statistics need, whether or not a group reads them. */
 const MEASURED = /\.(dead|redriven|high|schedule|tl-delays|tl-jobs)$|trunkline\.(delays|pauses)$/;
+
+type DeclaredQueue = readonly [name: string, isTracked: boolean];
 
 /**
  * What an engine holds: brokers, topics, groups, queues and dead letters. All screens share one instance, which loads on
@@ -25,15 +28,17 @@ export class Inventory {
   readonly admin: Admin | undefined;
   readonly #cluster: Cached<ClusterState>;
   readonly #deadLetters: Cached<readonly DeadLetterCount[]>;
+  readonly #stored: Cached<StoredQueues>;
   readonly #queues: Cached<QueueList>;
 
-  /** `announcedQueues` names the queues that running processes use. */
+  /** `announcedQueues` gives the queues that running processes use. */
   constructor(
     private readonly context: ConsoleContext,
-    private readonly announcedQueues: () => Iterable<string> | Promise<Iterable<string>> = () => [],
+    private readonly announcedQueues: () => Promise<readonly DeclaredQueue[]> = () => Promise.resolve([]),
   ) {
     const { clock, signal } = context;
-    const kafka = context.kafka && new KafkaSource(context.kafka, clock);
+    const kafka =
+      context.kafka && new KafkaSource(context.kafka, clock, () => context.engine.capabilities.jobs !== undefined);
     this.admin = kafka?.admin;
     this.source = kafka ?? new EngineSource(context);
     signal.addEventListener('abort', () => void this.admin?.close(), { once: true });
@@ -41,12 +46,16 @@ export class Inventory {
     const statistics = new QueueStatistics(context, this.source);
     this.#cluster = new Cached(clock, () => this.#loadCluster());
     this.#deadLetters = new Cached(clock, async () => await counter.count(await this.cluster(), signal));
+    this.#stored = new Cached(
+      clock,
+      async () => await loadStoredQueues(context, queueNames(await this.cluster(), await this.#declaredQueues())),
+    );
     this.#queues = new Cached(clock, async () => {
-      const [state, deadLetters] = await Promise.all([this.cluster(), this.deadLetters()]);
+      const [state, stored, deadLetters] = await Promise.all([this.cluster(), this.#stored.get(), this.deadLetters()]);
       if (state.groupsError !== undefined) {
         throw new HttpError(503, `the workers of the queues cannot be listed: ${state.groupsError}`);
       }
-      return await statistics.compute(state, queueNames(state, await this.#declaredQueues()), deadLetters);
+      return await statistics.compute(state, await this.#declaredQueues(), stored, deadLetters);
     });
   }
 
@@ -80,6 +89,13 @@ export class Inventory {
     return this.#queues.get();
   }
 
+  /** Undefined unless the engine's job store owns this queue or schedule. */
+  async storedQueue(name: string): Promise<StoredEntry | undefined> {
+    const entry = (await this.#stored.get()).get(name);
+    if (typeof entry === 'string') throw new HttpError(503, `The jobs of ${name} cannot be read: ${entry}`);
+    return entry;
+  }
+
   /** The stored offsets of one channel, from `sinceMs` on, without the cache. Empty if the channel does not exist. */
   async currentRanges(channel: string, sinceMs?: number): Promise<LogRange[]> {
     if (!CHANNEL_NAME.test(channel)) return [];
@@ -92,7 +108,7 @@ export class Inventory {
 
   /** Makes the next calls load again. Call it after a change, and before a decision that needs the current state. */
   invalidate(): void {
-    for (const cache of [this.#cluster, this.#deadLetters, this.#queues]) cache.invalidate();
+    for (const cache of [this.#cluster, this.#deadLetters, this.#stored, this.#queues]) cache.invalidate();
   }
 
   async #loadCluster(): Promise<ClusterState> {
@@ -102,8 +118,11 @@ export class Inventory {
     return { ...state, topics: new Map([...state.topics, ...measured.map((topic) => [topic.name, topic] as const)]) };
   }
 
-  async #declaredQueues(): Promise<ReadonlySet<string>> {
-    const own = this.context.bus.contracts.filter(({ kind }) => kind === 'queue').map(({ name }) => name);
-    return new Set([...own, ...(await this.announcedQueues())]);
+  async #declaredQueues(): Promise<ReadonlyMap<string, boolean>> {
+    const own = this.context.bus.contracts.filter(({ kind }) => kind === 'queue');
+    return new Map([
+      ...(await this.announcedQueues()),
+      ...own.map((queue): DeclaredQueue => [queue.name, 'tracked' in queue && queue.tracked === true]),
+    ]);
   }
 }

@@ -8,6 +8,7 @@ import {
   type TopicPartition,
   groupMembers,
   groupPositions,
+  jobStoreTopics,
   lagAt,
   partitionOffsets,
   readRecords,
@@ -33,6 +34,7 @@ export class KafkaSource implements Source {
   constructor(
     private readonly client: KafkaClient,
     private readonly clock: Clock,
+    private readonly hasJobStore: () => boolean,
   ) {
     this.admin = client.admin({ timeoutMs: TIMEOUT_MS, requestTimeoutMs: TIMEOUT_MS, unknownTopicWaitMs: 0 });
   }
@@ -108,12 +110,16 @@ export class KafkaSource implements Source {
   async #topics(): Promise<TopicView[]> {
     const names = (await this.admin.topics.list({ includeInternal: true })).map(({ name }) => name);
     if (names.length === 0) return [];
-    return [...(await this.admin.topics.describe(names))].flatMap(([name, { value }]) => {
+    const [described, queues] = await Promise.all([
+      this.admin.topics.describe(names),
+      this.hasJobStore() ? jobStoreTopics(this.admin, names) : new Set<string>(),
+    ]);
+    return [...described].flatMap(([name, { value }]) => {
       if (value === undefined) return []; // It was deleted after the listing.
       const partitions = value.partitions.map(({ partition, leader = null, replicas, isr }) => {
         return { partition, leader, replicas, isr };
       });
-      return [{ name, isInternal: value.isInternal, partitions }];
+      return [{ name, isInternal: value.isInternal, partitions, ...(queues.has(name) && { isWork: true }) }];
     });
   }
 

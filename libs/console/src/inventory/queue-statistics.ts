@@ -1,4 +1,4 @@
-import { isDelayLog, sharedChannels } from '@trunkline/bus/engine';
+import { isDelayLog, serviceOfSchedules, sharedChannels } from '@trunkline/bus/engine';
 import { asError } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
@@ -7,11 +7,16 @@ import { DelayedJobCounter } from './delayed-jobs.js';
 import { PausedGroups } from './paused-groups.js';
 import { QueueRates } from './queue-rates.js';
 import { type ClusterState, type LogRange, type Source, storedRanges, sum, unfinishedRanges } from './source.js';
+import { SCHEDULE_SUFFIX, type StoredEntry, type StoredQueues } from './stored-queues.js';
 import { Timestamps } from './timestamps.js';
 
-export const SCHEDULE_SUFFIX = '.schedule';
 /** How many queues get the exact count, which costs several requests each. */
 const EXACT_COUNTS_MAX = 10;
+
+/** What a queue's store knows about it. `added` is the sum of its end offsets. */
+type Measurement = Omit<ScheduleStats, 'name' | 'title' | 'group' | 'isPaused' | 'deadLetters'> & {
+  readonly added?: number;
+};
 
 /** Computes the statistics of all queues and schedules from the state of the cluster. */
 export class QueueStatistics {
@@ -32,23 +37,58 @@ export class QueueStatistics {
     this.#lastTicks = new Timestamps(source);
   }
 
+  /** `declared` says for each queue that a process has declared whether it is tracked. */
   async compute(
     state: ClusterState,
-    names: ReadonlySet<string>,
+    declared: ReadonlyMap<string, boolean>,
+    stored: StoredQueues,
     deadLetters: readonly DeadLetterCount[],
   ): Promise<QueueList> {
+    const logNames = [...queueNames(state, declared)].filter(
+      (name) => !stored.has(name) && serviceOfSchedules(name) === undefined,
+    );
+    const [paused, measureLog] = await Promise.all([
+      this.#paused.load(state, this.context.signal),
+      this.#measureLogs(state, logNames),
+    ]);
+    const openLetters = new Map(deadLetters.map(({ group, open }) => [group, open]));
+    const names = [...logNames, ...stored.keys()].sort();
+    this.#rates.retain(new Set(names));
+    const statsOf = (name: string): QueueStats & Pick<ScheduleStats, 'lastAtMs'> => {
+      const group = `${name}.workers`;
+      const entry = stored.get(name);
+      const { added, ...measured } =
+        entry === undefined ? measureLog(name) : measureStored(state, entry, declared.get(name));
+      const { unfinished } = measured;
+      const hasRates = added !== undefined && unfinished !== undefined;
+      return {
+        name,
+        group,
+        isPaused: paused.has(group),
+        deadLetters: openLetters.get(group) ?? 0,
+        ...measured,
+        ...(hasRates && this.#rates.record(name, { atMs: state.takenAtMs, added, unfinished })),
+      };
+    };
+    return {
+      queues: names.filter((name) => !name.endsWith(SCHEDULE_SUFFIX)).map(statsOf),
+      schedules: names
+        .filter((name) => name.endsWith(SCHEDULE_SUFFIX))
+        .map((name) => Object.assign(statsOf(name), { title: name.slice(0, -SCHEDULE_SUFFIX.length) })),
+    };
+  }
+
+  async #measureLogs(state: ClusterState, names: readonly string[]): Promise<(name: string) => Measurement> {
     const { signal, logger } = this.context;
     // These figures need the messages themselves, which the console may not be allowed to read.
     const unknown = (reason: unknown): (() => undefined) => {
       logger.debug('the console cannot read the ages or due times of jobs', { error: asError(reason).message });
       return () => undefined;
     };
-    const sorted = [...names].sort();
-    const scheduleNames = sorted.filter((name) => name.endsWith(SCHEDULE_SUFFIX));
-    const backlogs = new Map(sorted.map((name) => [name, backlogOf(state, name)]));
-    const [delayedOf, paused, oldestOf, lastTickOf, exact] = await Promise.all([
+    const scheduleNames = names.filter((name) => name.endsWith(SCHEDULE_SUFFIX));
+    const backlogs = new Map(names.map((name) => [name, backlogOf(state, name)]));
+    const [delayedOf, oldestOf, lastTickOf, exact] = await Promise.all([
       this.#delayed.count(state, signal).catch(unknown),
-      this.#paused.load(state, signal),
       this.#oldest.load([...backlogs.values()].flat(), signal).catch(unknown),
       this.#lastTicks
         .load(
@@ -56,26 +96,20 @@ export class QueueStatistics {
           signal,
         )
         .catch(unknown),
-      this.#exactCounts(state, sorted),
+      this.#exactCounts(state, names),
     ]);
-    const openLetters = new Map(deadLetters.map(({ group, open }) => [group, open]));
-    this.#rates.retain(names);
-    const statsOf = (name: string): QueueStats => {
-      const group = `${name}.workers`;
-      const workers = state.groups.get(group);
+    return (name) => {
+      const workers = state.groups.get(`${name}.workers`);
       const backlog = backlogs.get(name) ?? [];
       const unfinished = exact.get(name) ?? sum(backlog.map(({ lag }) => lag));
       const delayed = channelsOf(state, name).map(delayedOf);
-      const added = sum(backlog.map(({ end }) => end));
-      const known: QueueStats = {
-        name,
-        group,
+      const last = name.endsWith(SCHEDULE_SUFFIX) ? lastOffsetOf(state, name) : undefined;
+      const known: Measurement = {
         isTracked: state.topics.has(`${name}.tl-jobs`),
         delayed: delayed.includes(undefined) ? undefined : sum(delayed.map((each) => each?.count ?? 0)),
         nextDueAtMs: earliest(delayed.map((each) => each?.nextMs)),
-        isPaused: paused.has(group),
         sharing: workers && (workers.type === 'share' || workers.type === 'leases' ? 'leases' : 'partitions'),
-        deadLetters: openLetters.get(group) ?? 0,
+        lastAtMs: last && lastTickOf(last),
       };
       if (workers?.error !== undefined) return { ...known, groupError: workers.error };
       return {
@@ -83,15 +117,9 @@ export class QueueStatistics {
         unfinished,
         oldestAtMs: unfinished === 0 ? undefined : earliest(backlog.map(oldestOf)),
         workers: workers?.memberCount ?? 0,
-        ...this.#rates.record(name, { atMs: state.takenAtMs, added, unfinished }),
+        added: sum(backlog.map(({ end }) => end)),
       };
     };
-    const scheduleOf = (name: string): ScheduleStats => {
-      const last = lastOffsetOf(state, name);
-      return { ...statsOf(name), title: name.slice(0, -SCHEDULE_SUFFIX.length), lastAtMs: last && lastTickOf(last) };
-    };
-    const queues = sorted.filter((name) => !name.endsWith(SCHEDULE_SUFFIX)).map(statsOf);
-    return { queues, schedules: scheduleNames.map(scheduleOf) };
   }
 
   /** A committed offset stays at a slow job while later ones finish. Only the engine can subtract those. */
@@ -112,12 +140,29 @@ export class QueueStatistics {
   }
 }
 
+function measureStored(state: ClusterState, entry: StoredEntry | string, isDeclaredTracked = false): Measurement {
+  if (typeof entry === 'string') return { isTracked: isDeclaredTracked, groupError: entry };
+  const { channel, summary } = entry;
+  if ('name' in summary) {
+    const { name: _name, ...figures } = summary;
+    return { ...figures, isTracked: false, sharing: 'leases' };
+  }
+  return {
+    ...summary,
+    isTracked: isDeclaredTracked || summary.isTracked,
+    nextDueAtMs: summary.nextDueAtMs ?? state.delayed?.get(channel)?.nextMs,
+    sharing: 'leases',
+    added: sum(storedRanges(state.topics.get(channel)).map(({ end }) => end)),
+  };
+}
+
 /** The queues that exist. A Kafka topic does not say that it is one, so `declared` adds those that no worker has used. */
-export function queueNames({ topics, groups }: ClusterState, declared: ReadonlySet<string>): Set<string> {
+export function queueNames({ topics, groups }: ClusterState, declared: { has(name: string): boolean }): Set<string> {
   const isQueue = (name: string): boolean =>
     topics.get(name)?.isWork ??
     (topics.has(name) &&
       (declared.has(name) ||
+        serviceOfSchedules(name) !== undefined ||
         groups.has(`${name}.workers`) ||
         topics.has(`${name}.tl-jobs`) ||
         topics.has(`${name}.tl-delays`)));

@@ -13,9 +13,10 @@ const DUE_TIMES_MAX = 1_000;
  */
 export async function withTrackedDelays<Stats extends QueueStats>(
   inspectors: JobInspectors,
+  state: ClusterState,
   stats: Stats,
 ): Promise<Stats> {
-  if (!mayBeTooHigh(stats)) return stats;
+  if (!mayBeTooHigh(state, stats)) return stats;
   // The list of the queue's jobs reports why the state is unavailable.
   const inspector = await inspectors.of(stats.name).catch(() => undefined);
   if (inspector === undefined) return stats;
@@ -28,17 +29,20 @@ export async function withTrackedDelays<Stats extends QueueStats>(
 /** Applies {@link withTrackedDelays} to the queues whose state loads quickly. */
 export function allWithTrackedDelays(
   inspectors: JobInspectors,
-  { topics }: ClusterState,
+  state: ClusterState,
   queues: readonly QueueStats[],
 ): Promise<QueueStats[]> {
   const isSmall = ({ name }: QueueStats): boolean =>
-    sizeOf(storedRanges(topics.get(`${name}.tl-jobs`))) <= LISTED_RECORDS_MAX;
-  const chosen = new Set(queues.filter((stats) => mayBeTooHigh(stats) && isSmall(stats)).slice(0, LISTED_QUEUES_MAX));
+    sizeOf(storedRanges(state.topics.get(`${name}.tl-jobs`))) <= LISTED_RECORDS_MAX;
+  const chosen = new Set(
+    queues.filter((stats) => mayBeTooHigh(state, stats) && isSmall(stats)).slice(0, LISTED_QUEUES_MAX),
+  );
   return Promise.all(
-    queues.map(async (stats) => (chosen.has(stats) ? await withTrackedDelays(inspectors, stats) : stats)),
+    queues.map(async (stats) => (chosen.has(stats) ? await withTrackedDelays(inspectors, state, stats) : stats)),
   );
 }
 
-function mayBeTooHigh({ isTracked, delayed }: QueueStats): boolean {
-  return isTracked && delayed !== 0;
+/** Only a tracked queue of the log-based store has a state log. */
+function mayBeTooHigh({ topics }: ClusterState, { name, delayed }: QueueStats): boolean {
+  return topics.has(`${name}.tl-jobs`) && delayed !== 0;
 }

@@ -1,5 +1,5 @@
 import { type DeadLetter, bytes, queue } from '@trunkline/bus';
-import { type InspectedJob, JobOperator, manualTick, sharedChannels } from '@trunkline/bus/engine';
+import { manualTick, sharedChannels } from '@trunkline/bus/engine';
 import { asError } from '@trunkline/kernel';
 import { nodeRandom } from '@trunkline/platform';
 import type { ConsoleContext } from '../core/context.js';
@@ -7,7 +7,7 @@ import { HttpError } from '../core/route.js';
 import type { DeadLetterActions } from '../dead-letters/actions.js';
 import { LETTERS_SUFFIX } from '../inventory/dead-letter-counter.js';
 import type { Inventory } from '../inventory/inventory.js';
-import type { JobInspectors } from './job-inspectors.js';
+import type { QueueBackend } from './queue-backend.js';
 import type { QueueDirectory } from './queue-directory.js';
 import { jobIdOf } from './queue-messages.js';
 
@@ -25,7 +25,6 @@ export type JobAction = keyof typeof RULES;
 interface ActionDependencies {
   readonly inventory: Inventory;
   readonly queues: QueueDirectory;
-  readonly inspectors: JobInspectors;
   readonly deadLetters: DeadLetterActions;
 }
 
@@ -47,34 +46,35 @@ export class QueueActions {
   async runSchedule(name: string): Promise<void> {
     const { bus, engine, clock } = this.context;
     if (!('title' in (await this.deps.queues.stats(name)))) throw new HttpError(409, `${name} is not a schedule.`);
-    await engine.publish([manualTick(name, { id: nodeRandom.uuid(), source: bus.service, atMs: clock.nowMs() })]);
+    const tick = manualTick(name, { id: nodeRandom.uuid(), source: bus.service, atMs: clock.nowMs() });
+    await engine.publish([(await this.deps.queues.backend(name)).routeTick(tick)]);
     this.deps.inventory.invalidate();
   }
 
   /** Responds with 404 for an unknown job, and with 409 if its state does not allow the action. */
   async changeJob(name: string, id: string, action: JobAction): Promise<void> {
-    const { inventory, queues, inspectors } = this.deps;
-    const { group } = await queues.requireTracked(name);
-    const inspector = await inspectors.of(name);
-    const operator = new JobOperator({ ...this.context, random: nodeRandom }, inspector);
-    const isDone =
-      action === 'retry' ? await this.#retry(operator, group, id, inspector.job(id)) : await operator[action](id);
+    const { inventory, queues } = this.deps;
+    const backend = await queues.trackedBackend(name);
+    const isDone = await (action === 'retry'
+      ? this.#retry(backend, `${name}.workers`, id)
+      : backend.change(id, action));
     inventory.invalidate();
     if (isDone) return;
-    const state = inspector.job(id)?.status.state;
+    const state = (await backend.job(id))?.job.state;
     throw state === undefined ? unknownJob(name, id) : new HttpError(409, `The job is ${state}. ${RULES[action]}`);
   }
 
   /** Also discards the dead letter of this failure, because a later redrive would run it once more. */
-  #retry(operator: JobOperator, group: string, id: string, job: InspectedJob | undefined): Promise<boolean> {
+  #retry(backend: QueueBackend, group: string, id: string): Promise<boolean> {
     const { inventory, deadLetters } = this.deps;
     return deadLetters.exclusively(group, async (box) => {
+      const found = await backend.job(id);
       const [range] = await inventory.currentRanges(group + LETTERS_SUFFIX);
-      if (range !== undefined && job?.status.state === 'failed') await deadLetters.requireMarkable(group);
-      if (!(await operator.retry(id))) return false;
+      if (range !== undefined && found?.job.state === 'failed') await deadLetters.requireMarkable(group);
+      if (!(await backend.change(id, 'retry'))) return false;
       if (range === undefined) return true;
       const fromOffset = Math.max(range.start, range.end - LETTERS_SEARCHED);
-      const where = (letter: DeadLetter): boolean => jobIdOf(letter) === id && positionOf(letter) === job?.position;
+      const where = (letter: DeadLetter): boolean => jobIdOf(letter) === id && positionOf(letter) === found?.position;
       await box.discardAll({ fromOffset, untilOffset: range.end, where }).catch((cause: unknown) => {
         const outcome = 'The job was retried, but its dead letter is still open and should be discarded';
         throw new HttpError(502, `${outcome}: ${asError(cause).message}`, { cause });

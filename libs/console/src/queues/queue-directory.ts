@@ -1,21 +1,34 @@
+import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
+import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { ServiceDirectory } from '../services/directory.js';
 import type { QueueDetails, QueueList, QueueStats, ScheduleStats, WorkerView } from './api-types.js';
 import { allWithTrackedDelays, withTrackedDelays } from './delayed-counts.js';
-import type { JobInspectors } from './job-inspectors.js';
+import { JobInspectors } from './job-inspectors.js';
+import { LogBackend } from './log-backend.js';
+import type { QueueBackend } from './queue-backend.js';
+import { QueueMessages } from './queue-messages.js';
+import { StoredBackend } from './stored-backend.js';
 
-/** Combines the statistics of queues with what their workers announce. */
+/** Finds queues on either store, and combines their statistics with what their workers announce. */
 export class QueueDirectory {
+  readonly #inspectors: JobInspectors;
+  readonly #messages: QueueMessages;
+
   constructor(
+    private readonly context: ConsoleContext,
     private readonly inventory: Inventory,
     private readonly services: ServiceDirectory,
-    private readonly inspectors: JobInspectors,
-  ) {}
+    private readonly decoder: PayloadDecoder,
+  ) {
+    this.#inspectors = new JobInspectors(context);
+    this.#messages = new QueueMessages(inventory, decoder);
+  }
 
   async list(): Promise<QueueList> {
     const { queues, schedules } = await this.#measured();
-    return { queues: await allWithTrackedDelays(this.inspectors, await this.inventory.cluster(), queues), schedules };
+    return { queues: await allWithTrackedDelays(this.#inspectors, await this.inventory.cluster(), queues), schedules };
   }
 
   /** Responds with 404 unless `name` is a queue or a schedule. */
@@ -30,7 +43,7 @@ export class QueueDirectory {
   }
 
   async details(name: string): Promise<QueueDetails> {
-    const stats = await withTrackedDelays(this.inspectors, await this.stats(name));
+    const stats = await withTrackedDelays(this.#inspectors, await this.inventory.cluster(), await this.stats(name));
     const hosts = new Map(this.services.processes().map(({ announcement: { instance, host } }) => [instance, host]));
     const workers = this.services.handlers(name).map(({ service, instance, handler, rate }): WorkerView => {
       const { state, reason, inFlight: running, settings } = handler;
@@ -41,9 +54,17 @@ export class QueueDirectory {
     return { stats, workers };
   }
 
-  async requireTracked(name: string): Promise<QueueStats> {
-    const stats = await this.stats(name);
-    if (stats.isTracked) return stats;
+  /** Responds with 404 like {@link stats}. */
+  async backend(name: string): Promise<QueueBackend> {
+    await this.stats(name);
+    const entry = await this.inventory.storedQueue(name);
+    if (entry === undefined) return new LogBackend(this.context, this.#inspectors, this.#messages, name);
+    return new StoredBackend(this.decoder, this.#messages, entry);
+  }
+
+  async trackedBackend(name: string): Promise<QueueBackend> {
+    if (!(await this.stats(name)).isTracked) this.inventory.invalidate(); // Its first job may be new.
+    if ((await this.stats(name)).isTracked) return await this.backend(name);
     throw new HttpError(409, `${name} is not a tracked queue. Define it with tracked: true to address its jobs by id.`);
   }
 

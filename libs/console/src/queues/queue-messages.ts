@@ -8,10 +8,10 @@ import { messageBytes } from '../payloads/bytes-view.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { JobMessageLookup, QueuedMessages } from './api-types.js';
 
-const LISTED_MAX = 100;
+export const LISTED_MAX = 100;
 /** The budget of the search for a job that has not started. */
 const SEARCHED_MAX = 20_000;
-const BYTES_MAX = 67_108_864;
+export const BYTES_MAX = 67_108_864;
 /** A message may be older than its job by this much, because different clocks set the two times. */
 const CLOCK_SKEW_MS = 5_000;
 
@@ -31,7 +31,7 @@ export class QueueMessages {
   }
 
   /** The message at a position, if it belongs to the queue and is still stored. */
-  async #at(queue: string, position: string, signal: AbortSignal): Promise<Delivery | undefined> {
+  async at(queue: string, position: string, signal: AbortSignal): Promise<Delivery | undefined> {
     const [channel = '', partition, offset] = position.split('/');
     const stored = channel === queue || channel === `${queue}.high` ? await this.inventory.currentRanges(channel) : [];
     const range = stored.find(
@@ -46,7 +46,7 @@ export class QueueMessages {
   async ofJob(inspector: JobInspector, id: string, signal: AbortSignal): Promise<JobMessageLookup> {
     const job = inspector.job(id);
     if (job === undefined) return { isInQueue: false };
-    const started = job.position === undefined ? undefined : await this.#at(inspector.queue, job.position, signal);
+    const started = job.position === undefined ? undefined : await this.at(inspector.queue, job.position, signal);
     if (started !== undefined && jobIdOf(started) === id)
       return { message: this.decoder.view(started), isInQueue: true };
     const timestampMs = job.status.times.enqueuedAtMs;

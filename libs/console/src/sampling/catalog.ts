@@ -1,7 +1,7 @@
 import type { AnnouncedContract, AnnouncedHandler } from '@trunkline/bus/engine';
 import type { GroupView, TopicView } from '../cluster/api-types.js';
 import type { ClusterState } from '../inventory/source.js';
-import type { QueueList } from '../queues/api-types.js';
+import type { QueueList, QueueStats } from '../queues/api-types.js';
 import type { KnownHandler, KnownProcess, KnownSend, ServiceDirectory } from '../services/directory.js';
 import { handlerSeries, sendSeries } from '../services/process-record.js';
 
@@ -65,6 +65,7 @@ export function buildCatalog(directory: ServiceDirectory, cluster?: ClusterState
     entry.kind = contract.kind === 'topic' || contract.kind === 'queue' ? contract.kind : 'call';
   }
   for (const group of cluster?.groups.values() ?? []) addReader(group, entries);
+  for (const stats of [...(queues?.queues ?? []), ...(queues?.schedules ?? [])]) addWorkers(stats, entryOf(stats.name));
   return new Map([...entries].sort(([left], [right]) => (left < right ? -1 : 1)));
 }
 
@@ -111,6 +112,12 @@ function addReader(group: GroupView, entries: ReadonlyMap<string, CatalogEntry>)
   for (const name of group.members?.flatMap(({ partitions }) => partitions) ?? []) add(name.replace(/\/\d+$/, ''), 0);
   const [, contract] = /^(.+)\.(?:workers|responders)$/.exec(group.name) ?? [];
   if (contract !== undefined) add(contract, 0);
+}
+
+/** The workers of the job store form no group. They count as one if there are any, or a service has announced some. */
+function addWorkers({ group, sharing, workers = 0, unfinished = 0 }: QueueStats, entry: CatalogEntry): void {
+  if (sharing === undefined || entry.readers.has(group) || workers + entry.handlerSeries.size === 0) return;
+  entry.readers.set(group, { group, members: workers, lag: unfinished });
 }
 
 /**

@@ -52,7 +52,18 @@ export async function sendMessage(
     const { kind, name } = send.contract;
     const outcome = await (kind === 'topic' || kind === 'queue' ? sendOneWay(bus, send) : sendCall(bus, decoder, send));
     const durationMs = Math.round(clock.monotonicMs() - startedMs);
-    return { id: messageId(headers) ?? '', channel: name, sentAtMs, durationMs, notes: [], ...outcome };
+    // The job store keeps all priorities in one channel. The job was sent, so a failed lookup must not be reported.
+    const stored = send.priority === 'high' ? context.engine.capabilities.jobs?.find(name) : undefined;
+    const isStored = (await stored?.catch(() => undefined)) !== undefined;
+    return {
+      id: messageId(headers) ?? '',
+      channel: name,
+      sentAtMs,
+      durationMs,
+      notes: [],
+      ...outcome,
+      ...(isStored && { channel: name }),
+    };
   });
 }
 

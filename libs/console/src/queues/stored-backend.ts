@@ -1,0 +1,106 @@
+import type { JobListOptions } from '@trunkline/bus';
+import {
+  type JobChange,
+  type JobRecord,
+  type OutgoingMessage,
+  decodeResult,
+  manualTickRecord,
+  storedJobStatus,
+} from '@trunkline/bus/engine';
+import { HttpError } from '../core/route.js';
+import type { StoredEntry } from '../inventory/stored-queues.js';
+import type { MessageSummary } from '../payloads/api-types.js';
+import { messageBytes } from '../payloads/bytes-view.js';
+import type { PayloadDecoder } from '../payloads/decoder.js';
+import type { JobList, JobMessageLookup, QueuedMessages } from './api-types.js';
+import type { FoundJob, QueueBackend } from './queue-backend.js';
+import { BYTES_MAX, LISTED_MAX, type QueueMessages, jobIdOf } from './queue-messages.js';
+
+const RECORDS_PER_STEP = 10;
+
+/** A queue or a schedule of the engine's job store. Each operation is a few requests. */
+export class StoredBackend implements QueueBackend {
+  /** Selects the jobs of a schedule. */
+  readonly #kind: string | undefined;
+
+  constructor(
+    private readonly decoder: PayloadDecoder,
+    private readonly messages: QueueMessages,
+    private readonly entry: StoredEntry,
+  ) {
+    this.#kind = 'name' in entry.summary ? entry.summary.name : undefined;
+  }
+
+  async backlog(signal: AbortSignal): Promise<QueuedMessages> {
+    const { stored } = this.entry;
+    const pages = await Promise.all(
+      (['waiting', 'running', 'retrying'] as const).map((state) =>
+        stored.list({ order: 'oldest', state, kind: this.#kind, limit: LISTED_MAX + 1 }),
+      ),
+    );
+    const unread = [...new Set(pages.flatMap(({ jobs }) => jobs.map(({ offset }) => offset)))].sort((a, b) => a - b);
+    const messages: MessageSummary[] = [];
+    let bytes = 0;
+    for (let read = 0; read < LISTED_MAX && unread.length > 0 && bytes <= BYTES_MAX; read += RECORDS_PER_STEP) {
+      signal.throwIfAborted();
+      for (const record of await Promise.all(unread.splice(0, RECORDS_PER_STEP).map((at) => stored.record(at)))) {
+        if (record === undefined) continue; // Its job has finished meanwhile.
+        messages.push(this.decoder.summary(record));
+        bytes += messageBytes(record);
+      }
+    }
+    return { messages, hasMore: unread.length > 0 };
+  }
+
+  /** A job of another producer has no id until a worker starts it, and is only counted. */
+  async list({ state, cursor, limit }: JobListOptions & { readonly limit: number }): Promise<JobList> {
+    const { stored } = this.entry;
+    if (cursor !== undefined && !/^\d{1,16}$/.test(cursor))
+      throw new HttpError(400, 'cursor must be that of the previous page.');
+    const after = cursor === undefined ? undefined : Number(cursor);
+    const [{ counts }, page] = await Promise.all([
+      stored.stats(),
+      stored.list({ order: 'newest', state, limit, after }),
+    ]);
+    const jobs = page.jobs.filter(({ id }) => id !== undefined).map(storedJobStatus);
+    const last = page.jobs.at(-1);
+    return { counts, jobs, ...(page.hasMore && last !== undefined && { cursor: String(last.offset) }) };
+  }
+
+  async job(id: string): Promise<FoundJob | undefined> {
+    const { stored } = this.entry;
+    const job = await stored.lookup(id);
+    if (job === undefined) return undefined;
+    const record = job.state === 'failed' ? await stored.record(job.offset) : undefined;
+    const position = record && `${record.channel}/${record.partition}/${record.offset}`;
+    return { job: storedJobStatus(job), failedAttempts: job.failedAttempts, position };
+  }
+
+  async result(id: string, signal: AbortSignal): ReturnType<QueueBackend['result']> {
+    const { channel, stored } = this.entry;
+    if ((await stored.lookup(id))?.state !== 'completed') return undefined;
+    const result = (await stored.finished(id, signal))?.result;
+    return result === undefined || result.length === 0 ? undefined : decodeResult(channel, result);
+  }
+
+  async message(id: string, signal: AbortSignal): Promise<JobMessageLookup> {
+    const job = await this.entry.stored.lookup(id, { withRecord: true });
+    const record = job && (job.record ?? (await this.#freedRecord(id, job.offset, signal)));
+    return record === undefined ? { isInQueue: false } : { message: this.decoder.view(record), isInQueue: true };
+  }
+
+  change(id: string, change: JobChange): Promise<boolean> {
+    return this.entry.stored.change(id, change);
+  }
+
+  routeTick(tick: OutgoingMessage): OutgoingMessage {
+    return manualTickRecord(this.entry.channel, this.#kind ?? '', tick);
+  }
+
+  /** The store has released the record of a finished job, but the channel may still have it. */
+  async #freedRecord(id: string, offset: number, signal: AbortSignal): Promise<JobRecord | undefined> {
+    const { channel } = this.entry;
+    const record = await this.messages.at(channel, `${channel}/0/${offset}`, signal);
+    return record !== undefined && jobIdOf(record) === id ? record : undefined;
+  }
+}
