@@ -46,6 +46,11 @@ export class JobMachine {
     return this.#table.rows.size;
   }
 
+  get unfinishedCount(): number {
+    const { rows, finished } = this.#table;
+    return rows.size - finished.size;
+  }
+
   /** An estimate of the memory that the jobs need. */
   get sizeBytes(): number {
     return this.#table.sizeBytes;

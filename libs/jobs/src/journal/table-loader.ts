@@ -32,8 +32,14 @@ export class TableLoader {
 
   /** Every lease gets its whole time again, because renewals are not journaled. */
   finish(monotonicMs: number): JobTable {
+    this.#byOffset.discard();
+    this.#table.changes.whileRestoring(() => this.#buildIndexes(monotonicMs));
+    return this.#table;
+  }
+
+  #buildIndexes(monotonicMs: number): void {
     const table = this.#table;
-    const { rows, keys, changes } = table;
+    const { rows, keys } = table;
     const keyed: number[] = [];
     for (let slot = 0; slot < rows.end; slot++) {
       const state = rows.state[slot]!;
@@ -47,8 +53,6 @@ export class TableLoader {
     keyed.sort((a, b) => rows.order[a]! - rows.order[b]!);
     for (const slot of keyed) keys.append(slot);
     for (const slot of keyed) table.offer(slot);
-    changes.take();
-    return table;
   }
 
   #read(reader: EntryReader): void {

@@ -1,4 +1,4 @@
-import type { Rows } from './rows.js';
+import { FREE, type Rows } from './rows.js';
 
 const CHANGED = 1;
 /** The journal has an image of the job, so its removal must be journaled too. */
@@ -37,6 +37,15 @@ export class ChangeTracker {
 
   journaled(slot: number): void {
     this.rows.flags[slot] = JOURNALED;
+  }
+
+  /** Runs `restore` on rows that the journal already has. A list of them as changes would take 16 bytes for each. */
+  whileRestoring(restore: () => void): void {
+    const { flags, end } = this.rows;
+    flags.fill(CHANGED, 0, end);
+    restore();
+    for (let slot = 0; slot < end; slot++) flags[slot] = this.rows.state[slot] === FREE ? 0 : JOURNALED;
+    this.take();
   }
 
   /** The caller must journal all of them. */

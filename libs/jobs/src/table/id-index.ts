@@ -1,5 +1,6 @@
 import { hashBytes } from './hashes.js';
-import { FREE, GROWTH_FACTOR, type Rows, copied } from './rows.js';
+import { release } from './release.js';
+import { FREE, GROWTH_FACTOR, type Rows } from './rows.js';
 import { SlotIndex } from './slot-index.js';
 
 /** An entry is the id's hash (4 bytes), its length (2 bytes), and its UTF-8. */
@@ -74,7 +75,7 @@ export class IdIndex {
     const { idAt, state, end } = this.rows;
     const isGrowing = 4 * this.liveBytes >= 3 * this.#end;
     const bytes = new Uint8Array((isGrowing ? GROWTH_FACTOR : 2) * (this.liveBytes + neededBytes) + end + FIRST_AT);
-    if (isGrowing) copied(this.#bytes.subarray(0, this.#end), bytes);
+    if (isGrowing) bytes.set(this.#bytes.subarray(0, this.#end));
     else {
       this.#end = FIRST_AT;
       for (let slot = 0; slot < end; slot++) {
@@ -84,6 +85,7 @@ export class IdIndex {
         for (let from = at, to = at + this.#sizeAt(at); from < to; from++) bytes[this.#end++] = this.#bytes[from]!;
       }
     }
+    release(this.#bytes);
     this.#bytes = bytes;
     this.#view = new DataView(bytes.buffer);
   }

@@ -1,5 +1,6 @@
 import { NumberMap } from '@trunkline/kernel';
 import type { FailedAttempt, JobError } from '../types.js';
+import { release } from './release.js';
 
 /** The codes of `JOB_STATES`. */
 export const DELAYED = 0;
@@ -16,6 +17,8 @@ export const FREE = 7;
 export const NONE = -1;
 
 const CAPACITY_MIN = 16;
+/** The width of all columns. */
+const SLOT_BYTES = 7 * 8 + 6 * 4 + 3;
 /** Unused pages of a large array take no memory, whereas the array that it replaces does until it is collected. */
 export const GROWTH_FACTOR = 4;
 
@@ -126,31 +129,50 @@ export class Rows {
     return slots;
   }
 
+  /**
+   * The columns share one buffer, widest first. The allocator takes a buffer of that size from the operating system, so
+   * unwritten pages take no memory. It would reuse and clear memory for separate columns.
+   */
   #grow(capacity: number): void {
-    this.offset = copied(this.offset, new Float64Array(capacity));
-    this.payload = copied(this.payload, new Float64Array(capacity));
-    this.order = copied(this.order, new Float64Array(capacity));
-    this.rank = copied(this.rank, new Float64Array(capacity));
-    this.enqueuedAtMs = copied(this.enqueuedAtMs, new Float64Array(capacity));
-    this.dueAtMs = copied(this.dueAtMs, new Float64Array(capacity));
-    this.key = copied(this.key, new Float64Array(capacity));
-    this.bytes = copied(this.bytes, new Uint32Array(capacity));
-    this.idAt = copied(this.idAt, new Uint32Array(capacity));
-    this.kind = copied(this.kind, new Uint32Array(capacity));
-    this.heapIndex = copied(this.heapIndex, new Int32Array(capacity));
-    this.previousInKey = copied(this.previousInKey, new Int32Array(capacity));
-    this.nextInKey = copied(this.nextInKey, new Int32Array(capacity));
-    this.state = copied(this.state, new Uint8Array(capacity));
-    this.priority = copied(this.priority, new Uint8Array(capacity));
-    this.flags = copied(this.flags, new Uint8Array(capacity));
+    const previous = this.offset;
+    const buffer = new ArrayBuffer(SLOT_BYTES * capacity);
+    let at = 0;
+    const moved = <Column extends Float64Array | Uint32Array | Int32Array | Uint8Array>(
+      from: Column,
+      Type: new (buffer: ArrayBuffer, byteOffset: number, length: number) => Column,
+    ): Column => {
+      const to = new Type(buffer, at, capacity);
+      at += to.byteLength;
+      if (from.some((value) => value !== 0)) to.set(from);
+      return to;
+    };
+    this.offset = moved(this.offset, Float64Array);
+    this.payload = moved(this.payload, Float64Array);
+    this.order = moved(this.order, Float64Array);
+    this.rank = moved(this.rank, Float64Array);
+    this.enqueuedAtMs = moved(this.enqueuedAtMs, Float64Array);
+    this.dueAtMs = moved(this.dueAtMs, Float64Array);
+    this.key = moved(this.key, Float64Array);
+    this.bytes = moved(this.bytes, Uint32Array);
+    this.idAt = moved(this.idAt, Uint32Array);
+    this.kind = moved(this.kind, Uint32Array);
+    this.heapIndex = moved(this.heapIndex, Int32Array);
+    this.previousInKey = moved(this.previousInKey, Int32Array);
+    this.nextInKey = moved(this.nextInKey, Int32Array);
+    this.state = moved(this.state, Uint8Array);
+    this.priority = moved(this.priority, Uint8Array);
+    this.flags = moved(this.flags, Uint8Array);
+    release(previous);
   }
 }
 
+/** Moves the values to a larger array. `from` must not be used afterwards. */
 export function copied<Column extends { set(values: ArrayLike<number>): void }>(
-  from: ArrayLike<number>,
+  from: ArrayLike<number> & ArrayBufferView,
   to: Column,
 ): Column {
   to.set(from);
+  release(from);
   return to;
 }
 

@@ -1,3 +1,4 @@
+import { release } from './release.js';
 import { NONE } from './rows.js';
 
 const BITS_MIN = 4;
@@ -24,6 +25,7 @@ export class SlotIndex {
       const previous = this.#slots;
       this.#slots = new Int32Array(1 << ++this.#bits).fill(NONE);
       for (const each of previous) if (each !== NONE) this.#slots[this.#positionOf(NONE, each)] = each;
+      release(previous);
     }
     this.#slots[this.#positionOf(NONE, slot)] = slot;
   }
@@ -45,6 +47,11 @@ export class SlotIndex {
     }
     slots[hole] = NONE;
     this.#size -= 1;
+  }
+
+  /** Frees its memory. It must not be used afterwards. */
+  discard(): void {
+    release(this.#slots);
   }
 
   /** The first position with `value`, from the home of `slot` on. */
