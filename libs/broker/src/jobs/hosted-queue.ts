@@ -55,7 +55,7 @@ export class HostedQueue implements QueueHooks, PartitionWatcher {
     if (this.leader !== undefined) return this.leader;
     if (this.#closed !== undefined) throw this.#closed;
     if (this.#loading !== undefined) return this.#loading.then(() => this.find());
-    throw new ApiError('KAFKA_STORAGE_ERROR', `queue ${this.partition.name} is unavailable: ${this.problem}`);
+    throw new ApiError('KAFKA_STORAGE_ERROR', `queue ${this.partition.name}: ${this.problem}`);
   }
 
   admit(batch: RecordBatch): void {
@@ -134,7 +134,7 @@ export class HostedQueue implements QueueHooks, PartitionWatcher {
 
   #fail(reason: unknown): void {
     if (!this.verify()) return;
-    const problem = `its jobs cannot be loaded: ${asError(reason).message}`;
+    const problem = `its jobs are unavailable until they can be loaded: ${asError(reason).message}`;
     this.#failure = new ApiError('KAFKA_STORAGE_ERROR', problem, { cause: reason });
     this.services.onProblem(this.partition, problem);
     this.#unload(this.#failure);

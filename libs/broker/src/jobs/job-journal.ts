@@ -10,6 +10,8 @@ export interface JobJournalOptions {
   readonly clock: Clock;
   readonly crc32c: Crc32c;
   readonly nextSlice: NextSlice;
+  /** Throws once the machine has been discarded, because its successor may be writing the journal. */
+  readonly checkLeadership: () => void;
   /** Called with the offset of each record that was appended. */
   readonly onAppended: (offset: number) => void;
 }
@@ -118,7 +120,8 @@ export class JobJournal {
   }
 
   #append(value: Uint8Array): number {
-    const { partition, clock, crc32c, onAppended } = this.options;
+    const { partition, clock, crc32c, checkLeadership, onAppended } = this.options;
+    checkLeadership();
     const { baseOffset } = partition.append(buildQueueBatch(value, clock.nowMs(), crc32c), undefined);
     onAppended(baseOffset);
     return baseOffset;

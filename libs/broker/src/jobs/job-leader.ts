@@ -67,7 +67,8 @@ export class JobLeader implements JobPartition {
     this.#events = options.events;
     const machine = (this.#machine = loaded.replay.finish(this.#now()));
     this.#flushedOffset = machine.nextOffset;
-    const shared = { ...services, partition, machine, nextSlice: () => this.#nextSlice() };
+    const checkLeadership = (): void => this.#check();
+    const shared = { ...services, partition, machine, checkLeadership, nextSlice: () => this.#nextSlice() };
     const onAppended = (offset: number): void => {
       if (machine.nextOffset === offset) machine.skipTo(offset + 1);
     };
@@ -79,18 +80,16 @@ export class JobLeader implements JobPartition {
       this.#unjournaledBytes += sizeBytes;
     });
     this.#reader = new RecordReader({
-      ...services,
+      ...shared,
       log: partition.log,
-      checkLeadership: () => this.#check(),
       onUnreadable: (problem) => services.onProblem(partition, problem),
     });
     this.#retention = new QueueRetention({ ...shared, journal, reader: this.#reader });
     this.#operations = jobOperations(machine, journal);
   }
 
-  /** The unfinished jobs, and the finished ones that are kept. */
-  get size(): number {
-    return this.#machine.size;
+  get unfinishedCount(): number {
+    return this.#machine.unfinishedCount;
   }
 
   get problem(): string | undefined {

@@ -51,11 +51,12 @@ export class JobQueues implements JobPartitions {
     for (const partition of replicas.partitions()) this.#changed(partition);
   }
 
-  /** The unfinished jobs of all queues, and the finished ones that are kept. */
-  get size(): number {
-    let size = 0;
-    for (const { leader } of this.#hosted.values()) size += leader?.size ?? 0;
-    return size;
+  /** The unfinished jobs of all queues. For a queue that is not loaded yet, every record counts. */
+  get backlog(): number {
+    let count = 0;
+    for (const [{ log }, { leader }] of this.#hosted)
+      count += leader?.unfinishedCount ?? log.endOffset - log.startOffset;
+    return count;
   }
 
   find(partition: Partition): JobPartition | Promise<JobPartition> {

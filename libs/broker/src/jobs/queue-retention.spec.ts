@@ -63,6 +63,33 @@ describe('retention in a queue', () => {
     expect(log.sizeBytes).toBeLessThan(1_100_000);
   });
 
+  it('appends nothing for a machine that was discarded while it copied', async () => {
+    const queue = await start();
+    await queue.add([{ id: 'later', value: 'next year', dueAtMs: Date.now() + YEAR_MS }]);
+    await addLarge(queue, 1);
+    await queue.drain();
+    const jobs = await queue.jobs();
+    const { log } = queue.partition;
+    const { endOffset } = log;
+    const append = log.appendAsLeader.bind(log);
+    const defect = (): never => {
+      throw new Error('a defect');
+    };
+    log.appendAsLeader = (...batch) => {
+      queueMicrotask(() => expect(() => jobs.run(defect)).toThrow());
+      return append(...batch);
+    };
+    await queue.applyRetention(Date.now() + 2 * WEEK_MS);
+    log.appendAsLeader = append;
+    expect({ startOffset: log.startOffset, appended: log.endOffset - endOffset }).toEqual({
+      startOffset: 0,
+      appended: 1,
+    });
+    expect(queue.problems).toEqual([expect.stringContaining('a defect')]);
+    await until('it is loaded again', () => queue.problems.length === 0);
+    expect((await queue.lookup('later'))?.value).toBe('next year');
+  });
+
   it('does not rewrite an idle queue at every check', async () => {
     const queue = await start();
     await queue.add([{ value: 'later', dueAtMs: Date.now() + YEAR_MS }]);
