@@ -35,6 +35,11 @@ export class Channels {
     return [...this.#contracts.values()];
   }
 
+  /** Whether this process has ensured the channel. */
+  isReady(channel: string): boolean {
+    return this.#ready.has(channel);
+  }
+
   /** Creates the missing channels of a contract. Returns undefined if they are known to exist. */
   ready(contract: Contract): Promise<void> | undefined {
     return this.#ready.has(contract.name) ? undefined : this.create(channelsOf(contract));

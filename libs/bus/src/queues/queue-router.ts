@@ -2,11 +2,16 @@ import { type Channels, highChannel } from '../core/channels.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { HEADER } from '../core/headers.js';
 import { headerText } from '../core/message.js';
+import type { PreparedMessage } from '../send/message-builder.js';
 import type { StoredJobRoute, StoredJobRouter } from '../send/prepared.js';
+import type { ServerQueueStore } from './queue-store.js';
 import type { StoreSelector } from './store-selector.js';
 
 /** Finds the server-side store of messages that were built earlier: those of an outbox, and dead letters. */
 export class QueueRouter implements StoredJobRouter {
+  /** Channels without a known contract that exist and are not in the job store, so that they are looked up only once. */
+  readonly #plain = new Set<string>();
+
   constructor(
     private readonly channels: Channels,
     private readonly stores: StoreSelector,
@@ -14,16 +19,27 @@ export class QueueRouter implements StoredJobRouter {
 
   async routesOf(messages: readonly OutgoingMessage[]): Promise<readonly (StoredJobRoute | undefined)[]> {
     const names = messages.map(contractNameOf);
-    const routes = [...new Set(names)].map(async (name) => [name, await this.#routeOf(name)] as const);
+    const withHighJobs = new Set(names.filter((name, at) => name !== messages[at]!.channel));
+    const routes = [...new Set(names)].map(async (name) => {
+      const queue = this.channels.contractOf(name);
+      if (queue !== undefined && queue.kind !== 'queue') return [name, undefined] as const;
+      const store = await (queue === undefined
+        ? this.#unknown(name, withHighJobs.has(name))
+        : this.stores.find(name, queue));
+      return [name, store && ((prepared: PreparedMessage) => store.send(prepared, queue))] as const;
+    });
     const byName = new Map(await Promise.all(routes));
     return names.map((name) => byName.get(name));
   }
 
-  async #routeOf(name: string): Promise<StoredJobRoute | undefined> {
-    const queue = this.channels.contractOf(name);
-    if (queue !== undefined && queue.kind !== 'queue') return undefined;
-    const store = await this.stores.find(name, queue);
-    return store && ((prepared) => store.send(prepared, queue));
+  async #unknown(name: string, hasHighJobs: boolean): Promise<ServerQueueStore | undefined> {
+    // If only `<queue>.high` were created, the job store could take the queue later, and nothing would read that channel.
+    if (hasHighJobs) return await this.stores.open(name);
+    if (this.#plain.has(name)) return undefined;
+    const exists = this.channels.isReady(name);
+    const store = await this.stores.find(name);
+    if (exists && store === undefined) this.#plain.add(name);
+    return store;
   }
 }
 

@@ -64,7 +64,14 @@ export class StoreSelector {
     return this.#chosen.get(channel);
   }
 
-  /** The next use opens the queue again, unless that has happened since `store` was chosen. */
+  /** Like `find`, but creates a queue without a contract if it does not exist. */
+  async open(channel: string): Promise<Choice> {
+    const jobs = this.#jobs;
+    if (jobs === undefined || this.#chosen.has(channel)) return this.#chosen.get(channel);
+    return await this.#open(channel, () => jobs.open({ channel, isWork: true }));
+  }
+
+  /** Makes the next use open the queue again. Returns false for the log-based store, which a queue never leaves. */
   forget(name: string, store: QueueStore): boolean {
     if (store === this.deps.logStore) return false;
     if (this.#chosen.get(name) === store) this.#chosen.delete(name);
@@ -91,13 +98,12 @@ export class StoreSelector {
   /** A schedule that already has a channel of its own stays on the log-based store. */
   async storeOfSchedule(name: string, ticks: AnyQueue): Promise<QueueStore> {
     const { logStore, service } = this.deps;
-    const jobs = this.#jobs;
-    if (jobs === undefined) return logStore;
+    if (this.#jobs === undefined) return logStore;
     const channel = schedulesChannel(service);
     let store = await this.find(channel);
     // The check for its own channel may list all channels, so it is left to a schedule's first start.
     if ((await store?.hasKind(name)) !== true && (await this.#exists(ticks.name))) return logStore;
-    store ??= await this.#open(channel, () => jobs.open({ channel, isWork: true }));
+    store ??= await this.open(channel);
     if (store !== undefined) this.#storedSchedules.add(ticks.name);
     return store ?? logStore;
   }
@@ -112,7 +118,7 @@ export class StoreSelector {
     return this.deps.engine.capabilities.jobs;
   }
 
-  /** With `isFinal` false, it matters whether the channel exists, so only a store that was found is remembered. */
+  /** Without `isFinal`, the channel may not exist yet, so only a store that was found is remembered. */
   #open(name: string, open: () => Promise<StoredQueue | undefined>, isFinal = true): Promise<Choice> {
     const key = isFinal ? name : `find ${name}`;
     let opening = this.#opening.get(key);

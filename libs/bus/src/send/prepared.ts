@@ -73,9 +73,11 @@ export class PreparedMessages {
   async send(prepared: readonly PreparedMessage[]): Promise<readonly (TrunklineError | undefined)[]> {
     const { channels, batcher, delays, limits, router } = this.deps;
     const messages = prepared.map(({ message }) => message);
-    const routes = await router.routesOf(messages);
-    const names = new Set(messages.flatMap(({ channel }, at) => (routes[at] === undefined ? [channel] : [])));
+    const found = await router.routesOf(messages);
+    const names = new Set(messages.flatMap(({ channel }, at) => (found[at] === undefined ? [channel] : [])));
     await channels.create([...names].flatMap((name) => specsOf(channels, name)));
+    // Another process may have created a queue in the job store first.
+    const routes = names.size === 0 ? found : await router.routesOf(messages);
     const sent = prepared.map(async (each, at) => {
       const { message, dueAtMs } = each;
       checkPrepared(message, dueAtMs, limits);

@@ -116,6 +116,15 @@ function describeSending(kit: Kit): void {
     expect(await bus.job(jobs, 'later').status()).toMatchObject({ state: 'delayed' });
   });
 
+  it('are created by a prepared job with high priority, although its sender lacks the contract', async () => {
+    const jobs = queue(kit.name('jobs'), json<string>(), { priorities: true });
+    const [bus, relay] = await Promise.all([started(kit, 'api'), started(kit, 'relay')]);
+    await relay.prepared.send([await bus.prepared.create(jobs, 'high', { priority: 'high' })]);
+    const seen: string[] = [];
+    bus.work(jobs, (job) => void seen.push(job));
+    expect(await atLeast(1, seen)).toEqual(['high']);
+  });
+
   it('deliver a job whose headers are at the limit before its options are added', async () => {
     const jobs = queue(kit.name('jobs'), json<string>(), { tracked: true, priorities: true });
     const bus = kit.bus('shop', { limits: { maxHeaders: 9 } });
