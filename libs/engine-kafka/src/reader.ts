@@ -25,9 +25,10 @@ const FETCH_GRACE_MS = 3_000;
 /** The retry interval for a partition that cannot be read. */
 const RETRY_MS = 500;
 
-/** A history read of at most this many offsets is a lookup. It fetches this much for each, and at least one batch. */
+/** A history read of at most this many offsets is a lookup. */
 const LOOKUP_OFFSETS_MAX = 256;
-const LOOKUP_BYTES_PER_OFFSET = 4_096;
+/** The last fetches of a lookup pass its end, so they are small. A broker returns at least one batch. */
+const LOOKUP_BYTES_PER_OFFSET = 512;
 const LOOKUP_CONNECTION = 'lookups';
 
 /** Where to resume when the position is past the end of the log. */
