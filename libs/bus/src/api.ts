@@ -128,10 +128,12 @@ export type { Items } from './core/iterators.js';
 export { type BusLimits, type LimitOptions, DEFAULT_BUS_LIMITS } from './core/limits.js';
 export { type Message, type UploadMessage, headerText } from './core/message.js';
 export {
+  type Backlog,
   type BusMetrics,
   type Durations,
   type HandlerMetrics,
   type Outcomes,
+  type QueueMetrics,
   type SendMetrics,
   DURATION_BOUNDS_S,
   errorType,

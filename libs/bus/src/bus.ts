@@ -43,7 +43,7 @@ import type {
 } from './core/handler-options.js';
 import type { BusHealth } from './core/health.js';
 import type { Items } from './core/iterators.js';
-import type { BusMetrics } from './core/metrics.js';
+import type { Backlog, BusMetrics } from './core/metrics.js';
 import type { ContractUsage, PlanOptions, ResourcePlan } from './core/resources.js';
 import type {
   EnqueueOptions,
@@ -121,7 +121,6 @@ export class Bus implements BusApi {
       check: (name, advice) => this.#checkRegistration(name, advice),
       register: (name, advice, create) => this.#register(name, advice, create),
     });
-    const callers = [this.#requests, this.#streams];
     const managed = {
       consumers: this.#consumers,
       declared: this.#declarations.sends,
@@ -130,7 +129,7 @@ export class Bus implements BusApi {
       cancellations,
       pauses: this.#pauses,
       inbox,
-      callers,
+      callers: [this.#requests, this.#streams],
       jobs: this.#jobs,
       discovery: this.#subscriptions.discovery,
       announcer: new Announcer(components, this, this.#consumers),
@@ -191,6 +190,17 @@ export class Bus implements BusApi {
   /** Counts, lists and purges the jobs of a queue. Throws `MISUSE` if it is not tracked. */
   jobs(queue: TrackedQueue<unknown, never, unknown, never>): QueueJobs {
     return this.#jobs.jobs(queue);
+  }
+
+  /**
+   * Reads how many jobs a queue has for its workers, and how long the oldest has waited. It works for any queue, and needs
+   * no running worker. Like `enqueue`, it creates the queue if that is missing.
+   *
+   * @example
+   * const { jobs, oldestWaitingMs } = await bus.backlog(SendEmail);
+   */
+  backlog(queue: Queue<unknown, never>): Promise<Backlog> {
+    return this.#jobs.backlog(queue);
   }
 
   /**
@@ -489,14 +499,13 @@ export class Bus implements BusApi {
 
   /** Counts and durations since this process started, for export as metrics. */
   metrics(): BusMetrics {
-    const { service } = this;
-    const handlers = [...this.#consumers.values()].map((consumer) => consumer.metrics());
     return {
-      service,
+      service: this.service,
       engine: this.#components.engine.name,
       health: this.health(),
       sends: this.#components.sendPipeline.metrics,
-      handlers,
+      handlers: [...this.#consumers.values()].map((consumer) => consumer.metrics()),
+      queues: this.#jobs.metrics.of(this.#consumers.values(), this.#declarations, this.#lifecycle),
     };
   }
 

@@ -39,7 +39,7 @@ import {
 import { Channels } from './channels.js';
 import { offsetRanges } from './offset-ranges.js';
 import { asTrunklineError } from './errors.js';
-import { countLag, countMembers } from './group-stats.js';
+import { countLag, countMembers, oldestUnfinished } from './group-stats.js';
 import { KafkaJobStore } from './jobs/kafka-job-store.js';
 import { migrateToLeases, migrateToPartitions } from './leases/migration.js';
 import { openGroup } from './leases/open-group.js';
@@ -186,6 +186,8 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
       lag: async (channel, group) =>
         (await this.#running?.jobs?.lag(channel, group)) ??
         (await this.#withAdmin((cluster, admin) => countLag(cluster, admin, channel, group))),
+      oldestUnfinished: (channel, group) =>
+        this.#withAdmin((_, admin) => oldestUnfinished(this.#requireRunning().client, admin, channel, group)),
       partitionCount: (channel) =>
         this.#withAdmin(async (cluster) => (await cluster.topic(channel))?.partitions.length ?? 0),
       listChannels: async () => {

@@ -1,10 +1,27 @@
-import type { Admin, Cluster, ShareGroupOffsets, TopicPartition } from '@trunkline/client';
+import {
+  type Admin,
+  type Cluster,
+  type KafkaClient,
+  type ShareGroupOffsets,
+  type TopicPartition,
+  readRecords,
+} from '@trunkline/client';
 import { asTrunklineError } from './errors.js';
 import { findShareGroup } from './leases/group-type.js';
 import { decodeProgress } from './progress-codec.js';
 
 const TIMEOUT_MS = 5_000;
 const OPTIONS = { timeoutMs: TIMEOUT_MS };
+/** The record at a position may be preceded by a few offsets without one, such as transaction markers. */
+const LOOKAHEAD = 8;
+const HEAD_FETCH_BYTES = 4_096;
+
+/** `lag` records from the offset `position` up to `end` are unfinished. */
+interface PartitionLag extends TopicPartition {
+  readonly position: number;
+  readonly end: number;
+  readonly lag: number;
+}
 
 /** The number of members of a classic or share group; 0 if the group does not exist. */
 export async function countMembers(cluster: Cluster, admin: Admin, group: string): Promise<number> {
@@ -19,6 +36,38 @@ export async function countMembers(cluster: Cluster, admin: Admin, group: string
  * those are the records from the committed offset on, minus those that its metadata records as finished.
  */
 export async function countLag(cluster: Cluster, admin: Admin, channel: string, groupId: string): Promise<number> {
+  return (await partitionLags(cluster, admin, channel, groupId)).reduce((sum, { lag }) => sum + Math.max(0, lag), 0);
+}
+
+/** Reads the record at the group's position in each partition that has unfinished ones, and returns the earliest time. */
+export async function oldestUnfinished(
+  client: KafkaClient,
+  admin: Admin,
+  channel: string,
+  groupId: string,
+): Promise<number | undefined> {
+  const behind = (await partitionLags(client.cluster, admin, channel, groupId)).filter(({ lag }) => lag > 0);
+  const byName = (offsetOf: (of: PartitionLag) => number): Map<string, number> =>
+    new Map(behind.map((each) => [`${channel}/${each.partition}`, offsetOf(each)]));
+  const records = readRecords(client, behind, {
+    startOffsets: byName(({ position }) => position),
+    ends: byName(({ position, end }) => Math.min(end, position + LOOKAHEAD)),
+    idleTimeoutMs: TIMEOUT_MS,
+    signal: new AbortController().signal,
+    partitionMaxBytes: HEAD_FETCH_BYTES,
+  });
+  const firsts = new Map<number, number>();
+  for await (const { partition, timestampMs } of records)
+    if (!firsts.has(partition)) firsts.set(partition, timestampMs);
+  return firsts.size === 0 ? undefined : Math.min(...firsts.values());
+}
+
+async function partitionLags(
+  cluster: Cluster,
+  admin: Admin,
+  channel: string,
+  groupId: string,
+): Promise<PartitionLag[]> {
   await cluster.refresh([channel]);
   const image = cluster.image.topics.get(channel);
   const partitions = (image?.partitions ?? []).map(({ partition }) => ({ topic: channel, partition }));
@@ -31,17 +80,23 @@ export async function countLag(cluster: Cluster, admin: Admin, channel: string, 
       OPTIONS,
     );
   const [starts, ends] = await Promise.all([listOffsets('earliest'), listOffsets('latest')]);
-  const lags = partitions.map((partition) => {
+  return partitions.map((partition) => {
     const start = starts.value(partition).offset ?? 0;
     const end = ends.value(partition).offset ?? 0;
-    const unfinished = leased?.value(partition).lag;
-    if (unfinished !== undefined) return Math.min(unfinished, end - start);
+    const share = leased?.value(partition);
+    if (share?.lag !== undefined)
+      return {
+        ...partition,
+        position: Math.max(start, share.startOffset ?? 0),
+        end,
+        lag: Math.min(share.lag, end - start),
+      };
     const { offset = start, metadata = '' } = committed.get(partition)?.value ?? {};
     const { finished } = decodeProgress(offset, metadata);
     const done = finished.reduce((sum, { from, until }) => sum + Math.max(0, until - Math.max(start, from)), 0);
-    return end - Math.max(start, offset) - done;
+    const position = Math.max(start, offset);
+    return { ...partition, position, end, lag: end - position - done };
   });
-  return lags.reduce((sum, each) => sum + Math.max(0, each), 0);
 }
 
 async function shareOffsets(

@@ -50,6 +50,7 @@ export class MemoryEngine extends EngineWithAliases implements BusEngine {
       permits: { update: (update) => this.#updatePermits(update) },
       members: { count: (channel, group) => this.#countMembers(channel, group), emptyGroupMs: 0 },
       lag: async (channel, group) => this.#lag(channel, group),
+      oldestUnfinished: async (channel, group) => store.group(group).oldestUnfinished(channel),
       listChannels: async () => store.listChannels(),
       createsChannels: true,
       runtime: nodeRuntime,

@@ -51,6 +51,13 @@ export class MemoryGroup {
     return this.store.partitionsOf(channel).reduce((sum, partition) => sum + this.lagIn(partition), 0);
   }
 
+  /** The timestamp of the oldest message that `lag` counts. */
+  oldestUnfinished(channel: string): number | undefined {
+    const partitions = this.store.partitionsOf(channel);
+    const times = partitions.flatMap((partition) => partition.from(this.committed(partition))?.timestampMs ?? []);
+    return times.length === 0 ? undefined : Math.min(...times);
+  }
+
   lagIn(partition: MemoryPartition): number {
     return this.#leased.get(partition.channel)?.lag(partition.index) ?? partition.endOffset - this.committed(partition);
   }

@@ -20,7 +20,7 @@ import type { Cluster, Redis } from 'ioredis';
 import { Channels } from './channels.js';
 import { Connection } from './connection/connection.js';
 import { acquireRatePermit, updatePermits } from './global-limits.js';
-import { countLag, countMembers } from './group-stats.js';
+import { countLag, countMembers, oldestUnfinished } from './group-stats.js';
 import { inspectChannels } from './inspection.js';
 import { RedisJobStore } from './jobs/store.js';
 import { Keys, workersGroup } from './keys.js';
@@ -102,6 +102,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
         emptyGroupMs: EMPTY_GROUP_MS,
       },
       lag: (channel, group) => this.#withContext((context) => countLag(context, channel, group)),
+      oldestUnfinished: (channel, group) => this.#withContext((context) => oldestUnfinished(context, channel, group)),
       listChannels: () => this.#withContext(listChannels),
       createsChannels: true,
       retriableStart: true,

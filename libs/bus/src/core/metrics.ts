@@ -97,6 +97,24 @@ export interface HandlerMetrics {
   readonly lag: () => Promise<number | undefined>;
 }
 
+/** The work that a queue has for its workers, in all processes. */
+export interface Backlog {
+  /** The jobs that are waiting, running or retrying. Delayed jobs are not included. */
+  readonly jobs: number;
+  /**
+   * How long the oldest waiting job has been available; 0 if there is none. On a queue that is built from logs, a running
+   * or retrying job counts as waiting. Undefined if the engine cannot tell, or this process may not read the queue.
+   */
+  readonly oldestWaitingMs: number | undefined;
+}
+
+/** A queue that this process works on or has declared. */
+export interface QueueMetrics {
+  readonly channel: string;
+  /** Like `bus.backlog`, but resolves with undefined after a failure or two seconds. Never rejects. */
+  readonly backlog: () => Promise<Backlog | undefined>;
+}
+
 /** The result of `bus.metrics()`. */
 export interface BusMetrics {
   readonly service: string;
@@ -105,4 +123,5 @@ export interface BusMetrics {
   readonly health: BusHealth;
   readonly sends: readonly SendMetrics[];
   readonly handlers: readonly HandlerMetrics[];
+  readonly queues: readonly QueueMetrics[];
 }

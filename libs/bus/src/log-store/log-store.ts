@@ -2,9 +2,11 @@ import type { DeliverySource } from '../consume/delivery-source.js';
 import { channelsOf } from '../core/channels.js';
 import { isTracked } from '../core/contract.js';
 import type { ChannelSpec } from '../core/engine.js';
+import type { Backlog } from '../core/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import type { AnyTrackedQueue, EnqueuedJob, QueueJobs } from '../queues/job-types.js';
 import type { AnyQueue, JobOperations, QueueStore, ScheduleDefinition, ScheduleRunner } from '../queues/queue-store.js';
+import { readBacklog } from './backlog.js';
 import type { Delays } from './delays/delays.js';
 import { delayIfEarly } from './delays/early-jobs.js';
 import { TrackedQueues, type TrackingDependencies } from './jobs/tracked-queues.js';
@@ -40,6 +42,10 @@ export class LogStore implements QueueStore {
 
   jobs(queue: AnyTrackedQueue): QueueJobs {
     return this.tracked.jobs(queue);
+  }
+
+  backlog(queue: AnyQueue): Promise<Backlog> {
+    return readBacklog(this.deps, queue);
   }
 
   sourceOf(queue: AnyQueue): DeliverySource {

@@ -1,23 +1,29 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
 import type { Clock } from '@trunkline/kernel';
+import type { Channels } from '../core/channels.js';
 import { type Contract, isTracked } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import { wrongType } from '../core/input-types.js';
+import type { Backlog } from '../core/metrics.js';
 import { checkInteger, checkJobId, notTracked } from '../core/tracking-options.js';
+import { BacklogMetrics } from './backlog-metrics.js';
 import { TrackedJob } from './job-handle.js';
-import { type AnyTrackedQueue, JOB_STATES, type JobHandle, type JobListOptions, type QueueJobs } from './job-types.js';
-import type { QueueStore } from './queue-store.js';
+import { JOB_STATES, type JobHandle, type JobListOptions, type QueueJobs } from './job-types.js';
+import type { AnyQueue, QueueStore } from './queue-store.js';
 import type { StoreSelector } from './store-selector.js';
 
-/** Implements `bus.job` and `bus.jobs` on whichever store a queue has. */
+/** Implements `bus.job`, `bus.jobs` and `bus.backlog` on whichever store a queue has. */
 export class JobAccess {
+  readonly metrics: BacklogMetrics;
   readonly #waits = new Set<() => void>();
 
   /** `beforeSend` returns what an operation must wait for, and throws if the bus is not running. */
   constructor(
-    private readonly deps: { readonly clock: Clock; readonly stores: StoreSelector },
+    private readonly deps: { readonly clock: Clock; readonly channels: Channels; readonly stores: StoreSelector },
     private readonly beforeSend: (contract: Contract) => Promise<void> | undefined,
-  ) {}
+  ) {
+    this.metrics = new BacklogMetrics(deps, (queue) => this.backlog(queue));
+  }
 
   job(queue: Contract, id: string): JobHandle<unknown> {
     if (!isTracked(queue)) throw notTracked(queue.name, 'bus.job');
@@ -45,13 +51,19 @@ export class JobAccess {
     };
   }
 
+  async backlog(queue: Contract): Promise<Backlog> {
+    if (queue.kind !== 'queue')
+      throw new TrunklineError('MISUSE', `${queue.name}: bus.backlog needs a queue, got a ${queue.kind}`);
+    return await this.#use(queue, (store) => store.backlog(queue));
+  }
+
   /** Ends the waits for results. */
   close(): void {
     for (const end of this.#waits) end();
   }
 
   /** It waits for the connection exactly as `enqueue` does, so that neither overtakes the other. */
-  async #use<T>(queue: AnyTrackedQueue, operation: (store: QueueStore) => Promise<T>): Promise<T> {
+  async #use<T>(queue: AnyQueue, operation: (store: QueueStore) => Promise<T>): Promise<T> {
     const { stores } = this.deps;
     const connecting = this.beforeSend(queue);
     if (connecting !== undefined) await connecting;

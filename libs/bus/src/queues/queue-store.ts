@@ -5,6 +5,7 @@ import type { Queue } from '../core/contract.js';
 import type { ChannelSpec } from '../core/engine.js';
 import type { ScheduleHandler, ScheduledRun } from '../core/handler-options.js';
 import type { Message } from '../core/message.js';
+import type { Backlog } from '../core/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import type { PreparedMessage } from '../send/message-builder.js';
 import type { AnyTrackedQueue, EnqueuedJob, JobStatus, QueueJobs } from './job-types.js';
@@ -24,6 +25,7 @@ export interface QueueStore {
   enqueueTracked(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob>;
   job(queue: AnyTrackedQueue, id: string): JobOperations;
   jobs(queue: AnyTrackedQueue): QueueJobs;
+  backlog(queue: AnyQueue): Promise<Backlog>;
   sourceOf(queue: AnyQueue): DeliverySource;
   schedule(schedule: ScheduleDefinition): ScheduleRunner;
 }

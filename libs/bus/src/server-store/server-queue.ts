@@ -3,6 +3,7 @@ import type { BusContext } from '../core/context.js';
 import { isTracked } from '../core/contract.js';
 import type { ChannelSpec, DeliveryTransaction } from '../core/engine.js';
 import type { StoredQueue } from '../core/job-store.js';
+import type { Backlog } from '../core/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import { CallOrder } from '../queues/call-order.js';
 import type { AnyTrackedQueue, EnqueuedJob, QueueJobs } from '../queues/job-types.js';
@@ -98,8 +99,13 @@ export class ServerQueue implements ServerQueueStore {
     };
   }
 
+  async backlog(): Promise<Backlog> {
+    const { counts, oldestWaitingMs } = await this.#deps.stored.stats();
+    return { jobs: counts.waiting + counts.running + counts.retrying, oldestWaitingMs };
+  }
+
   sourceOf(queue: AnyQueue): DeliverySource {
-    const { stored, encoder } = this.#deps;
+    const { encoder } = this.#deps;
     const retention = isTracked(queue)
       ? { keepFinishedMs: queue.keepFinishedMs, keepFinishedCount: queue.keepFinishedCount }
       : undefined;
@@ -108,10 +114,7 @@ export class ServerQueue implements ServerQueueStore {
       tracker: new LeaseTracker(queue, encoder),
       subscribe: (options, deliver) =>
         subscribeToJobs(this.#deps, { retention, partitions: queue.partitions }, options, deliver),
-      lag: async () => {
-        const { waiting, running, retrying } = (await stored.stats()).counts;
-        return waiting + running + retrying;
-      },
+      lag: async () => (await this.backlog()).jobs,
     };
   }
 

@@ -1,4 +1,4 @@
-import { type BusMetrics, DURATION_BOUNDS_S, type HandlerMetrics, type Outcomes } from '@trunkline/bus';
+import { type Backlog, type BusMetrics, DURATION_BOUNDS_S, type HandlerMetrics, type Outcomes } from '@trunkline/bus';
 import { OPERATIONS, systemOf } from '../traces/attributes.js';
 
 /** Label values are names of contracts, groups and errors, never the content of a message. */
@@ -78,6 +78,12 @@ export const METRICS: readonly MetricDefinition[] = [
       return lags.flatMap(([of, value]) => (value === undefined ? [] : [{ labels: labelsOfHandler(of), value }]));
     },
   },
+  queueMetric('trunkline_queue_backlog_jobs', 'Jobs that are waiting, running or retrying', ({ jobs }) => jobs),
+  queueMetric(
+    'trunkline_queue_oldest_waiting_seconds',
+    'How long the oldest waiting job has waited',
+    ({ oldestWaitingMs }) => (oldestWaitingMs === undefined ? undefined : oldestWaitingMs / 1_000),
+  ),
   handlerMetric('gauge', 'trunkline_handler_up', '1 if the handler is consuming or paused, otherwise 0', ({ state }) =>
     Number(state === 'running' || state === 'paused'),
   ),
@@ -128,6 +134,17 @@ function handlerMetric(
       return value === undefined ? [] : [{ labels: labelsOfHandler(handler), value }];
     });
   return { name, help, type, read };
+}
+
+function queueMetric(name: string, help: string, valueOf: (backlog: Backlog) => number | undefined): MetricDefinition {
+  const read: MetricDefinition['read'] = async ({ queues }) => {
+    const backlogs = await Promise.all(queues.map(async (queue) => [queue.channel, await queue.backlog()] as const));
+    return backlogs.flatMap(([channel, backlog]) => {
+      const value = backlog && valueOf(backlog);
+      return value === undefined ? [] : [{ labels: { messaging_destination_name: channel }, value }];
+    });
+  };
+  return { name, help: `${help}; every process reports the same value`, type: 'gauge', read };
 }
 
 function busMetric(

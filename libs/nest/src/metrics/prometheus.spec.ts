@@ -61,6 +61,21 @@ it('reports sent, handled, retried and dead-lettered messages by contract and gr
   await until('all is acknowledged', async () => (await value('trunkline_group_lag_messages', group)) === 0);
 });
 
+it('reports the backlog of the queues that it works on or declares', async () => {
+  const bus = await start('shop');
+  const Exports = queue('exports', json<number>());
+  bus.declare([Exports]);
+  await Promise.all([1, 2].map((job) => bus.enqueue(Exports, job)));
+  const enqueuedMs = Date.now();
+  await until('the jobs have waited', () => Date.now() > enqueuedMs);
+  expect({
+    declared: await value('trunkline_queue_backlog_jobs', '"exports"'),
+    worked: await value('trunkline_queue_backlog_jobs', '"email.send"'),
+    idleAge: await value('trunkline_queue_oldest_waiting_seconds', '"email.send"'),
+  }).toEqual({ declared: 2, worked: 0, idleAge: 0 });
+  expect(await value('trunkline_queue_oldest_waiting_seconds', '"exports"')).toBeGreaterThan(0);
+});
+
 it('reports every bus in the process until it is closed', async () => {
   await start('one');
   await start('two');

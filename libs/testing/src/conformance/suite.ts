@@ -2,6 +2,7 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { describeAsyncContext } from './bus/async-context.js';
 import { describeBroadcast } from './port/broadcast.js';
 import { describeBusReplies } from './bus/replies.js';
+import { describeBacklog } from './bus/backlog.js';
 import { describeBusDeadLetters } from './bus/dead-letters.js';
 import { describeBusDelays } from './bus/delays.js';
 import { describeBusHandling } from './bus/handlers.js';
@@ -60,6 +61,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     describeBusPubSub(kit);
     describeBusQueues(kit);
     describeBusDelays(kit);
+    if (tested.features.replay) describeBacklog(kit);
     describeBusRates(kit);
     describeGlobalConcurrency(kit);
     if (tested.features.replay) describeBusHandling(kit);
@@ -94,6 +96,7 @@ export function describeEngineWithJobStore(name: string, tested: EngineUnderTest
     describeStoredQueues(kit);
     describeBusQueues(kit);
     describeBusDelays(kit);
+    describeBacklog(kit);
     describeBusRates(kit);
     describeGlobalConcurrency(kit);
     describeBusHandling(kit);

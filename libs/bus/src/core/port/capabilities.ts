@@ -38,6 +38,11 @@ export interface EngineCapabilities {
    */
   readonly lag?: (channel: string, group: string) => Promise<number>;
   /**
+   * The timestamp of the oldest message that `lag` counts, or undefined if there is none. It may be that of an earlier
+   * message if the group's position is not exact. It does not apply to queues of the job store.
+   */
+  readonly oldestUnfinished?: (channel: string, group: string) => Promise<number | undefined>;
+  /**
    * The number of partitions of a channel, which may be cached; 0 if the channel does not exist. An engine that has this
    * and no `nativeDelay` gets a delay log for each queue instead of a shared one.
    */
