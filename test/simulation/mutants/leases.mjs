@@ -29,13 +29,16 @@ export const LEASES = [
     "this.counters.expired += 1;\n        this.#endLease(record, 'returned');",
     'this.accept(member, record.offset);',
   ),
-  mutant(
-    'a closed connection opens the keys of its member',
-    'a closed connection does not prove that the worker has stopped',
-    PARTITION,
-    'if (!isExpired && record.queue?.key !== NO_KEY) continue;',
-    '',
-  ),
+  {
+    ...mutant(
+      'a closed connection opens the keys of its member',
+      'a closed connection does not prove that the worker has stopped',
+      PARTITION,
+      'if (!isExpired && record.queue?.key !== NO_KEY) continue;',
+      '',
+    ),
+    foundBy: 'libs/coordinator/src/share/leases/lease-partition.spec.ts',
+  },
   mutant(
     'does not store that a leased job has finished',
     'an acknowledgement survives a leader change',
