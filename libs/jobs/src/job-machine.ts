@@ -225,11 +225,14 @@ export class JobMachine {
     return true;
   }
 
-  /** Cancels waiting and retrying jobs, and returns their number. With `countMax`, a host can purge in slices. */
-  purge(includesDelayed: boolean, now: Now, countMax = Infinity): number {
+  /**
+   * Cancels waiting and retrying jobs, and returns their number. With `countMax` a host can purge in slices, and with
+   * `endOffset` spare the jobs that arrive meanwhile.
+   */
+  purge(includesDelayed: boolean, now: Now, countMax = Infinity, endOffset = Infinity): number {
     const { rows, counters } = this.#table;
     const states = includesDelayed ? [WAITING, RETRYING, DELAYED] : [WAITING, RETRYING];
-    const slots = rows.select((slot) => states.includes(rows.state[slot]!), countMax);
+    const slots = rows.select((slot) => rows.offset[slot]! < endOffset && states.includes(rows.state[slot]!), countMax);
     for (const slot of slots.sort((a, b) => rows.offset[a]! - rows.offset[b]!)) this.#cancel(slot, now);
     if (slots.length > 0) counters.touched = 1;
     return slots.length;

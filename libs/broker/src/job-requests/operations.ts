@@ -14,13 +14,18 @@ const RESULT_OVERHEAD_BYTES = 128;
 
 /** Runs the operation of a validated call. Unless it has to wait, the machine runs before this returns. Never throws. */
 export async function runOperation(call: JobCall, queue: ServedQueue): Promise<CallResult> {
-  const { join, claim, lookup, read, list, disown } = call.body;
+  const { join, claim, lookup, read, list, disown, purge } = call.body;
   if (claim !== null) return await claimJobs(call, queue, claim);
   if (join !== null) return await queue.workers.join(call, join);
   if (lookup !== null) return await (lookup.waits ? waitForJob : lookUp)(call, queue, lookup);
   if (read !== null) return await readRecord(call, queue, read);
   if (list !== null) return await listJobs(call, queue, list);
   if (disown !== null) return { value: Number(queue.workers.count === 0 && (await queue.jobs.disown())) };
+  if (purge !== null) {
+    const value = await queue.purge(purge.attemptId, purge.includesDelayed);
+    await call.committed(queue.jobs);
+    return { value };
+  }
   const operation = operationOf(call, queue);
   if (operation === undefined) return {};
   const result = await queue.jobs.run(operation);
@@ -29,7 +34,7 @@ export async function runOperation(call: JobCall, queue: ServedQueue): Promise<C
 }
 
 function operationOf(call: JobCall, queue: ServedQueue): ((jobs: JobOperations, now: Now) => CallResult) | undefined {
-  const { settle, renew, progress, stats, adopt, change, purge } = call.body;
+  const { settle, renew, progress, stats, adopt, change } = call.body;
   if (settle !== null) {
     return (jobs, now) => {
       let bytes = 0;
@@ -59,9 +64,6 @@ function operationOf(call: JobCall, queue: ServedQueue): ((jobs: JobOperations, 
   }
   if (change !== null)
     return (jobs, now) => ({ value: queue.once(change.attemptId, () => changeJob(jobs, change, now)) });
-  if (purge !== null) {
-    return (jobs, now) => ({ value: queue.once(purge.attemptId, () => jobs.purge(purge.includesDelayed, now)) });
-  }
   return undefined;
 }
 

@@ -17,6 +17,7 @@ export class ServedQueue implements JobWatcher {
   readonly claims: ParkedClaims;
   readonly #waits = new Map<string, Set<FinishListener>>();
   readonly #outcomes = new Map<Uuid, number>();
+  readonly #purges = new Map<Uuid, Promise<number>>();
   #checkedMs = -Infinity;
 
   constructor(
@@ -47,6 +48,20 @@ export class ServedQueue implements JobWatcher {
     this.#outcomes.set(attemptId, (outcome = change()));
     if (this.#outcomes.size > OUTCOMES_MAX) this.#outcomes.delete(this.#outcomes.keys().next().value!);
     return outcome;
+  }
+
+  /** Like {@link once}, for a purge. A repeated call joins the purge in progress, and continues one that has failed. */
+  async purge(attemptId: Uuid, includesDelayed: boolean): Promise<number> {
+    const outcome = this.#outcomes.get(attemptId) ?? this.#purges.get(attemptId);
+    if (outcome !== undefined) return await outcome;
+    const purging = this.jobs.purge(includesDelayed);
+    this.#purges.set(attemptId, purging);
+    try {
+      const count = await purging;
+      return this.once(attemptId, () => count);
+    } finally {
+      this.#purges.delete(attemptId);
+    }
   }
 
   available(): void {

@@ -34,6 +34,7 @@ interface PendingOperation {
 
 /** Indexing that nobody has observed is journaled after this much of the log, which bounds the search for the journal. */
 const UNJOURNALED = { offsets: 4_096, bytes: 1024 * 1024 } as const;
+const PURGE_SLICE_JOBS = 8_192;
 const PENDING_OPERATIONS_MAX = 10_000;
 /** Due times follow the wall clock, whose steps a timer does not notice. */
 const TIMER_MS_MAX = 60_000;
@@ -140,6 +141,17 @@ export class JobLeader implements JobPartition {
         `the result at offset ${result} of ${this.partition.name} is unreadable`,
       );
     });
+  }
+
+  async purge(includesDelayed: boolean): Promise<number> {
+    const { endOffset } = this.partition.log;
+    for (let total = 0; ;) {
+      const count = await this.run((_, now) => this.#machine.purge(includesDelayed, now, PURGE_SLICE_JOBS, endOffset));
+      total += count;
+      if (count < PURGE_SLICE_JOBS) return total;
+      await this.committed();
+      await this.#nextSlice();
+    }
   }
 
   watch(watcher: JobWatcher): void {

@@ -30,7 +30,6 @@ export function jobOperations(machine: JobMachine, journal: Pick<JobJournal, 'ap
     list: machine.list.bind(machine),
     stats: machine.stats.bind(machine),
     change: machine.change.bind(machine),
-    purge: machine.purge.bind(machine),
     setRetention: machine.setRetention.bind(machine),
   };
 }

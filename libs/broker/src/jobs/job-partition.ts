@@ -58,6 +58,12 @@ export interface JobPartition {
   /** Returns the bytes of a job's `result`. Rejects with KAFKA_STORAGE_ERROR if they are unreadable. */
   readResult(result: Uint8Array | number): Uint8Array | Promise<Uint8Array>;
 
+  /**
+   * Cancels the waiting and retrying jobs that were appended before the call, and resolves with their number. Await
+   * `committed` afterwards. A backlog is purged in slices, between which other operations run.
+   */
+  purge(includesDelayed: boolean): Promise<number>;
+
   /** Notifies `watcher` until {@link unwatch} or the end. */
   watch(watcher: JobWatcher): void;
   unwatch(watcher: JobWatcher): void;
@@ -86,7 +92,6 @@ export interface JobOperations {
   list(query: JobQuery): { readonly jobs: readonly HostedJob[]; readonly hasMore: boolean };
   stats(now: Now): JobStats;
   change(id: string, change: JobChange, now: Now): boolean;
-  purge(includesDelayed: boolean, now: Now): number;
   setRetention(retention: JobRetention): void;
 }
 

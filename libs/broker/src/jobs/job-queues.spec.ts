@@ -61,6 +61,18 @@ describe('the jobs of a queue', () => {
     expect(await queue.drain()).toEqual(jobsOf(20_000, (index) => ({ value: `${index}` })).map(({ value }) => value));
   });
 
+  it('are purged in slices, which spare the jobs that arrive meanwhile', async () => {
+    const queue = await start();
+    await queue.add(jobsOf(20_000, () => ({ value: '' })));
+    await queue.counts();
+    const jobs = await queue.jobs();
+    const purging = jobs.purge(false);
+    queue.partition.append(RecordBatch.parse(buildBatch([recordOf({ value: 'new' })], { crc32c })), undefined);
+    expect((await jobs.run((machine, now) => machine.stats(now))).counts.waiting).toBeGreaterThan(10_000);
+    expect(await purging).toBe(20_000);
+    expect(await queue.drain()).toEqual(['new']);
+  });
+
   it('include a transaction only after its commit', async () => {
     const queue = await start();
     const stamp = (producerId: bigint) => ({ crc32c, producerId, producerEpoch: 0 });
@@ -155,7 +167,7 @@ describe('a full store', () => {
     expect(queue.problems).toEqual([expect.stringContaining('is full')]);
     const [lease] = await queue.claim({ count: 1 });
     expect(await queue.settle({ token: lease!.token, kind: 'complete' })).toEqual([true]);
-    expect(await queue.run((jobs, now) => jobs.purge(true, now))).toBe(1_999);
+    expect(await (await queue.jobs()).purge(true)).toBe(1_999);
     await queue.add([{ value: 'x' }]);
     expect(queue.problems).toEqual([]);
   });
