@@ -1,5 +1,5 @@
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
-import { describeEngine, describeLogBasedQueues } from '@trunkline/testing';
+import { describeEngine, describeEngineWithJobStore } from '@trunkline/testing';
 
 const features = {
   durable: false,
@@ -18,17 +18,20 @@ const features = {
 
 describeEngine('memory', {
   features,
-  hasJobStore: true,
   open: async () => {
     const store = new MemoryStore();
     return { engine: () => new MemoryEngine({ store }), close: async () => {} };
   },
 });
 
-describeLogBasedQueues('memory', {
-  features,
-  open: async () => {
-    const store = new MemoryStore();
-    return { engine: () => new MemoryEngine({ store, jobStore: false }), close: async () => {} };
+describeEngineWithJobStore(
+  'memory',
+  {
+    features,
+    open: async () => {
+      const store = new MemoryStore();
+      return { engine: () => new MemoryEngine({ store, jobStore: true }), close: async () => {} };
+    },
   },
-});
+  { withBus: true },
+);

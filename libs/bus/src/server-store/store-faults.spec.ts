@@ -14,7 +14,7 @@ const MINUTE_MS = 60_000;
 const LEASE_MS = 3_000;
 
 let world: BusWorld;
-beforeEach(() => void (world = new BusWorld()));
+beforeEach(() => void (world = new BusWorld({ jobStore: true })));
 afterEach(() => world.close());
 
 const unavailable = () => Promise.reject(new TrunklineError('ENGINE_UNAVAILABLE', 'no connection'));
@@ -36,7 +36,7 @@ interface Faults {
 
 /** A bus whose workers behave like those of a remote store. */
 function remoteBus({ worker, open }: Faults = {}) {
-  const inner = new MemoryEngine({ store: world.store, clock: world.clock });
+  const inner = new MemoryEngine({ store: world.store, clock: world.clock, jobStore: true });
   const store = inner.capabilities.jobs!;
   const remote = { leaseMs: LEASE_MS, isLocal: false, hasAvailable: undefined, hasSuccessor: undefined };
   const queueOf = (stored: StoredQueue | undefined) =>
