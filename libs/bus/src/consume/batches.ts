@@ -92,20 +92,22 @@ export class BatchCollector {
       else batch.push(item);
     }
     if (batch.length === 0) return;
+    const messages = batch.map(({ message }) => message);
+    let failures: ReadonlyMap<number, unknown> | undefined;
     try {
       const payloads = batch.map(({ payload }) => payload);
-      const messages = batch.map(({ message }) => message);
       await (this.handler as BatchHandler<unknown>)(payloads, messages);
-      // The handler may have stopped the whole batch on the signal of one message.
-      if (messages.some(isInterrupted)) throw new RetryLater(0, 'a message of its batch was interrupted');
-      for (const { resolve } of batch) resolve();
     } catch (thrown) {
       const reason = checkedFailure(caught(thrown), batch.length);
-      for (const [index, { resolve, reject }] of batch.entries()) {
-        if (!(reason instanceof BatchFailed)) reject(reason);
-        else if (reason.failures.has(index)) reject(reason.failures.get(index));
-        else resolve();
-      }
+      if (!(reason instanceof BatchFailed)) return batch.forEach(({ reject }) => reject(reason));
+      ({ failures } = reason);
+    }
+    // The handler may have stopped the whole batch on the signal of one message.
+    const interruption = messages.some(isInterrupted) && new RetryLater(0, 'a message of its batch was interrupted');
+    for (const [index, { resolve, reject }] of batch.entries()) {
+      if (failures?.has(index) === true) reject(failures.get(index));
+      else if (interruption !== false) reject(interruption);
+      else resolve();
     }
   }
 }

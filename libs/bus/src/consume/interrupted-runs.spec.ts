@@ -7,7 +7,7 @@ import { queue, topic } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import { DeliveredMessage, type Message } from '../core/message.js';
 import { every } from '../queues/recurrence.js';
-import { BatchCollector } from './batches.js';
+import { BatchCollector, BatchFailed } from './batches.js';
 import { MemoryDedupeStore } from './memory-dedupe-store.js';
 
 const Export = queue('export', text());
@@ -118,6 +118,17 @@ describe('a batch of which one message is aborted', () => {
 
   it('repeats the others after a lost lease, because the handler may have stopped for all', async () => {
     expect(await outcomeOfNeighbor('ABORTED')).toMatchObject({ status: 'rejected', reason: { name: 'RetryLater' } });
+  });
+
+  it('repeats the others also if the handler reports only that one as failed', async () => {
+    const [first, second] = [messageAt(0), messageAt(1)];
+    const handler = () => {
+      first.abort(new TrunklineError('ABORTED', 'the lease was lost'));
+      throw new BatchFailed(new Map([[0, first.signal.reason]]));
+    };
+    const batches = new BatchCollector('work export', { size: 2 }, handler, new VirtualClock());
+    const [, neighbor] = await Promise.allSettled([batches.add('a', first), batches.add('b', second)]);
+    expect(neighbor).toMatchObject({ status: 'rejected', reason: { name: 'RetryLater' } });
   });
 
   it('does not repeat the others after a cancellation', async () => {
