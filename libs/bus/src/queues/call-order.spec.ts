@@ -41,6 +41,14 @@ describe('the calls on a job', () => {
     expect(started).toEqual(['other', 'slow', 'quick']);
   });
 
+  it('are not overtaken by a later job with a generated id and no key', async () => {
+    const { clock, started, call } = setUp();
+    void call('first', { id: 'a', ifExists: 'skip' });
+    void call('second', { id: 'generated', isIdNew: true });
+    await clock.pass(100);
+    expect(started).toEqual(['first', 'second']);
+  });
+
   it('are not overtaken by a later job with their key', async () => {
     const { clock, started, call } = setUp();
     void call('first', { id: 'a', key: 'k' });

@@ -51,6 +51,8 @@ interface Slot {
 export class CallOrder {
   readonly #ids = new KeyedLists<Slot>();
   readonly #keys = new KeyedLists<Slot>();
+  /** The calls that start at the end of this tick. */
+  #deferred = 0;
   #pending = 0;
   #pendingBytes = 0;
   readonly #idle = new IdleWaiter(() => this.#pending === 0);
@@ -69,7 +71,7 @@ export class CallOrder {
   prepared(call: JobCall, prepare: (inOrder: InOrder) => Promise<unknown>): Promise<unknown> {
     const key = keyText(call.key);
     const isUnrelated = call.isIdNew === true && (key === undefined || !this.#keys.has(key));
-    return isUnrelated ? prepare(runNow) : this.#prepared(call, prepare);
+    return isUnrelated ? prepare(this.#runUnrelated) : this.#prepared(call, prepare);
   }
 
   /** Like `prepared`, for an enqueue. `prepare` gets its options with the job's id. */
@@ -133,7 +135,19 @@ export class CallOrder {
         if (slot.isWaiting) step.timer = this.deps.clock.after(WAIT_MS_MAX, () => this.#timedOut(slot, step));
       };
       if (slot.call.ifExists === undefined) start();
-      else soon(start); // Lets the enqueues of one tick merge.
+      else this.#defer(start); // Lets the enqueues of one tick merge.
+    });
+  }
+
+  /** It must not overtake a deferred call, because a partition keeps the order of all its jobs. */
+  readonly #runUnrelated: InOrder = (action) =>
+    this.#deferred === 0 ? action() : new Promise((resolve) => this.#defer(() => resolve(settled(action))));
+
+  #defer(start: () => void): void {
+    this.#deferred += 1;
+    soon(() => {
+      this.#deferred -= 1;
+      start();
     });
   }
 
@@ -203,8 +217,9 @@ function isReady({ isWaiting, step, keyNode }: Slot): boolean {
   return isWaiting && step !== undefined && keyNode?.previous === undefined;
 }
 
-function runNow(action: () => Promise<unknown>): Promise<unknown> {
-  return action();
+/** Turns a synchronous error into a rejection. */
+async function settled(action: () => Promise<unknown>): Promise<unknown> {
+  return await action();
 }
 
 /** Binary keys may collide, which only orders more calls than necessary. The send path rejects other types. */
