@@ -94,3 +94,22 @@ it('a transactional worker is down until it has recorded a committed outcome', a
   await until('health is up', () => bus.health().status === 'up');
   expect(runs).toEqual(['a']);
 });
+
+it('a transactional job can enqueue its successor under its own id, in any partition', async () => {
+  const Polls = queue('polls', json<number>(), { tracked: true, partitions: 4, sharing: 'partitions' });
+  const bus = new Bus({ service: 'shop', engine: broker.engine(), clock: nodeClock, random: nodeRandom });
+  buses.push(bus);
+  const rounds: number[] = [];
+  bus.work(
+    Polls,
+    async (round, message) => {
+      rounds.push(round);
+      if (round < 7) await bus.enqueue(Polls, round + 1, { id: 'poll', key: `${round}`, cause: message });
+    },
+    { transactional: true },
+  );
+  await bus.start();
+  await bus.enqueue(Polls, 0, { id: 'poll' });
+  await until('the last round has run', () => rounds.length === 8);
+  expect(rounds).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
+});

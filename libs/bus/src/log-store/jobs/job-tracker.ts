@@ -21,6 +21,8 @@ import type { AnyTrackedQueue, JobError } from '../../queues/job-types.js';
 const INLINE_RESULT_BYTES_MAX = 128;
 const ENQUEUE_ID_LENGTH_MAX = 300;
 const CLOCK_SKEW_MS = 60_000;
+/** A successor waits this much longer each time, so that its deliveries last for hours. */
+const PREDECESSOR_WAIT_MS = 20;
 
 /** The job that a message belongs to. */
 interface JobReference {
@@ -75,6 +77,10 @@ export class JobTracker implements DeliveryTracker {
     const { reader } = this;
     const attempt = new JobAttempt(this.writer, id, enqueueId, this.writer.token());
     const position = positionOf(delivery);
+    // Its `start` would discard a successor whose predecessor has committed, but still has the id.
+    if (reportsCommit(delivery) && (await this.#reportingOutage(() => this.commits.precedes(id, enqueueId)))) {
+      throw new RetryLater(delivery.attempt * PREDECESSOR_WAIT_MS, `the previous job "${id}" is still finishing`);
+    }
     try {
       if (delivery.transaction !== undefined) void this.writer.write(['reopen', id, enqueueId, position]);
       await reader.commit(['start', id, enqueueId, attempt.owner, position]);
@@ -91,6 +97,7 @@ export class JobTracker implements DeliveryTracker {
       message.abort(new TrunklineError('JOB_CANCELLED', detail));
     };
     message.job = attempt;
+    this.commits.awaitCommit(delivery);
     reader.listen(id, listener);
     try {
       await handle();

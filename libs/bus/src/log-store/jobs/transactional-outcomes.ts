@@ -15,6 +15,8 @@ const RETRY_MS = 1_000;
 export class TransactionalOutcomes {
   /** By `channel/partition`, the committed offset before which outcomes may not be applied yet. */
   readonly #unchecked = new Map<string, number>();
+  /** The stored outcomes that wait for the commit of their delivery. */
+  readonly #uncommitted = new WeakMap<Delivery, Outcome>();
   #isRecovering = false;
   #timer: Timer | undefined;
   #failure: string | undefined;
@@ -29,12 +31,34 @@ export class TransactionalOutcomes {
   readonly problem = (): string | undefined => this.#failure;
 
   /** Resolves once the outcome is stored, so that the delivery may commit. Its transaction must have `onOutcome`. */
-  async applyAfterCommit({ transaction, channel, partition, offset }: Delivery, outcome: Outcome): Promise<void> {
+  async applyAfterCommit(delivery: Delivery, outcome: Outcome): Promise<void> {
     const [, id, enqueueId] = outcome;
     await this.writer.put(attachmentKey(OUTCOME_ATTACHMENT, enqueueId, id), utf8(JSON.stringify(outcome)), NO_HEADERS);
+    this.#uncommitted.set(delivery, outcome);
+    this.awaitCommit(delivery);
+  }
+
+  /**
+   * Call it also before the handler runs. Listeners run in order, and the outcome must free the job's id before a job
+   * that the handler has enqueued under that id is added.
+   */
+  awaitCommit(delivery: Delivery): void {
+    const { transaction, channel, partition, offset } = delivery;
     transaction?.onOutcome?.(async (isCommitted) => {
-      if (isCommitted) await this.#apply(outcome).catch(() => this.committedUpTo(channel, partition, offset + 1));
+      const outcome = this.#uncommitted.get(delivery);
+      this.#uncommitted.delete(delivery);
+      if (!isCommitted || outcome === undefined) return;
+      await this.#apply(outcome).catch(() => this.committedUpTo(channel, partition, offset + 1));
     });
+  }
+
+  /** Whether another job has this id, and its outcome is stored but not yet applied. */
+  async precedes(id: string, enqueueId: string): Promise<boolean> {
+    const isTaken = (): boolean => (this.reader.table.unfinished.get(id)?.run ?? enqueueId) !== enqueueId;
+    if (!isTaken()) return false;
+    await this.reader.commit();
+    const holder = this.reader.table.unfinished.get(id)?.run ?? '';
+    return isTaken() && this.#unappliedKeys().includes(attachmentKey(OUTCOME_ATTACHMENT, holder, id));
   }
 
   /** Applies the stored outcomes of a partition's messages before `offset`. It retries until it succeeds. */
