@@ -1,5 +1,4 @@
 import { utf8 } from '@trunkline/kernel';
-import { WORKERS } from '../../core/contract.js';
 import type { OutgoingMessage, SubscriptionStatus } from '../../core/engine.js';
 import { TrunklineError } from '../../core/error.js';
 import { HEADER } from '../../core/headers.js';
@@ -37,7 +36,7 @@ export class Delays {
     if (message.dedupe !== undefined) return await batcher.send({ ...message, headers });
     const log = await this.#logFor(message.channel);
     const subscription = this.#subscriptions.get(log);
-    if (subscription === undefined) this.#watchForwarders(message.channel, log);
+    if (subscription === undefined) this.#watchForwarders(log);
     else subscription.joinNow();
     const slackMs = slackOf(delayMs);
     headers.set(HEADER.delaySlack, utf8(String(Math.floor(slackMs))));
@@ -73,12 +72,11 @@ export class Delays {
   }
 
   /** The shared log needs no stand-in, because the workers of every release forward it. */
-  #watchForwarders(channel: string, log: string): void {
-    const { engine, channels, shared } = this.deps;
+  #watchForwarders(log: string): void {
+    const { engine, shared } = this.deps;
     const { members } = engine.capabilities;
     if (this.#standIns.has(log) || this.#isClosed || log === shared.delays || members === undefined) return;
-    const queue = channels.contractOf(channel) === undefined ? channel.replace(/\.high$/, '') : channel;
-    this.#standIns.set(log, new StandInForwarder(this.deps, members, log, { channel, group: `${queue}.${WORKERS}` }));
+    this.#standIns.set(log, new StandInForwarder(this.deps, members, log));
   }
 
   #logFor(channel: string): Promise<string> {

@@ -36,15 +36,16 @@ async function startBus(handler?: (job: string) => void) {
 }
 
 describe('a sender of delayed jobs', () => {
-  it('joins no group, whether or not a worker is running', async () => {
+  it('forwards them while no worker is running, and then leaves that to the worker', async () => {
     const sender = await startBus();
     await sender.bus.enqueue(Remind, 'early', { delayMs: 1_000 });
     await world.pass(30_000);
+    expect((await sender.bus.backlog(Remind)).jobs).toBe(1);
     const seen: string[] = [];
     await startBus((job) => void seen.push(job));
     await sender.bus.enqueue(Remind, 'late', { delayMs: 10_000 });
     await world.pass(30_000);
-    expect({ seen, groups: sender.groups }).toEqual({ seen: ['early', 'late'], groups: [] });
+    expect({ seen, forwarders: await sender.forwarders() }).toEqual({ seen: ['early', 'late'], forwarders: 1 });
   });
 
   it('joins no group while a running worker has yet to notice the new log', async () => {

@@ -8,8 +8,9 @@ import { type DelayDependencies, DelaySubscription, POLL_MS } from './delay-subs
 const UNATTENDED_CHECKS = 3;
 
 /**
- * Lets a sender forward a queue's delay log while the queue has only workers of the first release, which do not know
- * that log. In every other case the sender joins no group, so it cannot delay other jobs by freezing or crashing.
+ * Lets a sender forward a queue's delay log while nobody else does: no worker is running, or only workers of the first
+ * release, which do not know that log. Its jobs would otherwise outlast the log's retention. Beside a current worker
+ * the sender is in no group, so it cannot delay other jobs by freezing or crashing.
  */
 export class StandInForwarder {
   #subscription: DelaySubscription | undefined;
@@ -21,7 +22,6 @@ export class StandInForwarder {
     private readonly deps: DelayDependencies,
     private readonly members: GroupMembers,
     private readonly log: string,
-    private readonly workers: { readonly channel: string; readonly group: string },
   ) {
     this.#checkAfter(0);
   }
@@ -47,7 +47,7 @@ export class StandInForwarder {
   }
 
   async #check(): Promise<void> {
-    const { log, members, workers } = this;
+    const { log, members } = this;
     const forwarders = await members.count(log, forwarderSubscription(log).mode.group);
     const subscription = this.#subscription;
     if (subscription !== undefined) {
@@ -55,11 +55,10 @@ export class StandInForwarder {
       this.#subscription = undefined;
       return await subscription.close(POLL_MS);
     }
-    const isUnattended = forwarders === 0 && (await members.count(workers.channel, workers.group)) > 0;
-    this.#unattendedChecks = isUnattended ? this.#unattendedChecks + 1 : 0;
+    this.#unattendedChecks = forwarders === 0 ? this.#unattendedChecks + 1 : 0;
     if (this.#unattendedChecks < UNATTENDED_CHECKS || this.#isClosed) return;
     this.#unattendedChecks = 0;
-    this.deps.logger.warn(`no worker of ${workers.channel} forwards ${log}, so this sender does; upgrade the workers`);
+    this.deps.logger.info(`no worker forwards ${log}, so this sender does until one starts`);
     this.#subscription = new DelaySubscription(this.deps, log);
     this.#subscription.joinNow();
   }
