@@ -5,8 +5,9 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/glob
 import type { ClaimedJob, JobQuery, StoredQueue } from '@trunkline/bus/engine';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine, type KafkaOptions } from '@trunkline/engine-kafka';
-import { fromUtf8 } from '@trunkline/kernel';
+import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { NodeNetwork } from '@trunkline/platform';
+import { partitionOfKey } from '@trunkline/protocol';
 import { SimRandom, until } from '@trunkline/testing';
 import { FaultyNetwork } from '../client/faulty-network.js';
 import {
@@ -204,8 +205,11 @@ describe('a queue with several partitions', () => {
   it('deduplicates in the partition that a message names, and keeps the order of its key', async () => {
     const { engine, channel } = await start();
     const queue = await openQueue(engine, channel, 4);
-    const once = (id: string) => ({ ...job(channel, id, { key: 'k' }), dedupe: { id, windowMs: 60_000 } });
-    await engine.publish([once('a'), job(channel, 'plain', { key: 'k' }), once('a'), once('b')]);
+    const key = range(10)
+      .map(String)
+      .find((one) => partitionOfKey(utf8(one), 4) !== 0)!;
+    const once = (id: string) => ({ ...job(channel, id, { key }), dedupe: { id, windowMs: 60_000 } });
+    await engine.publish([once('a'), job(channel, 'plain', { key }), once('a'), once('b')]);
     await engine.publish([once('b')]);
     const { jobs } = await (await join(queue)).claim({ ...DEMAND, runMax: 10 }, NEVER);
     expect(jobs.map((one) => `${valueOf(one)} in ${one.record.partition}`)).toEqual(['a in 0', 'plain in 0', 'b in 0']);
