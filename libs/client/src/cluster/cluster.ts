@@ -217,8 +217,11 @@ export interface Cluster {
   /** Applies a leader hint from a Produce or Fetch response (KIP-951) if it is newer than the cached leader. */
   learnLeader(topic: string, partition: number, leader: { nodeId: number; epoch: number }, node?: BrokerNode): void;
 
-  /** Marks a partition's cached leader as stale and schedules a refresh. Concurrent calls share a request. */
-  doubt(topic: string, partition: number): void;
+  /**
+   * Marks a partition's cached leader as stale and schedules a refresh. Concurrent calls share a request, which goes to
+   * the broker `avoid` only if there is no other.
+   */
+  doubt(topic: string, partition: number, avoid?: number): void;
 
   /**
    * Returns the coordinator's node ID, looking it up if needed. Rejects like `ask`, or with FindCoordinator's error.

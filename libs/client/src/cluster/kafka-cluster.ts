@@ -199,8 +199,8 @@ export class KafkaCluster implements Cluster {
     this.#metadata.learnLeader(topic, partition, leader, node);
   }
 
-  doubt(topic: string, _partition: number): void {
-    this.#metadata.invalidate(topic);
+  doubt(topic: string, _partition: number, avoid?: number): void {
+    this.#metadata.invalidate(topic, avoid);
   }
 
   coordinator(type: CoordinatorType, key: string, options: RequestOptions = {}): Promise<number> {

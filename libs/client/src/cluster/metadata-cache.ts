@@ -30,7 +30,7 @@ export class MetadataCache {
   #timer: Timer | undefined;
   #isScheduled = false;
   #failures = 0;
-  /** The broker that last did not know a requested topic. It may be partitioned from the others. */
+  /** The broker that last did not know a requested topic, or that a caller suspects. It may be partitioned from the others. */
   #suspectNodeId: number | undefined;
   #lastResponseMs: number;
   #closed: KafkaError | undefined;
@@ -93,7 +93,8 @@ export class MetadataCache {
     this.#changed(next);
   }
 
-  invalidate(topic: string): void {
+  invalidate(topic: string, suspectNodeId?: number): void {
+    if (suspectNodeId !== undefined) this.#suspectNodeId = suspectNodeId;
     this.#refresh.request([topic]);
     this.#schedule();
   }

@@ -107,7 +107,8 @@ export class JobClient {
     if (this.#closed !== undefined || signal?.aborted === true) return Promise.resolve();
     const { cluster } = this;
     const leader = this.#leaderOf(at);
-    cluster.doubt(at.topic, at.partition);
+    // A leader that is cut off from the others keeps naming itself.
+    cluster.doubt(at.topic, at.partition, failures > 1 && cluster.image.brokers.size > 1 ? leader : undefined);
     return new Promise((resolve) => {
       const finish = (): void => {
         timer.cancel();
