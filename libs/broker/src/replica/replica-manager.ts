@@ -28,6 +28,7 @@ import { UNKNOWN_BROKER_EPOCH } from './isr.js';
 import { Partition } from './partition.js';
 import type { PartitionState, IsrProposer, ReplicationContext } from './partition-types.js';
 import { isDispensable, type LogStore, type OfflineReplica, offlineReplica, openReplicaLog } from './replica-opener.js';
+import { runLimited } from './run-limited.js';
 
 export type { LogStore } from './replica-opener.js';
 
@@ -507,13 +508,4 @@ export class ReplicaManager {
 
 function stateOf({ leader, leaderEpoch, partitionEpoch, replicas, isr }: PartitionImage): PartitionState {
   return { leaderEpoch: epoch(leaderEpoch), partitionEpoch, leader, replicas, isr };
-}
-
-/** Runs all tasks, at most `limit` at a time. */
-async function runLimited(limit: number, tasks: readonly (() => Promise<void>)[]): Promise<void> {
-  let next = 0;
-  const worker = async (): Promise<void> => {
-    while (next < tasks.length) await tasks[next++]!();
-  };
-  await Promise.all(Array.from({ length: Math.min(limit, tasks.length) }, worker));
 }
