@@ -92,6 +92,11 @@ export class JobSender {
     }
   }
 
+  /** Whether this transaction has enqueued a job with the id that is not added yet. */
+  isUncommitted(transaction: DeliveryTransaction | undefined, id: string): boolean {
+    return transaction !== undefined && this.#uncommitted.get(transaction)?.has(id) === true;
+  }
+
   idle(): Promise<void> {
     return this.#idle.wait();
   }

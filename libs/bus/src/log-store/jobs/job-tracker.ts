@@ -12,6 +12,7 @@ import { storeMessage } from './attachments.js';
 import { JobAttempt } from './job-attempt.js';
 import { type Outcome, type StoredResult, attachmentKey } from './operations.js';
 import { JOB_ID_LENGTH_MAX } from '../../core/tracking-options.js';
+import type { JobSender } from './job-sender.js';
 import type { StateReader } from './state-reader.js';
 import type { StateWriter } from './state-writer.js';
 import { TransactionalOutcomes } from './transactional-outcomes.js';
@@ -45,6 +46,7 @@ export class JobTracker implements DeliveryTracker {
     private readonly queue: AnyTrackedQueue,
     private readonly writer: StateWriter,
     private readonly reader: StateReader,
+    private readonly sender: Pick<JobSender, 'isUncommitted'>,
     private readonly encoder: PayloadEncoder,
     clock: Clock,
   ) {
@@ -97,7 +99,7 @@ export class JobTracker implements DeliveryTracker {
       message.abort(new TrunklineError('JOB_CANCELLED', detail));
     };
     message.job = attempt;
-    this.commits.awaitCommit(delivery);
+    this.commits.awaitCommit(delivery, () => this.sender.isUncommitted(delivery.transaction, id));
     reader.listen(id, listener);
     try {
       await handle();

@@ -48,8 +48,8 @@ export class TrackedQueues {
   }
 
   createTracker(queue: AnyTrackedQueue): JobTracker {
-    const { writer, reader } = this.#stateOf(queue);
-    return new JobTracker(queue, writer, reader, this.deps.encoder, this.deps.clock);
+    const { writer, reader, sender } = this.#stateOf(queue);
+    return new JobTracker(queue, writer, reader, sender, this.deps.encoder, this.deps.clock);
   }
 
   job(queue: AnyTrackedQueue, id: string): JobOperations {

@@ -39,12 +39,13 @@ export class TransactionalOutcomes {
   }
 
   /**
-   * Call it also before the handler runs. Listeners run in order, and the outcome must free the job's id before a job
-   * that the handler has enqueued under that id is added.
+   * Listeners run in order, so an outcome usually follows the jobs that its handler has enqueued. If one of those has the
+   * job's own id, the outcome must free that first: call this before the handler, with `applies` testing for that case.
    */
-  awaitCommit(delivery: Delivery): void {
+  awaitCommit(delivery: Delivery, applies: () => boolean = () => true): void {
     const { transaction, channel, partition, offset } = delivery;
     transaction?.onOutcome?.(async (isCommitted) => {
+      if (isCommitted && !applies()) return;
       const outcome = this.#uncommitted.get(delivery);
       this.#uncommitted.delete(delivery);
       if (!isCommitted || outcome === undefined) return;
