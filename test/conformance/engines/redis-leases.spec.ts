@@ -152,7 +152,8 @@ describeUnless(whyLeftOut('redis-server'), 'leased jobs on Redis', () => {
     const [seen, lost] = [[] as string[], [] as number[]];
     const deliver: Deliver = async (delivery) => {
       seen.push(valueOf(delivery));
-      if (valueOf(delivery) === 'a:lost') await never();
+      // Its key waits for this handler, also after the lease is lost.
+      if (valueOf(delivery) === 'a:lost') await until('the lease is lost', () => lost.length > 0);
     };
     await queue.publish(['b:done', 'a:lost']);
     await queue.join(deliver, { leaseLost: (_channel, _partition, offset) => void lost.push(offset) });
