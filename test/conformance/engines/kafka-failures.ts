@@ -161,9 +161,17 @@ export function describeFailures(name: string, open: () => Promise<KillableServe
       await engine.publish([message(channel, 'job')]);
       await until('the job has started', () => startedJobs.length === 1, WAIT_MS);
       await evict(server.bootstrap, group);
-      await until('the member has rejoined and the job is redelivered', () => startedJobs.length === 2, WAIT_MS);
-      expect(first.status().assigned).toEqual([`${channel}/0`]);
+      await until(
+        'the member has rejoined, and waits for its earlier run',
+        () => first.status().stalledMs! > 0,
+        WAIT_MS,
+      );
+      expect({ startedJobs, assigned: first.status().assigned }).toEqual({
+        startedJobs: ['job'],
+        assigned: [`${channel}/0`],
+      });
       release();
+      await until('the job is redelivered', () => startedJobs.length === 2, WAIT_MS);
       await until('done', () => first.status().inFlight === 0, WAIT_MS);
     }, 120_000);
 
