@@ -1,5 +1,6 @@
 // What the queue workload shares with its worker processes.
 import { Bus, exponential, json, queue } from '@trunkline/bus';
+import type { BusEngine } from '@trunkline/bus/engine';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
@@ -7,6 +8,8 @@ import { nodeClock, nodeRandom } from '@trunkline/platform';
 export const MAX_ATTEMPTS = 3;
 /** The shortest session that Apache Kafka allows. */
 export const LEASE_MS = 6_000;
+/** `JOB_STORE=1` runs the queues on the server's job store. Worker processes inherit it. */
+export const USES_JOB_STORE = process.env['JOB_STORE'] === '1';
 
 const OPTIONS = { partitions: 3, retry: { attempts: MAX_ATTEMPTS, backoff: exponential(20, 200) } };
 export const UntrackedJobs = queue('recorded.jobs', json<number>(), OPTIONS);
@@ -33,9 +36,13 @@ export type WorkerEvent = { readonly run: number; readonly atMs: number } & (
 export const machineMs = (): number => Number(process.hrtime.bigint() / 1_000n) / 1_000;
 
 /** `address` is a Redis URL or a list of brokers. */
-export function createBus(service: string, address: string): Bus {
-  const engine = address.startsWith('redis:')
-    ? redis({ url: address, leaseMs: LEASE_MS })
-    : kafka({ brokers: address.split(','), sessionTimeoutMs: LEASE_MS, heartbeatMs: LEASE_MS / 6 });
+export function createEngine(address: string): BusEngine {
+  const jobStore = USES_JOB_STORE;
+  return address.startsWith('redis:')
+    ? redis({ url: address, leaseMs: LEASE_MS, jobStore })
+    : kafka({ brokers: address.split(','), sessionTimeoutMs: LEASE_MS, heartbeatMs: LEASE_MS / 6, jobStore });
+}
+
+export function createBus(service: string, engine: BusEngine): Bus {
   return new Bus({ service, engine, clock: nodeClock, random: nodeRandom });
 }

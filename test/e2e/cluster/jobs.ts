@@ -1,12 +1,15 @@
 import { type Bus, json, topic } from '@trunkline/bus';
+import type { BusEngine } from '@trunkline/bus/engine';
 import { until } from '@trunkline/testing';
 import { type Job, type JobAnomaly, JobHistory, findJobAnomalies, repeatedJobs, unfinished } from './job-history.js';
 import {
   MAX_ATTEMPTS,
   TrackedJobs,
+  USES_JOB_STORE,
   UntrackedJobs,
   alwaysFails,
   createBus,
+  createEngine,
   isTracked,
   keyOf,
   resultOf,
@@ -41,6 +44,7 @@ export interface JobsResult {
 export class RecordedJobs {
   readonly history = new JobHistory(MAX_ATTEMPTS);
   readonly workers: JobWorkers;
+  readonly #engine: BusEngine;
   readonly #bus: Bus;
   #waiting = 0;
   #isStopped = false;
@@ -48,7 +52,8 @@ export class RecordedJobs {
 
   private constructor(address: string) {
     this.workers = new JobWorkers(address, this.history);
-    this.#bus = createBus('producer', address);
+    this.#engine = createEngine(address);
+    this.#bus = createBus('producer', this.#engine);
     this.#bus.declare([UntrackedJobs, TrackedJobs]);
     for (const { name } of [UntrackedJobs, TrackedJobs]) {
       const deadLetters = topic(`${name}.workers.dead`, json<number>(), { partitions: 1 });
@@ -62,6 +67,7 @@ export class RecordedJobs {
     try {
       await jobs.workers.start();
       await jobs.#bus.start();
+      if (USES_JOB_STORE) await jobs.#requireJobStore();
     } catch (reason) {
       await Promise.all([jobs.workers.close(), jobs.#bus.close()]);
       throw reason;
@@ -98,6 +104,14 @@ export class RecordedJobs {
   async close(): Promise<void> {
     await this.#stopEnqueuing();
     await Promise.all([this.workers.close(), this.#bus.drain(DRAIN_TIMEOUT_MS)]);
+  }
+
+  /** A bus falls back to the log-based store, on which a run would pass without testing the job store. */
+  async #requireJobStore(): Promise<void> {
+    for (const { name } of [UntrackedJobs, TrackedJobs]) {
+      if ((await this.#engine.capabilities.jobs?.find(name)) === undefined)
+        throw new Error(`${name} is not a queue of the job store`);
+    }
   }
 
   async #waitForJobs(): Promise<void> {

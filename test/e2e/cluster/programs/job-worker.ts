@@ -9,6 +9,7 @@ import {
   type WorkerEvent,
   alwaysFails,
   createBus,
+  createEngine,
   machineMs,
   outlastsLease,
   resultOf,
@@ -35,7 +36,7 @@ async function work(value: number, message: Message): Promise<number> {
   return resultOf(value);
 }
 
-const bus = createBus('workers', process.argv[2]!);
+const bus = createBus('workers', createEngine(process.argv[2]!));
 const handlers = [
   bus.work(UntrackedJobs, async (value, message) => void (await work(value, message)), OPTIONS),
   bus.work(TrackedJobs, work, OPTIONS),
