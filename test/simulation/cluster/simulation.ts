@@ -1,4 +1,3 @@
-import { SimNetwork } from '@trunkline/testing';
 import { findAnomalies } from '../../e2e/cluster/checker.js';
 import { History } from '../../e2e/cluster/history.js';
 import { LEASES_CONFIG, LEASE_STATE, hasLeases } from '../leases/environment.js';
@@ -9,13 +8,14 @@ import { Committer } from '../push/committer.js';
 import { hasCalls, hasCommitter } from '../push/settings.js';
 import { SimHost } from '../system/host.js';
 import { committedOffsets } from '../system/raw-requests.js';
-import { SimTimeoutError, Lifetime, Simulator } from '../simulator.js';
+import { SimTimeoutError, Simulator } from '../simulator.js';
 import { TRANSACTIONS_CONFIG, hasTransactions } from '../transactions/environment.js';
 import { runIntoSegmentSwap } from '../transactions/segment-swap.js';
 import { TransactionWorkload } from '../transactions/transaction-workload.js';
 import { checkClosedSegmentDamage } from './closed-segment-fault.js';
 import { GroupLedger, Member } from './group.js';
 import { healthProblems } from './health.js';
+import { createNetwork } from './network.js';
 import { ClusterNode, type ClusterEnvironment, bootstrapOf } from './node.js';
 import { Operator } from './operator.js';
 import { FaultInjector } from './fault-injector.js';
@@ -54,10 +54,6 @@ const WRITERS_MAX = 3;
 const MEMBERS_MAX = 3;
 /** Each entry holds the number of nodes, the number of voters, and the ID of the first node that hosts partitions. */
 const TOPOLOGIES = [[3, 3, 1], [3, 3, 1], [3, 3, 1], [3, 3, 1], [4, 3, 1], [5, 5, 1], [4, 1, 2], [6, 3, 4]] as const; // prettier-ignore
-const LATENCIES_US = [
-  { usual: 300, slow: 20_000, slowPercent: 2 },
-  { usual: 2_000, slow: 100_000, slowPercent: 4 },
-];
 
 /** Runs one seed: clients use a cluster under faults, the cluster recovers, and the history is checked. */
 export async function simulateCluster(options: ClusterOptions): Promise<ClusterResult> {
@@ -89,12 +85,7 @@ class ClusterSimulation {
   constructor(private readonly options: ClusterOptions) {
     const sim = new Simulator(options.seed);
     const { random } = sim;
-    const networkLifetime = new Lifetime();
-    const after = (delayUs: number, label: string, run: () => void) => {
-      const event = sim.schedule(delayUs, label, networkLifetime, run);
-      return { cancel: () => void (event.cancelled = true) };
-    };
-    const network = new SimNetwork({ random, after, latencyUs: LATENCIES_US[random.chance(25) ? 1 : 0]! });
+    const network = createNetwork(sim);
     const [count, voters, firstBroker] = TOPOLOGIES[random.below(TOPOLOGIES.length)]!;
     const ids = Array.from({ length: count }, (_, at) => at + 1);
     const brokers = ids.filter((id) => id >= firstBroker);

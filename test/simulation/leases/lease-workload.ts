@@ -1,16 +1,14 @@
+import { LeaseFetch } from '@trunkline/protocol';
 import { unfinished } from '../../e2e/cluster/job-history.js';
-import { Lifetime } from '../simulator.js';
 import type { SimHost } from '../system/host.js';
 import { storedLogs } from '../transactions/stored-log.js';
 import { recordDisconnects } from './disconnects.js';
 import { type LeaseEnvironment, isTracked } from './environment.js';
 import { DEAD_JOBS, JOBS, JobLedger } from './job-ledger.js';
 import { JobSender } from './sender.js';
-import { LEASE_MS, LeasingWorker } from './worker.js';
+import { disturbWorkers } from './worker-faults.js';
+import { LeasingWorker } from './worker.js';
 
-const WORKERS_MAX = 3;
-/** Freezes and partitions end before or after the leases do. */
-const FAULT_MS_MAX = 2 * LEASE_MS;
 const LOOKUP_MS_MAX = 30_000;
 
 /** A queue on a cluster, whose workers lease jobs while they are killed, frozen, cut off and replaced. */
@@ -46,15 +44,7 @@ export class LeaseWorkload {
 
   /** Starts, stops or disturbs a worker. */
   act(): void {
-    const { random } = this.env.sim;
-    const roll = random.below(100);
-    if (this.#workers.length < 2 || (roll < 25 && this.#workers.length < WORKERS_MAX)) return this.#addWorker();
-    const worker = this.#workers[random.below(this.#workers.length)]!;
-    if (roll < 25) return;
-    if (roll < 42) worker.crash(random.chance(60));
-    else if (roll < 50 && !worker.isFrozen) worker.leave();
-    else if (roll < 75) worker.freeze(random.below(FAULT_MS_MAX));
-    else this.#isolate(worker.host);
+    disturbWorkers(this.env, this.#workers, () => this.#addWorker());
   }
 
   beginRecovery(): void {
@@ -116,21 +106,7 @@ export class LeaseWorkload {
 
   #addWorker(): void {
     const host = this.env.host('worker');
-    recordDisconnects(host, this.env.nodes, this.#ledger.blindPeriods);
+    recordDisconnects(host, this.env.nodes, this.#ledger.blindPeriods, LeaseFetch.key);
     this.#workers.push(new LeasingWorker(host, this.#ledger));
-  }
-
-  /** Blocks the routes between a worker and every node, in one direction or both. */
-  #isolate({ sim, network, name }: SimHost): void {
-    const direction = sim.random.below(4);
-    const routes = this.env.nodes.flatMap((node) => [
-      ...(direction === 0 ? [] : [[name, node.name] as const]),
-      ...(direction === 1 ? [] : [[node.name, name] as const]),
-    ]);
-    sim.recordFault('isolated worker', name);
-    for (const [from, to] of routes) network.block(from, to);
-    sim.schedule(sim.random.below(FAULT_MS_MAX) * 1000, 'fault timer', new Lifetime(), () => {
-      for (const [from, to] of routes) network.unblock(from, to);
-    });
   }
 }

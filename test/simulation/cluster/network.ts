@@ -1,0 +1,18 @@
+import { SimNetwork } from '@trunkline/testing';
+import { Lifetime, type Simulator } from '../simulator.js';
+
+const LATENCIES_US = [
+  { usual: 300, slow: 20_000, slowPercent: 2 },
+  { usual: 2_000, slow: 100_000, slowPercent: 4 },
+];
+
+/** Creates the network of a cluster. One in four is slow. */
+export function createNetwork(sim: Simulator): SimNetwork {
+  const { random } = sim;
+  const lifetime = new Lifetime();
+  const after = (delayUs: number, label: string, run: () => void) => {
+    const event = sim.schedule(delayUs, label, lifetime, run);
+    return { cancel: () => void (event.cancelled = true) };
+  };
+  return new SimNetwork({ random, after, latencyUs: LATENCIES_US[random.chance(25) ? 1 : 0]! });
+}

@@ -1,0 +1,37 @@
+import { Lifetime } from '../simulator.js';
+import type { SimHost } from '../system/host.js';
+import type { LeaseEnvironment } from './environment.js';
+import { LEASE_MS, type LeasingWorker } from './worker.js';
+
+const WORKERS_MAX = 3;
+/** Freezes and partitions end before or after the leases do. */
+const FAULT_MS_MAX = 2 * LEASE_MS;
+
+type Worker = Pick<LeasingWorker, 'host' | 'isFrozen' | 'crash' | 'leave' | 'freeze'>;
+
+/** Starts, stops or disturbs a worker. */
+export function disturbWorkers(env: LeaseEnvironment, workers: readonly Worker[], addWorker: () => void): void {
+  const { random } = env.sim;
+  const roll = random.below(100);
+  if (workers.length < 2 || (roll < 25 && workers.length < WORKERS_MAX)) return addWorker();
+  const worker = workers[random.below(workers.length)]!;
+  if (roll < 25) return;
+  if (roll < 42) worker.crash(random.chance(60));
+  else if (roll < 50 && !worker.isFrozen) worker.leave();
+  else if (roll < 75) worker.freeze(random.below(FAULT_MS_MAX));
+  else isolate(worker.host, env);
+}
+
+/** Blocks the routes between a worker and every node, in one direction or both. */
+function isolate({ sim, network, name }: SimHost, { nodes }: LeaseEnvironment): void {
+  const direction = sim.random.below(4);
+  const routes = nodes.flatMap((node) => [
+    ...(direction === 0 ? [] : [[name, node.name] as const]),
+    ...(direction === 1 ? [] : [[node.name, name] as const]),
+  ]);
+  sim.recordFault('isolated worker', name);
+  for (const [from, to] of routes) network.block(from, to);
+  sim.schedule(sim.random.below(FAULT_MS_MAX) * 1000, 'fault timer', new Lifetime(), () => {
+    for (const [from, to] of routes) network.unblock(from, to);
+  });
+}
