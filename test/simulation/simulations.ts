@@ -1,4 +1,5 @@
 import { CLUSTER_STEPS_DEFAULT, simulateCluster } from './cluster/simulation.js';
+import { JOBS_STEPS_DEFAULT, simulateJobs } from './job-store/simulation.js';
 import { PARTITIONS_STEPS_DEFAULT, simulatePartitions } from './partitions/simulation.js';
 import { RAFT_STEPS_DEFAULT, simulateRaft } from './raft/simulation.js';
 import { BROKER_STEPS_DEFAULT, simulateBroker } from './broker/simulation.js';
@@ -32,6 +33,7 @@ export const SIMULATIONS = {
   partitions: { steps: PARTITIONS_STEPS_DEFAULT, run: simulatePartitions },
   cluster: { steps: CLUSTER_STEPS_DEFAULT, run: simulateCluster },
   system: { steps: SYSTEM_STEPS_DEFAULT, run: simulateSystem },
+  jobs: { steps: JOBS_STEPS_DEFAULT, run: simulateJobs },
 } as const satisfies Readonly<Record<string, Simulation>>;
 
 export type SimulationName = keyof typeof SIMULATIONS;

@@ -163,6 +163,11 @@ export class Simulator {
     };
   }
 
+  /** The virtual time at which a clock of this rate shows `wallMs`. */
+  timeOf(wallMs: number, rate: number): number {
+    return (wallMs - WALL_START_MS - this.#wallOffsetMs) / rate;
+  }
+
   /** Advances virtual time by `ms`. */
   async run(ms: number): Promise<void> {
     const untilUs = this.#nowUs + ms * 1000;

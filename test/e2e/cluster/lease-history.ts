@@ -63,7 +63,8 @@ function periodsAt({ worker, key }: LeasedRun, atMs: number, periods: readonly B
   return own.filter(({ fromMs, toMs }) => fromMs <= atMs && atMs <= toMs);
 }
 
-function isExcusedStart(run: LeasedRun, periods: readonly BlindPeriod[]): boolean {
+/** Whether the worker could not know that it had lost the lease when it started the run. */
+export function isExcusedStart(run: LeasedRun, periods: readonly BlindPeriod[]): boolean {
   return periodsAt(run, run.startMs, periods).some(({ mayStart }) => mayStart);
 }
 

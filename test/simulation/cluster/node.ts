@@ -93,6 +93,11 @@ export class ClusterNode {
     return this.#lifetime;
   }
 
+  /** The virtual time at which the node's wall clock shows `wallMs`. */
+  timeOf(wallMs: number): number {
+    return this.env.sim.timeOf(wallMs, this.#clockRate);
+  }
+
   /** Starts the node, and restarts it whenever it exits by itself. */
   start(): void {
     this.shouldRun = true;

@@ -1,19 +1,19 @@
 // `npm run test:sim [-- SIMULATION...]` runs seeds of the named simulations, or of all. SEED=7 runs one seed; otherwise
-// RUNS=100 seeds are run, starting at FIRST=1 and STRIDE=1 apart. STEPS sets the length of a run, TRACE=1 prints its
-// events, and WORKERS=2 sets the number of threads.
+// RUNS seeds are run (100, or 15 of `jobs`), starting at FIRST=1 and STRIDE=1 apart. STEPS sets the length of a run,
+// TRACE=1 prints its events, and WORKERS=2 sets the number of threads.
 import { bundle } from './bundle.mjs';
-import { selectSimulations } from './simulation-names.mjs';
+import { defaultRuns, selectSimulations } from './simulation-names.mjs';
 import { runAll } from './worker-pool.mjs';
 import { Totals } from './totals.mjs';
 
 /** This many seeds of each simulation run twice, to check that runs are deterministic. */
 const DETERMINISM_SEEDS = 3;
-const { SEED, RUNS = '100', FIRST = '1', STRIDE = '1', STEPS, TRACE, WORKERS = '2' } = process.env;
+const { SEED, RUNS, FIRST = '1', STRIDE = '1', STEPS, TRACE, WORKERS = '2' } = process.env;
 const first = Number(SEED ?? FIRST);
-const runs = SEED === undefined ? Number(RUNS) : 1;
+const runsOf = (simulation) => (SEED === undefined ? Number(RUNS ?? defaultRuns(simulation)) : 1);
 const stride = Number(STRIDE);
 const steps = STEPS === undefined ? undefined : Number(STEPS);
-if (![first, runs, stride, steps ?? 1, Number(WORKERS)].every((given) => Number.isInteger(given) && given > 0)) {
+if (![first, runsOf(), stride, steps ?? 1, Number(WORKERS)].every((given) => Number.isInteger(given) && given > 0)) {
   console.error('SEED, RUNS, FIRST, STRIDE, STEPS and WORKERS must be positive integers');
   process.exit(2);
 }
@@ -25,7 +25,7 @@ const differing = [];
 
 function* jobs() {
   for (const simulation of simulations) {
-    const seeds = Array.from({ length: runs }, (_, index) => first + index * stride);
+    const seeds = Array.from({ length: runsOf(simulation) }, (_, index) => first + index * stride);
     for (const seed of seeds) yield { simulation, seed, steps, trace: TRACE !== undefined };
     for (const seed of seeds.slice(0, DETERMINISM_SEEDS)) yield { simulation, seed, steps, isRepeat: true };
   }
@@ -54,7 +54,7 @@ try {
   remove();
 }
 console.log(totals.table);
-const empty = runs > 1 ? totals.empty.map((simulation) => `${simulation}: nothing was acknowledged`) : [];
+const empty = runsOf() > 1 ? totals.empty.map((simulation) => `${simulation}: nothing was acknowledged`) : [];
 for (const line of empty) console.log(line);
 for (const fault of totals.missingFaults) console.log(`${fault}: this fault was never injected`);
 const failed = totals.failures.length + differing.length + empty.length + totals.missingFaults.length;

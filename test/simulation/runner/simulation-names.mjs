@@ -1,5 +1,8 @@
 /** The same names as in `../simulations.ts`. A spec checks that they match. */
-export const SIMULATION_NAMES = ['broker', 'raft', 'partitions', 'cluster', 'system'];
+export const SIMULATION_NAMES = ['broker', 'raft', 'partitions', 'cluster', 'system', 'jobs'];
+
+/** The default number of seeds. A seed of `jobs` is expensive, and reaches most of its situations. */
+export const defaultRuns = (simulation) => (simulation === 'jobs' ? 15 : 100);
 
 /** Returns the named simulations, or all if none is named. Exits the process if a name is unknown. */
 export function selectSimulations(names) {

@@ -1,3 +1,5 @@
+import { defaultRuns } from './simulation-names.mjs';
+
 const TRANSACTION_EVENTS = [
   'commit with transaction version 1',
   'commit with transaction version 2',
@@ -56,8 +58,30 @@ const REQUIRED_FAULTS = {
     ...PUSH_EVENTS,
     'background commit sent with another request',
   ],
+  jobs: [
+    'leader change of a queue',
+    'crash of a busy queue leader',
+    'queue shortened by retention',
+    'queue loaded from a snapshot',
+    'job started from a copied record',
+    'isolated worker',
+    'blocked event loop',
+    'lease connection closed',
+    'job redelivered after a lost lease',
+    'job longer than its lease',
+    'running job aborted',
+    'running job revoked',
+    'job retried',
+    'job replaced',
+    'delayed job started',
+    'delayed job expedited',
+    'scheduled run',
+    'job seen as completed',
+    'job seen as failed',
+    'job seen as cancelled',
+    'outcome seen again',
+  ],
 };
-const SEEDS_FOR_ALL_FAULTS = 100;
 
 /** Statistics and failures of all runs, by simulation. */
 export class Totals {
@@ -107,7 +131,7 @@ export class Totals {
   /** The required faults that never took effect, in simulations that ran enough seeds to expect all of them. */
   get missingFaults() {
     return Object.entries(REQUIRED_FAULTS)
-      .filter(([simulation]) => this.#simulations.get(simulation)?.seeds >= SEEDS_FOR_ALL_FAULTS)
+      .filter(([simulation]) => this.#simulations.get(simulation)?.seeds >= defaultRuns(simulation))
       .flatMap(([simulation, names]) =>
         names.filter((name) => !this.#injected.get(simulation)[name]).map((name) => `${simulation}: ${name}`),
       );

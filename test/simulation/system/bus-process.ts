@@ -25,6 +25,7 @@ export class BusProcess {
     readonly host: SimHost,
     private readonly service: string,
     private readonly setUp: (bus: Bus) => void,
+    private readonly engineOptions: { readonly jobStore?: boolean } = {},
   ) {
     void this.#start();
   }
@@ -103,6 +104,7 @@ export class BusProcess {
         commitMs: 1 + sim.random.below(300),
         metadataMaxAgeMs: 5_000,
         fetchWaitMs: 1 + sim.random.below(500),
+        ...this.engineOptions,
       },
       ports,
     );

@@ -1,0 +1,94 @@
+import { JobExchange } from '@trunkline/protocol';
+import { recordDisconnects } from '../leases/disconnects.js';
+import type { LeaseEnvironment } from '../leases/environment.js';
+import { disturbWorkers } from '../leases/worker-faults.js';
+import type { SimHost } from '../system/host.js';
+import { findViolations } from './checks.js';
+import { QueueMonitor } from './queue-monitor.js';
+import { StoreLedger } from './ledger.js';
+import { StoreSender } from './sender.js';
+import { StoreWorker } from './worker.js';
+
+const LOOKUP_MS_MAX = 30_000;
+
+/** Two queues and a schedule on the brokers' job store, whose workers are killed, frozen, cut off and replaced. */
+export class StoreWorkload {
+  readonly sender: StoreSender;
+  readonly monitor: QueueMonitor;
+  readonly #ledger = new StoreLedger();
+  #workers: StoreWorker[] = [];
+  #recoveryStartMs = Infinity;
+
+  constructor(private readonly env: LeaseEnvironment) {
+    this.monitor = new QueueMonitor(env.sim, env.nodes);
+    this.sender = new StoreSender(env.host('sender'), this.#ledger);
+    this.#addWorker();
+    this.#addWorker();
+  }
+
+  get hosts(): readonly SimHost[] {
+    return [this.sender, ...this.#workers].map(({ host }) => host);
+  }
+
+  get acknowledgedCount(): number {
+    return this.#ledger.jobs.filter(({ acceptedMs }) => acceptedMs < Infinity).length;
+  }
+
+  /** Describes every process that has not started or is not healthy. */
+  healthProblems(): string[] {
+    return [this.sender, ...this.#workers].flatMap((process) => process.healthProblems());
+  }
+
+  disturbWorkers(): void {
+    disturbWorkers(this.env, this.#workers, () => this.#addWorker());
+  }
+
+  beginRecovery(): void {
+    this.#ledger.isRecovering = true;
+    this.#recoveryStartMs = this.env.sim.nowMs;
+  }
+
+  frozenWorkers(): string[] {
+    return this.#workers.filter(({ isFrozen }) => isFrozen).map(({ host }) => `${host.name} is frozen`);
+  }
+
+  /** Describes the work in the processes, and starts a worker if none is left. */
+  pendingWork(): string[] {
+    if (this.#workers.every(({ isLeaving }) => isLeaving)) this.#addWorker();
+    const { runs, ticks } = this.#ledger;
+    return [
+      ...(this.sender.inFlight > 0 ? [`the sender has ${this.sender.inFlight} calls in flight`] : []),
+      ...runs.filter(({ returnedMs }) => returnedMs === Infinity).map(({ value }) => `job ${value} is running`),
+      ...(ticks.some(({ startMs }) => startMs > this.#recoveryStartMs) ? [] : ['the schedule has not run again']),
+      ...this.healthProblems(),
+    ];
+  }
+
+  /** Ends the remaining delays of tracked jobs, and describes the jobs that the store counts as unfinished. */
+  async backlog(): Promise<string[]> {
+    const unfinished = this.monitor.unfinishedJobs();
+    if (unfinished.length > 0) await this.env.sim.settle('runNow', this.sender.runDelayedJobs(), LOOKUP_MS_MAX);
+    return [...unfinished, ...this.pendingWork()];
+  }
+
+  async check(): Promise<void> {
+    const { sim, nodes } = this.env;
+    await sim.settle('the job lookups', this.sender.observeAll(), LOOKUP_MS_MAX);
+    const earliest = (wallMs: number): number => Math.min(...nodes.map((node) => node.timeOf(wallMs)));
+    this.#ledger.violations.push(...findViolations(this.#ledger, earliest));
+  }
+
+  /** Also removes the workers that have exited. */
+  takeViolations(): string[] {
+    const found = [this.sender, ...this.#workers, this.#ledger].flatMap(({ violations }) => violations.splice(0));
+    for (const worker of this.#workers) if (worker.hasLeft && worker.host.alive) worker.crash(true);
+    this.#workers = this.#workers.filter(({ host }) => host.alive);
+    return found;
+  }
+
+  #addWorker(): void {
+    const host = this.env.host('worker');
+    recordDisconnects(host, this.env.nodes, this.#ledger.blindPeriods, JobExchange.key);
+    this.#workers.push(new StoreWorker(host, this.#ledger, (message) => this.monitor.jobStarted(message)));
+  }
+}
