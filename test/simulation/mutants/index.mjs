@@ -1,5 +1,6 @@
 // Known bugs of logs, quorums and clients, planted by replacing source text. ./index.d.mts describes the format.
 import { CLIENTS } from './clients.mjs';
+import { JOB_STORE } from './job-store.mjs';
 import { LEASES } from './leases.mjs';
 import { PUSH } from './push.mjs';
 import { QUORUM } from './quorum.mjs';
@@ -16,5 +17,6 @@ export const MUTANTS = [
   ...RECOVERY,
   ...TRANSACTIONS,
   ...LEASES,
+  ...JOB_STORE,
   ...PUSH,
 ];

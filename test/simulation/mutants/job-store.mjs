@@ -1,0 +1,62 @@
+// Bugs in the broker's job store. See ./index.d.mts for the format.
+
+const TRANSITIONS = 'libs/jobs/src/transitions.ts';
+const LOADER = 'libs/jobs/src/journal/table-loader.ts';
+const JOURNAL = 'libs/broker/src/jobs/job-journal.ts';
+
+const mutant = (name, source, ...changes) => ({
+  name,
+  source,
+  foundBy: 'jobs',
+  changes: changes.map(([file, find, replace]) => ({ file, find, replace })),
+});
+
+export const JOB_STORE = [
+  mutant('the job store responds before the commit', 'a leader change undoes whatever is not committed', [
+    'libs/broker/src/job-requests/job-call.ts',
+    'if (committed === undefined) return undefined;',
+    'if (timeoutMs > 0) return undefined;',
+  ]),
+  mutant(
+    'the job store replays from an incomplete snapshot',
+    'a snapshot replaces the journal only once its last entry is stored',
+    [JOURNAL, 'start ??= offset;', 'this.#replayFrom = start ??= offset;'],
+    // Simulated queues are too small for a snapshot of several entries.
+    ['libs/jobs/src/journal/journal-writer.ts', 'const ENTRY_BYTES = 256 * 1_024;', 'const ENTRY_BYTES = 128;'],
+  ),
+  mutant("the job store's retention passes a live job", 'an unfinished job is never deleted', [
+    'libs/jobs/src/job-machine.ts',
+    'rows.payload[slot] !== NONE && rows.payload[slot]! < limit',
+    'rows.payload[slot] !== NONE && rows.payload[slot]! < limit && rows.state[slot] !== DELAYED',
+  ]),
+  mutant('the job store deletes its journal without a snapshot', 'a new leader needs the state of every job', [
+    'libs/broker/src/jobs/queue-retention.ts',
+    'while (journal.replayFrom < offset) await journal.snapshot();',
+    '',
+  ]),
+  mutant('the job store opens a key on revocation', 'a cancelled job runs until its worker learns of it', [
+    TRANSITIONS,
+    'else this.listener.revoked?.(lease.worker, lease.token);',
+    'else { this.listener.revoked?.(lease.worker, lease.token); this.#leaveKey(slot); rows.key[slot] = 0; }',
+  ]),
+  mutant("the job store's new leader ends the leases", 'a lease must outlast its leader', [
+    LOADER,
+    'expiresAtMs: monotonicMs + lease.leaseMs',
+    'expiresAtMs: monotonicMs',
+  ]),
+  mutant("the job store's new leader reverses the jobs of a key", 'the order of a key must outlast its leader', [
+    LOADER,
+    'rows.order[a]! - rows.order[b]!',
+    'rows.order[b]! - rows.order[a]!',
+  ]),
+  mutant("the job store's tokens follow only the clock", "the next leader's clock may be behind", [
+    'libs/jobs/src/claim.ts',
+    'Math.max(counters.lastToken + 1, Math.floor(now.wallMs) * 1_000)',
+    'Math.floor(now.wallMs) * 1_000 + ((counters.lastToken + 1) % 1_000)',
+  ]),
+  mutant('the job store starts a delayed job early', 'no job starts before its time', [
+    TRANSITIONS,
+    'rows.rank[slot] = dueAtMs;',
+    'rows.rank[slot] = dueAtMs - 200;',
+  ]),
+];
