@@ -108,6 +108,20 @@ describe('a lease', () => {
     expect([first.offsets(), first.lost, second.offsets()]).toEqual([[0], [], []]);
   });
 
+  it('whose renewal fails after its job has ended leaves the member healthy', async () => {
+    const cluster = new Cluster();
+    cluster.add(1);
+    const { dispatcher, down } = cluster.member(() => cluster.sleep(LEASE_MS / 2));
+    await cluster.pass(LEASE_MS / 4);
+    cluster.latencyMs = () => LEASE_MS / 2;
+    down.add('renew');
+    await cluster.pass(LEASE_MS / 5);
+    cluster.latencyMs = () => 1;
+    await cluster.pass(2 * LEASE_MS);
+    expect(cluster.kinds()).toEqual(['accept 0']);
+    expect(dispatcher.status([])).toMatchObject({ state: 'running', inFlight: 0 });
+  });
+
   it('that cannot be renewed is lost before another member gets the job, and its late result is ignored', async () => {
     const cluster = new Cluster();
     cluster.add(1);

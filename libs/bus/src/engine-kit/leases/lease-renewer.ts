@@ -83,6 +83,9 @@ export class LeaseRenewer<L extends Lease> {
         for (const held of due) held.validUntilMs = Math.max(held.validUntilMs, sentMs + leaseMsOf(source, held.lease));
         this.deps.lost(due.filter(({ lease }) => lost.has(lease)));
       },
+      () => {
+        if (this.#timer === undefined) this.#call.reset(); // No lease is left, so no later renewal would clear the failure.
+      },
     );
   }
 }
