@@ -32,10 +32,11 @@ function patched<T extends object>(target: T, members: Partial<Record<keyof T, u
 interface Faults {
   readonly worker?: (inner: JobWorker, options: JobWorkerOptions) => Partial<JobWorker>;
   readonly open?: () => Promise<void>;
+  readonly beforePublish?: () => Promise<void> | undefined;
 }
 
 /** A bus whose workers behave like those of a remote store. */
-function remoteBus({ worker, open }: Faults = {}) {
+function remoteBus({ worker, open, beforePublish }: Faults = {}) {
   const inner = new MemoryEngine({ store: world.store, clock: world.clock, jobStore: true });
   const store = inner.capabilities.jobs!;
   const remote = { leaseMs: LEASE_MS, isLocal: false, hasAvailable: undefined, hasSuccessor: undefined };
@@ -52,7 +53,9 @@ function remoteBus({ worker, open }: Faults = {}) {
     find: async (channel) => queueOf(await store.find(channel)),
     disown: (channel) => store.disown(channel),
   };
-  return world.bus('app', { engine: wrapEngine(inner, { capabilities: { ...inner.capabilities, jobs } }) });
+  const publish: typeof inner.publish = async (...args) => (await beforePublish?.(), inner.publish(...args));
+  const overrides = { capabilities: { ...inner.capabilities, jobs }, ...(beforePublish && { publish }) };
+  return world.bus('app', { engine: wrapEngine(inner, overrides) });
 }
 
 describe('a worker of a job store', () => {
@@ -254,6 +257,25 @@ describe('a schedule of a job store', () => {
     await world.pass(1);
     // The backoff has jitter, so the retry may come before or after the third time.
     expect(runs.filter((run) => run !== '2/1')).toEqual(['0/1', '1/1', '0/2', '3/1', '0/1']);
+  });
+
+  it('does not start a run whose lease was lost while the next tick was being added', async () => {
+    let outage: Promise<void> | undefined;
+    const bus = remoteBus({
+      worker: (inner) => ({ renew: (leases) => (outage ? unavailable() : inner.renew(leases)) }),
+      beforePublish: () => outage,
+    });
+    const runs: object[] = [];
+    bus.schedule(
+      'minutely',
+      every(MINUTE_MS),
+      ({ atMs }, { signal }) => void runs.push({ atMs, isAborted: signal.aborted }),
+    );
+    await bus.start();
+    await world.pass(firstMs - world.clock.nowMs() - 1);
+    outage = new Promise((resolve) => world.clock.after(1.5 * LEASE_MS, () => resolve((outage = undefined))));
+    await world.pass(4 * LEASE_MS);
+    expect(runs).toEqual([{ atMs: firstMs, isAborted: false }]);
   });
 
   it('runs once for the missed times, although several processes have added ticks meanwhile', async () => {

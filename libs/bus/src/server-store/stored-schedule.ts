@@ -77,6 +77,8 @@ export class StoredSchedule implements ScheduleRunner {
       const isOwn = this.schedule.recurrence.next(atMs - 1) === atMs;
       await this.#continueAfter(Math.max(atMs, nowMs), () => (isOwn ? this.#cancelMissed(atMs, nowMs) : undefined));
       if (!isOwn) return false;
+      // An outage can hold up the next tick for longer than the lease. Another process may then have run this one.
+      if (hasLostLease(message)) throw message.signal.reason;
     }
     await this.#run(run, message);
     return true;
