@@ -18,6 +18,8 @@ export class JobIndexer {
   /** The batches of the latest read that are left, last first, and the offset after that read. */
   #read: { readonly batches: RecordBatch[]; readonly nextOffset: number } | undefined;
   #cursor: RecordCursor | undefined;
+  /** The log end when the leader started, until the records before it are indexed. */
+  #inheritedEnd: number;
 
   constructor(
     private readonly partition: Partition,
@@ -27,6 +29,7 @@ export class JobIndexer {
     private readonly onBatch: (sizeBytes: number) => void,
   ) {
     machine.skipTo(partition.log.startOffset);
+    this.#inheritedEnd = partition.log.endOffset;
   }
 
   /** The offset up to which records can be indexed: the log end, or the start of an undecided transaction. */
@@ -37,6 +40,15 @@ export class JobIndexer {
 
   get isBehind(): boolean {
     return this.machine.nextOffset < this.end;
+  }
+
+  /**
+   * Whether it is indexing records that an earlier leader had not journaled. The machine's time must not advance
+   * meanwhile, or an overdue job would overtake one that was due earlier and is not indexed yet.
+   */
+  get isRecovering(): boolean {
+    if (!this.isBehind) this.#inheritedEnd = 0; // An open transaction must not stop time.
+    return this.machine.nextOffset < this.#inheritedEnd;
   }
 
   /**
@@ -86,9 +98,12 @@ export class JobIndexer {
     const { id, replaces, dueAtMs, priority, kind } = jobOptionsOf(headers);
     const size = Math.max(0, cursor.keyBytes) + Math.max(0, cursor.valueBytes);
     const enqueuedAtMs = timestampMs < 0 ? now.wallMs : timestampMs;
+    // An inherited record is added as of its own time, so that the jobs that have since become overdue keep their order.
+    const addedAt = offset < this.#inheritedEnd ? { ...now, wallMs: Math.min(enqueuedAtMs, now.wallMs) } : now;
+    if (addedAt !== now) this.machine.advance(addedAt);
     this.machine.add(
       { id, replaces, dueAtMs, priority, kind, offset, bytes: size, timestampMs: enqueuedAtMs, key },
-      now,
+      addedAt,
     );
   }
 }

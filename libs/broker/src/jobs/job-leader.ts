@@ -229,9 +229,11 @@ export class JobLeader implements JobPartition {
   }
 
   #catchUp(now: Now): void {
-    this.#machine.advance(now);
+    const { isRecovering } = this.#indexer;
+    if (!isRecovering) this.#machine.advance(now);
     if (this.#isCatchingUp || !this.#indexer.isBehind) return;
     const reading = this.#indexer.step(now);
+    if (isRecovering && !this.#indexer.isRecovering) this.#machine.advance(now);
     if (reading === undefined && !this.#indexer.isBehind) return;
     this.#isCatchingUp = true;
     const resume = async (): Promise<void> => {
@@ -285,7 +287,7 @@ export class JobLeader implements JobPartition {
     this.#services.memory.bytes += bytes - this.#chargedBytes;
     this.#chargedBytes = bytes;
     if (this.#journal.isSnapshotDue) void this.#inBackground(this.#journal.snapshot());
-    this.#schedule(now);
+    if (!this.#indexer.isRecovering) this.#schedule(now);
   }
 
   /** A timer that is too early is kept, because deadlines move with every lease. */

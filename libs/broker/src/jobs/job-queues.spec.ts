@@ -52,6 +52,23 @@ describe('the jobs of a queue', () => {
     expect(await queue.settle({ token: running!.token, kind: 'complete' })).toEqual([true]);
   });
 
+  it('keep the order of their times if they fall due while the broker is down', async () => {
+    let aheadMs = 0;
+    const clock: Clock = {
+      nowMs: () => nodeClock.nowMs() + aheadMs,
+      monotonicMs: () => nodeClock.monotonicMs(),
+      after: (delayMs, run) => nodeClock.after(delayMs, run),
+    };
+    const queue = await start({ clock });
+    const delayed = (hours: number) => ({ value: `${hours} h`, key: 'k', dueAtMs: Date.now() + hours * 3_600_000 });
+    await queue.add([delayed(3)]);
+    await queue.counts(); // Only this job is in the journal.
+    await queue.add([delayed(2), delayed(1)]);
+    aheadMs = 4 * 3_600_000;
+    await node.restart();
+    expect(await queue.drain()).toEqual(['1 h', '2 h', '3 h']);
+  });
+
   it('are indexed without a worker, in several steps for a large batch', async () => {
     const queue = await start();
     await queue.jobs();
