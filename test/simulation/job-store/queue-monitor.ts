@@ -1,12 +1,13 @@
 import type { Message } from '@trunkline/bus';
 import type { ClusterNode } from '../cluster/node.js';
-import type { Simulator } from '../simulator.js';
+import { Lifetime, type Simulator } from '../simulator.js';
 import { QUEUES } from './ledger.js';
 
 const PARTITIONS = QUEUES.flatMap(({ name, partitions }) =>
   Array.from({ length: partitions }, (_, index) => ({ topic: name, index })),
 );
 const UNFINISHED = ['delayed', 'waiting', 'running', 'retrying'] as const;
+const RETENTION_WAIT_MS = 800;
 
 interface Leader {
   readonly node: ClusterNode;
@@ -26,6 +27,23 @@ export class QueueMonitor {
   randomLeader(): ClusterNode | undefined {
     const { topic, index } = PARTITIONS[this.sim.random.below(PARTITIONS.length)]!;
     return this.#leaderOf(topic, index)?.node;
+  }
+
+  /** Advances time until a queue's leader starts to act on expired segments, and returns that node. */
+  async runIntoRetention(topic: string): Promise<ClusterNode | undefined> {
+    const node = this.#leaderOf(topic, 0)?.node;
+    const log = node?.broker?.components.replicas.partition(topic, 0)?.log;
+    const onExpired = log?.onExpired;
+    if (log === undefined || onExpired === undefined) return undefined;
+    const started = new Promise<ClusterNode | undefined>((resolve) => {
+      log.onExpired = (segments) => {
+        log.onExpired = onExpired;
+        onExpired(segments);
+        resolve(node);
+      };
+    });
+    const timeout = this.sim.pause(RETENTION_WAIT_MS * 1000, 'fault timer', new Lifetime()).then(() => undefined);
+    return await this.sim.settle('retention', Promise.race([started, timeout]), 2 * RETENTION_WAIT_MS);
   }
 
   /** Counts the changes since the last call. */

@@ -7,7 +7,7 @@ import { Operator } from '../cluster/operator.js';
 import type { ClusterOptions, ClusterResult } from '../cluster/simulation.js';
 import { SimTimeoutError, Simulator } from '../simulator.js';
 import { SimHost } from '../system/host.js';
-import { QUEUES } from './ledger.js';
+import { QUEUES, TrackedJobs } from './ledger.js';
 import { StoreWorkload } from './workload.js';
 
 export const JOBS_STEPS_DEFAULT = 120;
@@ -81,9 +81,10 @@ class JobsSimulation {
     else if (roll < 390) workload.sender.change();
     else if (roll < 440) workload.sender.lookUp();
     else if (roll < 490) this.#faultInjector.injectRandom();
-    else if (roll < 515) await this.#interruptLeader(workload);
-    else if (roll < 575) workload.disturbWorkers();
-    else if (roll < 590) operator.act(QUEUES);
+    else if (roll < 510) await this.#interruptLeader(workload);
+    else if (roll < 530) await this.#interruptRetention(workload);
+    else if (roll < 585) workload.disturbWorkers();
+    else if (roll < 600) operator.act(QUEUES);
     else if (roll < 650) await this.#sim.run(random.below(3_000));
     else await this.#sim.run(random.below(60));
     workload.monitor.poll();
@@ -97,6 +98,14 @@ class JobsSimulation {
     const leader = monitor.randomLeader();
     if (leader !== undefined && this.#faultInjector.interrupt(leader))
       this.#sim.recordFault('crash of a busy queue leader', leader.name);
+  }
+
+  /** Stops a leader while it may be copying jobs, writing a snapshot or moving the start of its log. */
+  async #interruptRetention({ monitor }: StoreWorkload): Promise<void> {
+    const leader = await monitor.runIntoRetention(TrackedJobs.name);
+    if (leader === undefined) return;
+    await this.#sim.run(this.#sim.random.below(20_000) / 1_000);
+    if (this.#faultInjector.interrupt(leader)) this.#sim.recordFault('crash during retention', leader.name);
   }
 
   async #awaitRecovery(workload: StoreWorkload): Promise<void> {

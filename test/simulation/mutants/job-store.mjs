@@ -37,7 +37,7 @@ export const JOB_STORE = [
   mutant('the job store opens a key on revocation', 'a cancelled job runs until its worker learns of it', [
     TRANSITIONS,
     'else this.listener.revoked?.(lease.worker, lease.token);',
-    'else { this.listener.revoked?.(lease.worker, lease.token); this.#leaveKey(slot); rows.key[slot] = 0; }',
+    'else { this.listener.revoked?.(lease.worker, lease.token); table.deleteLease(lease); this.#leaveKey(slot); }',
   ]),
   mutant("the job store's new leader ends the leases", 'a lease must outlast its leader', [
     LOADER,
@@ -49,11 +49,12 @@ export const JOB_STORE = [
     'rows.order[a]! - rows.order[b]!',
     'rows.order[b]! - rows.order[a]!',
   ]),
-  mutant("the job store's tokens follow only the clock", "the next leader's clock may be behind", [
-    'libs/jobs/src/claim.ts',
-    'Math.max(counters.lastToken + 1, Math.floor(now.wallMs) * 1_000)',
-    'Math.floor(now.wallMs) * 1_000 + ((counters.lastToken + 1) % 1_000)',
-  ]),
+  mutant(
+    "the job store's tokens restart with each leader",
+    'a fencing token must exceed those of earlier leaders',
+    ['libs/jobs/src/claim.ts', 'Math.floor(now.wallMs) * 1_000', '0'],
+    [LOADER, 'const keyed: number[] = [];', 'const keyed: number[] = []; table.counters.lastToken = 0;'],
+  ),
   mutant('the job store starts a delayed job early', 'no job starts before its time', [
     TRANSITIONS,
     'rows.rank[slot] = dueAtMs;',

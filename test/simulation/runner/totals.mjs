@@ -61,6 +61,7 @@ const REQUIRED_FAULTS = {
   jobs: [
     'leader change of a queue',
     'crash of a busy queue leader',
+    'crash during retention',
     'queue shortened by retention',
     'queue loaded from a snapshot',
     'job started from a copied record',
