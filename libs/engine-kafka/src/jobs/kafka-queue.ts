@@ -1,6 +1,5 @@
 import {
   JOB_LIMITS,
-  JOB_STATES,
   type JobChange,
   type JobQuery,
   type JobRecord,
@@ -71,7 +70,8 @@ export class KafkaQueue implements StoredQueue {
   async stats(): Promise<QueueStats> {
     const all = await this.#onAll((partition) => partition.stats());
     const counts = { ...all[0]!.counts };
-    for (const other of all.slice(1)) for (const state of JOB_STATES) counts[state] += other.counts[state];
+    const states = Object.keys(counts) as (keyof typeof counts)[];
+    for (const other of all.slice(1)) for (const state of states) counts[state] += other.counts[state];
     const oldestWaitingMs = Math.max(...all.map((stats) => stats.oldestWaitingMs));
     return { counts, oldestWaitingMs, workers: all[0]!.workers };
   }
