@@ -1,5 +1,5 @@
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
-import { describeEngine, describeEngineWithJobStore } from '@trunkline/testing';
+import { describeEngine, describeLogBasedQueues } from '@trunkline/testing';
 
 const features = {
   durable: false,
@@ -18,20 +18,17 @@ const features = {
 
 describeEngine('memory', {
   features,
+  hasJobStore: true,
   open: async () => {
     const store = new MemoryStore();
     return { engine: () => new MemoryEngine({ store }), close: async () => {} };
   },
 });
 
-describeEngineWithJobStore(
-  'memory',
-  {
-    features,
-    open: async () => {
-      const store = new MemoryStore();
-      return { engine: () => new MemoryEngine({ store, jobStore: true }), close: async () => {} };
-    },
+describeLogBasedQueues('memory', {
+  features,
+  open: async () => {
+    const store = new MemoryStore();
+    return { engine: () => new MemoryEngine({ store, jobStore: false }), close: async () => {} };
   },
-  { withBus: true },
-);
+});

@@ -101,6 +101,7 @@ export type { JournalEntry } from './core/journal-entry.js';
 export { BEST_EFFORT_CLOSE_MS, type SharedChannels, sharedChannels } from './core/shared-channels.js';
 export { FlowIds } from './telemetry/flow-ids.js';
 export type * from './core/job-store.js';
+export type * from './core/queue-moves.js';
 export { JOB_HEADER, JOB_LIMITS, DEFAULT_JOB_RETENTION, jobOptionsOf } from '@trunkline/jobs';
 export type {
   JobChange,

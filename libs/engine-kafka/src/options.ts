@@ -148,7 +148,7 @@ export const KAFKA_DEFAULTS = Object.freeze({
   replicationFactor: -1,
   createTopics: true as boolean,
   push: true as boolean,
-  jobStore: false as boolean,
+  jobStore: true as boolean,
 });
 
 /** The largest request size that the client accepts. */

@@ -13,7 +13,7 @@ export interface MemoryOptions extends DeprecatedMemoryOptions {
   readonly maxMessageBytes?: number;
   /** How long `close` waits for running handlers, in ms. Default 10,000. */
   readonly closeDeadlineMs?: number;
-  /** @internal Whether new queues belong to the job store. */
+  /** @internal False puts new queues on the bus's log-based store, for the tests of that store. */
   readonly jobStore?: boolean;
 }
 
@@ -26,6 +26,6 @@ export function memorySettings(options: MemoryOptions): MemorySettings {
     clock: options.clock ?? nodeClock,
     maxMessageBytes: options.maxMessageBytes ?? options.messageBytesMax ?? 16_777_216,
     closeDeadlineMs: options.closeDeadlineMs ?? 10_000,
-    jobStore: options.jobStore ?? false,
+    jobStore: options.jobStore ?? true,
   };
 }

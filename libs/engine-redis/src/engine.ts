@@ -88,7 +88,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       nativeDelay: true,
       dedupes: true,
       leases: true,
-      ...(options.jobStore === true && {
+      ...(options.jobStore !== false && {
         jobs: {
           open: async (spec) => await this.#requireRunning().jobs.open(spec),
           find: async (channel) => await this.#requireRunning().jobs.find(channel),

@@ -13,6 +13,8 @@ export const JOB_HEADER = {
   kind: 'tl-kind',
   /** Marks a redriven dead letter, which never replaces a job. */
   redrives: 'tl-redrives',
+  /** The JSON of a `JobHistory`. */
+  history: 'tl-job-history',
 } as const;
 
 const DIGITS_MAX = 15;

@@ -19,6 +19,25 @@ export interface JobOptions {
   readonly kind?: string | undefined;
 }
 
+/**
+ * The past of a tracked job that is imported from another store. Absent times are 0.
+ *
+ * The record is skipped if its id has an unfinished job, or a finished one whose `enqueuedAtMs` is not earlier, so an
+ * import can be repeated. The value of a `completed` job's record is its result, and is null or empty if it has none.
+ */
+export interface JobHistory {
+  /** Absent for an unfinished job, which is delayed or waiting like any other. */
+  readonly state?: 'completed' | 'failed' | 'cancelled' | undefined;
+  readonly enqueuedAtMs: number;
+  readonly starts?: number | undefined;
+  readonly startedAtMs?: number | undefined;
+  /** Its retention counts from this time. Finished jobs must be imported in the order of these times. */
+  readonly finishedAtMs?: number | undefined;
+  readonly progress?: string | undefined;
+  readonly error?: JobError | undefined;
+  readonly failedAttempts?: readonly FailedAttempt[] | undefined;
+}
+
 /** A record of the queue's log. */
 export interface NewJob extends JobOptions {
   /** Identifies the job, and is the first handle of its payload. Offsets must increase. */

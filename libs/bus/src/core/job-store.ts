@@ -11,6 +11,7 @@ import type {
 } from '@trunkline/jobs';
 import type { ChannelSpec } from './port/channels.js';
 import type { Delivery } from './port/messages.js';
+import type { QueueMoves } from './queue-moves.js';
 import type { Deliver, Subscription, SubscriptionOptions } from './port/subscriptions.js';
 
 /**
@@ -25,7 +26,8 @@ import type { Deliver, Subscription, SubscriptionOptions } from './port/subscrip
 export interface JobStore {
   /**
    * Creates the channel as a queue of the store if it does not exist, with one partition unless the spec names more.
-   * Resolves with undefined if the channel exists and does not belong to the store.
+   * Resolves with undefined if the channel exists and does not belong to the store. It acts like `find` if
+   * `moves.takesQueues` is false, or while there are `moves.earlierClients`.
    */
   open(spec: ChannelSpec): Promise<StoredQueue | undefined>;
   /** Like `open`, but never creates anything. */
@@ -36,6 +38,8 @@ export interface JobStore {
    * the whole state. The operations of its `StoredQueue` afterwards reject with `UNSUPPORTED`.
    */
   disown(channel: string): Promise<boolean>;
+  /** Without it, a plain channel stays on the log-based store. */
+  readonly moves?: QueueMoves;
   /**
    * For wrappers, not for engines. The bus runs a store's jobs without `Engine.subscribe`, and starts each worker through
    * this instead.

@@ -24,7 +24,7 @@ let app: TestingModule;
 afterEach(() => app.close());
 
 it('with real time, idle waits for the retries of a job store, but not for jobs that it never delivers', async () => {
-  const testBus = await createTestBus({ engine: memory({ jobStore: true }) });
+  const testBus = await createTestBus({ engine: memory() });
   const imports = [TrunklineModule.forRoot({ service: 'app', engine: memory() })];
   app = await testBus.override(Test.createTestingModule({ imports, providers: [Worker] })).compile();
   await app.init();

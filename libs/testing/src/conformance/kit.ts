@@ -28,6 +28,8 @@ export interface EngineWorld {
 export interface EngineUnderTest {
   /** The expected `engine.features`. They select the tests, and one test checks that the engine reports them. */
   readonly features: EngineFeatures;
+  /** New queues belong to the engine's job store, so `describeEngine` tests that too. */
+  readonly hasJobStore?: boolean;
   open(): Promise<EngineWorld>;
 }
 

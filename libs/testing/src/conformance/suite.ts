@@ -60,6 +60,8 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     if (tested.features.replay) describeHistory(kit);
     describeBusPubSub(kit);
     describeBusQueues(kit);
+    if (tested.hasJobStore === true) describeJobStore(kit);
+    if (tested.hasJobStore === true) describeStoredQueues(kit);
     describeBusDelays(kit);
     if (tested.features.replay) describeBacklog(kit);
     describeBusRates(kit);
@@ -94,16 +96,28 @@ export function describeEngineWithJobStore(name: string, tested: EngineUnderTest
     describeJobStore(kit);
     if (!withBus) return;
     describeStoredQueues(kit);
-    describeBusQueues(kit);
-    describeBusDelays(kit);
-    describeBacklog(kit);
-    describeBusRates(kit);
-    describeGlobalConcurrency(kit);
-    describeBusHandling(kit);
-    describeBusDeadLetters(kit);
-    describeTrackedJobs(kit);
-    describeJobRaces(kit);
-    describeBusPausing(kit);
-    describeRestarts(kit);
+    describeQueues(kit);
   });
+}
+
+/** The tests of queues, for an engine that is set up to use the bus's log-based store. */
+export function describeLogBasedQueues(name: string, tested: EngineUnderTest): void {
+  describe(`log-based queues on ${name}`, () => {
+    jest.setTimeout(TEST_MS);
+    describeQueues(new Kit(tested));
+  });
+}
+
+function describeQueues(kit: Kit): void {
+  describeBusQueues(kit);
+  describeBusDelays(kit);
+  describeBacklog(kit);
+  describeBusRates(kit);
+  describeGlobalConcurrency(kit);
+  describeBusHandling(kit);
+  describeBusDeadLetters(kit);
+  describeTrackedJobs(kit);
+  describeJobRaces(kit);
+  describeBusPausing(kit);
+  describeRestarts(kit);
 }
