@@ -1,4 +1,4 @@
-import { JOB_HEADER, type JobClaim, type JobSettlement, type Now } from '@trunkline/jobs';
+import { JOB_HEADER, type JobClaim, type JobHistory, type JobSettlement, type Now } from '@trunkline/jobs';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
 import { CreateTopics, DeleteRecords, errorName, IncrementalAlterConfigs, Produce } from '@trunkline/protocol';
@@ -15,12 +15,17 @@ export interface TestJob {
   readonly key?: string;
   readonly dueAtMs?: number;
   readonly timestampMs?: number;
+  readonly history?: JobHistory;
 }
 
 export const YEAR_MS = 365 * 86_400_000;
 
-export function recordOf({ value, id, key, dueAtMs, timestampMs = Date.now() }: TestJob): NewRecord {
-  const options = Object.entries({ [JOB_HEADER.id]: id, [JOB_HEADER.dueAt]: dueAtMs });
+export function recordOf({ value, id, key, dueAtMs, history, timestampMs = Date.now() }: TestJob): NewRecord {
+  const options = Object.entries({
+    [JOB_HEADER.id]: id,
+    [JOB_HEADER.dueAt]: dueAtMs,
+    [JOB_HEADER.history]: history && JSON.stringify(history),
+  });
   const headers = options.flatMap(([name, text]) =>
     text === undefined ? [] : [{ key: name, value: utf8(`${text}`) }],
   );

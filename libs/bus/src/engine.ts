@@ -102,10 +102,11 @@ export { BEST_EFFORT_CLOSE_MS, type SharedChannels, sharedChannels } from './cor
 export { FlowIds } from './telemetry/flow-ids.js';
 export type * from './core/job-store.js';
 export type * from './core/queue-moves.js';
-export { JOB_HEADER, JOB_LIMITS, DEFAULT_JOB_RETENTION, jobOptionsOf } from '@trunkline/jobs';
+export { JOB_HEADER, JOB_LIMITS, DEFAULT_JOB_RETENTION, jobHistoryHeader, jobOptionsOf } from '@trunkline/jobs';
 export type {
   JobChange,
   JobDemand,
+  JobHistory,
   JobInfo,
   JobLease,
   JobQuery,

@@ -1,5 +1,6 @@
 export type { MachineLease } from './claim.js';
 export * from './job-headers.js';
+export { jobHistoryHeader } from './job-history.js';
 export * from './job-machine.js';
 export * from './job-replay.js';
 export * from './job-states.js';

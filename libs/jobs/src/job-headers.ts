@@ -1,4 +1,5 @@
 import { fromUtf8 } from '@trunkline/kernel';
+import { parseJobHistory } from './job-history.js';
 import { JOB_LIMITS } from './limits.js';
 import type { JobOptions } from './types.js';
 
@@ -11,7 +12,7 @@ export const JOB_HEADER = {
   dueAt: 'tl-not-before',
   priority: 'tl-priority',
   kind: 'tl-kind',
-  /** Marks a redriven dead letter, which never replaces a job. */
+  /** Marks a redriven dead letter, which never replaces a job and has no history. */
   redrives: 'tl-redrives',
   /** The JSON of a `JobHistory`. */
   history: 'tl-job-history',
@@ -26,12 +27,14 @@ export function jobOptionsOf(headers: { get(name: string): Uint8Array | null | u
   const ifExists = id && bounded(headers.get(JOB_HEADER.ifExists), 'replace'.length);
   const priority = decimal(headers.get(JOB_HEADER.priority)) ?? 0;
   const kind = bounded(headers.get(JOB_HEADER.kind), JOB_LIMITS.kindBytesMax);
+  const history = id && bounded(headers.get(JOB_HEADER.history), JOB_LIMITS.historyBytesMax);
   return {
     id,
     replaces: ifExists !== undefined && fromUtf8(ifExists) === 'replace' && !headers.get(JOB_HEADER.redrives),
     dueAtMs: decimal(headers.get(JOB_HEADER.dueAt)),
     priority: priority >= 1 && priority <= JOB_LIMITS.priorityLevels ? priority : undefined,
     kind: kind && fromUtf8(kind),
+    history: history && !headers.get(JOB_HEADER.redrives) ? parseJobHistory(history) : undefined,
   };
 }
 

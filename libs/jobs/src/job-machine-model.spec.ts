@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
 import { SimRandom } from '@trunkline/testing';
 import { QueueModel } from '../test/queue-model.js';
-import { JobMachine, JobReplay, type MachineSettlement } from './index.js';
+import { JobMachine, JobReplay, type JobHistory, type MachineSettlement } from './index.js';
 
 const SEED = Number(process.env['SEED'] ?? 1);
 const RUNS = Number(process.env['MODEL_RUNS'] ?? 40);
@@ -47,10 +47,23 @@ class Run {
       dueAtMs: this.pick(undefined, undefined, this.nowMs + this.pick(-5, 20, 20, 300)),
       priority: this.pick(undefined, undefined, 1, 1, 5),
       kind: this.pick(undefined, undefined, undefined, 'x', 'y'),
+      history: id !== undefined && this.random.below(4) === 0 ? this.history() : undefined,
+      result: this.pick<Uint8Array | number | undefined>(undefined, this.offset, utf8('result')),
     };
-    const isAdded = this.machine.add(job, this.now);
+    const isAdded = this.model.add(job, this.nowMs);
     if (isAdded) this.handles.add(job.offset);
-    same(isAdded, this.model.add(job, this.nowMs));
+    same(this.machine.add(job, this.now), isAdded);
+  }
+
+  history(): JobHistory {
+    return {
+      state: this.pick(undefined, 'completed', 'failed', 'cancelled'),
+      enqueuedAtMs: this.nowMs - this.pick(0, 10, 1_000),
+      starts: this.pick(undefined, 2),
+      finishedAtMs: this.nowMs + this.pick(-10_000, -30, 0, 500),
+      progress: this.pick(undefined, '1'),
+      error: this.pick(undefined, ERROR),
+    };
   }
 
   claim() {

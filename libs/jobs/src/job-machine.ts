@@ -56,7 +56,7 @@ export class JobMachine {
     return this.#table.sizeBytes;
   }
 
-  /** True until a job has been leased, changed, replaced or skipped. Until then, the records tell the whole state. */
+  /** True until a job has been leased, changed, replaced, skipped or imported. Until then, the records tell the whole state. */
   get isUntouched(): boolean {
     return this.#table.counters.touched === 0;
   }
@@ -65,21 +65,24 @@ export class JobMachine {
     return this.#table.changes.hasChanges;
   }
 
-  /** Returns false if the job is skipped, because an unfinished one has its id. */
+  /** Returns false if the job is skipped, because an unfinished one has its id, or because it was imported before. */
   add(job: NewJob, now: Now): boolean {
-    const { rows, ids, counters, changes } = this.#table;
+    const { ids, counters, changes } = this.#table;
     invariant(job.offset >= counters.nextOffset, 'records are added in the order of their offsets');
     this.skipTo(job.offset + 1);
     const existing = job.id === undefined ? NONE : ids.find(job.id);
-    if (existing !== NONE) {
+    if (existing !== NONE || job.history !== undefined) {
       counters.touched = 1;
       changes.countersChanged();
-      if (job.replaces !== true && !isFinished(rows.state[existing]!)) return false;
+    }
+    if (existing !== NONE) {
+      if (!this.#supersedes(job, existing)) return false;
       this.#transitions.discard(existing, now.wallMs);
     }
-    this.#transitions.insert(job);
+    this.#transitions.insert(job, now.wallMs);
+    if (job.history?.state !== undefined) this.#applyRetention(now);
     // An overdue job passes through the due heap too, so that it cannot overtake one that was due earlier.
-    if (job.dueAtMs !== undefined) this.#makeDueJobsAvailable(now);
+    else if (job.dueAtMs !== undefined) this.#makeDueJobsAvailable(now);
     return true;
   }
 
@@ -297,6 +300,12 @@ export class JobMachine {
 
   get #table(): JobTable {
     return this.#transitions.table;
+  }
+
+  #supersedes({ history, replaces }: NewJob, slot: number): boolean {
+    const { state, enqueuedAtMs } = this.#table.rows;
+    if (history === undefined) return replaces === true || isFinished(state[slot]!);
+    return isFinished(state[slot]!) && enqueuedAtMs[slot]! < history.enqueuedAtMs;
   }
 
   #isRunning({ slot }: Lease): boolean {

@@ -1,10 +1,12 @@
+import { truncated } from './job-history.js';
+import { JOB_STATES } from './job-states.js';
 import { JOB_LIMITS } from './limits.js';
 import { type MachineJob, describeJob } from './queries.js';
 import { hashKey } from './table/hashes.js';
 import type { JobTable } from './table/job-table.js';
 import { CANCELLED, COMPLETED, DELAYED, type Details, FAILED, type Lease, NONE } from './table/rows.js';
 import { RETRYING, RUNNING, WAITING, isFinished } from './table/rows.js';
-import type { JobError, JobSettlement, NewJob } from './types.js';
+import type { JobHistory, JobSettlement, NewJob } from './types.js';
 
 /** A listener is called in the middle of an operation, so it must not call the machine. */
 export interface JobListener {
@@ -29,16 +31,18 @@ export class Transitions {
   ) {}
 
   /** Its id must be free. */
-  insert(job: NewJob): void {
+  insert(job: NewJob, nowMs: number): void {
     const { rows, ids, kinds, counters } = this.table;
-    const { priority = JOB_LIMITS.priorityLevels, dueAtMs = 0 } = job;
+    const { priority = JOB_LIMITS.priorityLevels, dueAtMs = 0, history } = job;
     const slot = rows.allocate();
     rows.offset[slot] = rows.payload[slot] = job.offset;
     rows.bytes[slot] = job.bytes;
-    rows.enqueuedAtMs[slot] = job.timestampMs;
+    rows.enqueuedAtMs[slot] = history?.enqueuedAtMs ?? job.timestampMs;
     rows.priority[slot] = priority;
     rows.setOptional(slot, dueAtMs, job.key === null ? 0 : hashKey(job.key, priority), kinds.acquire(job.kind ?? ''));
     if (job.id !== undefined) ids.set(slot, job.id);
+    if (history !== undefined) this.#importHistory(slot, history);
+    if (history?.state !== undefined) return this.#importOutcome(slot, history, job.result, nowMs);
     if (dueAtMs === 0) return this.#enqueue(slot);
     rows.order[slot] = ++counters.sequence;
     rows.rank[slot] = dueAtMs;
@@ -87,7 +91,7 @@ export class Transitions {
     const details = table.rows.detailsOf(lease.slot);
     details.starts += 1;
     details.startedAtMs = nowMs;
-    details.progress = undefined;
+    details.progress = details.error = undefined;
     table.charge(details);
     return details;
   }
@@ -158,6 +162,28 @@ export class Transitions {
     else table.changes.changed(slot);
   }
 
+  #importHistory(slot: number, history: JobHistory): void {
+    const { state, starts = 0, startedAtMs = 0, progress, failedAttempts } = history;
+    const error = state === undefined || state === 'failed' ? history.error : undefined;
+    if (starts + startedAtMs === 0 && (progress ?? error ?? failedAttempts) === undefined) return;
+    const details = this.table.rows.detailsOf(slot);
+    this.table.charge(Object.assign(details, { starts, startedAtMs, progress, error, failedAttempts }));
+  }
+
+  /** The listener is not told, because nobody can be waiting for an id that had no unfinished job. */
+  #importOutcome(slot: number, { state, finishedAtMs = 0 }: JobHistory, result: NewJob['result'], nowMs: number): void {
+    const { table } = this;
+    const { rows } = table;
+    const details = rows.detailsOf(slot);
+    details.finishedAtMs = Math.min(finishedAtMs, nowMs);
+    if (state === 'completed') details.result = result;
+    table.charge(details);
+    rows.order[slot] = rows.rank[slot] = ++table.counters.sequence;
+    table.enter(slot, JOB_STATES.indexOf(state!));
+    if (details.result === rows.payload[slot]) rows.payload[slot] = NONE;
+    else if (state !== 'failed') this.#freePayload(slot);
+  }
+
   #enqueue(slot: number): void {
     const { rows, keys, counters } = this.table;
     rows.order[slot] = ++counters.sequence;
@@ -210,8 +236,4 @@ export class Transitions {
     if (payload[slot] !== NONE) this.listener.freed?.(payload[slot]!);
     payload[slot] = NONE;
   }
-}
-
-function truncated({ code, text }: JobError): JobError {
-  return { code: code.slice(0, JOB_LIMITS.errorCodeLengthMax), text: text.slice(0, JOB_LIMITS.errorLengthMax) };
 }

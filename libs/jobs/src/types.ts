@@ -17,6 +17,8 @@ export interface JobOptions {
   readonly priority?: number | undefined;
   /** Only a claim that names this kind gets the job. Default: `''`. */
   readonly kind?: string | undefined;
+  /** Only with an id. Such a job never replaces an unfinished one. */
+  readonly history?: JobHistory | undefined;
 }
 
 /**
@@ -31,9 +33,13 @@ export interface JobHistory {
   readonly enqueuedAtMs: number;
   readonly starts?: number | undefined;
   readonly startedAtMs?: number | undefined;
-  /** Its retention counts from this time. Finished jobs must be imported in the order of these times. */
+  /**
+   * Its retention counts from this time. Finished jobs must be imported in the order of these times. A time in the
+   * store's future counts as the present, because it would hold up the retention of later jobs.
+   */
   readonly finishedAtMs?: number | undefined;
   readonly progress?: string | undefined;
+  /** Kept by a `failed` job, and by an unfinished one until it starts. */
   readonly error?: JobError | undefined;
   readonly failedAttempts?: readonly FailedAttempt[] | undefined;
 }
@@ -46,6 +52,8 @@ export interface NewJob extends JobOptions {
   readonly bytes: number;
   readonly timestampMs: number;
   readonly key: Uint8Array | null;
+  /** For a job that is imported as `completed`: a copy of the record's value, or `offset` as its handle. */
+  readonly result?: Uint8Array | number | undefined;
 }
 
 /** How long, and how many, finished jobs are kept. */

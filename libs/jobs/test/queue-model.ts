@@ -12,6 +12,7 @@ interface ModelJob {
   state: JobState;
   order: number;
   turn: number;
+  enqueuedMs: number;
   dueMs: number;
   finishedMs: number;
   starts: number;
@@ -46,21 +47,26 @@ export class QueueModel {
     return Object.fromEntries(JOB_STATES.map((state) => [state, visible.filter((job) => job.state === state).length]));
   }
 
-  add({ offset, bytes, priority = 16, kind = '', dueAtMs, ...given }: NewJob, nowMs: number): boolean {
+  add({ offset, bytes, priority = 16, kind = '', dueAtMs, history: past, ...given }: NewJob, nowMs: number): boolean {
     const id = given.id && fromUtf8(given.id);
     const existing = id === undefined ? undefined : this.#find(id);
     if (existing !== undefined) {
       if (!isFinished(existing) && given.replaces !== true) return false;
+      if (past !== undefined && (!isFinished(existing) || existing.enqueuedMs >= past.enqueuedAtMs)) return false;
       existing.id = undefined;
       this.#finish(existing, 'cancelled', nowMs);
     }
     const key = given.key === null ? undefined : `${priority} ${fromUtf8(given.key)}`;
-    const state = dueAtMs === undefined ? 'waiting' : 'delayed';
-    const history = { turn: 0, finishedMs: 0, starts: 0, attempt: 1, crashes: 0, lease: undefined };
+    const state = past?.state ?? (dueAtMs === undefined ? 'waiting' : 'delayed');
+    const history = { turn: 0, finishedMs: 0, starts: past?.starts ?? 0, attempt: 1, crashes: 0, lease: undefined };
     const order = ++this.#sequence;
-    this.jobs.push({ offset, bytes, priority, kind, id, key, state, order, dueMs: dueAtMs ?? 0, ...history });
+    if (past?.state !== undefined)
+      [history.turn, history.finishedMs] = [order, Math.min(past.finishedAtMs ?? 0, nowMs)];
+    const times = { enqueuedMs: past?.enqueuedAtMs ?? given.timestampMs, dueMs: dueAtMs ?? 0 };
+    this.jobs.push({ offset, bytes, priority, kind, id, key, state, order, ...times, ...history });
     this.#settleDown();
-    if (dueAtMs !== undefined) this.#promote(nowMs);
+    if (past?.state !== undefined) this.#forget(nowMs);
+    else if (dueAtMs !== undefined) this.#promote(nowMs);
     return true;
   }
 
@@ -131,7 +137,8 @@ export class QueueModel {
       this.#finish(job, 'cancelled', nowMs);
       this.#forget(nowMs);
     } else {
-      Object.assign(job, { state: 'waiting', order: ++this.#sequence, turn: 0, starts: 0, attempt: 1, crashes: 0 });
+      Object.assign(job, { state: 'waiting', order: ++this.#sequence, turn: 0, enqueuedMs: nowMs });
+      if (change === 'retry') Object.assign(job, { starts: 0, attempt: 1, crashes: 0 });
       this.#settleDown();
     }
     return true;
@@ -187,7 +194,8 @@ export class QueueModel {
     const { keepFinishedCount, keepFinishedMs } = this.retention;
     const kept = this.jobs.filter((job) => job.id !== undefined && isFinished(job)).sort((a, b) => a.turn - b.turn);
     for (const [index, job] of kept.entries()) {
-      if (kept.length - index > keepFinishedCount || job.finishedMs + keepFinishedMs <= nowMs) job.id = undefined;
+      if (kept.length - index <= keepFinishedCount && job.finishedMs + keepFinishedMs > nowMs) break;
+      job.id = undefined;
     }
     this.#settleDown();
   }

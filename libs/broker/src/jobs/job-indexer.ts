@@ -95,14 +95,15 @@ export class JobIndexer {
   #add(cursor: RecordCursor, now: Now): void {
     const { bytes, headersAt, offset, timestampMs, key } = cursor;
     const headers = bytes[headersAt] === 0 ? NO_HEADERS : new NamedHeaders(bytes, headersAt, cursor.end);
-    const { id, replaces, dueAtMs, priority, kind } = jobOptionsOf(headers);
+    const { id, replaces, dueAtMs, priority, kind, history } = jobOptionsOf(headers);
+    const result = history?.state === 'completed' && cursor.valueBytes > 0 ? offset : undefined;
     const size = Math.max(0, cursor.keyBytes) + Math.max(0, cursor.valueBytes);
     const enqueuedAtMs = timestampMs < 0 ? now.wallMs : timestampMs;
     // An inherited record is added as of its own time, so that the jobs that have since become overdue keep their order.
     const addedAt = offset < this.#inheritedEnd ? { ...now, wallMs: Math.min(enqueuedAtMs, now.wallMs) } : now;
     if (addedAt !== now) this.machine.advance(addedAt);
     this.machine.add(
-      { id, replaces, dueAtMs, priority, kind, offset, bytes: size, timestampMs: enqueuedAtMs, key },
+      { id, replaces, dueAtMs, priority, kind, history, result, offset, bytes: size, timestampMs: enqueuedAtMs, key },
       addedAt,
     );
   }

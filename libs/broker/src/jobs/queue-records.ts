@@ -1,5 +1,6 @@
 import { ApiError, type Crc32c } from '@trunkline/kernel';
 import { BatchSlab, buildBatch, isQueueBatch, type LogRecord, RecordBatch } from '@trunkline/records';
+import type { StoredRecord } from './log-window.js';
 
 /*
  * The records that the job store adds to a queue's log. They are control records, which Kafka clients skip.
@@ -50,10 +51,12 @@ export function journalRecordOf(batch: RecordBatch): JournalRecord | undefined {
   return { replayFrom, entry: value.subarray(JOURNAL_HEADER_BYTES) };
 }
 
-/** Unwraps a control record. Throws ApiError CORRUPT_MESSAGE unless it is a result. */
-export function decodeResult({ offset, value }: LogRecord): Uint8Array {
-  if (value?.[0] !== KIND.result) throw unexpected(offset, 'a result');
-  return value.subarray(1);
+/** Reads a result record, or the value of an imported job's record or of its copy. Throws ApiError CORRUPT_MESSAGE. */
+export function decodeResult(record: StoredRecord): Uint8Array {
+  if (record.isWrapped && record.value?.[0] === KIND.result) return record.value.subarray(1);
+  const { value } = record.isWrapped ? decodeCopy(record) : record;
+  if (value === null) throw new ApiError('CORRUPT_MESSAGE', `the record at offset ${record.offset} has no result`);
+  return value;
 }
 
 /** Unwraps a control record. Throws ApiError CORRUPT_MESSAGE unless it is a copy. */

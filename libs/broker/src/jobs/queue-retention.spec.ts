@@ -49,6 +49,26 @@ describe('retention in a queue', () => {
     expect(await queue.drain()).toEqual(['f', 'next year']);
   });
 
+  it('keeps the result of an imported job, and the record of one that was imported as failed', async () => {
+    const queue = await start();
+    const past = { enqueuedAtMs: 1_000, finishedAtMs: Date.now() };
+    // The first byte of this value is also the kind of a result record.
+    const done = { id: 'done', value: '\u0002result', history: { ...past, state: 'completed' } } as const;
+    const failed = { id: 'failed', value: 'f', history: { ...past, state: 'failed' } } as const;
+    await queue.add([done, failed], { compression: 'gzip' });
+    for (const round of ['a record', 'its copy']) {
+      expect((await queue.lookup('done'))?.result).toBe(done.value);
+      await addLarge(queue, 2);
+      await queue.drain();
+      await queue.applyRetention(Date.now() + 2 * WEEK_MS);
+      expect({ round, isFreed: queue.partition.log.sizeBytes < 5_000 }).toEqual({ round, isFreed: true });
+      await node.restart();
+    }
+    expect((await queue.lookup('done'))?.result).toBe(done.value);
+    await queue.run((jobs, now) => jobs.change('failed', 'retry', now));
+    expect(await queue.drain()).toEqual(['f']);
+  });
+
   it('neither deletes nor copies a backlog, whatever the size that it inherits', async () => {
     const queue = await start(SMALL_SEGMENTS, { 'log.retention.bytes': '1' });
     await addLarge(queue, 8);

@@ -1,4 +1,4 @@
-import { JOB_HEADER } from '@trunkline/jobs';
+import { JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
 import { bytesEqual, fromUtf8, utf8 } from '@trunkline/kernel';
 import type { MessageHeaders } from './engine.js';
 import { TrunklineError } from './error.js';
@@ -137,6 +137,7 @@ const UNCOUNTED_HEADERS = [
   JOB_HEADER.ifExists,
   JOB_HEADER.priority,
   JOB_HEADER.kind,
+  JOB_HEADER.history,
 ];
 
 /** Describes how the headers of a received message exceed the limits. Undefined if they do not. */
@@ -148,7 +149,8 @@ export function headerProblem(headers: MessageHeaders, limits: BusLimits): strin
   if (count <= limits.maxHeaders && total <= limits.maxHeaderBytes) return undefined;
   for (const name of UNCOUNTED_HEADERS) {
     const value = headers.get(name);
-    if (value === undefined || value.byteLength > MAX_ID_BYTES) continue;
+    const bytesMax = name === JOB_HEADER.history ? JOB_LIMITS.historyBytesMax : MAX_ID_BYTES;
+    if (value === undefined || value.byteLength > bytesMax) continue;
     count -= 1;
     total -= name.length + value.byteLength;
   }

@@ -24,6 +24,8 @@ export class MemoryQueue implements JobSink {
   /** By id. Undefined means that the queue was disowned. */
   readonly finishWaiters = new Map<string, Set<(job: StoredJob | undefined) => void>>();
   isDisowned = false;
+  /** Set if the channel was plain before. */
+  moveStage: 'importing' | 'stored' | undefined;
   readonly #machine: JobMachine;
   readonly #records = new Map<number, Delivery>();
   #recordBytes = 0;
@@ -40,10 +42,7 @@ export class MemoryQueue implements JobSink {
           for (const resolve of this.finishWaiters.get(job.id!) ?? []) resolve(storedJob(job, true));
         },
         revoked: (worker, token) => this.members.get(worker)?.revoked(token),
-        freed: (handle) => {
-          this.#recordBytes -= sizeOf(this.#records.get(handle)!);
-          this.#records.delete(handle);
-        },
+        freed: (handle) => this.#free(handle),
       },
     });
   }
@@ -65,10 +64,12 @@ export class MemoryQueue implements JobSink {
     // Leases never expire here, so the monotonic time does not matter.
     const now = { wallMs: timestampMs, monotonicMs: 0 };
     this.#machine.advance(now);
-    if (this.#machine.add({ ...jobOptionsOf(headers), offset, bytes, timestampMs, key }, now)) {
-      this.#records.set(offset, record);
-      this.#recordBytes += sizeOf(record);
-    }
+    const options = jobOptionsOf(headers);
+    const result = options.history?.state === 'completed' && value?.length ? value : undefined;
+    // The machine frees the record of an imported outcome while it adds it.
+    this.#records.set(offset, record);
+    this.#recordBytes += sizeOf(record);
+    if (!this.#machine.add({ ...options, offset, bytes, timestampMs, key, result }, now)) this.#free(offset);
     this.changed();
   }
 
@@ -101,10 +102,15 @@ export class MemoryQueue implements JobSink {
 
   /** Returns false if the channel's messages no longer tell the whole state. */
   disown(): boolean {
-    if (!this.#machine.isUntouched || this.members.size > 0) return false;
+    if (!this.#machine.isUntouched || this.members.size > 0 || this.moveStage !== undefined) return false;
     this.isDisowned = true;
     for (const waiters of this.finishWaiters.values()) for (const resolve of waiters) resolve(undefined);
     return true;
+  }
+
+  #free(handle: number): void {
+    this.#recordBytes -= sizeOf(this.#records.get(handle)!);
+    this.#records.delete(handle);
   }
 }
 

@@ -19,6 +19,8 @@ import { until } from '../until.js';
 export interface EngineWorld {
   /** Creates another engine on the same backend, as another process would. It is not started. */
   engine(): AnyEngine;
+  /** Like `engine`, with the option `jobStore: false`. The tests of the job store need it. */
+  engineWithoutJobStore?(): AnyEngine;
   /** Restarts the backend. Omit it if closing all engines is enough. */
   restart?(): Promise<void>;
   close(): Promise<void>;
@@ -82,8 +84,8 @@ export class Kit {
   }
 
   /** Creates and starts an engine, which is closed after the test. */
-  async engine(): Promise<AdaptedEngine> {
-    const engine = adaptEngine(this.world.engine());
+  async engine(created: AnyEngine = this.world.engine()): Promise<AdaptedEngine> {
+    const engine = adaptEngine(created);
     await engine.start();
     this.#opened.push(() => engine.close());
     return engine;

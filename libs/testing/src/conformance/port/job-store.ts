@@ -1,90 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
-import type { BusEngine } from '@trunkline/bus';
-import {
-  type ClaimedJob,
-  JOB_HEADER,
-  type JobDemand,
-  type JobQuery,
-  type JobRetention,
-  type JobSettlement,
-  type JobWorker,
-  type LeaseReference,
-  type StoredQueue,
-} from '@trunkline/bus/engine';
+import { JOB_HEADER, type JobQuery } from '@trunkline/bus/engine';
 import { until } from '../../until.js';
-import { type Kit, WAIT_MS, bytesOf, message, rejection, textOf } from '../kit.js';
-
-type JobHeaders = { readonly [Name in keyof typeof JOB_HEADER]?: string | number };
-type Outcome = JobSettlement extends infer Each ? (Each extends unknown ? Omit<Each, 'token'> : never) : never;
-
-const ERROR = { code: 'HANDLER_FAILED', text: 'no "route" to ☃' };
-const NO_JOBS = { delayed: 0, waiting: 0, running: 0, retrying: 0, completed: 0, failed: 0, cancelled: 0 };
-const YEAR_MS = 365 * 86_400_000;
-
-function leaseOf({ token, record }: ClaimedJob): LeaseReference {
-  return { partition: record.partition, token };
-}
-
-function valuesOf(jobs: readonly ClaimedJob[]): (string | undefined)[] {
-  return jobs.map(({ record }) => textOf(record.value));
-}
-
-/** A worker with an engine of its own. */
-class TestWorker {
-  constructor(
-    readonly port: JobWorker,
-    /** The tokens that were reported as revoked. */
-    readonly revoked: readonly number[],
-  ) {}
-
-  async claim(demand: Partial<JobDemand> = {}, signal = AbortSignal.timeout(WAIT_MS)): Promise<readonly ClaimedJob[]> {
-    return (await this.port.claim({ count: 100, bytes: 1 << 20, runMax: 1, ...demand }, signal)).jobs;
-  }
-
-  async claimOne(demand: Partial<JobDemand> = {}): Promise<ClaimedJob> {
-    const jobs = await this.claim({ ...demand, count: 1 });
-    expect(jobs).toHaveLength(1);
-    return jobs[0]!;
-  }
-
-  settle(job: ClaimedJob, outcome: Outcome = { kind: 'complete' }): Promise<void> {
-    return this.port.settle([{ ...outcome, ...leaseOf(job) }]);
-  }
-}
-
-/** A new queue, as a process without workers sees it. */
-class TestQueue {
-  private constructor(
-    private readonly kit: Kit,
-    readonly engine: BusEngine,
-    readonly channel: string,
-    readonly port: StoredQueue,
-  ) {}
-
-  static async open(kit: Kit, channel = kit.name('jobs'), partitions?: number): Promise<TestQueue> {
-    const engine = await kit.engine();
-    const port = await engine.capabilities.jobs!.open({ channel, isWork: true, ...(partitions && { partitions }) });
-    return new TestQueue(kit, engine, channel, port!);
-  }
-
-  /** A value of the form `key:rest` has a key. */
-  send(value: string, options: JobHeaders = {}, partition = 0): Promise<void> {
-    const names = Object.keys(options) as (keyof JobHeaders)[];
-    const headers = new Map(names.map((name) => [JOB_HEADER[name], bytesOf(String(options[name]))]));
-    const key = value.includes(':') && { keyText: value.split(':')[0]! };
-    return this.engine.publish([message(this.channel, value, { headers, partition, ...key })]);
-  }
-
-  async join(retention?: JobRetention): Promise<TestWorker> {
-    const { port } = await TestQueue.open(this.kit, this.channel);
-    const revoked: number[] = [];
-    return new TestWorker(await port.join({ retention, onRevoked: (_, token) => revoked.push(token) }), revoked);
-  }
-
-  finished(id: string): ReturnType<StoredQueue['finished']> {
-    return this.port.finished(id, AbortSignal.timeout(WAIT_MS));
-  }
-}
+import { type Kit, WAIT_MS, bytesOf, rejection, textOf } from '../kit.js';
+import { describeJobImports } from './job-imports.js';
+import { describeQueueMoves } from './queue-moves.js';
+import { ERROR, NO_JOBS, TestQueue, YEAR_MS, leaseOf, valuesOf } from './test-queue.js';
 
 /** The port `JobStore`. The scheduling rules themselves are tested against a model, in `@trunkline/jobs`. */
 export function describeJobStore(kit: Kit): void {
@@ -94,6 +14,8 @@ export function describeJobStore(kit: Kit): void {
     describeScheduling(kit);
     describeChanges(kit);
     describeQueries(kit);
+    describeJobImports(kit);
+    describeQueueMoves(kit);
   });
 }
 
