@@ -21,7 +21,11 @@ describeEngine('memory', {
   hasJobStore: true,
   open: async () => {
     const store = new MemoryStore();
-    return { engine: () => new MemoryEngine({ store }), close: async () => {} };
+    return {
+      engine: () => new MemoryEngine({ store }),
+      engineWithoutJobStore: () => new MemoryEngine({ store, jobStore: false }),
+      close: async () => {},
+    };
   },
 });
 

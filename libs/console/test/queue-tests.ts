@@ -73,7 +73,7 @@ function jobTests(fixture: OperationsFixture) {
     const messageOf = (id: string) =>
       api.get<JobMessageLookup>(`/queues/reports/job-message?id=${encodeURIComponent(id)}`);
     expect(await messageOf('a/b?c')).toMatchObject({ isInQueue: true, message: { preview: '"endless"' } });
-    const isStored = fixture.engine.capabilities.jobs !== undefined;
+    const isStored = (await fixture.engine.capabilities.jobs?.find('reports')) !== undefined;
     expect(await messageOf('later')).toMatchObject({ isInQueue: isStored, message: { bytes: 402 } });
 
     const started: string[] = [];

@@ -40,10 +40,10 @@ export class MemoryEngine extends EngineWithAliases implements BusEngine {
     super();
     this.#settings = memorySettings(options);
     const { store, clock, maxMessageBytes, jobStore } = this.#settings;
-    this.#jobs = new MemoryJobStore({ store, clock, requireOpen: () => this.#requireOpen() });
+    this.#jobs = new MemoryJobStore({ store, clock, takesQueues: jobStore, requireOpen: () => this.#requireOpen() });
     this.capabilities = {
       maxMessageBytes,
-      ...(jobStore && { jobs: this.#jobs }),
+      jobs: this.#jobs,
       dedupes: true,
       leases: true,
       rates: { acquire: async (rate) => store.rates.acquire(rate, clock.monotonicMs()) },

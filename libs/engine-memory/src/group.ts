@@ -130,6 +130,15 @@ export class MemoryGroup {
     });
   }
 
+  /** Drops its position in a channel. It must have no members. */
+  forget(channel: string): void {
+    this.#leased.delete(channel);
+    for (const partition of this.store.partitionsOf(channel)) {
+      this.#committed.delete(partition);
+      this.finished.delete(partition);
+    }
+  }
+
   /** Moves it from partitions to leases, and returns whether that changed anything. */
   migrateToLeases(): boolean {
     if (!this.ownsPartitions) return false;

@@ -13,7 +13,10 @@ export interface MemoryOptions extends DeprecatedMemoryOptions {
   readonly maxMessageBytes?: number;
   /** How long `close` waits for running handlers, in ms. Default 10,000. */
   readonly closeDeadlineMs?: number;
-  /** @internal False puts new queues on the bus's log-based store, for the tests of that store. */
+  /**
+   * False keeps new and existing queues on the log-based store. Queues that are already in the job store stay there and
+   * keep working. Default: true.
+   */
   readonly jobStore?: boolean;
 }
 

@@ -32,6 +32,10 @@ export class MemoryStore {
   readonly #permits = new Map<string, PermitPool>();
   /** Incremented when an engine starts, creates channels or subscribes. */
   changes = 0;
+  /** For tests: the connected processes of earlier releases. While there is one, no queue enters the job store. */
+  earlierClients: readonly string[] = [];
+  /** The holds of the channels that are about to move into the job store. `untilMs` is on the monotonic clock. */
+  readonly holds = new Map<string, { readonly holder: string; readonly untilMs: number }>();
   readonly #channels = new Map<string, readonly MemoryPartition[]>();
   readonly #queues = new Map<string, MemoryQueue>();
   readonly #groups = new Map<string, MemoryGroup>();
@@ -61,12 +65,21 @@ export class MemoryStore {
   ensureQueue({ channel, partitions }: ChannelSpec): void {
     if (this.#channels.has(channel)) return;
     // Its jobs are sent to one partition, which therefore gets the capacity of all.
-    const count = partitions ?? this.#partitions;
-    const limits = { messagesMax: count * this.#limits.messagesMax, bytesMax: count * this.#limits.bytesMax };
+    const limits = this.#limitsOf(partitions ?? this.#partitions);
     this.#create({ channel, partitions: partitions ?? 1 }, limits);
-    const queue = new MemoryQueue(channel, limits);
-    for (const partition of this.partitionsOf(channel)) partition.jobs = queue;
-    this.#queues.set(channel, queue);
+    this.#attachQueue(channel, limits);
+  }
+
+  /** Turns a plain channel into a queue of the job store. Returns false if its workers have not drained it and left. */
+  takeQueue(channel: string): boolean {
+    const workers = this.group(`${channel}.workers`);
+    if (workers.size > 0 || (this.has(channel) && workers.lag(channel) > 0)) return false;
+    this.ensureQueue({ channel });
+    workers.forget(channel);
+    const queue =
+      this.queueOf(channel) ?? this.#attachQueue(channel, this.#limitsOf(this.partitionsOf(channel).length));
+    queue.moveStage = 'importing';
+    return true;
   }
 
   /** Undefined unless the job store owns the channel. */
@@ -83,6 +96,17 @@ export class MemoryStore {
     for (const partition of this.partitionsOf(channel)) partition.jobs = undefined;
     this.ensure({ channel, isWork: true });
     return true;
+  }
+
+  #limitsOf(partitions: number): PartitionLimits {
+    return { messagesMax: partitions * this.#limits.messagesMax, bytesMax: partitions * this.#limits.bytesMax };
+  }
+
+  #attachQueue(channel: string, limits: PartitionLimits): MemoryQueue {
+    const queue = new MemoryQueue(channel, limits);
+    for (const partition of this.partitionsOf(channel)) [partition.jobs, partition.doneBefore] = [queue, undefined];
+    this.#queues.set(channel, queue);
+    return queue;
   }
 
   #create(spec: ChannelSpec, capacity: PartitionLimits = this.#limits): void {

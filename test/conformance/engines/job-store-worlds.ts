@@ -21,6 +21,7 @@ export const EMBEDDED_JOB_STORE: EngineUnderTest = {
     let broker = await start();
     return {
       engine: () => broker.engine(),
+      engineWithoutJobStore: () => kafka({ brokers: [broker.bootstrap], jobStore: false }),
       restart: async () => {
         await broker.close();
         broker = await start();
@@ -40,6 +41,7 @@ export const brokerJobStore = (portOffset: number): EngineUnderTest => ({
     const server = await startTrunkline(BASE_PORT + portOffset);
     return {
       engine: () => kafka({ brokers: [server.bootstrap], jobStore: true }),
+      engineWithoutJobStore: () => kafka({ brokers: [server.bootstrap], jobStore: false }),
       restart: async () => {
         await server.kill();
         await server.start();

@@ -17,6 +17,7 @@ describeUnless(whyLeftOut('redis-server'), 'the bus', () => {
         const server = await startRedis();
         return {
           engine: () => redis({ url: server.url, jobStore: true }),
+          engineWithoutJobStore: () => redis({ url: server.url, jobStore: false }),
           restart: async () => {
             await server.kill();
             await server.start();
@@ -37,6 +38,7 @@ describeUnless(whyLeftOut('redis-server'), 'the bus', () => {
         const nodes = servers.map(({ port }) => `127.0.0.1:${port}`);
         return {
           engine: () => redis({ nodes, jobStore: true }),
+          engineWithoutJobStore: () => redis({ nodes, jobStore: false }),
           restart: async () => {
             await Promise.all(servers.map((server) => server.kill()));
             await Promise.all(servers.map((server) => server.start()));

@@ -12,6 +12,7 @@ import {
 import type { JobChange, JobMachine, JobQuery } from '@trunkline/jobs';
 import type { Clock } from '@trunkline/kernel';
 import type { MemoryStore } from '../store.js';
+import { MemoryMoves } from './moves.js';
 import { type MemoryQueue, nowOf, storedJob } from './queue.js';
 import { MemoryWorker } from './worker.js';
 
@@ -19,6 +20,7 @@ import { MemoryWorker } from './worker.js';
 interface JobStoreHost {
   readonly store: MemoryStore;
   readonly clock: Clock;
+  readonly takesQueues: boolean;
   /** Throws `CLOSED` unless the engine is running. */
   readonly requireOpen: () => void;
   /** What `close` ends: workers, and waits for a job. */
@@ -27,17 +29,19 @@ interface JobStoreHost {
 
 /** One engine's access to the queues of a {@link MemoryStore}. */
 export class MemoryJobStore implements JobStore {
+  readonly moves: MemoryMoves;
   readonly #host: JobStoreHost;
 
   constructor(host: Omit<JobStoreHost, 'closers'>) {
     this.#host = { ...host, closers: new Set() };
+    this.moves = new MemoryMoves(host);
   }
 
   async open(spec: ChannelSpec): Promise<StoredQueue | undefined> {
-    const { store, requireOpen } = this.#host;
+    const { store, takesQueues, requireOpen } = this.#host;
     requireOpen();
     store.changes += 1;
-    store.ensureQueue(spec);
+    if (takesQueues && store.earlierClients.length === 0) store.ensureQueue(spec);
     return await this.find(spec.channel);
   }
 
