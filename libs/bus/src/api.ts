@@ -66,6 +66,7 @@ export type {
   PlanOptions,
   PlannedAcl,
   PlannedGroup,
+  LogStoreFallback,
   PlannedTopic,
   ResourcePlan,
 } from './core/resources.js';

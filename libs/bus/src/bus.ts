@@ -125,7 +125,7 @@ export class Bus implements BusApi {
       consumers: this.#consumers,
       declared: this.#declarations.sends,
       queuesAtStart: () => queuesAtStart(this.#useSources()),
-      channelsAtStart: () => channelsAtStart(this.#useSources()),
+      channelsAtStart: (unopened?: readonly string[]) => channelsAtStart(this.#useSources(unopened)),
       cancellations,
       pauses: this.#pauses,
       inbox,
@@ -519,9 +519,16 @@ export class Bus implements BusApi {
     return this.metrics();
   }
 
-  #useSources(): UseSources {
-    const consumers = [...this.#consumers.values()].map(({ spec }) => spec);
-    return { ...this.#components, consumers, declarations: this.#declarations };
+  /** The queues in `unopened` count as queues of the job store, which they would have become. */
+  #useSources(unopened: readonly string[] = []): UseSources {
+    const all = [...this.#consumers.values()];
+    return {
+      ...this.#components,
+      consumers: all.map(({ spec }) => spec),
+      schedules: new Set(all.filter(({ recurrence }) => recurrence !== undefined).map(({ spec }) => spec.channel)),
+      isStored: (name) => unopened.includes(name) || this.#components.stores.isStored(name),
+      declarations: this.#declarations,
+    };
   }
 
   #beforeSend(contract: Contract, options?: RequestOptions): Promise<void> | undefined {

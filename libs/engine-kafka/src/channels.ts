@@ -120,6 +120,11 @@ export class Channels {
     this.#ensured.set(spec.channel, spec);
   }
 
+  /** The topic keeps its jobs whatever its configs are, so `ensure` does not check them. */
+  markVerified(channel: string): void {
+    this.#verified.add(channel);
+  }
+
   /** The topic does not belong to the job store. */
   markPlain(channel: string): void {
     if (this.#queues.delete(channel)) this.#ensured.delete(channel);

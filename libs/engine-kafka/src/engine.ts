@@ -201,6 +201,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
       shutdownStarted: () => this.#running?.outages.shutdownStarted(),
       admin: {
         plan: (uses, { brokerType }) => planKafka(uses, settings, brokerType),
+        plansJobStore: ({ brokerType }) => brokerType === 'trunkline' && settings.jobStore,
         offsetRanges: async (channel, times = {}) =>
           await offsetRanges(this.#requireRunning().client.cluster, channel, times),
         // A group moves with all its topics. Brokers other than Trunkline's reject that with `UNSUPPORTED`.

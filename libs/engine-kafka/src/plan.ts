@@ -6,7 +6,7 @@ import type {
   PlannedTopic,
   ResourceUse,
 } from '@trunkline/bus/engine';
-import { newTopic } from './channels.js';
+import { newQueue, newTopic } from './channels.js';
 import { wantsLeases } from './leases/open-group.js';
 import { fitsShareGroups } from './leases/share-groups/setup.js';
 import type { KafkaSettings } from './options.js';
@@ -21,11 +21,18 @@ export function planKafka(
   settings: KafkaSettings,
   brokerType: 'kafka' | 'trunkline',
 ): PlannedResources {
-  const specs = new Map<string, ChannelSpec>();
+  const supported = { withFlush: brokerType === 'trunkline', withSegmentMs: true, withPromptCompaction: true };
+  const topics = new Map<string, PlannedTopic>();
   const groups = new Map<string, PlannedGroup>();
   const acls = new Map<string, PlannedAcl>();
   for (const use of uses) {
-    if ('spec' in use && !specs.has(use.spec.channel)) specs.set(use.spec.channel, use.spec);
+    if ('spec' in use && !topics.has(use.spec.channel)) {
+      const { spec, isStored = false } = use;
+      const topic = isStored
+        ? newQueue(spec, settings, supported)
+        : keepingJobs(spec, newTopic(spec, settings, supported));
+      topics.set(spec.channel, topic);
+    }
     if (use.kind === 'join') {
       const { mode, channels } = use.subscription;
       groups.set(mode.group, { name: mode.group, topics: channels });
@@ -35,12 +42,11 @@ export function planKafka(
       acls.set(keyOf(right), { ...right, neededBy: [...neededBy] });
     }
   }
-  const supported = { withFlush: brokerType === 'trunkline', withSegmentMs: true, withPromptCompaction: true };
   // Read implies Describe.
   const isImplied = (acl: Right): boolean =>
     acl.operation === 'describe' && acls.has(keyOf({ ...acl, operation: 'read' }));
   return {
-    topics: sortedValues(specs).map((spec) => keepingJobs(spec, newTopic(spec, settings, supported))),
+    topics: sortedValues(topics),
     groups: sortedValues(groups),
     acls: sortedValues(acls).filter((acl) => !isImplied(acl)),
   };
@@ -56,7 +62,8 @@ function rightsFor(use: ResourceUse, brokerType: 'kafka' | 'trunkline'): Right[]
   switch (use.kind) {
     case 'read':
     case 'write': {
-      const operations = hasCheckedConfigs(use.spec) ? ([use.kind, 'describe_configs'] as const) : [use.kind];
+      const isChecked = use.isStored !== true && hasCheckedConfigs(use.spec);
+      const operations = isChecked ? ([use.kind, 'describe_configs'] as const) : [use.kind];
       return operations.map((operation) => literal('topic', use.spec.channel, operation));
     }
     case 'reply':
@@ -64,6 +71,7 @@ function rightsFor(use: ResourceUse, brokerType: 'kafka' | 'trunkline'): Right[]
     case 'count':
       return [literal('group', use.group, 'describe')];
     case 'permits':
+    case 'purge':
       return [literal('group', use.group, 'read')];
     case 'join': {
       const { subscription } = use;

@@ -5,10 +5,17 @@ import { type KafkaEngine, kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { describeUnless, startApacheKafka, until } from '@trunkline/testing';
 import { type RunningBroker, freePortPair, ownKafkaSkipReason, trunkline } from '../client/brokers.js';
-import { FEATURES, type Feature, type Probe, type Scenario, TRUNKLINE_FEATURES } from './planned-features.js';
+import {
+  FEATURES,
+  type Feature,
+  type Probe,
+  QUEUE_FEATURES,
+  type Scenario,
+  TRUNKLINE_FEATURES,
+} from './planned-features.js';
 
 const ROLES = ['client', 'server'] as const;
-const TRIALS_MAX = 250;
+const TRIALS_MAX = 320;
 const USERS = Array.from({ length: TRIALS_MAX }, (_, trial) => ROLES.map((role) => `t${trial}.${role}`)).flat();
 const PROPERTIES = {
   'listener.security.protocol.map': 'CONTROLLER:PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT',
@@ -27,6 +34,8 @@ const STALL_MS = 15_000;
 /** Snapshots and config checks may warn after a scenario has finished. */
 const LATE_WARNING_MS = 3_000;
 
+/** `kafka-plan` runs an application with default settings on the topics and rights that it has planned for Apache Kafka. */
+type Setup = 'default' | 'log-store' | 'kafka-plan';
 type Role = (typeof ROLES)[number];
 type Right = Pick<AclBinding, 'resourceType' | 'resourceName' | 'patternType' | 'operation'>;
 
@@ -46,10 +55,10 @@ class SecuredCluster {
     return this.operator.native().admin();
   }
 
-  engine(username: string): KafkaEngine {
+  engine(username: string, jobStore = true): KafkaEngine {
     const sasl = { mechanism: 'PLAIN', username, password: 'pw' } as const;
     const options = { partitions: 1, heartbeatMs: 300, connectTimeoutMs: WAIT_MS, createTopics: false };
-    return kafka({ brokers: [this.server.bootstrap], sasl, ...options });
+    return kafka({ brokers: [this.server.bootstrap], sasl, jobStore, ...options });
   }
 
   nextPrefix(): string {
@@ -86,9 +95,10 @@ class Trial {
   constructor(
     private readonly cluster: SecuredCluster,
     feature: Feature,
+    setup: Setup = 'default',
   ) {
     const prefix = cluster.nextPrefix();
-    this.#scenario = feature(prefix);
+    this.#scenario = feature(prefix, cluster.brokerType === 'trunkline' && setup !== 'log-store');
     const record = (text: string, fields?: object): void => {
       const line = `${text} ${JSON.stringify(fields)}`;
       if (!line.includes('poison') || line.includes('AUTHORIZATION')) this.logged.push(line);
@@ -97,13 +107,14 @@ class Trial {
     const limits = { inboxPartitions: 1, responderAbsenceMs: 1 };
     const options = { logger, limits, clock: nodeClock, random: nodeRandom, sharedTopicPrefix: prefix, journal: true };
     const busOf = (role: Role): Bus => {
-      const bus = new Bus({ ...options, service: prefix + role, engine: cluster.engine(prefix + role) });
+      const engine = cluster.engine(prefix + role, setup !== 'log-store');
+      const bus = new Bus({ ...options, service: prefix + role, engine });
       this.#scenario[role](bus);
       return bus;
     };
     const planOf = (role: Role, peer: Role): ResourcePlan =>
       this.buses[role].plan({
-        brokerType: cluster.brokerType,
+        brokerType: setup === 'kafka-plan' ? 'kafka' : cluster.brokerType,
         peers: this.#scenario.withPeer?.includes(role) ? [prefix + peer] : [],
       });
     this.buses = { client: busOf('client'), server: busOf('server') };
@@ -229,17 +240,31 @@ describeUnless(ownKafkaSkipReason, 'the planned topics and rights on Apache Kafk
 describe('the planned topics and rights on our broker', () => {
   const cluster = useCluster('trunkline', () => trunkline.start(PROPERTIES));
 
-  it.each(Object.entries(TRUNKLINE_FEATURES))('suffice for %s', async (_, feature) => {
-    await expectToWork(new Trial(cluster(), feature));
+  const cases = [
+    ...Object.entries(TRUNKLINE_FEATURES).map(([name, feature]) => [name, feature, 'default'] as const),
+    ...Object.entries(QUEUE_FEATURES).map(
+      ([name, feature]) => [`${name} with jobStore: false`, feature, 'log-store'] as const,
+    ),
+  ];
+
+  it.each(cases)('suffice for %s', async (_, feature, setup) => {
+    await expectToWork(new Trial(cluster(), feature, setup));
   });
 
-  it.each(Object.entries(TRUNKLINE_FEATURES))('are each needed for %s', async (_, feature) => {
-    const { plans } = new Trial(cluster(), feature);
+  it.each(Object.entries(QUEUE_FEATURES))(
+    'suffice for %s if they were planned for Apache Kafka',
+    async (_, feature) => {
+      await expectToWork(new Trial(cluster(), feature, 'kafka-plan'));
+    },
+  );
+
+  it.each(cases)('are each needed for %s', async (_, feature, setup) => {
+    const { plans } = new Trial(cluster(), feature, setup);
     const pending = ROLES.flatMap((role) => plans[role].acls.map((_acl, at) => ({ role, at })));
     const unneeded: string[] = [];
     const work = async (): Promise<void> => {
       for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
-        const trial = new Trial(cluster(), feature);
+        const trial = new Trial(cluster(), feature, setup);
         const acl = trial.plans[next.role].acls[next.at]!;
         const failure = await failureWithout(trial, acl);
         if (failure === undefined) unneeded.push(`${next.role}: ${acl.operation} on ${acl.resourceName}`);

@@ -22,7 +22,7 @@ export interface Scenario {
 }
 
 /** Defines a scenario whose names start with `prefix`. Its services are `<prefix>client` and `<prefix>server`. */
-export type Feature = (prefix: string) => Scenario;
+export type Feature = (prefix: string, isStored: boolean) => Scenario;
 
 const POISON = -1;
 /** Long enough to pass through several tiers of a delay log. */
@@ -79,18 +79,21 @@ const tableAndHistory: Feature = (prefix) => {
 };
 
 function delayedQueue(priorities: boolean, order: 'key' | 'none'): Feature {
-  return (prefix) => {
+  return (prefix, isStored) => {
     const jobs = queue(`${prefix}jobs`, json<number>(), { priorities, retry: { attempts: 2 } });
     const seen = new Set<number>();
     return {
       client: (bus) => bus.declare([jobs]),
       server: (bus) => void bus.work(jobs, recordIn(seen), { order }),
-      async run(client, probe) {
+      async beforeServer(client) {
         await client.enqueue(jobs, POISON);
-        await probe.joined(`${jobs.name}.tl-delays.keepers`);
+        expect(await client.backlog(jobs)).toMatchObject({ jobs: 1 });
+      },
+      async run(client, probe) {
+        if (!isStored) await probe.joined(`${jobs.name}.tl-delays.keepers`);
         await client.enqueue(jobs, 1, { delayMs: DELAY_MS });
         if (priorities) {
-          await probe.joined(`${jobs.name}.high.tl-delays.keepers`);
+          if (!isStored) await probe.joined(`${jobs.name}.high.tl-delays.keepers`);
           await client.enqueue(jobs, 2, { priority: 'high' });
           await client.enqueue(jobs, 3, { priority: 'high', delayMs: DELAY_MS });
         }
@@ -101,7 +104,7 @@ function delayedQueue(priorities: boolean, order: 'key' | 'none'): Feature {
   };
 }
 
-const trackedQueue: Feature = (prefix) => {
+const trackedQueue: Feature = (prefix, isStored) => {
   const reports = queue(`${prefix}reports`, json<string>(), { tracked: true, result: json<number>() });
   return {
     client: (bus) => bus.declare([reports]),
@@ -111,11 +114,51 @@ const trackedQueue: Feature = (prefix) => {
       const failing = await client.enqueue(reports, '');
       await probe.written(`${reports.name}.workers.dead`);
       await expect(client.job(reports, failing.id).result()).rejects.toThrow('poison');
-      await probe.joined(`${reports.name}.tl-delays.keepers`);
+      await client.backlog(reports);
+      if (!isStored) await probe.joined(`${reports.name}.tl-delays.keepers`);
       // The stored payloads of these jobs make both services take a snapshot.
       for (const id of ['a', 'b']) await client.enqueue(reports, 'x'.repeat(900_000), { id, delayMs: DELAY_MS });
       expect(await client.job(reports, 'b').result()).toBe(900_000);
-      await probe.written(`${reports.name}.tl-snapshots`, 2);
+      if (!isStored) await probe.written(`${reports.name}.tl-snapshots`, 2);
+    },
+  };
+};
+
+const readTrackedQueue: Feature = (prefix) => {
+  const reports = queue(`${prefix}reports`, json<string>(), { tracked: true });
+  return {
+    client: (bus) => bus.declare({ reads: [reports] }),
+    server: (bus) => bus.declare([reports]),
+    async run(client, _probe, server) {
+      await server.enqueue(reports, 'a', { id: 'a' });
+      expect(await client.backlog(reports)).toMatchObject({ jobs: 1, oldestWaitingMs: expect.any(Number) });
+      const past: unknown[] = [];
+      for await (const { payload } of client.history(reports)) past.push(payload);
+      expect(past).toEqual(['a']);
+      expect(await client.job(reports, 'a').cancel()).toBe(true);
+    },
+  };
+};
+
+const managedTrackedQueue: Feature = (prefix) => {
+  const reports = queue(`${prefix}reports`, json<number>(), { tracked: true });
+  return {
+    withPeer: ['server'],
+    client: (bus) => bus.declare({ manages: [reports] }),
+    server(bus) {
+      bus.declare([reports]);
+      bus.work(reports, () => Promise.reject(new Reject('poison')));
+    },
+    async run(client, probe, server) {
+      const workers = client.group(reports);
+      const letters = client.deadLetters(workers.name);
+      await server.enqueue(reports, 1);
+      await probe.written(letters.channel);
+      await workers.drain();
+      expect(await workers.isPaused()).toBe(true);
+      expect(await letters.redrive()).toMatchObject({ redriven: 1 });
+      expect(await letters.redrive()).toMatchObject({ redriven: 0 });
+      expect(await client.jobs(reports).purge()).toBe(1);
     },
   };
 };
@@ -249,18 +292,28 @@ const upload: Feature = (prefix) => {
   };
 };
 
-/** The features that work on every Kafka-protocol broker. */
-export const FEATURES = {
-  'a topic with pauses and dead letters': managedTopic,
-  'a table and history': tableAndHistory,
+/** The features whose plan depends on the store. */
+export const QUEUE_FEATURES = {
   'a queue with priorities and delays': delayedQueue(true, 'key'),
   'an unordered queue': delayedQueue(false, 'none'),
   'a tracked queue': trackedQueue,
   'a schedule': schedule,
+} satisfies Record<string, Feature>;
+
+/** The features that work on every Kafka-protocol broker. */
+export const FEATURES = {
+  ...QUEUE_FEATURES,
+  'a topic with pauses and dead letters': managedTopic,
+  'a table and history': tableAndHistory,
   'transactions and a broadcast subscriber': transactions,
   'a call': request,
   'a stream': stream,
   'an upload': upload,
 } satisfies Record<string, Feature>;
 
-export const TRUNKLINE_FEATURES = { ...FEATURES, 'global limits and a list of topics': globalLimits };
+export const TRUNKLINE_FEATURES = {
+  ...FEATURES,
+  'a tracked queue that is read': readTrackedQueue,
+  'a tracked queue that is managed': managedTrackedQueue,
+  'global limits and a list of topics': globalLimits,
+};

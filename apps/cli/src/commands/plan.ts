@@ -19,7 +19,7 @@ export function addPlan(program: Command): void {
       collect,
     )
     .addOption(
-      new Option('--broker-type <type>', 'trunkline omits the rights that only Apache Kafka needs')
+      new Option('--broker-type <type>', 'trunkline plans queues for its job store; kafka works on both')
         .choices(['kafka', 'trunkline'])
         .default('kafka'),
     )

@@ -5,6 +5,7 @@ import type { Session } from '../core/session.js';
 import { escapeControls, formatTable } from '../core/table.js';
 import { aclTable, withType } from '../security/acls.js';
 import { topicTable } from './format.js';
+import { fitToCluster } from './installation.js';
 import { readPlan } from './plan-file.js';
 
 export interface ApplyFlags {
@@ -18,11 +19,15 @@ export async function apply(session: Session, path: string, flags: ApplyFlags): 
   const { principal, dryRun = false, optional = false } = flags;
   const { print } = session;
   const plan = await readPlan(path);
-  const parts = optional ? [plan, plan.optional] : [plan];
+  const { parts: required, onLogStore } = await fitToCluster(session, plan);
+  const parts = optional ? [...required, plan.optional] : required;
   const admin = await session.admin();
   const topics = await missingTopics(
     admin,
-    parts.flatMap((part) => part.topics),
+    uniqueBy(
+      parts.flatMap((part) => part.topics),
+      ({ name }) => name,
+    ),
   );
   const rights = parts.flatMap((part) => part.acls);
   const acls = principal === undefined ? [] : await missingAcls(admin, rights, withType(principal));
@@ -32,6 +37,8 @@ export async function apply(session: Session, path: string, flags: ApplyFlags): 
     const summary = `${dryRun ? 'missing' : 'created'} topics: ${topics.length}, ACLs: ${acls.length}`;
     return [...tables.map((table) => formatTable(table, print.isColored)), summary].join('\n\n');
   });
+  if (onLogStore.length > 0)
+    print.note(`still on the log-based store, so its topics and ACLs are included: ${onLogStore.join(', ')}`);
   if (principal === undefined) print.note('the ACLs were skipped; pass --principal to include them');
   if (!optional && plan.optional.topics.length > 0)
     print.note('the topics and ACLs for the console were skipped; pass --optional to include them');
@@ -52,7 +59,7 @@ async function missingAcls(admin: Admin, acls: readonly PlannedAcl[], principal:
   const keyOf = (acl: AclBinding): string =>
     [acl.resourceType, acl.resourceName, acl.patternType, acl.operation].join(' ');
   const existing = new Set((await admin.acls.describe(entry)).map(keyOf));
-  return acls
+  const missing = acls
     .map(({ resourceType, resourceName, patternType, operation }) => ({
       resourceType,
       resourceName,
@@ -61,6 +68,11 @@ async function missingAcls(admin: Admin, acls: readonly PlannedAcl[], principal:
       ...entry,
     }))
     .filter((acl) => !existing.has(keyOf(acl)));
+  return uniqueBy(missing, keyOf);
+}
+
+function uniqueBy<T>(items: readonly T[], keyOf: (item: T) => string): T[] {
+  return [...new Map(items.map((item) => [keyOf(item), item])).values()];
 }
 
 async function create(admin: Admin, topics: readonly PlannedTopic[], acls: readonly AclBinding[]): Promise<void> {

@@ -3,7 +3,12 @@ import { TextFileError, readJsonFile } from '@trunkline/platform';
 import { UsageError } from '../core/errors.js';
 import { isRecord } from '../core/json.js';
 
-type Resources = Pick<ResourcePlan, 'topics' | 'acls'>;
+export type Resources = Pick<ResourcePlan, 'topics' | 'acls'>;
+
+export interface PlanFile extends Resources {
+  readonly optional: Resources;
+  readonly fallbacks: readonly (Resources & { readonly topic: string })[];
+}
 
 const RESOURCE_TYPES: readonly unknown[] = [
   'topic',
@@ -23,13 +28,26 @@ const TOPIC_NAME = /^[a-zA-Z0-9._-]{1,249}$/;
 const RESOURCE_NAME = /^[a-zA-Z0-9._-]+\/?$/;
 
 /** Reads the output of `trunkline plan --output json`. Throws UsageError at the first entry that a plan cannot have. */
-export async function readPlan(path: string): Promise<Resources & { readonly optional: Resources }> {
+export async function readPlan(path: string): Promise<PlanFile> {
   const plan = await readJsonFile(path).catch((reason: unknown) => {
     throw reason instanceof TextFileError ? new UsageError(reason.message) : reason;
   });
   const required = resourcesOf(plan, path, '');
   const optional = isRecord(plan) ? plan['optional'] : undefined;
-  return { ...required, optional: resourcesOf(optional ?? { topics: [], acls: [] }, path, 'optional.') };
+  return {
+    ...required,
+    optional: resourcesOf(optional ?? { topics: [], acls: [] }, path, 'optional.'),
+    fallbacks: fallbacksOf((isRecord(plan) ? plan['fallbacks'] : undefined) ?? [], path),
+  };
+}
+
+function fallbacksOf(list: unknown, path: string): PlanFile['fallbacks'] {
+  if (!Array.isArray(list)) throw new UsageError(`${path}: fallbacks must be an array`);
+  return list.map((entry: unknown, at) => {
+    const topic = isRecord(entry) ? entry['topic'] : undefined;
+    if (!matches(TOPIC_NAME, topic)) throw new UsageError(`${path}: fallbacks[${at}].topic is not a topic name`);
+    return { topic, ...resourcesOf(entry, path, `fallbacks[${at}].`) };
+  });
 }
 
 function resourcesOf(plan: unknown, path: string, prefix: string): Resources {
@@ -66,6 +84,6 @@ function isAcl(entry: unknown): entry is PlannedAcl {
   );
 }
 
-function matches(pattern: RegExp, value: unknown): boolean {
+function matches(pattern: RegExp, value: unknown): value is string {
   return typeof value === 'string' && pattern.test(value);
 }

@@ -124,6 +124,16 @@ function createBus(engine = kafka({ brokers: [broker.bootstrap] }), sharedTopicP
   return new Bus({ service: 'web', engine, clock: nodeClock, random: nodeRandom, sharedTopicPrefix });
 }
 
+const TRUNKLINE = ['--broker-type', 'trunkline'];
+const Reports = queue('reports', json<number>(), { tracked: true, priorities: true });
+
+function withJobs(bus: Bus): Bus {
+  bus.declare([Reports]);
+  bus.work(Reports, () => {});
+  for (const name of ['a', 'b']) bus.schedule(name, every(60_000), () => {});
+  return bus;
+}
+
 describe('plan', () => {
   it('lists what a Nest application needs, without running it', async () => {
     const plan = await planOf(app, '--peer', 'web');
@@ -160,8 +170,43 @@ describe('plan', () => {
     );
     expect(rights).not.toContain('write topic shop.placed');
     expect(rights).not.toContain('describe group shop.quote.responders');
-    const ours = rightsOf(await planOf(app, '--peer', 'web', '--broker-type', 'trunkline'));
-    expect(rights.filter((right) => !ours.includes(right))).toEqual(['alter_configs group shop.mail.workers']);
+    const ours = rightsOf(await planOf(app, '--peer', 'web', ...TRUNKLINE));
+    expect(ours.filter((right) => !right.includes('shop.mail'))).toEqual(
+      rights.filter((right) => !right.includes('shop.mail')),
+    );
+  });
+
+  it('plans one topic for a queue of the job store, and one for all schedules', () => {
+    const plan = withJobs(createBus()).plan({ brokerType: 'trunkline' });
+    const queues = plan.topics.filter(({ configs }) => configs['trunkline.job.store'] === 'true');
+    expect(queues.map(({ name, partitions }) => `${name} ${partitions}`)).toEqual(['reports 1', 'web.tl-schedules 1']);
+    expect(plan.topics).toHaveLength(6);
+    expect(rightsOf(plan)).toEqual([
+      'read group reports.workers',
+      'read group web.tl-schedules.workers',
+      'read topic reports',
+      'write topic reports',
+      'write topic reports.workers.dead',
+      'describe_configs topic trunkline.pauses',
+      'read topic trunkline.pauses',
+      'write topic web.a.schedule.workers.dead',
+      'write topic web.b.schedule.workers.dead',
+      'read topic web.tl-schedules',
+      'write topic web.tl-schedules',
+    ]);
+  });
+
+  it('keeps the log-based channels for jobStore: false, and for workers that own partitions', () => {
+    const names = (bus: Bus, brokerType: 'kafka' | 'trunkline') =>
+      bus.plan({ brokerType }).topics.map(({ name }) => name);
+    const optedOut = withJobs(createBus(kafka({ brokers: [broker.bootstrap], jobStore: false })));
+    expect(names(optedOut, 'trunkline')).toEqual(names(withJobs(createBus()), 'kafka'));
+    expect(names(optedOut, 'trunkline')).toEqual(expect.arrayContaining(['reports.tl-jobs', 'web.a.schedule']));
+    const owner = createBus();
+    owner.declare([Mail, queue('owned', json(), { sharing: 'partitions' })]);
+    owner.work(Mail, () => {}, { order: 'partition' });
+    expect(names(owner, 'trunkline')).toEqual(expect.arrayContaining(['owned.tl-delays', 'shop.mail.tl-delays']));
+    expect(JSON.stringify(owner.plan({ brokerType: 'trunkline' }))).not.toContain('trunkline.job.store');
   });
 
   it('prints tables', async () => {
@@ -237,17 +282,18 @@ describe('plan', () => {
 describe('apply', () => {
   it('creates what an application with createTopics: false reports as missing', async () => {
     const start = () => NestFactory.createApplicationContext(AppModule, { logger: false, abortOnError: false });
-    const plan = await planOf(app);
+    const plan = await planOf(app, ...TRUNKLINE);
     await expect(start()).rejects.toThrow(
       `these topics do not exist: ${plan.topics.map(({ name }) => name).join(', ')};`,
     );
     const apply = ['apply', save(JSON.stringify(plan), 'json'), '--principal', 'shop'];
-    expect(await cli.output(...apply, '--dry-run')).toContain(`missing topics: 10, ACLs: ${plan.acls.length}`);
+    expect(await cli.output(...apply, '--dry-run')).toContain(`missing topics: 9, ACLs: ${plan.acls.length}`);
     expect(await cli.json('topics', 'list', '--internal')).toEqual([[]]);
-    expect(await cli.output(...apply)).toContain(`created topics: 10, ACLs: ${plan.acls.length}`);
+    expect(await cli.output(...apply)).toContain(`created topics: 9, ACLs: ${plan.acls.length}`);
     expect(await cli.output(...apply)).toBe('created topics: 0, ACLs: 0\n');
     expect(await cli.output(...apply, '--optional')).toMatch(/shop.trunkline.announcements[^]*topics: 1, ACLs: 1\n$/);
     expect(await cli.output('topics', 'describe', 'shop.prices')).toContain('compact');
+    expect(await cli.output('topics', 'describe', Mail.name)).toMatch(/trunkline.job.store\W+true/);
 
     const running = await start();
     try {
@@ -265,8 +311,32 @@ describe('apply', () => {
     }
   });
 
+  it('includes the log-based topics and rights of the queues and schedules that exist outside the job store', async () => {
+    for (const name of ['reports', 'web.a.schedule']) await cli.output('topics', 'create', name);
+    const file = save(JSON.stringify(withJobs(createBus()).plan({ brokerType: 'trunkline' })), 'json');
+    const { stdout, stderr } = await cli.run(['apply', file, '--principal', 'web', '--output', 'json']);
+    const { topics, acls } = JSON.parse(stdout) as ResourcePlan;
+    expect(stderr).toContain('are included: reports, web.a.schedule\n');
+    expect(
+      topics
+        .map(({ name }) => name)
+        .filter((name) => name.includes('.tl-'))
+        .toSorted(),
+    ).toEqual([
+      'reports.high.tl-delays',
+      'reports.tl-delays',
+      'reports.tl-jobs',
+      'reports.tl-snapshots',
+      'web.a.schedule.tl-delays',
+      'web.tl-schedules',
+    ]);
+    expect(acls).toContainEqual(expect.objectContaining({ resourceName: 'reports.tl-delays.keepers' }));
+    expect(await cli.output('apply', file, '--principal', 'web')).toBe('created topics: 0, ACLs: 0\n');
+  });
+
   it.each([
     ['{}', 'is not the output'],
+    ['{"topics":[],"acls":[],"fallbacks":[{"topic":"a","topics":[1],"acls":[]}]}', 'fallbacks[0].topics[0] is invalid'],
     ['{"topics":[{"name":"a b","configs":{}}],"acls":[]}', 'topics[0] is invalid'],
     [
       '{"topics":[],"acls":[{"resourceType":"topic","resourceName":"*","patternType":"literal","operation":"read"}]}',

@@ -8,11 +8,11 @@ export interface NamedGroup {
 
 /** What a process does with contracts besides handling them. */
 export interface ContractUsage {
-  /** It publishes, enqueues or sends requests. This includes delays and job handles. */
+  /** It publishes, enqueues or sends requests. This includes delays, `backlog` and job handles. */
   readonly sends?: readonly Contract[];
-  /** It uses `table`, `history` or job handles. */
+  /** It uses `table`, `history`, `backlog` or job handles. */
   readonly reads?: readonly Contract[];
-  /** It pauses, resumes or drains these groups, or reads and redrives their dead letters. */
+  /** It pauses, resumes or drains these groups, reads and redrives their dead letters, or purges their jobs. */
   readonly manages?: readonly (Contract | NamedGroup)[];
 }
 
@@ -22,7 +22,10 @@ export interface PlanOptions {
    * or drain its groups. Default: none.
    */
   readonly peers?: readonly string[];
-  /** `trunkline` omits the rights that only Apache Kafka needs. Default: `kafka`, which works on both. */
+  /**
+   * `trunkline` plans queues and schedules for the job store, and omits the rights that only Apache Kafka needs.
+   * Default: `kafka`, which works on both.
+   */
   readonly brokerType?: 'kafka' | 'trunkline';
 }
 
@@ -58,11 +61,19 @@ export interface PlannedResources {
   readonly acls: readonly PlannedAcl[];
 }
 
+/** What a queue or schedule that is planned for the job store needs instead, while it is on the log-based store. */
+export interface LogStoreFallback extends PlannedResources {
+  /** It applies if this topic exists and does not belong to the job store, or if the brokers have no job store. */
+  readonly topic: string;
+}
+
 /** The result of `bus.plan`. */
 export interface ResourcePlan extends PlannedResources {
   readonly service: string;
   /** The topics and rights for announcements and the journal. The service works without them. Absent if both are off. */
   readonly optional?: PlannedResources;
+  /** For installations with queues from before the job store. Absent if nothing is planned for the job store. */
+  readonly fallbacks?: readonly LogStoreFallback[];
   /** What the plan could not determine. */
   readonly warnings: readonly string[];
 }

@@ -45,7 +45,7 @@ export interface ManagedComponents {
   /** The queues to open at start, besides those of `consumers`. Their stores decide which channels they need. */
   readonly queuesAtStart: () => readonly AnyQueue[];
   /** The channels to ensure at start, besides those of `consumers`. */
-  readonly channelsAtStart: () => readonly ChannelSpec[];
+  readonly channelsAtStart: (unopened?: readonly string[]) => readonly ChannelSpec[];
   readonly cancellations: CancellationListener;
   readonly pauses: GroupPauses;
   readonly inbox: Inbox;
@@ -259,12 +259,9 @@ export class Lifecycle implements HandlerControl {
   async #startConsumers(consumers: readonly HandlerConsumer[], further: FurtherUses): Promise<void> {
     await this.#connected;
     const { cancellations, pauses } = this.#components;
-    const { declared, queuesAtStart, channelsAtStart } = further;
+    const { declared, channelsAtStart } = further;
     // Before any channel is ensured, because the engine's job store owns only the channels that it has created.
-    await this.#step(async () => {
-      const opened = queuesAtStart().map((queue) => this.#deps.stores.storeOf(queue));
-      await Promise.all([...opened, ...consumers.flatMap(({ spec }) => spec.source?.choose() ?? [])]);
-    });
+    await this.#step(() => this.#openQueues(consumers, further));
     const internal = pauses.channelsFor(consumers);
     const channels = [...channelsAtStart(), ...consumers.flatMap(({ spec }) => spec.channels), ...internal];
     await this.#step(() => this.#deps.channels.create(channels));
@@ -272,6 +269,21 @@ export class Lifecycle implements HandlerControl {
     const controlled = consumers.flatMap(({ spec }) => spec.control ?? []);
     await Promise.all([this.#step(() => cancellations.listen(controlled)), this.#step(() => pauses.apply(consumers))]);
     await Promise.all(consumers.map((consumer) => consumer.start(this.#background?.retrier)));
+  }
+
+  async #openQueues(consumers: readonly HandlerConsumer[], further: FurtherUses): Promise<void> {
+    const { engine, stores, channels } = this.#deps;
+    const opening = [
+      ...further.queuesAtStart().map((queue) => [queue.name, stores.storeOf(queue)] as const),
+      ...consumers.flatMap(({ spec }) => (spec.source ? [[spec.channel, spec.source.choose()] as const] : [])),
+    ];
+    if (!engine.capabilities.createsChannels) {
+      const outcomes = await Promise.allSettled(opening.map(([, opened]) => opened));
+      const unopened = opening.filter((_, at) => outcomes[at]!.status === 'rejected').map(([name]) => name);
+      // This error names every missing channel, not only the first queue.
+      if (unopened.length > 0) await channels.create(further.channelsAtStart(unopened));
+    }
+    await Promise.all(opening.map(([, opened]) => opened));
   }
 
   async #close(deadlineMs: number): Promise<void> {

@@ -3,6 +3,7 @@ import { channelName, isCall } from '../core/contract.js';
 import type { ResourceUse } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import type { PlanOptions, ResourcePlan } from '../core/resources.js';
+import { onLogStore, storedQueues } from './stored-queues.js';
 import { type UseSources, optionalUsesOf, usesOf } from './uses.js';
 
 /** A handler or declaration that writes to the inbox of the process at the other end. */
@@ -41,10 +42,17 @@ export function planResources(sources: UseSources, options: PlanOptions): Resour
     .filter(({ isOwnPeer, peerRole }) => peers.length === 0 && !isOwnPeer && peerRole !== undefined)
     .map(({ by, peerRole }) => `${by} needs Write on the inbox of each service that ${peerRole}; name them as peers`);
   const optional = optionalUsesOf(sources);
+  const hasStore = engine.capabilities.admin?.plansJobStore?.({ brokerType }) === true;
+  const stored = hasStore ? storedQueues(sources) : new Set<string>();
+  const fallbacks = [...stored].toSorted().map((topic) => ({
+    topic,
+    ...plan(usesOf(onLogStore(sources, topic)), { brokerType }),
+  }));
   return {
     service,
-    ...plan([...usesOf(sources), ...replies], { brokerType }),
+    ...plan([...usesOf({ ...sources, isStored: (name) => stored.has(name) }), ...replies], { brokerType }),
     ...(optional.length > 0 && { optional: plan(optional, { brokerType }) }),
+    ...(fallbacks.length > 0 && { fallbacks }),
     warnings: [...new Set(warnings)],
   };
 }

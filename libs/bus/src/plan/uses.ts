@@ -2,13 +2,13 @@ import { deadLetterChannels } from '../admin/dead-letter-box.js';
 import type { ConsumerSpec } from '../consume/handler-consumer.js';
 import { type Channels, channelsOf } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import { type Contract, RESPONDERS, groupName, isBroadcastCall, isCall, isTracked } from '../core/contract.js';
+import { type Contract, RESPONDERS, WORKERS, groupName, isBroadcastCall, isCall, isTracked } from '../core/contract.js';
 import type { ChannelSpec, ResourceUse } from '../core/engine.js';
 import { stateChannels } from '../log-store/jobs/state-writer.js';
 import { delayLogSpec, forwarderSubscription } from '../log-store/delays/delay-log.js';
 import type { Delays } from '../log-store/delays/delays.js';
 import type { AnyQueue } from '../queues/queue-store.js';
-import type { StoreSelector } from '../queues/store-selector.js';
+import { schedulesChannel } from '../queues/store-selector.js';
 import type { TelemetrySettings } from '../telemetry/telemetry-options.js';
 import type { Declarations } from './declarations.js';
 
@@ -16,10 +16,13 @@ import type { Declarations } from './declarations.js';
 export interface UseSources extends Pick<BusContext, 'service' | 'engine' | 'shared'> {
   readonly channels: Channels;
   readonly delays: Pick<Delays, 'logOf'>;
-  readonly stores: Pick<StoreSelector, 'isStored'>;
+  /** Whether a queue, or the schedule with these ticks, is in the job store. */
+  readonly isStored: (name: string) => boolean;
+  /** The channels that the schedules have on the log-based store. */
+  readonly schedules: ReadonlySet<string>;
   readonly inbox: { readonly spec: ChannelSpec };
   readonly consumers: readonly ConsumerSpec[];
-  readonly declarations: Declarations;
+  readonly declarations: Pick<Declarations, 'sends' | 'reads' | 'manages'>;
   readonly telemetry: TelemetrySettings;
 }
 
@@ -59,29 +62,58 @@ export function channelsAtStart(sources: UseSources): ChannelSpec[] {
   return usesOf(sources).flatMap((use) => ('spec' in use ? [use.spec] : []));
 }
 
-/** A queue of the engine's job store has one channel. */
-function channelsUsed({ stores }: UseSources, contract: Contract): readonly ChannelSpec[] {
-  return channelsOf(contract).slice(0, stores.isStored(contract.name) ? 1 : undefined);
+/** A queue of the engine's job store has one channel, and the schedules of a service share one. */
+function channelsUsed({ isStored, schedules, service }: UseSources, contract: Contract): readonly ChannelSpec[] {
+  if (!isStored(contract.name)) return channelsOf(contract);
+  if (schedules.has(contract.name)) return [{ channel: schedulesChannel(service), isWork: true }];
+  return channelsOf(contract).slice(0, 1);
+}
+
+/** The uses of a contract's own channels. */
+function contractUses(sources: UseSources, by: string, kind: 'read' | 'write', contract: Contract): ResourceUse[] {
+  const isStored = sources.isStored(contract.name);
+  return channelsUsed(sources, contract).map((spec) => ({ by, kind, spec, ...(isStored && { isStored }) }));
 }
 
 function handlerUses(sources: UseSources, consumer: ConsumerSpec): ResourceUse[] {
-  const { name: by, channel, preferred = [], mode, order, transactional = false, permitGroup } = consumer;
+  const { name: by, channel, mode, permitGroup } = consumer;
   const contract = sources.channels.contractOf(channel);
-  const isDeadLetters = (spec: ChannelSpec): boolean => spec.channel === consumer.deadLetterChannel;
-  const uses = consumer.channels.map((spec): ResourceUse => ({
-    by,
-    kind: isDeadLetters(spec) ? 'write' : 'read',
-    spec,
-  }));
-  if (mode.kind === 'group') {
-    const subscription = { channels: [channel, ...preferred], preferred, mode, order, transactional };
-    uses.push({ by, kind: 'join', subscription }, ...reads(by, [sources.shared.pauses]));
+  const deadLetters = consumer.channels.filter((spec) => spec.channel === consumer.deadLetterChannel);
+  const uses = writes(by, deadLetters);
+  if (contract?.kind === 'queue') uses.push(...workerUses(sources, consumer, contract));
+  else {
+    const own = consumer.channels.filter((spec) => spec.channel !== consumer.deadLetterChannel);
+    uses.push(...reads(by, own), ...groupUses(consumer));
   }
+  if (mode.kind === 'group') uses.push(...reads(by, [sources.shared.pauses]));
   if (permitGroup !== undefined) uses.push({ by, kind: 'permits', group: permitGroup });
   if (contract?.kind === 'stream' || contract?.kind === 'upload') uses.push(...reads(by, [sources.inbox.spec]));
-  if (contract?.kind === 'queue' && !sources.stores.isStored(channel))
-    uses.push(...forwarderUses(sources, by, contract), ...jobStateUses(by, contract));
   return uses;
+}
+
+function groupUses({
+  name: by,
+  channel,
+  preferred = [],
+  mode,
+  order,
+  transactional = false,
+}: ConsumerSpec): ResourceUse[] {
+  if (mode.kind !== 'group') return [];
+  const subscription = { channels: [channel, ...preferred], preferred, mode, order, transactional };
+  return [{ by, kind: 'join', subscription }];
+}
+
+function workerUses(sources: UseSources, consumer: ConsumerSpec, queue: Contract): ResourceUse[] {
+  const { name: by, order } = consumer;
+  const own = contractUses(sources, by, 'read', queue);
+  if (!sources.isStored(queue.name))
+    return [...own, ...groupUses(consumer), ...forwarderUses(sources, by, queue), ...jobStateUses(by, queue)];
+  const { channel } = channelsUsed(sources, queue)[0]!;
+  const mode = { kind: 'group', group: `${channel}.${WORKERS}`, leases: true } as const;
+  // A schedule adds its own ticks.
+  const ticks = sources.schedules.has(queue.name) ? contractUses(sources, by, 'write', queue) : [];
+  return [...own, ...ticks, { by, kind: 'join', subscription: { channels: [channel], mode, order } }];
 }
 
 /** A worker moves delayed jobs through the tiers of their log, and then to the queue. */
@@ -97,9 +129,9 @@ function forwarderUses(sources: UseSources, by: string, queue: Contract): Resour
 
 function senderUses(sources: UseSources, contract: Contract): ResourceUse[] {
   const by = `send ${contract.name}`;
-  const uses = writes(by, channelsUsed(sources, contract));
-  if (contract.kind === 'queue' && !sources.stores.isStored(contract.name))
-    uses.push(...writes(by, delayLogsOf(sources, contract)), ...jobStateUses(by, contract));
+  const uses = contractUses(sources, by, 'write', contract);
+  if (contract.kind === 'queue' && !sources.isStored(contract.name))
+    uses.push(...writes(by, delayLogsOf(sources, contract)), ...jobStateUses(by, contract), backlogUse(by, contract));
   if (isCall(contract)) uses.push(...reads(by, [sources.inbox.spec]));
   // A request without a responder fails early; see `ResponderMonitor`.
   if (isCall(contract) && !isBroadcastCall(contract))
@@ -109,18 +141,28 @@ function senderUses(sources: UseSources, contract: Contract): ResourceUse[] {
 
 function readerUses(sources: UseSources, contract: Contract): ResourceUse[] {
   const by = `read ${contract.name}`;
-  const state = sources.stores.isStored(contract.name) ? [] : jobStateUses(by, contract);
-  return [...reads(by, channelsUsed(sources, contract)), ...state];
+  const uses = contractUses(sources, by, 'read', contract);
+  if (contract.kind !== 'queue') return uses;
+  if (!sources.isStored(contract.name)) return [...uses, ...jobStateUses(by, contract), backlogUse(by, contract)];
+  // A job handle can cancel its job, which the store allows to those who may send.
+  return isTracked(contract) ? [...uses, ...contractUses(sources, by, 'write', contract)] : uses;
+}
+
+/** On the log-based store, `bus.backlog` reads the position of the workers' group. The job store needs only the channel. */
+function backlogUse(by: string, queue: Contract): ResourceUse {
+  return { by, kind: 'count', group: groupName(queue, WORKERS) };
 }
 
 function managerUses(sources: UseSources, group: string, contract: Contract): ResourceUse[] {
   const { shared, inbox } = sources;
   const by = `manage ${group}`;
   const uses = [...reads(by, [shared.pauses, inbox.spec]), ...writes(by, [shared.pauses])];
-  uses.push({ by, kind: 'count', group });
+  if (!sources.isStored(contract.name)) uses.push({ by, kind: 'count', group });
+  else if (isTracked(contract)) uses.push({ by, kind: 'purge', group }, ...contractUses(sources, by, 'read', contract));
   if (isCall(contract)) return uses;
   const { letters, markers } = deadLetterChannels(group);
-  return [...uses, ...reads(by, [letters, markers]), ...writes(by, [markers, ...channelsUsed(sources, contract)])];
+  const redrives = [...writes(by, [markers]), ...contractUses(sources, by, 'write', contract)];
+  return [...uses, ...reads(by, [letters, markers]), ...redrives];
 }
 
 /** Every reader of the state also writes: it marks its position in the log, and takes snapshots. */

@@ -100,7 +100,12 @@ export class StoreSelector {
     const { logStore, service } = this.deps;
     if (this.#jobs === undefined) return logStore;
     const channel = schedulesChannel(service);
-    let store = await this.find(channel);
+    let store = await this.find(channel).catch(async (reason: unknown) => {
+      // Rights that were granted for the log-based store do not cover the service's queue.
+      const isDenied = reason instanceof TrunklineError && reason.code === 'ENGINE_REFUSED';
+      if (isDenied && (await this.#exists(ticks.name))) return undefined;
+      throw reason;
+    });
     // The check for its own channel may list all channels, so it is left to a schedule's first start.
     if ((await store?.hasKind(name)) !== true && (await this.#exists(ticks.name))) return logStore;
     store ??= await this.open(channel);

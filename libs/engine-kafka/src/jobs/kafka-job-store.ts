@@ -99,6 +99,7 @@ export class KafkaJobStore implements JobStore {
       return undefined;
     }
     this.publisher.markQueue(channel);
+    this.channels.markVerified(channel);
     return new KafkaQueue(this.#client, channel, this.#workers);
   }
 }

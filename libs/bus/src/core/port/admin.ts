@@ -10,6 +10,8 @@ export interface EngineAdmin {
     uses: readonly ResourceUse[],
     options: { readonly brokerType: 'kafka' | 'trunkline' },
   ) => PlannedResources;
+  /** Whether a plan for such brokers puts queues in their job store. Default: it does not. */
+  readonly plansJobStore?: (options: { readonly brokerType: 'kafka' | 'trunkline' }) => boolean;
   /** Describes all channels and their groups, and changes nothing. Engines whose client has an admin API omit it. */
   readonly inspect?: () => Promise<readonly InspectedChannel[]>;
   /**
@@ -36,9 +38,10 @@ export interface GroupSubscription extends Pick<
 
 /** One thing that a bus does with a channel or group. `by` names the handler or declaration that does it. */
 export type ResourceUse = { readonly by: string } & (
-  | { readonly kind: 'read' | 'write'; readonly spec: ChannelSpec }
+  | { readonly kind: 'read' | 'write'; readonly spec: ChannelSpec; readonly isStored?: boolean } // A queue of the job store.
   | { readonly kind: 'reply'; readonly channel: string } // It writes to an inbox that another bus ensures.
   | { readonly kind: 'join'; readonly subscription: GroupSubscription }
-  | { readonly kind: 'count'; readonly group: string } // It counts the members.
+  | { readonly kind: 'count'; readonly group: string } // It counts the members or the lag.
+  | { readonly kind: 'purge'; readonly group: string } // It purges the queue of the job store that this group works on.
   | { readonly kind: 'permits'; readonly group: string } // It uses `rates` or `permits`.
 );

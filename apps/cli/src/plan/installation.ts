@@ -1,0 +1,32 @@
+import type { PlannedTopic } from '@trunkline/bus';
+import { JOB_STORE_CONFIG, hasJobStore } from '@trunkline/client';
+import type { Session } from '../core/session.js';
+import type { PlanFile, Resources } from './plan-file.js';
+
+export interface FittedPlan {
+  readonly parts: readonly Resources[];
+  /** The queues and schedules that were planned for the job store, and are on the log-based store. */
+  readonly onLogStore: readonly string[];
+}
+
+/** Adds what the queues need that exist on the log-based store. They stay there until the application has moved them. */
+export async function fitToCluster(session: Session, plan: PlanFile): Promise<FittedPlan> {
+  const { fallbacks } = plan;
+  if (fallbacks.length === 0) return { parts: [plan], onLogStore: [] };
+  if (!(await hasJobStore((await session.client()).cluster))) {
+    const topics = plan.topics.filter((topic) => !isQueue(topic));
+    return { parts: [{ topics, acls: plan.acls }, ...fallbacks], onLogStore: fallbacks.map(({ topic }) => topic) };
+  }
+  const resources = fallbacks.map(({ topic: name }) => ({ type: 'topic', name }) as const);
+  const described = await (await session.admin()).configs.describe(resources, { names: [JOB_STORE_CONFIG] });
+  const applying = fallbacks.filter((_, at) => {
+    const resource = resources[at]!;
+    if (described.get(resource)?.error?.is('UNKNOWN_TOPIC_OR_PARTITION') === true) return false;
+    return described.value(resource).get(JOB_STORE_CONFIG)?.value?.trim().toLowerCase() !== 'true';
+  });
+  return { parts: [plan, ...applying], onLogStore: applying.map(({ topic }) => topic) };
+}
+
+function isQueue({ configs }: PlannedTopic): boolean {
+  return configs[JOB_STORE_CONFIG] === 'true';
+}
