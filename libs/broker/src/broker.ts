@@ -26,6 +26,7 @@ import { JobSessions } from './job-requests/job-sessions.js';
 import { MetadataEvents } from './metrics/metadata-events.js';
 import { HANDLERS } from './handlers/index.js';
 import { type BrokerProblem, problemsOf } from './health.js';
+import { EarlierConnections } from './queue-moves/earlier-connections.js';
 import { JobQueues } from './jobs/job-queues.js';
 import { DataPath } from './data-path.js';
 import { DescriptorRetryDisk } from './directories/descriptor-retry-disk.js';
@@ -366,6 +367,7 @@ async function openComponents(
     cleaner,
     jobs,
     jobSessions: new JobSessions(logger, options.onDefect ?? throwLater, options.resources),
+    earlierConnections: new EarlierConnections(),
     authentication: options.authentication,
   };
   const events = new MetadataEvents(nodeId);

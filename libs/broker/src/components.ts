@@ -15,6 +15,7 @@ import type { SuspectedBrokers } from './node/suspected-brokers.js';
 import type { ControllerChannel } from './peers/controller-channel.js';
 import type { Peers } from './peers/peers.js';
 import type { ProducerIds } from './producer-ids.js';
+import type { EarlierConnections } from './queue-moves/earlier-connections.js';
 import type { Purgatory } from './replica/purgatory.js';
 import type { ReplicaManager } from './replica/replica-manager.js';
 import type { ReplicaFlows } from './replica/throttle/replica-flows.js';
@@ -95,6 +96,8 @@ export interface BrokerComponents {
   readonly globalLimits: GlobalLimits;
   /** The clients of the job store. */
   readonly jobSessions: JobSessions;
+  /** The clients that cannot use the job store. */
+  readonly earlierConnections: EarlierConnections;
   /** The transactions that this node coordinates. */
   readonly transactions: TransactionCoordinator;
   /** Confirms transactional writes with their coordinator. */

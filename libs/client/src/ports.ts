@@ -27,4 +27,10 @@ export interface ClientPorts {
   readonly logger: Logger;
   /** Runs a function after pending socket writes, like `setImmediate`. Default: pushed responses are never split. */
   readonly defer?: (run: () => void) => void;
+  /**
+   * The software version with which each new connection identifies itself. Default: that of this release.
+   *
+   * @internal
+   */
+  readonly softwareVersion?: () => string;
 }

@@ -22,3 +22,4 @@ export * from './transaction/transaction-requests.js';
 export * from './transaction/transaction-shard.js';
 export * from './permits/permit-records.js';
 export * from './permits/permit-shard.js';
+export { unionOfTopics } from './group/subscription.js';

@@ -1,12 +1,18 @@
 import { type ChannelSpec, type PlannedTopic, TrunklineError } from '@trunkline/bus/engine';
-import { Admin, type Cluster, type KafkaError, type NewTopic, type TopicImage } from '@trunkline/client';
+import {
+  Admin,
+  type Cluster,
+  JOB_STORE_CONFIG,
+  type KafkaError,
+  type NewTopic,
+  type TopicImage,
+} from '@trunkline/client';
 import { type Logger, asError, backoffDelayMs, sleep } from '@trunkline/kernel';
 import { BrokerShortage } from './broker-shortage.js';
 import { requireTopics } from './missing-topics.js';
 import type { KafkaSettings } from './options.js';
 import {
   FLUSH_CONFIG,
-  JOB_STORE_CONFIG,
   MIN_JOB_RETENTION_MS,
   type TopicConfigOptions,
   checkTopicConfigs,
@@ -109,10 +115,18 @@ export class Channels {
     );
   }
 
-  /** Like `ensure`, but creates queues of the job store. Those keep their jobs whatever their configs are. */
-  async ensureQueues(specs: readonly ChannelSpec[]): Promise<void> {
-    for (const { channel } of specs) this.#queues.add(channel);
-    await this.#createMissing(specs);
+  /**
+   * Like `ensure`, but creates queues of the job store. Those keep their jobs whatever their configs are. Missing topics
+   * stay missing if `mayCreate` resolves with false.
+   */
+  async ensureQueues(specs: readonly ChannelSpec[], mayCreate: () => Promise<boolean>): Promise<void> {
+    const isMissing = ({ channel }: ChannelSpec): boolean => !this.#exists(channel);
+    const unknown = specs.filter(isMissing).map(({ channel }) => channel);
+    if (unknown.length > 0) await this.cluster.refresh(unknown);
+    const creates = !this.settings.createTopics || !specs.some(isMissing) || (await mayCreate());
+    const wanted = creates ? specs : specs.filter((spec) => !isMissing(spec));
+    for (const { channel } of wanted) this.#queues.add(channel);
+    await this.#createMissing(wanted, true);
   }
 
   /** The topic is a queue of the job store, so `ensure` does not check its configs, and `restore` keeps it one. */
@@ -130,7 +144,7 @@ export class Channels {
     if (this.#queues.delete(channel)) this.#ensured.delete(channel);
   }
 
-  async #createMissing(specs: readonly ChannelSpec[]): Promise<void> {
+  async #createMissing(specs: readonly ChannelSpec[], isRefreshed = false): Promise<void> {
     const { clock } = this.cluster.ports;
     const deadlineMs = clock.monotonicMs() + this.settings.deliveryTimeoutMs;
     const shortage = new BrokerShortage(this.cluster);
@@ -139,7 +153,7 @@ export class Channels {
     for (let attempt = 0; pending.length > 0; attempt++) {
       // After the first attempt this loop has its own backoff, so the client's minimum refresh interval is bypassed.
       const names = pending.map(({ channel }) => channel);
-      await this.cluster.refresh(names, attempt > 0);
+      if (attempt > 0 || !isRefreshed) await this.cluster.refresh(names, attempt > 0);
       const missing = pending.filter(({ channel }) => !this.#exists(channel));
       const { createTopics, requestTimeoutMs } = this.settings;
       if (!createTopics && missing.length > 0)

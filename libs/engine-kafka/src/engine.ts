@@ -13,6 +13,7 @@ import {
 } from '@trunkline/bus/engine';
 import {
   type Admin,
+  ClientIdentity,
   type ClientObserver,
   type ClientPorts,
   type Cluster,
@@ -81,6 +82,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
   readonly #settings: KafkaSettings;
   readonly #ownLogger: Logger | undefined;
   readonly #shared: SharedState;
+  readonly #identity = new ClientIdentity();
   #capabilities: EngineCapabilities;
   #starting: Promise<void> | undefined;
   /** The client of a start in flight. Closing it aborts that start. */
@@ -246,7 +248,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
       [hasLimits, leases, hasJobs] = await Promise.all([
         hasGlobalLimits(client.cluster),
         supportsLeases(client.cluster),
-        this.#settings.jobStore && hasJobStore(client.cluster),
+        hasJobStore(client.cluster),
       ]);
     } catch (reason) {
       await client.close();
@@ -257,6 +259,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     } finally {
       this.#connecting = undefined;
     }
+    if (!hasJobs) this.#identity.declareWithoutJobStore(client.cluster);
     const channels = new Channels(client.cluster, this.#settings, logger);
     const publisher = new Publisher(client.cluster, this.#settings, (topic) => channels.restore(topic));
     const jobs = hasJobs ? new KafkaJobStore(client.cluster, this.#settings, channels, publisher) : undefined;
@@ -302,6 +305,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
         crc32c,
         compression,
         hashes: nodeScramHashes,
+        softwareVersion: this.#identity.softwareVersion,
         ...(this.ports.network === undefined && { defer: (run: () => void) => void setImmediate(run) }),
         ...(this.ports.defer !== undefined && { defer: this.ports.defer }),
         logger,

@@ -90,9 +90,9 @@ export interface KafkaOptions extends DeprecatedKafkaOptions {
    */
   readonly push?: boolean;
   /**
-   * Keeps new queues in the job store of Trunkline's broker, if every broker has one. Default: false.
-   *
-   * @internal
+   * Creates queues in the job store of Trunkline's broker, and moves existing ones there. With `false`, this process
+   * does neither, which keeps the way back to an earlier release open. It still uses the queues that are in the store.
+   * Default: true.
    */
   readonly jobStore?: boolean;
 }

@@ -4,8 +4,6 @@ import type { Logger } from '@trunkline/kernel';
 
 /** Our broker's topic config for what a power failure may lose. Apache Kafka has no such config. */
 export const FLUSH_CONFIG = 'trunkline.flush';
-/** Our broker's topic config that marks a queue of its job store. */
-export const JOB_STORE_CONFIG = 'trunkline.job.store';
 /** A log cannot tell finished jobs from unfinished ones, so all of them must outlive a week without workers. */
 export const MIN_JOB_RETENTION_MS = 604_800_000;
 

@@ -11,7 +11,13 @@ export type { BrokerRegistration, LivenessContext } from './controller/nodes/bro
 export type { ConfigAlteration, ConfigChange, ConfigOperation } from './controller/config-decisions.js';
 export { CONFIG_VALUE_BYTES_MAX, definitionsOf } from './controller/config-decisions.js';
 export { withBrokerFacts } from './config/broker-facts.js';
-export { JOB_STORE_CONFIG, JOB_STORE_FEATURE, isJobQueue } from './config/job-queues.js';
+export {
+  JOB_STORE_CONFIG,
+  JOB_STORE_FEATURE,
+  type MovedQueue,
+  type QueueStart,
+  isJobQueue,
+} from './config/job-queues.js';
 export { durationMsOf } from './config/duration.js';
 export { BROKER_CONFIG_DEFINITIONS } from './config/broker-configs.js';
 export {

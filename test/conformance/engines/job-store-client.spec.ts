@@ -47,10 +47,6 @@ async function start<N extends FaultyNetwork | JobNetwork = JobNetwork>(
 
 const range = (length: number) => Array.from({ length }, (_, at) => at);
 
-it('has no job store without the option', async () => {
-  expect((await start({ jobStore: false })).engine.capabilities.jobs).toBeUndefined();
-});
-
 describe('an application with dozens of queues', () => {
   it('creates them with one request, and waits for all their jobs on one connection', async () => {
     const { engine, network, channel } = await start();

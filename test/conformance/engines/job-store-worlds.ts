@@ -16,11 +16,12 @@ export const EMBEDDED_JOB_STORE: EngineUnderTest = {
   open: async () => {
     const dataDir = await mkdtemp(join(tmpdir(), 'trunkline-job-store-'));
     const set = { 'group.min.session.timeout.ms': `${SESSION_MS}` };
-    const client = { jobStore: true, sessionTimeoutMs: SESSION_MS, heartbeatMs: 500 };
+    const client = { sessionTimeoutMs: SESSION_MS, heartbeatMs: 500 };
     const start = () => EmbeddedBroker.start({ dataDir, set, client });
     let broker = await start();
     return {
       engine: () => broker.engine(),
+      engineWithoutJobStore: () => kafka({ brokers: [broker.bootstrap], jobStore: false }),
       engineWithoutJobStore: () => kafka({ brokers: [broker.bootstrap], jobStore: false }),
       restart: async () => {
         await broker.close();
@@ -40,7 +41,8 @@ export const brokerJobStore = (portOffset: number): EngineUnderTest => ({
   open: async () => {
     const server = await startTrunkline(BASE_PORT + portOffset);
     return {
-      engine: () => kafka({ brokers: [server.bootstrap], jobStore: true }),
+      engine: () => kafka({ brokers: [server.bootstrap] }),
+      engineWithoutJobStore: () => kafka({ brokers: [server.bootstrap], jobStore: false }),
       engineWithoutJobStore: () => kafka({ brokers: [server.bootstrap], jobStore: false }),
       restart: async () => {
         await server.kill();

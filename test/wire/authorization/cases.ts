@@ -106,9 +106,9 @@ export const CASES: readonly Case[] = [
   on(apis.RatePermit, ['Group:Read']),
   on(apis.ConcurrencyPermits, ['Group:Read']),
   on(apis.DedupeProduce, ['Topic:Write']),
-  ...(['join', 'claim', 'settle', 'renew', 'progress', 'adopt', 'purge', 'disown'] as const).map((name) =>
-    jobCall(name, ['Group:Read', 'Topic:Read']),
-  ),
+  ...(
+    ['join', 'claim', 'settle', 'renew', 'progress', 'adopt', 'purge', 'disown', 'hold', 'release', 'take'] as const
+  ).map((name) => jobCall(name, ['Group:Read', 'Topic:Read'])),
   jobCall('change', ['Topic:Write']),
   jobCall('read', ['Topic:Read']),
   jobCall('lookup', ['Topic:Read'], 'lookup with its record', { withRecord: true }),
@@ -116,6 +116,9 @@ export const CASES: readonly Case[] = [
   jobCall('list', [['Topic:Read', 'Topic:Write']]),
   jobCall('stats', ['Topic:Describe']),
   jobCall(undefined, ['Topic:Describe'], 'without an operation'),
+  jobCall('stage', ['Topic:Describe']),
+  on(apis.EarlierClients, []),
+  on(apis.QueueMove, NODE),
 
   on(apis.InitProducerId, [['Cluster:IdempotentWrite', 'Topic:Write']], { values: { transactionalId: null } }),
   on(apis.InitProducerId, ['TransactionalId:Write'], { label: 'transactional' }),

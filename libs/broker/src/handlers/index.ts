@@ -84,6 +84,8 @@ import { leaseFetch } from './share/30000-lease-fetch.js';
 import { leaseReset } from './share/30001-lease-reset.js';
 import { leaseState } from './share/30002-lease-state.js';
 import { jobExchange } from './jobs/30030-job-exchange.js';
+import { earlierClients } from './jobs/30031-earlier-clients.js';
+import { queueMove } from './jobs/30032-queue-move.js';
 import { afterLogsOpen } from './after-logs-open.js';
 import { openPush, pushControl } from './push/30020-30021-push.js';
 import { forwarded } from './controller/forwarded.js';
@@ -179,6 +181,8 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     openPush,
     pushControl,
     jobExchange,
+    earlierClients,
+    queueMove,
   ]),
 );
 

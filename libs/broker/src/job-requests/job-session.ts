@@ -5,6 +5,7 @@ import { errorFields } from '../handlers/share/error-fields.js';
 import { requireJobRights } from '../security/authorization/job-rights.js';
 import type { RequestContext } from '../server/request-context.js';
 import { type CallResult, type CallSession, JobCall } from './job-call.js';
+import { isMoveCall, runMoveOperation } from './move-operations.js';
 import { runOperation } from './operations.js';
 import { type HeldRequest, PendingResponses } from './pending-responses.js';
 import { CHECK_INTERVAL_MS, type ServedQueue } from './served-queue.js';
@@ -148,6 +149,7 @@ export class JobSession implements CallSession {
     try {
       requireJobRights(call.body, call.context.access);
       validateCall(call.body);
+      if (isMoveCall(call.body)) return void runMoveOperation(call).then(finish, fail);
       const found = this.host.queueOf(call);
       if (!(found instanceof Promise)) return run(found);
       found.then((queue) => {

@@ -10,6 +10,7 @@ import {
   LEASE_LIMITS,
 } from '@trunkline/protocol';
 import { requireRange } from '../handlers/limits/require-range.js';
+import { isMoveCall } from './move-operations.js';
 
 type Body<Name extends keyof DecodedJobCall> = NonNullable<DecodedJobCall[Name]>;
 
@@ -22,6 +23,7 @@ export function validateCall(call: DecodedJobCall): void {
   for (const name of JOB_OPERATION_NAMES) if (call[name] !== null) count += 1;
   requireRange('the number of operations in a call', count, 0, 1);
   const { join, claim, settle, renew, progress, lookup, read, list, adopt, change } = call;
+  if (isMoveCall(call)) validateMove(call);
   if (join !== null) validateJoin(join);
   if (claim !== null) validateClaim(claim);
   if (settle !== null) validateSettlements(settle);
@@ -43,6 +45,14 @@ export function validateCall(call: DecodedJobCall): void {
     requireRange('the kind of a change', change.kind, 0, JOB_CHANGES.length - 1);
     requireInteger('retriedForMs', change.retriedForMs);
   }
+}
+
+function validateMove({ partition, hold, release, take }: DecodedJobCall): void {
+  const { holderLengthMax, holdMsMax } = JOB_EXCHANGE_LIMITS;
+  requireRange('the partition of a move', partition, 0, 0);
+  const holder = (hold ?? release ?? take)?.holder;
+  if (holder !== undefined) requireRange('the length of a holder', holder.length, 1, holderLengthMax);
+  if (hold !== null) requireRange('the duration of a hold', hold.ms, 1, holdMsMax);
 }
 
 function validateJoin({ epoch, leaseMs, disconnectGraceMs, lostClaims, retention }: Body<'join'>): void {

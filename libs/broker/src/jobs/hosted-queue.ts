@@ -119,7 +119,7 @@ export class HostedQueue implements QueueHooks, PartitionWatcher {
       services.onProblem(partition, `a watcher failed: ${asError(reason).stack}`),
     );
     const options = { seed: services.random.below(2 ** 31), isJournaled: true, listener: events };
-    const loaded = await loadJournal(partition.log, options, nextSlice);
+    const loaded = await loadJournal(partition, options, nextSlice);
     checkLeadership();
     const onFailed = (reason: unknown): void => this.#fail(reason);
     const leader = new JobLeader({ partition, services, events, loaded, checkLeadership, onFailed });

@@ -4,6 +4,7 @@ import type { LogRead } from '@trunkline/log';
 import { NamedHeaders, type RecordBatch, RecordCursor } from '@trunkline/records';
 import type { Partition } from '../replica/partition.js';
 import { classifyRead } from '../share/share-log.js';
+import { firstQueueOffset } from './load-journal.js';
 
 const READ_BYTES = 256 * 1024;
 /** A step ends after this many records, or once it has decompressed this much. */
@@ -28,7 +29,7 @@ export class JobIndexer {
     /** Called with the size of each batch of jobs. */
     private readonly onBatch: (sizeBytes: number) => void,
   ) {
-    machine.skipTo(partition.log.startOffset);
+    machine.skipTo(firstQueueOffset(partition));
     this.#inheritedEnd = partition.log.endOffset;
   }
 

@@ -164,6 +164,7 @@ export class JobLeader implements JobPartition {
   }
 
   async disown(): Promise<boolean> {
+    if (this.partition.config.moved !== undefined) return false;
     try {
       if (!(await this.run((jobs) => (this.#isDisowning = jobs.isUntouched)))) return false;
     } catch (reason) {

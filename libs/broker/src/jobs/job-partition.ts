@@ -69,8 +69,8 @@ export interface JobPartition {
   unwatch(watcher: JobWatcher): void;
 
   /**
-   * Turns the topic into a plain one if this partition is untouched, and resolves with true once this broker's metadata
-   * shows that. Operations wait meanwhile. Partition 0 decides for the topic, so call it only there.
+   * Turns the topic into a plain one if it was created as a queue and this partition is untouched, and resolves with true
+   * once this broker's metadata shows that. Operations wait meanwhile. Partition 0 decides for the topic, so call it only there.
    */
   disown(): Promise<boolean>;
 }

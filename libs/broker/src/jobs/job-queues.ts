@@ -6,6 +6,7 @@ import { RateLimitedLog } from '../server/rate-limited-log.js';
 import { HostedQueue, type HostedQueueServices, mustLeadQueue } from './hosted-queue.js';
 import type { JobPartition, JobPartitions } from './job-partition.js';
 import type { JobPlatform } from './job-services.js';
+import { firstQueueOffset } from './load-journal.js';
 import { WindowCache } from './record-reader.js';
 import { type UnmarkOptions, unmarkQueue } from './unmark-queue.js';
 
@@ -54,8 +55,8 @@ export class JobQueues implements JobPartitions {
   /** The unfinished jobs of all queues. For a queue that is not loaded yet, every record counts. */
   get backlog(): number {
     let count = 0;
-    for (const [{ log }, { leader }] of this.#hosted)
-      count += leader?.unfinishedCount ?? log.endOffset - log.startOffset;
+    for (const [partition, { leader }] of this.#hosted)
+      count += leader?.unfinishedCount ?? partition.log.endOffset - firstQueueOffset(partition);
     return count;
   }
 

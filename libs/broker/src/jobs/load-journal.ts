@@ -1,7 +1,8 @@
 import { type JobMachineOptions, JobReplay } from '@trunkline/jobs';
-import { ApiError, type Offset } from '@trunkline/kernel';
+import { ApiError, type Epoch, type Offset } from '@trunkline/kernel';
 import type { Log } from '@trunkline/log';
 import { batchesIn, type RecordBatch } from '@trunkline/records';
+import type { Partition } from '../replica/partition.js';
 import { journalRecordOf } from './queue-records.js';
 
 const READ_BYTES = 1024 * 1024;
@@ -19,15 +20,27 @@ export interface JournalExtent {
 /** Resolves in a later time slice, and rejects if the work should stop. */
 export type NextSlice = () => Promise<void>;
 
+/**
+ * The offset before which a partition has no jobs and no journal, because its topic was plain. If an unclean election
+ * or a power failure has cut the log below the recorded end, the records that later epochs wrote there are jobs.
+ */
+export function firstQueueOffset({ log, config, index }: Partition): number {
+  const start = config.moved?.starts[index];
+  if (start === undefined) return log.startOffset;
+  const epochEnd = log.endOffsetForEpoch(start.leaderEpoch as Epoch)?.endOffset ?? log.endOffset;
+  return Math.max(log.startOffset, Math.min(start.offset, epochEnd));
+}
+
 /** Replays a queue's journal. Rejects with the errors of the log, with `InvalidJournal`, or with CORRUPT_MESSAGE. */
 export async function loadJournal(
-  log: Log,
+  partition: Partition,
   options: JobMachineOptions,
   nextSlice: NextSlice,
 ): Promise<JournalExtent & { readonly replay: JobReplay }> {
   const replay = new JobReplay(options);
+  const { log } = partition;
   const { endOffset } = log;
-  const replayFrom = await findReplayStart(log, endOffset, nextSlice);
+  const replayFrom = await findReplayStart(log, firstQueueOffset(partition), endOffset, nextSlice);
   let [journalBytes, otherBytes] = [0, 0];
   if (replayFrom === undefined) return { replay, replayFrom, journalBytes, otherBytes };
   if (!(replayFrom >= log.startOffset && replayFrom < endOffset)) {
@@ -47,10 +60,15 @@ export async function loadJournal(
 }
 
 /** Searches backwards for the last journal record, in windows that double. */
-async function findReplayStart(log: Log, endOffset: number, nextSlice: NextSlice): Promise<number | undefined> {
+async function findReplayStart(
+  log: Log,
+  firstOffset: number,
+  endOffset: number,
+  nextSlice: NextSlice,
+): Promise<number | undefined> {
   let found: number | undefined;
-  for (let until = endOffset, count = 1; found === undefined && until > log.startOffset; count *= 2) {
-    let from = Math.max(log.startOffset, until - count);
+  for (let until = endOffset, count = 1; found === undefined && until > firstOffset; count *= 2) {
+    let from = Math.max(firstOffset, until - count);
     await scan(log, from, until, nextSlice, (batch) => {
       from = Math.min(from, batch.baseOffset);
       found = journalRecordOf(batch)?.replayFrom ?? found;

@@ -96,7 +96,7 @@ export class QueueRetention {
     handles: readonly number[],
     averageBytes: number,
   ): { readonly endOffset: number; readonly copyCount: number; readonly freedBytes: number } | undefined {
-    const { machine, journal } = this.options;
+    const { machine, journal, partition } = this.options;
     const snapshotBytes = SNAPSHOT_BYTES.fixed + SNAPSHOT_BYTES.perJob * machine.size;
     let [copyCount, freedBytes] = [0, 0];
     let plan;
@@ -104,7 +104,7 @@ export class QueueRetention {
       freedBytes += sizeBytes;
       while ((handles[copyCount] ?? Infinity) < endOffset) copyCount++;
       // An untouched queue can still become a plain topic, whose consumers would not see copies.
-      if (copyCount > 0 && machine.isUntouched) break;
+      if (copyCount > 0 && machine.isUntouched && partition.config.moved === undefined) break;
       const costBytes = copyCount * averageBytes + (journal.replayFrom < endOffset ? snapshotBytes : 0);
       if (GAIN_MIN * costBytes <= freedBytes) plan = { endOffset, copyCount, freedBytes };
     }

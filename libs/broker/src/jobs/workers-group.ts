@@ -4,14 +4,48 @@ import type { Partition } from '../replica/partition.js';
 
 const SUFFIX = '.workers';
 
-/** Throws INCONSISTENT_GROUP_PROTOCOL for the workers' group of a queue: a member would run its jobs a second time. */
-export function requireOrdinaryGroup(groupId: string, { configs }: Pick<MetadataImage, 'configs'>): void {
-  if (groupId.endsWith(SUFFIX) && isJobQueue(configs, groupId.slice(0, -SUFFIX.length))) throw reserved(groupId);
+type Image = Pick<MetadataImage, 'configs'>;
+
+export function workersGroupOf(topic: string): string {
+  return topic + SUFFIX;
 }
 
-/** Like {@link requireOrdinaryGroup}, for a fetch, which the leader would serve without asking the coordinator. */
-export function requireOrdinaryReader(groupId: string, { topic, config }: Partition): void {
-  if (config.isQueue === true && groupId === topic + SUFFIX) throw reserved(groupId);
+/** The queue of the job store whose workers' group this is. The group may read other topics, but not that one. */
+export function queueOfGroup(groupId: string, { configs }: Image): string | undefined {
+  if (!groupId.endsWith(SUFFIX)) return undefined;
+  const topic = groupId.slice(0, -SUFFIX.length);
+  return isJobQueue(configs, topic) ? topic : undefined;
+}
+
+/**
+ * Throws INCONSISTENT_GROUP_PROTOCOL if a member of a queue's workers' group subscribes to that queue, whose jobs it
+ * would run a second time. A subscription that is undefined may include any topic.
+ */
+export function requireOrdinaryMember(
+  groupId: string,
+  image: Image,
+  topicsOf: () => readonly string[] | undefined,
+): void {
+  const queue = queueOfGroup(groupId, image);
+  if (queue !== undefined && topicsOf()?.includes(queue) !== false) throw reserved(groupId);
+}
+
+/** Like {@link requireOrdinaryMember}, for a fetch, which the leader would serve without asking the coordinator. */
+export function requireOrdinaryReader(groupId: string, partition: Partition): void {
+  const error = readerError(groupId, partition);
+  if (error !== undefined) throw error;
+}
+
+/** The error of {@link requireOrdinaryReader}, if there is one. */
+export function readerError(groupId: string, { topic, config }: Partition): ApiError | undefined {
+  return config.isQueue === true && groupId === workersGroupOf(topic) ? reserved(groupId) : undefined;
+}
+
+/** Throws UNKNOWN_MEMBER_ID if a member that joined before a topic became a queue still reads it, or commits for it. */
+export function fenceQueueReader(groupId: string, image: Image, topicsOf: () => readonly string[]): void {
+  const queue = queueOfGroup(groupId, image);
+  if (queue === undefined || !topicsOf().includes(queue)) return;
+  throw new ApiError('UNKNOWN_MEMBER_ID', reserved(groupId).detail);
 }
 
 function reserved(groupId: string): ApiError {

@@ -31,6 +31,8 @@ export interface RequestContext {
    * Default: `User:ANONYMOUS`.
    */
   readonly principal?: string | undefined;
+  /** Absent if the connection needs no authentication. Only ApiVersions is handled before it has completed. */
+  readonly login?: { readonly isAuthenticated: boolean } | undefined;
   /** Set if this node sends the request on its own behalf, without a connection. It is not subject to ACLs. */
   readonly internal?: true;
   /** The client's rights. The guard of the handler sets it, and only if the broker has an authorizer. */

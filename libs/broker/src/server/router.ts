@@ -47,7 +47,7 @@ export type Outcome =
 /** What all requests of a connection have in common. */
 export type ConnectionInfo = Pick<
   RequestContext,
-  'clientHost' | 'listenerName' | 'connectionId' | 'closed' | 'principal' | 'push'
+  'clientHost' | 'listenerName' | 'connectionId' | 'closed' | 'principal' | 'login' | 'push'
 >;
 
 /** A decoded request that can run any number of times, one run at a time. */
@@ -240,6 +240,7 @@ export class Router {
       connectionId: connection.connectionId,
       closed: connection.closed,
       principal: connection.principal,
+      login: connection.login,
       heapBytes: call.heapBytes,
       access: undefined,
       push: connection.push,

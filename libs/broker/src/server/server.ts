@@ -122,7 +122,7 @@ export class Server implements ConnectionHost {
     this.metrics.connectionsAccepted += 1;
     this.metrics.connectionsOpen += 1;
     this.#perHost.set(host, (this.#perHost.get(host) ?? 0) + 1);
-    const info = { clientHost: `/${host}`, listenerName, connectionId: this.nextConnectionId() };
+    const info = { clientHost: `/${host}`, listenerName, connectionId: this.nextConnectionId(), login: authenticator };
     const connection = new Connection(link, info, this, authenticator);
     this.#connections.set(connection, host);
     if (host !== IN_PROCESS_HOST) this.#silent.set(connection, this.clock.monotonicMs());

@@ -10,6 +10,7 @@ import {
   offsetOrderSelector,
 } from '@trunkline/coordinator';
 import { ApiError, type Clock, ExponentialBackoff, type Timer, sleep, soon } from '@trunkline/kernel';
+import { readerError } from '../jobs/workers-group.js';
 import type { Partition } from '../replica/partition.js';
 import type { PartitionWatcher } from '../replica/partition-types.js';
 import type { ShareGroupSettings } from './share-group-settings.js';
@@ -218,7 +219,8 @@ export class SharePartitionLeader implements PartitionWatcher {
   /** Closes this object if its leader epoch has ended. Returns whether it still serves. */
   checkLeadership(): boolean {
     const { partition } = this;
-    if (partition.ended !== undefined) this.close(partition.ended);
+    const reason = partition.ended ?? readerError(this.key.groupId, partition);
+    if (reason !== undefined) this.close(reason);
     else if (partition.leaderEpoch !== this.#leaderEpoch || !partition.isLeader) {
       this.close(new ApiError('NOT_LEADER_OR_FOLLOWER', `${partition.name} has a new leader epoch`));
     }

@@ -1,5 +1,11 @@
 import { type Address, type Link, type Timer, asError } from '@trunkline/kernel';
-import { type AnyApi, ApiVersions, OpenPush } from '@trunkline/protocol';
+import {
+  type AnyApi,
+  ApiVersions,
+  CLIENT_SOFTWARE_VERSIONS,
+  EXTENSION_SOFTWARE_NAME,
+  OpenPush,
+} from '@trunkline/protocol';
 import type { BrokerResponse, BodyOf } from '../cluster/cluster.js';
 import { CLIENT_DEFAULTS, type ClientSettings } from '../config.js';
 import { KafkaError } from '../error.js';
@@ -10,7 +16,6 @@ import { Request } from './request.js';
 import { authenticate } from './sasl/authenticate.js';
 import { type BrokerVersions, afterApiVersions } from './versions.js';
 
-const SOFTWARE = { clientSoftwareName: 'trunkline', clientSoftwareVersion: '0.1.0' };
 const API_VERSIONS_TRIES = 3;
 /** The first OpenPush version with background requests. An older broker would close the connection on one. */
 const BACKGROUND_SINCE = 1;
@@ -239,7 +244,9 @@ export class BrokerConnection {
     let version = ApiVersions.versions[1];
     const { about } = this.#connection.identity;
     for (let attempt = 0; attempt < API_VERSIONS_TRIES; attempt++) {
-      const { body } = await this.#sendHandshake(ApiVersions, version, SOFTWARE, deadlineMs);
+      const clientSoftwareVersion = this.ports.softwareVersion?.() ?? CLIENT_SOFTWARE_VERSIONS.current;
+      const software = { clientSoftwareName: EXTENSION_SOFTWARE_NAME, clientSoftwareVersion };
+      const { body } = await this.#sendHandshake(ApiVersions, version, software, deadlineMs);
       const next = afterApiVersions(version, body);
       if ('versions' in next) return next.versions;
       if ('errorCode' in next) KafkaError.check(next.errorCode, about, 'the broker rejected ApiVersions');

@@ -8,7 +8,13 @@ import {
   type JobStats,
 } from '@trunkline/jobs';
 import { type Uuid, utf8 } from '@trunkline/kernel';
-import { type DecodedJobResult, JOB_CHANGES, JOB_ORDERS } from '@trunkline/protocol';
+import {
+  type DecodedJobResult,
+  JOB_CHANGES,
+  JOB_EXCHANGE_LIMITS,
+  JOB_MOVE_STAGES,
+  JOB_ORDERS,
+} from '@trunkline/protocol';
 import { KafkaError } from '../error.js';
 import type { TopicPartition } from '../topic-partition.js';
 import type { JobClient } from './job-client.js';
@@ -98,6 +104,35 @@ export class JobPartitionClient implements TopicPartition {
     return (await this.#request({ disown: {} })).value === 1;
   }
 
+  // The next five move a plain topic into the job store, and are for partition 0.
+
+  async stage(): Promise<(typeof JOB_MOVE_STAGES)[number]> {
+    const { value } = await this.#request({ stage: {} });
+    const stage = JOB_MOVE_STAGES[value];
+    if (stage === undefined)
+      throw new KafkaError('PROTOCOL_VIOLATION', `unknown stage ${value} of a move`, { about: this.topic });
+    return stage;
+  }
+
+  async hold(holder: string, ms: number): Promise<boolean> {
+    requireHolder(holder);
+    return (await this.#request({ hold: { holder, ms: clamp(ms, 1, JOB_EXCHANGE_LIMITS.holdMsMax) } })).value === 1;
+  }
+
+  async release(holder: string): Promise<void> {
+    requireHolder(holder);
+    await this.#request({ release: { holder } });
+  }
+
+  async take(holder: string): Promise<boolean> {
+    requireHolder(holder);
+    return (await this.#request({ take: { attemptId: this.#newId(), holder } })).value === 1;
+  }
+
+  async finish(): Promise<void> {
+    await this.#request({ finish: {} });
+  }
+
   async settle(settlements: readonly JobSettlement[]): Promise<void> {
     for (const { settle, sizeBytes } of settlementCalls(settlements)) await this.#request({ settle }, { sizeBytes });
   }
@@ -140,6 +175,10 @@ export class JobPartitionClient implements TopicPartition {
   #newId(): Uuid {
     return this.client.cluster.ports.random.uuid();
   }
+}
+
+function requireHolder(holder: string): void {
+  requireFit('a holder', holder, JOB_EXCHANGE_LIMITS.holderLengthMax);
 }
 
 function fits(text: string, bytesMax: number): boolean {

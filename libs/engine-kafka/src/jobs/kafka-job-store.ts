@@ -4,11 +4,16 @@ import type { Channels } from '../channels.js';
 import type { KafkaSettings } from '../options.js';
 import type { Publisher } from '../publisher.js';
 import { KafkaQueue } from './kafka-queue.js';
+import { KafkaQueueMoves } from './kafka-queue-moves.js';
 import type { KafkaWorker } from './kafka-worker.js';
 import { isPlainTopic, rethrow } from './store-errors.js';
 
+/** A broker that has just died is still listed for a moment. */
+const CLIENT_CHECKS_MAX = 3;
+
 /** The job store of Trunkline's broker. See docs/internals/job-store-protocol.md. */
 export class KafkaJobStore implements JobStore {
+  readonly moves: KafkaQueueMoves;
   readonly #client: JobClient;
   readonly #workers = new Set<KafkaWorker>();
   /** The queues that were opened in this tick. */
@@ -16,17 +21,18 @@ export class KafkaJobStore implements JobStore {
 
   constructor(
     private readonly cluster: Cluster,
-    { sessionTimeoutMs, requestTimeoutMs }: KafkaSettings,
+    { sessionTimeoutMs, requestTimeoutMs, jobStore }: KafkaSettings,
     private readonly channels: Channels,
     private readonly publisher: Publisher,
   ) {
     this.#client = new JobClient(cluster, { leaseMs: sessionTimeoutMs, timeoutMs: requestTimeoutMs });
+    this.moves = new KafkaQueueMoves(this.#client, jobStore);
   }
 
   async open(spec: ChannelSpec): Promise<StoredQueue | undefined> {
     if (spec.flush === 'os') this.publisher.markOs(spec.channel);
-    await this.#ensure(spec).catch(rethrow);
-    const queue = await this.#probe(spec.channel);
+    if (this.moves.takesQueues) await this.#ensure(spec).catch(rethrow);
+    const queue = await this.find(spec.channel);
     if (queue !== undefined) this.channels.markQueue(spec);
     return queue;
   }
@@ -68,7 +74,7 @@ export class KafkaJobStore implements JobStore {
       const specs: ChannelSpec[] = [];
       const ensured = new Promise<void>((resolve) => this.cluster.after(0, resolve)).then(() => {
         this.#opening = undefined;
-        return this.channels.ensureQueues(specs);
+        return this.channels.ensureQueues(specs, this.#mayCreate);
       });
       this.#opening = { specs, ensured };
     }
@@ -78,9 +84,18 @@ export class KafkaJobStore implements JobStore {
       await ensured;
     } catch (reason) {
       if (specs.length === 1 || Reflect.get(reason as Error, 'retriable') === true) throw reason;
-      await this.channels.ensureQueues([spec]);
+      await this.channels.ensureQueues([spec], this.#mayCreate);
     }
   }
+
+  /** A broker that does not respond may have earlier clients. The queue then starts as a plain topic, and moves later. */
+  readonly #mayCreate = async (): Promise<boolean> => {
+    for (let attempt = 1; attempt <= CLIENT_CHECKS_MAX; attempt++) {
+      const clients = await this.moves.earlierClients().catch(() => undefined);
+      if (clients !== undefined) return clients.length === 0;
+    }
+    return false;
+  };
 
   async #statsOf(channel: string, group: string): Promise<QueueStats | undefined> {
     return group === `${channel}.workers` ? await (await this.find(channel))?.stats() : undefined;

@@ -16,3 +16,30 @@ export function isJobQueue(configs: ConfigsImage, topic: string): boolean {
 export function marksJobQueue(configs: ConfigMap): boolean {
   return configs.get(JOB_STORE_CONFIG)?.trim().toLowerCase() === 'true';
 }
+
+/**
+ * Holds the {@link MovedQueue} of a queue that was a plain topic, as JSON. It has no definition, so clients can neither
+ * set nor describe it, and tools that copy a topic's configs leave it out.
+ */
+export const JOB_MOVE_CONFIG = 'trunkline.job.store.move';
+
+/** The end of a partition's log when its topic became a queue. */
+export interface QueueStart {
+  readonly offset: number;
+  readonly leaderEpoch: number;
+}
+
+/** How a plain topic became a queue. */
+export interface MovedQueue {
+  readonly stage: 'importing' | 'stored';
+  /** Lets the request that moved the topic be repeated. */
+  readonly attemptId: string;
+  /** By partition. Earlier records are not jobs. A partition that was added later has none. */
+  readonly starts: readonly QueueStart[];
+}
+
+/** Returns undefined for a plain topic, and for one that was created as a queue. */
+export function movedQueueOf(configs: ConfigsImage, topic: string): MovedQueue | undefined {
+  const text = configs.of(CONFIG_RESOURCE_TYPES.topic, topic).get(JOB_MOVE_CONFIG);
+  return text === undefined || !isJobQueue(configs, topic) ? undefined : (JSON.parse(text) as MovedQueue);
+}

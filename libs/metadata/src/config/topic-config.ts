@@ -4,7 +4,7 @@ import type { ConfigsImage } from '../image/image.js';
 import type { ConfigValue } from './definition.js';
 import { brokerConfigText, topicConfigText, type StaticBrokerConfig } from './effective.js';
 import { BROKER_CONFIG_DEFINITIONS } from './broker-configs.js';
-import { isJobQueue } from './job-queues.js';
+import { isJobQueue, type MovedQueue, movedQueueOf } from './job-queues.js';
 import { TOPIC_CONFIG_DEFINITIONS } from './topic-configs.js';
 import { parseConfig } from './value.js';
 
@@ -18,6 +18,8 @@ export interface TopicConfig extends LogConfig {
   readonly compressionType: 'producer' | 'uncompressed' | 'gzip' | 'snappy' | 'lz4' | 'zstd';
   /** min.insync.replicas. The effective value is capped at the number of replicas. */
   readonly minInSyncReplicas: number;
+  /** Set for a queue of the job store that was a plain topic. */
+  readonly moved?: MovedQueue | undefined;
 }
 
 /**
@@ -49,6 +51,7 @@ export function topicConfigOf(
     deletes: deletes || (compacts && isQueue),
     compacts: compacts && !isQueue,
     isQueue,
+    moved: movedQueueOf(configs, topic),
     deleteRetentionMs: integer('delete.retention.ms'),
     minCompactionLagMs: integer('min.compaction.lag.ms'),
     maxCompactionLagMs: integer('max.compaction.lag.ms'),

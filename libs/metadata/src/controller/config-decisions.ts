@@ -2,7 +2,7 @@ import { ApiError, utf8 } from '@trunkline/kernel';
 import { BROKER_CONFIG_DEFINITIONS } from '../config/broker-configs.js';
 import type { ConfigDefinition, ConfigDefinitions } from '../config/definition.js';
 import { brokerConfigText, inheritedText, type StaticBrokerConfig } from '../config/effective.js';
-import { JOB_STORE_CONFIG, marksJobQueue } from '../config/job-queues.js';
+import { JOB_MOVE_CONFIG, JOB_STORE_CONFIG, marksJobQueue } from '../config/job-queues.js';
 import { CLIENT_METRICS_CONFIG_DEFINITIONS, GROUP_CONFIG_DEFINITIONS } from '../config/other-configs.js';
 import { checkGroupConfigs, checkTopicConfigs } from '../config/related-configs.js';
 import { TOPIC_CONFIG_DEFINITIONS } from '../config/topic-configs.js';
@@ -60,6 +60,10 @@ export function decideConfigs(
     if (isWrittenBack(resource, definition, value, configs, statics)) continue;
     after.set(change.name, value);
   }
+  // Only the controller changes the record of a move, which lasts as long as the mark.
+  const move = before.get(JOB_MOVE_CONFIG);
+  if (move !== undefined && marksJobQueue(after)) after.set(JOB_MOVE_CONFIG, move);
+  else after.delete(JOB_MOVE_CONFIG);
   checkRelatedConfigs(resource, after, configs, statics);
   return changedRecords(resource, before, after);
 }

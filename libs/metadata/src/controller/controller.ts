@@ -1,4 +1,4 @@
-import { ApiError, type Decision, type NodeId, type Random, type ReplicatedState } from '@trunkline/kernel';
+import { ApiError, type Decision, type NodeId, type Random, type ReplicatedState, type Uuid } from '@trunkline/kernel';
 import { AclControl } from '../acls/acl-control.js';
 import { QuotaControl } from '../quotas/quota-control.js';
 import { ScramControl } from '../scram/scram-control.js';
@@ -13,6 +13,8 @@ import type { StaticBrokerConfig } from '../config/effective.js';
 import { ConfigBudget } from './config-budget.js';
 import { Configs } from './configs.js';
 import { checkJobQueueChange, checkJobStoreDowngrade } from './job-queue-rules.js';
+import { decideQueueMove } from './queue-moves.js';
+import type { MovedQueue } from '../config/job-queues.js';
 import { Controllers, type ControllerRegistration } from './nodes/controllers.js';
 import {
   balanceLeaders,
@@ -192,6 +194,13 @@ export class Controller implements ReplicatedState<MetadataRecord> {
       }
     });
     return dropRecordsIfValidating({ records: [...records, ...this.#clearedElrs(records)], response }, validation);
+  }
+
+  /** Marks a plain topic as a queue whose jobs begin at `start`, or without it finishes that queue's import. */
+  moveQueue(topicId: Uuid, start?: Omit<MovedQueue, 'stage'>): Decision<MetadataRecord, undefined> {
+    const topic = this.#topics.byId(topicId);
+    if (topic === undefined) throw new ApiError('UNKNOWN_TOPIC_ID', `There is no topic with the id ${topicId}`);
+    return { records: decideQueueMove(topic, start, this.#configs, this.#brokers), response: undefined };
   }
 
   /**

@@ -25,12 +25,15 @@ export const JOB_EXCHANGE_LIMITS = {
   callsMax: 1_000,
   errorCodeLengthMax: 100,
   delayMsMax: 1e15,
+  holderLengthMax: 256,
+  holdMsMax: 3_600_000,
 } as const;
 
 // The index of a name in these lists is its code on the wire.
 export const JOB_SETTLEMENT_KINDS = ['complete', 'fail', 'retry', 'release', 'releaseStarted', 'expire'] as const;
 export const JOB_CHANGES = ['cancel', 'runNow', 'retry'] as const;
 export const JOB_ORDERS = ['id', 'oldest', 'newest'] as const;
+export const JOB_MOVE_STAGES = ['log', 'held', 'importing', 'stored'] as const;
 
 function optional<T extends AnyType>(type: T): Optional<Nullable<T>> {
   return withDefault(nullable(type), null as Decoded<Nullable<T>>);
@@ -108,6 +111,15 @@ const operations = {
   change: optional(struct({ attemptId: uuid, id: string, kind: int8, retriedForMs: int32 })),
   purge: optional(struct({ attemptId: uuid, includesDelayed: bool })),
   disown: optional(struct({})),
+  // The rest move a plain topic into the job store. They go to partition 0, whether or not it belongs to the store.
+  /** `value` is the topic's stage. */
+  stage: optional(struct({})),
+  /** `value` says whether the holder has the hold. */
+  hold: optional(struct({ holder: string, ms: int32 })),
+  release: optional(struct({ holder: string })),
+  /** `value` says whether the topic has moved because of this `attemptId`. */
+  take: optional(struct({ attemptId: uuid, holder: string })),
+  finish: optional(struct({})),
 };
 
 const call = struct({ callId: int32, topic: string, partition: int32, ...operations });

@@ -8,6 +8,8 @@ import { DedupeProduce } from './30012-dedupe-produce.js';
 import { OpenPush } from './30020-open-push.js';
 import { PushControl } from './30021-push-control.js';
 import { JobExchange } from './30030-job-exchange.js';
+import { EarlierClients } from './30031-earlier-clients.js';
+import { QueueMove } from './30032-queue-move.js';
 
 export * from './30000-lease-fetch.js';
 export * from './30001-lease-reset.js';
@@ -18,6 +20,8 @@ export * from './30012-dedupe-produce.js';
 export * from './30020-open-push.js';
 export * from './30021-push-control.js';
 export * from './30030-job-exchange.js';
+export * from './30031-earlier-clients.js';
+export * from './30032-queue-move.js';
 export * from './lease-records.js';
 export * from './offset-ranges.js';
 export * from './permit-records.js';
@@ -33,6 +37,8 @@ export const EXTENSION_APIS: readonly AnyApi[] = [
   OpenPush,
   PushControl,
   JobExchange,
+  EarlierClients,
+  QueueMove,
 ];
 
 /** ApiVersions lists the extensions only to a client with this software name, and to other nodes. */

@@ -30,10 +30,12 @@ export function apiVersions(handlers: readonly AnyHandler[]): AnyHandler {
   return handler<typeof ApiVersions>({
     api: ApiVersions,
     early: true,
-    handle: ({ clientSoftwareName, clientSoftwareVersion }, components, { apiVersion }) => {
+    handle: ({ clientSoftwareName, clientSoftwareVersion }, components, context) => {
+      const { apiVersion } = context;
       if (apiVersion >= NAMES_SOFTWARE_FROM) {
         validateSoftware('name', clientSoftwareName);
         validateSoftware('version', clientSoftwareVersion);
+        components.earlierConnections.identified(clientSoftwareName, clientSoftwareVersion, context);
       }
       const isNode = clientSoftwareName === NODE_SOFTWARE_NAME;
       const isShown = ({ api, between }: AnyHandler): boolean =>

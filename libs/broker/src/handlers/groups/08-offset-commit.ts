@@ -2,6 +2,7 @@ import { type ApiError, ZERO_UUID } from '@trunkline/kernel';
 import type { CommitAnswer } from '@trunkline/coordinator';
 import type { MetadataImage, TopicImage } from '@trunkline/metadata';
 import { OffsetCommit, type OffsetCommitRequest, type OffsetCommitResponse, errorCode } from '@trunkline/protocol';
+import { fenceQueueReader } from '../../jobs/workers-group.js';
 import { handler } from '../../server/handler.js';
 import { knownOffsets } from './known-offsets.js';
 
@@ -30,6 +31,7 @@ export const offsetCommit = handler({
     const { image } = components.metadata;
     const topics = request.topics.map((topic) => ({ topic, known: topicOf(image, topic, apiVersion) }));
     const offsets = topics.flatMap(({ topic, known }) => knownOffsets(topic.partitions, known));
+    if (request.memberId !== '') fenceQueueReader(request.groupId, image, () => offsets.map(({ topic }) => topic));
     const response = offsets.length === 0 ? NOTHING_KNOWN : await commit();
     const errors = response.offsets.values();
     const codeOf = ({ known }: (typeof topics)[number], partition: number): number => {

@@ -1,7 +1,8 @@
 import type { JoinAnswer, JoinRequest } from '@trunkline/coordinator';
+import { unionOfTopics } from '@trunkline/coordinator';
 import { JoinGroup, type JoinGroupRequest, type JoinGroupResponse, errorCode } from '@trunkline/protocol';
 import type { BrokerComponents } from '../../components.js';
-import { requireOrdinaryGroup } from '../../jobs/workers-group.js';
+import { requireOrdinaryMember } from '../../jobs/workers-group.js';
 import { handler } from '../../server/handler.js';
 import type { RequestContext } from '../../server/request-context.js';
 import { requireGroupId } from './group-request.js';
@@ -25,7 +26,10 @@ export const joinGroup = handler({
   api: JoinGroup,
   async handle(request, components, context) {
     requireGroupId(request.groupId);
-    requireOrdinaryGroup(request.groupId, components.metadata.image);
+    requireOrdinaryMember(request.groupId, components.metadata.image, () => {
+      const topics = unionOfTopics(request.protocols.map(({ metadata }) => metadata));
+      return topics && [...topics];
+    });
     const joining = toJoin(request, components, context);
     const response = await components.groups
       .shardOf(request.groupId)

@@ -1,5 +1,6 @@
-import type { GroupError } from '@trunkline/coordinator';
+import { type GroupError, unionOfTopics } from '@trunkline/coordinator';
 import { Heartbeat, errorCode } from '@trunkline/protocol';
+import { fenceQueueReader } from '../../jobs/workers-group.js';
 import { handler } from '../../server/handler.js';
 import { requireGroupId } from './group-request.js';
 
@@ -12,6 +13,11 @@ export const heartbeat = handler({
   api: Heartbeat,
   async handle({ groupId, generationId, memberId, groupInstanceId }, components) {
     requireGroupId(groupId);
+    fenceQueueReader(groupId, components.metadata.image, () => {
+      const { machine, now } = components.groups.shardOf(groupId);
+      const own = machine.describe(groupId, now)?.members.filter((member) => member.memberId === memberId) ?? [];
+      return [...(unionOfTopics(own.map(({ metadata }) => metadata)) ?? [])];
+    });
     const request = { groupId, generation: generationId, memberId, instanceId: groupInstanceId };
     const error = await components.groups
       .shardOf(groupId)

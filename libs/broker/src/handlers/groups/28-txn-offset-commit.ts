@@ -7,6 +7,7 @@ import {
   errorCode,
 } from '@trunkline/protocol';
 import type { BrokerComponents } from '../../components.js';
+import { fenceQueueReader } from '../../jobs/workers-group.js';
 import { handler } from '../../server/handler.js';
 import { partitionError } from '../partition-error.js';
 import { isVerificationEnabled } from '../records/produce-verification.js';
@@ -35,6 +36,7 @@ export const txnOffsetCommit = handler({
     const offsets = request.topics.flatMap(({ name, partitions }) => knownOffsets(partitions, topics.byName(name)));
     let errorOfNext: () => number = () => 0;
     try {
+      fenceQueueReader(request.groupId, components.metadata.image, () => offsets.map(({ topic }) => topic));
       if (offsets.length > 0) {
         const response = await commit(request, offsets, components, apiVersion);
         const errors = response.offsets.values();

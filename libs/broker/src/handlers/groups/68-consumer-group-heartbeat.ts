@@ -1,7 +1,7 @@
 import type { ConsumerHeartbeatRequest, ConsumerHeartbeatResponse, RegexMatches } from '@trunkline/coordinator';
 import { ConsumerGroupHeartbeat, type ConsumerGroupHeartbeatResponse, errorCode } from '@trunkline/protocol';
 import { ApiError } from '@trunkline/kernel';
-import { requireOrdinaryGroup } from '../../jobs/workers-group.js';
+import { requireOrdinaryMember } from '../../jobs/workers-group.js';
 import type { Access } from '../../security/authorization/access.js';
 import { handler } from '../../server/handler.js';
 import { requireConsumerProtocol } from './consumer-protocol.js';
@@ -23,7 +23,7 @@ export const consumerGroupHeartbeat = handler({
     const { groups, random } = components;
     const { groupId, memberEpoch, subscribedTopicRegex } = request;
     if (groupId === '') throw new ApiError('INVALID_REQUEST', 'The group id must not be empty');
-    if (memberEpoch >= 0) requireOrdinaryGroup(groupId, components.metadata.image);
+    if (memberEpoch >= 0) requireOrdinaryMember(groupId, components.metadata.image, () => undefined);
     const needsId = apiVersion < CLIENT_MEMBER_ID_SINCE && memberEpoch === 0 && request.memberId === '';
     const memberId = needsId ? random.uuid() : request.memberId;
     const { consumerGroups } = groups.shardOf(groupId).machine;

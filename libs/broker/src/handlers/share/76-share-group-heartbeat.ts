@@ -2,7 +2,7 @@ import type { ShareHeartbeatRequest, ShareHeartbeatResponse } from '@trunkline/c
 import { ApiError, sleep } from '@trunkline/kernel';
 import { ShareGroupHeartbeat } from '@trunkline/protocol';
 import type { BrokerComponents } from '../../components.js';
-import { requireOrdinaryGroup } from '../../jobs/workers-group.js';
+import { requireOrdinaryMember } from '../../jobs/workers-group.js';
 import { handler } from '../../server/handler.js';
 import { requireShareGroups } from '../../share/share-group-settings.js';
 import { errorFields } from './error-fields.js';
@@ -23,7 +23,13 @@ export const shareGroupHeartbeat = handler({
     const { metadata, groups } = components;
     requireShareGroups(metadata.image);
     if (groupId === '') throw new ApiError('INVALID_REQUEST', 'The group id must not be empty');
-    if (memberEpoch >= 0) requireOrdinaryGroup(groupId, metadata.image);
+    if (memberEpoch >= 0) {
+      requireOrdinaryMember(
+        groupId,
+        metadata.image,
+        () => subscribedTopicNames ?? topicsOf(groupId, memberId, components),
+      );
+    }
     const { clientHost } = context;
     const member = {
       groupId,
@@ -52,6 +58,12 @@ export const shareGroupHeartbeat = handler({
   },
   failed: (_request, error) => ({ throttleTimeMs: 0, ...errorFields(error), memberEpoch: 0, heartbeatIntervalMs: 0 }),
 });
+
+function topicsOf(groupId: string, memberId: string, { groups }: BrokerComponents): readonly string[] {
+  const { machine } = groups.shardOf(groupId);
+  const members = machine.typeOf(groupId) === 'share' ? machine.shareGroups.describe(groupId).members : [];
+  return members.find((member) => member.memberId === memberId)?.subscribedTopicNames ?? [];
+}
 
 async function submit(request: ShareHeartbeatRequest, { groups }: BrokerComponents): Promise<ShareHeartbeatResponse> {
   const result = await groups

@@ -13,7 +13,11 @@ export function requireJobRights(call: DecodedJobCall, access: Access | undefine
     call.progress ??
     call.adopt ??
     call.purge ??
-    call.disown
+    call.disown ??
+    call.hold ??
+    call.release ??
+    call.take ??
+    (call.finish !== null && !access.allows('Write', 'Topic', topic))
   ) {
     access.enforce('Read', 'Group', `${topic}.workers`);
     access.enforce('Read', 'Topic', topic);

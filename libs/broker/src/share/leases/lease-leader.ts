@@ -19,6 +19,7 @@ import {
   takeFirst,
 } from '@trunkline/kernel';
 import { LEASE_LIMITS } from '@trunkline/protocol';
+import { readerError } from '../../jobs/workers-group.js';
 import type { Partition } from '../../replica/partition.js';
 import type { PartitionWatcher } from '../../replica/partition-types.js';
 import type { Scheduler } from '../../server/scheduler.js';
@@ -217,7 +218,8 @@ export class LeaseLeader implements PartitionWatcher {
   /** Closes this object if its leader epoch has ended. Returns whether it still serves. */
   checkLeadership(): boolean {
     const { partition } = this;
-    if (partition.ended !== undefined) this.close(partition.ended);
+    const reason = partition.ended ?? readerError(this.key.groupId, partition);
+    if (reason !== undefined) this.close(reason);
     else if (partition.leaderEpoch !== this.#leaderEpoch || !partition.isLeader) {
       this.close(new ApiError('NOT_LEADER_OR_FOLLOWER', `${partition.name} has a new leader epoch`));
     }

@@ -1,10 +1,12 @@
 import {
   ConcurrencyPermits,
   DedupeProduce,
+  EarlierClients,
   JobExchange,
   LeaseFetch,
   LeaseReset,
   LeaseState,
+  QueueMove,
   RatePermit,
   errorCode,
 } from '@trunkline/protocol';
@@ -45,4 +47,7 @@ export const EXTENSION_RULES: readonly Rule[] = [
 
   // Calls outlive their request, so the session judges each with `requireJobRights`, and again after a wait.
   rule(JobExchange, (request, call) => call.handle(request)),
+  // Every sender and worker needs these two counts, and they have no right in common.
+  rule(EarlierClients, (request, call) => call.handle(request)),
+  clusterAction(QueueMove),
 ];

@@ -1,0 +1,10 @@
+import { EarlierClients } from '@trunkline/protocol';
+import { handler } from '../../server/handler.js';
+import { errorFields } from '../share/error-fields.js';
+
+/** EarlierClients (30031), Trunkline's extension: counts the connections that keep queues out of the job store. */
+export const earlierClients = handler({
+  api: EarlierClients,
+  handle: (_request, { earlierConnections }) => ({ ...errorFields(undefined), ...earlierConnections.count() }),
+  failed: (_request, error) => ({ ...errorFields(error), earlierRelease: 0, withoutJobStore: 0 }),
+});
