@@ -13,8 +13,10 @@ export interface ChannelConfig {
   readonly isTelemetry?: boolean;
   /** The messages are jobs. Unacknowledged jobs are kept regardless of `retentionMs`. */
   readonly isWork: boolean;
-  /** It was created as a queue of the job store. Another process may have disowned it since. */
+  /** It is a queue of the job store. Another process may have disowned or moved it since. */
   readonly isStored: boolean;
+  /** It was a plain channel before the job store took it, which is permanent. */
+  readonly isMoved: boolean;
   /** The messages are requests or replies, which are read within moments or never. */
   readonly isEphemeral: boolean;
   /** The source of a table: only superseded messages and old tombstones are removed. */
@@ -99,10 +101,13 @@ export class Channels {
 
   /** Like `find`, but resolves with undefined if the channel does not exist. */
   async lookup(channel: string): Promise<ChannelConfig | undefined> {
-    const known = this.#known.get(channel);
-    if (known !== undefined) return known;
+    return this.#known.get(channel) ?? (await this.refresh(channel));
+  }
+
+  /** Like `lookup`, but reads the settings again. It keeps the cached ones if Redis has lost them. */
+  async refresh(channel: string): Promise<ChannelConfig | undefined> {
     const found = await this.connection.command('hmget', [this.keys.config(channel), ...CONFIG_FIELDS]);
-    return Array.isArray(found) && found[0] !== null ? this.#cache(channel, found) : undefined;
+    return Array.isArray(found) && found[0] !== null ? this.#cache(channel, found) : this.#known.get(channel);
   }
 
   /**
@@ -114,7 +119,7 @@ export class Channels {
     for (const channel of channels) {
       const config = this.#known.get(channel);
       if (config === undefined) continue;
-      const flags = [config.isEphemeral, config.isWork, config.isStored].map(Number);
+      const flags = [config.isEphemeral, config.isWork, config.isStored, config.isMoved].map(Number);
       const args = [config.partitions, config.retentionMs, ...flags];
       const partitions = await this.connection.run(RESTORE, [this.keys.config(channel)], args).catch(() => 0);
       this.#grow(channel, Number(partitions));
@@ -150,7 +155,7 @@ export class Channels {
   }
 
   #cache(channel: string, reply: unknown): ChannelConfig {
-    const [partitions, retentionMs, brief, work, store] = reply as readonly string[];
+    const [partitions, retentionMs, brief, work, store, move] = reply as readonly (string | null)[];
     this.#grow(channel, Number(partitions));
     const isJobState = /\.tl-(jobs|snapshots)$/.test(channel);
     const config = {
@@ -159,6 +164,7 @@ export class Channels {
       isEphemeral: brief === '1',
       isWork: work === '1',
       isStored: store === '1',
+      isMoved: store === '1' && move !== null,
       isCompact: Number(retentionMs) === FOREVER_MS,
       isTelemetry: /trunkline\.(announcements|journal)$/.test(channel),
       isJobState,

@@ -22,6 +22,7 @@ import { Connection } from './connection/connection.js';
 import { acquireRatePermit, updatePermits } from './global-limits.js';
 import { countLag, countMembers, oldestUnfinished } from './group-stats.js';
 import { inspectChannels } from './inspection.js';
+import { jobStoreCapability } from './jobs/capability.js';
 import { RedisJobStore } from './jobs/store.js';
 import { Keys, workersGroup } from './keys.js';
 import { LeasingSubscription } from './leases/leasing-subscription.js';
@@ -88,13 +89,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       nativeDelay: true,
       dedupes: true,
       leases: true,
-      ...(options.jobStore !== false && {
-        jobs: {
-          open: async (spec) => await this.#requireRunning().jobs.open(spec),
-          find: async (channel) => await this.#requireRunning().jobs.find(channel),
-          disown: async (channel) => await this.#requireRunning().jobs.disown(channel),
-        },
-      }),
+      jobs: jobStoreCapability(this.#settings, () => this.#requireRunning().jobs),
       rates: { acquire: (rate) => this.#withContext((context) => acquireRatePermit(context, rate)) },
       permits: { update: (update) => this.#withContext((context) => updatePermits(context, update)) },
       members: {

@@ -8,6 +8,7 @@ const MAX_NAME_LENGTH = 100;
  *
  * ```
  * tl:{orders}:about                  hash    the channel's partition count and retention
+ * tl:{orders}:hold                   string  the process that is moving the queue into the job store
  * tl:{orders}:members:billing        zset    the members of a group, scored by their expiry time
  * tl:{orders}:heartbeats:billing     zset    the members of a leasing group, scored by their last heartbeat
  * tl:{orders.billing}:rate:<name>    list    the times of the latest permits of a rate limit
@@ -38,6 +39,10 @@ export class Keys {
 
   config(channel: string): string {
     return `${this.prefix}:{${channel}}:about`;
+  }
+
+  hold(channel: string): string {
+    return `${this.prefix}:{${channel}}:hold`;
   }
 
   members(channel: string, group: string): string {

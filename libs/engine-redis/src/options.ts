@@ -83,8 +83,9 @@ export interface RedisOptions extends DeprecatedRedisOptions {
    */
   readonly waitAof?: number;
   /**
-   * Offers the job store, so that new queues keep the state of their jobs in Redis. Default: false.
-   * @internal
+   * Whether this process creates queues in the job store, and moves existing ones there. Earlier releases cannot work on
+   * such a queue, so set it to false in all processes while you need a way back. The process still uses the queues that
+   * are in the store. Default true.
    */
   readonly jobStore?: boolean;
   /**
@@ -107,7 +108,6 @@ export type RedisSettings = Readonly<
       | 'password'
       | 'tls'
       | 'logger'
-      | 'jobStore'
       | 'jobTimeMs'
     >
   > & {
@@ -147,6 +147,7 @@ export const REDIS_DEFAULTS = Object.freeze({
   jobLeaseMs: 30_000,
   commitMs: 10,
   waitAof: 0,
+  jobStore: true,
 });
 
 /** The inclusive range of each numeric option. */
@@ -200,6 +201,9 @@ export function redisSettings(options: RedisOptions): RedisSettings {
     const value: unknown = Reflect.get(settings, name);
     if (typeof value === 'number' && Number.isSafeInteger(value) && value >= min && value <= max) continue;
     throw misuse(`${name} must be an integer from ${min} to ${max}, got ${JSON.stringify(value)}`);
+  }
+  if (typeof settings.jobStore !== 'boolean') {
+    throw misuse(`jobStore must be true or false, got ${JSON.stringify(settings.jobStore)}`);
   }
   if ([url, nodes[0], sentinel].filter((target) => target !== undefined).length !== 1) {
     throw misuse('set exactly one of url, nodes and sentinel');

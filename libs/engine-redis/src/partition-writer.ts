@@ -39,10 +39,15 @@ export class PartitionWriter {
   constructor(
     private readonly context: RedisContext,
     private readonly keys: PartitionKeys,
-    private readonly config: ChannelConfig,
+    private readonly firstConfig: ChannelConfig,
     private readonly sender: string,
     private readonly settled: (pending: PendingMessage) => void,
   ) {}
+
+  /** The job store may take the channel at any time. */
+  get #config(): ChannelConfig {
+    return this.context.channels.known(this.keys.channel) ?? this.firstConfig;
+  }
 
   send(pending: PendingMessage): void {
     this.#waiting.push(pending);
@@ -81,12 +86,12 @@ export class PartitionWriter {
       if (remaining.length === 0) return;
       try {
         await this.#append(remaining);
-        this.context.trimmer.used(this.keys, this.config, remaining.length, bytesOf(remaining));
+        this.context.trimmer.used(this.keys, this.#config, remaining.length, bytesOf(remaining));
         return this.#settle(remaining);
       } catch (reason) {
         failure = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
         if (!failure.retriable) return this.#settle(remaining, failure);
-        if (isOutOfMemory(failure)) void this.context.trimmer.trim(this.keys, this.config);
+        if (isOutOfMemory(failure)) void this.context.trimmer.trim(this.keys, this.#config);
       }
       await sleep(this.context.settings.clock, this.#backoff.next());
     }
@@ -96,21 +101,21 @@ export class PartitionWriter {
     const { writes, settings } = this.context;
     const { log, end, due, ids, groups, base } = this.keys;
     // In a cluster, every node receives every notification, so batches are not pushed. Nor are stored jobs.
-    const isPushed = bytesOf(batch) <= MAX_PUSHED_BYTES && settings.nodes.length === 0 && !this.config.isStored;
+    const isPushed = bytesOf(batch) <= MAX_PUSHED_BYTES && settings.nodes.length === 0 && !this.#config.isStored;
     const { database } = writes;
     const head = {
       number: this.#batchNumber,
       sender: this.sender,
-      retentionMs: streamTtlMs(this.config),
+      retentionMs: streamTtlMs(this.#config),
       database,
       isPushed,
     };
     const keys = [log, end, due, `${base}:sender:${this.sender}`, ids];
     const encoded = encodeBatch(head, batch);
-    if (this.config.isStored) {
+    if (this.#config.isStored) {
       await writes.run(APPEND_JOBS, [...keys, ...jobKeys(this.keys).all], [encoded, settings.jobTimeMs?.() ?? '']);
     } else {
-      await writes.run(this.config.isEssential ? APPEND_WHEN_FULL : APPEND, [...keys, groups], [encoded]);
+      await writes.run(this.#config.isEssential ? APPEND_WHEN_FULL : APPEND, [...keys, groups], [encoded]);
     }
     this.#backoff.reset();
     if (settings.waitAof > 0) await writes.waitForAof();

@@ -1,6 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { KeylessRotation, type OutgoingMessage, PublishCall, TrunklineError, fnv1a } from '@trunkline/bus/engine';
+import { JOB_HEADER } from '@trunkline/jobs';
 import type { ChannelConfig } from './channels.js';
+import { CURRENT_MARK } from './connection/release-mark.js';
 import { FIXED_FIELDS, fieldsOf } from './delivery.js';
 import { PartitionWriter, type PendingMessage } from './partition-writer.js';
 import type { RedisContext } from './context.js';
@@ -22,7 +24,7 @@ interface UnroutedMessage {
 /** Routes messages to partitions: to the requested one, by key, or round-robin. */
 export class Publisher {
   /** The scripts rely on this being twelve characters long. */
-  readonly #sender = randomBytes(9).toString('base64url');
+  readonly #sender = CURRENT_MARK + randomBytes(8).toString('base64url');
   readonly #writers = new Map<string, readonly PartitionWriter[]>();
   readonly #unrouted = new Map<string, UnroutedMessage[]>();
   readonly #rotations = new Map<string, KeylessRotation>();
@@ -75,7 +77,8 @@ export class Publisher {
     this.#maybeIdle();
   }
 
-  #send({ message, call, index, group }: UnroutedMessage, config: ChannelConfig): void {
+  #send({ message: given, call, index, group }: UnroutedMessage, config: ChannelConfig): void {
+    const message = config.isStored ? withDueHeader(given) : given;
     const { clock, deliveryTimeoutMs, requestTimeoutMs } = this.context.settings;
     const fields = fieldsOf(message);
     const bytes = sizeOf(fields);
@@ -161,6 +164,14 @@ export class Publisher {
   #maybeIdle(): void {
     if (this.#count === 0 && this.#unrouted.size === 0) this.#idle?.();
   }
+}
+
+/** The job store delays a job by its header. */
+function withDueHeader(message: OutgoingMessage): OutgoingMessage {
+  const { notBeforeMs = 0 } = message;
+  if (notBeforeMs === 0) return message;
+  const headers = new Map(message.headers).set(JOB_HEADER.dueAt, Buffer.from(String(Math.ceil(notBeforeMs))));
+  return { ...message, headers, notBeforeMs: 0 };
 }
 
 function sizeOf(fields: PendingMessage['fields']): number {

@@ -9,6 +9,9 @@ export interface Script {
 /** The owner of every partition of a group that leases jobs. */
 export const LEASED = 'leases';
 
+/** The owner of every partition of the job store. It never expires, so workers of every release wait for it. */
+export const STORE_OWNER = 'job-store';
+
 /**
  * Lua functions shared by all scripts. An entry's id is `<offset + 1>-<ms since 1970>`, which gives consecutive offsets and
  * a timestamp; its first part is called `seq`. A group's position is stored as the `seq` of its last finished entry,

@@ -2,7 +2,7 @@ import { PUSH_MARKER } from './batch-codec.js';
 import { LEASED, script, senderScript, workerScript } from './script.js';
 
 /** The fields of a channel's hash, in reply order. */
-export const CONFIG_FIELDS = ['partitions', 'retentionMs', 'brief', 'work', 'store'] as const;
+export const CONFIG_FIELDS = ['partitions', 'retentionMs', 'brief', 'work', 'store', 'move'] as const;
 
 /**
  * Creates a channel if it is missing. Keys: about. Arguments: partitions, retention ms, `1` for an ephemeral channel,
@@ -79,21 +79,23 @@ export const APPEND_WHEN_FULL = workerScript(appendBody());
 /** Fails with `OOM` when Redis is at `maxmemory`. Keys: any key on the node in question. */
 export const CHECK_MEMORY = senderScript('return 1');
 
-/** A delayed message starts with 12 bytes that preserve its order, followed by the sender ID of this length. */
-export const SENDER_LENGTH = 12;
+/** A delayed message starts with 12 bytes that preserve its order, and the 12 of its sender ID. */
+export const DELAYED_PREFIX_BYTES = 24;
 
 /**
  * Appends the delayed messages whose time has come, 100 at a time. Keys: log, end, due, groups. Arguments: retention ms (0: jobs),
  * the reader's cursor (offset, time). Returns the end of the log, the ms until the next one is due (-1: there is none), the
- * current time, and 1 if the log was truncated before the cursor.
+ * current time, and 1 if the log was truncated before the cursor. The bus moves the delayed messages of a queue of the job store.
  */
 export const PROMOTE_DELAYED = workerScript(`
 local now, seq = now_ms(), end_of(KEYS[2])
 local due = redis.call('ZRANGEBYSCORE', KEYS[3], '-inf', now, 'LIMIT', 0, 100)
+local is_stored = #due > 0 and (redis.call('GET', string.sub(KEYS[1], 1, -4) .. 'jobs:state') or 'disowned') ~= 'disowned'
+if is_stored then due = {} end
 if #due > 0 then restore_groups(KEYS[1], KEYS[4], seq) end
 for _, message in ipairs(due) do
   seq = seq + 1
-  local fields = cmsgpack.unpack(string.sub(message, ${12 + SENDER_LENGTH + 1}))
+  local fields = cmsgpack.unpack(string.sub(message, ${DELAYED_PREFIX_BYTES + 1}))
   redis.call('XADD', KEYS[1], text(seq) .. '-' .. text(now), unpack(fields))
 end
 if #due > 0 then
@@ -102,7 +104,7 @@ if #due > 0 then
   expire(KEYS[1], KEYS[3], ARGV[1])
   redis.call('PUBLISH', KEYS[1], '')
 end
-local following = redis.call('ZRANGE', KEYS[3], 0, 0, 'WITHSCORES')[2]
+local following = not is_stored and redis.call('ZRANGE', KEYS[3], 0, 0, 'WITHSCORES')[2]
 local truncated = is_truncated(KEYS[1], seq, ARGV[2], ARGV[3])
 return { seq, following and math.max(0, tonumber(following) - now) or -1, now, truncated and 1 or 0 }`);
 
@@ -323,7 +325,7 @@ return { 1, left_ms() }`);
 
 /**
  * Restores a channel's settings if Redis has lost them, and raises its partition count to the one that the caller uses.
- * Keys and arguments: as {@link CREATE_CHANNEL}. Returns the stored partition count.
+ * Keys and arguments: as {@link CREATE_CHANNEL}, then `1` for a moved queue. Returns the stored partition count.
  */
 export const RESTORE = workerScript(`
 local stored = tonumber(redis.call('HGET', KEYS[1], 'partitions') or 0)
@@ -332,4 +334,5 @@ redis.call('HSETNX', KEYS[1], 'retentionMs', ARGV[2])
 redis.call('HSETNX', KEYS[1], 'brief', ARGV[3])
 if ARGV[4] == '1' then redis.call('HSETNX', KEYS[1], 'work', 1) end
 if ARGV[5] == '1' then redis.call('HSETNX', KEYS[1], 'store', 1) end
+if ARGV[6] == '1' then redis.call('HSETNX', KEYS[1], 'move', 'done') end
 return math.max(stored, tonumber(ARGV[1]))`);

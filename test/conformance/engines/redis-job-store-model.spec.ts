@@ -16,6 +16,7 @@ const LEASE_MS = 60_000;
 const IDS = ['a', 'a\0', 'ab', 'b:c', '{tag}', 'é', '日本', '😀', '1e+8', '100000000', ' ', '(n', 'x'.repeat(1_024)];
 const KINDS = ['', 'mail', 'mail\0', '{é}', 'k'.repeat(256)];
 const KEYS = ['', 'ada', 'bob', '{x}', `${'long'.repeat(20)}1`, `${'long'.repeat(20)}2`];
+const HISTORY_FIELDS = ['state', 'enqueuedAtMs', 'starts', 'finishedAtMs', 'progress', 'error', 'failedAttempts'];
 const ABORTED = AbortSignal.abort();
 
 type AnyJob = StoredJob | MachineJob;
@@ -96,8 +97,21 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       { kind: 'expire' },
     ] as const);
 
+  const attempt = (_: unknown, index: number) => ({ attempt: index, startedAtMs: 1.5, failedAtMs: 2, error: error() });
+  const history = () => ({
+    state: oneOf([undefined, undefined, 'completed', 'failed', 'cancelled']),
+    enqueuedAtMs: timeMs - oneOf([0, 0.5, 1_000, 100_000]),
+    starts: oneOf([undefined, 0, 2]),
+    startedAtMs: oneOf([undefined, timeMs - 7]),
+    finishedAtMs: oneOf([undefined, timeMs - 4_000, timeMs, timeMs + 500]),
+    progress: oneOf([undefined, '', '"\\ud83d"', '😀'.repeat(512), '😀'.repeat(513)]),
+    error: oneOf([undefined, error()]),
+    failedAttempts: oneOf([undefined, Array.from({ length: below(13) }, attempt)]),
+    ...(chance(0.15) && { [oneOf(HISTORY_FIELDS)]: oneOf([null, false, -1, 0.5, 1e15, 'running', [1], { a: 1 }]) }),
+  });
+
   /** Each returns the store's result and the model's. */
-  const operations: Record<string, () => Promise<readonly [unknown, unknown]>> = {
+  const operations: Record<string, (id?: string) => Promise<readonly [unknown, unknown]>> = {
     async publish() {
       const uniform = chance(uniformShare) ? { id: below(2), key: 0, kind: 0, priority: 0.02, due: 0 } : undefined;
       const messages = Array.from({ length: 1 + below(chance(0.1) ? 80 : uniform ? 12 : 4) }, () => message(uniform));
@@ -107,6 +121,17 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
         machine.add({ ...jobOptionsOf(headers), offset: machine.nextOffset, bytes, timestampMs: timeMs, key }, now());
       }
       return [undefined, undefined];
+    },
+    async import() {
+      const record = message({ id: 0.95 });
+      const value = chance(0.3) ? result() : record.value;
+      values[values.length - 1] = fromUtf8(value);
+      record.headers.set(JOB_HEADER.history, utf8(JSON.stringify(history())));
+      await engine.publish([{ ...record, value }]);
+      const { key = null, headers } = record;
+      const job = { offset: machine.nextOffset, bytes: value.length + (key?.length ?? 0), timestampMs: timeMs, key };
+      machine.add({ ...jobOptionsOf(headers), ...job, result: value.length > 0 ? value : undefined }, now());
+      return await operations['lookup']!(fromUtf8(headers.get(JOB_HEADER.id) ?? utf8('a')));
     },
     async claim() {
       const demand = {
@@ -157,8 +182,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       const includesDelayed = chance(0.5);
       return [await queue.purge({ includesDelayed }), machine.purge(includesDelayed, now())];
     },
-    async lookup() {
-      const id = anyId();
+    async lookup(id = anyId()) {
       const [job, expected] = [await queue.lookup(id, { withRecord: true }), machine.lookup(id)];
       return [
         job && { ...info(job), value: text(job.record?.value) },
@@ -190,7 +214,18 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       return [{ counts, oldestWaitingMs }, machine.stats(now())];
     },
   };
-  const weights = { publish: 8, claim: 10, settle: 10, change: 5, lookup: 4, list: 4, time: 4, stats: 2, renew: 2 };
+  const weights = {
+    publish: 8,
+    import: 4,
+    claim: 10,
+    settle: 10,
+    change: 5,
+    lookup: 4,
+    list: 4,
+    time: 4,
+    stats: 2,
+    renew: 2,
+  };
   const names = Object.keys(operations).flatMap((name) => Array<string>(Reflect.get(weights, name) ?? 1).fill(name));
   for (let step = 0; step < STEPS; step++) {
     const name = oneOf(names);

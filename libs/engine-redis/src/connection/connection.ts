@@ -2,6 +2,7 @@ import { type OutageLog, TrunklineError } from '@trunkline/bus/engine';
 import { asError } from '@trunkline/kernel';
 import type { Cluster, Redis } from 'ioredis';
 import { createClient } from './client.js';
+import { CURRENT_MARK } from './release-mark.js';
 import { asTrunklineError } from '../errors.js';
 import type { RedisSettings } from '../options.js';
 import type { Script } from '../script.js';
@@ -20,7 +21,7 @@ export class Connection {
     private readonly settings: RedisSettings,
     name: string,
   ) {
-    this.client = createClient(settings, `trunkline-${name}`);
+    this.client = createClient(settings, `trunkline-${name}${CURRENT_MARK}`);
     this.client.on('ready', () => {
       if (isReady(this.client)) this.#lastError = undefined;
     });

@@ -1,6 +1,7 @@
 import type { OutageLog } from '@trunkline/bus/engine';
 import type { Timer } from '@trunkline/kernel';
 import { Connection } from './connection.js';
+import { CURRENT_MARK } from './release-mark.js';
 import type { RedisSettings } from '../options.js';
 
 /** How often listeners poll. A notification that is lost with a connection delays messages by at most this long. */
@@ -79,7 +80,7 @@ export class Notifications {
    * second one can overtake the handshake, which then fails in subscriber mode.
    */
   #send(command: 'subscribe' | 'unsubscribe', name: string): Promise<unknown> {
-    const send = (): Promise<unknown> => this.#connection.command(command, [name]);
+    const send = (): Promise<unknown> => this.#connection.command(command, withMark(name));
     if (!this.#connection.client.isCluster) return send();
     this.#lastCommand = this.#lastCommand.then(send, send);
     return this.#lastCommand;
@@ -88,7 +89,7 @@ export class Notifications {
   /** A cluster client resubscribes by itself. After a failure, polls cover the time until the next connection. */
   async #resubscribe(): Promise<void> {
     if (!this.#connection.client.isCluster && this.#listeners.size > 0) {
-      await this.#connection.command('subscribe', [...this.#listeners.keys()]).catch(() => {});
+      await this.#connection.command('subscribe', [...this.#listeners.keys()].flatMap(withMark)).catch(() => {});
     }
     this.#pollAll();
     for (const listener of this.#reconnectListeners) listener();
@@ -104,4 +105,9 @@ export class Notifications {
   #pollAll(): void {
     for (const listeners of this.#listeners.values()) for (const listener of listeners) listener(undefined);
   }
+}
+
+/** The pub/sub channels that stand for one subscription. */
+function withMark(name: string): string[] {
+  return name.endsWith('}:log') ? [name, name + CURRENT_MARK] : [name];
 }

@@ -1,9 +1,9 @@
 import { type StoredJob, TrunklineError } from '@trunkline/bus/engine';
 import { ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { RETRY_BACKOFF } from '../connection/client.js';
+import type { RedisContext } from '../context.js';
 import { ValueReader } from '../value-reader.js';
-import { STEP_JOBS } from './job-partition.js';
-import type { QueuePartitions } from './queue-partitions.js';
+import { type JobPartition, STEP_JOBS } from './job-partition.js';
 import { readJob } from './replies.js';
 import { AWAIT } from './scripts.js';
 
@@ -17,7 +17,7 @@ interface Wait {
   reject(reason: unknown): void;
 }
 
-/** The waits of a process for the end of a queue's jobs. They share one subscription, and are checked in batches. */
+/** The waits of a process for the end of a partition's jobs. They share one subscription, and are checked in batches. */
 export class FinishWaits {
   readonly #waits = new Map<string, Set<Wait>>();
   readonly #unchecked = new Set<Wait>();
@@ -25,7 +25,10 @@ export class FinishWaits {
   #unlisten: (() => void) | undefined;
   #isChecking = false;
 
-  constructor(private readonly queue: QueuePartitions) {}
+  constructor(
+    private readonly context: RedisContext,
+    private readonly partition: JobPartition,
+  ) {}
 
   async finished(id: string, signal: AbortSignal): Promise<StoredJob | undefined> {
     signal.throwIfAborted();
@@ -82,7 +85,7 @@ export class FinishWaits {
       } catch (reason) {
         const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
         if (!error.retriable) for (const wait of batch) wait.reject(error);
-        await sleep(this.queue.context.settings.clock, backoff.next(), this.#closed.signal);
+        await sleep(this.context.settings.clock, backoff.next(), this.#closed.signal);
         this.#repeat(batch);
       }
     }
@@ -95,16 +98,16 @@ export class FinishWaits {
 
   /** Resolves with the number of waits that the response has covered. */
   async #checkBatch(batch: readonly Wait[]): Promise<number> {
-    const { first, channel, context } = this.queue;
+    const { partition, context } = this;
     const listener = (message: Buffer | undefined): void => message && this.#receive(message);
-    this.#unlisten ??= await context.notifications.listen(first.jobKeys.records, listener);
-    const reader = await first.request(
+    this.#unlisten ??= await context.notifications.listen(partition.jobKeys.records, listener);
+    const reader = await partition.request(
       AWAIT,
       batch.flatMap(({ id, seq, finishedSeqs }) => [id, seq && (finishedSeqs.find((each) => each >= seq) ?? seq)]),
     );
     const count = reader.count();
     for (const wait of batch.slice(0, count)) {
-      if (!reader.isAtInteger) wait.resolve(readJob(reader, channel));
+      if (!reader.isAtInteger) wait.resolve(readJob(reader, partition.keys.channel));
       else if ((wait.seq = reader.integer()) === 0) wait.resolve(undefined);
     }
     return count;

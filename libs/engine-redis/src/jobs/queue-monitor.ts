@@ -1,6 +1,5 @@
 import type { Timer } from '@trunkline/kernel';
 import { RETRY_BACKOFF } from '../connection/client.js';
-import { PROMOTE_DELAYED } from '../scripts.js';
 import { ValueReader } from '../value-reader.js';
 import type { JobPartition } from './job-partition.js';
 import type { QueuePartitions } from './queue-partitions.js';
@@ -74,18 +73,13 @@ export class QueueMonitor {
   }
 
   async #pollPartition(partition: JobPartition, workers: readonly MonitoredWorker[]): Promise<void> {
-    const { settings, reads } = this.queue.context;
+    const { settings } = this.queue.context;
     const reader = await partition.request(POLL, [jobTiming(settings).memberMs, ...workers.map(({ name }) => name)]);
     reader.count();
     this.#pollIn(reader.integer());
     const kinds = readList(reader, () => reader.text());
     this.#wake(reader.integer() === 1 ? undefined : kinds);
     if (reader.integer() === 1) this.queue.freed(partition, 0);
-    // Senders without the store keep delayed messages outside the log. Moving them there causes a notification.
-    const dueInMs = reader.integer();
-    const { log, end, due, groups } = partition.keys;
-    if (dueInMs > 0) this.#pollIn(dueInMs);
-    else await reads.run(PROMOTE_DELAYED, [log, end, due, groups], [0, 0, 1]);
   }
 
   #listen(name: string): Promise<unknown> {

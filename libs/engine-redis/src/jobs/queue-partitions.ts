@@ -24,7 +24,7 @@ export class QueuePartitions {
     return this.#partitions;
   }
 
-  /** The partition that the bus sends to. Only its jobs are found by id, or listed. */
+  /** The partition that the bus sends to. Only its jobs are listed. */
   get first(): JobPartition {
     return this.#partitions[0] ?? this.all[0]!;
   }

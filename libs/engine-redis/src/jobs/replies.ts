@@ -45,8 +45,8 @@ export function readRecord(reader: ValueReader, channel: string, partition: numb
   return readDelivery(reader, reader.count(), at, names);
 }
 
-/** Reads the result of `describe` in reading.lua, for a job of partition 0. */
-export function readJob(reader: ValueReader, channel: string): StoredJob {
+/** Reads the result of `describe` in reading.lua. */
+export function readJob(reader: ValueReader, channel: string, partition = 0): StoredJob {
   reader.count();
   const job = {
     offset: reader.integer(),
@@ -64,7 +64,7 @@ export function readJob(reader: ValueReader, channel: string): StoredJob {
     failedAttempts: readList(reader, () => readFailedAttempt(reader)),
   };
   const result = readOptional(reader, () => reader.string());
-  const record = readOptional(reader, () => readRecord(reader, channel, 0));
+  const record = readOptional(reader, () => readRecord(reader, channel, partition));
   return { ...job, ...(result && { result }), ...(record && { record }) };
 }
 

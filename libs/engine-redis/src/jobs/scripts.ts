@@ -1,5 +1,5 @@
 import { DEFAULT_JOB_RETENTION, JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
-import { type Script, senderScript, workerScript } from '../script.js';
+import { STORE_OWNER, type Script, senderScript, workerScript } from '../script.js';
 import { appendBody } from '../scripts.js';
 import { BODIES, LIBRARIES } from './lua.generated.js';
 
@@ -7,16 +7,22 @@ import { BODIES, LIBRARIES } from './lua.generated.js';
 
 /** The Lua files use these names, which are replaced by their values. */
 const CONSTANTS: Readonly<Record<string, string | number>> = {
+  STORE_OWNER,
   ID_HEADER: JOB_HEADER.id,
   IF_EXISTS_HEADER: JOB_HEADER.ifExists,
   DUE_AT_HEADER: JOB_HEADER.dueAt,
   PRIORITY_HEADER: JOB_HEADER.priority,
   KIND_HEADER: JOB_HEADER.kind,
   REDRIVES_HEADER: JOB_HEADER.redrives,
+  HISTORY_HEADER: JOB_HEADER.history,
   PRIORITY_LEVELS: JOB_LIMITS.priorityLevels,
   LOWER_PRIORITY_EVERY: JOB_LIMITS.lowerPriorityEvery,
   MAX_ID_BYTES: JOB_LIMITS.idBytesMax,
   MAX_KIND_BYTES: JOB_LIMITS.kindBytesMax,
+  MAX_HISTORY_BYTES: JOB_LIMITS.historyBytesMax,
+  MAX_PROGRESS_LENGTH: JOB_LIMITS.progressLengthMax,
+  MAX_ERROR_CODE_LENGTH: JOB_LIMITS.errorCodeLengthMax,
+  MAX_ERROR_LENGTH: JOB_LIMITS.errorLengthMax,
   MAX_FAILED_ATTEMPTS: JOB_LIMITS.failedAttemptsMax,
   KEEP_FINISHED_MS: DEFAULT_JOB_RETENTION.keepFinishedMs,
   KEEP_FINISHED_COUNT: DEFAULT_JOB_RETENTION.keepFinishedCount,
@@ -32,6 +38,7 @@ const CORE_FILES = [
   'lease-pages',
   'ordering',
   'transitions',
+  'imports',
   'indexing',
   'leases',
   'advancing',
@@ -55,7 +62,7 @@ export const APPEND_JOBS = senderScript(
     BODIES.append,
     appendBody(
       '\nnote_entry(seq, now, fields, count)',
-      '\nif seq > before then notification = index_appended(before, delayed_count > 0) end',
+      '\nif seq > before then notification = index_appended(before) end',
     ),
   ].join('\n'),
 );

@@ -48,7 +48,7 @@ export function totalStats(partitions: readonly PartitionStats[]): QueueStats & 
 /** It adds nothing to the cache of channel settings, because this process would restore the channel if deleted. */
 async function storedPartitions({ channels, reads, keys }: RedisContext, channel: string): Promise<number> {
   const known = channels.known(channel);
-  if (known !== undefined) return known.isStored ? known.partitions : 0;
+  if (known?.isStored === true) return known.partitions;
   const fields = await reads.command('hmget', [keys.config(channel), 'store', 'partitions']);
   const [store, partitions] = fields as readonly (string | null)[];
   return store === '1' ? Number(partitions) : 0;

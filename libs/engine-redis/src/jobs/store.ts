@@ -2,6 +2,8 @@ import type { ChannelSpec, JobStore, StoredQueue } from '@trunkline/bus/engine';
 import type { Timer } from '@trunkline/kernel';
 import type { ChannelConfig } from '../channels.js';
 import type { RedisContext } from '../context.js';
+import { hasPlainTraces } from '../moves/plain-traces.js';
+import { RedisQueueMoves } from '../moves/queue-moves.js';
 import type { JobPartition } from './job-partition.js';
 import { QueuePartitions } from './queue-partitions.js';
 import { CONFIGURE, DISOWN } from './scripts.js';
@@ -10,11 +12,13 @@ import { jobTiming } from './timing.js';
 
 /** The job store of a running engine. See docs/internals/job-store-redis.md. */
 export class RedisJobStore implements JobStore {
+  readonly moves: RedisQueueMoves;
   readonly #queues = new Map<string, RedisStoredQueue>();
   #timer: Timer | undefined;
   #isClosed = false;
 
   constructor(private readonly context: RedisContext) {
+    this.moves = new RedisQueueMoves(context, (channel) => this.find(channel));
     const { reads, writes, notifications } = context;
     notifications.onReconnect(() => this.#check());
     for (const { client } of [reads, writes]) {
@@ -27,17 +31,22 @@ export class RedisJobStore implements JobStore {
   }
 
   async open(spec: ChannelSpec): Promise<StoredQueue | undefined> {
-    return await this.#ownedQueue(spec.channel, await this.context.channels.ensureStored(spec));
+    const { channel } = spec;
+    const config = await this.#configOf(channel);
+    if (config !== undefined) return await this.#ownedQueue(channel, config);
+    if (!(await this.#mayCreate(spec))) return await this.find(channel);
+    return await this.#ownedQueue(channel, await this.context.channels.ensureStored(spec));
   }
 
   async find(channel: string): Promise<StoredQueue | undefined> {
-    return await this.#ownedQueue(channel, await this.context.channels.lookup(channel));
+    return await this.#ownedQueue(channel, await this.#configOf(channel));
   }
 
   async disown(channel: string): Promise<boolean> {
     const { channels, reads } = this.context;
-    const config = await channels.lookup(channel);
+    const config = await channels.refresh(channel);
     if (config?.isStored !== true) return true;
+    if (config.isMoved) return false;
     const partitions = this.#queueOf(channel, config).partitions.all;
     const canDisown = await Promise.all(partitions.map((partition) => disownPartition(partition, 'check')));
     if (canDisown.includes(false)) return false;
@@ -57,12 +66,28 @@ export class RedisJobStore implements JobStore {
     await Promise.all([...this.#queues.values()].map((queue) => queue.close()));
   }
 
+  /** A plain channel may have been moved since its settings were cached. */
+  async #configOf(channel: string): Promise<ChannelConfig | undefined> {
+    const known = this.context.channels.known(channel);
+    return known?.isStored === true ? known : await this.context.channels.refresh(channel);
+  }
+
+  async #mayCreate(spec: ChannelSpec): Promise<boolean> {
+    if (!this.moves.takesQueues) return false;
+    const [earlier, isPlain] = await Promise.all([this.moves.earlierClients(), hasPlainTraces(this.context, spec)]);
+    return earlier.length === 0 && !isPlain;
+  }
+
   /** The partitions decide, because the channel's settings are in another hash slot and may be out of date. */
   async #ownedQueue(channel: string, config: ChannelConfig | undefined): Promise<StoredQueue | undefined> {
     if (config?.isStored !== true) return undefined;
+    if (config.isMoved) await this.moves.takePartitions(channel, config.partitions);
     const queue = this.#queueOf(channel, config);
     const replies = await Promise.all(queue.partitions.all.map((partition) => partition.requestIfOwned(CONFIGURE, [])));
-    return replies.includes(undefined) ? undefined : queue;
+    if (!replies.includes(undefined)) return queue;
+    // It was disowned, and may have been moved back since.
+    const current = config.isMoved ? undefined : await this.context.channels.refresh(channel);
+    return current?.isMoved === true ? await this.#ownedQueue(channel, current) : undefined;
   }
 
   #queueOf(channel: string, config: ChannelConfig): RedisStoredQueue {

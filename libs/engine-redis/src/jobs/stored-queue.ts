@@ -15,11 +15,10 @@ import { RedisJobWorker } from './worker.js';
 export class RedisStoredQueue implements StoredQueue {
   readonly #workers = new Set<RedisJobWorker>();
   readonly #monitor: QueueMonitor;
-  readonly #waits: FinishWaits;
+  readonly #waits: FinishWaits[] = [];
 
   constructor(readonly partitions: QueuePartitions) {
     this.#monitor = new QueueMonitor(partitions);
-    this.#waits = new FinishWaits(partitions);
   }
 
   async join(options: JobWorkerOptions): Promise<JobWorker> {
@@ -35,13 +34,13 @@ export class RedisStoredQueue implements StoredQueue {
   }
 
   async lookup(id: string, { withRecord = false } = {}): Promise<StoredJob | undefined> {
-    const { first, channel } = this.partitions;
-    const reader = await first.request(LOOKUP, [id, withRecord ? 1 : 0]);
-    return readOptional(reader, () => readJob(reader, channel));
+    return latestOf(await this.#lookupAll(id, withRecord));
   }
 
-  finished(id: string, signal: AbortSignal): Promise<StoredJob | undefined> {
-    return this.#waits.finished(id, signal);
+  async finished(id: string, signal: AbortSignal): Promise<StoredJob | undefined> {
+    const waits = this.#allWaits;
+    if (waits.length === 1) return await waits[0]!.finished(id, signal);
+    return latestOf(await Promise.all(waits.map((each) => each.finished(id, signal))));
   }
 
   list(query: JobQuery): ReturnType<StoredQueue['list']> {
@@ -60,9 +59,11 @@ export class RedisStoredQueue implements StoredQueue {
   }
 
   async change(id: string, change: JobChange): Promise<boolean> {
-    const { first } = this.partitions;
-    const isChanged = (await first.requestDurably(CHANGE, [id, change])).integer() === 1;
-    if (isChanged) this.partitions.freed(first, 1);
+    const { all } = this.partitions;
+    const jobs = all.length > 1 ? await this.#lookupAll(id, false) : [undefined];
+    const partition = all[jobs.indexOf(latestOf(jobs))]!;
+    const isChanged = (await partition.requestDurably(CHANGE, [id, change])).integer() === 1;
+    if (isChanged) this.partitions.freed(partition, 1);
     return isChanged;
   }
 
@@ -74,7 +75,7 @@ export class RedisStoredQueue implements StoredQueue {
   /** Does what notifications and failed requests may have left undone. */
   check(): void {
     this.#monitor.poll();
-    this.#waits.checkAll();
+    for (const waits of this.#waits) waits.checkAll();
     for (const worker of this.#workers) worker.undoLostClaim().catch(() => {}); // The next check repeats it.
   }
 
@@ -84,8 +85,25 @@ export class RedisStoredQueue implements StoredQueue {
   }
 
   async close(): Promise<void> {
-    this.#waits.close();
+    for (const waits of this.#allWaits) waits.close();
     await Promise.all([...this.#workers].map((worker) => worker.close()));
+  }
+
+  get #allWaits(): readonly FinishWaits[] {
+    const { all, context } = this.partitions;
+    while (this.#waits.length < all.length) this.#waits.push(new FinishWaits(context, all[this.#waits.length]!));
+    return this.#waits;
+  }
+
+  /** A sender that does not know the store may have written a tracked job to any partition. */
+  #lookupAll(id: string, withRecord: boolean): Promise<(StoredJob | undefined)[]> {
+    const { all, channel } = this.partitions;
+    return Promise.all(
+      all.map(async (partition, index) => {
+        const reader = await partition.request(LOOKUP, [id, withRecord ? 1 : 0]);
+        return readOptional(reader, () => readJob(reader, channel, index));
+      }),
+    );
   }
 
   async #purge(partition: JobPartition, includesDelayed: boolean): Promise<number> {
@@ -99,4 +117,10 @@ export class RedisStoredQueue implements StoredQueue {
     await this.partitions.context.trimmer.trim(partition.keys, this.partitions.config);
     return count;
   }
+}
+
+/** Of the jobs that have one id in different partitions, the first unfinished one, or else the last to finish. */
+function latestOf(jobs: readonly (StoredJob | undefined)[]): StoredJob | undefined {
+  const endOf = (job: StoredJob | undefined): number => (job === undefined ? -1 : job.finishedAtMs || Infinity);
+  return jobs.reduce((latest, job) => (endOf(job) > endOf(latest) ? job : latest));
 }

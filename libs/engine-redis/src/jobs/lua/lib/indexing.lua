@@ -1,7 +1,7 @@
 -- Turns the entries of the log into jobs. It reads headers like `jobOptionsOf` in libs/jobs.
 local IS_OPTION = {
   [ID_HEADER] = true, [IF_EXISTS_HEADER] = true, [DUE_AT_HEADER] = true, [PRIORITY_HEADER] = true, [KIND_HEADER] = true,
-  [REDRIVES_HEADER] = true,
+  [REDRIVES_HEADER] = true, [HISTORY_HEADER] = true,
 }
 local DEFAULT_LANE = pack('>BH', PRIORITY_LEVELS, 0)
 
@@ -27,7 +27,7 @@ end
 
 -- Reads the first `count` fields of an entry: value, key, then the headers.
 local function read_job(seq, time, fields, count)
-  local id, if_exists, due_at, priority, kind, redrives = ''
+  local id, if_exists, due_at, priority, kind, redrives, history = ''
   for at = 5, count - 1, 2 do
     local name = fields[at]
     if IS_OPTION[name] then
@@ -37,13 +37,16 @@ local function read_job(seq, time, fields, count)
       elseif name == DUE_AT_HEADER then due_at = value
       elseif name == PRIORITY_HEADER then priority = value
       elseif name == KIND_HEADER then kind = value
+      elseif name == HISTORY_HEADER then history = value
       else redrives = value end
     end
   end
   if id ~= '' then new_id_fields[#new_id_fields + 1] = 'i' .. id end
   if if_exists == 'replace' and not redrives then replacing[seq] = true end
+  history = history and id ~= '' and not redrives and parse_history(history)
+  if history then history.value = fields[2] end
   local key, lane, span = fields[4] or '', lane_of(priority, kind), open_span
-  local bytes, is_plain = #fields[2] + #key, fields[3] ~= 'key' and not due_at
+  local bytes, is_plain = #fields[2] + #key, fields[3] ~= 'key' and not due_at and not history
   if is_plain and seq == span_end and seq % BLOCK > 0 and lane == span.lane and time == span.written_at
     and (id == '') == (span.id == '') then
     span_end = seq + 1
@@ -54,7 +57,7 @@ local function read_job(seq, time, fields, count)
     seq = seq, state = due_at > now and DELAYED or WAITING, starts = 0, bytes = bytes, written_at = time, order = 0,
     started_at = 0, since = (due_at > now or due_at > time) and due_at or time, turn = 0, token = 0, previous = 0,
     next = 0, id = id, lane = lane, key = fields[3] == 'key' and key_name(string.byte(lane), key) or '',
-    extra = due_at > 0 and { due_at = due_at },
+    extra = due_at > 0 and { due_at = due_at }, history = history,
   }, is_plain and seq + 1
   new_jobs[#new_jobs + 1] = open_span
 end
@@ -82,7 +85,7 @@ local function add_new_jobs(seq)
   prefetch_fields(new_id_fields)
   for _, job in ipairs(new_jobs) do
     if job.lane ~= lane then lane, state.priorities = job.lane, bit.bor(state.priorities, 2 ^ string.byte(job.lane)) end
-    if size_of(job) > 1 then add_span(job) else add(job, replacing[job.seq]) end
+    if size_of(job) > 1 then add_span(job) elseif job.history then import_job(job) else add(job, replacing[job.seq]) end
   end
   state.cursor = seq
 end

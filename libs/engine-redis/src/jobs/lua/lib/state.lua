@@ -18,30 +18,32 @@ local STATE_FIELDS = {
 local NEVER = 2 ^ 53 - 1
 -- The value of `state` after the queue has become a plain channel.
 local DISOWNED = 'disowned'
--- The owner of the partition in `lock`. It never expires, so workers of every release wait for it.
-local LOCK_OWNER = 'job-store'
 
 local state, stored_state, last_seq
 
 local function workers_group() return string.match(lock_key, '}:lease:(.*)$') end
 
--- Takes the partition, also after Redis has lost it. The group stays at the start of the log, so that no trimmer
--- deletes a record. Returns false if other workers have taken the partition first.
+-- Takes the partition, also after Redis has lost it. The store starts at the group's position, and leaves the group
+-- there, so that no trimmer deletes a record. Returns false if other workers have taken the partition first.
 local function create_state()
-  if redis.call('EXISTS', lock_key) == 1 and redis.call('HGET', lock_key, 'member') ~= LOCK_OWNER then return false end
-  local group, has_group = workers_group(), false
-  for _, each in ipairs(groups_of(log_key)) do has_group = has_group or each.name == group end
+  if redis.call('EXISTS', lock_key) == 1 and redis.call('HGET', lock_key, 'member') ~= STORE_OWNER then return false end
+  local group, start = workers_group(), nil
+  for _, each in ipairs(groups_of(log_key)) do
+    if each.name == group then start = each.seq end
+  end
   write('UNLINK', records_key, index_key)
-  write('HSET', lock_key, 'member', LOCK_OWNER, 'untilMs', text(NEVER))
+  write('HSET', lock_key, 'member', STORE_OWNER, 'untilMs', text(NEVER))
   write('SADD', groups_key, group)
-  if not has_group then write('XGROUP', 'CREATE', log_key, group, '0', 'MKSTREAM') end
+  if not start then write('XGROUP', 'CREATE', log_key, group, '0', 'MKSTREAM')
+  elseif start > last_seq then write('XGROUP', 'SETID', log_key, group, '0') end
+  start = start and start <= last_seq and start or 0
   -- A long member keeps Redis from storing a small set as a list, which it would search linearly.
   write('ZADD', index_key, '0', string.rep('~', 65))
   flush()
   state = {
-    cursor = 0, counts = { 0, 0, 0, 0, 0, 0, 0 }, sequence = 0, token = 0, priorities = 0, contested = 0, lower = 0,
-    wake_at = NEVER, forget_at = NEVER, keep_ms = KEEP_FINISHED_MS, keep_count = KEEP_FINISHED_COUNT, freed = 0,
-    swept = 0, is_touched = false,
+    cursor = start, counts = { 0, 0, 0, 0, 0, 0, 0 }, sequence = 0, token = 0, priorities = 0, contested = 0, lower = 0,
+    wake_at = NEVER, forget_at = NEVER, keep_ms = KEEP_FINISHED_MS, keep_count = KEEP_FINISHED_COUNT, freed = start,
+    swept = 0, is_touched = start > 0,
   }
   return true
 end

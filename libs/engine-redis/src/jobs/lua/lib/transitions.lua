@@ -63,6 +63,18 @@ local function revoke(token)
   revoked_tokens[worker], tokens[#tokens + 1] = tokens, token
 end
 
+local function set_result(job, result)
+  local is_large = #result > MAX_INLINE_BYTES
+  if is_large then field_changes[result_field(job)] = result end
+  set_extra(job, is_large and 'has_large_result' or 'result', is_large or result)
+end
+
+-- Keeps a finished job until the retention drops it.
+local function retain(job)
+  job.turn = next_turns(size_of(job))
+  member_changes[finished_member(job)], state.forget_at = true, min(state.forget_at, job.since + state.keep_ms)
+end
+
 -- Ends an unfinished job. If it still has a lease, that lease is revoked.
 local function finish(job, final_state)
   local before = job.state
@@ -81,8 +93,7 @@ local function finish(job, final_state)
     set_extra(job, 'error', nil)
   end
   if job.id == '' then return drop(job) end
-  job.turn = next_turns(size_of(job))
-  member_changes[finished_member(job)], state.forget_at = true, min(state.forget_at, now + state.keep_ms)
+  retain(job)
   if extra_of(job).is_awaited then
     finished_events[#finished_events + 1], finished_events[#finished_events + 2] = job.id, job.seq
   end

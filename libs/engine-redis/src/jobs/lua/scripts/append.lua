@@ -6,7 +6,7 @@ local note_entry = read_job
 
 -- The append calls this last, with the seq before its entries. It returns the notification. The entries are stored by
 -- then, so an error must not fail the script: the next request indexes them, and reports it.
-local function index_appended(before, has_due_messages)
+local function index_appended(before)
   local is_done, message = pcall(function()
     if not load_state() then return '' end
     advance()
@@ -16,7 +16,7 @@ local function index_appended(before, has_due_messages)
     end
     catch_up()
     -- Idle workers respond to any other notification with a request, which continues the work.
-    if state.cursor < last_seq or has_due_messages then return '' end
+    if state.cursor < last_seq then return '' end
     return take_wake_message() or '!' .. cmsgpack.pack({ wake_in_ms() })
   end)
   return is_done and message or ''

@@ -12,7 +12,7 @@ count, max_bytes = min(count, STEP_JOBS), min(max_bytes, STEP_BYTES)
 local function lease(job)
   local size, sizes = size_of(job), extra_of(job).sizes
   set_state(job, RUNNING)
-  if job.extra then job.extra.progress = nil end
+  if job.extra then job.extra.progress, job.extra.error = nil, nil end
   job.token, job.starts, job.started_at = max(state.token + 1, now * 1000), job.starts + 1, now
   put_leases(job.token, size, job.seq, terms)
   leased[#leased + 1], leased_count, state.token = job, leased_count + size, job.token + size - 1

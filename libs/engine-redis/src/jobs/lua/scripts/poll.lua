@@ -1,7 +1,7 @@
 -- Registers the workers of a process, and finds out what they have to do.
 -- Arguments: for how many ms they count as members, then the workers.
 -- Result: { the ms until `wake_at`, the kinds with ready jobs, 1 if that list is incomplete, 1 if the log has entries
--- that no job needs, the ms until the first message in `due` }.
+-- that no job needs }.
 return respond(function()
   for _, worker in ipairs(redis.call('ZRANGEBYSCORE', workers_key, '-inf', text(now - args[1]), 'LIMIT', '0', '100')) do
     field_changes['w' .. worker] = false
@@ -13,9 +13,5 @@ return respond(function()
   for at, member in ipairs(kinds) do kinds[at] = sub(member, 5, -17) end
   local counts = state.counts
   local needed = counts[DELAYED] + counts[WAITING] + counts[RUNNING] + counts[RETRYING] + counts[FAILED]
-  local due_at = tonumber(redis.call('ZRANGE', due_key, '0', '0', 'WITHSCORES')[2]) or NEVER
-  return {
-    wake_in_ms(), kinds, #kinds == STEP_JOBS and 1 or 0, redis.call('XLEN', log_key) > needed and 1 or 0,
-    min(max(0, due_at - now), MAX_WAIT_MS),
-  }
+  return { wake_in_ms(), kinds, #kinds == STEP_JOBS and 1 or 0, redis.call('XLEN', log_key) > needed and 1 or 0 }
 end)

@@ -7,11 +7,7 @@ local COMPLETE, COMPLETE_WITH_RESULT = 1, 2
 local VALUE_COUNTS = { 0, 1, 2, 1, 0, 6 }
 
 local function complete(job, result)
-  if result and job.id ~= '' then
-    local is_large = #result > MAX_INLINE_BYTES
-    if is_large then field_changes[result_field(job)] = result end
-    set_extra(job, is_large and 'has_large_result' or 'result', is_large or result)
-  end
+  if result and job.id ~= '' then set_result(job, result) end
   finish(job, COMPLETED)
 end
 

@@ -1,0 +1,22 @@
+import type { JobStore } from '@trunkline/bus/engine';
+import type { RedisSettings } from '../options.js';
+import type { RedisJobStore } from './store.js';
+
+/** The store as a capability, which exists before the engine starts. `store` throws unless the engine is running. */
+export function jobStoreCapability({ jobStore }: RedisSettings, store: () => RedisJobStore): JobStore {
+  return {
+    open: async (spec) => await store().open(spec),
+    find: async (channel) => await store().find(channel),
+    disown: async (channel) => await store().disown(channel),
+    moves: {
+      takesQueues: jobStore,
+      stageOf: async (channel) => await store().moves.stageOf(channel),
+      earlierClients: async () => await store().moves.earlierClients(),
+      hold: async (channel, holder, ms) => await store().moves.hold(channel, holder, ms),
+      release: async (channel, holder) => await store().moves.release(channel, holder),
+      take: async (channel, holder) => await store().moves.take(channel, holder),
+      finish: async (channel) => await store().moves.finish(channel),
+      delayed: async (channel, count) => await store().moves.delayed(channel, count),
+    },
+  };
+}

@@ -1,0 +1,85 @@
+-- Jobs that are imported with their past. It follows job-history.ts in libs/jobs.
+
+-- Returns the history in an untrusted header, or nil. Its helpers are nested, so that other scripts do not create them.
+local function parse_history(header)
+  local function decode(json)
+    local is_valid, value = pcall(cjson.decode, json)
+    if is_valid then return value end
+    -- JavaScript writes half of a surrogate pair where it has cut a text, and cjson rejects that.
+    json = json:gsub('\\\\', '\\u005c'):gsub('\\u([dD][89abAB]%x%x)\\u([dD][c-fC-F]%x%x)', '\\U%1\\U%2')
+    return cjson.decode((json:gsub('\\u[dD][89a-fA-F]%x%x', '\\ufffd'):gsub('\\U', '\\u')))
+  end
+
+  -- The limits count UTF-16 code units.
+  local function cut(value, length)
+    assert(type(value) == 'string')
+    for at, byte in string.gmatch(#value > length and value or '', '()([^\128-\191])') do
+      length = length - (string.byte(byte) >= 240 and 2 or 1)
+      if length < 0 then return sub(value, 1, at - 1) end
+    end
+    return value
+  end
+
+  local function number_below(value, bound, default)
+    if value == nil then value = default end
+    assert(type(value) == 'number' and value >= 0 and value < bound)
+    return value
+  end
+
+  local function read_time(value, default) return floor(number_below(value, 1e15, default)) end
+
+  local function read_count(value, default)
+    value = number_below(value, 2 ^ 31, default)
+    return assert(value % 1 == 0 and value)
+  end
+
+  local function read_error(value) return { cut(value.code, MAX_ERROR_CODE_LENGTH), cut(value.text, MAX_ERROR_LENGTH) } end
+
+  local function read_attempts(values)
+    local attempts = {}
+    assert(#values > 0 or next(values) == nil)
+    for _, each in ipairs(values) do
+      attempts[#attempts + 1] =
+        { read_count(each.attempt), read_time(each.startedAtMs), read_time(each.failedAtMs), read_error(each.error) }
+      if #attempts > MAX_FAILED_ATTEMPTS then table.remove(attempts, 1) end
+    end
+    return attempts[1] and attempts
+  end
+
+  local is_usable, history = pcall(function()
+    local given = assert(#header <= MAX_HISTORY_BYTES) and decode(header)
+    local states, progress = { completed = COMPLETED, failed = FAILED, cancelled = CANCELLED }, given.progress
+    return {
+      state = given.state ~= nil and assert(states[given.state]), enqueued_at = read_time(given.enqueuedAtMs),
+      starts = read_count(given.starts, 0), started_at = read_time(given.startedAtMs, 0),
+      finished_at = read_time(given.finishedAtMs, 0), error = given.error ~= nil and read_error(given.error) or nil,
+      progress = progress ~= nil and cut(progress, MAX_PROGRESS_LENGTH) == progress and progress or nil,
+      failed_attempts = given.failedAttempts ~= nil and read_attempts(given.failedAttempts) or nil,
+    }
+  end)
+  return is_usable and history or nil
+end
+
+-- Adds a job with a `history`, unless its id has an unfinished job, or a finished one that was not enqueued earlier.
+local function import_job(job)
+  local history, holder = job.history, job_with_id(job.id)
+  state.is_touched = true
+  if holder then
+    local enqueued_at = extra_of(holder).enqueued_at or holder.written_at
+    if holder.state < COMPLETED or enqueued_at >= history.enqueued_at then return free_record(job) end
+    drop(holder)
+  end
+  index_id(job.id, job.seq)
+  local due_at = extra_of(job).due_at
+  job.starts, job.started_at, job.extra = history.starts, history.started_at, {
+    due_at = due_at, enqueued_at = history.enqueued_at, progress = history.progress,
+    failed_attempts = history.failed_attempts, error = (history.state or FAILED) == FAILED and history.error or nil,
+  }
+  if job.state == WAITING then job.since = max(history.enqueued_at, due_at or 0) end
+  if not history.state then return insert(job) end
+  jobs[job.seq], job.state, job.since = job, history.state, min(history.finished_at, now)
+  count_job(job, 1)
+  if job.state == COMPLETED and history.value ~= '' then set_result(job, history.value) end
+  if job.state ~= FAILED then free_record(job) end
+  retain(job)
+end

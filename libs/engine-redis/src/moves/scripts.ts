@@ -1,0 +1,73 @@
+import { FIRST_UNFINISHED_LUA } from '../leases/lua/first-unfinished.js';
+import { LEASED, STORE_OWNER, script, workerScript } from '../script.js';
+
+const STAGE_LUA = `
+local function stage_of(about, hold)
+  local store, move = unpack(redis.call('HMGET', about, 'store', 'move'))
+  if store == '1' then return move == 'importing' and move or 'stored' end
+  return redis.call('EXISTS', hold) == 1 and 'held' or 'log'
+end`;
+
+/** Keys: about and hold, for each channel. Returns their stages. */
+export const STAGES = script(`${STAGE_LUA}
+local stages = {}
+for at = 1, #KEYS / 2 do stages[at] = stage_of(KEYS[2 * at - 1], KEYS[2 * at]) end
+return stages`);
+
+/** Takes or extends a hold. Keys: about, hold. Arguments: holder, ms. Returns 1 if the holder has it. */
+export const HOLD = workerScript(`${STAGE_LUA}
+local stage = stage_of(KEYS[1], KEYS[2])
+if stage ~= 'log' and (stage ~= 'held' or redis.call('GET', KEYS[2]) ~= ARGV[1]) then return 0 end
+redis.call('SET', KEYS[2], ARGV[1], 'PX', ARGV[2])
+return 1`);
+
+/** Keys: hold. Arguments: holder. */
+export const RELEASE_HOLD = workerScript(`
+if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('DEL', KEYS[1]) end
+return 1`);
+
+/** The commit point of a move. Keys: about, hold, members. Arguments: holder. Returns 1 if it has taken the channel. */
+export const TAKE_CHANNEL = workerScript(`${STAGE_LUA}
+if stage_of(KEYS[1], KEYS[2]) ~= 'held' or redis.call('GET', KEYS[2]) ~= ARGV[1] then return 0 end
+if #redis.call('ZRANGEBYSCORE', KEYS[3], '(' .. text(now_ms()), '+inf', 'LIMIT', 0, 1) > 0 then return 0 end
+redis.call('HSET', KEYS[1], 'work', 1, 'store', 1, 'move', 'importing')
+redis.call('DEL', KEYS[2])
+return 1`);
+
+/**
+ * Locks the log-based workers out of a partition of a taken channel, and leaves their group's position before its first
+ * unfinished job, where the store starts. Such a job was sent after the check for a drained queue.
+ *
+ * Keys: those of `leasingKeys`, then the store's state. Arguments: group.
+ */
+export const TAKE_PARTITION = workerScript(`${FIRST_UNFINISHED_LUA}
+local log, lock, group = KEYS[1], KEYS[4], ARGV[1]
+local member, cursor = unpack(redis.call('HMGET', lock, 'member', 'cursor'))
+if member == '${STORE_OWNER}' then return 0 end
+local last, position = end_of(KEYS[2]), 0
+restore_groups(log, KEYS[3], last)
+for _, each in ipairs(groups_of(log)) do
+  if each.name == group and each.seq <= last then position = each.seq end
+end
+local is_leased = member == '${LEASED}' and cursor
+if is_leased and tonumber(cursor) > last then position = 0 -- Redis has lost data.
+elseif unfinished(lock, position, first_from(log, 0), last) == 0 then position = last
+elseif is_leased then position = first_unfinished(string.sub(log, 1, -4), group) or position end
+set_position(log, group, position)
+redis.call('UNLINK', unpack(KEYS, 4))
+redis.call('HSET', lock, 'member', '${STORE_OWNER}', 'untilMs', '${Number.MAX_SAFE_INTEGER}')
+return 1`);
+
+/** Keys: about. */
+export const FINISH_MOVE = workerScript(`
+if redis.call('HEXISTS', KEYS[1], 'move') == 1 then redis.call('HSET', KEYS[1], 'move', 'done') end
+return 1`);
+
+/**
+ * Keys: end, due, the store's state. Returns `stored` if the store has the partition, `plain` if anything else was sent to
+ * it, or `new`.
+ */
+export const PARTITION_USE = script(`
+local state = redis.call('GET', KEYS[3])
+if state and state ~= 'disowned' then return 'stored' end
+return redis.call('EXISTS', unpack(KEYS)) > 0 and 'plain' or 'new'`);
