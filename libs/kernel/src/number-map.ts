@@ -79,5 +79,6 @@ export class NumberMap<Value extends object> {
 }
 
 function emptySlots<Value>(bits: number): (Value | undefined)[] {
-  return Array.from<Value | undefined>({ length: 1 << bits });
+  // oxlint-disable-next-line unicorn/no-new-array -- Array.from takes many times as long, and a busy map resizes often.
+  return new Array<Value | undefined>(1 << bits).fill(undefined);
 }

@@ -1,5 +1,5 @@
 import { type JobDemand, JOB_LIMITS } from '@trunkline/jobs';
-import type { Clock } from '@trunkline/kernel';
+import { type Clock, NumberMap } from '@trunkline/kernel';
 import type { JobWorker, LeaseReference, StoredQueue } from '../core/job-store.js';
 import type { ClaimRequest, LeaseSource, Settlement } from '../engine-kit/leases/lease-source.js';
 import type { BacklogProbe } from './backlog-probe.js';
@@ -25,7 +25,7 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   /** The queue's partitions, as far as they are known. */
   readonly partitions = new Set<number>();
   /** By token, the unsettled leases. Two partitions rarely issue the same token. */
-  readonly #held = new Map<number, readonly LeasedJob[]>();
+  readonly #held = new NumberMap<readonly LeasedJob[]>();
   /** A revocation may overtake the response to the claim that is in flight. */
   #revokedEarly: LeaseReference[] = [];
   #claiming: AbortController | undefined;
