@@ -2,9 +2,10 @@ import { describe, expect, it } from '@jest/globals';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
 import fc from 'fast-check';
-import { BatchBuilder, recordBytesMax, restamped } from './batch-builder.js';
+import { BatchBuilder, buildBatch, recordBytesMax, restamped } from './batch-builder.js';
 import { BatchSlab } from './batch-slab.js';
 import { BATCH_HEADER_BYTES, RecordBatch } from './record-batch.js';
+import { RecordCursor } from './record-cursor.js';
 
 const stamp = { producerId: 2n ** 53n + 1n, producerEpoch: 3, baseSequence: 2_147_483_647 };
 
@@ -15,6 +16,26 @@ describe('a builder', () => {
     const batch = RecordBatch.parse(builder.build(stamp));
     expect(batch).toMatchObject({ ...stamp, recordCount: 1, maxTimestamp: 5 });
     expect(batch.checksumHolds(crc32c)).toBe(true);
+  });
+
+  it('copies encoded records into the same batch as it builds from their fields', () => {
+    const field = fc.option(fc.uint8Array({ maxLength: 300, size: 'max' }));
+    const headers = fc.array(fc.record({ key: fc.string(), value: field }), { maxLength: 3 });
+    const record = fc.record({ key: field, value: field, headers, timestampMs: fc.nat(), isCopied: fc.boolean() });
+    fc.assert(
+      fc.property(fc.array(record, { minLength: 1, maxLength: 200, size: 'max' }), (records) => {
+        const source = RecordBatch.parse(buildBatch(records, { crc32c }));
+        const cursor = new RecordCursor(source, source.recordBytes(undefined));
+        const builder = new BatchBuilder({ crc32c });
+        for (const { isCopied, timestampMs } of records) {
+          cursor.next();
+          if (isCopied) builder.appendEncoded(cursor, timestampMs);
+        }
+        const copied = records.filter(({ isCopied }) => isCopied);
+        expect(Buffer.compare(builder.build(), buildBatch(copied, { crc32c }))).toBe(0);
+      }),
+      { numRuns: 30 },
+    );
   });
 
   it('restamps a built batch without changing the original bytes', () => {

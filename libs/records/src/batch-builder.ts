@@ -17,6 +17,15 @@ export interface NewRecord {
   readonly offsetDelta?: number;
 }
 
+/** The position of a record that a `RecordCursor` has validated. The cursor is one itself. */
+export interface EncodedRecord {
+  readonly bytes: Uint8Array;
+  readonly keyFrom: number;
+  /** Negative for a null key. */
+  readonly keyBytes: number;
+  readonly end: number;
+}
+
 export interface BatchOptions {
   readonly crc32c: Crc32c;
   /** Default: `none`. The other types need `codecs`. */
@@ -99,6 +108,22 @@ export class BatchBuilder {
     this.#lastOffsetDelta = offsetDelta;
     const names = headers.length === 0 ? NO_NAMES : headers.map((header) => headerNameBytes(header.key));
     this.#write(key, value, headers, names, timestampMs - this.#baseTimestamp);
+    this.#count += 1;
+  }
+
+  /** Copies a record of another batch without decoding its fields. It takes the next offset. */
+  appendEncoded({ bytes: source, keyFrom, keyBytes, end }: EncodedRecord, timestampMs: number): void {
+    if (this.#count === 0) this.#baseTimestamp = timestampMs;
+    if (timestampMs > this.#maxTimestamp) this.#maxTimestamp = timestampMs;
+    const offsetDelta = (this.#lastOffsetDelta += 1);
+    const timestampDelta = timestampMs - this.#baseTimestamp;
+    const size = 1 + sizeOfVarlong(timestampDelta) + sizeOfVarint(offsetDelta) + sizeOfVarint(keyBytes) + end - keyFrom;
+    const bytes = this.#grown(sizeOfVarint(size) + size);
+    let at = writeVarint(bytes, this.#end, size);
+    bytes[at++] = 0;
+    at = writeVarint(bytes, writeVarint(bytes, writeVarlong(bytes, at, timestampDelta), offsetDelta), keyBytes);
+    bytes.set(source.subarray(keyFrom, end), at);
+    this.#end = at + end - keyFrom;
     this.#count += 1;
   }
 

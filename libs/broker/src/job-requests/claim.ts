@@ -1,8 +1,8 @@
 import type { JobClaim, JobSettlement } from '@trunkline/jobs';
 import { ApiError } from '@trunkline/kernel';
 import type { DecodedJobCall } from '@trunkline/protocol';
-import type { LogRecord } from '@trunkline/records';
 import type { JobPartition, LeasedJob } from '../jobs/job-partition.js';
+import type { StoredRecord } from '../jobs/stored-record.js';
 import { batchOf, leaseOf } from './encoding.js';
 import type { CallResult, JobCall } from './job-call.js';
 import type { ServedQueue } from './served-queue.js';
@@ -40,7 +40,7 @@ export async function claimJobs(
         call.release();
         continue;
       }
-      const batch = batchOf(records as readonly LogRecord[], call.components.crc32c, RECORDS_BYTES_MAX);
+      const batch = batchOf(records as readonly StoredRecord[], call.components.crc32c, RECORDS_BYTES_MAX);
       if (batch.count < leases.length) await settle(jobs, leases.slice(batch.count), released);
       call.hold(call.session.budgets.claims, batch.bytes.length);
       call.charge('consumer_byte_rate', batch.bytes.length);

@@ -1,7 +1,7 @@
 import { JOB_STATES, type JobSettlement } from '@trunkline/jobs';
 import type { Crc32c } from '@trunkline/kernel';
 import { type DecodedJobCall, type EncodableJobResult, JOB_SETTLEMENT_KINDS } from '@trunkline/protocol';
-import { BatchBuilder, BatchSlab, type LogRecord } from '@trunkline/records';
+import { BatchBuilder, BatchSlab, type EncodedRecord, type LogRecord } from '@trunkline/records';
 import type { HostedJob, LeasedJob } from '../jobs/job-partition.js';
 
 type WireLease = NonNullable<EncodableJobResult['leases']>[number];
@@ -11,14 +11,14 @@ const slab = new BatchSlab();
 
 /** Encodes the first records as a batch. It takes no further one once it has `bytesMax`. */
 export function batchOf(
-  records: readonly LogRecord[],
+  records: readonly EncodedRecord[],
   crc32c: Crc32c,
   bytesMax = Infinity,
 ): { readonly bytes: Uint8Array; readonly count: number } {
   const builder = new BatchBuilder({ crc32c, slab });
-  for (const { key, value, headers } of records) {
+  for (const record of records) {
     if (builder.sizeBytes >= bytesMax) break;
-    builder.append(key, value, headers, 0);
+    builder.appendEncoded(record, 0);
   }
   return { bytes: builder.build(), count: builder.recordCount };
 }

@@ -1,7 +1,6 @@
 import type { JobMachine, JobReplay, JobStats, Now } from '@trunkline/jobs';
 import { ApiError, type Offset, type Timer } from '@trunkline/kernel';
 import type { ExpiredSegment } from '@trunkline/log';
-import type { LogRecord } from '@trunkline/records';
 import type { Partition } from '../replica/partition.js';
 import type { JobEvents } from './job-events.js';
 import { JobIndexer } from './job-indexer.js';
@@ -13,6 +12,7 @@ import type { JournalExtent } from './load-journal.js';
 import { decodeCopy, decodeResult } from './queue-records.js';
 import { QueueRetention } from './queue-retention.js';
 import { RecordReader } from './record-reader.js';
+import type { StoredRecord } from './stored-record.js';
 
 export interface JobLeaderOptions {
   readonly partition: Partition;
@@ -128,7 +128,7 @@ export class JobLeader implements JobPartition {
     return this.#journal.committed();
   }
 
-  readRecords(handles: readonly number[]): (LogRecord | undefined)[] | Promise<(LogRecord | undefined)[]> {
+  readRecords(handles: readonly number[]): (StoredRecord | undefined)[] | Promise<(StoredRecord | undefined)[]> {
     return this.#reader.read(handles, (record) => (record.isWrapped ? decodeCopy(record) : record));
   }
 

@@ -11,8 +11,8 @@ import type {
   Now,
 } from '@trunkline/jobs';
 import type { ApiError } from '@trunkline/kernel';
-import type { LogRecord } from '@trunkline/records';
 import type { Partition } from '../replica/partition.js';
+import type { StoredRecord } from './stored-record.js';
 
 export { JOB_STORE_CONFIG } from '@trunkline/metadata';
 
@@ -53,7 +53,7 @@ export interface JobPartition {
    * stay readable for a while after `run` has returned them, but not indefinitely. A record that is unreadable is
    * undefined, and shows in health. The bytes are shared, and must not be modified.
    */
-  readRecords(handles: readonly number[]): (LogRecord | undefined)[] | Promise<(LogRecord | undefined)[]>;
+  readRecords(handles: readonly number[]): (StoredRecord | undefined)[] | Promise<(StoredRecord | undefined)[]>;
 
   /** Returns the bytes of a job's `result`. Rejects with KAFKA_STORAGE_ERROR if they are unreadable. */
   readResult(result: Uint8Array | number): Uint8Array | Promise<Uint8Array>;

@@ -1,16 +1,10 @@
-import { ApiError, type Compression, type Offset } from '@trunkline/kernel';
+import { ApiError, type Compression } from '@trunkline/kernel';
 import type { LogRead } from '@trunkline/log';
-import { batchesIn, headersAt, isQueueBatch, type LogRecord, type RecordBatch, RecordCursor } from '@trunkline/records';
+import { batchesIn, isQueueBatch, type RecordBatch, RecordCursor } from '@trunkline/records';
+import { StoredRecord } from './stored-record.js';
 
-/** A record as it is in the log. */
-export interface StoredRecord extends LogRecord {
-  /** It is a control record of the job store, whose value wraps a job or a result. */
-  readonly isWrapped: boolean;
-}
-
-/** The fields that locate a record in its batch: the timestamp, the key, the value and the headers. */
-const FIELDS = 6;
-const FIELD_BYTES = 8;
+/** Estimates of the objects for a record and a batch. */
+const RECORD_OVERHEAD_BYTES = 130;
 const BATCH_OVERHEAD_BYTES = 200;
 
 /** Random access to the records of one read. A batch is decompressed when its first record is needed. */
@@ -20,7 +14,7 @@ export class LogWindow {
   readonly #batches: readonly RecordBatch[];
   readonly #readBytes: number;
   /** The batch that was used last. */
-  #open: { readonly batch: RecordBatch; readonly body: Uint8Array; readonly fields: number[] } | undefined;
+  #open: { readonly batch: RecordBatch; readonly body: Uint8Array; readonly records: StoredRecord[] } | undefined;
 
   constructor(
     { chunks, sizeBytes, nextOffset }: LogRead,
@@ -35,7 +29,8 @@ export class LogWindow {
   /** The memory that it retains. */
   get sizeBytes(): number {
     const open = this.#open;
-    const openBytes = open && FIELD_BYTES * open.fields.length + (open.batch.isCompressed ? open.body.length : 0);
+    const openBytes =
+      open && RECORD_OVERHEAD_BYTES * open.records.length + (open.batch.isCompressed ? open.body.length : 0);
     return this.#readBytes + BATCH_OVERHEAD_BYTES * this.#batches.length + (openBytes ?? 0);
   }
 
@@ -47,20 +42,11 @@ export class LogWindow {
   recordAt(offset: number): StoredRecord {
     const found = this.#batchOf(offset);
     if (found !== undefined && found !== this.#open?.batch) this.#openBatch(found);
-    const { batch, body, fields } = this.#open ?? {};
+    const open = this.#open;
     // A queue is never compacted, so the offsets of a batch are consecutive.
-    const at = FIELDS * (offset - (batch?.baseOffset ?? 0));
-    if (batch === undefined || body === undefined || fields?.[at] === undefined) {
-      throw new ApiError('CORRUPT_MESSAGE', `the log has no record at offset ${offset}`);
-    }
-    return {
-      offset: offset as Offset,
-      timestampMs: fields[at],
-      key: viewOf(body, fields[at + 1]!, fields[at + 2]!),
-      value: viewOf(body, fields[at + 3]!, fields[at + 4]!),
-      headers: headersAt(body, fields[at + 5]!),
-      isWrapped: isQueueBatch(batch),
-    };
+    const record = open?.records[offset - open.batch.baseOffset];
+    if (record === undefined) throw new ApiError('CORRUPT_MESSAGE', `the log has no record at offset ${offset}`);
+    return record;
   }
 
   #batchOf(offset: number): RecordBatch | undefined {
@@ -77,14 +63,10 @@ export class LogWindow {
 
   #openBatch(batch: RecordBatch): void {
     const body = batch.recordBytes(this.compression);
-    const fields: number[] = [];
-    for (const at = new RecordCursor(batch, body); at.next();) {
-      fields.push(at.timestampMs, at.keyFrom, at.keyBytes, at.valueFrom, at.valueBytes, at.headersAt);
-    }
-    this.#open = { batch, body, fields };
+    const isWrapped = isQueueBatch(batch);
+    const records: StoredRecord[] = [];
+    for (const cursor = new RecordCursor(batch, body); cursor.next();)
+      records.push(new StoredRecord(cursor, isWrapped));
+    this.#open = { batch, body, records };
   }
-}
-
-function viewOf(body: Uint8Array, from: number, length: number): Uint8Array | null {
-  return length < 0 ? null : body.subarray(from, from + length);
 }

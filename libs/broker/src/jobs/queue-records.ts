@@ -1,6 +1,6 @@
 import { ApiError, type Crc32c } from '@trunkline/kernel';
-import { BatchSlab, buildBatch, isQueueBatch, type LogRecord, RecordBatch } from '@trunkline/records';
-import type { StoredRecord } from './log-window.js';
+import { BatchSlab, buildBatch, isQueueBatch, type LogRecord, RecordBatch, RecordCursor } from '@trunkline/records';
+import { StoredRecord } from './stored-record.js';
 
 /*
  * The records that the job store adds to a queue's log. They are control records, which Kafka clients skip.
@@ -60,10 +60,11 @@ export function decodeResult(record: StoredRecord): Uint8Array {
 }
 
 /** Unwraps a control record. Throws ApiError CORRUPT_MESSAGE unless it is a copy. */
-export function decodeCopy({ offset, value }: LogRecord): LogRecord {
-  const record = value?.[0] === KIND.copy ? RecordBatch.parse(value, 1).records().next().value : undefined;
-  if (record === undefined) throw unexpected(offset, 'a job');
-  return record;
+export function decodeCopy({ offset, value }: LogRecord): StoredRecord {
+  const batch = value?.[0] === KIND.copy ? RecordBatch.parse(value, 1) : undefined;
+  const cursor = batch && new RecordCursor(batch, batch.recordBytes(undefined));
+  if (cursor?.next() !== true) throw unexpected(offset, 'a job');
+  return new StoredRecord(cursor, false);
 }
 
 function withKind(kind: number, bytes: Uint8Array, headerBytes = 1): Uint8Array {

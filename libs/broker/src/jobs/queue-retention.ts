@@ -5,9 +5,9 @@ import { BATCH_HEADER_BYTES } from '@trunkline/records';
 import type { Partition } from '../replica/partition.js';
 import type { JobJournal } from './job-journal.js';
 import type { NextSlice } from './load-journal.js';
-import type { StoredRecord } from './log-window.js';
 import { encodeCopy } from './queue-records.js';
 import type { RecordReader } from './record-reader.js';
+import type { StoredRecord } from './stored-record.js';
 
 export interface QueueRetentionOptions {
   readonly partition: Partition;

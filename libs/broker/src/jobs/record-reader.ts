@@ -1,6 +1,7 @@
 import { asError, type Compression, type Offset } from '@trunkline/kernel';
 import type { Log, LogRead } from '@trunkline/log';
-import { LogWindow, type StoredRecord } from './log-window.js';
+import { LogWindow } from './log-window.js';
+import type { StoredRecord } from './stored-record.js';
 
 const READ_BYTES = 128 * 1024;
 const CACHE_BYTES_MAX = 16 * 1024 * 1024;
