@@ -119,6 +119,7 @@ export const BUS_FOLDERS = [
   'queues',
   'log-store',
   'server-store',
+  'moves',
   'calls',
   'streams',
   'admin',

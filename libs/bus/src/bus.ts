@@ -479,8 +479,8 @@ export class Bus implements BusApi {
     const openStreams = this.#streams.open + this.#components.streamSlots.inUse;
     const counts = { pendingRequests: this.#requests.pending, openStreams, lateReplies: this.#components.inbox.late };
     const { state, reason } = this.#lifecycle;
-    const { cancellations, delays, logStore } = this.#components;
-    const internal = [cancellations, this.#pauses, delays, logStore.tracked];
+    const { cancellations, delays, logStore, leftovers } = this.#components;
+    const internal = [cancellations, this.#pauses, delays, logStore.tracked, leftovers];
     const health = healthOf(
       state,
       [...this.#consumers.values()],

@@ -4,6 +4,8 @@ import type { BusOptions } from './core/bus-options.js';
 import { Channels } from './core/channels.js';
 import { type BusContext, booleanOption, createContext } from './core/context.js';
 import { LogStore } from './log-store/log-store.js';
+import { Leftovers } from './moves/leftovers.js';
+import { QueueMover } from './moves/queue-mover.js';
 import { QueueRouter } from './queues/queue-router.js';
 import { StoreSelector } from './queues/store-selector.js';
 import { CodecPreparer } from './send/codec-preparer.js';
@@ -32,6 +34,7 @@ export interface Components extends BusContext {
   readonly delays: Delays;
   readonly sender: Sender;
   readonly logStore: LogStore;
+  readonly leftovers: Leftovers;
   readonly stores: StoreSelector;
   readonly router: QueueRouter;
   readonly inbox: Inbox;
@@ -57,16 +60,19 @@ export function createComponents(options: BusOptions): Components {
   const codecs = new CodecPreparer(limits);
   const sendPipeline = new SendPipeline({ ...context, validator, codecs });
   const builder = new MessageBuilder({ ...context, encoder });
-  const delays = new Delays({ ...context, channels, batcher });
+  const delays: Delays = new Delays({ ...context, channels, batcher, toJobStore: (...job) => leftovers.copy(...job) });
   const telemetry = telemetrySettings(options);
   const flowIds = new FlowIds(engine.capabilities, limits, booleanOption('flowIds', options.flowIds ?? true));
   const sender = new Sender({ channels, sendPipeline, builder, batcher, delays, flowIds });
   const sending = { ...context, channels, batcher, encoder, sender };
   const logStore = new LogStore({ ...sending, delays });
+  const leftovers: Leftovers = new Leftovers({ ...context, logStore, delays });
+  const onWorker = leftovers.watch.bind(leftovers);
   const stores = new StoreSelector({
     ...context,
     logStore,
-    serverStore: (channel, stored) => new ServerQueue(sending, channel, stored),
+    movingStores: new QueueMover({ ...context, logStore, delays }),
+    serverStore: (channel, stored) => new ServerQueue({ ...sending, onWorker }, channel, stored),
   });
   return {
     ...context,
@@ -79,6 +85,7 @@ export function createComponents(options: BusOptions): Components {
     delays,
     sender,
     logStore,
+    leftovers,
     stores,
     router: new QueueRouter(channels, stores),
     inbox: new Inbox({ ...context, channels }),

@@ -45,6 +45,11 @@ export interface BusLimits {
   readonly inboxPartitions: number;
   /** How long replies are kept in the inbox. Default: 600,000. */
   readonly inboxRetentionMs: number;
+  /**
+   * How long a worker must see no process of an earlier release before it moves an existing queue to the job store. Until
+   * then, the service can be rolled back. Default: 60,000.
+   */
+  readonly moveQueuesAfterMs: number;
 }
 
 /** The earlier names of the limits. If both names of a limit are given, the current one applies. */
@@ -94,6 +99,7 @@ export const DEFAULT_BUS_LIMITS: BusLimits = Object.freeze({
   streamCreditItems: 32,
   inboxPartitions: 16,
   inboxRetentionMs: 600_000,
+  moveQueuesAfterMs: 60_000,
 });
 
 const UPPER_BOUNDS: BusLimits = {
@@ -112,6 +118,7 @@ const UPPER_BOUNDS: BusLimits = {
   streamCreditItems: 1_024,
   inboxPartitions: 1_000,
   inboxRetentionMs: 604_800_000,
+  moveQueuesAfterMs: 31_536_000_000,
 };
 
 /** Applies `options` over the defaults. Throws `MISUSE` with the limit's name, its value and the allowed range. */

@@ -32,6 +32,7 @@ interface LifecycleDependencies extends RetrierDependencies, Pick<BusContext, 's
   readonly codecs: CodecPreparer;
   readonly delays: Delays;
   readonly logStore: LogStore;
+  readonly leftovers: { close(): void };
   readonly stores: StoreSelector;
   readonly batcher: SendBatcher;
   readonly validator: SendValidator | undefined;
@@ -316,6 +317,7 @@ export class Lifecycle implements HandlerControl {
     const untilMs = clock.monotonicMs() + deadlineMs;
     const remainingMs = (): number => Math.max(0, untilMs - clock.monotonicMs());
     const patterns = this.#components.discovery.subscribers;
+    this.#deps.leftovers.close();
     await Promise.allSettled([...consumers, ...patterns, delays].map((each) => each.close(deadlineMs)));
     if (validator !== undefined) await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), validator.idle());
     await waitAtMost(clock, remainingMs(), Promise.all(callers.map((each) => each.idle())));

@@ -65,6 +65,12 @@ export class LogStore implements QueueStore {
     };
   }
 
+  /** Frees what this process keeps for a queue that has moved to the job store. */
+  async leave(queue: AnyQueue): Promise<void> {
+    const channels = channelsOf(queue).map(({ channel }) => channel);
+    await Promise.all([this.tracked.forget(queue.name), this.deps.delays.stop(channels)]);
+  }
+
   schedule(schedule: ScheduleDefinition): ScheduleRunner {
     return new Schedule(this.deps, schedule, this.sourceOf(schedule.ticks));
   }

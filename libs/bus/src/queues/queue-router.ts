@@ -9,7 +9,7 @@ import type { StoreSelector } from './store-selector.js';
 
 /** Finds the server-side store of messages that were built earlier: those of an outbox, and dead letters. */
 export class QueueRouter implements StoredJobRouter {
-  /** Channels without a known contract that exist and are not in the job store, so that they are looked up only once. */
+  /** Channels without a known contract that exist and are not in the job store. Only their stage is checked again. */
   readonly #plain = new Set<string>();
 
   constructor(
@@ -33,18 +33,20 @@ export class QueueRouter implements StoredJobRouter {
   }
 
   async #unknown(name: string, hasHighJobs: boolean): Promise<ServerQueueStore | undefined> {
+    if (this.#plain.has(name)) {
+      if (!(await this.stores.hasMoved(name))) return undefined;
+      this.#plain.delete(name);
+    }
     // If only `<queue>.high` were created, the job store could take the queue later, and nothing would read that channel.
-    if (hasHighJobs) return await this.stores.open(name);
-    if (this.#plain.has(name)) return undefined;
     const exists = this.channels.isReady(name);
-    const store = await this.stores.find(name);
+    const store = await (hasHighJobs ? this.stores.open(name) : this.stores.find(name));
     if (exists && store === undefined) this.#plain.add(name);
     return store;
   }
 }
 
 /** A topic's name may end in `.high` too, so the event type decides. */
-function contractNameOf({ channel, headers }: OutgoingMessage): string {
+export function contractNameOf({ channel, headers }: OutgoingMessage): string {
   if (!channel.endsWith(highChannel(''))) return channel;
   const type = headerText(headers, HEADER.ceType);
   return type !== undefined && highChannel(type) === channel ? type : channel;

@@ -6,6 +6,7 @@ import type { ChannelSpec } from '../core/engine.js';
 import type { ScheduleHandler, ScheduledRun } from '../core/handler-options.js';
 import type { Message } from '../core/message.js';
 import type { Backlog } from '../core/metrics.js';
+import type { QueueMoves } from '../core/queue-moves.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import type { PreparedMessage } from '../send/message-builder.js';
 import type { AnyTrackedQueue, EnqueuedJob, JobStatus, QueueJobs } from './job-types.js';
@@ -38,8 +39,27 @@ export interface ServerQueueStore extends QueueStore {
   workers(): Promise<number>;
   /** Whether it has or recently had a job of this kind. */
   hasKind(kind: string): Promise<boolean>;
+  /** Sets how many finished jobs it keeps, if this process has a worker's rights. */
+  applyRetention(queue: AnyTrackedQueue): Promise<void>;
   /** Resolves when no send is pending. */
   idle(): Promise<void>;
+}
+
+/** A queue of the log-based store that follows its move to the server-side store. */
+export interface MovingStore extends QueueStore {
+  /** Defined once this process has seen the move. */
+  readonly moved: ServerQueueStore | undefined;
+  /** Like `moved`, but up to date, and after a move that is in progress. */
+  settled(): Promise<ServerQueueStore | undefined>;
+  /** Resolves when no call waits for a move. */
+  idle(): Promise<void>;
+}
+
+export interface MovingStores {
+  /** `open` looks the queue up on the server-side store. */
+  create(moves: QueueMoves, queue: AnyQueue, open: () => Promise<ServerQueueStore | undefined>): MovingStore;
+  /** For a plain channel without a known contract. It waits for a move that is in progress. */
+  hasMoved(moves: QueueMoves, channel: string): Promise<boolean>;
 }
 
 /** The operations behind a `JobHandle`. */
@@ -57,6 +77,8 @@ export interface ScheduleDefinition {
   readonly recurrence: Recurrence;
   readonly handler: ScheduleHandler;
   readonly consumer: HandlerConsumer;
+  /** After a move: the times up to this one have been dealt with, and a later one that has passed gets its late run. */
+  readonly resumesAfterMs?: number;
 }
 
 /** Keeps a schedule's ticks coming, and decides which of them run. */
@@ -64,4 +86,6 @@ export interface ScheduleRunner {
   readonly source: DeliverySource;
   /** Resolves with whether the handler ran. */
   tick(run: ScheduledRun, message: Message): Promise<boolean>;
+  /** Another runner takes over. */
+  stop?(): void;
 }

@@ -1,12 +1,14 @@
 import { channelsOf } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
+import { isTracked } from '../core/contract.js';
 import type { ChannelSpec } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import type { JobStore, StoredQueue } from '../core/job-store.js';
-import type { AnyQueue, QueueStore, ServerQueueStore } from './queue-store.js';
+import type { AnyQueue, MovingStore, MovingStores, QueueStore, ServerQueueStore } from './queue-store.js';
 
 export interface SelectorDependencies extends Pick<BusContext, 'engine' | 'service'> {
   readonly logStore: QueueStore;
+  readonly movingStores: MovingStores;
   readonly serverStore: (channel: string, stored: StoredQueue) => ServerQueueStore;
 }
 
@@ -20,13 +22,14 @@ export function schedulesChannel(service: string): string {
 
 /**
  * Chooses the store of each queue when it is first used. A queue is on the server-side store if the engine has one and
- * that store owns the queue's channel.
+ * that store owns the queue's channel. Any other queue may move there later, unless its workers own partitions.
  */
 export class StoreSelector {
   readonly #chosen = new Map<string, Choice>();
   readonly #opening = new Map<string, Promise<Choice>>();
-  /** The queues that this process must not create on the server-side store. */
-  readonly #needingLog = new Set<string>();
+  readonly #moving = new Map<string, MovingStore>();
+  /** The queues that this process must not create on the server-side store, and whether they must stay off it. */
+  readonly #needingLog = new Map<string, boolean>();
   readonly #storedSchedules = new Set<string>();
   #listing: Promise<ReadonlySet<string>> | undefined;
 
@@ -34,7 +37,7 @@ export class StoreSelector {
 
   /** Whether this queue, or the schedule with these ticks, is known to be on the server-side store. */
   isStored(name: string): boolean {
-    return this.#chosen.get(name) !== undefined || this.#storedSchedules.has(name);
+    return (this.#chosen.get(name) ?? this.#moving.get(name)?.moved) !== undefined || this.#storedSchedules.has(name);
   }
 
   /**
@@ -43,12 +46,11 @@ export class StoreSelector {
    */
   use<T>(queue: AnyQueue, operation: (store: QueueStore) => Promise<T>): Promise<T> {
     const { name } = queue;
-    const { logStore } = this.deps;
     const jobs = this.#jobs;
-    if (jobs === undefined || this.#chosen.has(name)) return operation(this.#chosen.get(name) ?? logStore);
+    if (jobs === undefined || this.#chosen.has(name)) return operation(this.#chosen.get(name) ?? this.#onLog(queue));
     const needsLog = queue.sharing === 'partitions' || this.#needingLog.has(name);
-    const opening = this.#open(name, () => (needsLog ? jobs.find(name) : jobs.open(specOf(queue))));
-    return opening.then((store) => operation(store ?? logStore));
+    const opening = this.#open(name, () => (needsLog ? jobs.find(name) : openWhole(jobs, queue)));
+    return opening.then((store) => operation(store ?? this.#onLog(queue)));
   }
 
   storeOf(queue: AnyQueue): Promise<QueueStore> {
@@ -60,27 +62,33 @@ export class StoreSelector {
     const jobs = this.#jobs;
     if (jobs === undefined) return undefined;
     if (queue !== undefined) await this.storeOf(queue);
-    else if (!this.#chosen.has(channel)) return await this.#open(channel, () => jobs.find(channel), false);
-    return this.#chosen.get(channel);
+    else if (!this.#chosen.has(channel)) return await this.#open(channel, () => jobs.find(channel), 'find');
+    return this.#chosen.get(channel) ?? (await this.#moving.get(channel)?.settled());
+  }
+
+  /** Whether a plain channel without a known contract has become a queue of the server-side store. */
+  async hasMoved(channel: string): Promise<boolean> {
+    const moves = this.#jobs?.moves;
+    return moves !== undefined && (await this.deps.movingStores.hasMoved(moves, channel));
   }
 
   /** Like `find`, but creates a queue without a contract if it does not exist. */
   async open(channel: string): Promise<Choice> {
     const jobs = this.#jobs;
-    if (jobs === undefined || this.#chosen.has(channel)) return this.#chosen.get(channel);
-    return await this.#open(channel, () => jobs.open({ channel, isWork: true }));
+    if (jobs === undefined || this.#chosen.has(channel)) return await this.find(channel);
+    return await this.#open(channel, () => jobs.open({ channel, isWork: true }), 'open');
   }
 
-  /** Makes the next use open the queue again. Returns false for the log-based store, which a queue never leaves. */
+  /** Makes the next use open the queue again. Returns false if it was not opened on the server-side store. */
   forget(name: string, store: QueueStore): boolean {
-    if (store === this.deps.logStore) return false;
+    if (store === this.deps.logStore || store === this.#moving.get(name)) return false;
     if (this.#chosen.get(name) === store) this.#chosen.delete(name);
     return true;
   }
 
   /** A worker of this process will call {@link moveToLog}. */
-  expectLog(name: string): void {
-    this.#needingLog.add(name);
+  expectLog(name: string, ownsPartitions: boolean): void {
+    this.#needingLog.set(name, ownsPartitions);
   }
 
   /** Takes the queue from the server-side store if a sender has created it there. Resolves with false if it is too late. */
@@ -95,11 +103,12 @@ export class StoreSelector {
     return isMoved;
   }
 
-  /** A schedule that already has a channel of its own stays on the log-based store. */
+  /** A schedule that already has a channel of its own is on the log-based store until that channel has moved. */
   async storeOfSchedule(name: string, ticks: AnyQueue): Promise<QueueStore> {
     const { logStore, service } = this.deps;
     if (this.#jobs === undefined) return logStore;
     const channel = schedulesChannel(service);
+    const onLog = (): QueueStore => this.#movingStore(ticks, () => this.open(channel));
     let store = await this.find(channel).catch(async (reason: unknown) => {
       // Rights that were granted for the log-based store do not cover the service's queue.
       const isDenied = reason instanceof TrunklineError && reason.code === 'ENGINE_REFUSED';
@@ -107,25 +116,47 @@ export class StoreSelector {
       throw reason;
     });
     // The check for its own channel may list all channels, so it is left to a schedule's first start.
-    if ((await store?.hasKind(name)) !== true && (await this.#exists(ticks.name))) return logStore;
+    if ((await store?.hasKind(name)) !== true && (await this.#exists(ticks.name))) return onLog();
     store ??= await this.open(channel);
     if (store !== undefined) this.#storedSchedules.add(ticks.name);
-    return store ?? logStore;
+    return store ?? onLog();
   }
 
   /** Resolves when no send to the server-side store is pending. */
   async idle(): Promise<void> {
     await Promise.allSettled(this.#opening.values());
+    for (const store of this.#moving.values()) await store.idle().then(() => store.moved?.idle());
     for (const store of this.#chosen.values()) await store?.idle();
+  }
+
+  #onLog(queue: AnyQueue): QueueStore {
+    const { name } = queue;
+    if (queue.sharing === 'partitions' || this.#needingLog.get(name) === true) return this.deps.logStore;
+    return (
+      this.#moving.get(name) ??
+      this.#movingStore(queue, async () => {
+        const stored = await this.#jobs?.find(name);
+        return stored && this.deps.serverStore(name, stored);
+      })
+    );
+  }
+
+  #movingStore(queue: AnyQueue, open: () => Promise<Choice>): QueueStore {
+    const moves = this.#jobs?.moves;
+    if (moves === undefined) return this.deps.logStore;
+    const store = this.deps.movingStores.create(moves, queue, open);
+    this.#moving.set(queue.name, store);
+    return store;
   }
 
   get #jobs(): JobStore | undefined {
     return this.deps.engine.capabilities.jobs;
   }
 
-  /** Without `isFinal`, the channel may not exist yet, so only a store that was found is remembered. */
-  #open(name: string, open: () => Promise<StoredQueue | undefined>, isFinal = true): Promise<Choice> {
-    const key = isFinal ? name : `find ${name}`;
+  /** For an `attempt`, the channel may not exist yet, so only a store that was found is remembered. */
+  #open(name: string, open: () => Promise<StoredQueue | undefined>, attempt?: 'find' | 'open'): Promise<Choice> {
+    const isFinal = attempt === undefined;
+    const key = isFinal ? name : `${attempt} ${name}`;
     let opening = this.#opening.get(key);
     if (opening !== undefined) return opening;
     opening = open().then(
@@ -152,6 +183,13 @@ export class StoreSelector {
       .finally(() => (this.#listing = undefined));
     return (await this.#listing).has(channel);
   }
+}
+
+/** A tracked queue whose jobs are still being imported counts as moving, so that its calls wait for them. */
+async function openWhole(jobs: JobStore, queue: AnyQueue): Promise<StoredQueue | undefined> {
+  const stored = await jobs.open(specOf(queue));
+  if (stored === undefined || !isTracked(queue)) return stored;
+  return (await jobs.moves?.stageOf(queue.name)) === 'importing' ? undefined : stored;
 }
 
 function specOf(queue: AnyQueue): ChannelSpec {

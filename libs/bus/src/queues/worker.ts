@@ -33,7 +33,7 @@ export function createWorker(
   };
   const source = sourceChoice(storeOf, (store) => store.sourceOf(queue));
   const consumer = createJobConsumer(deps, queue, withResults(queue, handler, options), options, source);
-  if (prefersLog) stores.expectLog(queue.name);
+  if (prefersLog) stores.expectLog(queue.name, ownership !== undefined);
   return consumer;
 }
 

@@ -1,7 +1,9 @@
+import type { JobRetention } from '@trunkline/jobs';
 import type { DeliverySource } from '../consume/delivery-source.js';
 import type { BusContext } from '../core/context.js';
 import { isTracked } from '../core/contract.js';
 import type { ChannelSpec, DeliveryTransaction } from '../core/engine.js';
+import { TrunklineError } from '../core/error.js';
 import type { StoredQueue } from '../core/job-store.js';
 import type { Backlog } from '../core/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
@@ -33,6 +35,8 @@ export interface ServerQueueDependencies extends Pick<
   readonly sender: Sender;
   readonly batcher: SendBatcher;
   readonly encoder: PayloadEncoder;
+  /** Called when a worker of the queue is about to subscribe. */
+  readonly onWorker: (queue: AnyQueue, store: ServerQueueStore) => void;
 }
 
 /** A queue whose jobs belong to the engine's job store. This process keeps no state of them. */
@@ -106,12 +110,11 @@ export class ServerQueue implements ServerQueueStore {
 
   sourceOf(queue: AnyQueue): DeliverySource {
     const { encoder } = this.#deps;
-    const retention = isTracked(queue)
-      ? { keepFinishedMs: queue.keepFinishedMs, keepFinishedCount: queue.keepFinishedCount }
-      : undefined;
+    const retention = isTracked(queue) ? retentionOf(queue) : undefined;
     return {
       channels: [],
       tracker: new LeaseTracker(queue, encoder),
+      prepare: () => this.#deps.onWorker(queue, this),
       subscribe: (options, deliver) =>
         subscribeToJobs(this.#deps, { retention, partitions: queue.partitions }, options, deliver),
       lag: async () => (await this.backlog()).jobs,
@@ -130,7 +133,19 @@ export class ServerQueue implements ServerQueueStore {
     return (await this.#deps.stored.list({ order: 'newest', kind, limit: 1 })).jobs.length > 0;
   }
 
+  async applyRetention(queue: AnyTrackedQueue): Promise<void> {
+    try {
+      await (await this.#deps.stored.join({ retention: retentionOf(queue), onRevoked: () => {} })).close();
+    } catch (reason) {
+      if (TrunklineError.from(reason).code !== 'ENGINE_REFUSED') throw reason;
+    }
+  }
+
   idle(): Promise<void> {
     return this.#deps.order.idle();
   }
+}
+
+function retentionOf({ keepFinishedMs, keepFinishedCount }: AnyTrackedQueue): JobRetention {
+  return { keepFinishedMs, keepFinishedCount };
 }

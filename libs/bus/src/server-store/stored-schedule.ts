@@ -53,7 +53,7 @@ export class StoredSchedule implements ScheduleRunner {
       channels: [],
       tracker: new LeaseTracker(ticks, deps.encoder),
       prepare: async () => {
-        await this.#addNext(deps.clock.nowMs());
+        await this.#addNext(schedule.resumesAfterMs ?? deps.clock.nowMs());
         this.#watchdog.start();
       },
       subscribe: (options, deliver) =>

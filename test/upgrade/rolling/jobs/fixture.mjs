@@ -52,8 +52,8 @@ export class JobsFixture {
     return this.deployment.startService(version, 'sender', this.#connection);
   }
 
-  startWorker(version, works, { hasSchedule = false } = {}) {
-    return this.deployment.startService(version, 'worker', { ...this.#connection, works, hasSchedule });
+  startWorker(version, works, options = {}) {
+    return this.deployment.startService(version, 'worker', { ...this.#connection, works, ...options });
   }
 
   /** The reported handler calls of one kind that have the given fields. */

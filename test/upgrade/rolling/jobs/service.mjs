@@ -14,12 +14,20 @@ import { Bus, Reject, every, fixed, json, nodeClock, nodeRandom, queue, stderrLo
 import { kafka } from 'trunkline/kafka';
 import { redis } from 'trunkline/redis';
 import { serveCommands } from '../serve-commands.mjs';
+import { killAt } from './move-steps.mjs';
 
-const { version, brokers, redisUrl, works = [], hasSchedule = false } = JSON.parse(process.argv[2]);
+const { version, brokers, redisUrl, works = [], hasSchedule = false, limits, killedAt } = JSON.parse(process.argv[2]);
 const RESULT_TIMEOUT_MS = 60_000;
 
 const engine = redisUrl === undefined ? kafka({ brokers }) : redis({ url: redisUrl });
-const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom, logger: stderrLogger('warn') });
+const bus = new Bus({
+  service: 'shop',
+  engine,
+  clock: nodeClock,
+  random: nodeRandom,
+  logger: stderrLogger('warn'),
+  limits,
+});
 const contracts = new Map();
 
 /** A queue is tracked if its name starts with `tracked`. */
@@ -78,6 +86,16 @@ function startRareSchedule(dueAtMs) {
   return bus.schedule('rare', every(dueAtMs / 1_000), report).ready();
 }
 
+/** The number of jobs that still wait in the log-based store's delays. Only for the current version. */
+async function leftovers(name) {
+  const { jobs, lag } = engine.capabilities;
+  const counts = [name, `${name}.high`].map(async (channel) => {
+    const log = `${channel}.tl-delays`;
+    return (await jobs.moves.delayed?.(channel, 10))?.messages.length ?? (await lag(log, `${log}.keepers`));
+  });
+  return (await Promise.all(counts)).reduce((sum, count) => sum + count);
+}
+
 const jobOf = (name, id) => bus.job(queueOf(name), id);
 
 for (const name of works) {
@@ -92,7 +110,13 @@ if (hasSchedule) {
 }
 
 serveCommands({
-  start: () => bus.start(),
+  start: async () => {
+    await bus.start();
+    if (killedAt !== undefined) killAt(engine, killedAt);
+  },
+  stage: (name) => engine.capabilities.jobs.moves.stageOf(name),
+  delayedJobs: async (name) => (await (await engine.capabilities.jobs.find(name)).stats()).counts.delayed,
+  leftovers,
   enqueue,
   startRareSchedule,
   status: (name, id) => jobOf(name, id).status(),

@@ -16,6 +16,8 @@ const WARNED_MAX = 1_000;
 
 export interface ForwarderDependencies extends Pick<BusContext, 'clock' | 'random' | 'logger' | 'shared'> {
   readonly batcher: SendBatcher;
+  /** Sends a job whose queue this process knows to be in the job store. Returns undefined for any other job. */
+  readonly toJobStore: (message: OutgoingMessage, dueAtMs: number) => Promise<void> | undefined;
 }
 
 /**
@@ -63,6 +65,8 @@ export class DelayForwarder {
 
   async #forward(message: OutgoingMessage, dueAtMs: number, writtenAtMs: number): Promise<void> {
     const { clock, batcher } = this.deps;
+    const storing = this.deps.toJobStore(message, dueAtMs);
+    if (storing !== undefined) return await storing;
     const nowMs = clock.nowMs();
     if (dueAtMs > nowMs) {
       const slackMs = headerNumber(message.headers, HEADER.delaySlack) ?? 0;

@@ -7,6 +7,9 @@ import { type DelayDependencies, DelaySubscription } from './delay-subscription.
 import { slackOf } from './delay-tiers.js';
 import { StandInForwarder } from './stand-in-forwarder.js';
 
+/** How long the writes of a forwarder that is stopped may take. */
+const STOP_MS = 2_000;
+
 /**
  * Messages that are due later. On an engine without native delays they wait in a delay log, so they need no memory and
  * outlive their sender. Each queue has its own log, which its workers forward.
@@ -50,6 +53,18 @@ export class Delays {
     for (const log of [...channels.map((channel) => this.logOf(channel)), shared.delays]) {
       if (!this.#subscriptions.has(log)) this.#subscriptions.set(log, new DelaySubscription(this.deps, log));
     }
+  }
+
+  /** Stops forwarding the logs of these channels, until `forward` is called again. */
+  async stop(channels: readonly string[]): Promise<void> {
+    const forwarders = channels.map(delayLogOf).flatMap((log) =>
+      [this.#subscriptions, this.#standIns].flatMap((byLog) => {
+        const forwarder = byLog.get(log);
+        byLog.delete(log);
+        return forwarder ?? [];
+      }),
+    );
+    await Promise.all(forwarders.map((forwarder) => forwarder.close(STOP_MS)));
   }
 
   /** The log in which the delayed messages of a channel wait, unless the engine delays them itself. */

@@ -73,6 +73,17 @@ export class TrackedQueues {
     };
   }
 
+  readerOf(queue: AnyTrackedQueue): StateReader {
+    return this.#stateOf(queue).reader;
+  }
+
+  /** Stops following a queue's state log, until it is used again. */
+  async forget(queue: string): Promise<void> {
+    const state = this.#states.get(queue);
+    this.#states.delete(queue);
+    await state?.reader.close().catch(() => {});
+  }
+
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
     for (const { reader } of this.#states.values()) {
       const reason = reader.problem;

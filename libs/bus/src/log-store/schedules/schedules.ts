@@ -26,6 +26,7 @@ interface ScheduleDependencies extends Pick<BusContext, 'clock' | 'logger'> {
  */
 export class Schedule implements ScheduleRunner {
   readonly source: DeliverySource;
+  readonly stop: () => void;
   /** The newest tick whose successor was sent, or is being sent. */
   #lastMs = 0;
   /** The time of the newest tick that this process has sent. */
@@ -45,7 +46,8 @@ export class Schedule implements ScheduleRunner {
     ticks: DeliverySource,
   ) {
     const watchdog = new ScheduleWatchdog(this.#watched(schedule.consumer), deps.clock);
-    schedule.consumer.onClose(() => watchdog.stop());
+    this.stop = () => watchdog.stop();
+    schedule.consumer.onClose(this.stop);
     this.source = {
       ...ticks,
       prepare: async () => {

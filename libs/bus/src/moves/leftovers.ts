@@ -1,0 +1,185 @@
+import { sleep } from '@trunkline/kernel';
+import { highChannel } from '../core/channels.js';
+import type { BusContext } from '../core/context.js';
+import { WORKERS, groupName, isTracked } from '../core/contract.js';
+import type { Delivery, GroupSubscription, OutgoingMessage, SubscriptionStatus } from '../core/engine.js';
+import { TrunklineError } from '../core/error.js';
+import { HEADER, headerNumber } from '../core/headers.js';
+import { headerText } from '../core/message.js';
+import { delayLogOf, forwarderSubscription } from '../log-store/delays/delay-log.js';
+import type { Delays } from '../log-store/delays/delays.js';
+import type { LogStore } from '../log-store/log-store.js';
+import { contractNameOf } from '../queues/queue-router.js';
+import type { AnyQueue, ServerQueueStore } from '../queues/queue-store.js';
+import { withHistory } from './job-import.js';
+import { sendOnce } from './send-once.js';
+
+/** How often a worker looks for what a process of an earlier release has sent after the move. */
+const CHECK_MS = 30_000;
+const RETRY_MS = 3_000;
+const DRAIN_POLL_MS = 500;
+const BATCH_JOBS = 200;
+
+interface LeftoverDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger' | 'shared'> {
+  readonly logStore: LogStore;
+  readonly delays: Delays;
+}
+
+interface WorkedQueue {
+  readonly queue: AnyQueue;
+  readonly store: ServerQueueStore;
+}
+
+/** Copies into the job store what waits beside a queue: in its delay logs, its native delays and `<queue>.high`. */
+export class Leftovers {
+  readonly #queues = new Map<string, WorkedQueue>();
+  /** The queues that are being emptied. */
+  readonly #draining = new Map<string, Promise<void>>();
+  readonly #failures = new Map<string, string>();
+  readonly #closing = new AbortController();
+  #wake: AbortController | undefined;
+  #isRunning = false;
+
+  constructor(private readonly deps: LeftoverDependencies) {}
+
+  /** This process has a worker for the queue on the job store. */
+  watch(queue: AnyQueue, store: ServerQueueStore): void {
+    if (this.deps.engine.capabilities.jobs?.moves === undefined) return;
+    this.#queues.set(queue.name, { queue, store });
+    this.#wake?.abort();
+    if (!this.#isRunning) void this.#run();
+  }
+
+  /** Copies a job of a delay log. Returns undefined unless this process has a worker for its queue on the job store. */
+  copy(job: OutgoingMessage, dueAtMs: number): Promise<void> | undefined {
+    const worked = this.#queues.get(contractNameOf(job));
+    return worked && this.#copy(worked, job, dueAtMs);
+  }
+
+  status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
+    const [reason] = this.#failures.values();
+    return reason === undefined ? { state: 'running' } : { state: 'failed', reason };
+  }
+
+  /** It does not wait, because an interrupted copy is repeated. */
+  close(): void {
+    this.#closing.abort();
+  }
+
+  async #run(): Promise<void> {
+    const { clock, engine } = this.deps;
+    const { signal } = this.#closing;
+    this.#isRunning = true;
+    do {
+      await Promise.resolve(); // The workers that start together share a check.
+      const wake = (this.#wake = new AbortController());
+      const isComplete = await this.#check();
+      if (isComplete && !wake.signal.aborted && !engine.capabilities.multiProcess) break;
+      await sleep(clock, isComplete ? CHECK_MS : RETRY_MS, signal, wake.signal);
+    } while (!signal.aborted);
+    this.#isRunning = false;
+  }
+
+  /** Resolves with false if something is left to do. */
+  async #check(): Promise<boolean> {
+    const { engine, shared, delays } = this.deps;
+    const { nativeDelay, listChannels, lag } = engine.capabilities;
+    let existing: ReadonlySet<string> | undefined;
+    try {
+      if (!nativeDelay) existing = new Set((await listChannels?.())?.map(({ channel }) => channel));
+    } catch {
+      return false; // The workers report an outage.
+    }
+    if (existing?.has(shared.delays) === true) {
+      const waiting = await lag?.(shared.delays, forwarderSubscription(shared.delays).mode.group).catch(() => 0);
+      if (waiting !== 0) delays.forward([]);
+    }
+    for (const [name, worked] of this.#queues) {
+      if (this.#draining.has(name) || this.#closing.signal.aborted) continue;
+      const draining = this.#drain(worked, existing).finally(() => this.#draining.delete(name));
+      this.#draining.set(name, draining);
+    }
+    await Promise.race([Promise.all(this.#draining.values()), sleep(this.deps.clock, RETRY_MS, this.#closing.signal)]);
+    return this.#draining.size === 0 && this.#failures.size === 0;
+  }
+
+  async #drain(worked: WorkedQueue, existing: ReadonlySet<string> | undefined): Promise<void> {
+    const { queue } = worked;
+    const high = highChannel(queue.name);
+    const channels = queue.priorities ? [queue.name, high] : [queue.name];
+    const mode = { kind: 'group', group: groupName(queue, WORKERS), leases: true } as const;
+    const steps = channels.map(async (channel) => {
+      if (existing === undefined) return await this.#drainNativeDelays(worked, channel);
+      const log = delayLogOf(channel);
+      if (existing.has(log)) await this.#drainLog(worked, channel, forwarderSubscription(log));
+    });
+    if (queue.priorities && existing?.has(high) !== false)
+      steps.push(this.#drainLog(worked, high, { channels: [high], mode, order: 'key' }));
+    const failed = (await Promise.allSettled(steps)).find((result) => result.status === 'rejected');
+    if (failed === undefined) this.#failures.delete(queue.name);
+    else this.#fail(queue.name, failed.reason);
+    if (isTracked(queue)) await this.deps.logStore.tracked.forget(queue.name);
+  }
+
+  #fail(queue: string, reason: unknown): void {
+    if (this.#closing.signal.aborted) return;
+    const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+    const failure = `${queue}: jobs of the log-based store cannot be copied to the job store: ${error.message}`;
+    if (!this.#failures.has(queue)) this.deps.logger.warn(`${failure}; retrying`);
+    this.#failures.set(queue, failure);
+  }
+
+  async #drainNativeDelays(worked: WorkedQueue, channel: string): Promise<void> {
+    const moves = this.deps.engine.capabilities.jobs?.moves;
+    while (moves?.delayed !== undefined && !this.#closing.signal.aborted) {
+      const batch = await moves.delayed(channel, BATCH_JOBS);
+      if (batch.messages.length === 0) return;
+      await Promise.all(batch.messages.map(({ notBeforeMs = 0, ...job }) => this.#copy(worked, job, notBeforeMs)));
+      await batch.remove();
+    }
+  }
+
+  /** Reads a log as a member of its usual group, until that has finished it. Its jobs are those of `channel`. */
+  async #drainLog(worked: WorkedQueue, channel: string, source: GroupSubscription): Promise<void> {
+    const { engine, clock } = this.deps;
+    const { signal } = this.#closing;
+    const isEmpty = async (): Promise<boolean> =>
+      ((await engine.capabilities.lag?.(source.channels[0]!, source.mode.group)) ?? 0) === 0;
+    if (await isEmpty()) return;
+    let failure: unknown;
+    const options = { ...source, concurrency: BATCH_JOBS, from: 'earliest', isWork: true } as const;
+    const subscription = await engine.subscribe(options, ({ key, value, headers }: Delivery) => {
+      const job = { channel, value, headers, ...(key !== null && { key }) };
+      return this.#copy(worked, job, headerNumber(headers, HEADER.notBefore) ?? 0).catch((reason: unknown) => {
+        failure = reason;
+        throw reason;
+      });
+    });
+    try {
+      do {
+        await sleep(clock, DRAIN_POLL_MS, signal);
+        const { state, reason } = subscription.status();
+        if (failure !== undefined || state === 'failed') throw failure ?? new Error(reason);
+      } while (!signal.aborted && !(await isEmpty()));
+    } finally {
+      await subscription.close(signal.aborted ? 0 : RETRY_MS);
+    }
+  }
+
+  async #copy({ queue, store }: WorkedQueue, job: OutgoingMessage, dueAtMs: number): Promise<void> {
+    const headers = new Map(job.headers);
+    for (const name of [HEADER.delayFor, HEADER.delayReady, HEADER.delaySlack]) headers.delete(name);
+    let message: OutgoingMessage = { ...job, headers, isCopy: true };
+    const id = headerText(headers, HEADER.jobId);
+    const enqueueId = headerText(headers, HEADER.jobRun);
+    if (isTracked(queue) && id !== undefined && enqueueId !== undefined && !headers.has(HEADER.redrives)) {
+      const reader = this.deps.logStore.tracked.readerOf(queue);
+      await reader.commit();
+      const { table } = reader;
+      if (!table.isActive(id, enqueueId)) return; // It was cancelled or replaced on the log-based store.
+      const entry = table.unfinished.get(id);
+      if (entry?.run === enqueueId) message = withHistory(message, id, entry);
+    }
+    await sendOnce(this.deps, store, queue, message, dueAtMs);
+  }
+}

@@ -1,0 +1,210 @@
+import { sleep } from '@trunkline/kernel';
+import type { DeliverySource } from '../consume/delivery-source.js';
+import type { ChannelSpec } from '../core/engine.js';
+import { TrunklineError } from '../core/error.js';
+import type { Backlog } from '../core/metrics.js';
+import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
+import { IdleWaiter } from '../core/waiting.js';
+import type { AnyTrackedQueue, EnqueuedJob, QueueJobs } from '../queues/job-types.js';
+import type {
+  AnyQueue,
+  JobOperations,
+  MovingStore,
+  QueueStore,
+  ScheduleDefinition,
+  ScheduleRunner,
+  ServerQueueStore,
+} from '../queues/queue-store.js';
+import { type ImportDependencies, finishMove } from './job-import.js';
+import { movingSchedule } from './moving-schedule.js';
+import { type WorkerMoveDependencies, MovingSource } from './moving-source.js';
+import { IDLE_POLL_MS, StageGate, hasMoved } from './stage-gate.js';
+
+export interface MoveDependencies extends ImportDependencies, WorkerMoveDependencies {}
+
+/**
+ * A queue that is on the log-based store, but that a worker may move to the job store at any time. Calls wait while that
+ * happens, and keep their order.
+ */
+export class MovingQueue implements MovingStore {
+  readonly gate: StageGate;
+  #moved: ServerQueueStore | undefined;
+  #arriving: Promise<ServerQueueStore> | undefined;
+  #waiting: { readonly start: (store: QueueStore) => void; readonly fail: (reason: unknown) => void }[] = [];
+  /** The calls that are in progress on the log-based store. */
+  #running = 0;
+  readonly #noneRunning = new IdleWaiter(() => this.#running === 0);
+  readonly #noneWaiting = new IdleWaiter(() => this.#waiting.length === 0);
+  /** Each aborts a wait for a result on the log-based store. */
+  readonly #resultWaits = new Set<AbortController>();
+  #isPolling = false;
+  #isMover = false;
+
+  /** `open` gives the queue's place in the job store once it has moved. */
+  constructor(
+    private readonly deps: MoveDependencies,
+    private readonly queue: AnyQueue,
+    private readonly open: () => Promise<ServerQueueStore>,
+  ) {
+    this.gate = new StageGate(deps.clock, deps.moves, queue.name);
+  }
+
+  get moved(): ServerQueueStore | undefined {
+    return this.#moved;
+  }
+
+  channelsOf(queue: AnyQueue): readonly ChannelSpec[] {
+    return (this.#moved ?? this.deps.logStore).channelsOf(queue);
+  }
+
+  enqueue(queue: AnyQueue, payload: unknown, options: EnqueueOptions): Promise<unknown> {
+    return this.#run((store) => store.enqueue(queue, payload, options));
+  }
+
+  enqueueTracked(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
+    return this.#run((store) => store.enqueueTracked(queue, payload, options));
+  }
+
+  job(queue: AnyTrackedQueue, id: string): JobOperations {
+    return {
+      status: () => this.#run((store) => store.job(queue, id).status()),
+      change: (change) => this.#run((store) => store.job(queue, id).change(change)),
+      result: async (signal) => {
+        const { result } = await this.#run(async (store) => ({ result: this.#result(store, queue, id, signal) }));
+        return await result;
+      },
+    };
+  }
+
+  jobs(queue: AnyTrackedQueue): QueueJobs {
+    return {
+      counts: () => this.#run((store) => store.jobs(queue).counts()),
+      list: (options) => this.#run((store) => store.jobs(queue).list(options)),
+      purge: () => this.#run((store) => store.jobs(queue).purge()),
+    };
+  }
+
+  backlog(queue: AnyQueue): Promise<Backlog> {
+    return this.#run((store) => store.backlog(queue));
+  }
+
+  sourceOf(queue: AnyQueue): DeliverySource {
+    if (this.#moved !== undefined) return this.#moved.sourceOf(queue);
+    const { deps } = this;
+    return new MovingSource(deps, this, queue, {
+      before: deps.logStore.sourceOf(queue),
+      after: async (store) => store.sourceOf(queue),
+    });
+  }
+
+  schedule(schedule: ScheduleDefinition): ScheduleRunner {
+    return movingSchedule(this.deps, this, schedule);
+  }
+
+  /** Resolves with the job store if the queue has moved, after any move that is in progress. */
+  settled(): Promise<ServerQueueStore | undefined> {
+    return this.#run(async () => this.#moved);
+  }
+
+  /** Call it once the stage says that the queue has moved. `isMover` tells that this process has moved it. */
+  arrive(isMover = false): Promise<ServerQueueStore> {
+    this.#isMover ||= isMover;
+    this.#arriving ??= this.#arrive().catch((reason: unknown) => {
+      this.#arriving = undefined;
+      throw TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+    });
+    return this.#arriving;
+  }
+
+  idle(): Promise<void> {
+    return this.#noneWaiting.wait();
+  }
+
+  async #arrive(): Promise<ServerQueueStore> {
+    const { deps, queue } = this;
+    await this.#noneRunning.wait();
+    const store = await this.open();
+    await finishMove(deps, { queue, store, gate: this.gate, isMover: () => this.#isMover });
+    this.#moved = store;
+    this.#startWaiting(store);
+    for (const wait of this.#resultWaits) wait.abort();
+    deps.logStore.leave(queue).catch(() => {});
+    return store;
+  }
+
+  #run<T>(operation: (store: QueueStore) => Promise<T>): Promise<T> {
+    const { logStore, limits } = this.deps;
+    if (this.#moved !== undefined) return operation(this.#moved);
+    if (this.#waiting.length === 0 && this.gate.isOpen) return this.#start(logStore, operation);
+    if (this.#waiting.length >= limits.maxPendingSends) {
+      const detail = `${limits.maxPendingSends} calls are already pending (limits.maxPendingSends); await earlier ones first`;
+      return Promise.reject(new TrunklineError('OVERLOADED', `${this.queue.name}: ${detail}`));
+    }
+    return new Promise((resolve, fail) => {
+      if (this.#waiting.push({ start: (store) => resolve(this.#start(store, operation)), fail }) === 1) this.#wait();
+    });
+  }
+
+  async #start<T>(store: QueueStore, operation: (store: QueueStore) => Promise<T>): Promise<T> {
+    if (store === this.#moved) return await operation(store);
+    this.#running += 1;
+    try {
+      return await operation(store);
+    } finally {
+      this.#running -= 1;
+      this.#noneRunning.changed();
+    }
+  }
+
+  #wait(): void {
+    this.gate
+      .afterHold()
+      .then(async (stage) => void (stage === 'log' ? this.#startWaiting(this.deps.logStore) : await this.arrive()))
+      .catch((reason: unknown) => {
+        for (const { fail } of this.#waiting.splice(0)) fail(reason);
+        this.#noneWaiting.changed();
+      });
+  }
+
+  #startWaiting(store: QueueStore): void {
+    for (const { start } of this.#waiting.splice(0)) start(store);
+    this.#noneWaiting.changed();
+  }
+
+  /** A wait that began on the log-based store continues on the job store. */
+  async #result(store: QueueStore, queue: AnyTrackedQueue, id: string, signal: AbortSignal): Promise<unknown> {
+    if (store === this.#moved) return await store.job(queue, id).result(signal);
+    signal.throwIfAborted();
+    const wait = new AbortController();
+    const onAbort = (): void => wait.abort(signal.reason);
+    signal.addEventListener('abort', onAbort);
+    this.#resultWaits.add(wait);
+    void this.#pollForResultWaits(wait.signal);
+    try {
+      return await store.job(queue, id).result(wait.signal);
+    } catch (reason) {
+      if (this.#moved === undefined || signal.aborted) throw reason;
+      return await this.#moved.job(queue, id).result(signal);
+    } finally {
+      signal.removeEventListener('abort', onAbort);
+      this.#resultWaits.delete(wait);
+      wait.abort();
+    }
+  }
+
+  /** Without a worker or further calls, nothing else in this process would notice the move. */
+  async #pollForResultWaits(first: AbortSignal): Promise<void> {
+    if (this.#isPolling) return;
+    this.#isPolling = true;
+    for (let signal: AbortSignal | undefined = first; signal !== undefined;) {
+      await sleep(this.deps.clock, IDLE_POLL_MS, signal);
+      try {
+        if (!signal.aborted && hasMoved(await this.gate.ask())) await this.arrive();
+      } catch {
+        // The wait outlasts an outage.
+      }
+      signal = [...this.#resultWaits].findLast((wait) => !wait.signal.aborted)?.signal;
+    }
+    this.#isPolling = false;
+  }
+}

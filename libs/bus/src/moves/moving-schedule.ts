@@ -1,0 +1,61 @@
+import { fromUtf8 } from '@trunkline/kernel';
+import type { BusContext } from '../core/context.js';
+import { HEADER } from '../core/headers.js';
+import { propertyOf } from '../core/thrown-value.js';
+import { readHistory } from '../engine-kit/read-history.js';
+import type { ScheduleDefinition, ScheduleRunner } from '../queues/queue-store.js';
+import { MovingSource, type QueueMove, type WorkerMoveDependencies } from './moving-source.js';
+
+/** The periods in which the latest tick is searched, so that a frequent schedule does not read all its ticks. */
+const LOOK_BACK_MS = [60_000, 3_600_000, Infinity];
+
+type Dependencies = WorkerMoveDependencies & Pick<BusContext, 'engine'>;
+
+/**
+ * A schedule whose channel of ticks moves like a queue. The channel has drained by then, so the schedule continues after
+ * its latest tick, and the ticks in its delay log are not needed.
+ */
+export function movingSchedule(deps: Dependencies, move: QueueMove, schedule: ScheduleDefinition): ScheduleRunner {
+  const before = deps.logStore.schedule(schedule);
+  const createdMs = deps.clock.nowMs();
+  let runner = before;
+  let hasRunOnLog = false;
+  const source = new MovingSource(deps, move, schedule.ticks, {
+    before: {
+      ...before.source,
+      subscribe: (options, deliver) => {
+        hasRunOnLog = true;
+        return before.source.subscribe(options, deliver);
+      },
+    },
+    after: async (store) => {
+      const latestMs = (await latestTick(deps, schedule.ticks.name)) ?? createdMs;
+      before.stop?.();
+      // An earlier tick may be from another recurrence, and a late run would already have made up for it.
+      runner = store.schedule({ ...schedule, resumesAfterMs: hasRunOnLog ? Math.max(latestMs, createdMs) : latestMs });
+      return runner.source;
+    },
+  });
+  return { source, tick: (run, message) => runner.tick(run, message) };
+}
+
+async function latestTick(deps: Dependencies, channel: string): Promise<number | undefined> {
+  for (const lookBackMs of LOOK_BACK_MS) {
+    let latestMs = 0;
+    const since = { timeMs: Math.max(0, deps.clock.nowMs() - lookBackMs) };
+    for await (const { value, headers } of readHistory(deps, channel, { since })) {
+      if (value !== null && !headers.has(HEADER.redrives)) latestMs = Math.max(latestMs, timeOf(value));
+    }
+    if (latestMs > 0) return latestMs;
+  }
+  return undefined;
+}
+
+function timeOf(tick: Uint8Array): number {
+  try {
+    const atMs = propertyOf(JSON.parse(fromUtf8(tick)), 'atMs');
+    return typeof atMs === 'number' ? atMs : 0;
+  } catch {
+    return 0;
+  }
+}
