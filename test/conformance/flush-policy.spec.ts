@@ -10,8 +10,14 @@ const Price = call('price.of', { request: text(), reply: text() });
 const Rows = call.stream('rows.of', { request: text(), item: text() });
 const Sum = call.upload('sum.of', { request: text(), part: text(), reply: text() });
 
-it("call topics use the flush policy `os`, and event and job topics use the broker's default", async () => {
-  const engine = embedded({ memory: true });
+const LOG_BASED = {
+  'email.send.high': 'group-commit',
+  'email.send.workers.dead': 'group-commit',
+  'email.send.tl-delays': 'group-commit',
+};
+
+it.each([true, false])('only call topics use the flush policy `os` (jobStore: %s)', async (jobStore) => {
+  const engine = embedded({ memory: true, client: { jobStore } });
   const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom, announcements: false });
   try {
     bus.subscribe(Placed, () => {});
@@ -43,9 +49,7 @@ it("call topics use the flush policy `os`, and event and job topics use the brok
       'orders.placed': 'group-commit',
       'orders.placed.shop.dead': 'group-commit',
       'email.send': 'group-commit',
-      'email.send.high': 'group-commit',
-      'email.send.workers.dead': 'group-commit',
-      'email.send.tl-delays': 'group-commit',
+      ...(!jobStore && LOG_BASED),
       'trunkline.pauses': 'group-commit',
     });
   } finally {

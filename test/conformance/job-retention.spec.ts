@@ -7,8 +7,8 @@ import { nodeClock, nodeRandom } from '@trunkline/platform';
 const HOUR_MS = 3_600_000;
 const WEEK_MS = 168 * HOUR_MS;
 
-it("queues retain jobs for at least a week, whatever the broker's default retention is", async () => {
-  const engine = embedded({ memory: true, set: { 'log.retention.ms': String(HOUR_MS) } });
+it("log-based queues retain jobs for at least a week, whatever the broker's default retention is", async () => {
+  const engine = embedded({ memory: true, client: { jobStore: false }, set: { 'log.retention.ms': String(HOUR_MS) } });
   const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom });
   try {
     await bus.start();

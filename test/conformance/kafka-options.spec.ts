@@ -72,7 +72,13 @@ it('topicConfigs apply to new topics and to the plan, without putting jobs at ri
   bus.declare([topic('short', text(), { retentionMs: 60_000 }), queue('jobs', text())]);
   bus.subscribe(Events, () => {});
   await bus.start();
-  const names = ['events', 'events.shop.dead', 'short', 'jobs'];
+  const owner = fixture.bus('mail');
+  owner.work(queue('jobs', text()), () => {}, { order: 'partition' }); // This takes the queue out of the job store.
+  await owner.start();
+  const plain = fixture.bus('shop', { topicConfigs, jobStore: false });
+  plain.declare([queue('plain', text())]);
+  await plain.start();
+  const names = ['events', 'events.shop.dead', 'short', 'jobs', 'plain'];
   const described = await fixture.admin.configs.describe(names.map((name) => ({ type: 'topic', name }) as const));
   const valuesOf = (name: string) =>
     Object.keys(topicConfigs).map((config) => described.value({ type: 'topic', name }).get(config)?.value);
@@ -80,6 +86,7 @@ it('topicConfigs apply to new topics and to the plan, without putting jobs at ri
     ['2', '7200000', '1000000'],
     ['2', '7200000', '1000000'],
     ['2', '60000', '1000000'],
+    ['2', '604800000', '-1'],
     ['2', '604800000', '-1'],
   ]);
   expect(bus.plan().topics.find(({ name }) => name === 'events')?.configs).toMatchObject({

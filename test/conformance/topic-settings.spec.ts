@@ -85,9 +85,9 @@ it('existing topics whose settings lose messages are reported', async () => {
   ]);
 });
 
-it('workers without committed offsets warn that old jobs may run again', async () => {
+it('log-based workers without committed offsets warn that old jobs may run again', async () => {
   const Mail = queue('mail', json<number>(), { partitions: 1 });
-  const [sender, worker] = [fixture.bus(), fixture.bus()];
+  const [sender, worker] = [fixture.bus('shop', { jobStore: false }), fixture.bus('shop', { jobStore: false })];
   sender.declare([Mail]);
   await sender.start();
   const producer = sender.native(KafkaClient).producer();

@@ -38,6 +38,7 @@ import {
   withIsolatedContext,
 } from '@trunkline/platform';
 import { Channels } from './channels.js';
+import { isVisibleTopic } from './missing-topics.js';
 import { offsetRanges } from './offset-ranges.js';
 import { asTrunklineError } from './errors.js';
 import { countLag, countMembers, oldestUnfinished } from './group-stats.js';
@@ -196,6 +197,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
         const topics = await this.#withAdmin((_, admin) => admin.topics.list({ timeoutMs: settings.requestTimeoutMs }));
         return topics.map(({ name }) => ({ channel: name }));
       },
+      hasChannel: (channel) => this.#withAdmin((cluster) => isVisibleTopic(cluster, channel)),
       ...(settings.createTopics && { createsChannels: true }),
       negotiates: true,
       retriableStart: true,

@@ -26,6 +26,8 @@ export interface MembershipOptions extends StartPolicy {
   readonly topics: readonly string[];
   /** How long a revoked partition waits for its running handlers. */
   readonly revokeDeadlineMs: number;
+  /** How long finished messages wait for their commit. */
+  readonly commitMs: number;
   /** If set, transactions commit the finished messages instead of the member. */
   readonly transactions: TransactionalDeliveries | undefined;
   /** See `SubscriptionOptions`. */
@@ -136,9 +138,9 @@ export class Membership implements TransactionalMember {
   }
 
   /** Schedules a commit within `commitMs`. */
-  moved(): void {
+  moved(delayMs = this.options.commitMs): void {
     if (this.#commitTimer !== undefined || this.#isClosing) return;
-    this.#commitTimer = this.cluster.after(this.settings.commitMs, () => {
+    this.#commitTimer = this.cluster.after(delayMs, () => {
       this.#commitTimer = undefined;
       const { transactions } = this.options;
       if (transactions === undefined) return void this.#commitMoved();
@@ -392,7 +394,7 @@ export class Membership implements TransactionalMember {
         if ((this.#committed.get(name)?.offset ?? Infinity) <= state.offset) this.#committed.set(name, state);
       }
     } catch {
-      this.moved();
+      this.moved(this.settings.commitMs);
     }
   }
 }

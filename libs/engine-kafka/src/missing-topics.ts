@@ -1,5 +1,5 @@
 import { TrunklineError } from '@trunkline/bus/engine';
-import type { Admin } from '@trunkline/client';
+import { type Admin, type Cluster, KafkaError } from '@trunkline/client';
 
 /** Rejects with one ENGINE_REFUSED that names every topic that does not exist or may not be described. */
 export async function requireTopics(admin: Admin, names: readonly string[], timeoutMs: number): Promise<void> {
@@ -17,4 +17,14 @@ export async function requireTopics(admin: Admin, names: readonly string[], time
   if (problems.length === 0) return;
   const advice = '"trunkline plan" lists the topics and ACLs that the application needs';
   throw new TrunklineError('ENGINE_REFUSED', `createTopics is false, and ${problems.join('; ')}; ${advice}`);
+}
+
+/** A topic that this client may not describe counts as missing. */
+export async function isVisibleTopic(cluster: Cluster, topic: string): Promise<boolean> {
+  try {
+    return (await cluster.topic(topic)) !== undefined;
+  } catch (reason) {
+    if (reason instanceof KafkaError && reason.code === 'TOPIC_AUTHORIZATION_FAILED') return false;
+    throw reason;
+  }
 }

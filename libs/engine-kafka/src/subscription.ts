@@ -201,6 +201,7 @@ export class KafkaSubscription implements Subscription {
       isNew: (partition) =>
         this.#topics!.isNew(partition) || partition.partition >= (covered?.get(partition.topic) ?? Infinity),
       revokeDeadlineMs: isWork === true ? jobDeadlineMs : revokeDeadlineMs,
+      commitMs: this.options.commitsImmediately === true ? 0 : this.settings.commitMs,
       transactions: this.#transactions,
       resumed: this.options.resumed,
       crashTracker: this.#crashTracker,

@@ -52,6 +52,7 @@ export class MemoryEngine extends EngineWithAliases implements BusEngine {
       lag: async (channel, group) => this.#lag(channel, group),
       oldestUnfinished: async (channel, group) => store.group(group).oldestUnfinished(channel),
       listChannels: async () => store.listChannels(),
+      hasChannel: async (channel) => store.has(channel),
       createsChannels: true,
       runtime: nodeRuntime,
       admin: {

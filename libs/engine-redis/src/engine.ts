@@ -30,7 +30,7 @@ import { GroupSharing } from './leases/sharing.js';
 import { offsetRanges } from './offset-ranges.js';
 import { ioredis } from './connection/ioredis.js';
 import { type RedisOptions, type RedisSettings, redisSettings } from './options.js';
-import { type ChannelOverview, listChannels, overviewOf } from './overview.js';
+import { type ChannelOverview, hasChannel, listChannels, overviewOf } from './overview.js';
 import type { RedisContext } from './context.js';
 import { checkPermissions } from './connection/permissions.js';
 import { Publisher } from './publisher.js';
@@ -99,6 +99,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       lag: (channel, group) => this.#withContext((context) => countLag(context, channel, group)),
       oldestUnfinished: (channel, group) => this.#withContext((context) => oldestUnfinished(context, channel, group)),
       listChannels: () => this.#withContext(listChannels),
+      hasChannel: (channel) => this.#withContext((context) => hasChannel(context, channel)),
       createsChannels: true,
       retriableStart: true,
       runtime: nodeRuntime,

@@ -60,6 +60,10 @@ export async function listChannels(context: RedisContext): Promise<readonly List
   return await Promise.all((await channelNames(context)).map(describe));
 }
 
+export async function hasChannel({ reads, keys }: RedisContext, channel: string): Promise<boolean> {
+  return (await reads.command('exists', [keys.config(channel)])) === 1;
+}
+
 export async function channelNames(context: RedisContext): Promise<readonly string[]> {
   const { client } = context.reads;
   const nodes = client instanceof ioredis().Cluster ? client.nodes('master') : [client];

@@ -129,6 +129,8 @@ class Run {
     const expected = { lost: job === undefined ? [token] : [], revoked: job?.state === 'cancelled' ? [token] : [] };
     same(this.machine.renew([token], this.now), expected);
     this.machine.progress(token, '{"rows":7}');
+    const [marked, state] = [this.token(), this.pick('waiting', 'waiting', 'running') as 'waiting'];
+    same(this.machine.mark(marked, state, this.now), this.model.mark(marked, state, this.nowMs));
   }
 
   rare() {
@@ -256,6 +258,7 @@ describe('JobMachine against a model', () => {
       'retrying',
       'running with a lease',
       'waiting',
+      'waiting with a lease',
     ]);
   });
 });

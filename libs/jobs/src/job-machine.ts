@@ -7,7 +7,17 @@ import { type MachineJob, type MachinePage, describeJob, isVisible, listJobs, st
 import { JobTable, type JobTableOptions } from './table/job-table.js';
 import { CANCELLED, DELAYED, FAILED, type Lease, NONE, RETRYING, RUNNING, WAITING, isFinished } from './table/rows.js';
 import { type JobListener, type MachineSettlement, Transitions } from './transitions.js';
-import type { JobChange, JobClaim, JobQuery, JobRenewal, JobRetention, JobStats, NewJob, Now } from './types.js';
+import type {
+  JobChange,
+  JobClaim,
+  JobQuery,
+  JobRenewal,
+  JobRetention,
+  JobStats,
+  LeasedState,
+  NewJob,
+  Now,
+} from './types.js';
 
 export interface JobMachineOptions extends JobTableOptions {
   readonly listener?: JobListener;
@@ -127,10 +137,18 @@ export class JobMachine {
   settle(settlement: MachineSettlement, now: Now): boolean {
     const lease = this.#table.leases.get(settlement.token);
     if (lease === undefined) return false;
-    const isRunning = this.#isRunning(lease);
+    const isRevoked = this.#isRevoked(lease);
     this.#transitions.settle(lease, settlement, now.wallMs);
     this.#applyRetention(now);
-    return isRunning;
+    return !isRevoked;
+  }
+
+  /** Sets the state of a leased job, which keeps its lease. Returns false if the lease has ended or is revoked. */
+  mark(token: number, state: LeasedState, now: Now): boolean {
+    const lease = this.#table.leases.get(token);
+    const isMarked = lease !== undefined && this.#transitions.mark(lease, state, now.wallMs);
+    this.#applyRetention(now);
+    return isMarked;
   }
 
   renew(tokens: readonly number[], now: Now): JobRenewal {
@@ -141,7 +159,7 @@ export class JobMachine {
       if (lease === undefined) lost.push(token);
       else {
         lease.expiresAtMs = now.monotonicMs + lease.leaseMs;
-        if (!this.#isRunning(lease)) revoked.push(token);
+        if (this.#isRevoked(lease)) revoked.push(token);
       }
     }
     return { lost, revoked };
@@ -233,7 +251,9 @@ export class JobMachine {
    * `endOffset` spare the jobs that arrive meanwhile.
    */
   purge(includesDelayed: boolean, now: Now, countMax = Infinity, endOffset = Infinity): number {
-    const { rows, counters } = this.#table;
+    const { rows, counters, changes } = this.#table;
+    if (counters.purgedToken < counters.lastToken) changes.countersChanged();
+    counters.purgedToken = counters.lastToken;
     const states = includesDelayed ? [WAITING, RETRYING, DELAYED] : [WAITING, RETRYING];
     const slots = rows.select((slot) => rows.offset[slot]! < endOffset && states.includes(rows.state[slot]!), countMax);
     for (const slot of slots.sort((a, b) => rows.offset[a]! - rows.offset[b]!)) this.#cancel(slot, now);
@@ -310,6 +330,10 @@ export class JobMachine {
 
   #isRunning({ slot }: Lease): boolean {
     return this.#table.rows.state[slot] === RUNNING;
+  }
+
+  #isRevoked({ slot }: Lease): boolean {
+    return isFinished(this.#table.rows.state[slot]!);
   }
 
   #expire(lease: Lease, now: Now): void {

@@ -6,7 +6,7 @@ import { hashKey } from './table/hashes.js';
 import type { JobTable } from './table/job-table.js';
 import { CANCELLED, COMPLETED, DELAYED, type Details, FAILED, type Lease, NONE } from './table/rows.js';
 import { RETRYING, RUNNING, WAITING, isFinished } from './table/rows.js';
-import type { JobHistory, JobSettlement, NewJob } from './types.js';
+import type { JobHistory, JobSettlement, LeasedState, NewJob } from './types.js';
 
 /** A listener is called in the middle of an operation, so it must not call the machine. */
 export interface JobListener {
@@ -84,16 +84,20 @@ export class Transitions {
   }
 
   start(lease: Lease, nowMs: number): Details {
+    this.table.addLease(lease);
+    return this.#countStart(lease.slot, nowMs);
+  }
+
+  /** Sets the state of a leased job. Returns false if the job is finished afterwards. */
+  mark(lease: Lease, state: LeasedState, nowMs: number): boolean {
     const { table } = this;
-    table.leave(lease.slot);
-    table.addLease(lease);
-    table.enter(lease.slot, RUNNING);
-    const details = table.rows.detailsOf(lease.slot);
-    details.starts += 1;
-    details.startedAtMs = nowMs;
-    details.progress = details.error = undefined;
-    table.charge(details);
-    return details;
+    const { slot } = lease;
+    if (state === 'running' && table.rows.state[slot] === WAITING) this.#countStart(slot, nowMs);
+    if (state === 'waiting' && table.rows.state[slot] === RUNNING && this.#undoStart(lease, nowMs)) {
+      table.leave(slot);
+      table.enter(slot, WAITING);
+    }
+    return !isFinished(table.rows.state[slot]!);
   }
 
   settle(lease: Lease, settlement: MachineSettlement, nowMs: number): void {
@@ -101,7 +105,8 @@ export class Transitions {
     const { slot } = lease;
     const details = table.rows.detailsOf(slot);
     table.deleteLease(lease);
-    if (table.rows.state[slot] !== RUNNING) return this.#endRevoked(slot);
+    if (isFinished(table.rows.state[slot]!)) return this.#endRevoked(slot);
+    if (table.rows.state[slot] === WAITING) this.#countStart(slot, nowMs);
     switch (settlement.kind) {
       case 'complete':
         details.result = settlement.result;
@@ -112,7 +117,7 @@ export class Transitions {
       case 'retry':
         return this.#retry(slot, settlement, nowMs);
       case 'release':
-        if (!settlement.hasStarted && --details.starts === 0) details.startedAtMs = 0;
+        if (!settlement.hasStarted && !this.#undoStart(lease, nowMs)) return;
         if (details.starts === 0 && !details.isRestarted) table.dropDetails(slot);
         return this.#giveBack(slot);
       case 'expire':
@@ -182,6 +187,28 @@ export class Transitions {
     table.enter(slot, JOB_STATES.indexOf(state!));
     if (details.result === rows.payload[slot]) rows.payload[slot] = NONE;
     else if (state !== 'failed') this.#freePayload(slot);
+  }
+
+  #countStart(slot: number, nowMs: number): Details {
+    const { table } = this;
+    table.leave(slot);
+    table.enter(slot, RUNNING);
+    const details = table.rows.detailsOf(slot);
+    details.starts += 1;
+    details.startedAtMs = nowMs;
+    details.progress = details.error = undefined;
+    table.charge(details);
+    return details;
+  }
+
+  /** The job has not started after all. If a purge has passed it as running, it is cancelled, and this returns false. */
+  #undoStart({ slot, token }: Lease, nowMs: number): boolean {
+    const { rows, counters } = this.table;
+    const details = rows.detailsOf(slot);
+    if (--details.starts === 0) details.startedAtMs = 0;
+    if (token > counters.purgedToken || rows.idAt[slot] === 0) return true;
+    this.finish(slot, CANCELLED, nowMs);
+    return false;
   }
 
   #enqueue(slot: number): void {

@@ -124,11 +124,17 @@ export type JobSettlement<Result = Uint8Array> = { readonly token: number } & (
       readonly failures?: JobFailures | undefined;
       readonly error?: JobError | undefined;
     }
-  /** The job is available again, and keeps its turn. Unless it has started, the lease does not count as a start. */
+  /**
+   * The job is available again, and keeps its turn. Unless it has started, the lease does not count as a start, and a
+   * purge during the lease cancels a job that has an id.
+   */
   | { readonly kind: 'release'; readonly hasStarted: boolean }
   /** Like the expiry of the lease: the job is available again, keeps its turn, and has one more crash. */
   | { readonly kind: 'expire' }
 );
+
+/** The states that the holder of a lease can give its job. */
+export type LeasedState = 'waiting' | 'running';
 
 /** The leases that a renewal could not simply extend. */
 export interface JobRenewal {

@@ -29,6 +29,7 @@ export class QueueModel {
   retention: JobRetention = DEFAULT_JOB_RETENTION;
   #sequence = 0;
   #token = 0;
+  #purgedToken = 0;
   #higherPicks = 0;
   #lastLower = 0;
 
@@ -112,10 +113,20 @@ export class QueueModel {
   settle(settlement: MachineSettlement, nowMs: number): boolean {
     const job = this.jobs.find(({ lease }) => lease?.token === settlement.token);
     if (job === undefined) return false;
-    const isRunning = job.state === 'running';
+    const isRevoked = isFinished(job);
     this.#end(settlement, nowMs);
     this.#forget(nowMs);
-    return isRunning;
+    return !isRevoked;
+  }
+
+  mark(token: number, state: 'waiting' | 'running', nowMs: number): boolean {
+    const job = this.jobs.find(({ lease }) => lease?.token === token);
+    if (job !== undefined && !isFinished(job) && job.state !== state) {
+      Object.assign(job, { state, starts: job.starts + (state === 'running' ? 1 : -1) });
+      if (state === 'waiting') this.#cancelIfPurged(job, token, nowMs);
+    }
+    this.#forget(nowMs);
+    return job !== undefined && !isFinished(job);
   }
 
   adopt(token: number, id: string): boolean {
@@ -145,6 +156,7 @@ export class QueueModel {
   }
 
   purge(includesDelayed: boolean, nowMs: number): number {
+    this.#purgedToken = this.#token;
     const states = ['waiting', 'retrying', includesDelayed && 'delayed'];
     const jobs = this.jobs.filter(({ state }) => states.includes(state));
     for (const job of jobs) {
@@ -161,7 +173,8 @@ export class QueueModel {
   #end(settlement: MachineSettlement, nowMs: number): void {
     const job = this.jobs.find(({ lease }) => lease?.token === settlement.token)!;
     job.lease = undefined;
-    if (job.state === 'running') {
+    if (!isFinished(job)) {
+      if (job.state === 'waiting') job.starts += 1;
       if (settlement.kind === 'complete') this.#finish(job, 'completed', nowMs);
       else if (settlement.kind === 'fail') this.#finish(job, 'failed', nowMs);
       else if (settlement.kind === 'retry') {
@@ -170,10 +183,17 @@ export class QueueModel {
       } else {
         job.state = 'waiting';
         if (settlement.kind === 'expire') job.crashes += 1;
-        else if (!settlement.hasStarted) job.starts -= 1;
+        else if (!settlement.hasStarted) {
+          job.starts -= 1;
+          this.#cancelIfPurged(job, settlement.token, nowMs);
+        }
       }
     }
     this.#settleDown();
+  }
+
+  #cancelIfPurged(job: ModelJob, token: number, nowMs: number): void {
+    if (token <= this.#purgedToken && job.id !== undefined) this.#finish(job, 'cancelled', nowMs);
   }
 
   #finish(job: ModelJob, state: JobState, nowMs: number): void {
@@ -212,6 +232,7 @@ export class QueueModel {
   }
 
   #canStart(job: ModelJob): boolean {
+    if (job.lease !== undefined) return false;
     if (job.state !== 'waiting' || job.key === undefined) return job.state === 'waiting';
     const queue = this.#inKey(job.key);
     return queue[0] === job && queue.every(({ lease }) => lease === undefined);

@@ -170,6 +170,10 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       const [held, json] = [lease(), JSON.stringify('é'.repeat(oneOf([3, 1_022, 1_023])))];
       return [await worker.progress(held, json), machine.progress(held.token, json)];
     },
+    async mark() {
+      const [held, state] = [lease(), oneOf(['waiting', 'waiting', 'running'] as const)];
+      return [await worker.mark(held, state), machine.mark(held.token, state, now())];
+    },
     async adopt() {
       const [held, id] = [lease(), anyId()];
       return [await worker.adopt(held, id), machine.adopt(held.token, id)];
@@ -225,6 +229,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     time: 4,
     stats: 2,
     renew: 2,
+    mark: 4,
   };
   const names = Object.keys(operations).flatMap((name) => Array<string>(Reflect.get(weights, name) ?? 1).fill(name));
   for (let step = 0; step < STEPS; step++) {

@@ -204,6 +204,7 @@ class FuzzedSession {
         },
       },
       { stats: {} },
+      { mark: { token: token(), isRunning: round.chance(50) } },
       { adopt: { attemptId, token: token(), id } },
       { change: { attemptId, id, kind: round.below(3), retriedForMs: round.below(2) } },
       round.chance(10) ? { purge: { attemptId, includesDelayed: round.chance(50) } } : {},

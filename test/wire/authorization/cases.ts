@@ -107,7 +107,20 @@ export const CASES: readonly Case[] = [
   on(apis.ConcurrencyPermits, ['Group:Read']),
   on(apis.DedupeProduce, ['Topic:Write']),
   ...(
-    ['join', 'claim', 'settle', 'renew', 'progress', 'adopt', 'purge', 'disown', 'hold', 'release', 'take'] as const
+    [
+      'join',
+      'claim',
+      'settle',
+      'renew',
+      'progress',
+      'mark',
+      'adopt',
+      'purge',
+      'disown',
+      'hold',
+      'release',
+      'take',
+    ] as const
   ).map((name) => jobCall(name, ['Group:Read', 'Topic:Read'])),
   jobCall('change', ['Topic:Write']),
   jobCall('read', ['Topic:Read']),

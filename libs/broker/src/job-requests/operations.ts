@@ -34,7 +34,7 @@ export async function runOperation(call: JobCall, queue: ServedQueue): Promise<C
 }
 
 function operationOf(call: JobCall, queue: ServedQueue): ((jobs: JobOperations, now: Now) => CallResult) | undefined {
-  const { settle, renew, progress, stats, adopt, change } = call.body;
+  const { settle, renew, progress, mark, stats, adopt, change } = call.body;
   if (settle !== null) {
     return (jobs, now) => {
       let bytes = 0;
@@ -51,6 +51,8 @@ function operationOf(call: JobCall, queue: ServedQueue): ((jobs: JobOperations, 
       return {};
     };
   }
+  if (mark !== null)
+    return (jobs, now) => ({ value: Number(jobs.mark(mark.token, mark.isRunning ? 'running' : 'waiting', now)) });
   if (stats !== null) {
     return (jobs, now) => {
       const { counts, oldestWaitingMs } = jobs.stats(now);

@@ -22,7 +22,7 @@ export function validateCall(call: DecodedJobCall): void {
   let count = 0;
   for (const name of JOB_OPERATION_NAMES) if (call[name] !== null) count += 1;
   requireRange('the number of operations in a call', count, 0, 1);
-  const { join, claim, settle, renew, progress, lookup, read, list, adopt, change } = call;
+  const { join, claim, settle, renew, progress, mark, lookup, read, list, adopt, change } = call;
   if (isMoveCall(call)) validateMove(call);
   if (join !== null) validateJoin(join);
   if (claim !== null) validateClaim(claim);
@@ -32,6 +32,7 @@ export function validateCall(call: DecodedJobCall): void {
     for (const token of renew) requireInteger('a token', token);
   }
   if (progress !== null) validateProgress(progress);
+  if (mark !== null) requireInteger('a token', mark.token);
   if (lookup !== null) requireText('a job id', lookup.id, JOB_LIMITS.idBytesMax);
   if (read !== null) requireInteger('an offset', read.offset);
   if (list !== null) validateList(list);

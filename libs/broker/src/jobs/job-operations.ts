@@ -24,6 +24,7 @@ export function jobOperations(machine: JobMachine, journal: Pick<JobJournal, 'ap
     undoClaim: machine.undoClaim.bind(machine),
     expireLeases: machine.expireLeases.bind(machine),
     progress: machine.progress.bind(machine),
+    mark: machine.mark.bind(machine),
     adopt: machine.adopt.bind(machine),
     lookup: machine.lookup.bind(machine),
     at: machine.at.bind(machine),

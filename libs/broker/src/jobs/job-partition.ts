@@ -9,6 +9,7 @@ import type {
   JobSettlement,
   JobStats,
   Now,
+  LeasedState,
 } from '@trunkline/jobs';
 import type { ApiError } from '@trunkline/kernel';
 import type { Partition } from '../replica/partition.js';
@@ -86,6 +87,7 @@ export interface JobOperations {
   undoClaim(worker: string, number: number, now: Now): void;
   expireLeases(matches: (worker: string, isKeyed: boolean) => boolean, now: Now): void;
   progress(token: number, json: string): void;
+  mark(token: number, state: LeasedState, now: Now): boolean;
   adopt(token: number, id: string): boolean;
   lookup(id: string): HostedJob | undefined;
   at(offset: number): HostedJob | undefined;

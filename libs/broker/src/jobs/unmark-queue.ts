@@ -12,12 +12,21 @@ export interface UnmarkOptions {
 }
 
 const SET = 0;
+/** What a queue on a plain topic gets when it is created. */
+const MIN_PLAIN_RETENTION_MS = 604_800_000;
 /** The controller responds once live brokers have applied a change, so this wait is rarely needed. */
 const APPLY = { checkMs: 20, checksMax: 250 } as const;
 
 /** Turns a queue into a plain topic with the broker's own authority, and waits until this broker has applied that. */
 export async function unmarkQueue(topic: string, { forwarding, replicas, clock }: UnmarkOptions): Promise<void> {
-  const configs = [{ name: JOB_STORE_CONFIG, configOperation: SET, value: 'false' }];
+  const { retentionMs = -1, retentionBytes = -1 } = replicas.partition(topic, 0)?.config ?? {};
+  // Until now, retention applied only to finished jobs.
+  const changes = {
+    [JOB_STORE_CONFIG]: 'false',
+    ...(retentionMs >= 0 && retentionMs < MIN_PLAIN_RETENTION_MS && { 'retention.ms': String(MIN_PLAIN_RETENTION_MS) }),
+    ...(retentionBytes >= 0 && { 'retention.bytes': '-1' }),
+  };
+  const configs = Object.entries(changes).map(([name, value]) => ({ name, configOperation: SET, value }));
   const resources = [{ resourceType: CONFIG_RESOURCE_TYPES.topic, resourceName: topic, configs }];
   const context = ownRequestContext(IncrementalAlterConfigs.versions[1]);
   const response = await forwarding.forward(IncrementalAlterConfigs, { resources, validateOnly: false }, context);

@@ -16,7 +16,7 @@ import { TrunklineError, unsupportedFeature } from '../core/error.js';
 import { HEADER, headerNumber } from '../core/headers.js';
 import { equalsAscii } from '../core/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
-import type { StoreSelector } from '../queues/store-selector.js';
+import { type StoreSelector, schedulesChannel } from '../queues/store-selector.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 
 export interface DrainOptions {
@@ -84,6 +84,7 @@ export class HandlerGroup {
     if (!engine.capabilities.members) throw unsupportedFeature(engine, this.name, 'drain', 'countsMembers');
     const untilMs = clock.monotonicMs() + checkedTimeout(`drain ${this.name}`, timeoutMs);
     await this.inbox.open();
+    const shared = await this.#sharedQueue();
     const id = uniqueId();
     let round = 0;
     let drained = 0;
@@ -100,12 +101,13 @@ export class HandlerGroup {
           [HEADER.replyTo, this.inbox.address],
           [HEADER.correlationId, utf8(id)],
           [HEADER.sequence, utf8(String(round))],
+          ...(shared === undefined ? [] : [[HEADER.drainQueue, utf8(shared)] as const]),
         ]);
         const remainingMs = Math.max(1, untilMs - clock.monotonicMs());
         const delayMs = Math.min(remainingMs, backoffDelayMs(POLL_BACKOFF, round));
         await sleep(clock, delayMs);
         const reported = drained;
-        const members = await this.#countMembers();
+        const members = await this.#countMembers(shared);
         if (reported >= members) return;
         if (clock.monotonicMs() < untilMs) continue;
         const detail = `${this.name}: only ${reported} of ${members} members drained within ${timeoutMs} ms; the group stays paused`;
@@ -116,10 +118,24 @@ export class HandlerGroup {
     }
   }
 
-  async #countMembers(): Promise<number> {
+  /** The queue of its service's schedules, if the contract is `<service>.<name>.schedule` and the job store has that. */
+  async #sharedQueue(): Promise<string | undefined> {
+    const parts = this.contract.name.split('.');
+    if (this.contract.kind !== 'queue' || parts.pop() !== 'schedule') return undefined;
+    // Both names may contain dots.
+    for (let at = 1; at < parts.length; at++) {
+      const channel = schedulesChannel(parts.slice(0, at).join('.'));
+      if ((await this.deps.engine.capabilities.hasChannel?.(channel)) !== true) continue;
+      const store = await this.deps.stores.find(channel);
+      if ((await store?.hasKind(parts.slice(at).join('.'))) === true) return channel;
+    }
+    return undefined;
+  }
+
+  async #countMembers(sharedQueue: string | undefined): Promise<number> {
     const { engine, stores } = this.deps;
     const { kind, name } = this.contract;
-    const store = kind === 'queue' ? await stores.find(name) : undefined;
+    const store = kind === 'queue' ? await stores.find(sharedQueue ?? name) : undefined;
     return await (store?.workers() ?? engine.capabilities.members!.count(name, this.name));
   }
 

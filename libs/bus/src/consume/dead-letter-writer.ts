@@ -1,3 +1,4 @@
+import type { Channels } from '../core/channels.js';
 import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
 import { addTicket } from '../core/claims.js';
 import type { BusContext } from '../core/context.js';
@@ -32,6 +33,7 @@ const TRUNCATED_BYTES = 4_096;
 
 export interface DeadLetterDependencies extends Pick<BusContext, 'claims' | 'limits' | 'logger'> {
   readonly batcher: SendBatcher;
+  readonly channels: Channels;
 }
 
 export function deadLetterSpec(group: string): ChannelSpec {
@@ -55,7 +57,8 @@ export class DeadLetterWriter {
    * claim store. As a last resort it is truncated: otherwise the message would block its key indefinitely.
    */
   async write(delivery: Delivery, failure: FinalFailure): Promise<void> {
-    const { claims, limits, logger } = this.deps;
+    const { channels, claims, limits, logger } = this.deps;
+    if (!channels.isReady(this.channel)) await channels.create([deadLetterSpec(this.group)]);
     const { key, value, channel, partition, offset } = delivery;
     const headers = headersWithin(delivery.headers, limits);
     const fits = (content: Content): Promise<boolean> =>

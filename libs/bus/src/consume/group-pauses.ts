@@ -6,6 +6,7 @@ import type { ChannelSpec, Delivery, Subscription, SubscriptionStatus } from '..
 import { TrunklineError } from '../core/error.js';
 import { HEADER, parseReplyTo } from '../core/headers.js';
 import { type LogPosition, isNewer } from '../core/log-position.js';
+import { equalsAscii } from '../core/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import type { HandlerConsumer } from './handler-consumer.js';
@@ -98,9 +99,9 @@ export class GroupPauses {
     const isPaused = value !== null;
     this.#remember(group, { offset, epoch, isPaused });
     for (const consumer of this.consumers()) {
-      if (groupOf(consumer) !== group) continue;
-      consumer.setGroupPaused(isPaused);
-      if (consumer.isDrained) this.#reportDrained(headers);
+      const isMember = groupOf(consumer) === group;
+      if (isMember) consumer.setGroupPaused(isPaused);
+      if (isMember ? consumer.isDrained : isCountedWith(consumer, headers)) this.#reportDrained(headers);
     }
     return DONE;
   }
@@ -138,6 +139,12 @@ export class GroupPauses {
 
 function groupOf({ spec: { mode } }: HandlerConsumer): string | undefined {
   return mode.kind === 'group' ? mode.group : undefined;
+}
+
+/** Whether the draining process counts this consumer of another group among the members. */
+function isCountedWith(consumer: HandlerConsumer, headers: Delivery['headers']): boolean {
+  const [drained, own] = [headers.get(HEADER.drainQueue), consumer.spec.source?.current?.sharedQueue];
+  return drained !== undefined && own !== undefined && equalsAscii(drained, own) && consumer.isSubscribed;
 }
 
 const NOTHING = new Uint8Array(0);

@@ -55,8 +55,8 @@ export interface ConsumerSpec {
   readonly source?: SourceChoice | undefined;
   /** Channels that must exist before it consumes. */
   readonly channels: readonly ChannelSpec[];
-  /** The one of `channels` that it writes instead of reading. */
-  readonly deadLetterChannel?: string;
+  /** The channel that it writes. If `channels` lacks it, the first dead letter creates it. */
+  readonly deadLetters?: ChannelSpec;
   /** The group of its global rate or concurrency limit. */
   readonly permitGroup?: string;
   /** Calls whose cancellations it needs. */
@@ -199,6 +199,10 @@ export class HandlerConsumer implements RegisteredHandler {
   get isDrained(): boolean {
     const status = this.#subscription?.status();
     return status?.state === 'paused' && status.inFlight === 0 && this.#running.size === 0;
+  }
+
+  get isSubscribed(): boolean {
+    return this.#subscription !== undefined && !this.#closed;
   }
 
   /** Whether it is running and has at least one partition. */

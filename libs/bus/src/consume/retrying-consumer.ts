@@ -90,10 +90,12 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
         return permits === undefined ? source?.current?.tracker?.finishing : undefined;
       },
       get channels() {
-        return [...(source?.current?.channels ?? channelsOf(contract)), deadLetterSpec(group)];
+        const own = source?.current?.channels ?? channelsOf(contract);
+        const isDeferred = source?.current?.defersDeadLetters === true && deps.engine.capabilities.createsChannels;
+        return isDeferred === true ? own : [...own, deadLetterSpec(group)];
       },
       source,
-      deadLetterChannel: deadLetters.channel,
+      deadLetters: deadLetterSpec(group),
       ...((permits !== undefined || options.rate?.global === true) && { permitGroup: spec.limits?.group ?? group }),
       prepare: checkFeatures,
     },

@@ -1,6 +1,9 @@
 import type { BusContext } from '../core/context.js';
 import type { HandlerHealth } from '../core/health.js';
 
+/** A run counts as hung once it has caused this many skips, and this long after the first. */
+const HUNG = { skips: 2, afterMs: 300_000 };
+
 /** Counts, logs and reports the times that a schedule skips because its previous run is still in progress. */
 export class SkippedRuns {
   #total = 0;
@@ -11,6 +14,14 @@ export class SkippedRuns {
     private readonly deps: Pick<BusContext, 'clock' | 'logger'>,
     private readonly handlerName: string,
   ) {}
+
+  /** For health: describes a run that is hung. */
+  readonly problem = (): string | undefined => {
+    if (this.#current === undefined) return undefined;
+    const { count, sinceMs } = this.#current;
+    if (count < HUNG.skips || this.deps.clock.monotonicMs() - sinceMs < HUNG.afterMs) return undefined;
+    return `a run is still in progress after ${count} scheduled times were skipped; set timeoutMs to abort such a run, or to allow for it`;
+  };
 
   /** Records a skipped time. The log gets the first, second, fourth and so on of each run. */
   add(atMs: number): void {

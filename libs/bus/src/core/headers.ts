@@ -52,6 +52,8 @@ export const HEADER = {
   frame: 'tl-frame',
   /** A frame's sequence number in its stream, starting at 0. */
   sequence: 'tl-sequence',
+  /** On a request to drain a schedule: the queue that it shares. The workers of its other schedules report too. */
+  drainQueue: 'tl-drain-queue',
   /** The responder's id for a stream. It distinguishes two responders that received the same request. */
   streamId: 'tl-stream-id',
   /** The total number of items that the sender may have sent since the stream started. */

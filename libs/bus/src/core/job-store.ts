@@ -8,6 +8,7 @@ import type {
   JobRetention,
   JobSettlement,
   JobStats,
+  LeasedState,
 } from '@trunkline/jobs';
 import type { ChannelSpec } from './port/channels.js';
 import type { Delivery } from './port/messages.js';
@@ -92,7 +93,10 @@ export interface StoredQueue {
   stats(): Promise<QueueStats>;
   /** Resolves with false if the job is not in a state that the change applies to. */
   change(id: string, change: JobChange): Promise<boolean>;
-  /** Cancels the waiting and retrying jobs, and the delayed ones if requested. Resolves with their number. */
+  /**
+   * Cancels the waiting and retrying jobs, and the delayed ones if requested. Resolves with their number. A leased job
+   * with an id is cancelled later if its worker reports that it has not started.
+   */
   purge(options: { readonly includesDelayed: boolean }): Promise<number>;
 }
 
@@ -136,6 +140,11 @@ export interface JobWorker {
   renew(leases: readonly LeaseReference[]): Promise<Record<keyof JobRenewal, readonly LeaseReference[]>>;
   /** Stores JSON. It has no effect after the lease has ended. */
   progress(lease: LeaseReference, progress: string): Promise<void>;
+  /**
+   * Sets the state of a leased job that has not started. It keeps its lease, and a purge cancels it while it is
+   * `waiting`. Resolves with false if the lease has ended or is revoked.
+   */
+  mark(lease: LeaseReference, state: LeasedState): Promise<boolean>;
   /**
    * Gives an id to a leased job that has none. Resolves with false if an unfinished job has the id, or if the lease has
    * ended.

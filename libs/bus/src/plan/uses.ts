@@ -78,11 +78,10 @@ function contractUses(sources: UseSources, by: string, kind: 'read' | 'write', c
 function handlerUses(sources: UseSources, consumer: ConsumerSpec): ResourceUse[] {
   const { name: by, channel, mode, permitGroup } = consumer;
   const contract = sources.channels.contractOf(channel);
-  const deadLetters = consumer.channels.filter((spec) => spec.channel === consumer.deadLetterChannel);
-  const uses = writes(by, deadLetters);
+  const uses = writes(by, consumer.deadLetters === undefined ? [] : [consumer.deadLetters]);
   if (contract?.kind === 'queue') uses.push(...workerUses(sources, consumer, contract));
   else {
-    const own = consumer.channels.filter((spec) => spec.channel !== consumer.deadLetterChannel);
+    const own = consumer.channels.filter((spec) => spec.channel !== consumer.deadLetters?.channel);
     uses.push(...reads(by, own), ...groupUses(consumer));
   }
   if (mode.kind === 'group') uses.push(...reads(by, [sources.shared.pauses]));

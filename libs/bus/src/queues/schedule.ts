@@ -46,6 +46,8 @@ export function createSchedule(
   const consumer: HandlerConsumer = createJobConsumer(deps, ticks, tick, all, source);
   consumer.recurrence = recurrence;
   consumer.skippedRuns = new SkippedRuns(deps, consumer.name);
+  // With a timeout, health reports a run that ignores it.
+  if (options.timeoutMs === undefined) consumer.blockers.watch(consumer.skippedRuns.problem);
   consumer.ignored = ignored;
   return consumer;
 }

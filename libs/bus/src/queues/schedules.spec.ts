@@ -115,6 +115,49 @@ describe.each([
     await harness.close();
   });
 
+  it.each([
+    ['down', undefined],
+    ['up', 60 * MINUTE_MS],
+  ])('is %s when a run has blocked it for over five minutes, with timeoutMs %s', async (status, timeoutMs) => {
+    const harness = new BusWorld({ jobStore });
+    const bus = harness.bus('reports');
+    let finish = (): void => {};
+    const hung = new Promise<void>((resolve) => (finish = resolve));
+    bus.schedule('minutely', every(MINUTE_MS), () => hung, timeoutMs === undefined ? {} : { timeoutMs });
+    await bus.start();
+    await harness.pass(every(MINUTE_MS).next(harness.clock.nowMs())! - harness.clock.nowMs() + 5.5 * MINUTE_MS);
+    expect(bus.health().status).toBe('up');
+    await harness.pass(MINUTE_MS);
+    expect(bus.health().status).toBe(status);
+    expect(bus.health().lanes[0]!.reason ?? '').toMatch(status === 'up' ? /^$/ : /6 scheduled times.*timeoutMs/);
+    finish();
+    await harness.pass(1);
+    expect(bus.health().status).toBe('up');
+    await harness.close();
+  });
+
+  it('is drained only when its run has ended, whatever the other schedules of its service do', async () => {
+    const harness = new BusWorld({ jobStore });
+    let finish = (): void => {};
+    const slow = new Promise<void>((resolve) => (finish = resolve));
+    const [both, other, admin] = [harness.bus('shop.eu'), harness.bus('shop.eu'), harness.bus('admin')];
+    both.schedule('daily.report', every(MINUTE_MS), () => slow);
+    for (const bus of [both, other])
+      bus.schedule('busy', every(MINUTE_MS), () => new Promise((resolve) => harness.clock.after(50_000, resolve)));
+    await Promise.all([both.start(), other.start(), admin.start()]);
+    await harness.pass(every(MINUTE_MS).next(harness.clock.nowMs())! - harness.clock.nowMs() + 2_000);
+    let isDrained = false;
+    const group = admin.group(queue('shop.eu.daily.report.schedule', json()));
+    const draining = group.drain().then(() => (isDrained = true));
+    await harness.pass(10_000);
+    expect(isDrained).toBe(false);
+    finish();
+    await harness.pass(5_000);
+    expect(isDrained).toBe(true);
+    await Promise.all([draining, harness.pass(40_000)]);
+    await harness.close();
+  });
+
   it('gives a missed time its late run after the run that a stopped process left unacknowledged', async () => {
     const harness = new BusWorld({ jobStore });
     const firstMs = every(MINUTE_MS).next(harness.clock.nowMs())!;

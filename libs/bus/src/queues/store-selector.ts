@@ -31,7 +31,6 @@ export class StoreSelector {
   /** The queues that this process must not create on the server-side store, and whether they must stay off it. */
   readonly #needingLog = new Map<string, boolean>();
   readonly #storedSchedules = new Set<string>();
-  #listing: Promise<ReadonlySet<string>> | undefined;
 
   constructor(private readonly deps: SelectorDependencies) {}
 
@@ -115,7 +114,6 @@ export class StoreSelector {
       if (isDenied && (await this.#exists(ticks.name))) return undefined;
       throw reason;
     });
-    // The check for its own channel may list all channels, so it is left to a schedule's first start.
     if ((await store?.hasKind(name)) !== true && (await this.#exists(ticks.name))) return onLog();
     store ??= await this.open(channel);
     if (store !== undefined) this.#storedSchedules.add(ticks.name);
@@ -176,12 +174,7 @@ export class StoreSelector {
   }
 
   async #exists(channel: string): Promise<boolean> {
-    const { listChannels } = this.deps.engine.capabilities;
-    if (listChannels === undefined) return true;
-    this.#listing ??= listChannels()
-      .then((listed) => new Set(listed.map((each) => each.channel)))
-      .finally(() => (this.#listing = undefined));
-    return (await this.#listing).has(channel);
+    return (await this.deps.engine.capabilities.hasChannel?.(channel)) ?? true;
   }
 }
 

@@ -4,6 +4,7 @@ import type { JobWorker, LeaseReference, StoredQueue } from '../core/job-store.j
 import type { ClaimRequest, LeaseSource, Settlement } from '../engine-kit/leases/lease-source.js';
 import type { BacklogProbe } from './backlog-probe.js';
 import { LeasedJob, jobSettlement } from './leased-job.js';
+import { PermitWait } from './permit-wait.js';
 
 /** After a failure, a claim that has waited this long without another one shows that the store is back. */
 const RECOVERY_CLAIM_MS = 500;
@@ -82,6 +83,11 @@ export class JobLeases implements LeaseSource<LeasedJob> {
     return lost;
   }
 
+  queued(lease: LeasedJob): void {
+    if (!lease.hasStarted && lease.id !== undefined)
+      lease.permitWait ??= new PermitWait(this.deps.clock, lease.worker, lease);
+  }
+
   hasAvailable(): boolean {
     const { worker, demand, backlog } = this.deps;
     if (worker.hasAvailable !== undefined) return worker.hasAvailable(demand.kinds);
@@ -117,6 +123,7 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   }
 
   #drop(lease: LeasedJob): void {
+    lease.permitWait?.cancel();
     const others = this.#held.get(lease.token)?.filter((each) => each !== lease) ?? [];
     if (others.length === 0) this.#held.delete(lease.token);
     else this.#held.set(lease.token, others);

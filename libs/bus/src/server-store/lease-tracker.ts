@@ -41,6 +41,12 @@ export class LeaseTracker implements DeliveryTracker {
   async run(message: DeliveredMessage, handle: () => unknown): Promise<boolean> {
     const { name } = this.queue;
     const job = LeasedJob.of(message.delivery);
+    if (job.permitWait !== undefined) {
+      const mayStart = await job.permitWait.end().catch((reason: unknown) => Promise.reject(stateOutage(name, reason)));
+      if (!mayStart) return false;
+      job.permitWait = undefined;
+      if (message.aborted !== undefined) throw message.aborted;
+    }
     if (job.isRevoked) return false;
     const attempt = this.#tracked && new LeasedAttempt(name, job);
     message.job = attempt;

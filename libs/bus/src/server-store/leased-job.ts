@@ -3,6 +3,7 @@ import type { Delivery } from '../core/engine.js';
 import { HEADER } from '../core/headers.js';
 import type { ClaimedJob, JobWorker, LeaseReference } from '../core/job-store.js';
 import type { Lease, Settlement } from '../engine-kit/leases/lease-source.js';
+import type { PermitWait } from './permit-wait.js';
 
 const JOB = Symbol('job');
 
@@ -16,6 +17,8 @@ export class LeasedJob implements Lease, LeaseReference {
   readonly token: number;
   id: string | undefined;
   hasStarted = false;
+  /** Set while a tracked job waits for a permit to start. */
+  permitWait: PermitWait | undefined;
   /** The job was cancelled or replaced. */
   isRevoked = false;
   /** Set while its handler runs. */

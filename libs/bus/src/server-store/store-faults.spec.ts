@@ -159,6 +159,42 @@ describe('a worker of a job store', () => {
     expect(requests).toBe(2);
   });
 
+  it('does not run a prefetched job that a purge has passed', async () => {
+    const bus = remoteBus();
+    const seen: string[] = [];
+    const run = (input: string) =>
+      input === 'slow' ? new Promise<string>((resolve) => world.clock.after(5_000, () => resolve(input))) : input;
+    await bus.start();
+    const inputs = [...Array<string>(20).fill('fast'), 'slow', ...Array<string>(5).fill('late')];
+    await Promise.all(inputs.map((input) => bus.enqueue(Reports, input)));
+    bus.work(Reports, (input) => (seen.push(input), run(input)), { concurrency: 1 });
+    await world.pass(10);
+    expect(await bus.jobs(Reports).counts()).toMatchObject({ running: 6 });
+    await bus.jobs(Reports).purge();
+    await world.pass(10_000);
+    expect(seen.at(-1)).toBe('slow');
+    expect(await bus.jobs(Reports).counts()).toMatchObject({ completed: 21, cancelled: 5 });
+  });
+
+  it('starts a job that waited for a permit only once the store has confirmed that', async () => {
+    let isDown = false;
+    const bus = remoteBus({
+      worker: (inner) => ({ mark: (...args) => (isDown ? unavailable() : inner.mark(...args)) }),
+    });
+    const seen: string[] = [];
+    bus.work(Reports, (input) => (seen.push(input), input), { rate: { count: 1, perMs: 1_000 } });
+    await bus.start();
+    for (const id of ['a', 'b']) await bus.enqueue(Reports, id, { id });
+    await world.pass(500);
+    isDown = true;
+    await world.pass(5_000);
+    expect({ seen, status: bus.health().status }).toEqual({ seen: ['a'], status: 'down' });
+    isDown = false;
+    await world.pass(5_000);
+    expect(await bus.job(Reports, 'b').status()).toMatchObject({ state: 'completed', attempt: 1 });
+    expect(bus.health().status).toBe('up');
+  });
+
   it('splits a settlement whose results are large', async () => {
     const sizes: number[] = [];
     const bus = remoteBus({ worker: (inner) => ({ settle: (all) => (sizes.push(all.length), inner.settle(all)) }) });
@@ -257,6 +293,30 @@ describe('a schedule of a job store', () => {
     await world.pass(1);
     // The backoff has jitter, so the retry may come before or after the third time.
     expect(runs.filter((run) => run !== '2/1')).toEqual(['0/1', '1/1', '0/2', '3/1', '0/1']);
+  });
+
+  it('is settled before any time has passed after its run', async () => {
+    const settled: number[] = [];
+    const bus = remoteBus({
+      worker: (inner) => ({ settle: (all) => (settled.push(world.clock.nowMs()), inner.settle(all)) }),
+    });
+    bus.schedule('minutely', every(MINUTE_MS), () => new Promise((resolve) => world.clock.after(700, resolve)));
+    await bus.start();
+    await world.pass(firstMs - world.clock.nowMs() + 1_000);
+    expect(settled).toEqual([firstMs + 700]);
+  });
+
+  it('has no channel until a run is dead-lettered, and lists none', async () => {
+    const inner = new MemoryEngine({ store: world.store, clock: world.clock });
+    const capabilities = { ...inner.capabilities, listChannels: unavailable };
+    const bus = world.bus('app', { engine: wrapEngine(inner, { capabilities }) });
+    const channels = () => world.store.listChannels().flatMap(({ channel }) => /^app\..*/.exec(channel) ?? []);
+    for (let at = 0; at < 20; at++) bus.schedule(`fine-${at}`, every(MINUTE_MS), () => {});
+    bus.schedule('failing', every(MINUTE_MS), () => Promise.reject(new Error('no')), { retry: { attempts: 1 } });
+    await bus.start();
+    expect(channels()).toEqual(['app.tl-schedules']);
+    await world.pass(MINUTE_MS);
+    expect(channels()).toEqual(['app.tl-schedules', 'app.failing.schedule.workers.dead']);
   });
 
   it('does not start a run whose lease was lost while the next tick was being added', async () => {

@@ -51,6 +51,8 @@ export class StoredSchedule implements ScheduleRunner {
     });
     this.source = {
       channels: [],
+      defersDeadLetters: true,
+      sharedQueue: deps.channel,
       tracker: new LeaseTracker(ticks, deps.encoder),
       prepare: async () => {
         await this.#addNext(schedule.resumesAfterMs ?? deps.clock.nowMs());

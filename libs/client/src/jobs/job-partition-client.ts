@@ -6,6 +6,7 @@ import {
   type JobRenewal,
   type JobSettlement,
   type JobStats,
+  type LeasedState,
 } from '@trunkline/jobs';
 import { type Uuid, utf8 } from '@trunkline/kernel';
 import {
@@ -156,6 +157,10 @@ export class JobPartitionClient implements TopicPartition {
       throw new KafkaError('MISUSE', `progress must have at most ${JOB_LIMITS.progressLengthMax} characters`);
     }
     await this.#request({ progress: { token, json } }, { sizeBytes: json.length });
+  }
+
+  async mark(token: number, state: LeasedState): Promise<boolean> {
+    return (await this.#request({ mark: { token, isRunning: state === 'running' } })).value === 1;
   }
 
   async adopt(token: number, id: string): Promise<boolean> {

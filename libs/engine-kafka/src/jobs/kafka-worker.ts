@@ -74,6 +74,10 @@ export class KafkaWorker implements JobWorker {
     return this.#clientOf(partition).progress(token, progress).catch(rethrow);
   }
 
+  mark({ partition, token }: LeaseReference, state: Parameters<JobWorker['mark']>[1]): Promise<boolean> {
+    return this.#clientOf(partition).mark(token, state).catch(rethrow);
+  }
+
   adopt({ partition, token }: LeaseReference, id: string): Promise<boolean> {
     return this.#clientOf(partition).adopt(token, id).catch(rethrow);
   }

@@ -1,5 +1,5 @@
 import type { ClaimedJob, JobWorker, JobWorkerOptions, LeaseReference } from '@trunkline/bus/engine';
-import type { JobDemand, JobMachine, JobRenewal, JobSettlement, Now } from '@trunkline/jobs';
+import type { JobDemand, JobMachine, JobRenewal, JobSettlement, Now, LeasedState } from '@trunkline/jobs';
 import { type Clock, type Timer, soon } from '@trunkline/kernel';
 import { type MemoryQueue, nowOf } from './queue.js';
 
@@ -85,6 +85,10 @@ export class MemoryWorker implements JobWorker {
 
   async progress({ token }: LeaseReference, progress: string): Promise<void> {
     this.queue.machineAt(nowOf(this.clock)).progress(token, progress);
+  }
+
+  async mark({ token }: LeaseReference, state: LeasedState): Promise<boolean> {
+    return this.#change((machine, now) => machine.mark(token, state, now));
   }
 
   async adopt({ token }: LeaseReference, id: string): Promise<boolean> {

@@ -77,6 +77,7 @@ export const UNDO_CLAIM = request(BODIES['undo-claim']);
 export const SETTLE = request(BODIES.settle);
 export const RENEW = request(BODIES.renew);
 export const PROGRESS = request(BODIES.progress);
+export const MARK = request(BODIES.mark);
 export const ADOPT = request(BODIES.adopt);
 export const LEAVE = request(BODIES.leave);
 

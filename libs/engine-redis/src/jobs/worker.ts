@@ -6,14 +6,14 @@ import {
   type LeaseReference,
   TrunklineError,
 } from '@trunkline/bus/engine';
-import { JOB_LIMITS, type JobDemand, type JobSettlement } from '@trunkline/jobs';
+import { JOB_LIMITS, type JobDemand, type JobSettlement, type LeasedState } from '@trunkline/jobs';
 import { ValueReader } from '../value-reader.js';
 import { demandArguments, integerOf, settlementArguments } from './arguments.js';
 import { type JobPartition, stepsOf } from './job-partition.js';
 import type { MonitoredWorker, QueueMonitor } from './queue-monitor.js';
 import type { QueuePartitions } from './queue-partitions.js';
 import { readClaimedJobs, readList } from './replies.js';
-import { ADOPT, CLAIM, CONFIGURE, LEAVE, PROGRESS, RENEW, SETTLE, UNDO_CLAIM } from './scripts.js';
+import { ADOPT, CLAIM, CONFIGURE, LEAVE, MARK, PROGRESS, RENEW, SETTLE, UNDO_CLAIM } from './scripts.js';
 import { jobTiming } from './timing.js';
 
 const DEFAULT_KINDS = [''];
@@ -122,6 +122,10 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
   async progress({ partition, token }: LeaseReference, progress: string): Promise<void> {
     if (progress.length > JOB_LIMITS.progressLengthMax) return;
     await this.#partition(partition).request(PROGRESS, [integerOf(token), progress]);
+  }
+
+  async mark({ partition, token }: LeaseReference, state: LeasedState): Promise<boolean> {
+    return (await this.#partition(partition).request(MARK, [integerOf(token), state])).integer() === 1;
   }
 
   async adopt({ partition, token }: LeaseReference, id: string): Promise<boolean> {

@@ -25,6 +25,7 @@ export const COUNTER_NAMES = [
   'higherPicks',
   'lastLowerPriority',
   'touched',
+  'purgedToken',
 ] as const satisfies readonly (keyof Counters)[];
 
 type Notes = Pick<Details, 'progress' | 'error' | 'failedAttempts'>;

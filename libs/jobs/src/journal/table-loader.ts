@@ -47,8 +47,9 @@ export class TableLoader {
       const lease = rows.details.get(slot)?.lease;
       table.enter(slot, state);
       if (lease !== undefined) table.addLease({ ...lease, expiresAtMs: monotonicMs + lease.leaseMs });
-      if (rows.key[slot] === 0) table.offer(slot);
-      else if (lease !== undefined || (state !== DELAYED && !isFinished(state))) keyed.push(slot);
+      if (rows.key[slot] === 0) {
+        if (lease === undefined) table.offer(slot);
+      } else if (lease !== undefined || (state !== DELAYED && !isFinished(state))) keyed.push(slot);
     }
     keyed.sort((a, b) => rows.order[a]! - rows.order[b]!);
     for (const slot of keyed) keys.append(slot);

@@ -28,6 +28,8 @@ export class Counters {
   lastLowerPriority = 0;
   /** 1 once the records no longer tell the whole state. */
   touched = 0;
+  /** The `lastToken` at the latest purge. */
+  purgedToken = 0;
 }
 
 /** Estimates: a job's columns with its share of the indexes, and the objects of its details and of a kind. */
@@ -40,7 +42,7 @@ const ERROR_BYTES = 150;
  * The jobs of a queue and their indexes. Each state has one home:
  *
  * - `delayed` and `retrying` jobs are in `due`.
- * - A `waiting` job is in `ready` if it has no key, or is the first of a key that has no lease.
+ * - A `waiting` job without a lease is in `ready` if it has no key, or is the first of a key that has no lease.
  * - Finished jobs with an id are in `finished`. Those without one stay only for a lease that has not ended.
  * - A job with a key is in `keys` from when it becomes available until it has finished and has no lease.
  */

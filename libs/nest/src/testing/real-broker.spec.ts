@@ -80,7 +80,9 @@ it('exposes the native client of its engine', async () => {
 });
 
 it('has all capabilities of its engine', () => {
-  expect(apps[0]!.get(Bus).connection.engine.capabilities).toEqual(bus.engine.capabilities);
+  // The job store is wrapped, so that the test can wait for its workers.
+  const jobs = expect.objectContaining({ open: expect.any(Function), intercept: expect.any(Function) });
+  expect(apps[0]!.get(Bus).connection.engine.capabilities).toEqual({ ...bus.engine.capabilities, jobs });
 });
 
 it('keeps delayed jobs where the same engine keeps them outside a test', async () => {

@@ -77,6 +77,7 @@ export class TrackedEngine implements BusEngine {
       open: (spec) => activity.track(store.open(spec)),
       find: (channel) => activity.track(store.find(channel)),
       disown: (channel) => activity.track(store.disown(channel)),
+      ...(store.moves !== undefined && { moves: store.moves }),
       intercept: (worker) =>
         this.#subscribe(
           (deliver) => store.intercept?.({ ...worker, deliver }) ?? worker.subscribe(worker.options, deliver),

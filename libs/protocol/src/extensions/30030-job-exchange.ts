@@ -89,6 +89,8 @@ const operations = {
   /** Returns `lost` and `revoked`. */
   renew: optional(array(float64)),
   progress: optional(struct({ token: float64, json: string })),
+  /** Makes a leased job `waiting` or `running`. `value` says whether its lease still holds. */
+  mark: optional(struct({ token: float64, isRunning: bool })),
   /** With `waits`, it returns once the job has finished, with its result. */
   lookup: optional(struct({ id: string, withRecord: bool, waits: bool })),
   /** Returns the record of the job at this offset. */

@@ -11,6 +11,7 @@ export function requireJobRights(call: DecodedJobCall, access: Access | undefine
     call.settle ??
     call.renew ??
     call.progress ??
+    call.mark ??
     call.adopt ??
     call.purge ??
     call.disown ??

@@ -49,6 +49,8 @@ export interface EngineCapabilities {
   readonly partitionCount?: (channel: string) => Promise<number>;
   /** The channels that this process may see, in any order. Subscribing to a pattern needs it. */
   readonly listChannels?: () => Promise<readonly ListedChannel[]>;
+  /** Whether `listChannels` would name the channel, at the cost of one lookup. An engine with `jobs` needs it. */
+  readonly hasChannel?: (channel: string) => Promise<boolean>;
   /** `ensure` creates missing channels. Otherwise it only checks them, and the bus passes all its channels at start. */
   readonly createsChannels?: true;
   /** The engine learns further capabilities from its server in `start`, so the bus checks its handlers only then. */

@@ -77,6 +77,8 @@ export interface SubscriptionOptions {
   readonly resumed?: (channel: string, partition: number, offset: number) => void;
   /** Its messages are jobs, which may run long. A rebalance waits longer for running ones. */
   readonly isWork?: boolean;
+  /** Its messages are rare and costly to repeat, so each acknowledgement is stored without delay. An engine may ignore it. */
+  readonly commitsImmediately?: boolean;
   /** Requests `Delivery.crashes`, the crash count by which the bus detects poison messages. For groups only. */
   readonly countsCrashes?: boolean;
   /** Each delivery gets a transaction. Requires a group, the order `partition`, and the `transactions` capability. */

@@ -367,6 +367,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     if (isStopped || (isNew && this.#held.counts.queued >= this.#waitingMax)) return this.#release(held);
     held.delivery = redeliveryOf(held.delivery, requested);
     this.#held.move(held, 'queued');
+    this.#options.source.queued?.(held.lease);
     held.isSelective = requested.isSelective;
     held.timer = until(() => this.#redeliver(held));
     this.#release(held.nextInRun);

@@ -102,6 +102,8 @@ export interface LeaseSource<L extends Lease = Lease> {
    * because after a blocked event loop the source's own timers may not have run yet. Default: true.
    */
   holds?(lease: L): boolean;
+  /** Called when a message starts to wait here for an event, such as a permit. It keeps its lease. */
+  queued?(lease: L): void;
   /**
    * For stall reports: whether a claim would return a message, as far as the engine knows. It is called only while the
    * member is at one of its limits. Default: true.

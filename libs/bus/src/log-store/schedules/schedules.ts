@@ -50,6 +50,7 @@ export class Schedule implements ScheduleRunner {
     schedule.consumer.onClose(this.stop);
     this.source = {
       ...ticks,
+      subscribe: (options, deliver) => ticks.subscribe({ ...options, commitsImmediately: true }, deliver),
       prepare: async () => {
         await ticks.prepare?.();
         await this.#sendNext(deps.clock.nowMs());

@@ -38,7 +38,7 @@ function describeCosts(kit: Kit): void {
     await bus.start();
     const { id } = await bus.enqueue(jobs, 'a', { priority: 'high', delayMs: 20 });
     await bus.job(jobs, id).result();
-    expect(await channelsUnder(bus, prefix)).toEqual(['jobs', 'jobs.workers.dead']);
+    expect(await channelsUnder(bus, prefix)).toEqual(['jobs']);
   });
 
   it('are read by a process that neither subscribes nor writes', async () => {
@@ -263,8 +263,7 @@ function describeSchedules(kit: Kit): void {
     const buses = [kit.bus(service), kit.bus(service)];
     for (const bus of buses) for (const name of names) bus.schedule(name, once, () => {});
     await Promise.all(buses.map((bus) => bus.start()));
-    const deadLetters = names.map((name) => `${name}.schedule.workers.dead`);
-    expect(await channelsUnder(buses[0]!, `${service}.`)).toEqual([...deadLetters, 'tl-schedules']);
+    expect(await channelsUnder(buses[0]!, `${service}.`)).toEqual(['tl-schedules']);
     const stored = await (await kit.engine()).capabilities.jobs!.find(`${service}.tl-schedules`);
     expect((await stored!.stats()).counts).toMatchObject({ delayed: names.length, waiting: 0 });
   });

@@ -31,7 +31,42 @@ export function describeTrackedJobs(kit: Kit): void {
     describeOutcomes(kit);
     describeIds(kit);
     describeOperations(kit);
+    describePermitWaits(kit);
     describeOtherSenders(kit);
+  });
+}
+
+function describePermitWaits(kit: Kit): void {
+  it('are waiting while they wait for a rate limit, so that a purge cancels them', async () => {
+    const reports = trackedQueue(kit);
+    const [api, worker] = await Promise.all([started(kit, 'api'), started(kit, 'worker')]);
+    const jobs = api.jobs(reports);
+    const seen: string[] = [];
+    for (const id of ['a1', 'a2', 'a3', 'b1']) await api.enqueue(reports, id, { id, key: id });
+    const rate = { count: 1, perMs: HOUR_MS, by: ({ key }: Message) => key?.[0] ?? '' };
+    worker.work(reports, (input) => (seen.push(input), input), { rate });
+    await api.job(reports, 'b1').result();
+    await until('two are waiting', async () => (await jobs.counts()).waiting === 2, WAIT_MS);
+    expect(await api.job(reports, 'a2').status()).toMatchObject({ state: 'waiting', attempt: 0 });
+    expect(await jobs.purge()).toBe(2);
+    await worker.close();
+    expect(await jobs.counts()).toMatchObject({ completed: 2, cancelled: 2, waiting: 0, running: 0 });
+    expect(seen).toEqual(['a1', 'b1']);
+  });
+
+  it('are running once they have their permit, unless they were purged meanwhile', async () => {
+    const reports = trackedQueue(kit);
+    const bus = await started(kit, 'worker');
+    const states: unknown[] = [];
+    const handler = async (id: string): Promise<string> => (states.push(await bus.job(reports, id).status()), id);
+    for (const id of ['first', 'purged']) await bus.enqueue(reports, id, { id });
+    bus.work(reports, handler, { rate: { count: 1, perMs: 3_000, by: () => '' } });
+    await bus.job(reports, 'first').result();
+    await until('it is waiting', async () => (await stateOf(bus.job(reports, 'purged'))) === 'waiting', WAIT_MS);
+    await bus.jobs(reports).purge();
+    await bus.enqueue(reports, 'last', { id: 'last' });
+    await bus.job(reports, 'last').result();
+    expect(states).toMatchObject(['first', 'last'].map((id) => ({ id, state: 'running', attempt: 1 })));
   });
 }
 

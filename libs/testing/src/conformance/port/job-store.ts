@@ -28,6 +28,9 @@ function describeOwnership(kit: Kit): void {
     expect(await jobs.open({ channel: plain, isWork: true })).toBeUndefined();
     expect(await jobs.find(missing)).toBeUndefined();
     expect((await engine.capabilities.listChannels!()).map((each) => each.channel)).not.toContain(missing);
+    expect(await engine.capabilities.hasChannel!(missing)).toBe(false);
+    await engine.ensure([{ channel: missing }]);
+    expect(await engine.capabilities.hasChannel!(missing)).toBe(true);
   });
 
   it('gives up a queue only while its records tell the whole state', async () => {
@@ -257,6 +260,24 @@ function describeChanges(kit: Kit): void {
     expect(await queue.port.purge({ includesDelayed: false })).toBe(2);
     expect(await queue.port.purge({ includesDelayed: true })).toBe(1);
     expect((await queue.port.stats()).counts).toEqual({ ...NO_JOBS, running: 1, cancelled: 2 });
+  });
+
+  it('counts a leased job as waiting on request, and cancels one that a purge has passed unless it starts', async () => {
+    const queue = await TestQueue.open(kit);
+    for (const id of ['marked', 'late', 'released', 'started']) await queue.send(id, { id });
+    const worker = await queue.join();
+    const [marked, late, released, started] = (await worker.claim()).map(leaseOf);
+    expect(await worker.port.mark(marked!, 'waiting')).toBe(true);
+    expect(await queue.port.lookup('marked')).toMatchObject({ state: 'waiting', starts: 0 });
+    expect(await worker.port.renew([marked!])).toEqual({ lost: [], revoked: [] });
+    expect(await queue.port.purge({ includesDelayed: false })).toBe(1);
+    expect(await worker.port.mark(marked!, 'running')).toBe(false);
+    expect(await worker.port.mark(late!, 'waiting')).toBe(false);
+    await worker.port.settle([
+      { ...released!, kind: 'release', hasStarted: false },
+      { ...started!, kind: 'release', hasStarted: true },
+    ]);
+    expect((await queue.port.stats()).counts).toEqual({ ...NO_JOBS, waiting: 1, cancelled: 3 });
   });
 
   it('adopts a job under a free id', async () => {

@@ -1,30 +1,48 @@
 -- The ends of leases. The lease of a finished job is revoked.
 
--- Ends a lease. Returns its job if that is running: the caller must then change its state. With a `count`, it may end
+-- Makes a leased job running if its worker has marked it as waiting.
+local function count_start(job)
+  if job.state ~= WAITING then return end
+  set_state(job, RUNNING)
+  job.starts, job.started_at = job.starts + 1, now
+end
+
+local function undo_start(job)
+  job.starts = job.starts - 1
+  if job.starts == 0 then job.started_at = 0 end
+end
+
+-- Ends a lease. Returns its job unless that has finished: the caller must then change its state. With a `count`, it may end
 -- up to that many consecutive leases, and return their span.
 local function end_lease(token, count)
   local seq = leased_seq(token)
   if not seq then return nil end
   local job = get_job(seq, count)
   put_leases(token, size_of(job))
-  job.token, changed_jobs[seq] = 0, true
+  job.token, job.ended_token, changed_jobs[seq] = 0, token, true
   if job.key ~= '' then
     local list = key_list(job.key)
     list.leases = list.leases - 1
   end
+  count_start(job)
   if job.state == RUNNING then return job end
   if job.key ~= '' then open_key(job.key) end
   delete_if_unused(job)
 end
 
+-- Whether a purge has passed a tracked job during the lease that it has, or that has ended in this script.
+local function is_purged(job)
+  return job.id ~= '' and (job.token > 0 and job.token or job.ended_token) <= (state.purged_token or 0)
+end
+
 -- Makes a job whose lease has ended available again. It keeps its turn.
 local function give_back(job, has_started)
-  set_state(job, WAITING)
   if not has_started then
-    job.starts = job.starts - 1
-    if job.starts == 0 then job.started_at = 0 end
+    undo_start(job)
+    if is_purged(job) then return finish(job, CANCELLED) end
     if job.starts == 0 and not extra_of(job).is_restarted then set_extra(job, 'progress', nil) end
   end
+  set_state(job, WAITING)
   if job.key == '' then make_ready(job) else open_key(job.key) end
 end
 

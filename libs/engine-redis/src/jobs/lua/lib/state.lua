@@ -14,6 +14,7 @@ local STATE_FIELDS = {
   'freed', -- The highest seq whose job no longer needs its record.
   'swept', -- Up to this seq, the log holds only records that jobs need.
   'is_touched', -- The records no longer tell the whole state.
+  'purged_token', -- The last token at the latest purge. Absent before one.
 }
 local NEVER = 2 ^ 53 - 1
 -- The value of `state` after the queue has become a plain channel.

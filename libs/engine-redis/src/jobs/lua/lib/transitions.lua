@@ -79,8 +79,8 @@ end
 local function finish(job, final_state)
   local before = job.state
   if before == DELAYED or before == RETRYING then member_changes[timer_member(job, job.since)] = false
-  elseif before == WAITING and job.turn > 0 then member_changes[ready_member(job)] = false
-  elseif job.token > 0 then revoke(job.token) end
+  elseif job.token > 0 then revoke(job.token)
+  elseif before == WAITING and job.turn > 0 then member_changes[ready_member(job)] = false end
   set_state(job, final_state)
   job.since, state.is_touched = now, true
   if job.key ~= '' and before ~= DELAYED then

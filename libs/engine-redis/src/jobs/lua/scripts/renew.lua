@@ -9,7 +9,7 @@ return respond(function()
       local worker = lease_terms[token][WORKER]
       if terms[WORKER] ~= worker then terms = { now + args[1], now + args[2], worker } end
       put_leases(token, 1, seq, terms)
-      if find_stored(seq).state ~= RUNNING then revoked[#revoked + 1] = token end
+      if find_stored(seq).state >= COMPLETED then revoked[#revoked + 1] = token end
     else
       lost[#lost + 1] = token
     end
