@@ -98,12 +98,17 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     ] as const);
 
   const attempt = (_: unknown, index: number) => ({ attempt: index, startedAtMs: 1.5, failedAtMs: 2, error: error() });
+  const hasFinishedJobs = () => {
+    const { completed, failed, cancelled } = machine.stats(now()).counts;
+    return completed + failed + cancelled > 0;
+  };
   const history = () => ({
     state: oneOf([undefined, undefined, 'completed', 'failed', 'cancelled']),
     enqueuedAtMs: timeMs - oneOf([0, 0.5, 1_000, 100_000]),
     starts: oneOf([undefined, 0, 2]),
     startedAtMs: oneOf([undefined, timeMs - 7]),
-    finishedAtMs: oneOf([undefined, timeMs - 4_000, timeMs, timeMs + 500]),
+    // Finished jobs must be imported in the order of their times.
+    finishedAtMs: oneOf(hasFinishedJobs() ? [timeMs, timeMs + 500] : [undefined, timeMs - 4_000]),
     progress: oneOf([undefined, '', '"\\ud83d"', '😀'.repeat(512), '😀'.repeat(513)]),
     error: oneOf([undefined, error()]),
     failedAttempts: oneOf([undefined, Array.from({ length: below(13) }, attempt)]),
