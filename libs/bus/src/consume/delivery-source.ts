@@ -9,7 +9,7 @@ export interface DeliverySource {
   /** Where the engine creates channels, the dead-letter channel is created by its first dead letter. Default: false. */
   readonly defersDeadLetters?: boolean;
   /** The queue that it shares with other groups. The store counts their workers together. */
-  readonly sharedQueue?: string;
+  readonly sharedQueue?: string | undefined;
   readonly tracker?: DeliveryTracker | undefined;
   /** Returns a promise if it deals with a delivery itself, which the handler then does not receive. */
   readonly divert?: (delivery: Delivery, consumer: { readonly blockers: Blockers }) => Promise<void> | undefined;

@@ -46,6 +46,10 @@ export class MovingSource implements DeliverySource {
     return this.#current.channels;
   }
 
+  get sharedQueue(): DeliverySource['sharedQueue'] {
+    return this.#current.sharedQueue;
+  }
+
   get tracker(): DeliverySource['tracker'] {
     return this.#current.tracker;
   }
