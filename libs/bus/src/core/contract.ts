@@ -5,11 +5,11 @@ import { type RetryPolicy, DEFAULT_RETRY, retryPolicy } from './retry.js';
 
 /** Settings used when a contract's channel is created. An existing channel keeps its own. */
 export interface ChannelOptions {
-  /** Default: the engine's. */
+  /** Default: the engine's, or 1 for a queue of the job store. */
   readonly partitions?: number;
   /**
-   * How long messages are kept. For a queue this applies to finished jobs; waiting jobs are kept indefinitely on Redis,
-   * and for at least a week on a Kafka log. Default: the engine's, or one hour for a call.
+   * How long messages are kept. For a queue this applies to finished jobs. A log-based queue on a broker also loses its
+   * waiting jobs, after at least a week. Default: the engine's, or one hour for a call.
    */
   readonly retentionMs?: number;
 }
