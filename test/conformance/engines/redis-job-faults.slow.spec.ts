@@ -14,7 +14,7 @@ describeUnless(
   whyLeftOut('redis-server'),
   'leased jobs on Redis, while it and the workers are killed and frozen',
   () => {
-    it(`lose no job, lease none twice and keep the order of keys: seed ${SEED}`, async () => {
+    it.each(['server', 'log'] as const)(`lose no job, lease none twice and keep the order of keys: %s store, seed ${SEED}`, async (store) => {
     const server = await startRedis();
     const random = seededRandom(SEED);
     const injectServerFaults = async (endMs: number): Promise<void> => {
@@ -29,13 +29,13 @@ describeUnless(
     };
     let jobs: RecordedJobs | undefined;
     try {
-      jobs = await RecordedJobs.start(server.url);
+      jobs = await RecordedJobs.start(server.url, store);
       await Promise.all([
         injectServerFaults(performance.now() + SECONDS * 1_000 - BETWEEN_FAULTS_MS),
         jobs.workers.injectFaults(seededRandom(SEED + 1), SECONDS * 1_000),
       ]);
       const result = await jobs.check();
-      console.log(`Redis, seed ${SEED}: ${summarizeJobs(result)}`);
+      console.log(`Redis, ${store} store, seed ${SEED}: ${summarizeJobs(result)}`);
       expect(result.anomalies.slice(0, 10)).toEqual([]);
       expect(result.useLeases).toBe(true);
       expect(result.deadLettered).toBeGreaterThan(0);

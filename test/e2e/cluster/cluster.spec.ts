@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { itUnless, until } from '@trunkline/testing';
 import type { Send } from './history.js';
+import type { StoreName } from './job-queues.js';
 import { LOG_WORKLOAD_SETTINGS } from './log-workloads.js';
 import type { FaultName } from './nemesis.js';
 import { type Nodes, startApacheKafkaNodes, startTrunklineNodes } from './nodes.js';
@@ -24,6 +25,9 @@ const noVolumes = IS_KAFKA ? 'its nodes share a disk' : volumesUnavailableReason
 const ALL_FAULTS: readonly FaultName[] = noVolumes === undefined ? [...KINDS, 'crowded', 'full'] : KINDS;
 /** `FAULTS=kill,full` restricts the run to those faults. */
 const FAULTS = ALL_FAULTS.filter((fault) => process.env['FAULTS']?.split(',').includes(fault) ?? true);
+
+/** Every third seed keeps its queues in the log-based store, which is the only one on Apache Kafka. */
+const storeOf = (seed: number): StoreName => (IS_KAFKA || seed % 3 === 0 ? 'log' : 'server');
 
 const start = (port = PORT, settings: Readonly<Record<string, string>> = {}): Promise<Nodes> =>
   IS_KAFKA
@@ -50,7 +54,8 @@ describe('a three-node cluster under faults', () => {
   const seeds = Array.from({ length: RUNS }, (_, index) => SEED + index);
   const runs: Promise<RunResult>[] = [];
   const startRun = (index: number): void => {
-    const pending = oneRun(index, { seed: seeds[index]!, seconds: SECONDS, faults: FAULTS });
+    const seed = seeds[index]!;
+    const pending = oneRun(index, { seed, store: storeOf(seed), seconds: SECONDS, faults: FAULTS });
     pending.catch(() => {}); // The test of this seed awaits the promise and reports the error.
     runs.push(pending);
   };
@@ -76,6 +81,7 @@ describe('a three-node cluster under faults', () => {
     nodes = await start();
     const options: RunOptions = {
       seed: SEED,
+      store: storeOf(SEED),
       seconds: 0,
       acks: 1,
       faults: async (cluster, recorder) => {
@@ -97,6 +103,7 @@ describe('a three-node cluster under faults', () => {
     nodes = await start(PORT, { 'replica.lag.time.max.ms': '2000' });
     const options: RunOptions = {
       seed: SEED,
+      store: storeOf(SEED),
       seconds: 0,
       topicConfigs: { 'min.insync.replicas': '1', 'unclean.leader.election.enable': 'true' },
       faults: async (cluster, recorder) => {

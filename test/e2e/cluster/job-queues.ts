@@ -8,8 +8,9 @@ import { nodeClock, nodeRandom } from '@trunkline/platform';
 export const MAX_ATTEMPTS = 3;
 /** The shortest session that Apache Kafka allows. */
 export const LEASE_MS = 6_000;
-/** `JOB_STORE=1` runs the queues on the server's job store. Worker processes inherit it. */
-export const USES_JOB_STORE = process.env['JOB_STORE'] === '1';
+
+/** Where the queues are kept: in the server's job store, which is the default, or in the log-based store. */
+export type StoreName = 'server' | 'log';
 
 const OPTIONS = { partitions: 3, retry: { attempts: MAX_ATTEMPTS, backoff: exponential(20, 200) } };
 export const UntrackedJobs = queue('recorded.jobs', json<number>(), OPTIONS);
@@ -36,11 +37,11 @@ export type WorkerEvent = { readonly run: number; readonly atMs: number } & (
 export const machineMs = (): number => Number(process.hrtime.bigint() / 1_000n) / 1_000;
 
 /** `address` is a Redis URL or a list of brokers. */
-export function createEngine(address: string): BusEngine {
-  const jobStore = USES_JOB_STORE;
+export function createEngine(address: string, store: StoreName): BusEngine {
+  const options = store === 'log' ? { jobStore: false } : {};
   return address.startsWith('redis:')
-    ? redis({ url: address, leaseMs: LEASE_MS, jobStore })
-    : kafka({ brokers: address.split(','), sessionTimeoutMs: LEASE_MS, heartbeatMs: LEASE_MS / 6, jobStore });
+    ? redis({ url: address, leaseMs: LEASE_MS, ...options })
+    : kafka({ brokers: address.split(','), sessionTimeoutMs: LEASE_MS, heartbeatMs: LEASE_MS / 6, ...options });
 }
 
 export function createBus(service: string, engine: BusEngine): Bus {

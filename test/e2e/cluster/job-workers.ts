@@ -2,7 +2,7 @@ import { fileURLToPath } from 'node:url';
 import { type TestProcess, startProcess, until } from '@trunkline/testing';
 import { SourceTree } from '../../upgrade/release.mjs';
 import type { Attempt, JobHistory } from './job-history.js';
-import { LEASE_MS, MAX_ATTEMPTS, type WorkerEvent, keyOf, machineMs } from './job-queues.js';
+import { LEASE_MS, MAX_ATTEMPTS, type StoreName, type WorkerEvent, keyOf, machineMs } from './job-queues.js';
 import type { BlindPeriod, LeaseHistory, LeasedRun } from './lease-history.js';
 import { sleep } from './nemesis.js';
 import type { RandomInt } from './random.js';
@@ -38,6 +38,7 @@ export class JobWorkers {
 
   constructor(
     private readonly address: string,
+    private readonly store: StoreName,
     private readonly history: JobHistory,
   ) {}
 
@@ -117,7 +118,8 @@ export class JobWorkers {
    */
   async #startOne(): Promise<void> {
     const script = await this.#script;
-    const spawn = (): Promise<TestProcess> => startProcess(script, [this.address], {}, (process) => this.#add(process));
+    const spawn = (): Promise<TestProcess> =>
+      startProcess(script, [this.address, this.store], {}, (process) => this.#add(process));
     const started = await until('a worker has started', spawn, START_TIMEOUT_MS);
     this.#all.find(({ process }) => process === started)!.isReady = true;
   }

@@ -4,8 +4,8 @@ import { until } from '@trunkline/testing';
 import { type Job, type JobAnomaly, JobHistory, findJobAnomalies, repeatedJobs, unfinished } from './job-history.js';
 import {
   MAX_ATTEMPTS,
+  type StoreName,
   TrackedJobs,
-  USES_JOB_STORE,
   UntrackedJobs,
   alwaysFails,
   createBus,
@@ -50,9 +50,9 @@ export class RecordedJobs {
   #isStopped = false;
   #enqueuing: Promise<void> = Promise.resolve();
 
-  private constructor(address: string) {
-    this.workers = new JobWorkers(address, this.history);
-    this.#engine = createEngine(address);
+  private constructor(address: string, store: StoreName) {
+    this.workers = new JobWorkers(address, store, this.history);
+    this.#engine = createEngine(address, store);
     this.#bus = createBus('producer', this.#engine);
     this.#bus.declare([UntrackedJobs, TrackedJobs]);
     for (const { name } of [UntrackedJobs, TrackedJobs]) {
@@ -62,12 +62,12 @@ export class RecordedJobs {
   }
 
   /** `address` is a Redis URL or a list of brokers. */
-  static async start(address: string): Promise<RecordedJobs> {
-    const jobs = new RecordedJobs(address);
+  static async start(address: string, store: StoreName): Promise<RecordedJobs> {
+    const jobs = new RecordedJobs(address, store);
     try {
       await jobs.workers.start();
       await jobs.#bus.start();
-      if (USES_JOB_STORE) await jobs.#requireJobStore();
+      if (store === 'server') await jobs.#requireJobStore();
     } catch (reason) {
       await Promise.all([jobs.workers.close(), jobs.#bus.close()]);
       throw reason;

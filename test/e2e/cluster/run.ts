@@ -2,6 +2,7 @@ import { until } from '@trunkline/testing';
 import { type Anomaly, findAnomalies } from './checker.js';
 import { seededRandom } from './random.js';
 import { History } from './history.js';
+import type { StoreName } from './job-queues.js';
 import { type JobsResult, RecordedJobs, summarizeJobs } from './jobs.js';
 import { LogWorkloads, type LogWorkloadsResult, summarizeLogWorkloads } from './log-workloads.js';
 import { type FaultName, Nemesis, sleep } from './nemesis.js';
@@ -12,6 +13,7 @@ import { createTopic } from './topics.js';
 export interface RunOptions {
   readonly seed: number;
   readonly seconds: number;
+  readonly store: StoreName;
   /** The faults that the seed chooses from, or a function that runs one fixed scenario instead. */
   readonly faults: readonly FaultName[] | ((nodes: Nodes, recorder: Recorder) => Promise<void>);
   /** With 1 the run may lose records, which shows that the checker detects a loss. */
@@ -58,7 +60,7 @@ export async function run(nodes: Nodes, options: RunOptions): Promise<RunResult>
     await logWorkloads?.start();
     const jobs = await until(
       'the queue workload has started',
-      () => RecordedJobs.start(nodes.bootstrap),
+      () => RecordedJobs.start(nodes.bootstrap, options.store),
       START_TIMEOUT_MS,
     );
     cleanups.push(() => jobs.close());
@@ -160,7 +162,7 @@ const SUMMARY_GROUPS = {
 
 /** A one-line summary of a run's faults and results. */
 export function summarize(
-  { seed }: RunOptions,
+  { seed, store }: RunOptions,
   { sends, acknowledged, jobs, logs, injected, anomalies, missedByGroup: missed }: RunResult,
 ): string {
   const kinds: readonly string[] = [...anomalies, ...jobs.anomalies].map(({ kind }) => kind);
@@ -169,7 +171,7 @@ export function summarize(
   });
   return [
     `seed ${seed}: ${acknowledged} of ${sends} records acknowledged`,
-    summarizeJobs(jobs),
+    `${store} store: ${summarizeJobs(jobs)}`,
     [...injected].map(([fault, count]) => `${fault} ${count}`).join(', '),
     `${kinds.length} anomalies: ${counts.join(', ')}; ${missed} missed by the group`,
     ...(logs === undefined ? [] : [summarizeLogWorkloads(logs)]),

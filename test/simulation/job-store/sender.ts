@@ -19,7 +19,7 @@ export class StoreSender extends BusProcess {
     host: SimHost,
     private readonly ledger: StoreLedger,
   ) {
-    super(host, 'senders', (bus) => bus.declare([PlainJobs, TrackedJobs]), { jobStore: true });
+    super(host, 'senders', (bus) => bus.declare([PlainJobs, TrackedJobs]));
   }
 
   /** Enqueues a few jobs with one key, or without a key. */

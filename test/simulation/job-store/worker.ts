@@ -14,16 +14,11 @@ export class StoreWorker extends BusProcess {
     private readonly ledger: StoreLedger,
     private readonly onStart: (message: Message) => void,
   ) {
-    super(
-      host,
-      'workers',
-      (bus) => {
-        bus.work(PlainJobs, async ({ value }, message) => void (await this.#work(value, message)));
-        bus.work(TrackedJobs, ({ value }, message) => this.#work(value, message));
-        bus.schedule(SCHEDULE.name, every(SCHEDULE.everyMs), ({ atMs }, message) => this.#tick(atMs, message));
-      },
-      { jobStore: true },
-    );
+    super(host, 'workers', (bus) => {
+      bus.work(PlainJobs, async ({ value }, message) => void (await this.#work(value, message)));
+      bus.work(TrackedJobs, ({ value }, message) => this.#work(value, message));
+      bus.schedule(SCHEDULE.name, every(SCHEDULE.everyMs), ({ atMs }, message) => this.#tick(atMs, message));
+    });
   }
 
   get isFrozen(): boolean {

@@ -14,7 +14,7 @@ export class JobSender extends BusProcess {
     host: SimHost,
     private readonly ledger: JobLedger,
   ) {
-    super(host, 'senders', (bus) => bus.declare([ledger.isTracked ? trackedJobs : untrackedJobs]));
+    super(host, 'senders', (bus) => bus.declare([ledger.isTracked ? trackedJobs : untrackedJobs]), { jobStore: false });
   }
 
   /** Enqueues a few jobs with one key, or without a key, and does not wait for the results. */

@@ -13,10 +13,15 @@ export class LeasingWorker extends BusProcess {
     host: SimHost,
     private readonly ledger: JobLedger,
   ) {
-    super(host, 'workers', (bus) => {
-      if (ledger.isTracked) bus.work(trackedJobs, (value, message) => this.#work(value, message));
-      else bus.work(untrackedJobs, async (value, message) => void (await this.#work(value, message)));
-    });
+    super(
+      host,
+      'workers',
+      (bus) => {
+        if (ledger.isTracked) bus.work(trackedJobs, (value, message) => this.#work(value, message));
+        else bus.work(untrackedJobs, async (value, message) => void (await this.#work(value, message)));
+      },
+      { jobStore: false },
+    );
   }
 
   get isFrozen(): boolean {

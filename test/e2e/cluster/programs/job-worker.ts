@@ -1,9 +1,10 @@
-// A worker process of the queue workload, which prints every run. Usage: job-worker ADDRESS
+// A worker process of the queue workload, which prints every run. Usage: job-worker ADDRESS STORE
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Delivery, Message } from '@trunkline/bus';
 import { nodeRandom } from '@trunkline/platform';
 import {
   LEASE_MS,
+  type StoreName,
   TrackedJobs,
   UntrackedJobs,
   type WorkerEvent,
@@ -36,7 +37,7 @@ async function work(value: number, message: Message): Promise<number> {
   return resultOf(value);
 }
 
-const bus = createBus('workers', createEngine(process.argv[2]!));
+const bus = createBus('workers', createEngine(process.argv[2]!, process.argv[3] as StoreName));
 const handlers = [
   bus.work(UntrackedJobs, async (value, message) => void (await work(value, message)), OPTIONS),
   bus.work(TrackedJobs, work, OPTIONS),
