@@ -6,6 +6,6 @@ export default {
   ...base,
   reporters: [],
   testTimeout: 30_000,
-  testMatch: ['<rootDir>/libs/*/src/**/*.spec.ts'],
+  testMatch: ['<rootDir>/libs/*/src/**/*.spec.ts', '<rootDir>/test/conformance/*.spec.ts'],
   transform: { [files]: ['<rootDir>/test/simulation/runner/transform.mjs', options] },
 };

@@ -113,3 +113,24 @@ it('a transactional job can enqueue its successor under its own id, in any parti
   await until('the last round has run', () => rounds.length === 8);
   expect(rounds).toEqual([0, 1, 2, 3, 4, 5, 6, 7]);
 });
+
+it('a transactional worker takes over a queue that a sender has created in the job store', async () => {
+  const Refunds = queue('refunds', json<string>(), { tracked: true, result: json<string>() });
+  const network = new HoldingNetwork();
+  const [sender, worker] = [broker.engine(), new KafkaEngine({ brokers: [broker.bootstrap] }, { network })].map(
+    (engine) => new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom }),
+  ) as [Bus, Bus];
+  buses.push(sender, worker);
+  await sender.start();
+  await sender.enqueue(Refunds, 'a', { id: 'a' });
+  expect(await sender.connection.engine.capabilities.jobs!.find(Refunds.name)).toBeDefined();
+
+  network.hold(EndTxn);
+  worker.work(Refunds, (order) => `refund ${order}`, { transactional: true });
+  await worker.start();
+  await until('the commit is held', () => network.isHolding(EndTxn));
+  const before = await sender.job(Refunds, 'a').status();
+  network.release(EndTxn);
+  expect(before?.state).toBe('running');
+  expect(await sender.job(Refunds, 'a').result()).toBe('refund a');
+});

@@ -60,4 +60,12 @@ export const JOB_STORE = [
     'rows.rank[slot] = dueAtMs;',
     'rows.rank[slot] = dueAtMs - 200;',
   ]),
+  {
+    ...mutant('the job store opens the key of a disconnected worker', 'a worker that is cut off still runs its jobs', [
+      'libs/broker/src/job-requests/workers.ts',
+      '!isKeyed && names.has(name)',
+      'names.has(name)',
+    ]),
+    foundBy: 'test/conformance/disconnected-worker.spec.ts',
+  },
 ];

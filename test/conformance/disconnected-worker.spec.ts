@@ -1,0 +1,81 @@
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { Bus, json, queue } from '@trunkline/bus';
+import { EmbeddedBroker } from '@trunkline/engine-embedded';
+import { KafkaEngine } from '@trunkline/engine-kafka';
+import type { Link } from '@trunkline/kernel';
+import { NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
+import { until } from '@trunkline/testing';
+
+const Writes = queue('writes', json<string>(), { partitions: 1 });
+
+/** A TCP network that can close all its connections and reject new ones. */
+class CuttableNetwork extends NodeNetwork {
+  isCut = false;
+  readonly #links: Link[] = [];
+
+  cut(): void {
+    this.isCut = true;
+    for (const link of this.#links.splice(0)) link.destroy();
+  }
+
+  override async connect(...args: Parameters<NodeNetwork['connect']>): Promise<Link> {
+    const link = await super.connect(...args);
+    if (this.isCut) {
+      link.destroy();
+      throw new Error('the network is cut');
+    }
+    this.#links.push(link);
+    return link;
+  }
+}
+
+let broker: EmbeddedBroker;
+const buses: Bus[] = [];
+beforeEach(async () => void (broker = await EmbeddedBroker.start({ memory: true })));
+afterEach(async () => {
+  await Promise.all(buses.splice(0).map((bus) => bus.close()));
+  await broker.close();
+});
+
+it.each([
+  ['the job store', true],
+  ['the log-based store', false],
+])(
+  'a worker of %s that is disconnected within its lease loses its job without a key, but not its key',
+  async (_, jobStore) => {
+    const createBus = (network = new NodeNetwork()): Bus => {
+      const engine = new KafkaEngine({ brokers: [broker.bootstrap], jobStore, sessionTimeoutMs: 60_000 }, { network });
+      buses.push(new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom }));
+      return buses.at(-1)!;
+    };
+    const events: string[] = [];
+    let finishFirst!: () => void;
+    const firstMayFinish = new Promise<void>((resolve) => (finishFirst = resolve));
+    const network = new CuttableNetwork();
+    const [cutOff, other] = [createBus(network), createBus()];
+    cutOff.work(Writes, async (job) => {
+      events.push(`${job} starts`);
+      await firstMayFinish;
+      events.push(`${job} ends`);
+    });
+    await cutOff.start();
+    await cutOff.enqueue(Writes, 'keyed 1', { key: 'account' });
+    await cutOff.enqueue(Writes, 'keyless');
+    await until('both jobs are running', () => events.length === 2);
+    await cutOff.enqueue(Writes, 'keyed 2', { key: 'account' });
+    other.work(Writes, (job) => void events.push(`${job} starts`, `${job} ends`));
+    await other.start();
+
+    network.cut();
+    await until('the other worker has taken over', () => events.includes('keyless ends'));
+    network.isCut = false;
+    finishFirst();
+    await until('the second job of the key has run', () => events.includes('keyed 2 ends'));
+    expect(events.filter((event) => event.startsWith('keyed'))).toEqual([
+      'keyed 1 starts',
+      'keyed 1 ends',
+      'keyed 2 starts',
+      'keyed 2 ends',
+    ]);
+  },
+);
