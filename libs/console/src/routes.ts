@@ -4,16 +4,20 @@ import { Inventory } from './inventory/inventory.js';
 import { messageRoutes } from './messages/routes.js';
 import { operationsRoutes } from './operations-routes.js';
 import { overviewRoutes } from './overview/routes.js';
-import { ServiceDirectory } from './services/directory.js';
+import { ServiceDirectory, totalRate } from './services/directory.js';
 
 /** The API of all screens. */
 export function consoleRoutes(context: ConsoleContext): readonly Route[] {
   const directory = new ServiceDirectory(context);
-  const inventory = new Inventory(context, async () => {
-    await directory.ready();
-    const queues = [...directory.contracts().values()].filter(({ kind }) => kind === 'queue');
-    return queues.map(({ name, settings }) => [name, settings['tracked'] === true]);
-  });
+  const inventory = new Inventory(
+    context,
+    async () => {
+      await directory.ready();
+      const queues = [...directory.contracts().values()].filter(({ kind }) => kind === 'queue');
+      return queues.map(({ name, settings }) => [name, settings['tracked'] === true]);
+    },
+    (queue) => totalRate(directory.handlers(queue))?.perSecond,
+  );
   return [
     // Services
     ...overviewRoutes(context, directory, inventory),

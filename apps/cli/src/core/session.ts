@@ -169,6 +169,7 @@ export class Session {
     const engine = kafka({
       brokers: target.brokers,
       clientId: CLIENT_ID,
+      requestTimeoutMs: Math.min(this.timeoutMs, 30_000),
       ...(tls !== undefined && { tls }),
       ...(sasl !== undefined && { sasl }),
     });

@@ -77,7 +77,7 @@ describe('trunkline dev', () => {
     expect(await listed(true)).toEqual(own);
     expect(await listed(false, '--hide-bus', '-o', 'json')).toEqual(own);
     for (const all of [listed(false), listed(true, '-o', 'json'), listed(true, '--internal')]) {
-      expect(await all).toContain('sample.minute.schedule');
+      expect(await all).toContain('sample.tl-schedules');
     }
   });
 

@@ -11,6 +11,8 @@ import { lagsOfGroups, sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { escapeControls } from '../core/table.js';
 import { deadLetters } from '../dead/dead.js';
+import { queueOfGroup } from '../groups/stored-groups.js';
+import { isLeftover } from '../queues/stored.js';
 import {
   type Finding,
   type IdleGroup,
@@ -23,6 +25,7 @@ import {
   replicaFindings,
   workerFindings,
 } from './findings.js';
+import { checkJobStore } from './job-store.js';
 
 const MAX_PROBE_MS = 5_000;
 
@@ -38,8 +41,13 @@ export async function doctor(session: Session): Promise<void> {
   findings.push(...replicaFindings(topics));
   // Groups and dead letters are spread over all brokers, so a missing broker would silently truncate the result.
   if (allReachable) {
-    const groups = await admin.groups.list();
-    findings.push(...groupFindings(await idleGroups(admin, groups), await deadLetters(admin)));
+    const store = await checkJobStore(session, topics);
+    // The groups that a queue has left on its move into the job store have no work.
+    const isInUse = ({ groupId }: GroupListing): boolean =>
+      !store.queues.has(queueOfGroup(groupId) ?? '') && !isLeftover(groupId.replace(/\.keepers$/, ''), store.queues);
+    const groups = (await admin.groups.list()).filter(isInUse);
+    const idle = [...(await idleGroups(admin, groups)), ...store.idle];
+    findings.push(...store.findings, ...groupFindings(idle, await deadLetters(admin)));
     findings.push(...workerFindings(await partitionQueues(admin, groups, topics)));
   } else {
     findings.push({

@@ -97,14 +97,18 @@ export function replicaFindings(topics: readonly TopicDescription[]): readonly F
 export interface IdleGroup {
   readonly group: string;
   readonly lag: number;
+  /** Only for a group of the job store, which cannot be deleted. */
+  readonly queue?: string;
 }
 
 /** `idle` lists the groups that have lag and no members. */
 export function groupFindings(idle: readonly IdleGroup[], dead: readonly DeadLetterCount[]): readonly Finding[] {
   const open = dead.filter(({ letters, redriven }) => letters > redriven);
   return [
-    ...idle.map(({ group, lag }): Finding => {
-      const advice = `start its service, or delete the group if it is no longer used: trunkline groups delete ${group}`;
+    ...idle.map(({ group, lag, queue }): Finding => {
+      const [what, command] =
+        queue === undefined ? ['group', `groups delete ${group}`] : ['queue', `topics delete ${queue}`];
+      const advice = `start its service, or delete the ${what} if it is no longer used: trunkline ${command}`;
       return { level: 'notice', text: `group ${group} has no members and a lag of ${lag}`, advice };
     }),
     ...open.map(({ group, letters, redriven }): Finding => {

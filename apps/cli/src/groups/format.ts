@@ -4,7 +4,7 @@ import { type TableView, formatTable } from '../core/table.js';
 
 export interface ListedGroup {
   readonly group: string;
-  /** `classic`, `consumer`, `share` or `streams`. Undefined if the broker does not report it. */
+  /** `classic`, `consumer`, `share`, `streams` or `job-store`. Undefined if the broker does not report it. */
   readonly type: string | undefined;
   readonly state: string;
   /** Undefined if the group has no committed offsets. */
@@ -39,10 +39,13 @@ export interface DescribedGroup {
   readonly type: string;
   readonly state: string;
   readonly members: readonly DescribedMember[];
+  /** Only for a group of the job store, which counts its members and does not describe them. */
+  readonly workers?: number;
   readonly partitions: readonly PartitionLag[];
 }
 
-export function formatGroup({ group, type, state, members, partitions }: DescribedGroup, isColored = false): string {
+export function formatGroup(described: DescribedGroup, isColored = false): string {
+  const { group, type, state, members, workers = 0, partitions } = described;
   const ownerOf = new Map(
     members.flatMap((member) => member.partitions.map((topicPartition) => [topicPartition, member] as const)),
   );
@@ -53,14 +56,14 @@ export function formatGroup({ group, type, state, members, partitions }: Describ
       rows: partitions.map(({ topic, partition, committed, end, lag }) => {
         const owner = ownerOf.get(`${topic}/${partition}`);
         const owned = owner === undefined ? unassigned : `${owner.clientId} at ${owner.host}`;
-        const reader = type === 'share' && members.length > 0 ? 'shared' : owned;
+        const reader = workers > 0 || (type === 'share' && members.length > 0) ? 'shared' : owned;
         return [topic, partition, committed, end, lag, reader];
       }),
       empty: type === 'share' ? 'no start offsets' : 'no committed offsets',
     },
     isColored,
   );
-  return `${group}: ${type}, ${state}, members: ${members.length}\n\n${table}`;
+  return `${group}: ${type}, ${state}, members: ${members.length + workers}\n\n${table}`;
 }
 
 /** One offset that a reset changes. `from` is undefined if no offset was committed. */

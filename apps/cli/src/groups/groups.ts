@@ -3,6 +3,7 @@ import { CliError } from '../core/errors.js';
 import { lagsOfGroups } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import type { Position } from '../core/time.js';
+import { storedQueues } from '../queues/stored.js';
 import {
   type DescribedGroup,
   type OffsetChange,
@@ -11,16 +12,22 @@ import {
   listedGroups,
   offsetChangesTable,
 } from './format.js';
+import { describeStoredGroup, queueOfGroup, requireOwnOffsets, storedGroups } from './stored-groups.js';
 
 export async function list(session: Session): Promise<void> {
   const admin = await session.admin();
-  const groups = await admin.groups.list();
-  const listed = listedGroups(groups, await lagsOfGroups(admin, groups));
+  const stored = await storedQueues(session);
+  // A queue that was moved into the job store may have left a group, whose offsets no longer advance.
+  const groups = (await admin.groups.list()).filter(({ groupId }) => !stored.has(queueOfGroup(groupId) ?? ''));
+  const listed = [...listedGroups(groups, await lagsOfGroups(admin, groups)), ...(await storedGroups(stored))];
+  listed.sort((a, b) => (a.group < b.group ? -1 : 1));
   session.print.result(listed, () => groupsTable(listed));
 }
 
 export async function describe(session: Session, groupId: string): Promise<void> {
   const admin = await session.admin();
+  const stored = await describeStoredGroup(session, groupId);
+  if (stored !== undefined) return session.print.result(stored, () => formatGroup(stored, session.print.isColored));
   const group = (await admin.groups.describe([groupId])).value(groupId);
   const lags = await lagsOfGroups(admin, [group]);
   const described: DescribedGroup = {
@@ -41,6 +48,7 @@ export interface ResetOptions {
 
 export async function reset(session: Session, groupId: string, options: ResetOptions): Promise<void> {
   const admin = await session.admin();
+  await requireOwnOffsets(session, groupId);
   const type = (await admin.groups.describe([groupId])).get(groupId)?.value?.type;
   const current = (await lagsOfGroups(admin, [{ groupId, type }])).get(groupId) ?? [];
   const committed = new Map(current.map((each) => [`${each.topic}/${each.partition}`, each.committed]));
@@ -69,6 +77,7 @@ async function partitionsOf(admin: Admin, topics: readonly string[]): Promise<re
 
 export async function remove(session: Session, groupIds: readonly string[]): Promise<void> {
   const admin = await session.admin();
+  for (const groupId of groupIds) await requireOwnOffsets(session, groupId);
   await session.confirm(`delete ${groupIds.join(', ')} and all committed offsets`);
   (await admin.groups.delete(groupIds)).check();
   session.print.result({ deleted: groupIds }, () => `deleted: ${groupIds.join(', ')}`);

@@ -1,9 +1,9 @@
 import { type JobHandle, type JobState, type JobStatus, type QueueJobs, bytes, queue } from '@trunkline/bus';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
-import { channelExists } from '../queues/channels.js';
 import { requireTopic } from '../records/require-topic.js';
 import { formatJob, jobsTable } from './format.js';
+import { isTracked } from './tracked.js';
 
 export interface ListOptions {
   readonly state?: JobState;
@@ -62,12 +62,8 @@ async function jobOf(session: Session, name: string, id: string): Promise<JobHan
 /** The bus would create the state log of any queue that it is asked about. */
 async function requireTracked(session: Session, name: string): Promise<void> {
   await requireTopic(session, name);
-  if (!(await isTracked(session, name)))
+  if ((await isTracked(session, name)) === false)
     throw new CliError(`${name} is not a tracked queue; define it with tracked: true`);
-}
-
-export function isTracked(session: Session, name: string): Promise<boolean> {
-  return channelExists(session, `${name}.tl-jobs`);
 }
 
 async function requireStatus(job: JobHandle, name: string): Promise<JobStatus> {

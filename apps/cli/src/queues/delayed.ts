@@ -3,6 +3,7 @@ import type { FetchedRecord } from '@trunkline/client';
 import { listOffsets, sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { readRecords } from '../records/read.js';
+import { type StoredQueues, isLeftover } from './stored.js';
 
 /** A delay log with more pending records is not read, because that would take too long. */
 const MAX_RECORDS_TO_READ = 20_000;
@@ -13,10 +14,15 @@ export interface Delayed {
   readonly nextMs: number;
 }
 
-/** Counts delayed messages by destination topic. Returns undefined if there are too many to count quickly. */
-export async function delayedByTopic(session: Session): Promise<ReadonlyMap<string, Delayed> | undefined> {
+/** Counts the delayed messages of the log-based store by destination topic. Returns undefined if there are too many. */
+export async function delayedByTopic(
+  session: Session,
+  stored: StoredQueues,
+): Promise<ReadonlyMap<string, Delayed> | undefined> {
   const admin = await session.admin();
-  const logs = (await admin.topics.list()).map(({ name }) => name).filter(isDelayLog);
+  const logs = (await admin.topics.list())
+    .map(({ name }) => name)
+    .filter((name) => isDelayLog(name) && !isLeftover(name, stored));
   const total = new Map<string, Delayed>();
   for (const counted of await Promise.all(logs.map((log) => delayedIn(session, log)))) {
     if (counted === undefined) return undefined;

@@ -23,7 +23,7 @@ export function queuesTable(queues: readonly ListedQueue[]): TableView {
     rows: queues.map(({ queue, open, workers, paused, delayed, dead, sharing }) => {
       return [queue, open, paused ? `${workers} (paused)` : workers, delayed, dead, sharing];
     }),
-    empty: 'no queues; a queue is listed once a worker has started on it',
+    empty: 'no queues; outside the job store, a queue is listed once a worker has started on it',
   };
 }
 

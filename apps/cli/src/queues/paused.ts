@@ -1,13 +1,18 @@
 import { type Bus, type HandlerGroup, bytes, queue } from '@trunkline/bus';
-import { UsageError } from '../core/errors.js';
+import { sleep } from '@trunkline/kernel';
+import { nodeClock } from '@trunkline/platform';
+import { serviceOfSchedules } from '@trunkline/bus/engine';
+import { CliError, UsageError } from '../core/errors.js';
 import { listOffsets } from '../core/lag.js';
 import { textOf } from '../core/payload.js';
 import type { Session } from '../core/session.js';
 import { readRecords } from '../records/read.js';
 import { requireTopic } from '../records/require-topic.js';
+import { SCHEDULE_SUFFIX, type StoredSchedule, storedSchedules } from './stored.js';
 
 /** The topic in which the bus records paused groups, after its `sharedTopicPrefix`. */
 const PAUSES = 'trunkline.pauses';
+const POLL_MS = 250;
 
 export async function pause(session: Session, name: string): Promise<void> {
   await (await workersOf(session, name)).pause();
@@ -20,12 +25,34 @@ export async function resume(session: Session, name: string): Promise<void> {
 }
 
 export async function drain(session: Session, name: string): Promise<void> {
-  await (await workersOf(session, name)).drain({ timeoutMs: session.timeoutMs });
+  const workers = await workersOf(session, name);
+  const schedule = await storedSchedule(session, name);
+  if (schedule === undefined) await workers.drain({ timeoutMs: session.timeoutMs });
+  else await workers.pause().then(() => runFinished(session, name, schedule));
   session.print.note(`drained ${name}: the queue is paused and no jobs are running`);
 }
 
+/** The store counts only the workers of all schedules together, so it cannot say how many must report to a drain. */
+async function runFinished(session: Session, name: string, { stored, name: kind }: StoredSchedule): Promise<void> {
+  const untilMs = nodeClock.monotonicMs() + session.timeoutMs;
+  do {
+    await sleep(nodeClock, POLL_MS); // The first delay lets the pause reach the workers.
+    if ((await stored.list({ order: 'oldest', state: 'running', kind, limit: 1 })).jobs.length === 0) return;
+  } while (nodeClock.monotonicMs() < untilMs);
+  throw new CliError(`a run of ${name} did not finish within ${session.timeoutMs} ms; the schedule stays paused`);
+}
+
+async function storedSchedule(session: Session, name: string): Promise<StoredSchedule | undefined> {
+  return name.endsWith(SCHEDULE_SUFFIX) ? (await storedSchedules(session)).get(name) : undefined;
+}
+
 async function workersOf(session: Session, name: string): Promise<HandlerGroup> {
-  await requireTopic(session, name);
+  const service = serviceOfSchedules(name);
+  if (service !== undefined)
+    throw new CliError(
+      `${name} holds all schedules of ${service}; name one of them as ${service}.NAME${SCHEDULE_SUFFIX}`,
+    );
+  if ((await storedSchedule(session, name)) === undefined) await requireTopic(session, name);
   await checkPrefix(session);
   return (await session.bus()).group(queue(name, bytes()));
 }

@@ -2,19 +2,25 @@ import { type Admin, KafkaError } from '@trunkline/client';
 import { CliError } from '../core/errors.js';
 import { lagsOfGroups, listOffsets, sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
-import { isTracked, purge as cancelTracked } from '../jobs/jobs.js';
+import { purge as cancelTracked } from '../jobs/jobs.js';
+import { isTracked } from '../jobs/tracked.js';
 import { requireTopic } from '../records/require-topic.js';
 import { channelsOf } from './channels.js';
+import { findStored, holdsSchedules } from './stored.js';
 
 export async function purge(session: Session, name: string): Promise<void> {
-  if (name.endsWith('.schedule')) throw new CliError(`${name} is a schedule, and purging it would end its runs`);
+  if (holdsSchedules(name)) throw new CliError(`${name} is a schedule, and purging it would end its runs`);
   await requireTopic(session, name);
-  if (await isTracked(session, name)) return await cancelTracked(session, name);
+  if ((await isTracked(session, name)) === true) return await cancelTracked(session, name);
   const [redis, channels] = [await session.redis(), await channelsOf(session, name)];
   const group = `${name}.workers`;
   const confirm = (): Promise<void> => session.confirm(`discard the waiting and retrying jobs of ${name}`);
+  const stored = await findStored(session, name);
   let discarded: number;
-  if (redis === undefined) {
+  if (stored !== undefined) {
+    await confirm();
+    discarded = await stored.purge({ includesDelayed: false });
+  } else if (redis === undefined) {
     const admin = await session.admin();
     const type = await workerGroupType(admin, name, group);
     await confirm();

@@ -2,30 +2,62 @@ import type { TopicPartition } from '@trunkline/client';
 import { lagsOfGroups, listOffsets, sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { deadLetters } from '../dead/dead.js';
+import type { DeadLetterCount } from '../dead/format.js';
 import { delayedByTopic } from './delayed.js';
-import { queuesOf } from '../redis/lists.js';
+import { deadLetterCounts, queuesOf } from '../redis/lists.js';
 import { pausedWorkerGroups, pausedGroups } from './paused.js';
 import { type ListedQueue, queuesTable } from './format.js';
+import { type StoredQueues, holdsSchedules, isLeftover, storedQueues, unfinishedJobs } from './stored.js';
 
 const WORKERS = '.workers';
 
-export async function queues(session: Session): Promise<void> {
-  const redis = await session.redis();
-  if (redis === undefined) return await queuesOfCluster(session);
-  const channels = await redis.overview();
-  const names = queuesOf(channels).map(({ queue }) => queue);
-  const listed = queuesOf(channels, await pausedWorkerGroups(await session.bus(), names));
-  session.print.result(listed, () => queuesTable(listed));
+/** The queues of the log-based store, and what both stores keep outside of themselves. */
+interface LogQueues {
+  readonly listed: readonly ListedQueue[];
+  readonly paused: ReadonlySet<string>;
+  readonly dead: readonly DeadLetterCount[];
 }
 
-async function queuesOfCluster(session: Session): Promise<void> {
+export async function queues(session: Session): Promise<void> {
+  const stored = await storedQueues(session);
+  const isOnRedis = (await session.redis()) !== undefined;
+  const { listed: onLog, paused, dead } = await (isOnRedis ? queuesOfRedis : queuesOfCluster)(session, stored);
+  const inStore = [...stored]
+    .filter(([name]) => !holdsSchedules(name))
+    .map(async ([name, queue]): Promise<ListedQueue> => {
+      const [stats, group] = [await queue.stats(), `${name}${WORKERS}`];
+      const letters = dead.find((each) => each.group === group);
+      return {
+        queue: name,
+        open: unfinishedJobs(stats),
+        sharing: 'leases',
+        workers: stats.workers,
+        delayed: stats.counts.delayed,
+        paused: paused.has(group),
+        dead: (letters?.letters ?? 0) - (letters?.redriven ?? 0),
+      };
+    });
+  const listed = [...onLog, ...(await Promise.all(inStore))].sort((a, b) => (a.queue < b.queue ? -1 : 1));
+  session.print.result(listed, () => queuesTable(listed));
+  if (listed.some(({ delayed }) => delayed === undefined))
+    session.print.note('delayed jobs were not counted, because there are too many');
+}
+
+async function queuesOfRedis(session: Session, stored: StoredQueues): Promise<LogQueues> {
+  const channels = await (await session.redis())!.overview((name) => !stored.has(name) && !isLeftover(name, stored));
+  const names = [...queuesOf(channels).map(({ queue }) => queue), ...stored.keys()];
+  const paused = await pausedWorkerGroups(await session.bus(), names);
+  return { listed: queuesOf(channels, paused), paused, dead: deadLetterCounts(channels) };
+}
+
+async function queuesOfCluster(session: Session, stored: StoredQueues): Promise<LogQueues> {
   const admin = await session.admin();
   const [groups, topics] = await Promise.all([admin.groups.list(), admin.topics.list()]);
   const partitionsOf = new Map(topics.map(({ name, partitions }) => [name, partitions]));
   // A topic counts as a queue once its `.workers` group exists.
   const names = groups
     .flatMap(({ groupId }) => (groupId.endsWith(WORKERS) ? [groupId.slice(0, -WORKERS.length)] : []))
-    .filter((name) => partitionsOf.has(name) && !name.endsWith('.schedule'));
+    .filter((name) => partitionsOf.has(name) && !holdsSchedules(name) && !stored.has(name));
   const topicPartitionsOf = (name: string): TopicPartition[] =>
     [name, `${name}.high`].flatMap((topic) =>
       Array.from({ length: partitionsOf.get(topic) ?? 0 }, (_, partition) => ({ topic, partition })),
@@ -41,7 +73,7 @@ async function queuesOfCluster(session: Session): Promise<void> {
     ),
     ids.length === 0 ? undefined : admin.groups.describe(ids),
     deadLetters(admin),
-    delayedByTopic(session),
+    delayedByTopic(session, stored),
     pausedGroups(session),
   ]);
   const listed = names.map((name): ListedQueue => {
@@ -63,6 +95,5 @@ async function queuesOfCluster(session: Session): Promise<void> {
       dead: (letters?.letters ?? 0) - (letters?.redriven ?? 0),
     };
   });
-  session.print.result(listed, () => queuesTable(listed));
-  if (delayed === undefined) session.print.note('delayed jobs were not counted, because there are too many');
+  return { listed, paused, dead };
 }

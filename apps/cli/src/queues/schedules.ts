@@ -3,26 +3,43 @@ import type { Session } from '../core/session.js';
 import { readRecords } from '../records/read.js';
 import { schedulesOf } from '../redis/lists.js';
 import { delayedByTopic } from './delayed.js';
-import { schedulesTable } from './format.js';
-
-const SCHEDULE_SUFFIX = '.schedule';
+import { type ListedSchedule, schedulesTable } from './format.js';
+import { SCHEDULE_SUFFIX, type StoredQueues, storedQueues, storedSchedules } from './stored.js';
 
 export async function schedules(session: Session): Promise<void> {
-  const redis = await session.redis();
-  if (redis === undefined) return await schedulesOfCluster(session);
-  const listed = schedulesOf(await redis.overview((channel) => channel.endsWith(SCHEDULE_SUFFIX)));
+  const [redis, inStore, moved] = await Promise.all([
+    session.redis(),
+    storedSchedules(session),
+    // The channel of a schedule that was moved is an empty queue of the job store.
+    storedQueues(session, (channel) => channel.endsWith(SCHEDULE_SUFFIX)),
+  ]);
+  const isOnLog = (channel: string): boolean =>
+    channel.endsWith(SCHEDULE_SUFFIX) && !moved.has(channel) && !inStore.has(channel);
+  const onLog =
+    redis === undefined
+      ? await schedulesOfCluster(session, isOnLog, moved)
+      : schedulesOf(await redis.overview(isOnLog));
+  const stored = [...inStore].map(([channel, { lastAtMs, nextDueAtMs, workers }]): ListedSchedule => {
+    return { schedule: channel.slice(0, -SCHEDULE_SUFFIX.length), lastMs: lastAtMs, nextMs: nextDueAtMs, workers };
+  });
+  const listed = [...onLog, ...stored].sort((a, b) => (a.schedule < b.schedule ? -1 : 1));
   session.print.result(listed, () => schedulesTable(listed));
 }
 
-async function schedulesOfCluster(session: Session): Promise<void> {
+async function schedulesOfCluster(
+  session: Session,
+  isOnLog: (channel: string) => boolean,
+  moved: StoredQueues,
+): Promise<readonly ListedSchedule[]> {
   const [client, admin] = await Promise.all([session.client(), session.admin()]);
-  const names = (await admin.topics.list()).map(({ name }) => name).filter((name) => name.endsWith(SCHEDULE_SUFFIX));
+  const names = (await admin.topics.list()).map(({ name }) => name).filter(isOnLog);
+  if (names.length === 0) return [];
   const topicPartitions = names.map((topic) => ({ topic, partition: 0 })); // The bus creates these topics with one partition.
   const [oldest, ends, delayed, groups] = await Promise.all([
     listOffsets(admin, topicPartitions, 'earliest'),
     listOffsets(admin, topicPartitions),
-    delayedByTopic(session),
-    names.length === 0 ? undefined : admin.groups.describe(names.map((name) => `${name}.workers`)),
+    delayedByTopic(session, moved),
+    admin.groups.describe(names.map((name) => `${name}.workers`)),
   ]);
   const lastMs = new Map<string, number>();
   const startOffsets = new Map(
@@ -32,7 +49,7 @@ async function schedulesOfCluster(session: Session): Promise<void> {
   for await (const { topic, timestampMs } of readRecords(client, topicPartitions, range))
     lastMs.set(topic, timestampMs);
   const listed = names.map((name) => {
-    const group = groups?.get(`${name}.workers`);
+    const group = groups.get(`${name}.workers`);
     return {
       schedule: name.slice(0, -SCHEDULE_SUFFIX.length),
       lastMs: lastMs.get(name),
@@ -40,7 +57,7 @@ async function schedulesOfCluster(session: Session): Promise<void> {
       workers: group?.ok === true ? group.value.members.length : 0,
     };
   });
-  session.print.result(listed, () => schedulesTable(listed));
   if (delayed === undefined)
     session.print.note('next runs are not shown, because there are too many delayed jobs to search');
+  return listed;
 }

@@ -4,6 +4,8 @@ import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { formatDuration } from '../core/time.js';
 import type { ImportedRecord } from './export-format.js';
+import type { JobRoute } from './job-route.js';
+import { requireTopic } from './require-topic.js';
 
 /** What `produce` prints for a message that was stored. */
 export interface Receipt {
@@ -58,12 +60,16 @@ export async function delayDestination(
   topic: string,
   delayMs: number,
   contentType: string,
+  route: JobRoute | undefined,
 ): Promise<Destination> {
   const [known] = (await (await session.redis())?.overview((channel) => channel === topic)) ?? [];
   if (known?.isWork === false) throw new UsageError(`${topic} is not a queue; --delay is for jobs`);
   const { bytes, queue } = await import('@trunkline/bus');
   const bus = await session.bus();
-  const jobs = queue(topic, { ...bytes(), contentType });
+  const isHigh = route?.isHigh === true;
+  const isByKey = route !== undefined && route.partition === undefined;
+  const settings = { priorities: isHigh, ...(isByKey && { partitions: await requireTopic(session, topic) }) };
+  const jobs = queue(topic, { ...bytes(), contentType }, settings);
   const dueAt = new Date(Date.now() + delayMs);
   return {
     check: () => {},
@@ -71,6 +77,7 @@ export async function delayDestination(
       const own = headers.filter((header) => header.key !== 'content-type');
       await bus.enqueue(jobs, value!, {
         at: dueAt,
+        ...(isHigh && { priority: 'high' as const }),
         headers: Object.fromEntries(own.map((header) => [header.key, header.value!])),
         ...(key !== null && { key: fromUtf8(key) }),
       });

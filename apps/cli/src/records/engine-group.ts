@@ -1,5 +1,5 @@
-import type { BusEngine } from '@trunkline/bus/engine';
-import { sleep } from '@trunkline/kernel';
+import { type BusEngine, type StoredQueue, subscribeToJobs } from '@trunkline/bus/engine';
+import { silentLogger, sleep } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
@@ -15,7 +15,7 @@ export async function consumeEngineGroup(
   session: Session,
   engine: BusEngine,
   read: GroupRead,
-  leases: boolean,
+  { leases, stored }: { readonly leases: boolean; readonly stored: StoredQueue | undefined },
 ): Promise<number> {
   const { topic, group, from, follow, stop } = read;
   let printed = 0;
@@ -26,7 +26,12 @@ export async function consumeEngineGroup(
     ? ({ mode: { kind: 'group', group, leases }, order: engine.capabilities.leases === true ? 'key' : 'none' } as const)
     : ({ mode: { kind: 'group', group }, order: 'partition' } as const);
   // One delivery at a time, so pausing in the handler stops the next one from starting.
-  const subscription = await engine.subscribe(
+  const subscribe: BusEngine['subscribe'] = (options, deliver) => {
+    if (stored === undefined) return engine.subscribe(options, deliver);
+    const deps = { engine, clock: nodeClock, logger: silentLogger, channel: topic, stored };
+    return subscribeToJobs(deps, { prefetches: false }, options, deliver);
+  };
+  const subscription = await subscribe(
     { channels: [topic], ...sharing, concurrency: 1, from, paused: true },
     async (delivery) => {
       isPrinting = true;

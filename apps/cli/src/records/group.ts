@@ -1,6 +1,7 @@
-import { UsageError } from '../core/errors.js';
+import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import type { Position } from '../core/time.js';
+import { findStored, holdsSchedules, isLeftover, storedQueues } from '../queues/stored.js';
 import type { GroupRead } from './group-read.js';
 import { consumeKafkaGroup } from './kafka-group.js';
 import { requireTopic } from './require-topic.js';
@@ -20,16 +21,26 @@ export async function consumeInGroup(session: Session, { from, ...rest }: GroupR
       `${topic} is a queue, and on Redis a second group would change when its jobs are deleted; remove --group`,
     );
   }
+  const stored = isWorkers ? await findStored(session, topic) : undefined;
+  if (stored !== undefined && holdsSchedules(topic))
+    throw new CliError(`${topic} holds the runs of schedules, and taking them would end those; remove --group`);
+  if (isWorkers && isLeftover(topic, await storedQueues(session, (name) => `${name}.high` === topic)))
+    throw new CliError(
+      `${topic} is no longer used; the job store keeps all priorities in ${group.replace(/\.workers$/, '')}`,
+    );
   if (isWorkers) await session.confirm(`take jobs from ${topic} so that no worker runs them`);
   const read = { from, ...rest };
   const leases =
-    redis === undefined
+    stored !== undefined ||
+    (redis === undefined
       ? await isShareGroup(session, group)
-      : channel?.groups.find((each) => each.group === group)?.sharing === 'leases';
+      : channel?.groups.find((each) => each.group === group)?.sharing === 'leases');
   const printed =
     redis === undefined && !leases
       ? await consumeKafkaGroup(session, read)
-      : await (await import('./engine-group.js')).consumeEngineGroup(session, await session.engine(), read, leases);
+      : await (
+          await import('./engine-group.js')
+        ).consumeEngineGroup(session, await session.engine(), read, { leases, stored });
   if (printed === 0 && !session.signal.aborted) session.print.note(`no new messages for group ${group}`);
 }
 

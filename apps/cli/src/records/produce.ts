@@ -1,10 +1,12 @@
 import { stat } from 'node:fs/promises';
+import { JOB_HEADER } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
 import { type ContractsOption, isTextType, messageConverter } from '../contracts/payloads.js';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { type Destination, delayDestination, kafkaDestination, redisDestination } from './destination.js';
 import { type InputMessage, type InputOptions, readMessages, withOrigin } from './input.js';
+import { type JobRoute, jobRoute } from './job-route.js';
 import { failure, sendAll } from './send-all.js';
 import { requireTopic } from './require-topic.js';
 
@@ -36,13 +38,16 @@ export async function produce(
   const headers = header.map(([key, value]) => ({ key, value: utf8(value) }));
   if (typeHeader === undefined && contentType !== undefined)
     headers.push({ key: 'content-type', value: utf8(contentType) });
+  const route = await jobRoute(session, topic, options);
+  if (route?.isHigh === true && options.delay === undefined)
+    headers.push({ key: JOB_HEADER.priority, value: utf8('1') });
   const given = new Set(headers.map(({ key }) => key));
-  const partitions = await requireTopic(session, topic, options.partition);
-  const destination = await destinationOf(session, topic, options, contentType);
+  const partitions = await requireTopic(session, route?.queue ?? topic, options.partition);
+  const destination = await destinationOf(session, route?.queue ?? topic, { ...options, route }, contentType);
 
   const prepare = async (read: InputMessage): Promise<InputMessage> => {
     const { origin, key, value, timestampMs = -1 } = read;
-    const partition = options.keepPartitions === true ? read.partition : options.partition;
+    const partition = options.keepPartitions === true ? read.partition : (options.partition ?? route?.partition);
     if (partition !== undefined && partition >= partitions) {
       throw new CliError(`${topic} has no partition ${partition}; add partitions or remove --keep-partitions`);
     }
@@ -74,7 +79,8 @@ export async function produce(
   session.shutdown.closedOutputCode = 1; // The rest of the input is not sent.
   const sent = await sendAll(messages(warn), destination, session);
   if (sent === 0) warn(`${file ?? 'standard input'} contains no messages`);
-  else if (options.delay !== undefined) print.note('a delayed job is delivered only while a queue worker is running');
+  else if (options.delay !== undefined && route === undefined)
+    print.note('a delayed job is delivered only while a queue worker is running');
 }
 
 function checkOptions(values: readonly string[], options: ProduceOptions): void {
@@ -101,10 +107,10 @@ function checkOptions(values: readonly string[], options: ProduceOptions): void 
 async function destinationOf(
   session: Session,
   topic: string,
-  { delay, keepTimestamps }: ProduceOptions,
+  { delay, keepTimestamps, route }: ProduceOptions & { readonly route: JobRoute | undefined },
   contentType = 'application/json',
 ): Promise<Destination> {
-  if (delay !== undefined) return await delayDestination(session, topic, delay, contentType);
+  if (delay !== undefined) return await delayDestination(session, topic, delay, contentType, route);
   const redis = await session.redis();
   if (redis === undefined) return await kafkaDestination(session, topic);
   if (keepTimestamps === true) throw new UsageError('--keep-timestamps is not supported on Redis');

@@ -1,3 +1,4 @@
+import type { TopicPartition } from '@trunkline/client';
 import { listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { recordPrinter } from './output.js';
@@ -5,6 +6,9 @@ import { type ReadOptions, withStopSignal } from './read-options.js';
 import { topicPartitionsOf, readRecords, stableEnds } from './read.js';
 import { type ReadRecord, hasKey } from './format.js';
 import { requireTopic } from './require-topic.js';
+
+/** A range with too few messages is followed by an earlier one that is this many times as long. */
+const WIDENING = 8;
 
 export interface TailOptions extends ReadOptions {
   readonly limit: number;
@@ -33,7 +37,7 @@ async function printLast(
 
 /** The last messages of each partition, and the messages that arrive later if `--follow` is set. */
 interface TopicTail {
-  readonly before: AsyncIterable<ReadRecord>;
+  readonly before: AsyncIterable<ReadRecord> | readonly ReadRecord[];
   readonly after: AsyncIterable<ReadRecord> | readonly ReadRecord[];
 }
 
@@ -49,13 +53,28 @@ async function tailOfCluster(
     listOffsets(admin, topicPartitions, 'earliest'),
     (committedOnly ? stableEnds : listOffsets)(admin, topicPartitions),
   ]);
-  const startOffsets = new Map(
-    [...ends].map(([topicPartition, end]) => [topicPartition, Math.max(oldest.get(topicPartition) ?? 0, end - limit)]),
-  );
   const { signal, timeoutMs: idleTimeoutMs } = session;
-  const before = readRecords(client, topicPartitions, { startOffsets, ends, idleTimeoutMs, signal, committedOnly });
+  // Offsets may have no message: transaction markers, compacted records, and the job store's own records.
+  async function lastOf(at: TopicPartition): Promise<ReadRecord[]> {
+    const name = `${at.topic}/${at.partition}`;
+    const first = oldest.get(name) ?? 0;
+    let records: ReadRecord[] = [];
+    for (
+      let end = ends.get(name) ?? 0, span = limit;
+      records.length < limit && end > first && !signal.aborted;
+      span *= WIDENING
+    ) {
+      const start = Math.max(first, end - span);
+      const range = { startOffsets: new Map([[name, start]]), ends: new Map([[name, end]]) };
+      const earlier: ReadRecord[] = [];
+      for await (const record of readRecords(client, [at], { ...range, idleTimeoutMs, signal, committedOnly }))
+        if (earlier.push(record) > limit) earlier.shift();
+      [records, end] = [[...earlier, ...records].slice(-limit), start];
+    }
+    return records;
+  }
   return {
-    before,
+    before: (await Promise.all(topicPartitions.map(lastOf))).flat(),
     after: follow
       ? readRecords(client, topicPartitions, { startOffsets: ends, idleTimeoutMs, signal: stopSignal, committedOnly })
       : [],

@@ -1,9 +1,17 @@
 import type { Admin, ConfigEntry } from '@trunkline/client';
 import { UsageError } from '../core/errors.js';
-import { listOffsets } from '../core/lag.js';
+import { listOffsets, sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { busTopics } from '@trunkline/bus/engine';
-import { type DescribedTopic, listedTopics, overriddenSettings, formatTopic, topicsTable } from './format.js';
+import { storedQueues } from '../queues/stored.js';
+import {
+  type DescribedTopic,
+  type ListedTopic,
+  listedTopics,
+  overriddenSettings,
+  formatTopic,
+  topicsTable,
+} from './format.js';
 
 export interface ListOptions {
   readonly internal?: boolean;
@@ -30,9 +38,26 @@ export async function list(session: Session, { internal = false, hideBus }: List
     listOffsets(admin, topicPartitions, 'earliest'),
     listOffsets(admin, topicPartitions),
   ]);
-  const listed = listedTopics(found, startOffsets, ends);
+  const listed = await withJobCounts(session, listedTopics(found, startOffsets, ends));
   print.result(listed, () => topicsTable(listed));
   if (hidden.size > 0 && hideBus === undefined) print.note(`hidden bus topics: ${hidden.size}; --internal shows them`);
+}
+
+/** The job store's own records take offsets too, so a queue shows the jobs that the store holds. */
+async function withJobCounts(session: Session, topics: readonly ListedTopic[]): Promise<readonly ListedTopic[]> {
+  const written = new Set(topics.filter(({ messages = 0 }) => messages > 0).map(({ topic }) => topic));
+  const queues = await storedQueues(session, (name) => written.has(name));
+  return await Promise.all(
+    topics.map(async (listed) => {
+      const stored = queues.get(listed.topic);
+      if (stored === undefined) return listed;
+      const messages = await stored.stats().then(
+        ({ counts }) => sum(Object.values(counts)),
+        () => undefined,
+      );
+      return { ...listed, messages };
+    }),
+  );
 }
 
 async function findBusTopics(admin: Admin, topics: readonly string[]): Promise<ReadonlySet<string>> {

@@ -113,7 +113,15 @@ function Details({ group }: { readonly group: GroupView }): ReactNode {
           columns={PARTITION_COLUMNS}
           rowKey={({ topic, partition }) => `${topic}/${partition}`}
           pageSize={12}
-          empty={<EmptyState title="The group has not stored any offsets" />}
+          empty={
+            <EmptyState
+              title={
+                type === 'job-store'
+                  ? 'The job store keeps no offsets for its workers'
+                  : 'The group has not stored any offsets'
+              }
+            />
+          }
         />
       </Card>
     </>

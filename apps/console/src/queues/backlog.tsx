@@ -26,10 +26,11 @@ const COLUMNS: readonly Column<MessageSummary>[] = [
 ];
 
 /** What can be shown of the jobs of an untracked queue. */
-export function Backlog({ queue }: { readonly queue: string }): ReactNode {
+export function Backlog({ queue, isStored }: { readonly queue: string; readonly isStored: boolean }): ReactNode {
   const query = useApi<QueuedMessages>(path`/queues/${queue}/messages`, { refreshMs: 5_000 });
   const [{ message }, setFilters] = useFilters({ message: '' });
-  const description = `The ${query.data?.hasMore ? 'first ' : ''}messages from the oldest unfinished job on; some may have finished. Define the queue with tracked: true to see the state of each job, and to cancel or retry it.`;
+  const listed = isStored ? 'unfinished jobs' : 'messages from the oldest unfinished job on; some may have finished';
+  const description = `The ${query.data?.hasMore ? 'first ' : ''}${listed}. Define the queue with tracked: true to see the state of each job, and to cancel or retry it.`;
   return (
     <Card title="Backlog" description={description} flush>
       <Loaded query={query}>

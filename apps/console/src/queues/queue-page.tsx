@@ -135,7 +135,9 @@ function Details({ stats, workers }: QueueDetails): ReactNode {
       )}
       {isSchedule(stats) ? <ScheduleFigures stats={stats} /> : <QueueFigures stats={stats} />}
       {stats.isTracked && <JobBrowser queue={stats.name} />}
-      {!stats.isTracked && !isSchedule(stats) && stats.groupError === undefined && <Backlog queue={stats.name} />}
+      {!stats.isTracked && !isSchedule(stats) && stats.groupError === undefined && (
+        <Backlog queue={stats.name} isStored={stats.isStored === true} />
+      )}
       <Card title="Workers" flush>
         <DataTable
           label="Workers"

@@ -1,7 +1,6 @@
 import { JOB_HEADER } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
 import { highChannel } from '../core/channels.js';
-import { isTracked } from '../core/contract.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { HEADER } from '../core/headers.js';
 import type { AnyQueue } from '../queues/queue-store.js';
@@ -45,6 +44,9 @@ export function jobRecord(
  * Ids and priorities need one partition. Other queues use all the partitions that they name. A worker that owns
  * partitions may take such a queue over without its senders noticing, and a key must then stay in its partition.
  */
-function isRoutedByKey(queue: AnyQueue | undefined): boolean {
-  return queue !== undefined && (queue.partitions ?? 1) > 1 && !queue.priorities && !isTracked(queue);
+export function isRoutedByKey(
+  queue:
+    { readonly partitions?: number | undefined; readonly priorities: boolean; readonly tracked?: boolean } | undefined,
+): boolean {
+  return queue !== undefined && (queue.partitions ?? 1) > 1 && !queue.priorities && queue.tracked !== true;
 }

@@ -19,9 +19,11 @@ export interface QueueSummary {
   readonly workers: number;
   /** Whether its newest job has an id. The store does not know the queue's contract. */
   readonly isTracked: boolean;
+  /** The jobs in all states, including the finished ones that are kept. */
+  readonly jobs: number;
 }
 
-export interface ScheduleSummary extends Omit<QueueSummary, 'isTracked'> {
+export interface ScheduleSummary extends Omit<QueueSummary, 'isTracked' | 'jobs'> {
   /** The name within its service, and the kind of its jobs. */
   readonly name: string;
   /** When its latest run started, as long as the store keeps that job. */
@@ -44,6 +46,7 @@ export async function summarizeQueue(stored: StoredQueue): Promise<QueueSummary>
     nextDueAtMs: earliest(delayed.map(({ dueAtMs }) => dueAtMs)),
     workers,
     isTracked: newest.jobs[0]?.id !== undefined,
+    jobs: Object.values(counts).reduce((sum, count) => sum + count, 0),
   };
 }
 

@@ -1,6 +1,7 @@
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
 import { type ClusterState, isOffline, isUnderReplicated, sizeOf, storedRanges, sum } from '../inventory/source.js';
+import { STORE_GROUP_TYPE } from '../inventory/stored-groups.js';
 import type { GroupSummary, GroupView, Listing, TopicDetails, TopicSummary, TopicView } from './api-types.js';
 
 /** Only the listed topics have their offsets looked up. A filter finds the others. */
@@ -14,7 +15,7 @@ export interface TopicFilter {
 }
 
 export async function listTopics(inventory: Inventory, filter: TopicFilter): Promise<Listing<TopicSummary>> {
-  const { topics, groups } = await inventory.cluster();
+  const { topics, groups } = await inventory.clusterWithWorkers();
   const isWanted = ({ isInternal, partitions }: TopicView): boolean =>
     filter.onlyDegraded
       ? partitions.some((each) => isOffline(each) || isUnderReplicated(each))
@@ -25,6 +26,10 @@ export async function listTopics(inventory: Inventory, filter: TopicFilter): Pro
     for (const topic of new Set(partitions.map((each) => each.topic)))
       readers.set(topic, (readers.get(topic) ?? 0) + 1);
   }
+  for (const name of topics.keys()) {
+    if (groups.get(`${name}.workers`)?.type === STORE_GROUP_TYPE) readers.set(name, (readers.get(name) ?? 0) + 1);
+  }
+  const jobs = await inventory.storedJobCounts();
   const items = (await inventory.source.withOffsets(matches.slice(0, ITEMS_MAX))).map((topic) => {
     const { name, isInternal, partitions } = topic;
     const ranges = storedRanges(topic);
@@ -35,7 +40,7 @@ export async function listTopics(inventory: Inventory, filter: TopicFilter): Pro
       replicationFactor: partitions[0]?.replicas?.length,
       underReplicated: partitions.filter(isUnderReplicated).length,
       offline: partitions.filter(isOffline).length,
-      messages: ranges.length === partitions.length ? sizeOf(ranges) : undefined,
+      messages: jobs.has(name) ? jobs.get(name) : ranges.length === partitions.length ? sizeOf(ranges) : undefined,
       groups: readers.get(name) ?? 0,
     };
   });
@@ -43,11 +48,12 @@ export async function listTopics(inventory: Inventory, filter: TopicFilter): Pro
 }
 
 export async function describeTopic(inventory: Inventory, name: string): Promise<TopicDetails> {
-  const { topics, groups } = await inventory.cluster();
+  const { topics, groups } = await inventory.clusterWithWorkers();
   const known = topics.get(name);
   if (known === undefined) throw new HttpError(404, `There is no topic ${name}.`);
   const [topic = known] = await inventory.source.withOffsets([known]);
   const readers = [...groups.values()].flatMap((group) => {
+    if (group.type === STORE_GROUP_TYPE && group.name === `${name}.workers`) return [summaryOf(group)];
     const own = group.partitions.filter((each) => each.topic === name);
     return own.length === 0 ? [] : [{ ...summaryOf(group), lag: sum(own.map(({ lag }) => lag)) }];
   });

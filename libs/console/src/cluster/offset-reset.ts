@@ -3,6 +3,7 @@ import { missingRight } from '../core/denial.js';
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
 import { type ClusterState, sum } from '../inventory/source.js';
+import { STORE_GROUP_TYPE } from '../inventory/stored-groups.js';
 import type { GroupView, OffsetMove, ResetPreview } from './api-types.js';
 
 /** The changes that would move a group to `target`, in one topic or in all that it reads. */
@@ -77,8 +78,13 @@ async function currentGroup(
   const { admin } = inventory;
   if (admin === undefined) throw new HttpError(501, 'Offsets can be reset only on a Kafka-protocol cluster.');
   inventory.invalidate();
-  const state = await inventory.cluster();
+  const state = await inventory.clusterWithWorkers();
   const group = requireGroup(state, name);
+  if (group.type === STORE_GROUP_TYPE)
+    throw new HttpError(
+      409,
+      `The group ${name} belongs to the job store and has no offsets. Use the page of its queue.`,
+    );
   if (group.error !== undefined) throw new HttpError(503, `The group ${name} cannot be read: ${group.error}`);
   return { admin, state, group };
 }

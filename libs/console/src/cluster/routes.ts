@@ -18,8 +18,10 @@ export function clusterRoutes(inventory: Inventory): Route[] {
       return listTopics(inventory, { q: inputs.optionalText('q') ?? '', includesInternal, onlyDegraded });
     }),
     query('/cluster/topic', (inputs) => describeTopic(inventory, inputs.text('name'))),
-    query('/cluster/groups', async (inputs) => listGroups(await inventory.cluster(), inputs.optionalText('q') ?? '')),
-    query('/cluster/group', async (inputs) => requireGroup(await inventory.cluster(), inputs.text('name'))),
+    query('/cluster/groups', async (inputs) =>
+      listGroups(await inventory.clusterWithWorkers(), inputs.optionalText('q') ?? ''),
+    ),
+    query('/cluster/group', async (inputs) => requireGroup(await inventory.clusterWithWorkers(), inputs.text('name'))),
     query('/cluster/reset-preview', (inputs) =>
       previewReset(inventory, inputs.text('group'), targetOf(inputs), inputs.optionalText('topic')),
     ),

@@ -10,6 +10,7 @@ import { EngineSource } from './engine-source.js';
 import { KafkaSource } from './kafka-source.js';
 import { QueueStatistics, queueNames } from './queue-statistics.js';
 import { type ClusterState, type LogRange, type Source, isOffline, isUnderReplicated } from './source.js';
+import { withStoredGroups } from './stored-groups.js';
 import { type StoredEntry, type StoredQueues, loadStoredQueues } from './stored-queues.js';
 
 const CHANNEL_NAME = /^[a-zA-Z0-9._-]{1,249}$/;
@@ -31,10 +32,11 @@ export class Inventory {
   readonly #stored: Cached<StoredQueues>;
   readonly #queues: Cached<QueueList>;
 
-  /** `announcedQueues` gives the queues that running processes use. */
+  /** `announcedQueues` gives the queues that running processes use, and `finishRate` what their workers report. */
   constructor(
     private readonly context: ConsoleContext,
     private readonly announcedQueues: () => Promise<readonly DeclaredQueue[]> = () => Promise.resolve([]),
+    finishRate: (queue: string) => number | undefined = () => undefined,
   ) {
     const { clock, signal } = context;
     const kafka =
@@ -43,13 +45,13 @@ export class Inventory {
     this.source = kafka ?? new EngineSource(context);
     signal.addEventListener('abort', () => void this.admin?.close(), { once: true });
     const counter = new DeadLetterCounter(this.source);
-    const statistics = new QueueStatistics(context, this.source);
+    const statistics = new QueueStatistics(context, this.source, finishRate);
     this.#cluster = new Cached(clock, () => this.#loadCluster());
     this.#deadLetters = new Cached(clock, async () => await counter.count(await this.cluster(), signal));
-    this.#stored = new Cached(
-      clock,
-      async () => await loadStoredQueues(context, queueNames(await this.cluster(), await this.#declaredQueues())),
-    );
+    this.#stored = new Cached(clock, async () => {
+      const state = await this.cluster();
+      return await loadStoredQueues(context, state, queueNames(state, await this.#declaredQueues()));
+    });
     this.#queues = new Cached(clock, async () => {
       const [state, stored, deadLetters] = await Promise.all([this.cluster(), this.#stored.get(), this.deadLetters()]);
       if (state.groupsError !== undefined) {
@@ -61,6 +63,12 @@ export class Inventory {
 
   cluster(): Promise<ClusterState> {
     return this.#cluster.get();
+  }
+
+  /** Like `cluster`, with the workers of the job store as groups. It waits for the store, which `cluster` does not. */
+  async clusterWithWorkers(): Promise<ClusterState> {
+    const [state, stored] = await Promise.all([this.cluster(), this.#stored.get()]);
+    return withStoredGroups(state, stored);
   }
 
   async summary(): Promise<ClusterSummary> {
@@ -91,9 +99,17 @@ export class Inventory {
 
   /** Undefined unless the engine's job store owns this queue or schedule. */
   async storedQueue(name: string): Promise<StoredEntry | undefined> {
-    const entry = (await this.#stored.get()).get(name);
+    const entry = (await this.#stored.get()).entries.get(name);
     if (typeof entry === 'string') throw new HttpError(503, `The jobs of ${name} cannot be read: ${entry}`);
     return entry;
+  }
+
+  /** The jobs that each channel of the job store holds, if that is known. Its offsets also count the store's own records. */
+  async storedJobCounts(): Promise<ReadonlyMap<string, number | undefined>> {
+    const { entries, channels } = await this.#stored.get();
+    const countOf = (entry: StoredEntry | string | undefined): number | undefined =>
+      typeof entry === 'object' && 'jobs' in entry.summary ? entry.summary.jobs : undefined;
+    return new Map([...channels].map((channel) => [channel, countOf(entries.get(channel))]));
   }
 
   /** The stored offsets of one channel, from `sinceMs` on, without the cache. Empty if the channel does not exist. */

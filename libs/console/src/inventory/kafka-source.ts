@@ -40,7 +40,7 @@ export class KafkaSource implements Source {
   }
 
   async state(needsOffsets: (topic: string) => boolean): Promise<ClusterState> {
-    const [cluster, described, { groups, groupsError }] = await Promise.all([
+    const [cluster, described, { groups: listed, groupsError }] = await Promise.all([
       this.admin.cluster.describe(),
       this.#topics(),
       this.#groups().then(
@@ -49,6 +49,9 @@ export class KafkaSource implements Source {
         (reason: unknown) => ({ groups: [], groupsError: KafkaError.from(reason, 'UNREACHABLE').message }),
       ),
     ]);
+    // A queue that was moved into the job store may have left a group, whose offsets no longer advance.
+    const replaced = new Set(described.filter(({ isWork }) => isWork).map(({ name }) => `${name}.workers`));
+    const groups = listed.filter(({ name }) => !replaced.has(name));
     const internal = busTopics(
       described.map(({ name }) => name),
       groups.map(({ name }) => name),

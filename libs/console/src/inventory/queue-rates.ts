@@ -6,9 +6,11 @@ const MIN_INTERVAL_MS = 2_000;
 
 export interface QueueSample {
   readonly atMs: number;
-  /** The sum of the queue's end offsets. */
-  readonly added: number;
+  /** The sum of the queue's end offsets. Absent if they do not count jobs. */
+  readonly added?: number | undefined;
   readonly unfinished: number;
+  /** What the workers report. It replaces an absent `added`. */
+  readonly finishedPerSecond?: number | undefined;
 }
 
 type Rates = Pick<QueueStats, 'addedPerSecond' | 'finishedPerSecond' | 'drainMs'>;
@@ -19,19 +21,23 @@ export class QueueRates {
 
   record(queue: string, sample: QueueSample): Rates {
     const recent = (this.#samples.get(queue) ?? []).filter(
-      ({ atMs, added }) => sample.atMs - atMs <= WINDOW_MS && added <= sample.added,
+      ({ atMs, added }) => sample.atMs - atMs <= WINDOW_MS && (added ?? Infinity) <= (sample.added ?? Infinity),
     );
     this.#samples.set(queue, [...recent, sample]);
     const [first] = recent;
     if (first === undefined || sample.atMs - first.atMs < MIN_INTERVAL_MS) return {};
     const elapsedMs = sample.atMs - first.atMs;
-    const added = sample.added - first.added;
     const drained = first.unfinished - sample.unfinished;
-    return {
-      addedPerSecond: (added * 1_000) / elapsedMs,
-      finishedPerSecond: (Math.max(0, added + drained) * 1_000) / elapsedMs,
-      ...(drained > 0 && sample.unfinished > 0 && { drainMs: Math.round((sample.unfinished * elapsedMs) / drained) }),
-    };
+    const drain = drained > 0 &&
+      sample.unfinished > 0 && { drainMs: Math.round((sample.unfinished * elapsedMs) / drained) };
+    const perSecond = (count: number): number => (count * 1_000) / elapsedMs;
+    if (sample.added !== undefined && first.added !== undefined) {
+      const added = sample.added - first.added;
+      return { addedPerSecond: perSecond(added), finishedPerSecond: perSecond(Math.max(0, added + drained)), ...drain };
+    }
+    const { finishedPerSecond } = sample;
+    if (finishedPerSecond === undefined) return { ...drain };
+    return { addedPerSecond: Math.max(0, finishedPerSecond - perSecond(drained)), finishedPerSecond, ...drain };
   }
 
   /** Forgets all other queues. */

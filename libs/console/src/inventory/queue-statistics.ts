@@ -29,6 +29,7 @@ export class QueueStatistics {
   constructor(
     private readonly context: Pick<ConsoleContext, 'engine' | 'sharedTopicPrefix' | 'signal' | 'logger'>,
     source: Source,
+    private readonly finishRate: (queue: string) => number | undefined,
   ) {
     const shared = sharedChannels(context.sharedTopicPrefix);
     this.#delayed = new DelayedJobCounter(source, shared.delays);
@@ -41,11 +42,11 @@ export class QueueStatistics {
   async compute(
     state: ClusterState,
     declared: ReadonlyMap<string, boolean>,
-    stored: StoredQueues,
+    { entries: stored, channels: owned }: StoredQueues,
     deadLetters: readonly DeadLetterCount[],
   ): Promise<QueueList> {
     const logNames = [...queueNames(state, declared)].filter(
-      (name) => !stored.has(name) && serviceOfSchedules(name) === undefined,
+      (name) => !stored.has(name) && !owned.has(name) && serviceOfSchedules(name) === undefined,
     );
     const [paused, measureLog] = await Promise.all([
       this.#paused.load(state, this.context.signal),
@@ -60,14 +61,15 @@ export class QueueStatistics {
       const { added, ...measured } =
         entry === undefined ? measureLog(name) : measureStored(state, entry, declared.get(name));
       const { unfinished } = measured;
-      const hasRates = added !== undefined && unfinished !== undefined;
+      const hasRates = unfinished !== undefined && (added !== undefined || !name.endsWith(SCHEDULE_SUFFIX));
+      const finishedPerSecond = measured.workers === 0 ? 0 : this.finishRate(name);
       return {
         name,
         group,
         isPaused: paused.has(group),
         deadLetters: openLetters.get(group) ?? 0,
         ...measured,
-        ...(hasRates && this.#rates.record(name, { atMs: state.takenAtMs, added, unfinished })),
+        ...(hasRates && this.#rates.record(name, { atMs: state.takenAtMs, added, unfinished, finishedPerSecond })),
       };
     };
     return {
@@ -141,18 +143,22 @@ export class QueueStatistics {
 }
 
 function measureStored(state: ClusterState, entry: StoredEntry | string, isDeclaredTracked = false): Measurement {
-  if (typeof entry === 'string') return { isTracked: isDeclaredTracked, groupError: entry };
+  if (typeof entry === 'string') return { isTracked: isDeclaredTracked, isStored: true, groupError: entry };
   const { channel, summary } = entry;
   if ('name' in summary) {
     const { name: _name, ...figures } = summary;
-    return { ...figures, isTracked: false, sharing: 'leases' };
+    return { ...figures, isTracked: false, isStored: true, sharing: 'leases' };
   }
+  const { jobs: _jobs, ...figures } = summary;
+  // On a broker, the store's own records take offsets too.
+  const offsetsCountJobs = state.brokers.length === 0;
   return {
-    ...summary,
+    ...figures,
+    isStored: true,
     isTracked: isDeclaredTracked || summary.isTracked,
     nextDueAtMs: summary.nextDueAtMs ?? state.delayed?.get(channel)?.nextMs,
     sharing: 'leases',
-    added: sum(storedRanges(state.topics.get(channel)).map(({ end }) => end)),
+    ...(offsetsCountJobs && { added: sum(storedRanges(state.topics.get(channel)).map(({ end }) => end)) }),
   };
 }
 
@@ -164,6 +170,7 @@ export function queueNames({ topics, groups }: ClusterState, declared: { has(nam
       (declared.has(name) ||
         serviceOfSchedules(name) !== undefined ||
         groups.has(`${name}.workers`) ||
+        topics.has(`${name}.workers.dead`) ||
         topics.has(`${name}.tl-jobs`) ||
         topics.has(`${name}.tl-delays`)));
   const isAuxiliary = (name: string): boolean =>

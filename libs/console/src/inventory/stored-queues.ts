@@ -9,6 +9,7 @@ import {
 } from '@trunkline/bus/engine';
 import { asError } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
+import { type ClusterState, isOffline } from './source.js';
 
 export const SCHEDULE_SUFFIX = '.schedule';
 
@@ -20,25 +21,43 @@ export interface StoredEntry {
   readonly summary: QueueSummary | ScheduleSummary;
 }
 
-/** By the name of the queue. A string says why the store could not describe it. */
-export type StoredQueues = ReadonlyMap<string, StoredEntry | string>;
+export interface StoredQueues {
+  /** By the name of the queue or schedule. A string says why the store could not describe it. */
+  readonly entries: ReadonlyMap<string, StoredEntry | string>;
+  /** The channels that the store owns, including the empty ones that moved schedules have left. */
+  readonly channels: ReadonlySet<string>;
+}
 
 /** Describes those of `channels` that the job store owns. A schedule gets the name that it has on the log-based store. */
 export async function loadStoredQueues(
   { engine }: Pick<ConsoleContext, 'engine'>,
-  channels: Iterable<string>,
+  { topics }: ClusterState,
+  candidates: Iterable<string>,
 ): Promise<StoredQueues> {
   const { jobs } = engine.capabilities;
-  if (jobs === undefined) return new Map();
-  const loads = [...channels].map((channel) =>
-    entriesOf(jobs, channel).catch((reason: unknown) => [[channel, asError(reason).message] as const]),
-  );
-  return new Map<string, StoredEntry | string>((await Promise.all(loads)).flat());
+  const channels = new Set<string>();
+  const load = async (store: JobStore, channel: string): Promise<(readonly [string, StoredEntry | string])[]> => {
+    const topic = topics.get(channel);
+    // A request for a partition without a leader would be retried until the timeout.
+    if (topic?.partitions.some(isOffline) === true)
+      return topic.isWork === true && !channel.endsWith(SCHEDULE_SUFFIX)
+        ? [[channel, 'a partition has no leader']]
+        : [];
+    try {
+      const stored = await store.find(channel);
+      if (stored === undefined) return [];
+      channels.add(channel);
+      return await entriesOf(stored, channel);
+    } catch (reason) {
+      return [[channel, asError(reason).message]];
+    }
+  };
+  const loaded = jobs === undefined ? [] : await Promise.all([...candidates].map((channel) => load(jobs, channel)));
+  return { entries: new Map(loaded.flat()), channels };
 }
 
-async function entriesOf(jobs: JobStore, channel: string): Promise<(readonly [string, StoredEntry])[]> {
-  const stored = await jobs.find(channel);
-  if (stored === undefined) return [];
+async function entriesOf(stored: StoredQueue, channel: string): Promise<(readonly [string, StoredEntry])[]> {
+  if (channel.endsWith(SCHEDULE_SUFFIX)) return [];
   const service = serviceOfSchedules(channel);
   if (service === undefined) return [[channel, { channel, stored, summary: await summarizeQueue(stored) }]];
   const schedules = await summarizeSchedules(stored);

@@ -5,6 +5,8 @@ export interface QueueStats {
   /** The group of its workers, which also names its dead letters. */
   readonly group: string;
   readonly isTracked: boolean;
+  /** Present if the job store owns it. */
+  readonly isStored?: true;
   /** Why the group could not be described. The backlog, its rates and the workers are then absent. */
   readonly groupError?: string | undefined;
   /** Jobs that are waiting, running or retrying. Delayed ones are not included. */

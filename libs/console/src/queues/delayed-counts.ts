@@ -42,7 +42,7 @@ export function allWithTrackedDelays(
   );
 }
 
-/** Only a tracked queue of the log-based store has a state log. */
-function mayBeTooHigh({ topics }: ClusterState, { name, delayed }: QueueStats): boolean {
-  return topics.has(`${name}.tl-jobs`) && delayed !== 0;
+/** Only a tracked queue of the log-based store uses a state log. One that was moved has left its log behind. */
+function mayBeTooHigh({ topics }: ClusterState, { name, delayed, isStored }: QueueStats): boolean {
+  return isStored !== true && topics.has(`${name}.tl-jobs`) && delayed !== 0;
 }

@@ -30,12 +30,15 @@ export function writeRate(sample: Sample, entry: Readonly<CatalogEntry>, steps: 
   const { offsetRates, directory, catalog } = sample;
   const high = `${entry.name}.high`;
   const channels = entry.kind === 'queue' && catalog.has(high) ? [entry.name, high] : [entry.name];
-  const measured = offsetRates.perSecond(channels);
+  const stats = sample.queues?.queues.find(({ name }) => name === entry.name);
+  // On a broker, the job store's own records take offsets too.
+  const countsJobs = stats?.isStored !== true || sample.cluster?.brokers.length === 0;
+  const measured = countsJobs ? offsetRates.perSecond(channels) : stats.addedPerSecond;
   const announced = totalRate(entry.sends)?.perSecond;
   const series = [...entry.sendSeries.keys()];
   const hasOtherSenders = entry.kind === 'topic' && measured !== undefined && measured > 2 * (announced ?? 0) + 1;
   if (announced === undefined || hasOtherSenders) {
-    return { perSecond: measured, trend: unlessIdle(offsetRates.trend(channels)) };
+    return { perSecond: measured, trend: countsJobs ? unlessIdle(offsetRates.trend(channels)) : undefined };
   }
   const trend = steps.slice(-TREND_STEPS).map((startMs) => perSecond(directory.history.step(series, startMs).total));
   return { perSecond: announced, trend: unlessIdle(trend) };

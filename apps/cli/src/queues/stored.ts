@@ -1,0 +1,79 @@
+import {
+  type QueueStats,
+  type ScheduleSummary,
+  type StoredQueue,
+  serviceOfSchedules,
+  summarizeSchedules,
+} from '@trunkline/bus/engine';
+import { hasJobStore, jobStoreTopics } from '@trunkline/client';
+import type { Session } from '../core/session.js';
+
+export const SCHEDULE_SUFFIX = '.schedule';
+
+/** Queues of the job store by channel. */
+export type StoredQueues = ReadonlyMap<string, StoredQueue>;
+
+export interface StoredSchedule extends ScheduleSummary {
+  /** The queue of its service. */
+  readonly stored: StoredQueue;
+}
+
+/** Undefined unless the job store owns this channel. */
+export async function findStored(session: Session, channel: string): Promise<StoredQueue | undefined> {
+  return (await storedQueues(session, (name) => name === channel)).get(channel);
+}
+
+/** The channels of the job store that `isWanted` accepts, including those that hold schedules. */
+export async function storedQueues(
+  session: Session,
+  isWanted: (channel: string) => boolean = () => true,
+): Promise<StoredQueues> {
+  const names = await candidates(session, isWanted);
+  if (names.length === 0) return new Map();
+  const { jobs } = (await session.engine()).capabilities;
+  const found = await Promise.all(names.toSorted().map(async (name) => [name, await jobs?.find(name)] as const));
+  return new Map(found.flatMap(([name, stored]) => (stored === undefined ? [] : [[name, stored]])));
+}
+
+/** Only the store has to be asked about these, which on a cluster needs their leaders. */
+async function candidates(session: Session, isWanted: (channel: string) => boolean): Promise<readonly string[]> {
+  const redis = await session.redis();
+  if (redis !== undefined) {
+    const channels = await redis.capabilities.listChannels!();
+    return channels.filter(({ channel, isWork }) => isWork === true && isWanted(channel)).map(({ channel }) => channel);
+  }
+  if (!(await hasJobStore((await session.client()).cluster))) return [];
+  const admin = await session.admin();
+  const names = (await admin.topics.list()).map(({ name }) => name).filter(isWanted);
+  return [...(await jobStoreTopics(admin, names, { orUnknown: true }))];
+}
+
+/** The schedules in the job store, by the name of the channel that each has on the log-based store. */
+export async function storedSchedules(session: Session): Promise<ReadonlyMap<string, StoredSchedule>> {
+  const queues = await storedQueues(session, (channel) => serviceOfSchedules(channel) !== undefined);
+  const schedules = [...queues].map(async ([channel, stored]) =>
+    (await summarizeSchedules(stored)).map(
+      (summary) =>
+        [`${serviceOfSchedules(channel)}.${summary.name}${SCHEDULE_SUFFIX}`, { ...summary, stored }] as const,
+    ),
+  );
+  return new Map((await Promise.all(schedules)).flat());
+}
+
+/** Whether a channel holds the ticks of one schedule, or of all schedules of a service. */
+export function holdsSchedules(channel: string): boolean {
+  return channel.endsWith(SCHEDULE_SUFFIX) || serviceOfSchedules(channel) !== undefined;
+}
+
+/** Whether the channel served one of `queues` before that was moved into the job store. */
+export function isLeftover(channel: string, queues: { has(name: string): boolean }): boolean {
+  const base = channel.replace(/\.(tl-delays|tl-jobs|tl-snapshots)$/, '');
+  return (
+    (base !== channel && queues.has(base)) || (base.endsWith('.high') && queues.has(base.slice(0, -'.high'.length)))
+  );
+}
+
+/** The jobs that are waiting, running or retrying. */
+export function unfinishedJobs({ counts }: Pick<QueueStats, 'counts'>): number {
+  return counts.waiting + counts.running + counts.retrying;
+}
