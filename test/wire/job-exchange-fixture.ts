@@ -50,7 +50,7 @@ export const claim = (fields = {}): Operation => ({
     number: 1,
     count: 100,
     maxBytes: 1_000_000,
-    runMax: 1,
+    perKeyMax: 1,
     kinds: [''],
     ignoresKeys: false,
     waits: true,

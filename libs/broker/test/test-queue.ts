@@ -118,7 +118,7 @@ export class TestQueue {
       leaseMs: 60_000,
       count: 1_000,
       bytes: 1 << 30,
-      runMax: 1,
+      perKeyMax: 1,
       ...overrides,
     };
   }

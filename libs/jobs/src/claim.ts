@@ -17,7 +17,7 @@ export function kindNumbers({ kinds }: JobTable, names: readonly string[] | unde
   return names === undefined ? [0] : names.flatMap((name) => kinds.find(name) ?? []);
 }
 
-/** Leases ready jobs, each with the run of its key that follows it. */
+/** Leases ready jobs, each with the jobs of its key that follow it. */
 export function claimJobs(transitions: Transitions, claim: JobClaim, now: Now): MachineLease[] {
   const { rows, ready } = transitions.table;
   const kinds = kindNumbers(transitions.table, claim.kinds);
@@ -33,7 +33,7 @@ export function claimJobs(transitions: Transitions, claim: JobClaim, now: Now): 
       leases.push(lease(transitions, slot, claim, now));
       bytes += rows.bytes[slot]!;
       slot = rows.nextInKey[slot]!; // The list is circular, and ends at the first job, which is now running.
-      if (slot === NONE || length >= claim.runMax || isFull()) break;
+      if (slot === NONE || length >= claim.perKeyMax || isFull()) break;
       if (rows.state[slot] !== WAITING || !kinds.includes(rows.kind[slot]!)) break;
     }
   }

@@ -72,7 +72,7 @@ class Run {
       number: ++this.claims,
       count: this.pick(1, 2, 6),
       bytes: this.pick(60, 1_000),
-      runMax: this.pick(1, 3),
+      perKeyMax: this.pick(1, 3),
       leaseMs: this.pick(100, 400),
       kinds: this.pick(undefined, ['x'], ['', 'x', 'y'], ['', 'x', 'y']),
       ignoresKeys: this.random.below(10) === 0,

@@ -21,7 +21,7 @@ function add(machine: JobMachine, { id, key, ...rest }: Given = {}) {
 }
 
 function claim(machine: JobMachine, given: Partial<JobClaim> = {}, now = at(0)) {
-  return machine.claim({ worker: 'w', number: 1, count: 100, bytes: 1e9, runMax: 1, leaseMs: 1_000, ...given }, now);
+  return machine.claim({ worker: 'w', number: 1, count: 100, bytes: 1e9, perKeyMax: 1, leaseMs: 1_000, ...given }, now);
 }
 
 function replayed(entries: Iterable<Uint8Array>) {
@@ -36,7 +36,7 @@ describe('JobMachine', () => {
     for (const ms of [30, 10, 20]) add(machine, { id: `after ${ms}`, key: 'k', dueAtMs: START_MS + ms });
     expect(machine.nextDeadlineInMs(at(0))).toBe(10);
     machine.advance(at(100));
-    expect(claim(machine, { runMax: 3 }).map(({ id }) => id)).toEqual(['after 10', 'after 20', 'after 30']);
+    expect(claim(machine, { perKeyMax: 3 }).map(({ id }) => id)).toEqual(['after 10', 'after 20', 'after 30']);
   });
 
   it('keeps a key closed until the worker of its replaced job has let go', () => {

@@ -237,7 +237,7 @@ export class Transitions {
     table.leave(slot);
     table.rows.rank[slot] = nowMs + delayMs;
     table.enter(slot, RETRYING);
-    table.offer(slot); // An earlier job of its run may have been released, and have waited for this lease.
+    table.offer(slot); // An earlier job of its key may have been released, and have waited for this lease.
   }
 
   #giveBack(slot: number): void {

@@ -69,7 +69,7 @@ export interface JobDemand {
   /** No further job is added once their keys and values have reached this size. */
   readonly bytes: number;
   /** The maximum number of consecutive jobs of one key. The key stays closed until all their leases have ended. */
-  readonly runMax: number;
+  readonly perKeyMax: number;
   /** Default: `['']`. */
   readonly kinds?: readonly string[] | undefined;
   /** The claimed jobs permanently leave the order of their keys. */

@@ -91,7 +91,7 @@ export class QueueModel {
       const priority = this.#choose([...new Set(startable.map((job) => job.priority))].sort((a, b) => a - b));
       const first = startable.filter((job) => job.priority === priority).sort((a, b) => a.turn - b.turn)[0]!;
       if (demand.ignoresKeys === true) first.key = undefined;
-      for (const job of first.key === undefined ? [first] : this.#inKey(first.key).slice(0, demand.runMax)) {
+      for (const job of first.key === undefined ? [first] : this.#inKey(first.key).slice(0, demand.perKeyMax)) {
         if (isFull() || job.state !== 'waiting' || !kinds.includes(job.kind)) break;
         this.#token = Math.max(this.#token + 1, nowMs * 1_000);
         job.lease = { token: this.#token, worker, claim: number, leaseMs, untilMs: nowMs + leaseMs };

@@ -121,7 +121,7 @@ describe('a lost response', () => {
     for (const at of range(30)) outcomes.push(await queue.change(`${at}`, 'cancel'));
     const stop = new AbortController();
     const seen: ClaimedJob[] = [];
-    await work(worker, stop.signal, (one) => seen.push(one) === 300 && stop.abort(), { ...DEMAND, runMax: 3 });
+    await work(worker, stop.signal, (one) => seen.push(one) === 300 && stop.abort(), { ...DEMAND, perKeyMax: 3 });
     const ofKey = (key: number) => seen.map((one) => Number(valueOf(one))).filter((at) => at % 3 === key);
     expect(network.cuts).toBeGreaterThan(3);
     expect(outcomes).toEqual(Array(30).fill(true));
@@ -207,7 +207,7 @@ describe('a queue with several partitions', () => {
     const once = (id: string) => ({ ...job(channel, id, { key }), dedupe: { id, windowMs: 60_000 } });
     await engine.publish([once('a'), job(channel, 'plain', { key }), once('a'), once('b')]);
     await engine.publish([once('b')]);
-    const { jobs } = await (await join(queue)).claim({ ...DEMAND, runMax: 10 }, NEVER);
+    const { jobs } = await (await join(queue)).claim({ ...DEMAND, perKeyMax: 10 }, NEVER);
     expect(jobs.map((one) => `${valueOf(one)} in ${one.record.partition}`)).toEqual(['a in 0', 'plain in 0', 'b in 0']);
   });
 });

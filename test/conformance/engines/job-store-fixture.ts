@@ -3,7 +3,7 @@ import { type Link, fromUtf8, utf8 } from '@trunkline/kernel';
 import { NodeNetwork } from '@trunkline/platform';
 import { JobExchange, apiByKey } from '@trunkline/protocol';
 
-export const DEMAND: JobDemand = { count: 100, bytes: 1_000_000, runMax: 1 };
+export const DEMAND: JobDemand = { count: 100, bytes: 1_000_000, perKeyMax: 1 };
 export const NEVER = new AbortController().signal;
 
 export async function openQueue(engine: BusEngine, channel: string, partitions?: number): Promise<StoredQueue> {

@@ -23,7 +23,7 @@ const complete = (worker: JobWorker, jobs: readonly ClaimedJob[]) =>
   worker.settle(jobs.map((job) => ({ kind: 'complete', result: utf8('done'), ...leaseOf(job) })));
 
 async function claim(worker: JobWorker, count = 1_000, signal = AbortSignal.timeout(30_000)) {
-  return (await worker.claim({ count, bytes: 1 << 24, runMax: 1 }, signal)).jobs;
+  return (await worker.claim({ count, bytes: 1 << 24, perKeyMax: 1 }, signal)).jobs;
 }
 
 /** Completes all jobs that are ready, and returns their values. */

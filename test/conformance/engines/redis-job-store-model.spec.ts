@@ -142,7 +142,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       const demand = {
         count: below(chance(0.2) ? 100 : 8),
         bytes: oneOf([30, 1e6, 1e6]),
-        runMax: oneOf([1, 3, 100]),
+        perKeyMax: oneOf([1, 3, 100]),
         kinds: chance(0.3) ? undefined : KINDS.filter(() => chance(0.7)),
         ignoresKeys: chance(0.1),
       };

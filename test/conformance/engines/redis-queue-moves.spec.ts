@@ -53,7 +53,7 @@ async function complete(queue: StoredQueue, count: number) {
   const worker = await queue.join({ onRevoked: () => {} });
   const values: string[] = [];
   for (const signal = AbortSignal.timeout(10_000); values.length < count && !signal.aborted;) {
-    const { jobs } = await worker.claim({ count: 100, bytes: 1e6, runMax: 10 }, signal);
+    const { jobs } = await worker.claim({ count: 100, bytes: 1e6, perKeyMax: 10 }, signal);
     await worker.settle(jobs.map(({ token, record }) => ({ kind: 'complete', token, partition: record.partition })));
     values.push(...jobs.map(({ record }) => fromUtf8(record.value!)));
   }

@@ -177,7 +177,7 @@ class FuzzedSession {
       return { join: { workerId, epoch: known.epoch, ...times, lostClaims: [round.below(4)], retention } };
     }
     if (roll < 35) {
-      const demand = { count: round.below(5), maxBytes: round.pick([1, 10_000]), runMax: round.between([1, 3]) };
+      const demand = { count: round.below(5), maxBytes: round.pick([1, 10_000]), perKeyMax: round.between([1, 3]) };
       const modes = { kinds: [round.pick(KINDS)], ignoresKeys: round.chance(10), waits: round.chance(50) };
       return { claim: { workerId, epoch: epoch!, number: round.below(4), ...demand, ...modes } };
     }

@@ -23,10 +23,10 @@ export async function claimJobs(
   const { jobs, workers, claims } = queue;
   const worker = workers.find(call, body.workerId, body.epoch);
   if (worker.claim !== undefined) throw new ApiError('INVALID_REQUEST', 'a worker may have one claim at a time');
-  const { number, count, runMax, kinds, ignoresKeys } = body;
+  const { number, count, perKeyMax, kinds, ignoresKeys } = body;
   const { leaseMs } = worker.join;
   const bytes = Math.min(body.maxBytes, CLAIM_BYTES_MAX);
-  const claim: JobClaim = { worker: worker.name, number, leaseMs, count, bytes, runMax, kinds, ignoresKeys };
+  const claim: JobClaim = { worker: worker.name, number, leaseMs, count, bytes, perKeyMax, kinds, ignoresKeys };
   worker.claim = call;
   try {
     for (;;) {

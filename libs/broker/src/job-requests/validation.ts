@@ -66,11 +66,11 @@ function validateJoin({ epoch, leaseMs, disconnectGraceMs, lostClaims, retention
   requireRange('keepFinishedCount', retention.keepFinishedCount, 0, Infinity);
 }
 
-function validateClaim({ number, count, maxBytes, runMax, kinds }: Body<'claim'>): void {
+function validateClaim({ number, count, maxBytes, perKeyMax, kinds }: Body<'claim'>): void {
   requireInteger('the number of a claim', number);
   requireRange('count', count, 0, JOB_LIMITS.batchSizeMax);
   requireInteger('maxBytes', maxBytes, 1);
-  requireInteger('runMax', runMax, 1);
+  requireInteger('perKeyMax', perKeyMax, 1);
   requireRange('the number of kinds', kinds.length, 0, JOB_LIMITS.claimKindsMax);
   for (const kind of kinds) requireText('a kind', kind, JOB_LIMITS.kindBytesMax);
 }

@@ -38,14 +38,14 @@ export class JobLeases implements LeaseSource<LeasedJob> {
     return this.deps.worker.leaseMs;
   }
 
-  async claim({ count, bytes, runMax }: ClaimRequest): Promise<readonly LeasedJob[]> {
+  async claim({ count, bytes, runMax: perKeyMax }: ClaimRequest): Promise<readonly LeasedJob[]> {
     const { clock, stored, worker, demand, wake } = this.deps;
     const claiming = (this.#claiming = new AbortController());
     const calledMs = clock.monotonicMs();
     // The dispatcher reports a failure until a claim resolves, which on an idle queue would be never.
     const recovery = this.#hasFailed ? clock.after(RECOVERY_CLAIM_MS, () => claiming.abort()) : undefined;
     try {
-      const request = { ...demand, count: Math.min(count, JOB_LIMITS.batchSizeMax), bytes, runMax };
+      const request = { ...demand, count: Math.min(count, JOB_LIMITS.batchSizeMax), bytes, perKeyMax };
       const { jobs, sinceMs } = await worker.claim(request, claiming.signal);
       if (this.#hasFailed && jobs.length === 0) await stored.stats();
       this.#hasFailed = false;

@@ -212,7 +212,7 @@ describe('a worker of a job store', () => {
     const stored = await bus.connection.engine.capabilities.jobs!.find(Reports.name);
     for (let crashes = 0; crashes < 2; crashes++) {
       const crashing = await stored!.join({ onRevoked: () => {} });
-      await crashing.claim({ count: 8, bytes: 1_000, runMax: 1 }, new AbortController().signal);
+      await crashing.claim({ count: 8, bytes: 1_000, perKeyMax: 1 }, new AbortController().signal);
       await crashing.close();
     }
     await bus.enqueue(Reports, 'new');

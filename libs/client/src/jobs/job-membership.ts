@@ -100,7 +100,7 @@ export class JobMembership {
         number,
         count: clamp(demand.count, 0, JOB_LIMITS.batchSizeMax),
         maxBytes: clamp(demand.bytes, 1),
-        runMax: clamp(demand.runMax, 1),
+        perKeyMax: clamp(demand.perKeyMax, 1),
         kinds,
         ignoresKeys: demand.ignoresKeys === true,
         waits,

@@ -7,8 +7,14 @@ export function integerOf(value: number): number {
 }
 
 /** The arguments of claim.lua from the count on. */
-export function demandArguments({ count, bytes, runMax, ignoresKeys, kinds = [''] }: JobDemand): Packable[] {
-  return [integerOf(count), integerOf(bytes), Math.max(1, integerOf(runMax)), ignoresKeys === true ? 1 : 0, ...kinds];
+export function demandArguments({ count, bytes, perKeyMax, ignoresKeys, kinds = [''] }: JobDemand): Packable[] {
+  return [
+    integerOf(count),
+    integerOf(bytes),
+    Math.max(1, integerOf(perKeyMax)),
+    ignoresKeys === true ? 1 : 0,
+    ...kinds,
+  ];
 }
 
 /** The arguments of settle.lua. */

@@ -68,7 +68,7 @@ const operations = {
       number: int32,
       count: int32,
       maxBytes: int32,
-      runMax: int32,
+      perKeyMax: int32,
       kinds: array(string),
       ignoresKeys: bool,
       /** Waits until there is a job or the call is cancelled. */

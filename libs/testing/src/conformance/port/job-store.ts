@@ -176,14 +176,14 @@ function describeScheduling(kit: Kit): void {
     const queue = await TestQueue.open(kit);
     for (const value of ['a:1', 'a:2', 'a:3', 'b:1']) await queue.send(value);
     const [first, second] = [await queue.join(), await queue.join()];
-    const run = await first.claim({ count: 2, runMax: 2 });
-    await first.settle(run[0]!);
-    expect({ run: valuesOf(run), others: valuesOf(await second.claim()) }).toEqual({
-      run: ['a:1', 'a:2'],
+    const leased = await first.claim({ count: 2, perKeyMax: 2 });
+    await first.settle(leased[0]!);
+    expect({ leased: valuesOf(leased), others: valuesOf(await second.claim()) }).toEqual({
+      leased: ['a:1', 'a:2'],
       others: ['b:1'],
     });
     const waiting = second.claim();
-    await first.settle(run[1]!);
+    await first.settle(leased[1]!);
     expect(valuesOf(await waiting)).toEqual(['a:3']);
   });
 
@@ -201,7 +201,7 @@ function describeScheduling(kit: Kit): void {
     const sentMs = Date.now();
     await until('three due jobs', async () => (await queue.port.stats()).counts.waiting === 3, WAIT_MS);
     expect(Date.now()).toBeGreaterThanOrEqual(dueAt);
-    const values = valuesOf(await (await queue.join()).claim({ runMax: 10 }));
+    const values = valuesOf(await (await queue.join()).claim({ perKeyMax: 10 }));
     // On a stalled machine a job may be overdue when it arrives, and is then available at that moment.
     if (sentMs < dueAt) expect(values).toEqual(['k:0', 'k:1', 'k:2']);
     expect(values).toHaveLength(3);

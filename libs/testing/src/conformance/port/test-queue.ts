@@ -36,7 +36,7 @@ export class TestWorker {
   ) {}
 
   async claim(demand: Partial<JobDemand> = {}, signal = AbortSignal.timeout(WAIT_MS)): Promise<readonly ClaimedJob[]> {
-    return (await this.port.claim({ count: 100, bytes: 1 << 20, runMax: 1, ...demand }, signal)).jobs;
+    return (await this.port.claim({ count: 100, bytes: 1 << 20, perKeyMax: 1, ...demand }, signal)).jobs;
   }
 
   async claimOne(demand: Partial<JobDemand> = {}): Promise<ClaimedJob> {

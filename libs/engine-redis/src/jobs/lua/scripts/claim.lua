@@ -1,8 +1,8 @@
 -- Leases ready jobs.
--- Arguments: worker, claim number, lease ms, grace ms, count, bytes, longest run, 1 to ignore keys, then the kinds.
+-- Arguments: worker, claim number, lease ms, grace ms, count, bytes, jobs per key, 1 to ignore keys, then the kinds.
 -- Result: for each job its token, id, kind, history and entry. The history is 0, or
 -- { attempt, crashes, 1 if restarted, failures or 0 }.
-local worker, number, lease_ms, grace_ms, count, max_bytes, run_max, ignores_keys = unpack(args, 1, 8)
+local worker, number, lease_ms, grace_ms, count, max_bytes, per_key_max, ignores_keys = unpack(args, 1, 8)
 local kinds, terms = {}, { now + lease_ms, now + grace_ms, worker }
 -- The leased jobs and spans, and the number and size of their jobs.
 local leased, leased_count, bytes = {}, 0, 0
@@ -21,12 +21,12 @@ end
 
 local function is_full() return leased_count >= count or bytes >= max_bytes end
 
-local function lease_run(job)
+local function lease_from_key(job)
   local list = key_list(job.key)
   repeat
     lease(job)
     list.leases = list.leases + 1
-    job = list.leases < run_max and not is_full() and job.next > 0 and get_stored(job.next)
+    job = list.leases < per_key_max and not is_full() and job.next > 0 and get_stored(job.next)
   until not job or job.state ~= WAITING or not kinds[kind_of(job)]
 end
 
@@ -86,7 +86,7 @@ return respond(function()
   while not is_full() do
     local job = pick(levels, count - leased_count, max_bytes - bytes)
     if not job then break end
-    if job.key == '' then lease(job) elseif ignores_keys == 1 then lease_without_key(job, lanes) else lease_run(job) end
+    if job.key == '' then lease(job) elseif ignores_keys == 1 then lease_without_key(job, lanes) else lease_from_key(job) end
   end
   if #leased == 0 then return {} end
   local latest = get_field('w' .. worker)
