@@ -101,6 +101,7 @@ class Run {
       { kind: 'retry', token, delayMs: this.pick(0, 20), attempt: this.pick(2, 3), error: ERROR },
       { kind: 'retry', token, delayMs: 50, attempt: 4, failures: { count: 3, firstMs: this.nowMs } },
       { kind: 'release', token, hasStarted: this.pick(true, false) },
+      { kind: 'release', token, hasStarted: false, delayMs: this.pick(0, 20, 300) },
       { kind: 'expire', token },
     );
     const isApplied = this.model.settle(settlement, this.nowMs);
@@ -255,6 +256,7 @@ describe('JobMachine against a model', () => {
       'completed',
       'delayed',
       'failed',
+      'postponed',
       'retrying',
       'running with a lease',
       'waiting',

@@ -5,7 +5,8 @@ import { TableLoader } from './journal/table-loader.js';
 import { JOB_LIMITS } from './limits.js';
 import { type MachineJob, type MachinePage, describeJob, isVisible, listJobs, statsOf } from './queries.js';
 import { JobTable, type JobTableOptions } from './table/job-table.js';
-import { CANCELLED, DELAYED, FAILED, type Lease, NONE, RETRYING, RUNNING, WAITING, isFinished } from './table/rows.js';
+import { CANCELLED, DELAYED, FAILED, type Lease, NONE, POSTPONED, RETRYING, RUNNING, WAITING } from './table/rows.js';
+import { isFinished } from './table/rows.js';
 import { type JobListener, type MachineSettlement, Transitions } from './transitions.js';
 import type {
   JobChange,
@@ -254,7 +255,7 @@ export class JobMachine {
     const { rows, counters, changes } = this.#table;
     if (counters.purgedToken < counters.lastToken) changes.countersChanged();
     counters.purgedToken = counters.lastToken;
-    const states = includesDelayed ? [WAITING, RETRYING, DELAYED] : [WAITING, RETRYING];
+    const states = [WAITING, POSTPONED, RETRYING, ...(includesDelayed ? [DELAYED] : [])];
     const slots = rows.select((slot) => rows.offset[slot]! < endOffset && states.includes(rows.state[slot]!), countMax);
     for (const slot of slots.sort((a, b) => rows.offset[a]! - rows.offset[b]!)) this.#cancel(slot, now);
     if (slots.length > 0) counters.touched = 1;

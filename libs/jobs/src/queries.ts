@@ -1,7 +1,7 @@
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { JOB_STATES, type JobState } from './job-states.js';
 import type { JobTable } from './table/job-table.js';
-import { Details, FREE, NONE, isFinished } from './table/rows.js';
+import { Details, FREE, NONE, isFinished, reportedState } from './table/rows.js';
 import type { JobInfo, JobQuery, JobStats } from './types.js';
 
 /** A job, with what only the machine's host can resolve. */
@@ -29,7 +29,7 @@ export function describeJob(table: JobTable, slot: number): MachineJob {
   return {
     id: idOf(table, slot),
     offset: rows.offset[slot]!,
-    state: JOB_STATES[rows.state[slot]!]!,
+    state: JOB_STATES[reportedState(rows.state[slot]!)]!,
     priority: rows.priority[slot]!,
     kind: kinds.nameOf(rows.kind[slot]!),
     starts: details.starts,
@@ -73,7 +73,7 @@ export function listJobs(table: JobTable, query: JobQuery): MachinePage {
   for (let index = 0; index < rows.end; index++) {
     // Newer jobs tend to have higher slots, and most rows are rejected sooner if the best come first.
     const slot = query.order === 'newest' ? rows.end - 1 - index : index;
-    if (rows.state[slot] === FREE || (state !== NONE && rows.state[slot] !== state)) continue;
+    if (rows.state[slot] === FREE || (state !== NONE && reportedState(rows.state[slot]!) !== state)) continue;
     if ((kind !== NONE && rows.kind[slot] !== kind) || !isAfterCursor(slot)) continue;
     if ((bound !== NONE && compare(slot, bound) > 0) || slots.push(slot) < 2 * wanted) continue;
     slots = slots.sort(compare).slice(0, wanted);

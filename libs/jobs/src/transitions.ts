@@ -5,7 +5,7 @@ import { type MachineJob, describeJob } from './queries.js';
 import { hashKey } from './table/hashes.js';
 import type { JobTable } from './table/job-table.js';
 import { CANCELLED, COMPLETED, DELAYED, type Details, FAILED, type Lease, NONE } from './table/rows.js';
-import { RETRYING, RUNNING, WAITING, isFinished } from './table/rows.js';
+import { POSTPONED, RETRYING, RUNNING, WAITING, isFinished } from './table/rows.js';
 import type { JobHistory, JobSettlement, LeasedState, NewJob } from './types.js';
 
 /** A listener is called in the middle of an operation, so it must not call the machine. */
@@ -49,15 +49,17 @@ export class Transitions {
     this.table.enter(slot, DELAYED);
   }
 
-  /** Ends the wait of a delayed or retrying job. */
+  /** Ends the wait of a delayed, retrying or postponed job. */
   makeAvailable(slot: number): void {
     const { table } = this;
     table.leave(slot);
     if (table.rows.state[slot] === DELAYED) return this.#enqueue(slot);
-    const details = table.rows.detailsOf(slot);
-    details.availableAtMs = table.rows.rank[slot]!;
-    details.error = undefined;
-    table.charge(details);
+    if (table.rows.state[slot] === RETRYING) {
+      const details = table.rows.detailsOf(slot);
+      details.availableAtMs = table.rows.rank[slot]!;
+      details.error = undefined;
+      table.charge(details);
+    }
     table.rows.rank[slot] = 0;
     table.enter(slot, WAITING);
     table.offer(slot);
@@ -118,8 +120,8 @@ export class Transitions {
         return this.#retry(slot, settlement, nowMs);
       case 'release':
         if (!settlement.hasStarted && !this.#undoStart(lease, nowMs)) return;
-        if (details.starts === 0 && !details.isRestarted) table.dropDetails(slot);
-        return this.#giveBack(slot);
+        if (details.starts === 0 && !details.isRestarted) this.#resetUnstarted(slot, details);
+        return settlement.delayMs ? this.#suspend(slot, POSTPONED, nowMs + settlement.delayMs) : this.#giveBack(slot);
       case 'expire':
         details.crashes += 1;
         return this.#giveBack(slot);
@@ -211,6 +213,13 @@ export class Transitions {
     return false;
   }
 
+  /** A job that has never started needs details only for the failed attempts that it was imported with. */
+  #resetUnstarted(slot: number, details: Details): void {
+    if (details.failedAttempts === undefined) return this.table.dropDetails(slot);
+    details.progress = undefined;
+    this.table.charge(details);
+  }
+
   #enqueue(slot: number): void {
     const { rows, keys, counters } = this.table;
     rows.order[slot] = ++counters.sequence;
@@ -234,9 +243,14 @@ export class Transitions {
       details.failedAttempts = attempts.slice(-JOB_LIMITS.failedAttemptsMax);
       table.charge(details);
     }
+    this.#suspend(slot, RETRYING, nowMs + delayMs);
+  }
+
+  #suspend(slot: number, state: number, untilMs: number): void {
+    const { table } = this;
     table.leave(slot);
-    table.rows.rank[slot] = nowMs + delayMs;
-    table.enter(slot, RETRYING);
+    table.rows.rank[slot] = untilMs;
+    table.enter(slot, state);
     table.offer(slot); // An earlier job of its key may have been released, and have waited for this lease.
   }
 

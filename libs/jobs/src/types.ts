@@ -127,8 +127,11 @@ export type JobSettlement<Result = Uint8Array> = { readonly token: number } & (
   /**
    * The job is available again, and keeps its turn. Unless it has started, the lease does not count as a start, and a
    * purge during the lease cancels a job that has an id.
+   *
+   * With a `delayMs` above 0 the job is postponed: it is `waiting`, but cannot be claimed for that long, and then gets a
+   * new turn. Later jobs with its key wait for it. Its attempt, failures and crashes are unchanged.
    */
-  | { readonly kind: 'release'; readonly hasStarted: boolean }
+  | { readonly kind: 'release'; readonly hasStarted: boolean; readonly delayMs?: number | undefined }
   /** Like the expiry of the lease: the job is available again, keeps its turn, and has one more crash. */
   | { readonly kind: 'expire' }
 );
@@ -144,6 +147,7 @@ export interface JobRenewal {
   readonly revoked: readonly number[];
 }
 
+/** An attempt that was followed by a retry. Times are milliseconds since the epoch. */
 export interface FailedAttempt {
   readonly attempt: number;
   readonly startedAtMs: number;

@@ -9,7 +9,7 @@ interface ModelJob {
   readonly kind: string;
   id: string | undefined;
   key: string | undefined;
-  state: JobState;
+  state: JobState | 'postponed';
   order: number;
   turn: number;
   enqueuedMs: number;
@@ -40,7 +40,12 @@ export class QueueModel {
   /** What a list of all jobs shows. */
   get visible() {
     const jobs = this.jobs.filter((job) => job.id !== undefined || !isFinished(job));
-    return jobs.map(({ offset, id, state, starts }) => ({ offset, id, state, starts }));
+    return jobs.map(({ offset, id, state, starts }) => ({
+      offset,
+      id,
+      state: state === 'postponed' ? 'waiting' : state,
+      starts,
+    }));
   }
 
   get counts() {
@@ -157,7 +162,7 @@ export class QueueModel {
 
   purge(includesDelayed: boolean, nowMs: number): number {
     this.#purgedToken = this.#token;
-    const states = ['waiting', 'retrying', includesDelayed && 'delayed'];
+    const states = ['waiting', 'postponed', 'retrying', includesDelayed && 'delayed'];
     const jobs = this.jobs.filter(({ state }) => states.includes(state));
     for (const job of jobs) {
       this.#finish(job, 'cancelled', nowMs);
@@ -182,6 +187,8 @@ export class QueueModel {
         [job.turn, job.crashes] = [0, 0];
       } else {
         job.state = 'waiting';
+        if (settlement.kind === 'release' && settlement.delayMs)
+          Object.assign(job, { state: 'postponed', dueMs: nowMs + settlement.delayMs, turn: 0 });
         if (settlement.kind === 'expire') job.crashes += 1;
         else if (!settlement.hasStarted) {
           job.starts -= 1;
@@ -202,7 +209,9 @@ export class QueueModel {
   }
 
   #promote(nowMs: number): void {
-    const due = this.jobs.filter(({ state, dueMs }) => (state === 'delayed' || state === 'retrying') && dueMs <= nowMs);
+    const due = this.jobs.filter(
+      ({ state, dueMs }) => ['delayed', 'retrying', 'postponed'].includes(state) && dueMs <= nowMs,
+    );
     for (const job of due.sort((a, b) => a.dueMs - b.dueMs || a.order - b.order)) {
       if (job.state === 'delayed') job.order = ++this.#sequence;
       job.state = 'waiting';

@@ -94,6 +94,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       { kind: 'retry', delayMs: 1_000 * below(4), attempt: 1 + below(5) },
       { kind: 'retry', delayMs: below(2_000), attempt: 2, failures: { count: 1, firstMs: timeMs }, error: error() },
       { kind: 'release', hasStarted: chance(0.5) },
+      { kind: 'release', hasStarted: chance(0.5), delayMs: chance(0.5) ? 20 : 2_000 },
       { kind: 'expire' },
     ] as const);
 

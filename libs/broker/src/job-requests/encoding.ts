@@ -46,7 +46,7 @@ export function jobOf(job: HostedJob, result: Uint8Array | null = null): WireJob
 
 /** The settlement must have been validated. */
 export function settlementOf(body: NonNullable<DecodedJobCall['settle']>[number]): JobSettlement {
-  const { token, result, error, retry } = body;
+  const { token, result, error, retry, postpone } = body;
   const kind = JOB_SETTLEMENT_KINDS[body.kind]!;
   switch (kind) {
     case 'complete':
@@ -59,7 +59,7 @@ export function settlementOf(body: NonNullable<DecodedJobCall['settle']>[number]
     }
     case 'release':
     case 'releaseStarted':
-      return { token, kind: 'release', hasStarted: kind === 'releaseStarted' };
+      return { token, kind: 'release', hasStarted: kind === 'releaseStarted', delayMs: postpone?.delayMs };
     case 'expire':
       return { token, kind };
   }

@@ -77,13 +77,14 @@ function validateClaim({ number, count, maxBytes, perKeyMax, kinds }: Body<'clai
 
 function validateSettlements(settlements: Body<'settle'>): void {
   requireRange('the number of settlements', settlements.length, 0, JOB_LIMITS.batchSizeMax);
-  for (const { token, kind, error, retry } of settlements) {
+  for (const { token, kind, error, retry, postpone } of settlements) {
     requireInteger('a token', token);
     requireRange('the kind of a settlement', kind, 0, JOB_SETTLEMENT_KINDS.length - 1);
     const name = JOB_SETTLEMENT_KINDS[kind];
     if (name === 'fail' && error === null) throw new ApiError('INVALID_REQUEST', 'a failure must have an error');
     if (name === 'retry' && retry === null) throw new ApiError('INVALID_REQUEST', 'a retry must have a delay');
     if (error !== null) validateError(error);
+    if (postpone !== null) requireRange('delayMs', postpone.delayMs, 0, JOB_EXCHANGE_LIMITS.delayMsMax);
     if (retry === null) continue;
     requireRange('delayMs', retry.delayMs, 0, JOB_EXCHANGE_LIMITS.delayMsMax);
     requireInteger('attempt', retry.attempt, 1);

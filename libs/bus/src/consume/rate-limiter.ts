@@ -5,6 +5,7 @@ import type { RatePermit } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import type { RateLimit } from '../core/handler-options.js';
 import type { Message } from '../core/message.js';
+import { PostponedBacklog } from './postponed-backlog.js';
 
 export interface RateLimiterDependencies {
   /** The handler's name, for messages. */
@@ -21,6 +22,7 @@ interface PermitRequest {
   /** It has been in the wait queue before. */
   readonly hasWaited: boolean;
   readonly localState: unknown;
+  readonly message: Message;
 }
 
 /**
@@ -45,6 +47,7 @@ interface WaitQueue {
  */
 export class RateLimiter {
   readonly #queues = new Map<string, WaitQueue>();
+  readonly #postponed: PostponedBacklog;
   #failure: string | undefined;
 
   constructor(
@@ -52,6 +55,7 @@ export class RateLimiter {
     readonly dependencies: RateLimiterDependencies,
   ) {
     const { count, perMs } = limit;
+    this.#postponed = new PostponedBacklog(dependencies.clock, perMs / count);
     if (Number.isInteger(count) && count >= 1 && count <= 100_000 && perMs >= 1 && perMs <= 86_400_000) return;
     const given = `got count ${count} and perMs ${perMs}`;
     throw new TrunklineError(
@@ -72,7 +76,7 @@ export class RateLimiter {
     hasWaited: boolean,
     localState: unknown,
   ): RedeliverAfter | undefined | Promise<RedeliverAfter | undefined> {
-    const request = { name: this.limit.by?.(message) ?? '', hasWaited, localState };
+    const request = { name: this.limit.by?.(message) ?? '', hasWaited, localState, message };
     if (!hasWaited && this.#queues.has(request.name)) return this.#postpone(request, undefined);
     const permit = this.dependencies.acquire(request.name);
     if (!isPromise(permit)) return this.#onPermit(request, permit);
@@ -118,13 +122,15 @@ export class RateLimiter {
   }
 
   /** `nextMs` is the time until the next permit, if it is known. */
-  #postpone({ name, hasWaited, localState }: PermitRequest, nextMs: number | undefined): RedeliverAfter {
+  #postpone({ name, hasWaited, localState, message }: PermitRequest, nextMs: number | undefined): RedeliverAfter {
     const until = (redeliver: () => void): Timer => this.#join(name, hasWaited, redeliver, nextMs);
-    return new RedeliverAfter(nextMs ?? this.limit.perMs, {
-      localState,
-      until,
-      isSelective: this.limit.by !== undefined,
-    });
+    const postpone = (): number => {
+      const queue = this.#queues.get(name);
+      const waitingHere = queue === undefined ? 0 : queue.retrying.size + queue.arrivals.size;
+      return this.#postponed.add(name, { waitingHere, nextMs: nextMs ?? 0, sentAtMs: message.timestampMs });
+    };
+    const selective = this.limit.by !== undefined && { isSelective: true, postpone };
+    return new RedeliverAfter(nextMs ?? this.limit.perMs, { localState, until, ...selective });
   }
 
   #join(name: string, hasWaited: boolean, redeliver: () => void, nextMs: number | undefined): Timer {

@@ -20,6 +20,8 @@ export class RedeliverAfter extends Error {
   readonly until: RedeliverOptions['until'];
   /** See {@link RedeliverOptions.isSelective}. */
   readonly isSelective: boolean;
+  /** See {@link RedeliverOptions.postpone}. */
+  readonly postpone: RedeliverOptions['postpone'];
 
   constructor(
     readonly delayMs: number,
@@ -32,6 +34,7 @@ export class RedeliverAfter extends Error {
     this.failures = options?.failures;
     this.until = options?.until;
     this.isSelective = options?.isSelective ?? false;
+    this.postpone = options?.postpone;
   }
 }
 
@@ -52,6 +55,11 @@ export interface RedeliverOptions extends ErrorOptions {
    * subscription's look-ahead. Default: false.
    */
   readonly isSelective?: boolean;
+  /**
+   * With `isSelective`: an engine whose look-ahead is filling up may call this instead of `until`, and leave the message
+   * in its store for the returned number of milliseconds.
+   */
+  readonly postpone?: () => number;
 }
 
 /**

@@ -23,6 +23,8 @@ export interface JobLeasesDependencies {
 
 /** Connects a `LeaseDispatcher` to a worker of a job store. */
 export class JobLeases implements LeaseSource<LeasedJob> {
+  readonly delaysReleases = true;
+  readonly looksPastReleases = true;
   /** The queue's partitions, as far as they are known. */
   readonly partitions = new Set<number>();
   /** By token, the unsettled leases. Two partitions rarely issue the same token. */

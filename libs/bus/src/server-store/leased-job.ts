@@ -72,7 +72,7 @@ export function jobSettlement(settlement: Settlement<LeasedJob>): JobSettlement 
       if (outcome === 'fail' && error !== undefined) return { partition, token, kind: 'fail', error };
       return { partition, token, kind: 'complete', result };
     case 'release':
-      return { partition, token, kind: 'release', hasStarted };
+      return { partition, token, kind: 'release', hasStarted, delayMs: Math.ceil(settlement.delayMs ?? 0) };
     case 'expire':
       return { partition, token, kind: 'expire' };
     case 'retry': {

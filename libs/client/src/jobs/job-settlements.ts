@@ -51,8 +51,11 @@ function encode(settlement: JobSettlement): WireSettlement {
       };
       return { token, kind: KIND.retry, retry, error: error === undefined ? null : truncated(error) };
     }
-    case 'release':
-      return { token, kind: settlement.hasStarted ? KIND.releaseStarted : KIND.release };
+    case 'release': {
+      const delayMs = clamp(settlement.delayMs ?? 0, 0, JOB_EXCHANGE_LIMITS.delayMsMax);
+      const kind = settlement.hasStarted ? KIND.releaseStarted : KIND.release;
+      return { token, kind, postpone: delayMs === 0 ? null : { delayMs } };
+    }
     case 'expire':
       return { token, kind: KIND.expire };
   }

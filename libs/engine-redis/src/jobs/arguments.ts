@@ -31,7 +31,7 @@ export function settlementArguments(settlements: readonly JobSettlement[]): Pack
         args.push(3, ...errorArguments(settlement.error));
         break;
       case 'release':
-        args.push(4, settlement.hasStarted ? 1 : 0);
+        args.push(4, settlement.hasStarted ? 1 : 0, integerOf(settlement.delayMs ?? 0));
         break;
       case 'expire':
         args.push(5);

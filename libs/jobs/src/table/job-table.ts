@@ -6,7 +6,8 @@ import { KeyQueues } from './key-queues.js';
 import { Kinds } from './kinds.js';
 import { LeaseTable } from './lease-table.js';
 import { ReadyJobs } from './ready-jobs.js';
-import { DELAYED, type Details, type Lease, NONE, RETRYING, Rows, WAITING, isFinished } from './rows.js';
+import { DELAYED, type Details, type Lease, NONE, POSTPONED, RETRYING, Rows, WAITING } from './rows.js';
+import { isFinished, reportedState } from './rows.js';
 import { SlotHeap } from './slot-heap.js';
 
 export interface JobTableOptions {
@@ -41,7 +42,7 @@ const ERROR_BYTES = 150;
 /**
  * The jobs of a queue and their indexes. Each state has one home:
  *
- * - `delayed` and `retrying` jobs are in `due`.
+ * - `delayed`, `retrying` and postponed jobs are in `due`.
  * - A `waiting` job without a lease is in `ready` if it has no key, or is the first of a key that has no lease.
  * - Finished jobs with an id are in `finished`. Those without one stay only for a lease that has not ended.
  * - A job with a key is in `keys` from when it becomes available until it has finished and has no lease.
@@ -77,16 +78,16 @@ export class JobTable {
     this.rows.state[slot] = state;
     this.changes.changed(slot);
     if (isFinished(state) && this.rows.idAt[slot] === 0) return;
-    this.counts[state]! += 1;
+    this.counts[reportedState(state)]! += 1;
     if (isFinished(state)) this.finished.add(slot);
-    else if (state === DELAYED || state === RETRYING) this.due.add(slot);
+    else if (state === DELAYED || state === RETRYING || state === POSTPONED) this.due.add(slot);
   }
 
   /** Undoes `enter` and `offer`. */
   leave(slot: number): void {
     const state = this.rows.state[slot]!;
     const isInHeap = this.rows.heapIndex[slot] !== NONE;
-    if (isInHeap || !isFinished(state)) this.counts[state]! -= 1;
+    if (isInHeap || !isFinished(state)) this.counts[reportedState(state)]! -= 1;
     if (!isInHeap) return;
     if (state === WAITING) this.ready.remove(slot);
     else (isFinished(state) ? this.finished : this.due).remove(slot);

@@ -10,8 +10,10 @@ export const RETRYING = 3;
 export const COMPLETED = 4;
 export const FAILED = 5;
 export const CANCELLED = 6;
+/** A job that was released with a delay. It is reported as `waiting`. */
+export const POSTPONED = 7;
 /** The state of a slot that holds no job. */
-export const FREE = 7;
+export const FREE = 8;
 
 /** No slot, position or handle. */
 export const NONE = -1;
@@ -177,5 +179,10 @@ export function copied<Column extends { set(values: ArrayLike<number>): void }>(
 }
 
 export function isFinished(state: number): boolean {
-  return state >= COMPLETED;
+  return state >= COMPLETED && state <= CANCELLED;
+}
+
+/** The index in `JOB_STATES`. */
+export function reportedState(state: number): number {
+  return state === POSTPONED ? WAITING : state;
 }

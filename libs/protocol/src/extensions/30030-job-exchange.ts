@@ -83,6 +83,8 @@ const operations = {
         result: optional(bytes),
         error: optional(jobError),
         retry: optional(struct({ delayMs: float64, attempt: int32, failures: nullable(failures) })),
+        /** For a release. */
+        postpone: optional(struct({ delayMs: float64 })),
       }),
     ),
   ),

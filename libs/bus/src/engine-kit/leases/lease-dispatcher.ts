@@ -217,7 +217,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
       running: holdsUpOthers(isIsolating || isOutOfBytes || this.inFlight >= subscription.concurrency),
       held: holdsUpOthers(this.#held.size >= this.#heldMax),
       // Each permit frees a position until the next claim, so a full list is seldom exactly at its limit.
-      queued: holdsUpOthers(isOutOfBytes || queued >= this.#waitingMax / 2),
+      queued: holdsUpOthers(isOutOfBytes || (queued >= this.#waitingMax / 2 && source.looksPastReleases !== true)),
     };
     return findStall([...this.#held.select(() => true), ...this.#abandoned], limits, source, clock.monotonicMs());
   }
@@ -363,6 +363,10 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   #queue(held: HeldLease<L>, requested: RedeliverAfter, until: (again: () => void) => Timer): void {
     const isNew = held.delivery === held.lease.delivery;
     const isStopped = this.#isPaused || this.#isClosing || this.#isolation.isActive;
+    if (isNew && !isStopped && requested.postpone !== undefined && this.#shouldPostpone()) {
+      this.#window.finished(this.#options.clock.monotonicMs() - held.sinceMs);
+      return this.#postpone(held, requested.postpone());
+    }
     this.#window.reset();
     if (isStopped || (isNew && this.#held.counts.queued >= this.#waitingMax)) return this.#release(held);
     held.delivery = redeliveryOf(held.delivery, requested);
@@ -371,6 +375,13 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     held.isSelective = requested.isSelective;
     held.timer = until(() => this.#redeliver(held));
     this.#release(held.nextInRun);
+  }
+
+  /** Half of the positions and bytes stay free, for claims that look past the waiting messages. */
+  #shouldPostpone(): boolean {
+    const { counts, bytes } = this.#held;
+    const isHalfFull = counts.queued >= this.#waitingMax / 2 || (counts.queued > 0 && bytes >= this.#bytesFree());
+    return isHalfFull && this.#options.source.looksPastReleases === true;
   }
 
   #redeliver(held: HeldLease<L>): void {

@@ -73,6 +73,11 @@ export interface LeaseSource<L extends Lease = Lease> {
    */
   readonly delaysReleases?: boolean;
   /**
+   * With `delaysReleases`: true if a claim looks past any number of delayed messages. A backlog under one name of
+   * `rate.by` then waits in the store, and cannot hide other messages. Default: false.
+   */
+  readonly looksPastReleases?: boolean;
+  /**
    * True if an expired lease can still be renewed until another member has taken the message. After a stall of this
    * process, the dispatcher then tries that before it gives a running message up. Default: false.
    */

@@ -187,6 +187,24 @@ function describeScheduling(kit: Kit): void {
     expect(valuesOf(await waiting)).toEqual(['a:3']);
   });
 
+  it('postpones a job that is released with a delay, with its key, its attempt and its crashes', async () => {
+    const queue = await TestQueue.open(kit);
+    for (const value of ['a:1', 'a:2', 'b:1', 'c:1']) await queue.send(value, { id: value });
+    const worker = await queue.join();
+    await worker.settle(await worker.claimOne(), { kind: 'expire' });
+    const [soon, late] = await worker.claim({ count: 2 });
+    await worker.settle(late!, { kind: 'release', hasStarted: false, delayMs: YEAR_MS });
+    const releasedMs = Date.now();
+    await worker.settle(soon!, { kind: 'release', hasStarted: false, delayMs: 200 });
+    expect((await queue.port.stats()).counts).toEqual({ ...NO_JOBS, waiting: 4 });
+    const jobs = [await worker.claimOne(), await worker.claimOne()];
+    expect(Date.now() - releasedMs).toBeGreaterThanOrEqual(199);
+    expect(jobs).toMatchObject([{ id: 'c:1' }, { id: 'a:1', attempt: 1, crashes: 1 }]);
+    const { jobs: waiting } = await queue.port.list({ order: 'id', limit: 9, state: 'waiting' });
+    expect(waiting).toMatchObject([{ id: 'a:2' }, { id: 'b:1', state: 'waiting', starts: 0 }]);
+    expect(await queue.port.purge({ includesDelayed: false })).toBe(2);
+  });
+
   it('leases the jobs of one key together if the claim ignores keys', async () => {
     const queue = await TestQueue.open(kit);
     for (const value of ['a:1', 'a:2', 'a:3']) await queue.send(value);

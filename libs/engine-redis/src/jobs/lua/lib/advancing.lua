@@ -26,6 +26,9 @@ local function run_timers()
       set_extra(job, 'error', nil)
       job.turn = 0
       offer(job)
+    elseif job.state == WAITING then
+      set_extra(job, 'postponed_until', nil)
+      offer(job)
     else
       set_extra(job, 'is_awaited', nil)
       delete_if_unused(job)

@@ -35,15 +35,22 @@ local function is_purged(job)
   return job.id ~= '' and (job.token > 0 and job.token or job.ended_token) <= (state.purged_token or 0)
 end
 
--- Makes a job whose lease has ended available again. It keeps its turn.
-local function give_back(job, has_started)
+-- Makes a job whose lease has ended available again. It keeps its turn, unless a delay postpones it.
+local function give_back(job, has_started, delay_ms)
   if not has_started then
     undo_start(job)
     if is_purged(job) then return finish(job, CANCELLED) end
     if job.starts == 0 and not extra_of(job).is_restarted then set_extra(job, 'progress', nil) end
   end
   set_state(job, WAITING)
-  if job.key == '' then make_ready(job) else open_key(job.key) end
+  if delay_ms and delay_ms > 0 then
+    job.turn = 0
+    set_extra(job, 'postponed_until', min(now + delay_ms, NEVER - 1))
+    set_timer(job, job.extra.postponed_until)
+  elseif job.key == '' then
+    make_ready(job)
+  end
+  if job.key ~= '' then open_key(job.key) end
 end
 
 local function count_crash(job)

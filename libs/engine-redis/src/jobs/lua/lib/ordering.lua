@@ -29,7 +29,7 @@ end
 local function open_key(name)
   local list = key_list(name)
   local first = list.leases == 0 and list.first > 0 and get_stored(list.first)
-  if not first or first.state ~= WAITING then return nil end
+  if not first or first.state ~= WAITING or extra_of(first).postponed_until then return nil end
   make_ready(first)
   return first
 end

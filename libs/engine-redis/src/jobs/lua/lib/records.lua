@@ -11,7 +11,8 @@
 --   previous, next   its neighbours in its key
 --   extra            what most jobs lack, or false: due_at, attempt, failures, crashes, is_restarted, progress, error,
 --                    failed_attempts, result or has_large_result, is_awaited, enqueued_at if that differs from
---                    written_at, and is_dropped for a job that is kept only for its lease or its waiters
+--                    written_at, postponed_until for a waiting job that was released with a delay, and is_dropped for
+--                    a job that is kept only for its lease or its waiters
 local DELAYED, WAITING, RUNNING, RETRYING, COMPLETED, FAILED, CANCELLED = 1, 2, 3, 4, 5, 6, 7
 local JOB_FORMAT = '>BI4I4ddddddddHc0Hc0Bc0'
 local NO_EXTRA = {}

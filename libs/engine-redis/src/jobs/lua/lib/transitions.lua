@@ -77,8 +77,9 @@ end
 
 -- Ends an unfinished job. If it still has a lease, that lease is revoked.
 local function finish(job, final_state)
-  local before = job.state
+  local before, postponed_until = job.state, extra_of(job).postponed_until
   if before == DELAYED or before == RETRYING then member_changes[timer_member(job, job.since)] = false
+  elseif postponed_until then member_changes[timer_member(job, postponed_until)], job.extra.postponed_until = false, nil
   elseif job.token > 0 then revoke(job.token)
   elseif before == WAITING and job.turn > 0 then member_changes[ready_member(job)] = false end
   set_state(job, final_state)

@@ -27,7 +27,7 @@ local function lease_from_key(job)
     lease(job)
     list.leases = list.leases + 1
     job = list.leases < per_key_max and not is_full() and job.next > 0 and get_stored(job.next)
-  until not job or job.state ~= WAITING or not kinds[kind_of(job)]
+  until not job or job.state ~= WAITING or extra_of(job).postponed_until or not kinds[kind_of(job)]
 end
 
 local function lease_without_key(job, lanes)

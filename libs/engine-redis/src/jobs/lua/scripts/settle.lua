@@ -1,10 +1,10 @@
 -- Ends leases in order, and skips those that have ended.
 -- Arguments: for each settlement its token, its kind and its values:
---   1 complete; 2 complete, result; 3 fail, code, text; 4 release, 1 if it has started; 5 expire;
+--   1 complete; 2 complete, result; 3 fail, code, text; 4 release, 1 if it has started, delay ms; 5 expire;
 --   6 retry, delay ms, attempt, failure count and first time ('' if none), code and text (0 if none).
 -- Result: 1.
 local COMPLETE, COMPLETE_WITH_RESULT = 1, 2
-local VALUE_COUNTS = { 0, 1, 2, 1, 0, 6 }
+local VALUE_COUNTS = { 0, 1, 2, 2, 0, 6 }
 
 local function complete(job, result)
   if result and job.id ~= '' then set_result(job, result) end
@@ -34,7 +34,7 @@ local function retry(job, delay_ms, attempt, failure_count, first_failure_at, co
   if job.key ~= '' then open_key(job.key) end
 end
 
-local function release(job, has_started) give_back(job, has_started == 1) end
+local function release(job, has_started, delay_ms) give_back(job, has_started == 1, delay_ms) end
 
 local APPLY = { complete, complete, fail, release, count_crash, retry }
 
