@@ -1,7 +1,7 @@
 // `@trunkline/bus/engine`: the engine port, and the building blocks that engines share.
 export { busTopics, topicOfGroup } from './admin/bus-topics.js';
 export { DEFAULT_MAX_REDRIVES, deadLetterChannels } from './admin/dead-letter-box.js';
-export { JobInspector, type InspectedJob, type FailedAttempt } from './log-store/jobs/job-inspector.js';
+export { JobInspector, type InspectedJob } from './log-store/jobs/job-inspector.js';
 export { JobOperator } from './log-store/jobs/job-operator.js';
 export { schedulesChannel } from './queues/store-selector.js';
 export { manualTickRecord, tickRecord } from './server-store/stored-ticks.js';
@@ -106,6 +106,7 @@ export type * from './core/job-store.js';
 export type * from './core/queue-moves.js';
 export { JOB_HEADER, JOB_LIMITS, DEFAULT_JOB_RETENTION, jobHistoryHeader, jobOptionsOf } from '@trunkline/jobs';
 export type {
+  FailedAttempt,
   JobChange,
   JobDemand,
   JobHistory,

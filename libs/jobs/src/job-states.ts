@@ -1,4 +1,5 @@
-/** The index of a state in this list is its code in journals and on the wire. */
+// The index of a state in this list is its code in journals and on the wire.
+/** Every {@link JobState}. */
 export const JOB_STATES = ['delayed', 'waiting', 'running', 'retrying', 'completed', 'failed', 'cancelled'] as const;
 
 /** A job is finished when it is `completed`, `failed` or `cancelled`. */

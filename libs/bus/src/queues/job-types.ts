@@ -1,5 +1,8 @@
+import type { JobError, JobState } from '@trunkline/jobs';
 import type { Queue, TrackedQueue } from '../core/contract.js';
 import type { Message } from '../core/message.js';
+
+export { JOB_STATES, type JobError, type JobState } from '@trunkline/jobs';
 
 /** Any tracked queue, with unknown payload and result types. */
 export type AnyTrackedQueue = TrackedQueue<unknown, never, unknown, never>;
@@ -12,21 +15,8 @@ export interface EnqueuedJob {
   readonly id: string;
 }
 
-export const JOB_STATES = ['delayed', 'waiting', 'running', 'retrying', 'completed', 'failed', 'cancelled'] as const;
-
-/** A job is finished when it is `completed`, `failed` or `cancelled`. */
-export type JobState = (typeof JOB_STATES)[number];
-
 /** A number, a string, or an object or array. At most 1,024 characters as JSON. */
 export type JobProgress = number | string | object;
-
-/** Why an attempt failed. */
-export interface JobError {
-  /** The code of a `TrunklineError`, or `REJECTED`, `EXPIRED` or `HANDLER_FAILED`. */
-  readonly code: string;
-  /** The error's message, truncated to 500 characters. */
-  readonly text: string;
-}
 
 /** In milliseconds since the epoch, each by the clock of the process that caused it. */
 export interface JobTimes {

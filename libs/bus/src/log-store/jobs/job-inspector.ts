@@ -1,3 +1,4 @@
+import type { FailedAttempt, JobError } from '@trunkline/jobs';
 import type { Clock } from '@trunkline/kernel';
 import { highChannel } from '../../core/channels.js';
 import { adaptEngine } from '../../core/deprecated-port/adapter.js';
@@ -14,7 +15,7 @@ import { MESSAGE_ATTACHMENT, attachmentKey } from './operations.js';
 import { Replica } from './replica.js';
 import { CHUNK_CHARACTERS_MAX, SnapshotReader } from './snapshots.js';
 import { stateChannel } from './state-writer.js';
-import type { JobError, JobListOptions, JobPage, JobState, JobStatus } from '../../queues/job-types.js';
+import type { JobListOptions, JobPage, JobState, JobStatus } from '../../queues/job-types.js';
 
 /** The size of a typical job in a snapshot. A snapshot that exceeds `maxJobs` by this measure is not loaded. */
 const SNAPSHOT_CHARACTERS_PER_JOB = 400;
@@ -23,14 +24,6 @@ const HISTORY_JOBS_MAX = 2_000;
 const HISTORY_ATTEMPTS_MAX = 20;
 /** How often a load starts again because a snapshot was written meanwhile. */
 const LOADS_MAX = 5;
-
-/** An attempt that was followed by a retry. Times are milliseconds since the epoch. */
-export interface FailedAttempt {
-  readonly attempt: number;
-  readonly startedAtMs: number;
-  readonly failedAtMs: number;
-  readonly error: JobError;
-}
 
 export interface InspectedJob {
   readonly status: JobStatus;
