@@ -24,6 +24,14 @@ describe('cron', () => {
     ]);
   });
 
+  it('finds the next run whatever it was asked before', () => {
+    const everyMinute = cron('* * * * *');
+    const afterSeconds = [70, 119, 120, 61, 59, 0];
+    expect(afterSeconds.map((seconds) => everyMinute.next(seconds * 1_000)! / 1_000)).toEqual([
+      120, 120, 180, 120, 60, 60,
+    ]);
+  });
+
   it('runs once a day, also when daylight saving time starts or ends', () => {
     expect(times('30 2 * * *', 'Europe/Berlin', '2026-03-28T12:00:00Z', 2)).toEqual([
       '2026-03-29T01:00:00.000Z',

@@ -23,9 +23,16 @@ export interface CronOptions {
  */
 export function cron(expression: string, { timeZone = 'UTC' }: CronOptions = {}): Recurrence {
   const pattern = parseCron(expression, timeZone);
+  // Every announcement of the process requests the next run, and finding it is costly.
+  let latest = { afterMs: 0, nextMs: 0 };
   return {
     text: timeZone === 'UTC' ? expression : `${expression} ${timeZone}`,
-    next: (afterMs) => pattern.nextRun(new Date(afterMs))?.getTime(),
+    next(afterMs) {
+      if (afterMs >= latest.afterMs && afterMs < latest.nextMs) return latest.nextMs;
+      const nextMs = pattern.nextRun(new Date(afterMs))?.getTime();
+      if (nextMs !== undefined) latest = { afterMs, nextMs };
+      return nextMs;
+    },
   };
 }
 
