@@ -8,7 +8,8 @@ import { TrunklineError } from '../core/error.js';
  */
 
 export function encodeResult(value: Uint8Array, headers: MessageHeaders): Uint8Array {
-  const fields = [...headers].flatMap(([name, header]) => [utf8(name), header]);
+  const fields: Uint8Array[] = [];
+  for (const [name, header] of headers) fields.push(utf8(name), header);
   const bytes = new Uint8Array(fields.reduce((sum, { length }) => sum + 2 + length, 1 + value.length));
   bytes[0] = headers.size;
   let at = 1;
