@@ -28,6 +28,8 @@ import { TransactionalDeliveries } from './transactions/transactional-deliveries
 
 /** The time for the final commit and for leaving the group, after the handlers' deadline. */
 const LEAVE_TIMEOUT_MS = 5_000;
+/** Empty fetches of a quiet subscription are most of the cost of an idle process. */
+const QUIET_WAIT_FACTOR = 4;
 
 /** State shared by all subscriptions of an engine. */
 export interface SharedState {
@@ -94,7 +96,7 @@ export class KafkaSubscription implements Subscription {
     this.#reader = new PartitionReader(
       cluster,
       this.#dispatcher,
-      settings,
+      options.isQuiet === true ? { ...settings, fetchWaitMs: QUIET_WAIT_FACTOR * settings.fetchWaitMs } : settings,
       reset,
       (partition, isRecreated) => this.#member?.rewound(partition, isRecreated),
       history,

@@ -75,6 +75,7 @@ export class GroupPauses {
           order: 'partition',
           concurrency: 1,
           from: 'latest',
+          isQuiet: true,
           recreated: () => this.#reset(),
         },
         (delivery) => this.#receive(delivery),

@@ -79,6 +79,8 @@ export interface SubscriptionOptions {
   readonly isWork?: boolean;
   /** Its messages are rare and costly to repeat, so each acknowledgement is stored without delay. An engine may ignore it. */
   readonly commitsImmediately?: boolean;
+  /** Its channels seldom have a message, so an engine may let its blocking reads last longer. */
+  readonly isQuiet?: boolean;
   /** Requests `Delivery.crashes`, the crash count by which the bus detects poison messages. For groups only. */
   readonly countsCrashes?: boolean;
   /** Each delivery gets a transaction. Requires a group, the order `partition`, and the `transactions` capability. */
