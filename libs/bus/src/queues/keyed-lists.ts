@@ -8,7 +8,7 @@ export interface ListNode<T> {
 
 /** A doubly linked list for each key. An empty list takes no memory. */
 export class KeyedLists<T> {
-  readonly #tails = new Map<string, ListNode<T>>();
+  #tails = new Map<string, ListNode<T>>();
 
   has(key: string): boolean {
     return this.#tails.has(key);
@@ -28,6 +28,8 @@ export class KeyedLists<T> {
     if (next !== undefined) next.previous = previous;
     else if (previous !== undefined) this.#tails.set(key, previous);
     else this.#tails.delete(key);
+    // A Map that lives long retains its deleted entries, as `InFlight` explains. `InFlightMap` hashes too little of an id.
+    if (this.#tails.size === 0) this.#tails = new Map();
     return next?.value;
   }
 }
