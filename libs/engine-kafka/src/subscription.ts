@@ -76,6 +76,7 @@ export class KafkaSubscription implements Subscription {
       order,
       concurrency,
       preferred: options.preferred ?? [],
+      skipsInheritedDelays: options.skipsInheritedDelays,
       clock: cluster.ports.clock,
       deliver: crashTracker === undefined ? run : (delivery) => crashTracker.deliver(delivery),
       events: {

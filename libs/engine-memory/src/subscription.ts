@@ -46,6 +46,7 @@ export class MemorySubscription implements Subscription, Member {
       order,
       concurrency,
       preferred: options.preferred ?? [],
+      skipsInheritedDelays: options.skipsInheritedDelays,
       clock: settings.clock,
       deliver,
       events: {

@@ -41,6 +41,8 @@ export interface DispatcherOptions {
   readonly lookAheadBytesMax?: number;
   /** Channels whose messages start first. Every eighth start goes to another channel, so that none starves. */
   readonly preferred?: readonly string[];
+  /** See `SubscriptionOptions`. */
+  readonly skipsInheritedDelays?: boolean | undefined;
   /**
    * The first redelivery delay for a rejection that does not specify one. It doubles with each attempt. Default: 100.
    */
@@ -240,7 +242,7 @@ export class PartitionDispatcher {
   #admit(entry: Entry): void {
     const { retry } = entry;
     const delayMs = retry === undefined ? 0 : retry.dueMs - this.#options.clock.nowMs();
-    if (retry !== undefined && delayMs > 0)
+    if (retry !== undefined && delayMs > 0 && this.#options.skipsInheritedDelays !== true)
       retry.timer = this.#options.clock.after(delayMs, () => this.#redeliver(entry));
     else this.#enqueue(entry);
   }

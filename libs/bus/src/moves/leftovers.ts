@@ -147,7 +147,7 @@ export class Leftovers {
       ((await engine.capabilities.lag?.(source.channels[0]!, source.mode.group)) ?? 0) === 0;
     if (await isEmpty()) return;
     let failure: unknown;
-    const options = { ...source, concurrency: BATCH_JOBS, from: 'earliest', isWork: true } as const;
+    const options = { ...source, concurrency: BATCH_JOBS, from: 'earliest', skipsInheritedDelays: true } as const;
     const subscription = await engine.subscribe(options, ({ key, value, headers }: Delivery) => {
       const job = { channel, value, headers, ...(key !== null && { key }) };
       return this.#copy(worked, job, headerNumber(headers, HEADER.notBefore) ?? 0).catch((reason: unknown) => {

@@ -1,6 +1,5 @@
 import { channelsOf } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import { isTracked } from '../core/contract.js';
 import type { ChannelSpec } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import type { JobStore, StoredQueue } from '../core/job-store.js';
@@ -178,10 +177,10 @@ export class StoreSelector {
   }
 }
 
-/** A tracked queue whose jobs are still being imported counts as moving, so that its calls wait for them. */
+/** A queue whose move is unfinished counts as moving, so that this process waits for its jobs or imports them. */
 async function openWhole(jobs: JobStore, queue: AnyQueue): Promise<StoredQueue | undefined> {
   const stored = await jobs.open(specOf(queue));
-  if (stored === undefined || !isTracked(queue)) return stored;
+  if (stored === undefined) return undefined;
   return (await jobs.moves?.stageOf(queue.name)) === 'importing' ? undefined : stored;
 }
 

@@ -85,6 +85,8 @@ export interface SubscriptionOptions {
   readonly countsCrashes?: boolean;
   /** Each delivery gets a transaction. Requires a group, the order `partition`, and the `transactions` capability. */
   readonly transactional?: boolean;
+  /** With partition ownership: does not wait for the redeliveries that a partition's previous owner has scheduled. */
+  readonly skipsInheritedDelays?: boolean;
   /** Starts as if {@link Subscription.pause} had been called: nothing is delivered before `resume`. */
   readonly paused?: boolean;
   /** @deprecated Use {@link countsCrashes}. */
