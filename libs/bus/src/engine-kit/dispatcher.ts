@@ -112,6 +112,7 @@ export class PartitionDispatcher {
   constructor(options: DispatcherOptions) {
     invariant(Number.isInteger(options.concurrency) && options.concurrency >= 1, 'concurrency is 1 or more');
     this.#options = {
+      skipsInheritedDelays: false,
       lookAheadMax: 1_000,
       lookAheadSpanMax: 100_000,
       lookAheadBytesMax: 67_108_864,
