@@ -57,7 +57,8 @@ it(
     const results: Promise<Stats>[] = [];
     const changes = { started: 0, stopped: 0 };
     const untilMs = performance.now() + SECONDS * 1_000;
-    while (performance.now() < untilMs) {
+    // On a busy machine, a single start can take the whole time.
+    while (performance.now() < untilMs || changes.started === 0 || changes.stopped === 0) {
       const role = randomInt(2) === 0 ? 'caller' : 'responder';
       const pool = pools[role];
       if (pool.length === 1 || (pool.length < MAX_INSTANCES && randomInt(2) === 0)) {
