@@ -42,6 +42,8 @@ export class ProducerBatch {
   attempts = 0;
   /** Its position, from 1, among the batches that its partition has sent. */
   sendOrder = 0;
+  /** The leader epoch in the metadata when it was last sent. */
+  leaderEpoch = -1;
   /** Whether it is awaiting a response. */
   isInFlight = false;
   /** Whether an attempt got no response, or a response after which the batch may still have been written. */

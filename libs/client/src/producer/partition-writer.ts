@@ -23,6 +23,8 @@ export const EPOCH_MAX = 32_766;
  * - A new batch is sent only while no earlier batch awaits a retry, and only the first such batch is retried.
  * - The first batch under an identity is sent alone. A broker without state for a producer accepts any first sequence,
  *   so a second batch could be written although the first was lost.
+ * - Likewise, a new leader gets only the oldest batch until it has acknowledged one. It has no state for the producer if
+ *   retention deleted the producer's records before it replicated them.
  * - At most 5 batches are sent from the oldest incomplete one on, counting those acknowledged meanwhile. Brokers
  *   remember only the last 5 and would not recognize the retry of an older one. Its response can be missing while
  *   later ones arrive, if an unresponsive leader had replicated it to the current leader.
@@ -63,6 +65,8 @@ export class PartitionWriter {
   isReady = false;
   /** The number of distinct batches sent under this identity. */
   #sendCount = 0;
+  /** The leader epoch of the batch that was acknowledged last. */
+  #ackedEpoch: number | undefined;
 
   constructor(
     readonly topic: string,
@@ -104,6 +108,11 @@ export class PartitionWriter {
     return this.#sinceOldest() < most ? this.waiting[0] : undefined;
   }
 
+  /** Whether the batch returned by `next` must wait for earlier ones, because the leader of this epoch is new. */
+  awaitsLeader(batch: ProducerBatch, leaderEpoch: number): boolean {
+    return this.isIdempotent && batch !== (this.sent[0] ?? batch) && leaderEpoch !== (this.#ackedEpoch ?? leaderEpoch);
+  }
+
   /** The number of batches sent from the oldest incomplete one on, including it. */
   #sinceOldest(): number {
     const [oldest] = this.sent;
@@ -140,6 +149,7 @@ export class PartitionWriter {
     this.failures = 0;
     this.notBeforeMs = 0;
     this.isKnown = true;
+    this.#ackedEpoch = batch.leaderEpoch;
     if (nextOffset > this.lastAckedOffset) this.lastAckedOffset = nextOffset;
   }
 

@@ -88,9 +88,12 @@ export class ProduceSender {
       writer.notBeforeMs = nowMs + this.settings.retryBackoffMs;
       return this.#later(writer.notBeforeMs);
     }
+    if (writer.awaitsLeader(batch, image.leaderEpoch)) return 'idle';
     const lingersToMs = this.#lingersTo(writer, batch);
     if (lingersToMs > nowMs) return this.#later(lingersToMs);
-    return this.#append(writer, batch, image.leader, requests) ? 'moved' : 'later';
+    if (!this.#append(writer, batch, image.leader, requests)) return 'later';
+    batch.leaderEpoch = image.leaderEpoch;
+    return 'moved';
   }
 
   #later(atMs: number): 'later' {

@@ -65,6 +65,25 @@ describe('retries', () => {
     `);
   });
 
+  it('sends a new leader only the oldest batch until it has acknowledged one', () => {
+    const script = warm().send('a');
+    script.leads('t', 0, 2, 5);
+    script.send('b').respond(2, 'NOT_LEADER_OR_FOLLOWER').send('c').wait(150).respond(3).send('d');
+    expect(
+      script.text
+        .trim()
+        .split('\n')
+        .filter((line) => /^\d[<>]/.test(line)),
+    ).toEqual([
+      '2> n1 t/0[a] e0 s1',
+      '2< NOT_LEADER_OR_FOLLOWER',
+      '3> n2 t/0[a] e0 s1',
+      '3< NONE',
+      '4> n2 t/0[b c] e0 s2',
+      '5> n2 t/0[d] e0 s4',
+    ]);
+  });
+
   it('refreshes metadata after NOT_LEADER_OR_FOLLOWER without a hint', () => {
     const script = warm().send('a').respond(2, 'NOT_LEADER_OR_FOLLOWER').wait(150);
     expect(script.text).toMatchInlineSnapshot(`
