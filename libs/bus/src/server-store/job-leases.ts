@@ -8,6 +8,8 @@ import { PermitWait } from './permit-wait.js';
 
 /** After a failure, a claim that has waited this long without another one shows that the store is back. */
 const RECOVERY_CLAIM_MS = 500;
+/** A worker gives up its keys a little early, because its timers may be late and the server's clock may run faster. */
+const TRUSTED_LEASE_SHARE = 0.97;
 /** One `settle` request carries results of about this size. */
 const SETTLE_BYTES_MAX = 4_194_304;
 
@@ -38,6 +40,10 @@ export class JobLeases implements LeaseSource<LeasedJob> {
 
   get leaseMs(): number {
     return this.deps.worker.leaseMs;
+  }
+
+  get keyedLeaseMs(): number {
+    return this.deps.worker.isLocal === true ? this.leaseMs : this.leaseMs * TRUSTED_LEASE_SHARE;
   }
 
   async claim({ count, bytes, runMax: perKeyMax }: ClaimRequest): Promise<readonly LeasedJob[]> {

@@ -59,6 +59,21 @@ function remoteBus({ worker, open, beforePublish }: Faults = {}) {
 }
 
 describe('a worker of a job store', () => {
+  it('gives up a job with a key before its lease ends, because the clock of the server may run faster', async () => {
+    const bus = remoteBus({ worker: () => ({ renew: unavailable }) });
+    const signals: AbortSignal[] = [];
+    bus.work(Reports, async (input, { signal }) => {
+      if (signals.push(signal) === 1) await new Promise((resolve) => signal.addEventListener('abort', resolve));
+      return input;
+    });
+    await bus.start();
+    await bus.enqueue(Reports, 'a', { key: 'k' });
+    await world.pass(0.9 * LEASE_MS);
+    expect(signals[0]!.aborted).toBe(false);
+    await world.pass(0.08 * LEASE_MS);
+    expect(signals[0]!.aborted).toBe(true);
+  });
+
   it('has no timer while it is idle, and starts a job that arrives after many lease times', async () => {
     const bus = remoteBus();
     bus.work(Reports, (input) => input);
