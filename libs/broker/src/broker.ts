@@ -351,28 +351,16 @@ async function openComponents(
   const coordinators = await openCoordinators(coordinating, options, closeStack);
   const jobs = new JobQueues({ ...coordinating, forwarding, bytesMax: limits.jobStoreBytesMax });
   closeStack.add(async () => jobs.close());
+  const jobSessions = new JobSessions(logger, options.onDefect ?? throwLater, options.resources);
   const access = createAccessControl({ ...platform, metadata });
   const suspects = new SuspectedBrokers({ metadata, peers, clock });
   const node = { ...access, ...coordinators, peers, suspects, controllerChannel, activeController, forwarding, quorum };
-  const data = {
-    directoryId,
-    directories,
-    replicas,
-    delayed,
-    fetches,
-    markers,
-    lateTransactions,
-    flows,
-    producerIds,
-    cleaner,
-    jobs,
-    jobSessions: new JobSessions(logger, options.onDefect ?? throwLater, options.resources),
-    earlierConnections: new EarlierConnections(),
-    authentication: options.authentication,
-  };
+  const data = { directoryId, directories, replicas, delayed, fetches, markers, lateTransactions, flows, producerIds };
+  const jobStore = { jobs, jobSessions, earlierConnections: new EarlierConnections() };
+  const services = { ...node, ...data, ...jobStore, cleaner, authentication: options.authentication };
   const events = new MetadataEvents(nodeId);
   await metadata.subscribe((delta) => events.apply(delta));
-  here.components = { ...platform, metrics: new BrokerMetrics(), events, metadata, autoTopics, ...node, ...data };
+  here.components = { ...platform, metrics: new BrokerMetrics(), events, metadata, autoTopics, ...services };
   return { components: here.components, dataPath, links };
 }
 

@@ -22,7 +22,6 @@ export const EMBEDDED_JOB_STORE: EngineUnderTest = {
     return {
       engine: () => broker.engine(),
       engineWithoutJobStore: () => kafka({ brokers: [broker.bootstrap], jobStore: false }),
-      engineWithoutJobStore: () => kafka({ brokers: [broker.bootstrap], jobStore: false }),
       restart: async () => {
         await broker.close();
         broker = await start();
@@ -42,7 +41,6 @@ export const brokerJobStore = (portOffset: number): EngineUnderTest => ({
     const server = await startTrunkline(BASE_PORT + portOffset);
     return {
       engine: () => kafka({ brokers: [server.bootstrap] }),
-      engineWithoutJobStore: () => kafka({ brokers: [server.bootstrap], jobStore: false }),
       engineWithoutJobStore: () => kafka({ brokers: [server.bootstrap], jobStore: false }),
       restart: async () => {
         await server.kill();

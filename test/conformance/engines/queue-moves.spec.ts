@@ -2,10 +2,12 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join as joinPath } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { Bus, json, queue } from '@trunkline/bus';
 import type { Subscription } from '@trunkline/bus/engine';
 import { EmbeddedBroker, EmbeddedCluster } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
-import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { fromUtf8, silentLogger, utf8 } from '@trunkline/kernel';
+import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
 import { DEMAND, NEVER, completed, job, join, openQueue, valueOf } from './job-store-fixture.js';
 
@@ -37,7 +39,12 @@ async function plainQueue(engine: KafkaEngine, channel = `plain-${++names}`) {
   };
   const tryTake = async () => (await moves!.hold(channel, 'a', WAIT_MS)) && (await moves!.take(channel, 'a'));
   return {
-    ...{ channel, group, high, moves: moves!, seen, work, tryTake },
+    channel,
+    high,
+    moves: moves!,
+    seen,
+    work,
+    tryTake,
     send: (name: string, to = channel) => engine.publish(PARTITIONS.map((partition) => job(to, name, { partition }))),
     take: () => until('the queue is taken', tryTake, WAIT_MS),
     async drain(sharing: (typeof SHARINGS)[number], count: number, channels = [channel]) {
@@ -138,6 +145,38 @@ describe('on one broker', () => {
     expect(await waitingIn(await restart(), channel)).toEqual(['new']);
   });
 
+  it('notifies a sender when a worker that owns partitions takes its queue back', async () => {
+    const Reports = queue(`reports-${++names}`, json<string>(), { priorities: true });
+    const warnings: string[] = [];
+    const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text) };
+    const start = async (service: string) => {
+      const bus = new Bus({
+        service,
+        engine: new KafkaEngine({ brokers: [broker.bootstrap] }),
+        logger,
+        clock: nodeClock,
+        random: nodeRandom,
+      });
+      await bus.start();
+      return bus;
+    };
+    const [api, worker] = [await start('api'), await start('worker')];
+    try {
+      await api.enqueue(Reports, 'first');
+      const seen: string[] = [];
+      await worker.work(Reports, (input) => void seen.push(input), { order: 'partition' }).ready();
+      await until('the first job has run', () => seen.length === 1);
+      await api.enqueue(Reports, 'second', { priority: 'high' });
+      await until('the second job has run', () => seen.length === 2);
+      // Only the log-based store has a topic for the high priority.
+      const { offsetRanges } = (await connect(broker.bootstrap)).capabilities.admin!;
+      expect((await offsetRanges!(`${Reports.name}.high`)).filter(({ end }) => end > 0)).toHaveLength(1);
+      expect(warnings).toEqual([expect.stringContaining(`queue ${Reports.name} has one partition`)]);
+    } finally {
+      await Promise.all([api.close(), worker.close()]);
+    }
+  });
+
   it('keeps the start of a queue whatever clients do to its configs', async () => {
     const engine = await connect(broker.bootstrap);
     const plain = await plainQueue(engine);
@@ -147,7 +186,7 @@ describe('on one broker', () => {
     const { configs } = engine.native().admin();
     const [topic, name] = [{ type: 'topic', name: plain.channel } as const, 'trunkline.job.store.move'];
     expect((await configs.alter([{ ...topic, set: { [name]: '{}' } }])).get(topic)?.error?.code).toBe('INVALID_CONFIG');
-    await configs.alter([{ ...topic, delete: [name] }]);
+    await configs.alter([{ ...topic, remove: [name] }]);
     expect(await waitingIn(await restart(), plain.channel)).toEqual([]);
   });
 });

@@ -13,6 +13,7 @@ import type { Round } from '../round.js';
 const { JobExchange } = apis;
 const REQUESTS_PER_ROUND = 1_000;
 const QUEUE = 'q';
+const PLAIN_TOPICS = ['p1', 'p2'];
 const IDS = ['a', 'b', 'c', 'd'];
 const KINDS = ['', '', '', 'k'];
 const WORKERS = ['AAAAAAAAAAAAAAAAAAAAAg', 'AAAAAAAAAAAAAAAAAAAAAw', 'AAAAAAAAAAAAAAAAAAAABA'];
@@ -32,6 +33,7 @@ export async function fuzzJobs(round: Round): Promise<void> {
   const fuzzed = await new FuzzedBroker(round.seed).start();
   const configs = [{ name: 'trunkline.job.store', value: 'true' }];
   const topics = [{ name: QUEUE, numPartitions: 1, replicationFactor: 1, assignments: [], configs }];
+  for (const name of PLAIN_TOPICS) topics.push({ ...topics[0]!, name, numPartitions: 2, configs: [] });
   await fuzzed.send(apis.CreateTopics, 7, { topics, timeoutMs: 10_000 });
   const known: Known = { tokens: [], epoch: 0 };
   const sessions = Array.from({ length: 3 }, () => new FuzzedSession(round, known, fuzzed));
@@ -209,6 +211,23 @@ class FuzzedSession {
       { change: { attemptId, id, kind: round.below(3), retriedForMs: round.below(2) } },
       round.chance(10) ? { purge: { attemptId, includesDelayed: round.chance(50) } } : {},
       known.tokens.length > 0 ? { disown: {} } : {},
+      { watch: {} },
+      this.#moveOperation(),
+      this.#moveOperation(),
     ]);
+  }
+
+  /** Moves a plain topic, or the queue once it has been disowned. */
+  #moveOperation(): Partial<apis.EncodableJobCall> {
+    const { round } = this;
+    const [topic, holder] = [round.pick([QUEUE, ...PLAIN_TOPICS]), round.pick(['a', 'a', 'b'])];
+    const operation = round.pick<Partial<apis.EncodableJobCall>>([
+      { stage: {} },
+      { hold: { holder, ms: round.pick([1, 5_000]) } },
+      { release: { holder } },
+      { take: { holder, attemptId: round.uuid() } },
+      { finish: {} },
+    ]);
+    return { topic, ...operation };
   }
 }

@@ -129,6 +129,7 @@ export const CASES: readonly Case[] = [
   jobCall('list', [['Topic:Read', 'Topic:Write']]),
   jobCall('stats', ['Topic:Describe']),
   jobCall(undefined, ['Topic:Describe'], 'without an operation'),
+  jobCall('watch', ['Topic:Describe']),
   jobCall('stage', ['Topic:Describe']),
   on(apis.EarlierClients, []),
   on(apis.QueueMove, NODE),

@@ -5,7 +5,19 @@ import { until } from '@trunkline/testing';
 import { type Sender, batchOf } from '../data-fixture.js';
 import { type SecuredBroker, acl, createAcls, errorsIn, logIn, newTopic, sendGenerated } from './fixture.js';
 
-export const SCENARIO_USERS = ['alice', 'bob', 'carol', 'dave', 'erin', 'frank', 'grace', 'heidi'];
+export const SCENARIO_USERS = [
+  'alice',
+  'bob',
+  'carol',
+  'dave',
+  'erin',
+  'frank',
+  'grace',
+  'heidi',
+  'ivan',
+  'judy',
+  'karl',
+];
 
 const DENIED = 'TOPIC_AUTHORIZATION_FAILED';
 const ANY = { resourceTypeFilter: 1, resourceNameFilter: null, patternTypeFilter: 1, principalFilter: null };
@@ -34,6 +46,29 @@ export function testScenarios(broker: () => SecuredBroker, brokerId: number): vo
     await until(`${name} is usable`, async () => errorsIn(await produce(broker().admin, [name])).length === 0);
     return id;
   }
+
+  it('counts an earlier client only after its login', async () => {
+    const judy = await user('judy', [acl('judy', 'Topic:Describe', 'j-')]);
+    const earlier = await broker().connect('client');
+    await earlier.send(apis.ApiVersions, 3, { clientSoftwareName: 'trunkline', clientSoftwareVersion: '0.1.0' });
+    expect((await judy.send(apis.EarlierClients, 0, {})).earlierRelease).toBe(0);
+    await logIn(earlier, 'judy');
+    expect((await judy.send(apis.EarlierClients, 0, {})).earlierRelease).toBe(1);
+    earlier.close();
+  });
+
+  it('lets senders and workers finish the move of a queue, but not its other readers', async () => {
+    await topic('i-queue');
+    const finish = async (sender: Sender) => {
+      const calls = [{ callId: 1, topic: 'i-queue', partition: 0, finish: {} }];
+      return errorsIn(await sender.send(apis.JobExchange, 0, { sequence: 0, maxWaitMs: 5_000, calls, cancels: [] }));
+    };
+    expect({
+      sender: await finish(await user('ivan', [acl('ivan', 'Topic:Write', 'i-queue')])),
+      reader: await finish(await user('karl', [acl('karl', 'Topic:Read', 'i-queue')])),
+      worker: await finish(await user('karl', [acl('karl', 'Group:Read', 'i-queue.workers')])),
+    }).toEqual({ sender: [], reader: ['GROUP_AUTHORIZATION_FAILED'], worker: [] });
+  });
 
   it('serves the allowed topics of a request, and gives the same error for a forbidden and a missing one', async () => {
     for (const name of ['a-open', 'a-shut', 'other']) await topic(name);

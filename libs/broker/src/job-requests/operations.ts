@@ -21,6 +21,7 @@ export async function runOperation(call: JobCall, queue: ServedQueue): Promise<C
   if (read !== null) return await readRecord(call, queue, read);
   if (list !== null) return await listJobs(call, queue, list);
   if (disown !== null) return { value: Number(queue.workers.count === 0 && (await queue.jobs.disown())) };
+  if (call.body.watch !== null) return await watchQueue(call, queue);
   if (purge !== null) {
     const value = await queue.purge(purge.attemptId, purge.includesDelayed);
     await call.committed(queue.jobs);
@@ -31,6 +32,22 @@ export async function runOperation(call: JobCall, queue: ServedQueue): Promise<C
   const result = await queue.jobs.run(operation);
   await call.committed(queue.jobs);
   return result;
+}
+
+async function watchQueue(call: JobCall, queue: ServedQueue): Promise<CallResult> {
+  await new Promise<void>((resolve, reject) => {
+    const park = (jobs: JobOperations): void => {
+      if (call.isCancelled || !queue.canBeDisowned(jobs)) return resolve();
+      const remove = queue.onKept((error) => (error === undefined ? resolve() : reject(error)));
+      call.onCancel = () => {
+        remove();
+        resolve();
+      };
+    };
+    Promise.resolve(queue.jobs.run(park)).catch(reject);
+  });
+  await call.committed(queue.jobs);
+  return {};
 }
 
 function operationOf(call: JobCall, queue: ServedQueue): ((jobs: JobOperations, now: Now) => CallResult) | undefined {

@@ -1,6 +1,6 @@
 import type { ApiError, Uuid } from '@trunkline/kernel';
 import type { JobComponents, JobHost } from './dependencies.js';
-import type { HostedJob, JobPartition, JobWatcher } from '../jobs/job-partition.js';
+import type { HostedJob, JobOperations, JobPartition, JobWatcher } from '../jobs/job-partition.js';
 import { ParkedClaims } from './parked-claims.js';
 import { Workers } from './workers.js';
 
@@ -16,6 +16,7 @@ export class ServedQueue implements JobWatcher {
   readonly workers: Workers;
   readonly claims: ParkedClaims;
   readonly #waits = new Map<string, Set<FinishListener>>();
+  readonly #watches = new Set<(error?: ApiError) => void>();
   readonly #outcomes = new Map<Uuid, number>();
   readonly #purges = new Map<Uuid, Promise<number>>();
   #checkedMs = -Infinity;
@@ -39,6 +40,19 @@ export class ServedQueue implements JobWatcher {
         this.#waits.delete(id);
       }
     };
+  }
+
+  canBeDisowned({ isUntouched }: JobOperations): boolean {
+    return isUntouched && this.jobs.partition.config.moved === undefined;
+  }
+
+  /**
+   * Calls `listener` once: after a {@link check} has found that the queue can no longer be disowned, or with the reason
+   * why it is no longer served. Returns a function that removes it.
+   */
+  onKept(listener: (error?: ApiError) => void): () => void {
+    this.#watches.add(listener);
+    return () => void this.#watches.delete(listener);
   }
 
   /** Runs `change` unless it has run for this id, and returns its first outcome. */
@@ -86,7 +100,7 @@ export class ServedQueue implements JobWatcher {
     this.#checkedMs = nowMs;
     const fail = (reason: unknown): void => this.#fail(this.host.errorOf(reason));
     try {
-      void this.jobs.run(() => undefined)?.catch(fail);
+      void this.jobs.run((jobs) => (this.canBeDisowned(jobs) ? undefined : this.#endWatches()))?.catch(fail);
     } catch (reason) {
       fail(reason);
     }
@@ -102,5 +116,11 @@ export class ServedQueue implements JobWatcher {
     this.workers.fail(reason);
     for (const listeners of this.#waits.values()) for (const listener of listeners) listener(reason);
     this.#waits.clear();
+    this.#endWatches(reason);
+  }
+
+  #endWatches(error?: ApiError): undefined {
+    for (const listener of this.#watches) listener(error);
+    this.#watches.clear();
   }
 }

@@ -80,6 +80,8 @@ export interface QueueStats extends JobStats {
 export interface StoredQueue {
   /** Adds a worker of the group `<channel>.workers`. */
   join(options: JobWorkerOptions): Promise<JobWorker>;
+  /** Calls `listener` when any process disowns the queue. Without it, only a rejected operation shows that. */
+  onDisowned?(listener: () => void): void;
   lookup(id: string, options?: { readonly withRecord?: boolean }): Promise<StoredJob | undefined>;
   /**
    * Waits until the job with this id has finished, and resolves with it and its result. It follows a job that replaces

@@ -157,7 +157,7 @@ export class StoreSelector {
     let opening = this.#opening.get(key);
     if (opening !== undefined) return opening;
     opening = open().then(
-      (stored) => this.#chosen.get(name) ?? (stored && this.deps.serverStore(name, stored)),
+      (stored) => this.#chosen.get(name) ?? (stored && this.#serverStore(name, stored)),
       (reason: unknown) => Promise.reject(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE')),
     );
     this.#opening.set(key, opening);
@@ -170,6 +170,12 @@ export class StoreSelector {
       () => this.#opening.delete(key),
     );
     return opening;
+  }
+
+  #serverStore(name: string, stored: StoredQueue): ServerQueueStore {
+    const store = this.deps.serverStore(name, stored);
+    stored.onDisowned?.(() => this.forget(name, store));
+    return store;
   }
 
   async #exists(channel: string): Promise<boolean> {

@@ -105,6 +105,11 @@ export class JobPartitionClient implements TopicPartition {
     return (await this.#request({ disown: {} })).value === 1;
   }
 
+  /** Waits until the queue can no longer be disowned, however long the partition is unavailable. */
+  async watch(): Promise<void> {
+    await this.#request({ watch: {} }, { timeoutMs: Infinity });
+  }
+
   // The next five move a plain topic into the job store, and are for partition 0.
 
   async stage(): Promise<(typeof JOB_MOVE_STAGES)[number]> {

@@ -21,10 +21,11 @@ export class KafkaJobStore implements JobStore {
 
   constructor(
     private readonly cluster: Cluster,
-    { sessionTimeoutMs, requestTimeoutMs, jobStore }: KafkaSettings,
+    private readonly settings: KafkaSettings,
     private readonly channels: Channels,
     private readonly publisher: Publisher,
   ) {
+    const { sessionTimeoutMs, requestTimeoutMs, jobStore } = settings;
     this.#client = new JobClient(cluster, { leaseMs: sessionTimeoutMs, timeoutMs: requestTimeoutMs });
     this.moves = new KafkaQueueMoves(this.#client, jobStore);
   }
@@ -44,7 +45,9 @@ export class KafkaJobStore implements JobStore {
   async disown(channel: string): Promise<boolean> {
     if (!(await this.#exists(channel))) return true;
     try {
-      if (!(await new JobPartitionClient(this.#client, channel, 0).disown())) return false;
+      const first = new JobPartitionClient(this.#client, channel, 0);
+      if (!(await first.disown())) return false;
+      if (first.partitionCount === 1 && this.settings.partitions !== 1) this.#warnOnePartition(channel);
     } catch (reason) {
       if (!isPlainTopic(reason)) rethrow(reason);
     }
@@ -96,6 +99,14 @@ export class KafkaJobStore implements JobStore {
     }
     return false;
   };
+
+  /** Adding partitions here would reorder keys, because a sender's next job may already be on its way to partition 0. */
+  #warnOnePartition(channel: string): void {
+    this.cluster.ports.logger.warn(
+      `queue ${channel} has one partition, because a sender created it for the job store, so only one worker can own it; ` +
+        "declare it with sharing: 'partitions', and add partitions while it is empty and nothing is sent",
+    );
+  }
 
   async #statsOf(channel: string, group: string): Promise<QueueStats | undefined> {
     return group === `${channel}.workers` ? await (await this.find(channel))?.stats() : undefined;

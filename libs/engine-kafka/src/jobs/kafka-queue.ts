@@ -12,7 +12,7 @@ import {
 import { type JobClient, JobPartitionClient } from '@trunkline/client';
 import { locate, positioned } from './job-positions.js';
 import { KafkaWorker } from './kafka-worker.js';
-import { rethrow } from './store-errors.js';
+import { isPlainTopic, rethrow } from './store-errors.js';
 
 type Page = Awaited<ReturnType<StoredQueue['list']>>;
 
@@ -38,6 +38,11 @@ export class KafkaQueue implements StoredQueue {
       await worker.close();
       return rethrow(reason);
     }
+  }
+
+  onDisowned(listener: () => void): void {
+    // After any other failure, the caller still learns of it from its next operation.
+    this.#first.watch().catch((reason: unknown) => (isPlainTopic(reason) ? listener() : undefined));
   }
 
   lookup(id: string, { withRecord = false }: { readonly withRecord?: boolean } = {}): Promise<StoredJob | undefined> {

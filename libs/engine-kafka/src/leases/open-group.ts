@@ -1,5 +1,12 @@
 import { type Deliver, type Subscription, type SubscriptionOptions, TrunklineError } from '@trunkline/bus/engine';
-import { type Admin, type Cluster, KafkaError, type TopicImage, supportsLeases } from '@trunkline/client';
+import {
+  type Admin,
+  type Cluster,
+  JOB_STORE_CONFIG,
+  KafkaError,
+  type TopicImage,
+  supportsLeases,
+} from '@trunkline/client';
 import { existingTopic } from '../channels.js';
 import { asTrunklineError } from '../errors.js';
 import { warnAboutExpiredOffsets } from '../expired-offsets.js';
@@ -50,7 +57,7 @@ export async function openGroup(
       const error = asTrunklineError(reason);
       const isOtherType =
         error.cause instanceof KafkaError && error.cause.is('INCONSISTENT_GROUP_PROTOCOL', 'GROUP_ID_NOT_FOUND');
-      if (!isOtherType) throw error;
+      if (!isOtherType || error.detail.includes(JOB_STORE_CONFIG)) throw error;
       if (wantsLeases(options) && attempt < JOIN_ATTEMPTS) continue;
       const share = await findShareGroup(cluster, admin, group, READY_TIMEOUT_MS).catch(() => undefined);
       throw share === undefined ? error : needsPartitions(group, options, error);

@@ -115,6 +115,8 @@ const operations = {
   change: optional(struct({ attemptId: uuid, id: string, kind: int8, retriedForMs: int32 })),
   purge: optional(struct({ attemptId: uuid, includesDelayed: bool })),
   disown: optional(struct({})),
+  /** Waits until the queue can no longer be disowned, and so fails when it is. */
+  watch: optional(struct({})),
   // The rest move a plain topic into the job store. They go to partition 0, whether or not it belongs to the store.
   /** `value` is the topic's stage. */
   stage: optional(struct({})),
