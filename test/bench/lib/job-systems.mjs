@@ -8,8 +8,8 @@ import { trunklineNodes, withNodes } from './three-nodes.mjs';
 
 export const BULLMQ = 'BullMQ';
 
-/** Filling a queue with a million jobs takes longer than a role usually may. */
-const RUN_TIMEOUT_MS = 600_000;
+/** Filling or working a large queue on a busy machine takes longer than a role usually may. */
+export const RUN_TIMEOUT_MS = 600_000;
 
 /** The programs of the build. */
 const BUILT = { role: async (file) => file, broker: async () => 'apps/broker/bin/trunkline-broker.js' };

@@ -1,6 +1,7 @@
 // A million waiting jobs and 100,000 delayed ones, each against a tenth as many.
 import { SECOND_RELEASE } from '../../upgrade/release.mjs';
 import { addedMb, againstLimit, againstTenth, compareJobs, scaled } from '../lib/compare-jobs.mjs';
+import { RUN_TIMEOUT_MS } from '../lib/job-systems.mjs';
 import { residentMb } from '../lib/measure.mjs';
 
 const WAITING_JOBS = 1_000_000;
@@ -19,7 +20,7 @@ function backlog(system, jobs) {
     const lookups = await site.run(file, { ...args, role: 'reader', warm: 1_000 });
     const [serverMb, workerMb] = [server, stuck].map(({ pid }) => residentMb(pid));
     const { role: worker } = await site.start(file, { ...args, role: 'worker', jobs: jobs / 10 });
-    const worked = await worker.next();
+    const worked = await worker.next(RUN_TIMEOUT_MS);
     return {
       ...lookups,
       serverMb,

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { againstBullMq, againstRelease, compareJobs, scaled } from '../lib/compare-jobs.mjs';
 import { EMPTY_JOBS_GOAL } from '../lib/goals.mjs';
+import { RUN_TIMEOUT_MS } from '../lib/job-systems.mjs';
 import { nowMs } from '../lib/measure.mjs';
 
 const EMPTY_JOBS = 100_000;
@@ -26,7 +27,7 @@ function jobsPerSecond(system, load) {
   const args = { ...load, name: 'bench', concurrency: 50, inFlight: 64 };
   return system.withServer(async (site) => {
     const { role: worker } = await site.start(file, { ...args, role: 'worker' });
-    const [worked] = await Promise.all([worker.next(), site.run(file, { ...args, role: 'producer' })]);
+    const [worked] = await Promise.all([worker.next(RUN_TIMEOUT_MS), site.run(file, { ...args, role: 'producer' })]);
     return worked;
   });
 }
