@@ -12,7 +12,6 @@ const Sum = call.upload('sum.of', { request: text(), part: text(), reply: text()
 
 const LOG_BASED = {
   'email.send.high': 'group-commit',
-  'email.send.workers.dead': 'group-commit',
   'email.send.tl-delays': 'group-commit',
 };
 
@@ -49,6 +48,7 @@ it.each([true, false])('only call topics use the flush policy `os` (jobStore: %s
       'orders.placed': 'group-commit',
       'orders.placed.shop.dead': 'group-commit',
       'email.send': 'group-commit',
+      'email.send.workers.dead': 'group-commit',
       ...(!jobStore && LOG_BASED),
       'trunkline.pauses': 'group-commit',
     });

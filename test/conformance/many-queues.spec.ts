@@ -10,7 +10,7 @@ beforeEach(async () => {
 });
 afterEach(() => fixture.close());
 
-it('an application with 25 tracked queues and 20 schedules has one partition for each queue, and a few more', async () => {
+it('an application with 25 tracked queues and 20 schedules has at most 60 partitions', async () => {
   const bus = fixture.bus();
   const queues = Array.from({ length: 25 }, (_, at) => queue(`jobs-${at}`, text(), { tracked: true }));
   for (const each of queues) bus.work(each, () => {});
@@ -20,6 +20,6 @@ it('an application with 25 tracked queues and 20 schedules has one partition for
   const { listChannels, partitionCount } = bus.connection.engine.capabilities;
   const names = (await listChannels!()).map(({ channel }) => channel).filter((name) => !name.startsWith('__'));
   const counts = await Promise.all(names.map((name) => partitionCount!(name)));
-  expect(counts.reduce((sum, count) => sum + count)).toBeLessThanOrEqual(30);
+  expect(counts.reduce((sum, count) => sum + count)).toBeLessThanOrEqual(60);
   expect(bus.health().status).toBe('up');
 });

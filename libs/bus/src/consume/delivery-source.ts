@@ -6,7 +6,10 @@ import type { DeliveryTracker } from './delivery-tracker.js';
 export interface DeliverySource {
   /** The channels that must exist before `subscribe`. */
   readonly channels: readonly ChannelSpec[];
-  /** Where the engine creates channels, the dead-letter channel is created by its first dead letter. Default: false. */
+  /**
+   * Where the engine creates channels, the dead-letter channel is created by its first dead letter. A queue must not set
+   * it: pattern subscribers of every release recognize a queue by that channel. Default: false.
+   */
   readonly defersDeadLetters?: boolean;
   /** The queue that it shares with other groups. The store counts their workers together. */
   readonly sharedQueue?: string | undefined;

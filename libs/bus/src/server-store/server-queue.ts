@@ -113,7 +113,6 @@ export class ServerQueue implements ServerQueueStore {
     const retention = isTracked(queue) ? retentionOf(queue) : undefined;
     return {
       channels: [],
-      defersDeadLetters: true,
       tracker: new LeaseTracker(queue, encoder),
       prepare: () => this.#deps.onWorker(queue, this),
       subscribe: (options, deliver) =>

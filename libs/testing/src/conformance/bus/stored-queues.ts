@@ -38,7 +38,7 @@ function describeCosts(kit: Kit): void {
     await bus.start();
     const { id } = await bus.enqueue(jobs, 'a', { priority: 'high', delayMs: 20 });
     await bus.job(jobs, id).result();
-    expect(await channelsUnder(bus, prefix)).toEqual(['jobs']);
+    expect(await channelsUnder(bus, prefix)).toEqual(['jobs', 'jobs.workers.dead']);
   });
 
   it('are read by a process that neither subscribes nor writes', async () => {
