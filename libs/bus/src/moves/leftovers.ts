@@ -113,8 +113,11 @@ export class Leftovers {
       const log = delayLogOf(channel);
       if (existing.has(log)) await this.#drainLog(worked, channel, forwarderSubscription(log));
     });
-    if (queue.priorities && existing?.has(high) !== false)
-      steps.push(this.#drainLog(worked, high, { channels: [high], mode, order: 'key' }));
+    const drainHigh = async (): Promise<void> => {
+      const exists = existing?.has(high) ?? (await this.deps.engine.capabilities.hasChannel?.(high));
+      if (exists !== false) await this.#drainLog(worked, high, { channels: [high], mode, order: 'key' });
+    };
+    if (queue.priorities) steps.push(drainHigh());
     const failed = (await Promise.allSettled(steps)).find((result) => result.status === 'rejected');
     if (failed === undefined) this.#failures.delete(queue.name);
     else this.#fail(queue.name, failed.reason);
