@@ -134,7 +134,8 @@ export function describeConsoleMessages(
       shop.state.failingOrder = '';
       await shop.bus.deadLetters('invoices.workers').redrive();
 
-      const isNative = shop.engine.capabilities.nativeDelay;
+      const { nativeDelay, jobs } = shop.engine.capabilities;
+      const isNative = nativeDelay === true && (await jobs?.find('reminders')) === undefined;
       const expected = [
         '0 event orders: sent succeeded',
         '1 job invoices: dead-letter dead-lettered redrive retried sent succeeded',

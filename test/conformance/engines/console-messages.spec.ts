@@ -3,11 +3,15 @@ import { redis } from '@trunkline/engine-redis';
 import { describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
 import { describeConsoleMessages } from '../console/messages.js';
 
-describeConsoleMessages('the embedded engine', async () => ({ engine: embedded({ memory: true }) }));
+for (const jobStore of [true, false]) {
+  describeConsoleMessages(`the embedded engine with jobStore: ${jobStore}`, async () => ({
+    engine: embedded({ memory: true, client: { jobStore } }),
+  }));
 
-describeUnless(whyLeftOut('redis-server'), 'Redis', () =>
-  describeConsoleMessages('Redis', async () => {
-    const server = await startRedis();
-    return { engine: redis({ url: server.url }), close: () => server.close() };
-  }),
-);
+  describeUnless(whyLeftOut('redis-server'), 'Redis', () =>
+    describeConsoleMessages(`Redis with jobStore: ${jobStore}`, async () => {
+      const server = await startRedis();
+      return { engine: redis({ url: server.url, jobStore }), close: () => server.close() };
+    }),
+  );
+}

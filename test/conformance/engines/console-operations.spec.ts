@@ -7,18 +7,18 @@ import { OperationsFixture } from '../../../libs/console/test/operations-fixture
 import { queueTests } from '../../../libs/console/test/queue-tests.js';
 import { resetTests } from '../../../libs/console/test/reset-tests.js';
 
-describe("the console's operations API on the embedded broker", () => {
-  const fixture = new OperationsFixture(() => embedded({ memory: true, client: { commitMs: 20 } }));
+describe("the console's operations API on the embedded broker's log-based store", () => {
+  const fixture = new OperationsFixture(() => embedded({ memory: true, client: { commitMs: 20, jobStore: false } }));
   queueTests(fixture);
   deadLetterTests(fixture);
   resetTests(fixture);
 });
 
-describeUnless(whyLeftOut('redis-server'), "the console's operations API on Redis", () => {
+describeUnless(whyLeftOut('redis-server'), "the console's operations API on the log-based store in Redis", () => {
   let server: RedisServer;
   const fixture = new OperationsFixture(async () => {
     server = await startRedis('--appendonly', 'no');
-    return redis({ url: server.url });
+    return redis({ url: server.url, jobStore: false });
   });
   afterAll(() => server.close());
   queueTests(fixture);
@@ -26,7 +26,7 @@ describeUnless(whyLeftOut('redis-server'), "the console's operations API on Redi
 });
 
 describe("the console's operations API on the embedded broker's job store", () => {
-  const fixture = new OperationsFixture(() => embedded({ memory: true, client: { commitMs: 20, jobStore: true } }));
+  const fixture = new OperationsFixture(() => embedded({ memory: true, client: { commitMs: 20 } }));
   queueTests(fixture);
   deadLetterTests(fixture);
 });
@@ -35,7 +35,7 @@ describeUnless(whyLeftOut('redis-server'), "the console's operations API on the 
   let server: RedisServer;
   const fixture = new OperationsFixture(async () => {
     server = await startRedis('--appendonly', 'no');
-    return redis({ url: server.url, jobStore: true });
+    return redis({ url: server.url });
   });
   afterAll(() => server.close());
   queueTests(fixture);

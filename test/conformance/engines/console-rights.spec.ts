@@ -1,5 +1,5 @@
 // The table "Rights" of docs/console.md.
-import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Bus, Reject, call, every, json, queue, topic } from '@trunkline/bus';
 import type { Admin } from '@trunkline/client';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
@@ -21,8 +21,13 @@ let app: Bus;
 let admin: Admin;
 let api: TestConsole;
 
-const connect = (username: string) =>
-  kafka({ brokers: [broker.bootstrap], partitions: 1, sasl: { mechanism: 'PLAIN', username, password: 'secret' } });
+const connect = (username: string, jobStore = true) =>
+  kafka({
+    brokers: [broker.bootstrap],
+    partitions: 1,
+    jobStore,
+    sasl: { mechanism: 'PLAIN', username, password: 'secret' },
+  });
 
 type Right = `${'read' | 'write' | 'create' | 'describe'} ${'topic' | 'group' | 'cluster'} ${string}`;
 
@@ -48,45 +53,6 @@ async function revoke(...rights: Right[]) {
   await enforced(rights, 0);
 }
 
-beforeAll(async () => {
-  const users = 'user_shop="secret" user_console="secret"';
-  const set = {
-    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-    'super.users': 'User:shop',
-    'sasl.enabled.mechanisms': 'PLAIN',
-    'listener.name.sasl_plaintext.plain.sasl.jaas.config': `org.apache.kafka.common.security.plain.PlainLoginModule required ${users};`,
-  };
-  broker = await EmbeddedBroker.start({ memory: true, listeners: 'SASL_PLAINTEXT://127.0.0.1:0', set });
-  const engine = connect('shop');
-  app = await startBus(engine, { service: 'shop', announcements: { intervalMs: 500 } });
-  admin = engine.native().admin();
-  const handle = (payload: string) => (payload === 'invalid' ? Promise.reject(new Reject('no')) : undefined);
-  const handlers = [app.subscribe(Orders, handle, { from: 'earliest' }), app.work(Reports, handle)];
-  app.work(Mail, handle);
-  app.respond(Price, () => 1);
-  app.schedule('nightly', every(24 * HOUR_MS), () => {});
-  await Promise.all([
-    ...[1, 2].map(() => app.publish(Orders, 'invalid')),
-    app.enqueue(Reports, 'invalid', { id: 'failed' }),
-    ...['early', 'unwanted'].map((id) => app.enqueue(Reports, 'valid', { id, delayMs: HOUR_MS })),
-  ]);
-  (await admin.groups.alterOffsets('idle', [{ topic: 'orders', partition: 0, offset: 2 }])).check();
-  await until('all have failed', () => handlers.map((each) => each.health().deadLettered).join() === '2,1', WAIT_MS);
-  await app.job(Reports, 'failed').result().catch(String);
-  await grant('read topic *', 'describe group *', 'describe cluster kafka-cluster');
-  api = await startTestConsole({ engine: connect('console') });
-  await eventually<object[]>(api, '/messages/contracts', (contracts) => expect(contracts).toHaveLength(4));
-  await eventually<QueueList>(api, '/queues', ({ queues, schedules }) =>
-    expect([...queues, ...schedules].map(({ workers }) => workers)).toEqual([1, 1, 1]),
-  );
-}, 3 * WAIT_MS);
-
-afterAll(async () => {
-  await api.close();
-  await app.close();
-  await broker.close();
-});
-
 const send = (contract: string, options = {}) =>
   ['/messages/send', { contract, payload: '"valid"', ...options }] as const;
 const letter = (offset: number) => ({
@@ -106,76 +72,147 @@ async function effects() {
   return [ranges, jobs.map((job) => job?.state)];
 }
 
-it('explains an action of a principal that may not write at all', async () => {
-  await expect(api.post(...send('orders'))).rejects.toMatchObject({
-    status: 403,
-    message: expect.stringContaining('may not write to any topic'),
-  });
-  await grant('write topic unrelated');
-});
+describe.each([true, false])('with jobStore: %s', (jobStore) => {
+  /** The rights in the job store, and on the log-based store. */
+  const either = (stored: Right[], onLog: Right[]) => (jobStore ? stored : onLog);
+  const changeRights = either(write('reports'), write('reports', 'reports.tl-jobs'));
 
-// A `create` right comes first, because the topic exists once an attempt has had it.
-it.each<[string, string, object, Right[]]>([
-  ['a publish', ...send('orders'), write('orders')],
-  ['an urgent job', ...send('mail', { priority: 'high' }), write('mail.high')],
-  ['a delayed job', ...send('mail', { delayMs: HOUR_MS }), ['create topic mail.tl-delays', ...write('mail.tl-delays')]],
-  ['a tracked job', ...send('reports'), write('reports', 'reports.tl-jobs')],
-  ['a call', ...send('price'), ['create topic trunkline-console.inbox', ...write('price')]],
-  ['a pause', '/queues/mail/pause', {}, write('trunkline.pauses')],
-  ['a run of a schedule', '/queues/shop.nightly.schedule/run', {}, write('shop.nightly.schedule')],
-  ['a cancellation', '/queues/reports/job/cancel', { id: 'unwanted' }, write('reports.tl-jobs')],
-  [
-    'a redrive',
-    '/dead-letters/redrive',
-    letter(0),
-    ['create topic orders.shop.redriven', ...write('orders', 'orders.shop.redriven')],
-  ],
-  ['a discard', '/dead-letters/discard', letter(1), write('orders.shop.redriven')],
-  [
-    'a reset',
-    '/cluster/reset',
-    { group: 'idle', moves: [{ topic: 'orders', partition: 0, from: 2, to: 0 }] },
-    ['read group idle'],
-  ],
-  ['an early run', '/queues/reports/job/run-now', { id: 'early' }, write('reports', 'reports.tl-jobs')],
-  [
-    'a retry',
-    '/queues/reports/job/retry',
-    { id: 'failed' },
-    ['create topic reports.workers.redriven', ...write('reports', 'reports.tl-jobs', 'reports.workers.redriven')],
-  ],
-])('needs exactly the documented rights for %s, and names one that is missing', async (_, path, body, rights) => {
-  const act = () => api.post(path, { ...body, confirm: true });
-  await until('no job is pending', async () => !/waiting|running/.test(JSON.stringify(await effects())), WAIT_MS);
-  const before = await effects();
-  await grant(...rights);
-  try {
-    for (const missing of rights) {
-      await revoke(missing);
-      const resource = missing.replace(/^\w+ /, '').replaceAll('.', '\\.');
-      const message = expect.stringMatching(new RegExp(`^The console's principal lacks a right.* ${resource}[ /.]`));
-      await expect(act()).rejects.toMatchObject({ status: 403, message });
-      expect(await effects()).toEqual(before);
-      await grant(missing);
-    }
-    await act();
-  } finally {
-    await revoke(...rights);
-  }
-});
-
-it('reports no figures and no problems for queues whose groups it may not describe', async () => {
-  await revoke('describe group *');
-  await eventually<QueueList>(api, '/queues', ({ queues, schedules }) => {
-    const figures = [...queues, ...schedules].map(({ workers, unfinished, groupError }) => [
-      workers,
-      unfinished,
-      groupError,
+  beforeAll(async () => {
+    const users = 'user_shop="secret" user_console="secret"';
+    const set = {
+      'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+      'super.users': 'User:shop',
+      'sasl.enabled.mechanisms': 'PLAIN',
+      'listener.name.sasl_plaintext.plain.sasl.jaas.config': `org.apache.kafka.common.security.plain.PlainLoginModule required ${users};`,
+    };
+    broker = await EmbeddedBroker.start({ memory: true, listeners: 'SASL_PLAINTEXT://127.0.0.1:0', set });
+    const engine = connect('shop', jobStore);
+    app = await startBus(engine, { service: 'shop', announcements: { intervalMs: 500 } });
+    admin = engine.native().admin();
+    const handle = (payload: string) => (payload === 'invalid' ? Promise.reject(new Reject('no')) : undefined);
+    const handlers = [app.subscribe(Orders, handle, { from: 'earliest' }), app.work(Reports, handle)];
+    app.work(Mail, handle);
+    app.respond(Price, () => 1);
+    app.schedule('nightly', every(24 * HOUR_MS), () => {});
+    await Promise.all([
+      ...[1, 2].map(() => app.publish(Orders, 'invalid')),
+      app.enqueue(Reports, 'invalid', { id: 'failed' }),
+      ...['early', 'unwanted'].map((id) => app.enqueue(Reports, 'valid', { id, delayMs: HOUR_MS })),
     ]);
-    expect(figures).toEqual(Array(3).fill([undefined, undefined, expect.stringContaining('AUTHORIZATION')]));
+    (await admin.groups.alterOffsets('idle', [{ topic: 'orders', partition: 0, offset: 2 }])).check();
+    await until('all have failed', () => handlers.map((each) => each.health().deadLettered).join() === '2,1', WAIT_MS);
+    await app.job(Reports, 'failed').result().catch(String);
+    await grant('read topic *', 'describe group *', 'describe cluster kafka-cluster');
+    api = await startTestConsole({ engine: connect('console') });
+    await eventually<object[]>(api, '/messages/contracts', (contracts) => expect(contracts).toHaveLength(4));
+    await eventually<QueueList>(api, '/queues', ({ queues, schedules }) =>
+      expect([...queues, ...schedules].map(({ workers }) => workers)).toEqual([1, 1, 1]),
+    );
+  }, 3 * WAIT_MS);
+
+  afterAll(async () => {
+    await api.close();
+    await app.close();
+    await broker.close();
   });
-  const { unchecked, problems, totals } = await api.get<Overview>('/overview');
-  expect(unchecked).toMatchObject([{ area: 'Groups' }]);
-  expect(problems.filter(({ kind }) => kind === 'queue-without-workers' || kind === 'old-waiting-job')).toEqual([]);
-  expect(totals.waitingJobs).toBeUndefined();
+
+  it('explains an action of a principal that may not write at all', async () => {
+    await expect(api.post(...send('orders'))).rejects.toMatchObject({
+      status: 403,
+      message: expect.stringContaining('may not write to any topic'),
+    });
+    await grant('write topic unrelated');
+  });
+
+  // A `create` right comes first, because the topic exists once an attempt has had it.
+  it.each<[string, string, object, Right[]]>([
+    ['a publish', ...send('orders'), write('orders')],
+    ['an urgent job', ...send('mail', { priority: 'high' }), write(jobStore ? 'mail' : 'mail.high')],
+    [
+      'a delayed job',
+      ...send('mail', { delayMs: HOUR_MS }),
+      either(write('mail'), ['create topic mail.tl-delays', ...write('mail.tl-delays')]),
+    ],
+    ['a tracked job', ...send('reports'), changeRights],
+    ['a call', ...send('price'), ['create topic trunkline-console.inbox', ...write('price')]],
+    ['a pause', '/queues/mail/pause', {}, write('trunkline.pauses')],
+    [
+      'a run of a schedule',
+      '/queues/shop.nightly.schedule/run',
+      {},
+      write(jobStore ? 'shop.tl-schedules' : 'shop.nightly.schedule'),
+    ],
+    [
+      'a cancellation',
+      '/queues/reports/job/cancel',
+      { id: 'unwanted' },
+      write(jobStore ? 'reports' : 'reports.tl-jobs'),
+    ],
+    [
+      'a redrive',
+      '/dead-letters/redrive',
+      letter(0),
+      ['create topic orders.shop.redriven', ...write('orders', 'orders.shop.redriven')],
+    ],
+    ['a discard', '/dead-letters/discard', letter(1), write('orders.shop.redriven')],
+    [
+      'a reset',
+      '/cluster/reset',
+      { group: 'idle', moves: [{ topic: 'orders', partition: 0, from: 2, to: 0 }] },
+      ['read group idle'],
+    ],
+    ['an early run', '/queues/reports/job/run-now', { id: 'early' }, changeRights],
+    [
+      'a retry',
+      '/queues/reports/job/retry',
+      { id: 'failed' },
+      ['create topic reports.workers.redriven', ...changeRights, ...write('reports.workers.redriven')],
+    ],
+  ])('needs exactly the documented rights for %s, and names one that is missing', async (_, path, body, rights) => {
+    const act = () => api.post(path, { ...body, confirm: true });
+    await until('no job is pending', async () => !/waiting|running/.test(JSON.stringify(await effects())), WAIT_MS);
+    const before = await effects();
+    await grant(...rights);
+    try {
+      for (const missing of rights) {
+        await revoke(missing);
+        const resource = missing.replace(/^\w+ /, '').replaceAll('.', '\\.');
+        const message = expect.stringMatching(new RegExp(`^The console's principal lacks a right.* ${resource}[ /.]`));
+        await expect(act()).rejects.toMatchObject({ status: 403, message });
+        expect(await effects()).toEqual(before);
+        await grant(missing);
+      }
+      await act();
+    } finally {
+      await revoke(...rights);
+    }
+  });
+
+  if (jobStore) {
+    it('needs no right on groups for the figures of queues', async () => {
+      await revoke('describe group *');
+      await eventually<Overview>(api, '/overview', ({ unchecked }) =>
+        expect(unchecked).toMatchObject([{ area: 'Groups' }]),
+      );
+      const { queues, schedules } = await api.get<QueueList>('/queues');
+      expect([...queues, ...schedules].map(({ workers }) => workers)).toEqual([1, 1, 1]);
+    });
+    return;
+  }
+
+  it('reports no figures and no problems for queues whose groups it may not describe', async () => {
+    await revoke('describe group *');
+    await eventually<QueueList>(api, '/queues', ({ queues, schedules }) => {
+      const figures = [...queues, ...schedules].map(({ workers, unfinished, groupError }) => [
+        workers,
+        unfinished,
+        groupError,
+      ]);
+      expect(figures).toEqual(Array(3).fill([undefined, undefined, expect.stringContaining('AUTHORIZATION')]));
+    });
+    const { unchecked, problems, totals } = await api.get<Overview>('/overview');
+    expect(unchecked).toMatchObject([{ area: 'Groups' }]);
+    expect(problems.filter(({ kind }) => kind === 'queue-without-workers' || kind === 'old-waiting-job')).toEqual([]);
+    expect(totals.waitingJobs).toBeUndefined();
+  });
 });

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { Bus, type PlannedAcl, type ResourcePlan } from '@trunkline/bus';
+import { Bus, type PlannedAcl, type ResourcePlan, every, json, queue } from '@trunkline/bus';
 import type { AclBinding } from '@trunkline/client';
 import { type KafkaEngine, kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
@@ -257,6 +257,45 @@ describe('the planned topics and rights on our broker', () => {
       await expectToWork(new Trial(cluster(), feature, 'kafka-plan'));
     },
   );
+
+  it('keep work running that is on the log-based store, and let it move once the new plan is applied', async () => {
+    const prefix = cluster().nextPrefix();
+    const service = `${prefix}server`;
+    const jobs = queue(`${prefix}jobs`, json<number>(), { tracked: true, priorities: true });
+    const [ticks, results, runs] = [`${service}.tick.schedule`, [] as number[], { count: 0 }];
+    const options = { clock: nodeClock, random: nodeRandom, sharedTopicPrefix: prefix, announcements: false };
+    const bus = new Bus({ ...options, service, engine: cluster().engine(service), limits: { moveQueuesAfterMs: 1 } });
+    bus.declare([jobs]);
+    bus.work(jobs, (job) => void results.push(job));
+    bus.schedule('tick', every(1_000), () => void runs.count++);
+    const { admin, operator } = cluster();
+    const stageOf = (name: string) => operator.capabilities.jobs!.moves!.stageOf(name);
+    const runsAgain = async () => {
+      const before = runs.count;
+      await until('the schedule runs', () => runs.count > before + 1, WAIT_MS);
+    };
+    const [earlier, current] = [bus.plan(), bus.plan({ brokerType: 'trunkline' })];
+    (await admin.topics.create(earlier.topics)).check();
+    await cluster().grant(service, earlier.acls);
+    try {
+      await bus.start();
+      await bus.enqueue(jobs, 1, { delayMs: 8_000 });
+      await until('the delayed job runs', () => results.includes(1), WAIT_MS);
+      await until('the queue has moved', async () => (await stageOf(jobs.name)) === 'stored', WAIT_MS);
+      await runsAgain();
+      expect({ stage: await stageOf(ticks), status: bus.health().status }).toEqual({ stage: 'log', status: 'up' });
+
+      await cluster().grant(
+        service,
+        current.acls.filter(({ resourceName }) => resourceName.includes('.tl-schedules')),
+      );
+      (await admin.topics.create(current.topics.filter(({ name }) => name.endsWith('.tl-schedules')))).check();
+      await until('the schedule has moved', async () => (await stageOf(ticks)) === 'stored', WAIT_MS);
+      await runsAgain();
+    } finally {
+      await bus.close();
+    }
+  });
 
   it.each(cases)('are each needed for %s', async (_, feature, setup) => {
     const { plans } = new Trial(cluster(), feature, setup);

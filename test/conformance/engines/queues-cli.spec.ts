@@ -7,15 +7,20 @@ import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
 import { TestCli } from '../../../apps/cli/src/in-process.js';
 
-describe('the queue commands on the broker', () => {
-  queueCommands(async () => {
+describe.each([true, false])('the queue commands on the broker with jobStore: %s', (jobStore) => {
+  queueCommands(jobStore, async () => {
     const broker = await EmbeddedBroker.start({ memory: true, listeners: 'PLAINTEXT://127.0.0.1:0' });
     return { url: broker.bootstrap, close: () => broker.close() };
   });
 });
 
-describeUnless(whyLeftOut('redis-server'), 'the queue commands on Redis', () => {
-  const { cli, start } = queueCommands(startRedis);
+for (const jobStore of [true, false])
+  describeUnless(whyLeftOut('redis-server'), `the queue commands on Redis with jobStore: ${jobStore}`, () =>
+    redisCommands(jobStore),
+  );
+
+function redisCommands(jobStore: boolean) {
+  const { cli, start } = queueCommands(jobStore, startRedis);
 
   it('purges a queue that has never had a worker, and leaves the sharing to its first', async () => {
     const Fresh = queue('fresh', json<string>(), { sharing: 'partitions', partitions: 1 });
@@ -45,9 +50,9 @@ describeUnless(whyLeftOut('redis-server'), 'the queue commands on Redis', () => 
     expect(await cli.json('queues', 'purge', 'reports', '--yes')).toEqual([{ queue: 'reports', cancelled: 1 }]);
     expect(await bus.jobs(Reports).counts()).toMatchObject({ completed: 2, cancelled: 2, delayed: 0 });
   });
-});
+}
 
-function queueCommands(startServer: () => Promise<{ url: string; close(): Promise<void> }>) {
+function queueCommands(jobStore: boolean, startServer: () => Promise<{ url: string; close(): Promise<void> }>) {
   let server: Awaited<ReturnType<typeof startServer>>;
   const buses: Bus[] = [];
   const cli = new TestCli(() => server.url);
@@ -55,7 +60,9 @@ function queueCommands(startServer: () => Promise<{ url: string; close(): Promis
     ((await cli.json('queues', 'list'))[0] as { queue: string }[]).find((each) => each.queue === name);
 
   async function start(): Promise<Bus> {
-    const engine = server.url.startsWith('redis') ? redis({ url: server.url }) : kafka({ brokers: [server.url] });
+    const engine = server.url.startsWith('redis')
+      ? redis({ url: server.url, jobStore })
+      : kafka({ brokers: [server.url], jobStore });
     const bus = new Bus({ service: 'app', engine, clock: nodeClock, random: nodeRandom });
     buses.push(bus);
     await bus.start();
@@ -85,14 +92,15 @@ function queueCommands(startServer: () => Promise<{ url: string; close(): Promis
     await Promise.all(Array.from({ length: 300 }, (_, n) => bus.enqueue(Mail, 'old', { key: 'abc'[n % 3]! })));
     await Promise.all([bus.enqueue(Mail, 'old'), bus.enqueue(Mail, 'old', { priority: 'high' })]);
     const [{ discarded }] = (await cli.json('queues', 'purge', 'mail', '--yes')) as [{ discarded: number }];
-    expect(discarded).toBe(server.url.startsWith('redis') ? 303 : 304); // A broker cannot tell which jobs are running.
+    // A share group cannot tell which jobs are running.
+    expect(discarded).toBe(jobStore || server.url.startsWith('redis') ? 303 : 304);
     await Promise.all(['a', 'b'].map((key) => bus.enqueue(Mail, `new ${key}`, { key })));
     worker.resume();
     await until('the key of the purged retry is open', () => seen.includes('new b'));
     finish();
     await until('the key of the running job is open', () => seen.includes('new a'));
     expect(seen.slice(2)).toEqual(['new b', 'finished', 'new a']);
-    expect(bus.health().status).toBe('up');
+    expect(JSON.stringify(bus.health())).toMatch(/^{"status":"up"/);
     await worker.close(1_000);
     expect(await listed('mail')).toMatchObject({ open: 0, sharing: 'leases' });
   });

@@ -44,7 +44,7 @@ export class MovingQueue implements MovingStore {
   constructor(
     private readonly deps: MoveDependencies,
     private readonly queue: AnyQueue,
-    private readonly open: () => Promise<ServerQueueStore>,
+    readonly open: () => Promise<ServerQueueStore>,
   ) {
     this.gate = new StageGate(deps.clock, deps.moves, queue.name);
   }

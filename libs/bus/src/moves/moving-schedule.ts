@@ -28,6 +28,8 @@ export function movingSchedule(deps: Dependencies, move: QueueMove, schedule: Sc
         return before.source.subscribe(options, deliver);
       },
     },
+    // The service's queue may be missing while topics are not created, or this process may lack the rights for it.
+    check: () => move.open(),
     after: async (store) => {
       const latestMs = (await latestTick(deps, schedule.ticks.name)) ?? createdMs;
       before.stop?.();

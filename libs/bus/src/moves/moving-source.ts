@@ -20,11 +20,15 @@ export interface QueueMove {
   readonly gate: StageGate;
   settled(): Promise<ServerQueueStore | undefined>;
   arrive(isMover: boolean): Promise<ServerQueueStore>;
+  /** Its place in the job store. Only that of a schedule exists before the move. */
+  readonly open: () => Promise<ServerQueueStore>;
 }
 
 /** A worker's source on each of the two stores. */
 export interface Sources {
   readonly before: DeliverySource;
+  /** Rejects if the source on the job store would be unusable. A move cannot be undone, so none is attempted then. */
+  readonly check?: () => Promise<unknown>;
   /** Called until it has resolved once. */
   readonly after: (store: ServerQueueStore) => Promise<DeliverySource>;
 }
@@ -75,6 +79,7 @@ export class MovingSource implements DeliverySource {
       channel: queue.name,
       gate: move.gate,
       backlog: () => this.#backlog(),
+      checkDestination: async () => await sources.check?.(),
       forwardDelayed: async (forwards) => await (forwards ? deps.delays.forward(channels) : deps.delays.stop(channels)),
       rejoin: () => sources.before.subscribe({ ...options, paused: true }, deliver),
       joinStore: async (isMover) => {

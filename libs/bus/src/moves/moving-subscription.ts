@@ -12,6 +12,8 @@ export interface MoveSteps {
   readonly channel: string;
   readonly gate: StageGate;
   backlog(): Promise<Backlog>;
+  /** Rejects if this process could not continue on the job store. */
+  checkDestination(): Promise<unknown>;
   forwardDelayed(forwards: boolean): Promise<void>;
   /** This and `joinStore` give a paused subscription. */
   rejoin(): Promise<Subscription>;
@@ -38,7 +40,8 @@ export class MovingSubscription implements Subscription {
     private isPaused: boolean,
     private readonly steps: MoveSteps,
   ) {
-    this.#attempts = new MoveAttempts(deps, steps.channel, () => steps.backlog(), this.#closing.signal);
+    const backlog = (): Promise<Backlog> => steps.checkDestination().then(() => steps.backlog());
+    this.#attempts = new MoveAttempts(deps, steps.channel, backlog, this.#closing.signal);
     void this.#follow();
   }
 

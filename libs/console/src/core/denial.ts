@@ -16,5 +16,7 @@ export function asMissingRight(reason: unknown): HttpError | undefined {
   if (cause instanceof KafkaError && cause.is('CLUSTER_AUTHORIZATION_FAILED')) {
     return missingRight('it may not write to any topic. Grant Write on the topics that this action changes.');
   }
-  return detail.includes('_AUTHORIZATION_FAILED') ? missingRight(detail) : undefined;
+  if (!detail.includes('_AUTHORIZATION_FAILED')) return undefined;
+  // The job store names only the partition.
+  return missingRight(/^\S+\/\d+: /.test(detail) ? `topic ${detail}` : detail);
 }

@@ -1,5 +1,6 @@
 import { HEADER } from '@trunkline/bus';
 import { type TimeRange, sharedChannels } from '@trunkline/bus/engine';
+import { hidesDelayedJobs } from './hidden-delays.js';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
 import { anyHeaderIs } from '../messages/matcher.js';
@@ -87,8 +88,8 @@ export class FlowReader {
     if (!this.#hasOriginal(rootId)) {
       this.#gaps.push('The first message of this flow was not found. It may have expired.');
     }
-    if (this.context.engine.capabilities.nativeDelay) {
-      this.#gaps.push(`On the ${this.context.engine.name} engine, a delayed job appears only once it is due.`);
+    if (await hidesDelayedJobs(this.context.engine)) {
+      this.#gaps.push(`On the log-based store of the ${this.context.engine.name} engine, a delayed job appears only once it is due.`);
     }
     this.#phase = 'done';
     yield this.#event();
