@@ -100,7 +100,7 @@ function queueCommands(jobStore: boolean, startServer: () => Promise<{ url: stri
     finish();
     await until('the key of the running job is open', () => seen.includes('new a'));
     expect(seen.slice(2)).toEqual(['new b', 'finished', 'new a']);
-    expect(JSON.stringify(bus.health())).toMatch(/^{"status":"up"/);
+    expect(bus.health().status).toBe('up');
     await worker.close(1_000);
     expect(await listed('mail')).toMatchObject({ open: 0, sharing: 'leases' });
   });

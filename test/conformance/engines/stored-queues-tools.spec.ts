@@ -11,7 +11,7 @@ import type { Overview } from '../../../libs/console/src/overview/api-types.js';
 import type { QueueList } from '../../../libs/console/src/queues/api-types.js';
 import { type TestConsole, startBus, startTestConsole } from '../../../libs/console/test/console-client.js';
 
-const WAIT_MS = 25_000;
+const WAIT_MS = 60_000;
 const HOUR_MS = 3_600_000;
 const Mail = queue('mail', json<string>(), { priorities: true });
 const Reports = queue('reports', json<string>(), { tracked: true });

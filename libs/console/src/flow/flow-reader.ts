@@ -1,6 +1,5 @@
 import { HEADER } from '@trunkline/bus';
 import { type TimeRange, sharedChannels } from '@trunkline/bus/engine';
-import { hidesDelayedJobs } from './hidden-delays.js';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
 import { anyHeaderIs } from '../messages/matcher.js';
@@ -14,6 +13,7 @@ import type { FlowEvent } from './api-types.js';
 import { attemptsQuery, discardsQuery, flowMatcher, idMatcher, markerChannelOf } from './flow-queries.js';
 import { type FlowRecord, flowRecord, positionOf, rangeOfId } from './flow-record.js';
 import { buildTree } from './flow-tree.js';
+import { hidesDelayedJobs } from './hidden-delays.js';
 import type { LinkedStep } from './journal-steps.js';
 
 /** The budget of each of the few scans that a flow needs. */
@@ -89,7 +89,9 @@ export class FlowReader {
       this.#gaps.push('The first message of this flow was not found. It may have expired.');
     }
     if (await hidesDelayedJobs(this.context.engine)) {
-      this.#gaps.push(`On the log-based store of the ${this.context.engine.name} engine, a delayed job appears only once it is due.`);
+      this.#gaps.push(
+        `On the log-based store of the ${this.context.engine.name} engine, a delayed job appears only once it is due.`,
+      );
     }
     this.#phase = 'done';
     yield this.#event();
