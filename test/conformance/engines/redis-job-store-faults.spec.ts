@@ -1,6 +1,6 @@
 import { type Socket, connect, createServer } from 'node:net';
 import { expect, it } from '@jest/globals';
-import type { ClaimedJob, JobWorker, JobWorkerOptions } from '@trunkline/bus/engine';
+import type { ClaimedJob, Deliver, JobWorker, JobWorkerOptions } from '@trunkline/bus/engine';
 import type { RedisOptions } from '@trunkline/engine-redis';
 import { JOB_HEADER } from '@trunkline/jobs';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
@@ -10,6 +10,8 @@ import { RedisFixture, numbered, publish } from './redis-fixture.js';
 const fixture = new RedisFixture();
 const CHANNEL = 'mail';
 const GROUP = 'mail.workers';
+const MODE = { kind: 'group', group: GROUP, leases: true } as const;
+const LEASING = { channels: [CHANNEL], mode: MODE, order: 'key', concurrency: 1, from: 'earliest' } as const;
 const YEAR_MS = 365 * 86_400_000;
 const NOW = AbortSignal.abort();
 const FAST = { requestTimeoutMs: 1_500, deliveryTimeoutMs: 3_000 };
@@ -49,11 +51,12 @@ async function openQueue({ url }: { url: string }, options: RedisOptions = {}) {
   return { engine, queue, join };
 }
 
-/** An engine that does not know that the queue belongs to the store, and so runs the scripts of an earlier release. */
-async function earlierRelease(server: RedisServer, options: RedisOptions = {}) {
+/** A worker that does not know that the queue belongs to the store, and so runs the scripts of an earlier release. */
+async function earlierRelease(server: RedisServer, options: RedisOptions, deliver: Deliver) {
   server.cli('hset', `tl:{${CHANNEL}}:about`, 'store', '0');
   const engine = await fixture.engine({ url: server.url, ...options });
   await engine.ensure([{ channel: CHANNEL, isWork: true }]);
+  await engine.subscribe(LEASING, deliver);
   server.cli('hset', `tl:{${CHANNEL}}:about`, 'store', '1');
   return engine;
 }
@@ -167,12 +170,10 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
   it('runs the jobs of an earlier release, whose workers and trimmer leave them alone', async () => {
     const server = await fixture.server();
     const { engine, queue, join } = await openQueue(server);
-    const earlier = await earlierRelease(server, { replayMs: 0, maxReplayMessages: 0 });
     const stolen: unknown[] = [];
-    const mode = { kind: 'group', group: GROUP, leases: true } as const;
-    const options = { channels: [CHANNEL], mode, order: 'key', concurrency: 1, from: 'earliest' } as const;
-    await earlier.subscribe(options, async (delivery) => void stolen.push(delivery));
-    await expect(engine.subscribe(options, async () => {})).rejects.toThrow('gets its jobs from the job store');
+    const trimming = { replayMs: 0, maxReplayMessages: 0 };
+    const earlier = await earlierRelease(server, trimming, async (delivery) => void stolen.push(delivery));
+    await expect(engine.subscribe(LEASING, async () => {})).rejects.toThrow('gets its jobs from the job store');
 
     const values = numbered('job', 5_500); // More than one step indexes, and enough to start the trimmer.
     await earlier.publish(values.map((id) => job(id, { id })));

@@ -89,7 +89,8 @@ describeUnless(whyLeftOut('redis-server'), 'workers that lease jobs on Redis', (
     const proxy = new Proxy(await freePort(), server.port);
     await proxy.start();
     fixture.defer(() => proxy.close());
-    const [cutOff, other] = [fixture.bus({ url: `redis://127.0.0.1:${proxy.port}` }), fixture.bus({ url: server.url })];
+    const cutOff = fixture.bus({ url: `redis://127.0.0.1:${proxy.port}`, jobStore: false });
+    const other = fixture.bus({ url: server.url, jobStore: false });
     fixture.defer(() => proxy.start()); // Lets its bus close gracefully.
     const first = new Map<string, Message>();
     cutOff.work(Jobs, (job, message) => (first.set(job, message), once(message.signal, 'abort')));
@@ -153,7 +154,7 @@ describeUnless(whyLeftOut('redis-server'), 'workers that lease jobs on Redis', (
 
   it('keep a job that blocks the event loop beyond its lease if no other worker takes over', async () => {
     const Jobs = queue('renders', text());
-    const bus = fixture.bus({ url: (await fixture.server()).url, leaseMs: 1_000 });
+    const bus = fixture.bus({ url: (await fixture.server()).url, leaseMs: 1_000, jobStore: false });
     const aborted: boolean[] = [];
     const handler = bus.work(Jobs, async (_job, { signal }): Promise<void> => {
       if (aborted.length === 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_500);

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Bus, queue, text, topic } from '@trunkline/bus';
 import { sharedChannels } from '@trunkline/bus/engine';
 import { redis } from '@trunkline/engine-redis';
@@ -12,7 +12,7 @@ const Jobs = queue('renders', text(), { partitions: 1, priorities: true });
 const Events = topic('rendered', text(), { partitions: 1 });
 const JOBS = Array.from({ length: 10 }, (_, index) => `page ${index}`);
 
-describeUnless(whyLeftOut('redis-server'), 'retention on Redis', () => {
+function describeRetention(jobStore: boolean): void {
   let server: RedisServer;
   const opened: Bus[] = [];
   beforeAll(async () => {
@@ -21,7 +21,7 @@ describeUnless(whyLeftOut('redis-server'), 'retention on Redis', () => {
   afterAll(() => server.close());
 
   const createBus = (): Bus => {
-    const engine = redis({ url: server.url, ...SHORT_RETENTION });
+    const engine = redis({ url: server.url, jobStore, ...SHORT_RETENTION });
     const created = new Bus({ service: 'render', engine, clock: nodeClock, random: nodeRandom });
     opened.push(created);
     return created;
@@ -54,7 +54,8 @@ describeUnless(whyLeftOut('redis-server'), 'retention on Redis', () => {
       await sender.publish(Events, 'an event that is written later'); // It would expire last if the retention applied to jobs too.
       await closeAll();
       await until('the event has expired', () => expiresInMs('rendered') === -2, WAIT_MS);
-      expect([streamLength('renders'), streamLength('renders.high')]).toEqual([JOBS.length, 1]);
+      const lengths = [streamLength('renders'), streamLength('renders.high')];
+      expect(lengths).toEqual(jobStore ? [JOBS.length + 1, 0] : [JOBS.length, 1]);
 
       const done: string[] = [];
       const worker = createBus();
@@ -90,4 +91,8 @@ describeUnless(whyLeftOut('redis-server'), 'retention on Redis', () => {
       await closeAll();
     }
   }, 90_000);
+}
+
+describeUnless(whyLeftOut('redis-server'), 'retention on Redis', () => {
+  describe.each([true, false])('with jobStore: %s', describeRetention);
 });

@@ -96,11 +96,9 @@ export class FinishWaits {
     for (const wait of waits) if (this.#waits.get(wait.id)?.has(wait) === true) this.#unchecked.add(wait);
   }
 
-  /** Resolves with the number of waits that the response has covered. */
+  /** Resolves with the number of waits that need no further check. */
   async #checkBatch(batch: readonly Wait[]): Promise<number> {
     const { partition, context } = this;
-    const listener = (message: Buffer | undefined): void => message && this.#receive(message);
-    this.#unlisten ??= await context.notifications.listen(partition.jobKeys.records, listener);
     const reader = await partition.request(
       AWAIT,
       batch.flatMap(({ id, seq, finishedSeqs }) => [id, seq && (finishedSeqs.find((each) => each >= seq) ?? seq)]),
@@ -110,7 +108,11 @@ export class FinishWaits {
       if (!reader.isAtInteger) wait.resolve(readJob(reader, partition.keys.channel));
       else if ((wait.seq = reader.integer()) === 0) wait.resolve(undefined);
     }
-    return count;
+    if (this.#unlisten !== undefined || !batch.some(({ seq }) => seq > 0)) return count;
+    // The subscription comes second, because the retention may drop a job that finishes before it is marked as awaited.
+    const listener = (message: Buffer | undefined): void => message && this.#receive(message);
+    this.#unlisten = await context.notifications.listen(partition.jobKeys.records, listener);
+    return 0;
   }
 
   #receive(message: Buffer): void {
