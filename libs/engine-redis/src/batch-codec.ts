@@ -1,10 +1,11 @@
 import type { Dedupe, Delivery } from '@trunkline/bus/engine';
-import { FIXED_FIELDS } from './delivery.js';
+import { FIXED_FIELDS, type Position } from './delivery.js';
 import { type Packable, packValues } from './pack-values.js';
 import { ValueReader } from './value-reader.js';
 
 /*
- * A batch is the argument of `APPEND`, and a small one is also the content of its notification. It is never stored.
+ * A batch is the argument of `APPEND`, and a small one is also the content of its notification. The job store caches
+ * it for a second.
  *
  * It is a MessagePack array that starts with six values: the batch number, the sender, the retention in ms, the
  * database, the number of messages if the batch is pushed (else 0), and the keys of a pushed batch. Each message then
@@ -90,20 +91,35 @@ export function pushedBatch(notification: Buffer, database: number): PushedBatch
   if (reader.integer() !== database) return undefined;
   const count = reader.integer();
   const keys = reader.string();
-  const deliveries = (channel: string, partition: number): Delivery[] => {
-    const fields: (string | Buffer)[] = [];
-    const decoded: Delivery[] = [];
-    for (let offset = from; offset < from + count; offset++) {
-      const fieldCount = readFields(reader, fields);
-      const headers = new Map<string, Uint8Array>();
-      for (let at = FIXED_FIELDS; at < fieldCount; at += 2) headers.set(fields[at] as string, fields[at + 1] as Buffer);
-      const value = fields[0] === 'value' ? (fields[1] as Buffer) : null;
-      const key = fields[2] === 'key' ? (fields[3] as Buffer) : null;
-      decoded.push({ channel, partition, offset, timestampMs, value, key, headers, attempt: 1 });
-    }
-    return decoded;
-  };
+  const deliveries = (channel: string, partition: number): Delivery[] =>
+    readMessages(reader, count, { channel, partition, offset: from, timestampMs });
   return { from, timestampMs, count, bytes: notification.length, keys, deliveries };
+}
+
+/** Decodes the result of `encodeBatch`, all of whose `count` messages were appended. */
+export function decodeBatch(batch: Buffer, count: number, first: Position): Delivery[] {
+  const reader = new ValueReader(batch);
+  reader.count();
+  for (let skipped = 0; skipped < SENDER_VALUES; skipped++) reader.skip();
+  reader.integer();
+  reader.integer();
+  reader.skip();
+  return readMessages(reader, count, first);
+}
+
+function readMessages(reader: ValueReader, count: number, first: Position): Delivery[] {
+  const { channel, partition, timestampMs } = first;
+  const fields: (string | Buffer)[] = [];
+  const decoded: Delivery[] = [];
+  for (let offset = first.offset; offset < first.offset + count; offset++) {
+    const fieldCount = readFields(reader, fields);
+    const headers = new Map<string, Uint8Array>();
+    for (let at = FIXED_FIELDS; at < fieldCount; at += 2) headers.set(fields[at] as string, fields[at + 1] as Buffer);
+    const value = fields[0] === 'value' ? (fields[1] as Buffer) : null;
+    const key = fields[2] === 'key' ? (fields[3] as Buffer) : null;
+    decoded.push({ channel, partition, offset, timestampMs, value, key, headers, attempt: 1 });
+  }
+  return decoded;
 }
 
 /** Updates `fields`, which alternate between names and values, to those of the next message. Returns their number. */

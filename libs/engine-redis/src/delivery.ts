@@ -15,7 +15,7 @@ export function fieldsOf({ key, value, headers }: OutgoingMessage): (string | Ui
   return fields;
 }
 
-type Position = Pick<Delivery, 'channel' | 'partition' | 'offset' | 'timestampMs'>;
+export type Position = Pick<Delivery, 'channel' | 'partition' | 'offset' | 'timestampMs'>;
 
 const NO_HEADERS: MessageHeaders = new Map();
 

@@ -31,6 +31,7 @@ const MAX_NAME_LENGTH = 100;
  * tl:{orders/3}:jobs:records         hash    the job store: jobs, results, IDs, keys and leases
  * tl:{orders/3}:jobs:index           zset    the job store: ready, delayed and finished jobs, and lease expiries
  * tl:{orders/3}:jobs:workers         zset    the job store: workers, scored by their expiry time
+ * tl:{orders/3}:jobs:recent          hash    the job store: the latest batches, kept for a second
  * tl:{orders/3}:sender:<id>          string  a sender's last batch number, kept for ten minutes
  * ```
  */
@@ -125,7 +126,7 @@ export function jobKeys(partition: PartitionKeys): JobKeys {
   const key = (name: string): string => `${partition.base}:jobs:${name}`;
   const [state, records, index] = [key('state'), key('records'), key('index')];
   const lock = leaseKey(partition, workersGroup(partition.channel));
-  return { state, records, index, all: [partition.groups, lock, state, records, index, key('workers')] };
+  return { state, records, index, all: [partition.groups, lock, state, records, index, key('workers'), key('recent')] };
 }
 
 /** The keys of a partition that do not depend on a group or sender. */

@@ -113,7 +113,11 @@ export class PartitionWriter {
     const keys = [log, end, due, `${base}:sender:${this.sender}`, ids];
     const encoded = encodeBatch(head, batch);
     if (this.#config.isStored) {
-      await writes.run(APPEND_JOBS, [...keys, ...jobKeys(this.keys).all], [encoded, settings.jobTimeMs?.() ?? '']);
+      await writes.run(
+        APPEND_JOBS,
+        [...keys, ...jobKeys(this.keys).all],
+        [encoded, settings.jobTimeMs?.() ?? '', batch.length],
+      );
     } else {
       await writes.run(this.#config.isEssential ? APPEND_WHEN_FULL : APPEND, [...keys, groups], [encoded]);
     }

@@ -35,6 +35,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     priority: oneOf([0, 0.7]),
   };
 
+  const keyCount = oneOf([20, 200, 5_000]);
   const uniformShare = oneOf([0.1, 0.9]);
 
   let timeMs = 1_800_000_000_000;
@@ -83,7 +84,12 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     set(JOB_HEADER.kind, shares.kind, oneOf([...KINDS, 'k'.repeat(257)]));
     const value = utf8(`${values.length} ${'v'.repeat(below(20))}`);
     values.push(fromUtf8(value));
-    return { channel, value, headers, ...(chance(shares.key) && { key: utf8(oneOf(KEYS)) }) };
+    return {
+      channel,
+      value,
+      headers,
+      ...(chance(shares.key) && { key: utf8(uniform && chance(0.9) ? `key-${below(keyCount)}` : oneOf(KEYS)) }),
+    };
   };
   const result = () => utf8(chance(0.1) ? 'r'.repeat(257) : oneOf(['', `résultat ${below(100)}`]));
   const completion = () => ({ kind: 'complete', result: chance(0.7) ? result() : undefined }) as const;
@@ -119,7 +125,9 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   /** Each returns the store's result and the model's. */
   const operations: Record<string, (id?: string) => Promise<readonly [unknown, unknown]>> = {
     async publish() {
-      const uniform = chance(uniformShare) ? { id: below(2), key: 0, kind: 0, priority: 0.02, due: 0 } : undefined;
+      const uniform = chance(uniformShare)
+        ? { id: below(2), key: below(2), kind: 0, priority: 0.02, due: 0 }
+        : undefined;
       const messages = Array.from({ length: 1 + below(chance(0.1) ? 80 : uniform ? 12 : 4) }, () => message(uniform));
       await engine.publish(messages);
       for (const { key = null, value, headers } of messages) {

@@ -1,17 +1,21 @@
 import type { ClaimedJob, JobRecord, StoredJob } from '@trunkline/bus/engine';
 import { type FailedAttempt, JOB_STATES, type JobError, type JobFailures } from '@trunkline/jobs';
+import { invariant } from '@trunkline/kernel';
+import { decodeBatch } from '../batch-codec.js';
 import { readDelivery } from '../delivery.js';
 import type { ValueReader } from '../value-reader.js';
 
 // Decodes the results of the scripts, in which 0 stands for an absent value.
 
-const VALUES_PER_LEASE = 5;
+const VALUES_PER_SPAN = 6;
 const FIRST_DELIVERY: LeaseHistory = { attempt: 1, crashes: 0, isRestarted: false, failures: undefined };
 
 type LeaseHistory = Pick<ClaimedJob, 'attempt' | 'crashes' | 'isRestarted' | 'failures'>;
 
 export function readList<T>(reader: ValueReader, read: () => T): T[] {
-  return Array.from({ length: reader.count() }, read);
+  const values: T[] = [];
+  for (let left = reader.count(); left > 0; left--) values.push(read());
+  return values;
 }
 
 export function readOptional<T>(reader: ValueReader, read: () => T): T | undefined {
@@ -22,16 +26,24 @@ export function readOptional<T>(reader: ValueReader, read: () => T): T | undefin
 
 /** Reads the result of claim.lua. */
 export function readClaimedJobs(reader: ValueReader, channel: string, partition: number): ClaimedJob[] {
+  reader.count();
+  const batches = readList(reader, () => readBatch(reader, channel, partition));
   const jobs: ClaimedJob[] = [];
   const names: string[] = [];
+  const readEntry = (): JobRecord | undefined =>
+    readOptional(reader, () => readRecord(reader, channel, partition, names));
   let kind = '';
-  for (let left = reader.count() / VALUES_PER_LEASE; left > 0; left--) {
+  for (let left = reader.count() / VALUES_PER_SPAN; left > 0; left--) {
     const token = reader.integer();
-    const id = reader.text() || undefined;
+    const size = reader.integer();
+    const ids = readList(reader, () => reader.text() || undefined);
     kind = reader.text(kind);
     const { attempt, crashes, isRestarted, failures } = readHistory(reader);
-    const record = readRecord(reader, channel, partition, names);
-    jobs.push({ token, id, kind, attempt, crashes, isRestarted, failures, record });
+    const records = reader.isAtInteger ? recordsAt(batches, reader.integer(), size) : readList(reader, readEntry);
+    for (let at = 0; at < size; at++) {
+      const record = records[at];
+      if (record) jobs.push({ token: token + at, id: ids[at], kind, attempt, crashes, isRestarted, failures, record });
+    }
   }
   return jobs;
 }
@@ -66,6 +78,19 @@ export function readJob(reader: ValueReader, channel: string, partition = 0): St
   const result = readOptional(reader, () => reader.string());
   const record = readOptional(reader, () => readRecord(reader, channel, partition));
   return { ...job, ...(result && { result }), ...(record && { record }) };
+}
+
+function readBatch(reader: ValueReader, channel: string, partition: number): readonly JobRecord[] {
+  reader.count();
+  const [offset, count, timestampMs] = [reader.integer(), reader.integer(), reader.integer()];
+  return decodeBatch(reader.string(), count, { channel, partition, offset, timestampMs });
+}
+
+function recordsAt(batches: readonly (readonly JobRecord[])[], offset: number, count: number): readonly JobRecord[] {
+  const batch = batches.findLast(([first]) => first!.offset <= offset) ?? [];
+  const from = offset - (batch[0]?.offset ?? 0);
+  invariant(from + count <= batch.length, 'a claim includes the batches that it refers to');
+  return batch.slice(from, from + count);
 }
 
 function readHistory(reader: ValueReader): LeaseHistory {

@@ -55,10 +55,11 @@ function request(...parts: readonly string[]): Script {
   return workerScript(`${CORE}\n${withConstants([LIBRARIES.request, ...parts])}`);
 }
 
-/** `APPEND` for a queue of the store. It takes the store's keys too, and the time as its second argument. */
+/** `APPEND` for a queue of the store. It takes the store's keys too, and the time and the number of messages after the batch. */
 export const APPEND_JOBS = senderScript(
   [
     CORE,
+    LIBRARIES.recent,
     BODIES.append,
     appendBody(
       '\nnote_entry(seq, now, fields, count)',
@@ -72,7 +73,7 @@ export const DISOWN = request(BODIES.disown);
 export const SWEEP = request(LIBRARIES.reading, BODIES.sweep);
 
 export const POLL = request(LIBRARIES.reading, BODIES.poll);
-export const CLAIM = request(LIBRARIES.picking, BODIES.claim);
+export const CLAIM = request(LIBRARIES.picking, LIBRARIES.recent, BODIES.claim);
 export const UNDO_CLAIM = request(BODIES['undo-claim']);
 export const SETTLE = request(BODIES.settle);
 export const RENEW = request(BODIES.renew);

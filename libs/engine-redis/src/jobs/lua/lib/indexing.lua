@@ -5,10 +5,11 @@ local IS_OPTION = {
 }
 local DEFAULT_LANE = pack('>BH', PRIORITY_LEVELS, 0)
 
--- The jobs and spans that were read and not added yet, the fields of their ids, and the seqs that replace other jobs.
-local new_jobs, new_id_fields, replacing = {}, {}, {}
--- The last of them if it can become a longer span, and the seq that would continue it.
-local open_span, span_end
+-- The jobs and spans that were read and not added yet, the fields of their ids and keys, and
+-- the seqs that replace other jobs.
+local new_jobs, new_fields, replacing = {}, {}, {}
+-- The last of them if it can become a longer span, the seq that would continue it, and whether its jobs have keys.
+local open_span, span_end, is_span_keyed
 
 local function decimal(value) return value and #value <= 15 and string.find(value, '^%d+$') and tonumber(value) or 0 end
 
@@ -18,11 +19,15 @@ local function lane_of(priority, kind)
   return pack('>BHc0', priority >= 1 and priority <= PRIORITY_LEVELS and priority or PRIORITY_LEVELS, #kind, kind)
 end
 
-local function extend_span(span, id, bytes)
-  span.extra = span.extra or { sizes = { span.bytes }, ids = id ~= '' and { span.id } or nil }
-  local sizes, ids = span.extra.sizes, span.extra.ids
-  sizes[#sizes + 1] = bytes
-  if ids then ids[#sizes] = id end
+local function extend_span(span, id, key, bytes)
+  if not span.extra then
+    span.extra = { sizes = { span.bytes }, ids = id ~= '' and { span.id } or nil, keys = key ~= '' and { span.key } or nil }
+    span.key = ''
+  end
+  local extra, at = span.extra, span_end - span.seq + 1
+  extra.sizes[at], span_end = bytes, span_end + 1
+  if id ~= '' then extra.ids[at] = id end
+  if key ~= '' then extra.keys[at] = key end
 end
 
 -- Reads the first `count` fields of an entry: value, key, then the headers.
@@ -41,48 +46,57 @@ local function read_job(seq, time, fields, count)
       else redrives = value end
     end
   end
-  if id ~= '' then new_id_fields[#new_id_fields + 1] = 'i' .. id end
+  if id ~= '' then new_fields[#new_fields + 1] = 'i' .. id end
   if if_exists == 'replace' and not redrives then replacing[seq] = true end
   history = history and id ~= '' and not redrives and parse_history(history)
   if history then history.value = fields[2] end
-  local key, lane, span = fields[4] or '', lane_of(priority, kind), open_span
-  local bytes, is_plain = #fields[2] + #key, fields[3] ~= 'key' and not due_at and not history
+  local lane, span = lane_of(priority, kind), open_span
+  local key = fields[3] == 'key' and key_name(lane, fields[4]) or ''
+  local bytes, is_plain = #fields[2] + #(fields[4] or ''), not due_at and not history
+  if key ~= '' then new_fields[#new_fields + 1] = key end
   if is_plain and seq == span_end and seq % BLOCK > 0 and lane == span.lane and time == span.written_at
-    and (id == '') == (span.id == '') then
-    span_end = seq + 1
-    return extend_span(span, id, bytes)
+    and (id == '') == (span.id == '') and (key ~= '') == is_span_keyed then
+    return extend_span(span, id, key, bytes)
   end
   due_at = decimal(due_at)
   open_span, span_end = {
     seq = seq, state = due_at > now and DELAYED or WAITING, starts = 0, bytes = bytes, written_at = time, order = 0,
     started_at = 0, since = (due_at > now or due_at > time) and due_at or time, turn = 0, token = 0, previous = 0,
-    next = 0, id = id, lane = lane, key = fields[3] == 'key' and key_name(string.byte(lane), key) or '',
+    next = 0, id = id, lane = lane, key = key,
     extra = due_at > 0 and { due_at = due_at }, history = history,
   }, is_plain and seq + 1
-  new_jobs[#new_jobs + 1] = open_span
+  new_jobs[#new_jobs + 1], is_span_keyed = open_span, key ~= ''
 end
 
--- Adds a span, of which the jobs with a taken id are split off.
+-- Adds the jobs of a span from one position to another, whose ids are indexed and whose keys are reserved.
+local function insert_slice(span, from, to)
+  if from > to then return end
+  local part = from == 1 and to == size_of(span) and span or slice(span, from, to)
+  if part.key ~= '' then field_changes[part.key] = nil end
+  insert(part)
+end
+
+-- Adds a span, of which the jobs with a taken id or a busy key are split off.
 local function add_span(span)
-  local from, ids = 1, span.extra.ids
-  if not ids then return insert(span) end
-  for at = 1, #ids do
-    local id, seq = ids[at], span.seq + at - 1
-    if get_field('i' .. id) then
-      if from < at then insert(slice(span, from, at - 1)) end
+  local from, ids, keys = 1, span.extra.ids, span.extra.keys
+  for at = 1, (ids or keys) and size_of(span) or 0 do
+    local seq = span.seq + at - 1
+    if ids and get_field('i' .. ids[at]) or keys and not is_key_free(keys[at]) then
+      insert_slice(span, from, at - 1)
       add(slice(span, at, at), replacing[seq])
       from = at + 1
     else
-      index_id(id, seq)
+      if ids then index_id(ids[at], seq) end
+      if keys then field_changes[keys[at]] = pack('>d', seq) end
     end
   end
-  if from <= #ids then insert(from == 1 and span or slice(span, from, #ids)) end
+  insert_slice(span, from, size_of(span))
 end
 
 -- Adds the jobs that were read, which are all that the log has after the cursor and up to `seq`.
 local function add_new_jobs(seq)
   local lane
-  prefetch_fields(new_id_fields)
+  prefetch_fields(new_fields)
   for _, job in ipairs(new_jobs) do
     if job.lane ~= lane then lane, state.priorities = job.lane, bit.bor(state.priorities, 2 ^ string.byte(job.lane)) end
     if size_of(job) > 1 then add_span(job) elseif job.history then import_job(job) else add(job, replacing[job.seq]) end
@@ -111,7 +125,7 @@ end
 -- Indexes entries that were appended without the store, as many as one step allows.
 local function catch_up()
   if state.cursor >= last_seq then return end
-  new_jobs, new_id_fields, span_end = {}, {}, nil
+  new_jobs, new_fields, span_end = {}, {}, nil
   add_new_jobs(read_entries(state.cursor + 1, last_seq, function(seq, id, fields)
     read_job(seq, time_of(id), fields, #fields)
   end))

@@ -5,6 +5,7 @@ local function count_start(job)
   if job.state ~= WAITING then return end
   set_state(job, RUNNING)
   job.starts, job.started_at = job.starts + 1, now
+  if job.extra then job.extra.progress, job.extra.error = nil, nil end
 end
 
 local function undo_start(job)
@@ -19,11 +20,11 @@ local function end_lease(token, count)
   if not seq then return nil end
   local job = get_job(seq, count)
   put_leases(token, size_of(job))
-  job.token, job.ended_token, changed_jobs[seq] = 0, token, true
   if job.key ~= '' then
     local list = key_list(job.key)
     list.leases = list.leases - 1
   end
+  job.token, job.ended_token, changed_jobs[seq] = 0, token, true
   count_start(job)
   if job.state == RUNNING then return job end
   if job.key ~= '' then open_key(job.key) end

@@ -1,23 +1,40 @@
 -- Decides which jobs can start. The waiting, running and retrying jobs of a key form a doubly linked list. A key's
--- record holds the seqs of its first and last job, and its number of leases.
+-- record holds the seqs of its first and last job, and its number of leases. For a job that was added in a span, it
+-- holds only its seq, which stays true while the span is leased.
 local MAX_KEY_BYTES = 40
 
 local key_lists = {}
 
--- A long key is replaced by its hash. Two keys with one hash would only wait for each other.
-local function key_name(priority, key)
-  return string.char(priority) .. (#key <= MAX_KEY_BYTES and '=' .. key or '#' .. redis.sha1hex(key))
+-- The field of a key. A long key is replaced by its hash. Two keys with one hash would only wait for each other.
+local function key_name(lane, key)
+  if #key <= MAX_KEY_BYTES then return 'k' .. sub(lane, 1, 1) .. '=' .. key end
+  return 'k' .. sub(lane, 1, 1) .. '#' .. redis.sha1hex(key)
 end
 
--- The caller may change the list.
+-- The caller may change the list. Call it before a lease of the key starts or ends.
 local function key_list(name)
   local list = key_lists[name]
   if list then return list end
-  local stored, first, last, leases = get_field('k' .. name), 0, 0, 0
-  if stored then first, last, leases = unpack_from('>ddI4', stored) end
+  local stored, first, last, leases = get_field(name), 0, 0, 0
+  if stored and #stored == 8 then
+    first = unpack_from('>d', stored)
+    last, leases = first, get_job(first).token > 0 and 1 or 0
+  elseif stored then
+    first, last, leases = unpack_from('>ddI4', stored)
+  end
   list = { first = first, last = last, leases = leases }
   key_lists[name] = list
   return list
+end
+
+local function is_key_free(name) return not (key_lists[name] or get_field(name)) end
+
+-- Takes the jobs of a span out of their keys.
+local function free_keys(span)
+  local keys = extra_of(span).keys
+  if not keys then return end
+  for at = 1, #keys do field_changes[keys[at]] = false end
+  span.extra.keys = nil
 end
 
 local function make_ready(job)
@@ -56,7 +73,7 @@ end
 local function write_keys()
   for name, list in pairs(key_lists) do
     local is_used = list.first > 0 or list.leases > 0
-    field_changes['k' .. name] = is_used and pack('>ddI4', list.first, list.last, list.leases)
+    field_changes[name] = is_used and pack('>ddI4', list.first, list.last, list.leases)
   end
   key_lists = {}
 end

@@ -1,8 +1,10 @@
 -- A span is one stored job that stands for several: consecutive jobs of one append and block that differ only in
--- their ids, sizes and results, and have consecutive turns and tokens. They have no key and no due time. A span is added,
--- leased, completed and dropped at the cost of one job. Any other change first splits the job off.
+-- their ids, keys, sizes and results, and have consecutive turns and tokens. They have no due time, and each is the only
+-- job of its key. A span is added, leased, completed and dropped at the cost of one job. Any other change first splits
+-- the job off.
 --
--- Its `extra` has the lists `sizes`, `ids` (if tracked) and `results` (if any; false for none), and nothing else.
+-- Its `extra` has the lists `sizes`, `ids` (if tracked), `keys` (if any) and `results` (if any; false for none), and
+-- nothing else.
 
 -- A result up to this size is stored with its job.
 local MAX_INLINE_BYTES = 256
@@ -14,10 +16,11 @@ local function finished_member(job) return pack('>c1dd', 'f', job.turn, job.seq)
 -- Returns a copy of the jobs of a span from one position to another.
 local function slice(span, from, to)
   local sizes, ids, results, skipped, extra = span.extra.sizes, span.extra.ids, span.extra.results, from - 1, false
+  local keys = span.extra.keys
   if from < to then
     extra = {
       sizes = { unpack(sizes, from, to) }, ids = ids and { unpack(ids, from, to) },
-      results = results and { unpack(results, from, to) },
+      keys = keys and { unpack(keys, from, to) }, results = results and { unpack(results, from, to) },
     }
   elseif results and results[from] then
     extra = { result = results[from] }
@@ -26,7 +29,7 @@ local function slice(span, from, to)
     seq = span.seq + skipped, state = span.state, starts = span.starts, bytes = sizes[from], written_at = span.written_at,
     order = span.order + skipped, started_at = span.started_at, since = span.since, turn = span.turn + skipped,
     token = span.token > 0 and span.token + skipped or 0, previous = 0, next = 0, id = ids and ids[from] or '',
-    lane = span.lane, key = '', extra = extra,
+    lane = span.lane, key = keys and from == to and keys[from] or '', extra = extra,
   }
 end
 

@@ -15,6 +15,7 @@ local STATE_FIELDS = {
   'swept', -- Up to this seq, the log holds only records that jobs need.
   'is_touched', -- The records no longer tell the whole state.
   'purged_token', -- The last token at the latest purge. Absent before one.
+  'recent', -- The directory of the cached batches, if any.
 }
 local NEVER = 2 ^ 53 - 1
 -- The value of `state` after the queue has become a plain channel.

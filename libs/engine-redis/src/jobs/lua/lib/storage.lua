@@ -1,7 +1,7 @@
 -- The keys of a partition's jobs, and a buffer for writes to them. Redis does not undo the writes of a script that
 -- fails, so code only records changes, and `flush` applies them.
 --
--- KEYS: log, end, due, any others, then groups, lock, state, records, index, workers.
+-- KEYS: log, end, due, any others, then groups, lock, state, records, index, workers, recent.
 -- ARGV: the script's own arguments as a MessagePack array; the time in ms, or '' for Redis's clock.
 --
 -- The first byte of a field of `records` or of a member of `index` names its type. Numbers in them are big-endian
@@ -16,7 +16,7 @@
 --   b state block  the jobs in that state        b state block     a block that has jobs in that state
 --   w worker       the worker's latest claim
 local log_key, end_key, due_key = KEYS[1], KEYS[2], KEYS[3]
-local groups_key, lock_key, state_key, records_key, index_key, workers_key = unpack(KEYS, #KEYS - 5)
+local groups_key, lock_key, state_key, records_key, index_key, workers_key, recent_key = unpack(KEYS, #KEYS - 6)
 local pack, unpack_from, sub, floor, min, max = struct.pack, struct.unpack, string.sub, math.floor, math.min, math.max
 local now = tonumber(ARGV[2]) or now_ms()
 

@@ -84,6 +84,7 @@ local function finish(job, final_state)
   elseif before == WAITING and job.turn > 0 then member_changes[ready_member(job)] = false end
   set_state(job, final_state)
   job.since, state.is_touched = now, true
+  free_keys(job)
   if job.key ~= '' and before ~= DELAYED then
     local was_first = job.previous == 0
     leave_key(job)

@@ -1,5 +1,5 @@
 -- The part of the append that indexes its entries.
--- KEYS[4] and KEYS[5] are its sender and ids, and ARGV[1] is its batch.
+-- KEYS[4] and KEYS[5] are its sender and ids, ARGV[1] is its batch, and ARGV[3] the number of its messages.
 
 -- The append calls this for each entry.
 local note_entry = read_job
@@ -11,6 +11,7 @@ local function index_appended(before)
     if not load_state() then return '' end
     advance()
     if state.cursor == before then
+      if last_seq - before == tonumber(ARGV[3]) then keep_batch(before + 1, last_seq, ARGV[1]) end
       add_new_jobs(last_seq)
       commit()
     end

@@ -1,6 +1,7 @@
 -- Leases ready jobs.
 -- Arguments: worker, claim number, lease ms, grace ms, count, bytes, jobs per key, 1 to ignore keys, then the kinds.
--- Result: for each job its token, id, kind, history and entry. The history is 0, or
+-- Result: { the batches of `find_batches`, the jobs and spans }. Each of those is its first token, its size, its ids,
+-- kind and history, and either its first offset in a batch or its entries (0 for a deleted one). The history is 0, or
 -- { attempt, crashes, 1 if restarted, failures or 0 }.
 local worker, number, lease_ms, grace_ms, count, max_bytes, per_key_max, ignores_keys = unpack(args, 1, 8)
 local kinds, terms = {}, { now + lease_ms, now + grace_ms, worker }
@@ -40,19 +41,16 @@ local function lease_without_key(job, lanes)
   if lane then lane.added[#lane.added + 1] = ready_member(following) end
 end
 
--- Returns the entries of the leased jobs by seq. Consecutive ones are read together.
-local function read_leased()
-  local starts, ends, entries, at = {}, {}, {}, 1
-  for index, job in ipairs(leased) do starts[index], ends[job.seq] = job.seq, job.seq + size_of(job) - 1 end
-  table.sort(starts)
-  while at <= #starts do
-    local from = starts[at]
-    while starts[at + 1] == ends[starts[at]] + 1 do at = at + 1 end
-    local to = ends[starts[at]]
+-- Returns the entries of jobs and spans, which are in the order of their seqs. Consecutive ones are read together.
+local function read_entries_of(wanted)
+  local entries, at = {}, 1
+  while wanted[at] do
+    local from = wanted[at].seq
+    local to = from - 1
+    while wanted[at] and wanted[at].seq == to + 1 do to, at = to + size_of(wanted[at]), at + 1 end
     local found = redis.call('XRANGE', log_key, text(from), text(to))
     local has_gaps = #found <= to - from
     for index = 1, #found do entries[has_gaps and seq_of(found[index][1]) or from + index - 1] = found[index] end
-    at = at + 1
   end
   return entries
 end
@@ -63,22 +61,30 @@ local function history_of(extra)
 end
 
 local function describe_leases()
-  local entries, result, size = read_leased(), {}, 0
+  local sorted, is_sorted = { unpack(leased) }, true
+  for at = 2, #sorted do is_sorted = is_sorted and sorted[at - 1].seq < sorted[at].seq end
+  if not is_sorted then table.sort(sorted, function(a, b) return a.seq < b.seq end) end
+  local batches, others = find_batches(sorted)
+  local entries, is_read, result, size = read_entries_of(others), {}, {}, 0
+  for _, job in ipairs(others) do is_read[job] = true end
   for _, job in ipairs(leased) do
-    local ids, token, kind, history = extra_of(job).ids, job.token, kind_of(job), history_of(extra_of(job))
-    for skipped = 0, size_of(job) - 1 do
-      local entry = entries[job.seq + skipped]
-      if entry then
-        result[size + 1], result[size + 2], result[size + 3], result[size + 4], result[size + 5], size =
-          token + skipped, ids and ids[skipped + 1] or job.id, kind, history, entry, size + 5
-      else
-        -- An operator has deleted its entry. The step announces the lane, so that the worker claims again.
-        finish(end_lease(token + skipped), CANCELLED)
-        ready_lanes[job.lane] = true
+    local extra, token, count = extra_of(job), job.token, size_of(job)
+    result[size + 1], result[size + 2], result[size + 3], result[size + 4], result[size + 5], result[size + 6], size =
+      token, count, extra.ids or { job.id }, kind_of(job), history_of(extra), job.seq - 1, size + 6
+    if is_read[job] then
+      local own = {}
+      for at = 1, count do
+        own[at] = entries[job.seq + at - 1] or 0
+        if own[at] == 0 then
+          -- An operator has deleted its entry. The step announces the lane, so that the worker claims again.
+          finish(end_lease(token + at - 1), CANCELLED)
+          ready_lanes[job.lane] = true
+        end
       end
+      result[size] = own
     end
   end
-  return result
+  return { batches, result }
 end
 
 return respond(function()
@@ -86,9 +92,10 @@ return respond(function()
   while not is_full() do
     local job = pick(levels, count - leased_count, max_bytes - bytes)
     if not job then break end
+    if ignores_keys == 1 then free_keys(job) end
     if job.key == '' then lease(job) elseif ignores_keys == 1 then lease_without_key(job, lanes) else lease_from_key(job) end
   end
-  if #leased == 0 then return {} end
+  if #leased == 0 then return { {}, {} } end
   local latest = get_field('w' .. worker)
   -- The worker has given this claim up, which was delayed in the network. Nothing of it is committed.
   if latest and unpack_from('>d', latest) >= number then error(redis.error_reply('TRYAGAIN the claim was undone')) end
