@@ -33,8 +33,10 @@ export class MovingQueue implements MovingStore {
   #waiting: { readonly start: (store: QueueStore) => void; readonly fail: (reason: unknown) => void }[] = [];
   /** The calls that are in progress on the log-based store. */
   #running = 0;
-  readonly #noneRunning = new IdleWaiter(() => this.#running === 0);
-  readonly #noneWaiting = new IdleWaiter(() => this.#waiting.length === 0);
+  /** The calls whose wait has ended, and that start in one of the next microtasks. */
+  #resuming = 0;
+  readonly #noneRunning = new IdleWaiter(() => this.#running + this.#resuming === 0);
+  readonly #noneWaiting = new IdleWaiter(() => this.#waiting.length + this.#resuming === 0);
   /** Each aborts a wait for a result on the log-based store. */
   readonly #resultWaits = new Set<AbortController>();
   #isPolling = false;
@@ -134,14 +136,28 @@ export class MovingQueue implements MovingStore {
 
   #run<T>(operation: (store: QueueStore) => Promise<T>): Promise<T> {
     const { logStore, limits } = this.deps;
-    if (this.#moved !== undefined) return operation(this.#moved);
-    if (this.#waiting.length === 0 && this.gate.isOpen) return this.#start(logStore, operation);
+    const known = this.#moved ?? (this.#waiting.length === 0 && this.gate.isOpen ? logStore : undefined);
+    if (known !== undefined && this.#resuming === 0)
+      return known === this.#moved ? operation(known) : this.#start(known, operation);
     if (this.#waiting.length >= limits.maxPendingSends) {
       const detail = `${limits.maxPendingSends} calls are already pending (limits.maxPendingSends); await earlier ones first`;
       return Promise.reject(new TrunklineError('OVERLOADED', `${this.queue.name}: ${detail}`));
     }
-    return new Promise((resolve, fail) => {
-      if (this.#waiting.push({ start: (store) => resolve(this.#start(store, operation)), fail }) === 1) this.#wait();
+    const chosen = new Promise<QueueStore>((resolve, fail) => {
+      const start = (store: QueueStore): void => {
+        this.#resuming += 1;
+        resolve(store);
+      };
+      if (known !== undefined) start(known);
+      else if (this.#waiting.push({ start, fail }) === 1) this.#wait();
+    });
+    // A reaction runs in its caller's async context, from which a message takes its flow and its trace.
+    return chosen.then((store) => {
+      const started = this.#start(store, operation);
+      this.#resuming -= 1;
+      this.#noneRunning.changed();
+      this.#noneWaiting.changed();
+      return started;
     });
   }
 
