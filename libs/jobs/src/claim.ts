@@ -19,7 +19,7 @@ export function kindNumbers({ kinds }: JobTable, names: readonly string[] | unde
 
 /** Leases ready jobs, each with the jobs of its key that follow it. */
 export function claimJobs(transitions: Transitions, claim: JobClaim, now: Now): MachineLease[] {
-  const { rows, ready } = transitions.table;
+  const { rows, ready, keys } = transitions.table;
   const kinds = kindNumbers(transitions.table, claim.kinds);
   const count = Math.min(claim.count, JOB_LIMITS.batchSizeMax);
   const leases: MachineLease[] = [];
@@ -32,7 +32,7 @@ export function claimJobs(transitions: Transitions, claim: JobClaim, now: Now): 
     for (let length = 1; ; length++) {
       leases.push(lease(transitions, slot, claim, now));
       bytes += rows.bytes[slot]!;
-      slot = rows.nextInKey[slot]!; // The list is circular, and ends at the first job, which is now running.
+      slot = keys.next(slot); // The list is circular, and ends at the first job, which is now running.
       if (slot === NONE || length >= claim.perKeyMax || isFull()) break;
       if (rows.state[slot] !== WAITING || !kinds.includes(rows.kind[slot]!)) break;
     }
@@ -60,7 +60,7 @@ function lease(transitions: Transitions, slot: number, { worker, number, leaseMs
     crashes: details.crashes,
     isRestarted: details.isRestarted,
     offset: rows.offset[slot]!,
-    payload: rows.payload[slot]!,
+    payload: rows.payloadOf(slot),
     bytes: rows.bytes[slot]!,
   };
 }

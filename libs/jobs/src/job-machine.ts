@@ -125,9 +125,9 @@ export class JobMachine {
 
   /** Whether another job of its key follows the job of this lease. */
   hasSuccessor(token: number): boolean {
-    const { leases, rows } = this.#table;
+    const { leases, keys } = this.#table;
     const slot = leases.get(token)?.slot;
-    return slot !== undefined && rows.nextInKey[slot] !== NONE && rows.nextInKey[slot] !== slot;
+    return slot !== undefined && keys.next(slot) !== NONE && keys.next(slot) !== slot;
   }
 
   claim(claim: JobClaim, now: Now): MachineLease[] {
@@ -273,8 +273,8 @@ export class JobMachine {
   /** The handles of the payloads and results that are still needed, in ascending order. Scans all jobs. */
   handlesBefore(limit: number): number[] {
     const { rows } = this.#table;
-    const payloads = rows.select((slot) => rows.payload[slot] !== NONE && rows.payload[slot]! < limit);
-    const handles = payloads.map((slot) => rows.payload[slot]!);
+    const payloads = rows.select((slot) => rows.payloadOf(slot) !== NONE && rows.payloadOf(slot) < limit);
+    const handles = payloads.map((slot) => rows.payloadOf(slot));
     for (const { result } of rows.details.values())
       if (typeof result === 'number' && result < limit) handles.push(result);
     return handles.sort((a, b) => a - b);
@@ -285,9 +285,9 @@ export class JobMachine {
     const { rows, changes } = this.#table;
     let [min, max] = [Infinity, -Infinity];
     for (const handle of moves.keys()) [min, max] = [Math.min(min, handle), Math.max(max, handle)];
-    for (const slot of rows.select((each) => rows.payload[each]! >= min && rows.payload[each]! <= max)) {
-      if (!moves.has(rows.payload[slot]!)) continue;
-      rows.payload[slot] = moves.get(rows.payload[slot]!)!;
+    for (const slot of rows.select((each) => rows.payloadOf(each) >= min && rows.payloadOf(each) <= max)) {
+      if (!moves.has(rows.payloadOf(slot))) continue;
+      rows.setPayload(slot, moves.get(rows.payloadOf(slot))!);
       changes.changed(slot);
     }
     for (const slot of rows.details.keys()) {

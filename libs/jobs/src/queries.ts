@@ -40,7 +40,7 @@ export function describeJob(table: JobTable, slot: number): MachineJob {
     progress: details.progress,
     error: details.error,
     failedAttempts: details.failedAttempts ?? [],
-    payload: rows.payload[slot] === NONE ? undefined : rows.payload[slot],
+    payload: rows.payloadOf(slot) === NONE ? undefined : rows.payloadOf(slot),
     result: details.result,
   };
 }

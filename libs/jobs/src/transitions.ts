@@ -35,7 +35,8 @@ export class Transitions {
     const { rows, ids, kinds, counters } = this.table;
     const { priority = JOB_LIMITS.priorityLevels, dueAtMs = 0, history } = job;
     const slot = rows.allocate();
-    rows.offset[slot] = rows.payload[slot] = job.offset;
+    rows.offset[slot] = job.offset;
+    rows.setPayload(slot, job.offset);
     rows.bytes[slot] = job.bytes;
     rows.enqueuedAtMs[slot] = history?.enqueuedAtMs ?? job.timestampMs;
     rows.priority[slot] = priority;
@@ -187,7 +188,7 @@ export class Transitions {
     table.charge(details);
     rows.order[slot] = rows.rank[slot] = ++table.counters.sequence;
     table.enter(slot, JOB_STATES.indexOf(state!));
-    if (details.result === rows.payload[slot]) rows.payload[slot] = NONE;
+    if (details.result === rows.payloadOf(slot)) rows.setPayload(slot, NONE);
     else if (state !== 'failed') this.#freePayload(slot);
   }
 
@@ -273,8 +274,8 @@ export class Transitions {
   }
 
   #freePayload(slot: number): void {
-    const { payload } = this.table.rows;
-    if (payload[slot] !== NONE) this.listener.freed?.(payload[slot]!);
-    payload[slot] = NONE;
+    const payload = this.table.rows.payloadOf(slot);
+    if (payload !== NONE) this.listener.freed?.(payload);
+    this.table.rows.setPayload(slot, NONE);
   }
 }

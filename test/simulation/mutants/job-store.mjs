@@ -26,8 +26,8 @@ export const JOB_STORE = [
   ),
   mutant("the job store's retention passes a live job", 'an unfinished job is never deleted', [
     'libs/jobs/src/job-machine.ts',
-    'rows.payload[slot] !== NONE && rows.payload[slot]! < limit',
-    'rows.payload[slot] !== NONE && rows.payload[slot]! < limit && rows.state[slot] !== DELAYED',
+    'rows.payloadOf(slot) !== NONE && rows.payloadOf(slot) < limit',
+    'rows.payloadOf(slot) !== NONE && rows.payloadOf(slot) < limit && rows.state[slot] !== DELAYED',
   ]),
   mutant('the job store deletes its journal without a snapshot', 'a new leader needs the state of every job', [
     'libs/broker/src/jobs/queue-retention.ts',
@@ -45,15 +45,15 @@ export const JOB_STORE = [
     'expiresAtMs: monotonicMs',
   ]),
   mutant("the job store's new leader reverses the jobs of a key", 'the order of a key must outlast its leader', [
-    LOADER,
-    'rows.order[a]! - rows.order[b]!',
-    'rows.order[b]! - rows.order[a]!',
+    'libs/jobs/src/table/job-table.ts',
+    'if (!isSorted) slots.sort((a, b) => order[a]! - order[b]!);',
+    'slots.sort((a, b) => order[b]! - order[a]!);',
   ]),
   mutant(
     "the job store's tokens restart with each leader",
     'a fencing token must exceed those of earlier leaders',
     ['libs/jobs/src/claim.ts', 'Math.floor(now.wallMs) * 1_000', '0'],
-    [LOADER, 'const keyed: number[] = [];', 'const keyed: number[] = []; table.counters.lastToken = 0;'],
+    [LOADER, 'let keyedCount = 0;', 'let keyedCount = 0; table.counters.lastToken = 0;'],
   ),
   mutant('the job store starts a delayed job early', 'no job starts before its time', [
     TRANSITIONS,

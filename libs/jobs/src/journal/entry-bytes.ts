@@ -72,30 +72,50 @@ export class EntryReader {
   readonly #view: DataView;
   #at = 0;
 
-  constructor(private readonly entry: Uint8Array) {
+  constructor(readonly entry: Uint8Array) {
     this.#view = new DataView(entry.buffer, entry.byteOffset, entry.byteLength);
   }
 
   number(): number {
-    const first = this.entry[this.#skip(1)]!;
+    const first = this.entry[this.skip(1)]!;
     if (first <= SMALL_MAX) return first;
-    if (first === FLOAT64) return this.#view.getFloat64(this.#skip(8));
-    const low = this.#view.getUint32(this.#skip(4));
-    return first === UINT32 ? low : low + this.#view.getUint16(this.#skip(2)) * 2 ** 32;
+    if (first === FLOAT64) return this.#view.getFloat64(this.skip(8));
+    const low = this.#view.getUint32(this.skip(4));
+    return first === UINT32 ? low : low + this.#view.getUint16(this.skip(2)) * 2 ** 32;
+  }
+
+  /** Fills an array with the next numbers. Unlike `number`, it allocates nothing for the large ones. */
+  numbers(into: Float64Array): void {
+    const { entry } = this;
+    const view = this.#view;
+    if (this.#at + NUMBER_BYTES_MAX * into.length > entry.length) {
+      for (let index = 0; index < into.length; index++) into[index] = this.number();
+      return;
+    }
+    let at = this.#at;
+    for (let index = 0; index < into.length; index++) {
+      const first = entry[at++]!;
+      if (first <= SMALL_MAX) into[index] = first;
+      else if (first === UINT32) into[index] = view.getUint32((at += 4) - 4);
+      else if (first === FLOAT64) into[index] = view.getFloat64((at += 8) - 8);
+      else into[index] = view.getUint32(at) + view.getUint16((at += 6) - 2) * 2 ** 32;
+    }
+    this.#at = at;
   }
 
   /** A view on the entry. */
   bytes(): Uint8Array {
-    const start = this.#skip(this.number());
+    const start = this.skip(this.number());
     return this.entry.subarray(start, this.#at);
   }
 
   text(): string {
     const length = this.number();
-    return length === 0 ? '' : fromUtf8(this.entry.subarray(this.#skip(length), this.#at));
+    return length === 0 ? '' : fromUtf8(this.entry.subarray(this.skip(length), this.#at));
   }
 
-  #skip(count: number): number {
+  /** Returns the position of the skipped bytes. */
+  skip(count: number): number {
     const at = this.#at;
     if (!(count >= 0 && at + count <= this.entry.length)) throw new InvalidJournal('a journal entry is truncated');
     this.#at += count;

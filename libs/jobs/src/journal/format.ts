@@ -35,7 +35,7 @@ export function writeImage(writer: EntryWriter, { rows, ids, kinds }: JobTable, 
   writer.number(rows.state[slot]!);
   writer.number(rows.priority[slot]!);
   // The handle is usually the offset itself, which then takes one byte.
-  writer.number(rows.payload[slot] === rows.offset[slot] ? 0 : rows.payload[slot]! + 2);
+  writer.number(rows.payloadOf(slot) === rows.offset[slot] ? 0 : rows.payloadOf(slot) + 2);
   writer.number(rows.order[slot]!);
   writer.number(rows.rank[slot]!);
   writer.number(rows.enqueuedAtMs[slot]!);
@@ -51,27 +51,29 @@ export function writeImage(writer: EntryWriter, { rows, ids, kinds }: JobTable, 
   else writeDetails(writer, details);
 }
 
-/** Fills a slot that has no kind, id or details, and adds it to no index but that of the ids. */
+/** The numbers with which an image starts. */
+const numbers = new Float64Array(9);
+
+/** Fills a slot that has no kind, id or details, and adds it to no index. */
 export function readImage(reader: EntryReader, table: JobTable, slot: number): void {
   const { rows, ids, kinds } = table;
-  const state = reader.number();
-  const priority = reader.number();
+  reader.numbers(numbers);
+  const state = numbers[0]!;
+  const priority = numbers[1]!;
   if (!(state < FREE && priority >= 1 && priority <= JOB_LIMITS.priorityLevels)) {
     throw new InvalidJournal(`the journal has a job with the state ${state} and the priority ${priority}`);
   }
   rows.state[slot] = state;
   rows.priority[slot] = priority;
-  const payload = reader.number();
-  rows.payload[slot] = payload === 0 ? rows.offset[slot]! : payload - 2;
-  rows.order[slot] = reader.number();
-  rows.rank[slot] = reader.number();
-  rows.enqueuedAtMs[slot] = reader.number();
-  const dueAtMs = reader.number();
-  const key = reader.number();
-  rows.bytes[slot] = reader.number();
-  rows.setOptional(slot, dueAtMs, key, kinds.acquire(reader.text()));
-  const id = reader.bytes();
-  if (id.length > 0) ids.set(slot, id);
+  rows.setPayload(slot, numbers[2] === 0 ? rows.offset[slot]! : numbers[2]! - 2);
+  rows.order[slot] = numbers[3]!;
+  rows.rank[slot] = numbers[4]!;
+  rows.enqueuedAtMs[slot] = numbers[5]!;
+  rows.bytes[slot] = numbers[8]!;
+  const kind = kinds.acquire(reader.text());
+  rows.setOptional(slot, numbers[6]!, numbers[7]!, kind);
+  const idLength = reader.number();
+  if (idLength > 0) ids.load(slot, reader.entry, reader.skip(idLength), idLength);
   const parts = reader.number();
   if (parts !== 0) table.charge(readDetails(reader, parts, rows.detailsOf(slot), slot));
 }

@@ -1,20 +1,20 @@
 import { JobTable, type JobTableOptions } from '../table/job-table.js';
+import { release } from '../table/release.js';
 import { DELAYED, FREE, NONE, isFinished } from '../table/rows.js';
-import { SlotIndex } from '../table/slot-index.js';
 import { EntryReader, InvalidJournal } from './entry-bytes.js';
 import { COUNTER_NAMES, FLAG, ITEM, VERSION, readImage } from './format.js';
+import { OffsetIndex } from './offset-index.js';
 
 /** Rebuilds a table from journal entries: first the rows, and at the end their indexes. */
 export class TableLoader {
   readonly #table: JobTable;
-  readonly #byOffset: SlotIndex;
+  readonly #byOffset: OffsetIndex;
   /** The entries of a flush whose last one has not been read. */
   #pending: EntryReader[] = [];
-  readonly #hasOffset = (slot: number, offset: number): boolean => this.#table.rows.offset[slot] === offset;
 
   constructor(options: JobTableOptions) {
     this.#table = new JobTable(options);
-    this.#byOffset = new SlotIndex((slot) => this.#table.rows.offset[slot]!);
+    this.#byOffset = new OffsetIndex(this.#table.rows);
   }
 
   apply(entry: Uint8Array): void {
@@ -39,8 +39,10 @@ export class TableLoader {
 
   #buildIndexes(monotonicMs: number): void {
     const table = this.#table;
-    const { rows, keys } = table;
-    const keyed: number[] = [];
+    const { rows } = table;
+    const keyed = new Int32Array(rows.size);
+    let keyedCount = 0;
+    table.ids.buildIndex();
     for (let slot = 0; slot < rows.end; slot++) {
       const state = rows.state[slot]!;
       if (state === FREE) continue;
@@ -49,11 +51,10 @@ export class TableLoader {
       if (lease !== undefined) table.addLease({ ...lease, expiresAtMs: monotonicMs + lease.leaseMs });
       if (rows.key[slot] === 0) {
         if (lease === undefined) table.offer(slot);
-      } else if (lease !== undefined || (state !== DELAYED && !isFinished(state))) keyed.push(slot);
+      } else if (lease !== undefined || (state !== DELAYED && !isFinished(state))) keyed[keyedCount++] = slot;
     }
-    keyed.sort((a, b) => rows.order[a]! - rows.order[b]!);
-    for (const slot of keyed) keys.append(slot);
-    for (const slot of keyed) table.offer(slot);
+    table.restoreKeys(keyed.subarray(0, keyedCount));
+    release(keyed);
   }
 
   #read(reader: EntryReader): void {
@@ -62,20 +63,32 @@ export class TableLoader {
     for (let item = reader.number(); item !== ITEM.end; item = reader.number()) {
       if (item > ITEM.removed) throw new InvalidJournal(`the journal has an item of the unknown type ${item}`);
       const offset = reader.number();
-      this.#remove(offset);
-      if (item === ITEM.removed) continue;
-      const slot = table.rows.allocate();
-      table.rows.offset[slot] = offset;
-      this.#byOffset.add(slot);
-      readImage(reader, table, slot);
+      const known = this.#byOffset.find(offset);
+      if (item === ITEM.job) readImage(reader, table, known === NONE ? this.#allocate(offset) : this.#clear(known));
+      else if (known !== NONE) this.#remove(known);
     }
   }
 
-  #remove(offset: number): void {
-    const slot = this.#byOffset.find(offset, offset, this.#hasOffset);
-    if (slot === NONE) return;
+  #allocate(offset: number): number {
+    const { rows } = this.#table;
+    const slot = rows.allocate();
+    rows.offset[slot] = offset;
+    this.#byOffset.add(slot);
+    return slot;
+  }
+
+  /** Prepares a slot for a newer image of its job. */
+  #clear(slot: number): number {
+    const table = this.#table;
+    table.ids.unload(slot);
+    table.dropDetails(slot);
+    table.kinds.release(table.rows.kind[slot]!);
+    return slot;
+  }
+
+  #remove(slot: number): void {
     this.#byOffset.remove(slot);
-    this.#table.ids.delete(slot);
+    this.#table.ids.unload(slot);
     this.#table.remove(slot);
   }
 }

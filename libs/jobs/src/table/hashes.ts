@@ -1,11 +1,11 @@
 /** A 32-bit hash. Each seed gives an independent one. */
-export function hashBytes(bytes: Uint8Array, seed: number): number {
+export function hashBytes(bytes: Uint8Array, seed: number, from = 0, end: number = bytes.length): number {
   let hash = seed ^ 0x811c9dc5;
-  for (let at = 0; at < bytes.length; at++) {
+  for (let at = from; at < end; at++) {
     hash = Math.imul(hash ^ bytes[at]!, 0x85ebca6b);
     hash ^= hash >>> 15;
   }
-  return Math.imul(hash ^ bytes.length, 0xc2b2ae35) >>> 0;
+  return Math.imul(hash ^ (end - from), 0xc2b2ae35) >>> 0;
 }
 
 /**

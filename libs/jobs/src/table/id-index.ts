@@ -35,24 +35,45 @@ export class IdIndex {
   }
 
   set(slot: number, id: Uint8Array): void {
-    const size = HEADER_BYTES + id.length;
-    if (this.#end + size > this.#bytes.length) this.#reallocate(size);
-    const at = this.#end;
-    this.#view.setUint32(at, hashBytes(id, this.seed));
-    this.#view.setUint16(at + LENGTH_AT, id.length);
-    this.#bytes.set(id, at + HEADER_BYTES);
-    this.#end += size;
-    this.liveBytes += size;
-    this.rows.idAt[slot] = at;
+    this.load(slot, id, 0, id.length);
     this.#index.add(slot);
   }
 
   delete(slot: number): void {
+    if (this.rows.idAt[slot] === 0) return;
+    this.#index.remove(slot);
+    this.unload(slot);
+  }
+
+  /** For a replay: stores an id that cannot be found until `buildIndex`. */
+  load(slot: number, source: Uint8Array, from: number, length: number): void {
+    const size = HEADER_BYTES + length;
+    if (this.#end + size > this.#bytes.length) this.#reallocate(size);
+    const at = this.#end;
+    const bytes = this.#bytes;
+    this.#view.setUint32(at, hashBytes(source, this.seed, from, from + length));
+    this.#view.setUint16(at + LENGTH_AT, length);
+    for (let index = 0; index < length; index++) bytes[at + HEADER_BYTES + index] = source[from + index]!;
+    this.#end += size;
+    this.liveBytes += size;
+    this.rows.idAt[slot] = at;
+  }
+
+  /** Undoes `load`. */
+  unload(slot: number): void {
     const at = this.rows.idAt[slot]!;
     if (at === 0) return;
-    this.#index.remove(slot);
     this.liveBytes -= this.#sizeAt(at);
     this.rows.idAt[slot] = 0;
+  }
+
+  /** Indexes the loaded ids. */
+  buildIndex(): void {
+    const { idAt, end } = this.rows;
+    let count = 0;
+    for (let slot = 0; slot < end; slot++) if (idAt[slot] !== 0) count += 1;
+    this.#index.reserve(count);
+    for (let slot = 0; slot < end; slot++) if (idAt[slot] !== 0) this.#index.add(slot);
   }
 
   /** Negative if the slot's id sorts before `id`, bytewise. */

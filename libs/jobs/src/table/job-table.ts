@@ -105,6 +105,23 @@ export class JobTable {
     if (first !== NONE) this.#makeReady(first);
   }
 
+  /** Builds the lists of the keys from their jobs, and overwrites `slots`. The leases must have been added. */
+  restoreKeys(slots: Int32Array): void {
+    const { rows, keys } = this;
+    const { order, rank } = rows;
+    let [isSorted, turns] = [true, 0];
+    for (let at = 0; at < slots.length; at++) {
+      if (at > 0 && order[slots[at - 1]!]! > order[slots[at]!]!) isSorted = false;
+      if (rank[slots[at]!] !== 0) turns += 1;
+    }
+    if (!isSorted) slots.sort((a, b) => order[a]! - order[b]!);
+    keys.reserve(turns); // Usually the first job of each key has a turn, and no other.
+    // Two loops, so that the processor can overlap the cache misses of the first.
+    let firsts = 0;
+    for (let at = 0; at < slots.length; at++) if (keys.append(slots[at]!)) slots[firsts++] = slots[at]!;
+    for (let at = 0; at < firsts; at++) if (!keys.isClosed(rows.key[slots[at]!]!)) this.#makeReady(slots[at]!);
+  }
+
   addLease(lease: Lease): void {
     const key = this.rows.key[lease.slot]!;
     this.rows.detailsOf(lease.slot).lease = lease;

@@ -26,28 +26,45 @@ export class KeyQueues {
     else if ((leased.count += change) === 0) this.#leased.delete(key);
   }
 
-  append(slot: number): void {
-    const { key, previousInKey, nextInKey } = this.rows;
-    let first = this.first(key[slot]!);
+  reserve(keyCount: number): void {
+    this.#firsts.reserve(keyCount);
+  }
+
+  /** The job after this one in its key, and for the last job the first. `NONE` if it is not in a list. */
+  next(slot: number): number {
+    return this.rows.isInKey[slot] === 0 ? NONE : slot + this.rows.nextInKey[slot]!;
+  }
+
+  /** Returns whether it is the first job of its key. */
+  append(slot: number): boolean {
+    const { key, previousInKey, isInKey } = this.rows;
+    const first = this.first(key[slot]!);
+    isInKey[slot] = 1;
     if (first === NONE) {
       this.#firsts.add(slot);
-      first = previousInKey[slot] = slot;
+      this.#link(slot, slot);
+      return true;
     }
-    const last = previousInKey[first]!;
-    nextInKey[last] = previousInKey[first] = slot;
-    previousInKey[slot] = last;
-    nextInKey[slot] = first;
+    this.#link(first + previousInKey[first]!, slot);
+    this.#link(slot, first);
+    return false;
   }
 
   /** Does nothing if the job is not in its key's list. */
   remove(slot: number): void {
-    const { key, previousInKey, nextInKey } = this.rows;
-    const next = nextInKey[slot]!;
+    const { key, previousInKey, isInKey } = this.rows;
+    const next = this.next(slot);
     if (next === NONE) return;
     if (next === slot) this.#firsts.remove(slot);
     else if (this.first(key[slot]!) === slot) this.#firsts.replace(slot, next);
-    nextInKey[previousInKey[slot]!] = next;
-    previousInKey[next] = previousInKey[slot]!;
-    nextInKey[slot] = NONE;
+    this.#link(slot + previousInKey[slot]!, next);
+    isInKey[slot] = 0;
+  }
+
+  /** Links are distances, so keys with one job never write them, and their pages take no memory. */
+  #link(slot: number, next: number): void {
+    const { previousInKey, nextInKey } = this.rows;
+    if (nextInKey[slot] !== next - slot) nextInKey[slot] = next - slot;
+    if (previousInKey[next] !== slot - next) previousInKey[next] = slot - next;
   }
 }

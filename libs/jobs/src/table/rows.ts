@@ -20,7 +20,7 @@ export const NONE = -1;
 
 const CAPACITY_MIN = 16;
 /** The width of all columns. */
-const SLOT_BYTES = 7 * 8 + 6 * 4 + 3;
+const SLOT_BYTES = 7 * 8 + 6 * 4 + 4;
 /** Unused pages of a large array take no memory, whereas the array that it replaces does until it is collected. */
 export const GROWTH_FACTOR = 4;
 
@@ -59,7 +59,8 @@ export class Details {
 /** The jobs of a queue as columns of typed arrays, so that a waiting job costs no object. A slot indexes them all. */
 export class Rows {
   offset = new Float64Array(0);
-  payload = new Float64Array(0);
+  /** The handle of its payload, less its offset. It stays 0, and takes no memory, until the payload is moved or freed. */
+  #payloadShift = new Float64Array(0);
   /** Its position among the jobs of its key, and among those that are due together. */
   order = new Float64Array(0);
   /** Its position in a heap: its due time, its turn, or its position among the finished jobs. 0 before its first turn. */
@@ -72,10 +73,12 @@ export class Rows {
   /** Where `IdIndex` keeps its id, or 0. */
   idAt = new Uint32Array(0);
   kind = new Uint32Array(0);
-  heapIndex = new Int32Array(0);
-  previousInKey = new Int32Array(0);
   /** Also links the free slots. */
+  heapIndex = new Int32Array(0);
+  /** These two and `isInKey` belong to `KeyQueues`. */
+  previousInKey = new Int32Array(0);
   nextInKey = new Int32Array(0);
+  isInKey = new Uint8Array(0);
   state = new Uint8Array(0);
   priority = new Uint8Array(0);
   /** Belongs to `ChangeTracker`. */
@@ -89,13 +92,12 @@ export class Rows {
   /** Returns a slot that is in no index. The caller sets the columns that describe the job. */
   allocate(): number {
     let slot = this.#free;
-    if (slot !== NONE) this.#free = this.nextInKey[slot]!;
+    if (slot !== NONE) this.#free = this.heapIndex[slot]!;
     else {
       if (this.end === this.state.length) this.#grow(Math.max(CAPACITY_MIN, GROWTH_FACTOR * this.end));
       slot = this.end++;
     }
     this.heapIndex[slot] = NONE;
-    this.nextInKey[slot] = NONE;
     this.size += 1;
     return slot;
   }
@@ -103,9 +105,20 @@ export class Rows {
   free(slot: number): void {
     this.details.delete(slot);
     this.state[slot] = FREE;
-    this.nextInKey[slot] = this.#free;
+    this.heapIndex[slot] = this.#free;
     this.#free = slot;
     this.size -= 1;
+  }
+
+  /** The handle of its payload, or `NONE`. */
+  payloadOf(slot: number): number {
+    return this.offset[slot]! + this.#payloadShift[slot]!;
+  }
+
+  /** The offset must be set. */
+  setPayload(slot: number, handle: number): void {
+    const shift = handle - this.offset[slot]!;
+    if (this.#payloadShift[slot] !== shift) this.#payloadShift[slot] = shift;
   }
 
   /** Many queues leave these columns at 0, and a page that is never written takes no memory. */
@@ -145,11 +158,11 @@ export class Rows {
     ): Column => {
       const to = new Type(buffer, at, capacity);
       at += to.byteLength;
-      if (from.some((value) => value !== 0)) to.set(from);
+      if (!isZero(from)) to.set(from);
       return to;
     };
     this.offset = moved(this.offset, Float64Array);
-    this.payload = moved(this.payload, Float64Array);
+    this.#payloadShift = moved(this.#payloadShift, Float64Array);
     this.order = moved(this.order, Float64Array);
     this.rank = moved(this.rank, Float64Array);
     this.enqueuedAtMs = moved(this.enqueuedAtMs, Float64Array);
@@ -161,11 +174,18 @@ export class Rows {
     this.heapIndex = moved(this.heapIndex, Int32Array);
     this.previousInKey = moved(this.previousInKey, Int32Array);
     this.nextInKey = moved(this.nextInKey, Int32Array);
+    this.isInKey = moved(this.isInKey, Uint8Array);
     this.state = moved(this.state, Uint8Array);
     this.priority = moved(this.priority, Uint8Array);
     this.flags = moved(this.flags, Uint8Array);
     release(previous);
   }
+}
+
+function isZero({ buffer, byteOffset, byteLength }: ArrayBufferView): boolean {
+  const words = new Int32Array(buffer, byteOffset, byteLength / Int32Array.BYTES_PER_ELEMENT);
+  for (let at = 0; at < words.length; at++) if (words[at] !== 0) return false;
+  return true;
 }
 
 /** Moves the values to a larger array. `from` must not be used afterwards. */

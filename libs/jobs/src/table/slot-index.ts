@@ -21,13 +21,18 @@ export class SlotIndex {
   }
 
   add(slot: number): void {
-    if (2 * ++this.#size > this.#slots.length) {
-      const previous = this.#slots;
-      this.#slots = new Int32Array(1 << ++this.#bits).fill(NONE);
-      for (const each of previous) if (each !== NONE) this.#slots[this.#positionOf(NONE, each)] = each;
-      release(previous);
-    }
+    this.reserve(++this.#size);
     this.#slots[this.#positionOf(NONE, slot)] = slot;
+  }
+
+  /** Grows the table so that it holds this many slots. */
+  reserve(count: number): void {
+    const previous = this.#slots;
+    if (2 * count <= previous.length) return;
+    this.#bits = 32 - Math.clz32(2 * count - 1);
+    this.#slots = new Int32Array(1 << this.#bits).fill(NONE);
+    for (const each of previous) if (each !== NONE) this.#slots[this.#positionOf(NONE, each)] = each;
+    release(previous);
   }
 
   /** Both slots must have the same hash. */
