@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Bus, type Message, Reject, every, json, queue } from '@trunkline/bus';
-import { wrapEngine } from '@trunkline/bus/engine';
+import { JOB_HEADER, jobHistoryHeader, wrapEngine } from '@trunkline/bus/engine';
 import { until } from '../../until.js';
-import { Gate, type Kit, WAIT_MS, atLeast } from '../kit.js';
+import { Gate, type Kit, WAIT_MS, atLeast, bytesOf, message } from '../kit.js';
 import { started, trackedQueue } from './tracked-jobs.js';
 
 const HOUR_MS = 3_600_000;
@@ -135,6 +135,18 @@ function describeSending(kit: Kit): void {
     await expect(rejected).rejects.toMatchObject({ code: 'MESSAGE_TOO_LARGE' });
     await bus.enqueue(jobs, '', { ...options, headers: { one: '1' } });
     await expect(bus.job(jobs, 'a').result()).resolves.toBeUndefined();
+  });
+
+  it('deliver an imported job whose history exceeds the limit of headers', async () => {
+    const jobs = queue(kit.name('jobs'), json<string>(), { tracked: true });
+    const bus = kit.bus('shop', { limits: { maxHeaderBytes: 1_024 } });
+    bus.work(jobs, () => {});
+    await bus.start();
+    const history = jobHistoryHeader({ enqueuedAtMs: 1, starts: 2, progress: `"${'x'.repeat(1_000)}"` });
+    const headers = new Map<string, Uint8Array>().set(JOB_HEADER.id, bytesOf('a')).set(JOB_HEADER.history, history);
+    await bus.connection.engine.publish([message(jobs.name, '"job"', { headers, partition: 0 })]);
+    await bus.job(jobs, 'a').result();
+    expect(await bus.job(jobs, 'a').status()).toMatchObject({ state: 'completed', attempt: 3 });
   });
 
   if (!kit.tested.features.dedupes) return;
