@@ -82,6 +82,7 @@ describe('a session', () => {
 
   const INVALID = [
     ['a token must be an integer', { renew: [NaN] }],
+    ['delayMs must be from 0', { settle: [{ token: 1, kind: 3, postpone: { delayMs: -1 } }] }],
     ['a retry must have a delay', { settle: [{ token: 1, kind: 2 }] }],
     [
       'delayMs must be from 0',
