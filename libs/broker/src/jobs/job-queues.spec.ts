@@ -254,7 +254,9 @@ describe('the mark of a queue', () => {
   it('keeps members out of the group of its workers', async () => {
     await start();
     const member = { groupId: 'q.workers', memberId: 'm', memberEpoch: 0, subscribedTopicNames: ['q'] };
-    const classic = { sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000, protocolType: 'consumer', protocols: [] };
+    const subscription = Uint8Array.of(0, 0, 0, 0, 0, 1, 0, 1, 0x71, 0, 0, 0, 0); // Version 0, with the topic q.
+    const protocols = [{ name: 'range', metadata: subscription }];
+    const classic = { sessionTimeoutMs: 10_000, rebalanceTimeoutMs: 10_000, protocolType: 'consumer', protocols };
     const responses = [
       await node.send(JoinGroup, 5, { ...member, ...classic, memberId: '' }),
       await node.send(ConsumerGroupHeartbeat, 1, { ...member, rebalanceTimeoutMs: 10_000, topicPartitions: [] }),
