@@ -162,7 +162,8 @@ export class Leftovers {
       do {
         await sleep(clock, DRAIN_POLL_MS, signal);
         const { state, reason } = subscription.status();
-        if (failure !== undefined || state === 'failed') throw failure ?? new Error(reason);
+        if (failure !== undefined || state === 'failed')
+          throw TrunklineError.from(failure ?? reason, 'ENGINE_UNAVAILABLE');
       } while (!signal.aborted && !(await isEmpty()));
     } finally {
       await subscription.close(signal.aborted ? 0 : RETRY_MS);

@@ -29,7 +29,7 @@ export class MovingSubscription implements Subscription {
   #isHeld = false;
   #isStored = false;
   #failure: string | undefined;
-  #joining: Promise<void> | undefined;
+  #isJoining = false;
   #closed: Promise<void> | undefined;
   #end: () => void = () => {};
   readonly ended = new Promise<void>((resolve) => (this.#end = resolve));
@@ -117,11 +117,13 @@ export class MovingSubscription implements Subscription {
   /** It does not wait, because the server keeps a join waiting if the queue has moved meanwhile. */
   #rejoin(): void {
     if (this.inner !== undefined) return void (this.#failure = undefined);
-    this.#joining ??= this.steps
+    if (this.#isJoining) return;
+    this.#isJoining = true;
+    void this.steps
       .rejoin()
       .then((joined) => (this.#isStored ? joined.close(0) : this.#adopt(joined)))
       .catch((reason: unknown) => this.#fail(reason))
-      .finally(() => (this.#joining = undefined));
+      .finally(() => (this.#isJoining = false));
   }
 
   async #continueOnStore(): Promise<void> {
