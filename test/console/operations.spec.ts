@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { Bus, Reject, every, json, queue } from '@trunkline/bus';
+import { Bus, Reject, every, json, queue, topic } from '@trunkline/bus';
 import { KafkaClient, kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
@@ -125,9 +125,9 @@ it('shows markup in job ids, payloads, errors, stacks, progress and results as t
 
 it('shows markup in group and client names as text, and resets a group only once it is inactive', () =>
   withBus(async (bus) => {
-    const Events = queue('operations.events', json<number>());
+    const Events = topic('operations.events', json<number>());
     await bus.start();
-    for (const event of [1, 2, 3]) await bus.enqueue(Events, event);
+    for (const event of [1, 2, 3]) await bus.publish(Events, event);
     const client = bus.native(KafkaClient);
     const admin = client.admin();
     const partition = { topic: Events.name, partition: 0 };
