@@ -67,7 +67,7 @@ import { healthOf, withCodecProblem } from './lifecycle/health.js';
 import { type HandlerControl, Lifecycle } from './lifecycle/lifecycle.js';
 import { Declarations } from './plan/declarations.js';
 import { planResources } from './plan/plan.js';
-import { type UseSources, channelsAtStart, queuesAtStart } from './plan/uses.js';
+import { type UseSources, channelsAtStart, queuesAtStart, useSources } from './plan/uses.js';
 import type { Recurrence } from './queues/recurrence.js';
 import { createSchedule } from './queues/schedule.js';
 import { createWorker } from './queues/worker.js';
@@ -519,16 +519,8 @@ export class Bus implements BusApi {
     return this.metrics();
   }
 
-  /** The queues in `unopened` count as queues of the job store, which they would have become. */
-  #useSources(unopened: readonly string[] = []): UseSources {
-    const all = [...this.#consumers.values()];
-    return {
-      ...this.#components,
-      consumers: all.map(({ spec }) => spec),
-      schedules: new Set(all.filter(({ recurrence }) => recurrence !== undefined).map(({ spec }) => spec.channel)),
-      isStored: (name) => unopened.includes(name) || this.#components.stores.isStored(name),
-      declarations: this.#declarations,
-    };
+  #useSources(unopened?: readonly string[]): UseSources {
+    return useSources({ ...this.#components, declarations: this.#declarations }, this.#consumers.values(), unopened);
   }
 
   #beforeSend(contract: Contract, options?: RequestOptions): Promise<void> | undefined {

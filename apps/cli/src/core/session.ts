@@ -169,7 +169,8 @@ export class Session {
     const engine = kafka({
       brokers: target.brokers,
       clientId: CLIENT_ID,
-      requestTimeoutMs: Math.min(this.timeoutMs, 30_000),
+      // A short timeout is meant for the response of a call, and must not fail the engine's own requests.
+      requestTimeoutMs: Math.ceil(Math.min(Math.max(this.timeoutMs, MAX_CONNECT_MS), 30_000)),
       ...(tls !== undefined && { tls }),
       ...(sasl !== undefined && { sasl }),
     });

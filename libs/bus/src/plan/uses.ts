@@ -1,5 +1,5 @@
 import { deadLetterChannels } from '../admin/dead-letter-box.js';
-import type { ConsumerSpec } from '../consume/handler-consumer.js';
+import type { ConsumerSpec, HandlerConsumer } from '../consume/handler-consumer.js';
 import { type Channels, channelsOf } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import { type Contract, RESPONDERS, WORKERS, groupName, isBroadcastCall, isCall, isTracked } from '../core/contract.js';
@@ -8,7 +8,7 @@ import { stateChannels } from '../log-store/jobs/state-writer.js';
 import { delayLogSpec, forwarderSubscription } from '../log-store/delays/delay-log.js';
 import type { Delays } from '../log-store/delays/delays.js';
 import type { AnyQueue } from '../queues/queue-store.js';
-import { schedulesChannel } from '../queues/store-selector.js';
+import { type StoreSelector, schedulesChannel } from '../queues/store-selector.js';
 import type { TelemetrySettings } from '../telemetry/telemetry-options.js';
 import type { Declarations } from './declarations.js';
 
@@ -24,6 +24,21 @@ export interface UseSources extends Pick<BusContext, 'service' | 'engine' | 'sha
   readonly consumers: readonly ConsumerSpec[];
   readonly declarations: Pick<Declarations, 'sends' | 'reads' | 'manages'>;
   readonly telemetry: TelemetrySettings;
+}
+
+/** The queues in `unopened` count as queues of the job store, which they would have become. */
+export function useSources(
+  components: Omit<UseSources, 'consumers' | 'schedules' | 'isStored'> & { readonly stores: StoreSelector },
+  handlers: Iterable<HandlerConsumer>,
+  unopened: readonly string[] = [],
+): UseSources {
+  const all = [...handlers];
+  return {
+    ...components,
+    consumers: all.map(({ spec }) => spec),
+    schedules: new Set(all.filter(({ recurrence }) => recurrence !== undefined).map(({ spec }) => spec.channel)),
+    isStored: (name) => unopened.includes(name) || components.stores.isStored(name),
+  };
 }
 
 /**
