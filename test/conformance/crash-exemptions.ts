@@ -17,6 +17,8 @@ export const RUN_WITHOUT_CRASHES = [
   'continue their attempts and backoff in the next process, and repeat nothing',
   'when a thousand are in flight',
   'do not exceed the credit of a slow caller',
+  'are redriven only to the group that failed',
+  'are running once they have their permit',
 ];
 
 /** Apache Kafka takes about ten seconds to elect new leaders, and these tests have shorter deadlines. */
