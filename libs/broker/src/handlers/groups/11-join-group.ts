@@ -28,7 +28,7 @@ export const joinGroup = handler({
     requireGroupId(request.groupId);
     requireOrdinaryMember(request.groupId, components.metadata.image, () => {
       const topics = unionOfTopics(request.protocols.map(({ metadata }) => metadata));
-      return topics && [...topics];
+      return topics === undefined || topics.size === 0 ? undefined : [...topics];
     });
     const joining = toJoin(request, components, context);
     const response = await components.groups
