@@ -7,7 +7,7 @@ import type { QueueHooks } from '../replica/queue-hooks.js';
 import { JobEvents } from './job-events.js';
 import { JobLeader } from './job-leader.js';
 import type { JobServices } from './job-services.js';
-import { loadJournal } from './load-journal.js';
+import { firstQueueOffset, loadJournal } from './load-journal.js';
 
 export interface HostedQueueServices extends JobServices {
   /** Returns the error for new jobs while the broker's memory for jobs is used up. */
@@ -119,7 +119,7 @@ export class HostedQueue implements QueueHooks, PartitionWatcher {
       services.onProblem(partition, `a watcher failed: ${asError(reason).stack}`),
     );
     const options = { seed: services.random.below(2 ** 31), isJournaled: true, listener: events };
-    const loaded = await loadJournal(partition, options, nextSlice);
+    const loaded = await loadJournal(partition.log, options, nextSlice, firstQueueOffset(partition));
     checkLeadership();
     const onFailed = (reason: unknown): void => this.#fail(reason);
     const leader = new JobLeader({ partition, services, events, loaded, checkLeadership, onFailed });

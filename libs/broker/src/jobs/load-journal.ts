@@ -33,14 +33,14 @@ export function firstQueueOffset({ log, config, index }: Partition): number {
 
 /** Replays a queue's journal. Rejects with the errors of the log, with `InvalidJournal`, or with CORRUPT_MESSAGE. */
 export async function loadJournal(
-  partition: Partition,
+  log: Log,
   options: JobMachineOptions,
   nextSlice: NextSlice,
+  firstOffset: number = log.startOffset,
 ): Promise<JournalExtent & { readonly replay: JobReplay }> {
   const replay = new JobReplay(options);
-  const { log } = partition;
   const { endOffset } = log;
-  const replayFrom = await findReplayStart(log, firstQueueOffset(partition), endOffset, nextSlice);
+  const replayFrom = await findReplayStart(log, firstOffset, endOffset, nextSlice);
   let [journalBytes, otherBytes] = [0, 0];
   if (replayFrom === undefined) return { replay, replayFrom, journalBytes, otherBytes };
   if (!(replayFrom >= log.startOffset && replayFrom < endOffset)) {
