@@ -16,7 +16,7 @@ import { TrunklineError, unsupportedFeature } from '../core/error.js';
 import { HEADER, headerNumber } from '../core/headers.js';
 import { equalsAscii } from '../core/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
-import { type StoreSelector, schedulesChannel } from '../queues/store-selector.js';
+import type { StoreSelector } from '../queues/store-selector.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 
 export interface DrainOptions {
@@ -84,7 +84,8 @@ export class HandlerGroup {
     if (!engine.capabilities.members) throw unsupportedFeature(engine, this.name, 'drain', 'countsMembers');
     const untilMs = clock.monotonicMs() + checkedTimeout(`drain ${this.name}`, timeoutMs);
     await this.inbox.open();
-    const shared = await this.#sharedQueue();
+    const { kind, name } = this.contract;
+    const shared = kind === 'queue' ? (await this.deps.stores.findSchedule(name))?.channel : undefined;
     const id = uniqueId();
     let round = 0;
     let drained = 0;
@@ -116,20 +117,6 @@ export class HandlerGroup {
     } finally {
       this.inbox.forget(id);
     }
-  }
-
-  /** The queue of its service's schedules, if the contract is `<service>.<name>.schedule` and the job store has that. */
-  async #sharedQueue(): Promise<string | undefined> {
-    const parts = this.contract.name.split('.');
-    if (this.contract.kind !== 'queue' || parts.pop() !== 'schedule') return undefined;
-    // Both names may contain dots.
-    for (let at = 1; at < parts.length; at++) {
-      const channel = schedulesChannel(parts.slice(0, at).join('.'));
-      if ((await this.deps.engine.capabilities.hasChannel?.(channel)) !== true) continue;
-      const store = await this.deps.stores.find(channel);
-      if ((await store?.hasKind(parts.slice(at).join('.'))) === true) return channel;
-    }
-    return undefined;
   }
 
   async #countMembers(sharedQueue: string | undefined): Promise<number> {

@@ -196,3 +196,21 @@ it.each([1_000, 61_500, 300_000])('runs each time of a schedule once across its 
   const longestGapMs = Math.max(...times.slice(1).map((atMs, index) => atMs - times[index]!));
   expect(longestGapMs).toBeLessThanOrEqual(Math.max(ms, 3_000));
 });
+
+const REDRIVERS = ['the worker', 'a process without the contract'];
+
+it.each(REDRIVERS)('runs a dead letter of a schedule that %s redrives after the move', async (who) => {
+  const times: number[] = [];
+  const schedule = (bus: Bus) =>
+    bus.schedule('daily.report', every(HOUR_MS), ({ atMs }) => {
+      if (times.push(atMs) === 1) throw new Reject('no data');
+    });
+  await leave(() => clock.pass(HOUR_MS + 100), schedule);
+  const worker = await start(schedule);
+  await clock.pass(UNTIL_MOVED_MS);
+  expect(stageOf('shop.daily.report.schedule')).toBe('stored');
+  const tool = who === 'the worker' ? worker : await start(undefined, { service: 'tool' });
+  expect(await tool.deadLetters('shop.daily.report.schedule.workers').redrive()).toMatchObject({ redriven: 1 });
+  await clock.pass(1_000);
+  expect(times).toEqual([times[0], times[0]]);
+});

@@ -2,7 +2,6 @@ import { type Channels, highChannel } from '../core/channels.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { HEADER } from '../core/headers.js';
 import { headerText } from '../core/message.js';
-import type { PreparedMessage } from '../send/message-builder.js';
 import type { StoredJobRoute, StoredJobRouter } from '../send/prepared.js';
 import type { ServerQueueStore } from './queue-store.js';
 import type { StoreSelector } from './store-selector.js';
@@ -20,16 +19,22 @@ export class QueueRouter implements StoredJobRouter {
   async routesOf(messages: readonly OutgoingMessage[]): Promise<readonly (StoredJobRoute | undefined)[]> {
     const names = messages.map(contractNameOf);
     const withHighJobs = new Set(names.filter((name, at) => name !== messages[at]!.channel));
-    const routes = [...new Set(names)].map(async (name) => {
-      const queue = this.channels.contractOf(name);
-      if (queue !== undefined && queue.kind !== 'queue') return [name, undefined] as const;
-      const store = await (queue === undefined
-        ? this.#unknown(name, withHighJobs.has(name))
-        : this.stores.find(name, queue));
-      return [name, store && ((prepared: PreparedMessage) => store.send(prepared, queue))] as const;
-    });
+    const routes = [...new Set(names)].map(
+      async (name) => [name, await this.#route(name, withHighJobs.has(name))] as const,
+    );
     const byName = new Map(await Promise.all(routes));
     return names.map((name) => byName.get(name));
+  }
+
+  async #route(name: string, hasHighJobs: boolean): Promise<StoredJobRoute | undefined> {
+    const queue = this.channels.contractOf(name);
+    if (queue !== undefined && queue.kind !== 'queue') return undefined;
+    const store = await (queue === undefined ? this.#unknown(name, hasHighJobs) : this.stores.find(name, queue));
+    if (store === undefined) return undefined;
+    // The dead letters of a schedule that has moved name its former channel, which has no workers.
+    const schedule = await this.stores.findSchedule(name);
+    if (schedule !== undefined) return ({ message }) => schedule.store.sendTick(schedule.name, message);
+    return (prepared) => store.send(prepared, queue);
   }
 
   async #unknown(name: string, hasHighJobs: boolean): Promise<ServerQueueStore | undefined> {

@@ -2,7 +2,7 @@ import type { JobChange } from '@trunkline/jobs';
 import type { DeliverySource } from '../consume/delivery-source.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { Queue } from '../core/contract.js';
-import type { ChannelSpec } from '../core/engine.js';
+import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
 import type { ScheduleHandler, ScheduledRun } from '../core/handler-options.js';
 import type { Message } from '../core/message.js';
 import type { Backlog } from '../core/metrics.js';
@@ -35,6 +35,8 @@ export interface QueueStore {
 export interface ServerQueueStore extends QueueStore {
   /** Sends a job that was built earlier, perhaps for the log-based store. `queue` is its contract, if that is known. */
   send(prepared: PreparedMessage, queue: AnyQueue | undefined): Promise<void>;
+  /** Sends a tick that was built for the channel of the schedule `name`. This is the queue of its service's schedules. */
+  sendTick(name: string, tick: OutgoingMessage): Promise<void>;
   /** The number of its workers in all processes. */
   workers(): Promise<number>;
   /** Whether it has or recently had a job of this kind. */

@@ -14,6 +14,13 @@ export interface SelectorDependencies extends Pick<BusContext, 'engine' | 'servi
 /** Undefined stands for the log-based store. */
 type Choice = ServerQueueStore | undefined;
 
+export interface FoundSchedule {
+  readonly name: string;
+  /** The queue of its service's schedules. */
+  readonly channel: string;
+  readonly store: ServerQueueStore;
+}
+
 /** The queue that holds the ticks of all schedules of a service on the server-side store. */
 export function schedulesChannel(service: string): string {
   return `${service}.tl-schedules`;
@@ -62,6 +69,20 @@ export class StoreSelector {
     if (queue !== undefined) await this.storeOf(queue);
     else if (!this.#chosen.has(channel)) return await this.#open(channel, () => jobs.find(channel), 'find');
     return this.#chosen.get(channel) ?? (await this.#moving.get(channel)?.settled());
+  }
+
+  /** The schedule whose ticks have the name `<service>.<name>.schedule`, if it is on the server-side store. */
+  async findSchedule(ticks: string): Promise<FoundSchedule | undefined> {
+    const parts = ticks.split('.');
+    if (parts.pop() !== 'schedule') return undefined;
+    // Both names may contain dots.
+    for (let at = 1; at < parts.length; at++) {
+      const [channel, name] = [schedulesChannel(parts.slice(0, at).join('.')), parts.slice(at).join('.')];
+      if ((await this.deps.engine.capabilities.hasChannel?.(channel)) !== true) continue;
+      const store = await this.find(channel);
+      if ((await store?.hasKind(name)) === true) return { name, channel, store: store! };
+    }
+    return undefined;
   }
 
   /** Whether a plain channel without a known contract has become a queue of the server-side store. */

@@ -2,7 +2,7 @@ import type { JobRetention } from '@trunkline/jobs';
 import type { DeliverySource } from '../consume/delivery-source.js';
 import type { BusContext } from '../core/context.js';
 import { isTracked } from '../core/contract.js';
-import type { ChannelSpec, DeliveryTransaction } from '../core/engine.js';
+import type { ChannelSpec, DeliveryTransaction, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import type { StoredQueue } from '../core/job-store.js';
 import type { Backlog } from '../core/metrics.js';
@@ -25,6 +25,7 @@ import { subscribeToJobs } from './job-subscription.js';
 import { LeaseTracker } from './lease-tracker.js';
 import { StoredJobOperations, statusOf } from './stored-job.js';
 import { StoredSchedule } from './stored-schedule.js';
+import { tickRecord } from './stored-ticks.js';
 
 const PAGE_SIZE = 100;
 
@@ -83,6 +84,10 @@ export class ServerQueue implements ServerQueueStore {
     if (transaction === undefined) return batcher.send(record);
     checkTransactional(channel, prepared);
     return transaction.publish([record]);
+  }
+
+  sendTick(name: string, tick: OutgoingMessage): Promise<void> {
+    return this.#deps.batcher.send(tickRecord(this.#deps.channel, name, tick));
   }
 
   job(queue: AnyTrackedQueue, id: string): JobOperations {
