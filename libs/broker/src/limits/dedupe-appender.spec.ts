@@ -40,7 +40,7 @@ it('rejects new ids at its limit, still drops duplicates, and frees expired ids'
   const clock = new ManualClock();
   const appender = new DedupeAppender({ ...components, clock }, 2);
   const partition = components.replicas.partition('jobs', 0)!;
-  await appender.prepare(partition);
+  await appender.prepare(partition, async () => []);
   expect(appender.append(partition, recordsOf('a', 'b'), 500)).toBe(2);
   expect(() => appender.append(partition, recordsOf('c'), 500)).toThrow('can remember 2 dedupe ids');
   expect(appender.append(partition, recordsOf('a'), 500)).toBe(0);

@@ -2,7 +2,7 @@ import { ApiError, type Timer } from '@trunkline/kernel';
 import type { DedupeProduceRequest } from '@trunkline/protocol';
 import { BatchBuilder, validateProduced } from '@trunkline/records';
 import type { Partition } from '../replica/partition.js';
-import { type DedupeDependencies, DedupeIndex, dedupeHeader } from './dedupe-index.js';
+import { type DedupeDependencies, DedupeIndex, type DedupeSource, dedupeHeader } from './dedupe-index.js';
 
 const SWEEP_MS = 1_000;
 /** The ids that one sweep visits, over all partitions. */
@@ -30,7 +30,7 @@ export class DedupeAppender {
   }
 
   /** Resolves when {@link append} may be called. Returns undefined if it may be called now. */
-  prepare(partition: Partition): Promise<void> | undefined {
+  prepare(partition: Partition, otherSources: () => Promise<readonly DedupeSource[]>): Promise<void> | undefined {
     const known = this.#entries.get(partition);
     if (known?.index.isCurrent === true) return known.loading;
     const entry: Entry = { index: new DedupeIndex(partition, this.deps), loading: undefined };
@@ -39,7 +39,7 @@ export class DedupeAppender {
     const checkMemory = (): void => {
       if (this.#idCount > 2 * this.idsMax) throw this.#memoryFull();
     };
-    entry.loading = entry.index.load(checkMemory).then(
+    entry.loading = entry.index.load(checkMemory, otherSources()).then(
       () => void (entry.loading = undefined),
       (reason: unknown) => {
         if (this.#entries.get(partition) === entry) this.#entries.delete(partition);

@@ -10,6 +10,12 @@ export interface DedupeDependencies {
   readonly scheduler: Scheduler;
 }
 
+/** A log whose ids count as those of another partition, once they have the prefix. */
+export interface DedupeSource {
+  readonly partition: Partition;
+  readonly prefix: string;
+}
+
 /** Stores an id in its own record as `<expiry in ms since 1970> <id>`, so that one append writes both. */
 const DEDUPE_HEADER = 'trunkline.dedupe';
 const HEADER_VALUE = /^(\d{1,15}) (.{1,64})$/s;
@@ -24,6 +30,7 @@ export class DedupeIndex {
   /** The expiry of each id, in milliseconds since 1970. */
   readonly ids = new Map<string, number>();
   readonly leaderEpoch: number;
+  readonly #isMoved: boolean;
   #sweeping: Iterator<[string, number], undefined> | undefined;
 
   constructor(
@@ -31,28 +38,34 @@ export class DedupeIndex {
     private readonly deps: DedupeDependencies,
   ) {
     this.leaderEpoch = partition.leaderEpoch;
+    this.#isMoved = partition.config.moved !== undefined;
   }
 
   /** Whether this node still leads the partition in this epoch. Otherwise the log may have been truncated. */
   get isCurrent(): boolean {
     const { partition } = this;
+    if (this.#isMoved !== (partition.config.moved !== undefined)) return false; // It has further sources now.
     return partition.ended === undefined && partition.isLeader && partition.leaderEpoch === this.leaderEpoch;
   }
 
   /** Reads the log to its end, committed or not, because a leader commits all of it. `check` may throw to stop. */
-  async load(check: () => void): Promise<void> {
-    const { partition } = this;
+  async load(check: () => void, others: Promise<readonly DedupeSource[]>): Promise<void> {
+    for (const source of [...(await others), { partition: this.partition, prefix: '' }])
+      await this.#read(source, check);
+  }
+
+  async #read({ partition, prefix }: DedupeSource, check: () => void): Promise<void> {
     const { endOffset } = partition.log;
-    for (let next = 0; Math.max(next, partition.log.startOffset) < endOffset;) {
-      partition.mustLead(this.leaderEpoch);
+    for (let next = 0; partition.ended === undefined && Math.max(next, partition.log.startOffset) < endOffset;) {
+      this.partition.mustLead(this.leaderEpoch);
       const from = Math.max(next, partition.log.startOffset) as Offset; // Retention continues meanwhile.
       const { chunks, nextOffset } = await partition.read(from, endOffset, READ_BYTES_MAX, true);
       if (nextOffset <= from) throw new ApiError('KAFKA_STORAGE_ERROR', `${partition.name} ends before ${endOffset}`);
       // DedupeProduce writes no producer id, so the batches of idempotent producers need not be parsed.
       const batches = chunks.flatMap((chunk) => [...batchesIn(chunk)].filter(({ hasProducerId }) => !hasProducerId));
       for (const batch of batches) {
-        if (batch.isCompressed) await this.deps.scheduler.run(() => this.#add(batch));
-        else this.#add(batch);
+        if (batch.isCompressed) await this.deps.scheduler.run(() => this.#add(batch, prefix));
+        else this.#add(batch, prefix);
       }
       check();
       next = nextOffset;
@@ -69,13 +82,13 @@ export class DedupeIndex {
     }
   }
 
-  #add(batch: RecordBatch): void {
+  #add(batch: RecordBatch, prefix: string): void {
     const nowMs = this.deps.clock.nowMs();
     for (const { headers } of batch.records(this.deps.compression)) {
       const last = headers.at(-1);
       if (last?.key !== DEDUPE_HEADER || last.value === null) continue;
       const [, expiresAtMs, id] = HEADER_VALUE.exec(fromUtf8(last.value)) ?? [];
-      if (id !== undefined && Number(expiresAtMs) > nowMs) this.ids.set(id, Number(expiresAtMs));
+      if (id !== undefined && Number(expiresAtMs) > nowMs) this.ids.set(prefix + id, Number(expiresAtMs));
     }
   }
 }

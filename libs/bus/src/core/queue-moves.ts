@@ -1,6 +1,12 @@
 import type { OutgoingMessage } from './port/messages.js';
 
 /**
+ * The start of a high-priority job's dedupe id in the job store, so that each priority has its own windows. No queue's
+ * name starts with it.
+ */
+export const HIGH_DEDUPE_PREFIX = ' ';
+
+/**
  * How far a plain channel is on its way into the job store.
  *
  * - `log`: it is plain, or does not exist.
@@ -33,7 +39,8 @@ export interface QueueMoves {
   /**
    * Makes the stage `importing`, durably and for good. Resolves with false, and changes nothing, unless the holder still
    * has its hold, and the group `<channel>.workers` has no member and no unfinished message in the channel. The records
-   * that this group has finished never become jobs, and every later record does, in all partitions.
+   * that this group has finished never become jobs, and every later record does, in all partitions. The dedupe windows
+   * of all partitions, and of `<channel>.high`, continue in partition 0.
    */
   take(channel: string, holder: string): Promise<boolean>;
   /** Makes the stage `stored` if it is `importing`. Any process that may send to the queue or work on it can call this. */

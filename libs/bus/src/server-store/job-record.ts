@@ -3,6 +3,7 @@ import { utf8 } from '@trunkline/kernel';
 import { highChannel } from '../core/channels.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { HEADER } from '../core/headers.js';
+import { HIGH_DEDUPE_PREFIX } from '../core/queue-moves.js';
 import type { AnyQueue } from '../queues/queue-store.js';
 import type { PreparedMessage } from '../send/message-builder.js';
 
@@ -25,7 +26,7 @@ export function jobRecord(
   const isHigh = message.channel !== channel && message.channel === highChannel(channel);
   const isDelayed = dueAtMs !== undefined && dueAtMs > nowMs;
   const record = { ...message, channel };
-  if (isHigh || (message.partition === undefined && !isRoutedByKey(queue))) record.partition = 0;
+  if (isHigh || belongsInFirstPartition(message, queue)) record.partition = 0;
   if (!isHigh && !isDelayed && !replaces) return record;
   const headers = new Map(message.headers);
   if (replaces) headers.set(JOB_HEADER.ifExists, REPLACE);
@@ -34,10 +35,15 @@ export function jobRecord(
     headers.set(HEADER.delayFor, utf8(channel)); // A worker that owns partitions moves such a job to its delay log.
   }
   if (isHigh) headers.set(JOB_HEADER.priority, HIGHEST_PRIORITY);
-  // Each priority has its own windows. No queue's name starts with a space.
-  if (isHigh && message.dedupe !== undefined) record.dedupe = { ...message.dedupe, id: ` ${message.dedupe.id}` };
+  if (isHigh && message.dedupe !== undefined)
+    record.dedupe = { ...message.dedupe, id: HIGH_DEDUPE_PREFIX + message.dedupe.id };
   record.headers = headers;
   return record;
+}
+
+/** A dead letter names the partition that it came from, which the log-based store may have chosen by its key. */
+function belongsInFirstPartition({ partition, headers }: OutgoingMessage, queue: AnyQueue | undefined): boolean {
+  return queue === undefined ? partition === undefined || headers.has(HEADER.jobId) : !isRoutedByKey(queue);
 }
 
 /**

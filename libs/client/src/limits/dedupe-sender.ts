@@ -6,7 +6,7 @@ import { DedupePartitionWriter, type DedupeWriterDependencies } from './dedupe-p
 export interface DedupeSenderDependencies extends DedupeWriterDependencies {
   readonly deliveryTimeoutMs: number;
   readonly maxBufferBytes: number;
-  /** A collision-resistant hash of at most 64 characters. */
+  /** A collision-resistant hash of at most 63 characters. */
   readonly digestOf: (bytes: Uint8Array) => string;
 }
 
@@ -59,8 +59,19 @@ export class DedupeSender {
       this.#bufferedBytes -= sizeBytes;
       onDone(error);
     };
-    const scopedId = concatBytes([utf8(`${key?.byteLength ?? -1} ${id}`), ...(key === null ? [] : [key])]);
-    const record = { id: digestOf(scopedId), timestampMs: BigInt(Math.floor(clock.nowMs())), key, value, headers };
+    // The mark of a high-priority job stays outside the hash, so that a broker can add it to the ids of `<queue>.high`.
+    const mark = id.startsWith(' ') ? ' ' : '';
+    const scopedId = concatBytes([
+      utf8(`${key?.byteLength ?? -1} ${id.slice(mark.length)}`),
+      ...(key === null ? [] : [key]),
+    ]);
+    const record = {
+      id: mark + digestOf(scopedId),
+      timestampMs: BigInt(Math.floor(clock.nowMs())),
+      key,
+      value,
+      headers,
+    };
     const send = { record, windowMs, sizeBytes, deadlineMs: clock.monotonicMs() + deliveryTimeoutMs, done };
     const route: Done = (error) => {
       const partition = this.#partitionOf(channel, key ?? scopedId, message.partition);

@@ -4,6 +4,7 @@ import { countLag } from '../group-stats.js';
 import { integerOf } from '../jobs/arguments.js';
 import { jobKeys, leasingKeys, workersGroup } from '../keys.js';
 import type { Script } from '../script.js';
+import { gatherDedupeIds } from './dedupe-ids.js';
 import { readDelayed } from './delayed.js';
 import { findEarlierClients } from './earlier-clients.js';
 import { FINISH_MOVE, HOLD, RELEASE_HOLD, TAKE_CHANNEL, TAKE_PARTITION } from './scripts.js';
@@ -53,6 +54,7 @@ export class RedisQueueMoves implements QueueMoves {
     const group = workersGroup(channel);
     if ((await channels.refresh(channel))?.isStored !== false) return false;
     if ((await countLag(this.context, channel, group)) > 0) return false;
+    await gatherDedupeIds(this.context, channel);
     const names = [keys.config(channel), keys.hold(channel), keys.members(channel, group)];
     if ((await this.#runDurably(TAKE_CHANNEL, names, [holder])) !== 1) return false;
     await this.find(channel);

@@ -58,6 +58,17 @@ redis.call('UNLINK', unpack(KEYS, 4))
 redis.call('HSET', lock, 'member', '${STORE_OWNER}', 'untilMs', '${Number.MAX_SAFE_INTEGER}')
 return 1`);
 
+/** Keys: ids. Arguments: a prefix, then pairs of a dedupe id and its expiry. */
+export const ADD_DEDUPE_IDS = workerScript(`
+local now, last = now_ms(), 0
+for at = 2, #ARGV, 2 do
+  local expiry = tonumber(ARGV[at + 1])
+  if expiry > now then redis.call('ZADD', KEYS[1], 'GT', ARGV[at + 1], ARGV[1] .. ARGV[at]) end
+  last = math.max(last, expiry)
+end
+if last > now and redis.call('PTTL', KEYS[1]) < last - now then redis.call('PEXPIRE', KEYS[1], text(last - now)) end
+return 1`);
+
 /** Keys: about. */
 export const FINISH_MOVE = workerScript(`
 if redis.call('HEXISTS', KEYS[1], 'move') == 1 then redis.call('HSET', KEYS[1], 'move', 'done') end

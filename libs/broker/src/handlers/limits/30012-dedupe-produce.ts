@@ -2,6 +2,7 @@ import { ApiError } from '@trunkline/kernel';
 import { INTERNAL_TOPICS } from '@trunkline/metadata';
 import { DedupeProduce, type DedupeProduceRequest, errorCode } from '@trunkline/protocol';
 import type { BrokerComponents } from '../../components.js';
+import { formerPartitions } from '../../queue-moves/former-partitions.js';
 import type { Partition } from '../../replica/partition.js';
 import { handler } from '../../server/handler.js';
 import { requireRange } from './require-range.js';
@@ -26,7 +27,8 @@ export const dedupeProduce = handler({
       reject(new ApiError('REQUEST_TIMED_OUT', `${partition.name} is still loading its dedupe ids or replicating`)),
     );
     try {
-      await Promise.race([globalLimits.dedupe.prepare(partition), timedOut]);
+      const loading = globalLimits.dedupe.prepare(partition, () => formerPartitions(partition, components));
+      await Promise.race([loading, timedOut]);
       const appendedCount = globalLimits.dedupe.append(partition, request.records, Number(request.windowMs));
       metrics.messagesIn += appendedCount;
       const { endOffset } = partition.log;
