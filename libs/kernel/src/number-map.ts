@@ -79,6 +79,8 @@ export class NumberMap<Value extends object> {
 }
 
 function emptySlots<Value>(bits: number): (Value | undefined)[] {
-  // oxlint-disable-next-line unicorn/no-new-array -- Array.from takes many times as long, and a busy map resizes often.
-  return new Array<Value | undefined>(1 << bits).fill(undefined);
+  // `Array.from` takes many times as long, and a busy map resizes often.
+  const slots: (Value | undefined)[] = [];
+  slots.length = 1 << bits;
+  return slots.fill(undefined);
 }

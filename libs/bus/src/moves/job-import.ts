@@ -59,9 +59,9 @@ async function importJobs(
   store: ServerQueueStore,
   isDone: () => Promise<boolean>,
 ): Promise<void> {
+  await store.applyRetention(queue); // First, because a process that takes over may lack the right.
   const reader = deps.logStore.tracked.readerOf(queue);
   await reader.commit();
-  await store.applyRetention(queue);
   const { finished, unfinished } = reader.table;
   const jobs = [
     ...[...finished].sort(([, a], [, b]) => a.finishedAtMs - b.finishedAtMs),
