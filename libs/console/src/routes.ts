@@ -16,7 +16,10 @@ export function consoleRoutes(context: ConsoleContext): readonly Route[] {
       const queues = [...directory.contracts().values()].filter(({ kind }) => kind === 'queue');
       return queues.map(({ name, settings }) => [name, settings['tracked'] === true]);
     },
-    (queue) => totalRate(directory.handlers(queue))?.perSecond,
+    (queue) => {
+      const attempts = totalRate(directory.handlers(queue));
+      return attempts && Math.max(0, attempts.perSecond - attempts.failedPerSecond);
+    },
   );
   return [
     // Services

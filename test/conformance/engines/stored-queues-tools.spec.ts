@@ -138,6 +138,8 @@ function tools(origin: 'new' | 'moved', startServer: typeof startBroker, isBroke
     };
     expect((await until('the console shows them', check, WAIT_MS)).oldestAtMs).toBeGreaterThanOrEqual(beforeMs);
     expect(await api.get<GroupView>('/cluster/group?name=mail.workers')).toMatchObject({ lag: 3, memberCount: 0 });
+    const { total } = await api.get<{ total: number }>('/cluster/groups');
+    expect(await api.get('/cluster')).toMatchObject({ groups: total });
     const { problems } = await api.get<Overview>('/overview');
     expect(problems.filter(({ kind }) => kind === 'group-without-members')).toEqual([]);
   });

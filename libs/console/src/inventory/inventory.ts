@@ -72,7 +72,7 @@ export class Inventory {
   }
 
   async summary(): Promise<ClusterSummary> {
-    const { clusterId, brokers, topics, groups, groupsError } = await this.cluster();
+    const { clusterId, brokers, topics, groups, groupsError } = await this.clusterWithWorkers();
     const partitions = [...topics.values()].flatMap((topic) => topic.partitions);
     return {
       engine: this.context.engine.name,

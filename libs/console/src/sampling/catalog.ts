@@ -117,9 +117,9 @@ function addReader(group: GroupView, entries: ReadonlyMap<string, CatalogEntry>)
 /** The workers of the job store form no group. They count as one if there are any, or a service has announced some. */
 function addWorkers(stats: QueueStats, entry: CatalogEntry): void {
   const { group, sharing, isStored = false, workers = 0, unfinished = 0 } = stats;
-  // A listed group may include what a queue has left behind on its move into the store.
-  const isWanted = entry.readers.has(group) ? isStored : workers + entry.handlerSeries.size > 0;
-  if (sharing === undefined || !isWanted) return;
+  // The engine may list such a group before it has had a worker, or with what a move into the store has left behind.
+  if (isStored && sharing !== undefined) entry.readers.delete(group);
+  if (sharing === undefined || entry.readers.has(group) || workers + entry.handlerSeries.size === 0) return;
   entry.readers.set(group, { group, members: workers, lag: unfinished });
 }
 
