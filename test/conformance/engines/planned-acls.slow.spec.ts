@@ -15,7 +15,7 @@ import {
 } from './planned-features.js';
 
 const ROLES = ['client', 'server'] as const;
-const TRIALS_MAX = 320;
+const TRIALS_MAX = 400;
 const USERS = Array.from({ length: TRIALS_MAX }, (_, trial) => ROLES.map((role) => `t${trial}.${role}`)).flat();
 const PROPERTIES = {
   'listener.security.protocol.map': 'CONTROLLER:PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT',
@@ -62,6 +62,7 @@ class SecuredCluster {
   }
 
   nextPrefix(): string {
+    expect(this.#trials).toBeLessThan(TRIALS_MAX); // An unknown user would look like a missing right.
     return `t${this.#trials++}.`;
   }
 
