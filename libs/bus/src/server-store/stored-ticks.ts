@@ -6,6 +6,7 @@ import type { Deliver, Delivery, OutgoingMessage } from '../core/engine.js';
 import { HEADER } from '../core/headers.js';
 import type { StoredQueue } from '../core/job-store.js';
 import { headerText } from '../core/message.js';
+import { propertyOf } from '../core/thrown-value.js';
 import type { ScheduleDefinition } from '../queues/queue-store.js';
 import { DELAY_MS_MAX } from '../send/job-options.js';
 import type { SendBatcher } from '../send/send-batcher.js';
@@ -50,7 +51,7 @@ export class StoredTicks {
     const id = this.#idOf(atMs);
     if (atMs - clock.nowMs() > DELAY_MS_MAX) return false;
     // The store skips the id of an unfinished job only. A process whose clock is behind must not repeat a run.
-    if ((await stored.lookup(id)) !== undefined) return true;
+    if ((await stored.lookup(id).catch(ignoreRefusal)) !== undefined) return true;
     let isSent = false;
     await sender.build(this.schedule.ticks, { atMs }, { at: new Date(atMs), newFlow: true }, async ({ message }) => {
       await this.#send(message.value, new Map(message.headers).set(JOB_HEADER.id, utf8(id)), atMs);
@@ -109,6 +110,12 @@ export class StoredTicks {
   #idOf(atMs: number): string {
     return `${this.schedule.name}@${atMs}`;
   }
+}
+
+/** A queue that was deleted refuses lookups, and only a send creates it again. The send reports any other refusal. */
+function ignoreRefusal(reason: unknown): undefined {
+  if (propertyOf(reason, 'code') !== 'ENGINE_REFUSED') throw reason;
+  return undefined;
 }
 
 /** Restores the attempts of a retry, and removes the headers that a later retry or a redrive must not inherit. */
