@@ -183,7 +183,7 @@ local now = now_ms()
 local member, until_ms, fence, progress, died =
   unpack(redis.call('HMGET', KEYS[2], 'member', 'untilMs', 'fence', 'progress', 'died'))
 if member == '${LEASED}' then return { member } end
-if member and member ~= ARGV[2] and tonumber(until_ms) > now then return { '0' } end
+if member and member ~= ARGV[2] and (not until_ms or tonumber(until_ms) > now) then return { '0' } end
 -- The time keeps the fencing number rising even if the key was lost.
 fence = text(math.max(tonumber(fence or 0) + 1, now))
 died = tonumber(died or 0) + (member and member ~= ARGV[2] and 1 or 0)

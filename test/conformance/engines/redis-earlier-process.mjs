@@ -18,7 +18,11 @@ const commands = {
     ]),
   subscribe: async (channel, mode) => {
     const options = { channels: [channel], mode, order: 'key', concurrency: 1, from: 'earliest' };
-    await engine.subscribe(options, async ({ value }) => void seen.push(Buffer.from(value).toString()));
+    const deliver = async ({ value }) => void seen.push(Buffer.from(value).toString());
+    return await engine.subscribe(options, deliver).then(
+      (subscription) => subscription.status().state,
+      () => 'rejected',
+    );
   },
   seen: () => seen,
 };

@@ -255,7 +255,8 @@ describeUnless(whyLeftOut('redis-server') ?? whyUnavailable(), 'processes of ear
       const queue = await take(engine);
 
       const late = await startEarlier(options);
-      await late.run('subscribe', CHANNEL, mode);
+      const state = await late.run('subscribe', CHANNEL, mode);
+      if (commit === SECOND_RELEASE) expect(['rejected', 'failed']).toContain(state); // The first ignores the error.
       for (const partition of [0, 1, 2]) await sender.run('publish', CHANNEL, `late ${partition}`, { partition });
       await sleep(1_200); // Its workers poll every second.
       expect(await late.run('seen')).toEqual([]);

@@ -18,7 +18,7 @@ end
 restore_groups(log, groups_key, last)
 if mode == 'partitions' then
   local member, until_ms = unpack(redis.call('HMGET', state_key, 'member', 'untilMs'))
-  if member and tonumber(until_ms) > now then return -1 end
+  if member and (not until_ms or tonumber(until_ms) > now) then return -1 end
   redis.call('HDEL', state_key, 'progress')
   set_position(log, group, last)
   return count

@@ -55,7 +55,7 @@ elseif unfinished(lock, position, first_from(log, 0), last) == 0 then position =
 elseif is_leased then position = first_unfinished(string.sub(log, 1, -4), group) or position end
 set_position(log, group, position)
 redis.call('UNLINK', unpack(KEYS, 4))
-redis.call('HSET', lock, 'member', '${STORE_OWNER}', 'untilMs', '${Number.MAX_SAFE_INTEGER}')
+redis.call('HSET', lock, 'member', '${STORE_OWNER}')
 return 1`);
 
 /** Keys: ids. Arguments: a prefix, then pairs of a dedupe id and its expiry. */

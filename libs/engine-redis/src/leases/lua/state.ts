@@ -58,7 +58,7 @@ end
 -- partition. The partition's lease then goes to an owner that never expires, which locks out every release's owners.
 local function convert(start)
   local member, until_ms, progress = unpack(redis.call('HMGET', state_key, 'member', 'untilMs', 'progress'))
-  if member and member ~= '${LEASED}' and tonumber(until_ms) > now then return false end
+  if member and member ~= '${LEASED}' and (not until_ms or tonumber(until_ms) > now) then return false end
   restore_groups(log, groups_key, last)
   redis.call('SADD', groups_key, group)
   local position = stored_position() or start

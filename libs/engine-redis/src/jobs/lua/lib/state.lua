@@ -34,7 +34,7 @@ local function create_state()
     if each.name == group then start = each.seq end
   end
   write('UNLINK', records_key, index_key)
-  write('HSET', lock_key, 'member', STORE_OWNER, 'untilMs', text(NEVER))
+  write('HSET', lock_key, 'member', STORE_OWNER)
   write('SADD', groups_key, group)
   if not start then write('XGROUP', 'CREATE', log_key, group, '0', 'MKSTREAM')
   elseif start > last_seq then write('XGROUP', 'SETID', log_key, group, '0') end
