@@ -32,6 +32,11 @@ export function createIdempotentWorker() {
   class IdempotentWorker {
     constructor(readonly mailer: Mailer) {}
 
+    @Work(SendEmail, { breaker: true })
+    async sendWhileReachable(job: Email) {
+      await this.mailer.send(job);
+    }
+
     @Work(SendEmail, { idempotent: { ttlMs: 86_400_000, store } })
     async sendUnlessSent(job: Email) {
       await this.mailer.send(job);

@@ -94,6 +94,7 @@ export {
 export type {
   BatchHandler,
   BatchOptions,
+  BreakerOptions,
   Batched,
   HandlerOptions,
   IdempotentOptions,
@@ -112,7 +113,7 @@ export type {
   WorkOptions,
 } from './core/handler-options.js';
 export { HEADER } from './core/headers.js';
-export type { BusHealth, HandlerHealth } from './core/health.js';
+export type { BreakerState, BusHealth, HandlerHealth } from './core/health.js';
 export {
   type Exchange,
   type HandlerKind,

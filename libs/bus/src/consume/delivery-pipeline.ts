@@ -93,6 +93,7 @@ export class DeliveryPipeline {
       );
     } finally {
       consumer.untrack(message);
+      consumer.breaker?.end(delivery);
     }
   }
 
@@ -135,6 +136,7 @@ export class DeliveryPipeline {
     } catch (reason) {
       return await this.#failed(delivery, caught(reason), message, consumer); // `rate.by` is application code.
     }
+    postponement ??= consumer.breaker?.admit(delivery);
     if (postponement !== undefined) throw postponement;
     const startedMs = this.#deps.clock.monotonicMs();
     try {
@@ -152,6 +154,7 @@ export class DeliveryPipeline {
       const failure = reason instanceof CodecUnavailable ? this.#outageRetry(delivery, reason) : reason;
       return await this.#failed(delivery, failure, message, consumer, startedMs);
     }
+    consumer.breaker?.succeeded(delivery);
     consumer.counters.handled += 1;
     consumer.journal?.record(consumer, delivery, 'succeeded', startedMs);
     if (delivery.attempt > 1) consumer.blockers.clear(positionOf(delivery));
@@ -209,20 +212,24 @@ export class DeliveryPipeline {
     }
     const { retry } = this.#options;
     const requestedDelayMs = reason instanceof RetryLater ? reason.delayMs : undefined;
-    const attempts = (delivery.failures?.count ?? 0) + (requestedDelayMs === undefined ? 1 : 0);
+    const usedAttempts = delivery.failures?.count ?? 0;
+    const attempts = usedAttempts + (requestedDelayMs === undefined ? 1 : 0);
     const isOutage = reason instanceof RetryLater && isStoreUnavailable(reason.cause);
     if (isOutage) consumer.blockers.set(positionOf(delivery), reason.message, delivery);
     else consumer.blockers.clear(positionOf(delivery));
     const isLast = attempts >= retry.attempts || (delivery.attempt >= DELIVERIES_MAX && !isOutage);
     const isFinal =
       reason instanceof Reject || isPermanent(reason) || retry.never?.some((type) => reason instanceof type);
-    if (isFinal === true || isLast) {
+    const isRetriable = isFinal !== true && requestedDelayMs === undefined;
+    const breakerDelayMs = isRetriable ? consumer.breaker?.failed(delivery, reason, isLast) : undefined;
+    if (isFinal === true || (isLast && breakerDelayMs === undefined)) {
       return await this.#giveUp(delivery, reason, delivery.attempt, consumer, startedMs);
     }
     consumer.counters.retried += 1;
     consumer.journal?.record(consumer, delivery, 'retried', startedMs, reason);
-    const failures: Failures = { count: attempts, firstMs: this.#firstFailedMs(delivery) };
-    const delayMs = requestedDelayMs ?? retryDelayMs(retry.backoff, attempts, this.#deps.random);
+    const count = breakerDelayMs === undefined ? attempts : usedAttempts;
+    const failures: Failures = { count, firstMs: this.#firstFailedMs(delivery) };
+    const delayMs = requestedDelayMs ?? breakerDelayMs ?? retryDelayMs(retry.backoff, attempts, this.#deps.random);
     consumer.failureLog.retrying(message, reason, delayMs);
     this.#deps.observer?.retried(this.#options.by, delivery, reason, delayMs);
     if (this.#options.tracker !== undefined) await this.#options.tracker.retrying(delivery, reason);

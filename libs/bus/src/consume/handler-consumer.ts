@@ -20,6 +20,7 @@ import { waitAtMost } from '../core/waiting.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
 import type { Journal } from '../telemetry/journal.js';
 import { Blockers } from './blockers.js';
+import type { CircuitBreaker } from './circuit-breaker.js';
 import type { SourceChoice } from './delivery-source.js';
 import { FailureLog } from './failure-log.js';
 import type { SkippedRuns } from './skipped-runs.js';
@@ -97,6 +98,8 @@ export class HandlerConsumer implements RegisteredHandler {
   recurrence: { readonly text: string; next(afterMs: number): number | undefined } | undefined;
   /** Set if it runs a schedule. */
   skippedRuns: SkippedRuns | undefined;
+  /** Set if its handler has the option `breaker`. */
+  breaker: CircuitBreaker | undefined;
   /** Deliveries that its handler acknowledges without running application code. They do not count as handled. */
   ignored: WeakSet<Delivery> | undefined;
   readonly journal: Journal | undefined;
@@ -115,6 +118,7 @@ export class HandlerConsumer implements RegisteredHandler {
   #failure: Error | undefined;
   #paused = false;
   #isGroupPaused = false;
+  #isBreakerPaused = false;
   #isHeld = false;
   #deferredStart: (() => Promise<void>) | undefined;
   #closed = false;
@@ -180,19 +184,23 @@ export class HandlerConsumer implements RegisteredHandler {
 
   pause(): void {
     this.#paused = true;
-    this.#subscription?.pause();
+    this.#applyPause();
   }
 
   resume(): void {
     this.#paused = false;
-    if (!this.#mustPause()) this.#subscription?.resume();
+    this.#applyPause();
   }
 
   /** Applies the pause state of its group, which is independent of its own. */
   setGroupPaused(isPaused: boolean): void {
     this.#isGroupPaused = isPaused;
-    if (isPaused) this.#subscription?.pause();
-    else if (!this.#mustPause()) this.#subscription?.resume();
+    this.#applyPause();
+  }
+
+  setBreakerPaused(isPaused: boolean): void {
+    this.#isBreakerPaused = isPaused;
+    this.#applyPause();
   }
 
   /** Whether it is subscribed, paused, and has nothing running. */
@@ -259,7 +267,9 @@ export class HandlerConsumer implements RegisteredHandler {
     const { channel, mode } = this.spec;
     const status = this.#subscription?.status();
     const blocked = status?.state === 'running' ? this.blockers.reason(status.assigned) : undefined;
-    const failure = this.#failure?.message ?? blocked;
+    const isPausedByUser = this.#paused || this.#isGroupPaused;
+    const tripped = isPausedByUser || status?.state === 'failed' ? undefined : this.breaker?.problem;
+    const failure = this.#failure?.message ?? blocked ?? tripped;
     const current = this.#isHeld ? 'waiting' : (status?.state ?? this.#stateBeforeSubscribing());
     const state = this.#closed ? 'closed' : failure !== undefined ? 'failed' : current;
     const pausedBy = state === 'paused' && this.#isGroupPaused ? 'its group is paused in all processes' : undefined;
@@ -275,6 +285,7 @@ export class HandlerConsumer implements RegisteredHandler {
       stalledMs: status?.stalledMs ?? 0,
       assigned: status?.assigned ?? [],
       ...(status !== undefined && this.spec.isWork === true && { sharing: status.sharing ?? 'partitions' }),
+      ...(this.breaker !== undefined && { breaker: this.breaker.state }),
       ...this.counters,
       ...this.skippedRuns?.health(),
     };
@@ -317,7 +328,12 @@ export class HandlerConsumer implements RegisteredHandler {
   };
 
   #mustPause(): boolean {
-    return this.#paused || this.#isGroupPaused || this.#isHeld;
+    return this.#paused || this.#isGroupPaused || this.#isBreakerPaused || this.#isHeld;
+  }
+
+  #applyPause(): void {
+    if (this.#mustPause()) this.#subscription?.pause();
+    else this.#subscription?.resume();
   }
 
   #activate(): void {

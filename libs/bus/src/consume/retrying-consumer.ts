@@ -9,6 +9,8 @@ import type { HandlerKind, Interceptor } from '../core/interceptor.js';
 import type { HandledBy } from '../core/observer.js';
 import type { RetryPolicy } from '../core/retry.js';
 import { BatchCollector } from './batches.js';
+import { breakerPolicy } from './breaker-policy.js';
+import { CircuitBreaker } from './circuit-breaker.js';
 import { type DeadLetterDependencies, DeadLetterWriter, deadLetterSpec } from './dead-letter-writer.js';
 import { type PipelineDependencies, DeliveryPipeline } from './delivery-pipeline.js';
 import type { SourceChoice } from './delivery-source.js';
@@ -53,13 +55,14 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const { handler, concurrency } = singleMessageHandler(deps, name, by, spec, timeout);
   const { rate, permits, waitingMax, checkFeatures } = createHandlerLimits(deps, name, group, options, spec.limits);
   if (permits !== undefined) interceptors.unshift(permits.interceptor);
+  const breaker = createBreaker(deps, name, options, (isPaused) => consumer.setBreakerPaused(isPaused));
   const pipeline = new DeliveryPipeline(deps, {
     by,
     codec,
     tombstones,
     retry,
     interceptors,
-    handler,
+    handler: breaker?.wrap(handler) ?? handler,
     deadLetters,
     rate,
     get tracker() {
@@ -108,7 +111,19 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   consumer.blockers.watch(() => commits()?.problem());
   if (permits !== undefined) consumer.onClose(() => permits.close());
   consumer.onClose(() => commits()?.close());
+  consumer.breaker = breaker;
+  consumer.onClose(() => breaker?.stop());
   return consumer;
+}
+
+function createBreaker(
+  { clock, random, logger }: PipelineDependencies,
+  handlerName: string,
+  options: WorkOptions,
+  setPaused: (isPaused: boolean) => void,
+): CircuitBreaker | undefined {
+  const policy = breakerPolicy(handlerName, options.breaker);
+  return policy && new CircuitBreaker(policy, { clock, random, logger, handlerName, setPaused });
 }
 
 /** The handler's order. Throws if its options contradict each other or the engine. */

@@ -3,7 +3,7 @@ import type { DeliveryOrder } from './engine.js';
 import type { HandlerHealth } from './health.js';
 import type { Interceptor } from './interceptor.js';
 import type { Message, UploadMessage } from './message.js';
-import type { RetryPolicy } from './retry.js';
+import type { Backoff, RetryPolicy } from './retry.js';
 
 /** Handles only one of several messages with the same key, for as long as the store remembers that key. */
 export interface IdempotentOptions {
@@ -40,6 +40,19 @@ export interface RateLimit {
   readonly global?: boolean;
 }
 
+/** When a handler's circuit breaker opens, and how it probes. */
+export interface BreakerOptions {
+  /** The number of consecutive failures that open it: 1 to 10,000. Default: 5. */
+  readonly failures?: number;
+  /** The wait before each probe. Default: `exponential(1_000, 10_000)`. */
+  readonly backoff?: Backoff;
+  /**
+   * A message that has been failing for this long while none succeeded uses attempts again. This frees the messages
+   * behind a poison message, which looks like an outage if nothing else can run. May be `Infinity`. Default: 600,000.
+   */
+  readonly maxOutageMs?: number;
+}
+
 /** Options that every handler accepts. */
 export interface HandlerOptions {
   /** How many messages this handler processes concurrently. Default: `limits.concurrency`; 64 for `respond`, and 1 for batches. */
@@ -66,6 +79,11 @@ interface ConsumingOptions extends HandlerOptions {
    * `batch`. Default: no limit.
    */
   readonly globalConcurrency?: number;
+  /**
+   * Pauses the handler in this process after consecutive failures, and probes with one message at a time until one
+   * succeeds. Meanwhile failures use no attempts, and health is down. Default: false.
+   */
+  readonly breaker?: boolean | BreakerOptions;
   readonly idempotent?: IdempotentOptions;
   /**
    * Messages that the handler sends with `cause: message` become visible if and only if that message is acknowledged.

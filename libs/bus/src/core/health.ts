@@ -1,3 +1,6 @@
+/** `open`: the handler is paused. `half-open`: one message may run as a probe. */
+export type BreakerState = 'closed' | 'open' | 'half-open';
+
 /** The health of one handler. */
 export interface HandlerHealth {
   readonly name: string;
@@ -17,6 +20,8 @@ export interface HandlerHealth {
   readonly assigned: readonly string[];
   /** Whether it leases jobs or owns partitions. Present for a queue's worker once it has subscribed. */
   readonly sharing?: 'leases' | 'partitions';
+  /** Present with the option `breaker`. Unless it is `closed`, the state is `failed`. */
+  readonly breaker?: BreakerState;
   /** This count and the following ones start with the process. */
   readonly handled: number;
   readonly retried: number;

@@ -62,6 +62,7 @@ export class SubscriberSet implements RegisteredHandler {
       channel: this.topics,
       state: this.#isClosed ? 'closed' : (worst?.state ?? this.stateWithoutMembers()),
       ...(worst?.reason !== undefined && { reason: `${worst.channel}: ${worst.reason}` }),
+      ...(worst?.breaker !== undefined && { breaker: worst.breaker }),
       inFlight: sum('inFlight'),
       stalledMs: Math.max(0, ...all.map(({ stalledMs }) => stalledMs)),
       assigned: all.flatMap(({ assigned }) => assigned),

@@ -1,4 +1,4 @@
-import type { BatchOptions, DeliveryOrder, RateLimit, RetryPolicy } from '@trunkline/bus';
+import type { BatchOptions, BreakerOptions, DeliveryOrder, RateLimit, RetryPolicy } from '@trunkline/bus';
 import type { HandlerMetadata } from '../decorators/handler-metadata.js';
 import { targetName } from '../decorators/handler-target.js';
 import { misuse } from '../errors.js';
@@ -16,12 +16,13 @@ export interface HandlerSettings {
   readonly from?: 'earliest' | 'latest' | undefined;
   readonly rate?: Optional<Pick<RateLimit, 'count' | 'perMs'>> | undefined;
   readonly retry?: Optional<Pick<RetryPolicy, 'attempts' | 'backoff'>> | undefined;
+  readonly breaker?: boolean | Optional<BreakerOptions> | undefined;
   /** Allowed only if the handler's decorator sets `batch`. */
   readonly batch?: Optional<BatchOptions> | undefined;
 }
 type Optional<Options> = { readonly [Name in keyof Options]?: Options[Name] | undefined };
 
-const CONSUMER_SETTINGS = ['concurrency', 'order', 'rate', 'retry', 'from', 'batch'];
+const CONSUMER_SETTINGS = ['concurrency', 'order', 'rate', 'retry', 'from', 'batch', 'breaker'];
 const ALLOWED_SETTINGS: Readonly<Record<HandlerMetadata['kind'], readonly string[]>> = {
   subscribe: CONSUMER_SETTINGS,
   work: CONSUMER_SETTINGS,

@@ -93,6 +93,12 @@ export const METRICS: readonly MetricDefinition[] = [
     'How long a running handler has blocked other messages',
     ({ stalledMs }) => stalledMs / 1_000,
   ),
+  handlerMetric(
+    'gauge',
+    'trunkline_handler_breaker_open',
+    "1 if the handler's circuit breaker is open or half-open, otherwise 0",
+    ({ breaker }) => (breaker === undefined ? undefined : Number(breaker !== 'closed')),
+  ),
   busMetric(
     'gauge',
     'trunkline_requests_pending',

@@ -10,6 +10,7 @@ import { describeBusOptions } from './bus/options.js';
 import { describeBusPausing } from './bus/pausing.js';
 import { describeBusPubSub } from './bus/pub-sub.js';
 import { describeBusQueues } from './bus/queues.js';
+import { describeCircuitBreaker } from './bus/circuit-breaker.js';
 import { describeGlobalConcurrency } from './bus/global-concurrency.js';
 import { describeBusRates } from './bus/rate-limits.js';
 import { describeBusRequests } from './bus/requests.js';
@@ -66,6 +67,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     if (tested.features.replay) describeBacklog(kit);
     describeBusRates(kit);
     describeGlobalConcurrency(kit);
+    if (tested.features.replay) describeCircuitBreaker(kit);
     if (tested.features.replay) describeBusHandling(kit);
     if (tested.features.replay) describeBusDeadLetters(kit);
     if (tested.features.replay) describeBusTables(kit);
@@ -114,6 +116,7 @@ function describeQueues(kit: Kit): void {
   describeBacklog(kit);
   describeBusRates(kit);
   describeGlobalConcurrency(kit);
+  describeCircuitBreaker(kit);
   describeBusHandling(kit);
   describeBusDeadLetters(kit);
   describeTrackedJobs(kit);
