@@ -25,17 +25,22 @@ export async function redriveRejected(bus: Bus) {
   return { report, redriven };
 }
 
+@Injectable()
+export class BreakerWorker {
+  constructor(readonly mailer: Mailer) {}
+
+  @Work(SendEmail, { breaker: true })
+  async sendWhileReachable(job: Email) {
+    await this.mailer.send(job);
+  }
+}
+
 export function createIdempotentWorker() {
   const store = redisDedupeStore({ url: 'redis://localhost:6379' }); // from trunkline/redis
 
   @Injectable()
   class IdempotentWorker {
     constructor(readonly mailer: Mailer) {}
-
-    @Work(SendEmail, { breaker: true })
-    async sendWhileReachable(job: Email) {
-      await this.mailer.send(job);
-    }
 
     @Work(SendEmail, { idempotent: { ttlMs: 86_400_000, store } })
     async sendUnlessSent(job: Email) {

@@ -39,14 +39,14 @@ it('shows an open breaker in health and metrics, and finishes every job after th
   const metric = METRICS.find(({ name }) => name === 'trunkline_handler_breaker_open')!;
   worker.isDown = true;
   await enqueue(30);
-  await testBus.advance(60_000);
+  await testBus.time.advance(60_000);
   expect((await app.get(TrunklineHealthIndicator).check('bus'))['bus']).toMatchObject({
     status: 'down',
     message: expect.stringMatching(/work sync is failed: its circuit breaker is .*connection refused/),
   });
   expect(await metric.read(bus.metrics())).toMatchObject([{ value: 1 }]);
   worker.isDown = false;
-  await testBus.advance(30_000);
+  await testBus.time.advance(30_000);
   expect(worker.done).toHaveLength(30);
   expect(await metric.read(bus.metrics())).toMatchObject([{ value: 0 }]);
 });
@@ -55,6 +55,6 @@ it('dead-letters the jobs of the same outage if the settings turn the breaker of
   const { testBus, bus, enqueue, worker } = await setUp({ sync: { breaker: false } });
   worker.isDown = true;
   await enqueue(30);
-  await testBus.advance(60_000);
+  await testBus.time.advance(60_000);
   expect(bus.health().lanes).toMatchObject([{ deadLettered: 30 }]);
 });
