@@ -91,7 +91,7 @@ export class CircuitBreaker {
     // A run that started before the breaker opened may have used the dependency before the outage.
     if (this.#state !== 'closed' && run !== this.#probe) return;
     this.#history.succeeded(delivery, run.sequence);
-    if (run === this.#probe) this.#close('a probe succeeded');
+    if (run === this.#probe) this.#reset('a probe succeeded');
   }
 
   /**
@@ -118,7 +118,7 @@ export class CircuitBreaker {
   }
 
   /** The handler is closing. Failures of its last runs still use no attempts. */
-  stop(): void {
+  close(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
   }
@@ -138,10 +138,10 @@ export class CircuitBreaker {
   /** Without a message there is nothing to probe with and nothing is stuck, for example if other processes took them all. */
   #halfOpen(): void {
     const idleMs = this.policy.backoff.maxMs * PROBE_DELAY_FACTOR + FETCH_MS;
-    this.#enter('half-open', idleMs, () => this.#close('no message is waiting'));
+    this.#enter('half-open', idleMs, () => this.#reset('no message is waiting'));
   }
 
-  #close(cause: string): void {
+  #reset(cause: string): void {
     this.#openings = 0;
     this.#history.endStreak();
     this.deps.logger.info(`${this.deps.handlerName}: its circuit breaker is closed, because ${cause}`);

@@ -47,7 +47,6 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const { kind, contract, codec, tombstones, mode, group, retry, options, source } = spec;
   const name = `${kind} ${contract.name}`;
   const order = checkedOrder(deps, name, spec);
-  const deadLetters = new DeadLetterWriter(deps, group);
   const interceptors = [...(options.interceptors ?? []), ...dedupeInterceptors(deps, name, options)];
   const by = { kind, channel: contract.name, group: mode.kind === 'group' ? group : undefined };
   const timeoutMs = options.timeoutMs ?? (contract.kind === 'queue' ? contract.timeoutMs : undefined);
@@ -63,7 +62,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
     retry,
     interceptors,
     handler: breaker?.wrap(handler) ?? handler,
-    deadLetters,
+    deadLetters: new DeadLetterWriter(deps, group),
     rate,
     get tracker() {
       return source?.current?.tracker;
@@ -109,10 +108,9 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   );
   for (const limit of [timeout, rate, permits]) consumer.blockers.watch(limit?.problem);
   consumer.blockers.watch(() => commits()?.problem());
-  if (permits !== undefined) consumer.onClose(() => permits.close());
+  for (const each of [permits, breaker]) consumer.onClose(() => each?.close());
   consumer.onClose(() => commits()?.close());
   consumer.breaker = breaker;
-  consumer.onClose(() => breaker?.stop());
   return consumer;
 }
 
