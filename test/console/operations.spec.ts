@@ -165,3 +165,19 @@ it('shows markup in group and client names as text, and resets a group only once
     await page.getByRole('table', { name: 'Groups of the topic' }).getByText(MARKUP).waitFor();
     await screenshot(page, 'topic');
   }));
+
+it('shows the stored limits of a queue, and removes them', () =>
+  withBus(async (bus) => {
+    const Limited = queue('operations.limited', json<string>());
+    bus.work(Limited, () => {});
+    await bus.start();
+    await bus.group(Limited).setLimits({ concurrency: 3, rate: { count: 10, perMs: 60_000 } });
+    const page = await openConsole('/queues/operations.limited');
+    const notice = page.getByText('Concurrency: 3 in each process. Rate: 10 per 1m.');
+    await notice.waitFor();
+    await screenshot(page, 'queue-limits');
+    await button(page, 'Remove limits').click();
+    await button(page, 'Remove').click();
+    await notice.waitFor({ state: 'detached' });
+    expect(await bus.group(Limited).getLimits()).toEqual({});
+  }));

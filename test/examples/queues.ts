@@ -73,6 +73,15 @@ export async function drainWorkers(bus: Bus) {
   await workers.resume();
 }
 
+export async function limitWorkers(bus: Bus) {
+  const workers = bus.group(SendEmail);
+  await workers.setLimits({ concurrency: 4, globalConcurrency: 10, rate: { count: 100, perMs: 60_000 } });
+  await workers.setLimits({ rate: null }); // removes one limit, and keeps the others
+  const { concurrency } = await workers.getLimits();
+  await workers.clearLimits();
+  return concurrency;
+}
+
 export function pauseLocally(bus: Bus) {
   bus.handler('work email.send')?.pause();
 }

@@ -111,3 +111,12 @@ export async function sendsDates(bus: Bus): Promise<void> {
   // @ts-expect-error: neither a date nor a string
   await bus.publish(Dates, 5);
 }
+
+export async function flowControl(bus: Bus): Promise<void> {
+  bus.work(SendEmail, () => {}, { breaker: { failures: 3 } });
+  // @ts-expect-error A responder returns its errors to the caller, and has no breaker.
+  bus.respond(Count, () => 1, { breaker: true });
+  await bus.group(SendEmail).setLimits({ concurrency: null, rate: { count: 1, perMs: 1_000, global: true } });
+  // @ts-expect-error A function cannot be stored.
+  await bus.group(SendEmail).setLimits({ rate: { count: 1, perMs: 1_000, by: () => '' } });
+}

@@ -113,6 +113,7 @@ export type {
   WorkOptions,
 } from './core/handler-options.js';
 export { HEADER } from './core/headers.js';
+export type { GroupLimitChanges, GroupLimits } from './core/group-limits.js';
 export type { BreakerState, BusHealth, HandlerHealth } from './core/health.js';
 export {
   type Exchange,

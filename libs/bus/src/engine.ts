@@ -57,10 +57,12 @@ export type {
   ResourceUse,
   Subscription,
   SubscriptionMode,
+  SubscriptionCapacity,
   SubscriptionOptions,
   SubscriptionStatus,
 } from './core/engine.js';
 export { type ErrorCode, TrunklineError } from './core/error.js';
+export { decodeLimitRecord, withLimit } from './core/group-limits.js';
 export { HEADER } from './core/headers.js';
 export { type BusLimits, resolveLimits } from './core/limits.js';
 export type { PlannedAcl, PlannedGroup, PlannedResources, PlannedTopic } from './core/resources.js';

@@ -5,7 +5,7 @@ import {
   HistoryWatch,
   PartitionDispatcher,
   type Subscription,
-  type SubscriptionOptions,
+  type SubscriptionCapacity, type SubscriptionOptions,
   type SubscriptionStatus,
   TrunklineError,
   countsCrashes,
@@ -176,6 +176,10 @@ export class KafkaSubscription implements Subscription {
     if (this.#state !== 'paused') return;
     this.#state = 'running';
     this.#dispatcher.resume();
+  }
+
+  resize(capacity: SubscriptionCapacity): void {
+    this.#dispatcher.resize(capacity);
   }
 
   close(deadlineMs: number): Promise<void> {

@@ -4,7 +4,7 @@ import {
   LeaseDispatcher,
   type Settlement,
   type Subscription,
-  type SubscriptionOptions,
+  type SubscriptionCapacity, type SubscriptionOptions,
   type SubscriptionStatus,
 } from '@trunkline/bus/engine';
 import type { Timer } from '@trunkline/kernel';
@@ -72,6 +72,10 @@ export class MemoryLeaseSubscription implements Subscription, LeaseMember {
 
   resume(): void {
     this.#dispatcher.resume();
+  }
+
+  resize(capacity: SubscriptionCapacity): void {
+    this.#dispatcher.resize(capacity);
   }
 
   async close(deadlineMs: number): Promise<void> {

@@ -5,7 +5,7 @@ import {
   HistoryWatch,
   PartitionDispatcher,
   type Subscription,
-  type SubscriptionOptions,
+  type SubscriptionCapacity, type SubscriptionOptions,
   type SubscriptionStatus,
   historyOffset,
 } from '@trunkline/bus/engine';
@@ -76,6 +76,10 @@ export class MemorySubscription implements Subscription, Member {
   resume(): void {
     if (this.#state === 'paused') this.#state = 'running';
     this.#dispatcher.resume();
+  }
+
+  resize(capacity: SubscriptionCapacity): void {
+    this.#dispatcher.resize(capacity);
   }
 
   async close(deadlineMs: number): Promise<void> {

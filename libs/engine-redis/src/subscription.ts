@@ -6,7 +6,7 @@ import {
   HistoryWatch,
   PartitionDispatcher,
   type Subscription,
-  type SubscriptionOptions,
+  type SubscriptionCapacity, type SubscriptionOptions,
   type SubscriptionStatus,
   TrunklineError,
   historyOffset,
@@ -102,6 +102,10 @@ export class RedisSubscription implements Subscription {
     if (this.#state !== 'paused') return;
     this.#state = 'running';
     this.#dispatcher.resume();
+  }
+
+  resize(capacity: SubscriptionCapacity): void {
+    this.#dispatcher.resize(capacity);
   }
 
   close(deadlineMs: number): Promise<void> {

@@ -8,7 +8,7 @@ import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testin
 import { TestCli } from '../../../apps/cli/src/in-process.js';
 import type { GroupView } from '../../../libs/console/src/cluster/api-types.js';
 import type { Overview } from '../../../libs/console/src/overview/api-types.js';
-import type { QueueList } from '../../../libs/console/src/queues/api-types.js';
+import type { QueueDetails, QueueList } from '../../../libs/console/src/queues/api-types.js';
 import { type TestConsole, startBus, startTestConsole } from '../../../libs/console/test/console-client.js';
 
 const WAIT_MS = 60_000;
@@ -115,6 +115,27 @@ function tools(origin: 'new' | 'moved', startServer: typeof startBroker, isBroke
     expect(await cli.json('tail', 'mail', '-n', '3')).toMatchObject(
       ['"first"', '"second"', '"urgent"'].map((value) => ({ value, partition: 0 })),
     );
+  });
+
+  it('sets, shows and removes the limits of a queue', async () => {
+    const limits = async (...args: string[]) => (await cli.json('queues', 'limits', 'mail', ...args))[0];
+    const rate = { count: 100, perMs: 60_000, global: true };
+    await limits('--concurrency', '3', '--global-concurrency', '5');
+    const stored = await limits('--rate', '100/1m', '--rate-scope', 'global', '--global-concurrency', 'none');
+    expect(stored).toEqual({ concurrency: 3, rate });
+    expect(await cli.output('queues', 'limits', 'mail')).toMatch(/rate\s+100 per 60000 ms, in all processes/);
+    const isShown = async () => {
+      const { stats, workers: announced } = await api.get<QueueDetails>('/queues/mail');
+      expect({ limits: stats.limits, isPaused: stats.isPaused }).toEqual({ limits: stored, isPaused: false });
+      return announced[0]?.concurrency === 3;
+    };
+    await until('the console shows them', isShown, WAIT_MS);
+    expect(await limits('--clear')).toEqual({});
+    await limits('--concurrency', '2');
+    await api.post('/queues/mail/clear-limits', { confirm: true });
+    expect(await limits()).toEqual({});
+    expect((await cli.run(['queues', 'limits', 'mail', '--rate', '100'])).stderr).toContain('such as 100/1m');
+    expect((await cli.run(['queues', 'limits', SCHEDULE])).stderr).toContain('is a schedule');
   });
 
   it('counts jobs, not offsets', async () => {

@@ -1,10 +1,11 @@
-import { type Command, Option } from 'commander';
-import { lazyAction } from './run.js';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { LimitOptions } from '../queues/limits.js';
+import { duration, integer, lazyAction } from './run.js';
 
 const load = () => import('../queues/paused.js');
 
 export function addQueues(program: Command): void {
-  const queues = program.command('queues').description('list, pause, resume, drain, purge and migrate queues');
+  const queues = program.command('queues').description('list, pause, resume, drain, limit, purge and migrate queues');
   queues
     .command('list', { isDefault: true })
     .description('list the queues with their pending, delayed and dead-lettered jobs and their workers')
@@ -26,6 +27,16 @@ export function addQueues(program: Command): void {
     .addOption(prefixOption())
     .action(lazyAction(async () => (await load()).drain));
   queues
+    .command('limits <queue>')
+    .description("show or change the stored limits that replace the workers' options; the value none removes one")
+    .option('--concurrency <count>', 'jobs that run at once in each process', orNone(integer(1, 10_000)))
+    .option('--global-concurrency <count>', 'jobs that run at once in all processes', orNone(integer(1, 100_000)))
+    .option('--rate <count/time>', 'jobs that start in any window, such as 100/1m', orNone(rate))
+    .addOption(new Option('--rate-scope <scope>', "where the rate applies; default: as in the worker's option, or process").choices(['process', 'global']))
+    .addOption(new Option('--clear', 'remove all stored limits').conflicts(['concurrency', 'globalConcurrency', 'rate']))
+    .addOption(prefixOption())
+    .action(lazyAction(async () => (await import('../queues/limits.js')).limits));
+  queues
     .command('purge <queue>')
     .description('discard the waiting and retrying jobs of a queue, and the delayed ones of a tracked queue')
     .action(lazyAction(async () => (await import('../queues/purge.js')).purge));
@@ -38,6 +49,16 @@ export function addQueues(program: Command): void {
     .command('schedules')
     .description('list the schedules with their last and next run')
     .action(lazyAction(async () => (await import('../queues/schedules.js')).schedules));
+}
+
+function orNone<T>(parse: (text: string) => T): (text: string) => T | 'none' {
+  return (text) => (text === 'none' ? text : parse(text));
+}
+
+function rate(text: string): NonNullable<LimitOptions['rate']> {
+  const [count, time, further] = text.split('/');
+  if (time === undefined || further !== undefined) throw new InvalidArgumentError('Expected a rate such as 100/1m.');
+  return { count: integer(1, 100_000)(count!), perMs: duration(time) };
 }
 
 function prefixOption(): Option {

@@ -46,7 +46,7 @@ async function storedSchedule(session: Session, name: string): Promise<StoredSch
   return name.endsWith(SCHEDULE_SUFFIX) ? (await storedSchedules(session)).get(name) : undefined;
 }
 
-async function workersOf(session: Session, name: string): Promise<HandlerGroup> {
+export async function workersOf(session: Session, name: string): Promise<HandlerGroup> {
   const service = serviceOfSchedules(name);
   if (service !== undefined)
     throw new CliError(

@@ -28,6 +28,7 @@ import {
 } from '../ui/index.js';
 import { Backlog } from './backlog.js';
 import { JobBrowser } from './job-browser.js';
+import { LimitsNotice } from './limits-notice.js';
 import { QUEUES_LINK, deadLettersHref } from './links.js';
 import {
   PauseButton,
@@ -133,6 +134,7 @@ function Details({ stats, workers }: QueueDetails): ReactNode {
           Redrive them once the cause is fixed, or discard them.
         </Notice>
       )}
+      <LimitsNotice stats={stats} />
       {isSchedule(stats) ? <ScheduleFigures stats={stats} /> : <QueueFigures stats={stats} />}
       {stats.isTracked && <JobBrowser queue={stats.name} />}
       {!stats.isTracked && !isSchedule(stats) && stats.groupError === undefined && (

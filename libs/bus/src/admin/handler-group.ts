@@ -13,6 +13,7 @@ import {
   isCall,
 } from '../core/contract.js';
 import { TrunklineError, unsupportedFeature } from '../core/error.js';
+import { type GroupLimitChanges, type GroupLimits, LIMIT_NAMES, decodeLimitRecord, encodeLimitChanges, withLimit } from '../core/group-limits.js';
 import { HEADER, headerNumber } from '../core/headers.js';
 import { equalsAscii } from '../core/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
@@ -72,6 +73,48 @@ export class HandlerGroup {
       if (key !== null && equalsAscii(key, this.name)) isPaused = value !== null;
     }
     return isPaused;
+  }
+
+  /**
+   * Stores limits that replace the options of the group's handlers. Like a pause, they apply to running members within a
+   * second, and to members that start later. Running messages finish. A limit that is omitted stays as it is, and `null`
+   * removes one.
+   *
+   * @throws {TrunklineError} `MISUSE` for an invalid limit; `UNSUPPORTED` for a call, or for a limit across processes that
+   *   the engine lacks. Nothing is stored then.
+   * @example
+   * await bus.group(Sync).setLimits({ concurrency: 4, rate: { count: 10, perMs: 1_000 } });
+   */
+  async setLimits(changes: GroupLimitChanges): Promise<void> {
+    const { engine, channels, batcher, shared } = this.deps;
+    const records = encodeLimitChanges(this.name, changes);
+    if (isCall(this.contract)) {
+      const detail = 'only workers and subscribers have stored limits; set concurrency on the responder instead';
+      throw new TrunklineError('UNSUPPORTED', `${this.name}: ${detail}`);
+    }
+    await channels.create([shared.pauses]);
+    if (typeof changes.globalConcurrency === 'number' && engine.capabilities.permits === undefined)
+      throw unsupportedFeature(engine, this.name, 'the limit globalConcurrency', 'globalConcurrency');
+    if (changes.rate?.global === true && engine.capabilities.rates === undefined)
+      throw unsupportedFeature(engine, this.name, 'rate: { global: true }', 'globalRates');
+    const { channel } = shared.pauses;
+    await Promise.all(records.map((record) => batcher.send({ channel, ...record, headers: new Map() })));
+  }
+
+  /** Reads the stored limits. They do not include the options of the handlers. */
+  async getLimits(): Promise<GroupLimits> {
+    await this.deps.channels.create([this.deps.shared.pauses]);
+    let limits: GroupLimits = {};
+    for await (const { key, value } of readHistory(this.deps, this.deps.shared.pauses.channel, { catchUp: true })) {
+      const record = decodeLimitRecord(key, value);
+      if (record?.group === this.name) limits = withLimit(limits, record);
+    }
+    return limits;
+  }
+
+  /** Removes all stored limits, so that the handlers return to their own options. */
+  async clearLimits(): Promise<void> {
+    await this.setLimits(Object.fromEntries(LIMIT_NAMES.map((name) => [name, null])));
   }
 
   /**

@@ -7,9 +7,9 @@ import { definedSettings } from './announced-contracts.js';
 
 /** Describes a handler of `service`, with its health and counts. */
 export function announcedHandler(consumer: HandlerConsumer, service: string, nowMs: number): AnnouncedHandler {
-  const { spec, recurrence } = consumer;
+  const { spec, recurrence, concurrency } = consumer;
   const { assigned: _assigned, ...health } = consumer.health();
-  const { concurrency, order, transactional, isTable } = spec;
+  const { order, transactional, isTable } = spec;
   const nextAtMs = recurrence?.next(nowMs);
   const schedule = recurrence && {
     name: spec.channel.slice(`${service}.`.length, -'.schedule'.length),

@@ -3,16 +3,23 @@ import { localStateOf } from '../core/deprecated-port/renamed-fields.js';
 import { RedeliverAfter } from '../core/engine-errors.js';
 import type { Delivery } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
-import type { Interceptor } from '../core/interceptor.js';
-import { type Message, DeliveredMessage } from '../core/message.js';
+import type { DeliveredMessage } from '../core/message.js';
 
-export interface ConcurrencyLimiterOptions {
-  readonly handlerName: string;
-  readonly holderId: string;
+/** The messages that a handler is working on. */
+export type RunningMessages = Iterable<DeliveredMessage> & { readonly size: number };
+
+export interface ConcurrencyLimiterSize {
   /** The limit for all processes. */
   readonly limit: number;
   /** The limit for this process. */
   readonly concurrency: number;
+}
+
+export interface ConcurrencyLimiterOptions {
+  readonly handlerName: string;
+  readonly holderId: string;
+  /** Their signals are aborted if the lease ends. */
+  readonly running: () => RunningMessages;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Resolves with the number of further permits. */
@@ -33,7 +40,6 @@ const RETRY_MS = 500;
 export class ConcurrencyLimiter {
   /** Functions that redeliver a waiting message, in arrival order. */
   readonly #waiting = new Set<() => void>();
-  readonly #running = new Set<Message>();
   #inUse = 0;
   /** Granted permits that no delivery has taken yet. The next update gives them back. */
   #spare = 0;
@@ -42,24 +48,19 @@ export class ConcurrencyLimiter {
   #isUpdating = false;
   #isOutdated = false;
   #isClosed = false;
+  #isRetired = false;
   #timer: Timer | undefined;
   #leaseTimer: Timer | undefined;
   #failure: string | undefined;
 
-  constructor(private readonly options: ConcurrencyLimiterOptions) {}
+  constructor(
+    readonly group: string,
+    public size: ConcurrencyLimiterSize,
+    private readonly options: ConcurrencyLimiterOptions,
+  ) {}
 
   /** For health: why permits cannot be acquired or renewed. */
   readonly problem = (): string | undefined => this.#failure;
-
-  /** Tracks the running messages, whose signals are aborted if the lease ends. */
-  readonly interceptor: Interceptor = (next) => async (exchange) => {
-    this.#running.add(exchange.message);
-    try {
-      return await next(exchange);
-    } finally {
-      this.#running.delete(exchange.message);
-    }
-  };
 
   /** Calls `deliver` if a permit is available. Otherwise rejects, so that the message is redelivered when one is. */
   async run(delivery: Delivery, deliver: () => Promise<void>): Promise<void> {
@@ -85,12 +86,31 @@ export class ConcurrencyLimiter {
     this.#isClosed = true;
   }
 
+  /** Reports its state now, because the limit has changed. */
+  refresh(): void {
+    if (this.#held() + this.#waiting.size > 0) void this.#update();
+  }
+
+  /** The limit was removed, so all waiting messages are redelivered. */
+  retire(): void {
+    this.#isRetired = this.#isClosed = true;
+    const waiting = [...this.#waiting];
+    this.#waiting.clear();
+    for (const redeliver of waiting) redeliver();
+  }
+
+  /** Deliveries that started before the limit was set count against it too. */
+  #held(): number {
+    return this.#isRetired ? this.#inUse : Math.max(this.#inUse, this.options.running().size);
+  }
+
   #wanted(): number {
     if (this.#isClosed) return 0;
-    return Math.max(0, Math.min(this.#waiting.size, this.options.concurrency - this.#inUse));
+    return Math.max(0, Math.min(this.#waiting.size, this.size.concurrency - this.#held()));
   }
 
   #wait(redeliver: () => void): Timer {
+    if (this.#isRetired) return this.options.clock.after(0, redeliver);
     this.#waiting.add(redeliver);
     // The messages that are rejected in this tick share one request.
     if (this.#waiting.size === 1) this.#updateIn(0);
@@ -106,12 +126,12 @@ export class ConcurrencyLimiter {
   async #update(): Promise<void> {
     this.#isOutdated = this.#isUpdating;
     if (this.#isUpdating) return;
-    const { holderId, limit, clock, update } = this.options;
+    const [{ holderId, clock, update }, { limit }] = [this.options, this.size];
     this.#timer?.cancel();
     this.#isUpdating = true;
     this.#spare = 0;
     const sentMs = clock.monotonicMs();
-    const state = { sequence: this.#sequence++, inUse: this.#inUse, wanted: this.#wanted() };
+    const state = { sequence: this.#sequence++, inUse: this.#held(), wanted: this.#wanted() };
     try {
       this.#onGranted(await update({ holderId, limit, leaseMs: LEASE_MS, ...state }), sentMs + LEASE_MS);
     } catch (reason) {
@@ -145,7 +165,7 @@ export class ConcurrencyLimiter {
   }
 
   #scheduleUpdate(): void {
-    const isIdle = this.#inUse + this.#spare + this.#wanted() === 0;
+    const isIdle = this.#held() + this.#spare + this.#wanted() === 0;
     if (isIdle) this.#leaseTimer?.cancel();
     if (this.#failure !== undefined) {
       if (isIdle)
@@ -160,8 +180,7 @@ export class ConcurrencyLimiter {
     this.#leaseTimer = undefined;
     this.#spare = 0;
     const detail = `${this.options.handlerName}: its globalConcurrency permit could not be renewed for ${LEASE_MS} ms`;
-    for (const message of this.#running) {
-      if (message instanceof DeliveredMessage) message.abort(new TrunklineError('ABORTED', detail));
-    }
+    if (this.#isRetired) return;
+    for (const message of this.options.running()) message.abort(new TrunklineError('ABORTED', detail));
   }
 }

@@ -28,7 +28,7 @@ export interface PipelineOptions {
   readonly interceptors: readonly Interceptor[];
   readonly handler: Handler;
   readonly deadLetters: DeadLetterWriter;
-  readonly rate: RateLimiter | undefined;
+  readonly limits: { readonly rate: RateLimiter | undefined };
   readonly tracker?: DeliveryTracker | undefined;
 }
 
@@ -131,7 +131,7 @@ export class DeliveryPipeline {
     }
     let postponement: RedeliverAfter | undefined;
     try {
-      const waiting = this.#options.rate?.admit(message, localState?.hasWaited === true, HAS_WAITED);
+      const waiting = this.#options.limits.rate?.admit(message, localState?.hasWaited === true, HAS_WAITED);
       postponement = isPromise(waiting) ? await waiting : waiting;
     } catch (reason) {
       return await this.#failed(delivery, caught(reason), message, consumer); // `rate.by` is application code.
@@ -172,7 +172,7 @@ export class DeliveryPipeline {
   #drop(delivery: Delivery, consumer: HandlerConsumer, outcome: 'cancelled' | 'expired', startedMs?: number): void {
     consumer.journal?.record(consumer, delivery, outcome, startedMs);
     consumer.counters.expired += 1;
-    if (redeliveryStateOf(delivery)?.hasWaited === true) this.#options.rate?.skip(new DeliveredMessage(delivery));
+    if (redeliveryStateOf(delivery)?.hasWaited === true) this.#options.limits.rate?.skip(new DeliveredMessage(delivery));
     consumer.blockers.clear(positionOf(delivery));
   }
 

@@ -4,12 +4,14 @@ import type { BusContext } from '../core/context.js';
 import { lacksFeature } from '../core/deprecated-port/missing-features.js';
 import type { ChannelSpec, Delivery, Subscription, SubscriptionStatus } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
+import { type LimitRecord, decodeLimitRecord } from '../core/group-limits.js';
 import { HEADER, parseReplyTo } from '../core/headers.js';
 import { type LogPosition, isNewer } from '../core/log-position.js';
 import { equalsAscii } from '../core/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import type { HandlerConsumer } from './handler-consumer.js';
+import { StoredLimits } from './stored-limits.js';
 
 /** The value of a paused group in `SharedChannels.pauses`. */
 export const PAUSED = utf8('paused');
@@ -29,11 +31,12 @@ interface PauseDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logge
 }
 
 /**
- * Pauses and resumes this process's handlers when any process pauses or resumes their group. It also reads the stored
- * states, so that a pause survives restarts.
+ * Pauses, resumes and limits this process's handlers when any process does that to their group. It also reads the stored
+ * states, so that they survive restarts.
  */
 export class GroupPauses {
   readonly #groups = new Map<string, PauseState>();
+  readonly #limits = new StoredLimits();
   #subscription: Subscription | undefined;
   #listening: Promise<void> | undefined;
 
@@ -53,7 +56,7 @@ export class GroupPauses {
     if (inGroups.length === 0) return;
     this.#listening ??= this.#listen();
     await this.#listening;
-    for (const consumer of inGroups) consumer.setGroupPaused(this.#groups.get(groupOf(consumer)!)?.isPaused ?? false);
+    for (const consumer of inGroups) this.#applyTo(consumer, groupOf(consumer)!);
   }
 
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
@@ -62,6 +65,11 @@ export class GroupPauses {
 
   async close(): Promise<void> {
     await this.#subscription?.close(0);
+  }
+
+  #applyTo(consumer: HandlerConsumer, group: string): void {
+    consumer.setGroupLimits(this.#limits.of(group));
+    consumer.setGroupPaused(this.#groups.get(group)?.isPaused ?? false);
   }
 
   async #listen(): Promise<void> {
@@ -93,6 +101,8 @@ export class GroupPauses {
   }
 
   #receive({ key, value, offset, epoch = 0, headers }: Delivery): Promise<void> {
+    const limit = decodeLimitRecord(key, value);
+    if (limit !== undefined) return this.#receiveLimit(limit, { offset, epoch });
     if (key === null || key.byteLength > GROUP_BYTES_MAX) return DONE;
     const group = fromUtf8(key);
     // Stored states are read while new ones arrive, so an older one may come second.
@@ -107,10 +117,21 @@ export class GroupPauses {
     return DONE;
   }
 
-  /** The pauses were deleted with their channel, so a process that starts now would not be paused either. */
+  #receiveLimit(record: LimitRecord, position: LogPosition): Promise<void> {
+    if (!this.#limits.add(record, position)) return DONE;
+    for (const consumer of this.consumers()) {
+      if (groupOf(consumer) !== record.group) continue;
+      if (record.isInvalid) this.deps.logger.warn(`${consumer.name}: the group's stored ${record.name} is invalid, and is ignored`);
+      consumer.setGroupLimits(this.#limits.of(record.group));
+    }
+    return DONE;
+  }
+
+  /** The pauses and limits were deleted with their channel, so a process that starts now would have none either. */
   #reset(): void {
     this.#groups.clear();
-    for (const consumer of this.consumers()) consumer.setGroupPaused(false);
+    this.#limits.clear();
+    for (const consumer of this.consumers()) this.#applyTo(consumer, groupOf(consumer) ?? '');
   }
 
   #remember(group: string, state: PauseState): void {

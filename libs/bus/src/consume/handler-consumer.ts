@@ -8,9 +8,11 @@ import type {
   DeliveryOrder,
   FinishingDeliveries,
   Subscription,
+  SubscriptionCapacity,
   SubscriptionMode,
 } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
+import { CONCURRENCY_MAX, type GroupLimits } from '../core/group-limits.js';
 import type { RegisteredHandler } from '../core/handler-options.js';
 import type { HandlerHealth } from '../core/health.js';
 import type { DeliveredMessage } from '../core/message.js';
@@ -21,8 +23,10 @@ import type { FlowIds } from '../telemetry/flow-ids.js';
 import type { Journal } from '../telemetry/journal.js';
 import { Blockers } from './blockers.js';
 import type { CircuitBreaker } from './circuit-breaker.js';
+import type { RunningMessages } from './concurrency-limiter.js';
 import type { SourceChoice } from './delivery-source.js';
 import { FailureLog } from './failure-log.js';
+import type { HandlerLimits } from './handler-limits.js';
 import type { SkippedRuns } from './skipped-runs.js';
 
 /** Describes the subscription of a consumer. */
@@ -42,8 +46,8 @@ export interface ConsumerSpec {
   readonly isRedelivered?: boolean;
   /** See `SubscriptionOptions`. */
   readonly isWork?: boolean;
-  /** See `SubscriptionOptions`. */
-  readonly waitingMax?: number;
+  /** For a subscriber or worker. Its `capacity` replaces `concurrency`. */
+  readonly limits?: HandlerLimits;
   /** See `SubscriptionOptions`. */
   readonly finishing?: FinishingDeliveries | undefined;
   /** Runs no application code, so it keeps reading until the bus closes. */
@@ -111,6 +115,8 @@ export class HandlerConsumer implements RegisteredHandler {
   readonly #running = new InFlight<DeliveredMessage>();
   readonly #closeListeners: (() => void)[] = [];
   #subscription: Subscription | undefined;
+  /** The concurrency that the subscription has been given. */
+  #concurrency: number;
   readonly #markStarted: () => void;
   readonly #started: Promise<void>;
   #starting: Promise<void> | undefined;
@@ -138,8 +144,9 @@ export class HandlerConsumer implements RegisteredHandler {
     this.outcomes = new Outcomes(deps.clock);
     this.blockers = new Blockers(deps.clock);
     const { concurrency, name, mode } = spec;
+    this.#concurrency = concurrency;
     this.failureLog = new FailureLog(deps.logger, name, mode.kind === 'group' ? mode.group : undefined);
-    if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > 10_000) {
+    if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > CONCURRENCY_MAX) {
       throw new TrunklineError('MISUSE', `${name}: concurrency must be an integer from 1 to 10000, got ${concurrency}`);
     }
   }
@@ -196,6 +203,23 @@ export class HandlerConsumer implements RegisteredHandler {
   setGroupPaused(isPaused: boolean): void {
     this.#isGroupPaused = isPaused;
     this.#applyPause();
+  }
+
+  /** Applies the stored limits of its group. Responders and schedules have none. */
+  setGroupLimits(limits: GroupLimits): void {
+    if (this.spec.limits === undefined || this.recurrence !== undefined || this.#closed) return;
+    const before = JSON.stringify(this.#capacity);
+    this.spec.limits.apply(limits);
+    if (JSON.stringify(this.#capacity) !== before) this.#resize();
+  }
+
+  /** The concurrency in effect. */
+  get concurrency(): number {
+    return this.#concurrency;
+  }
+
+  get running(): RunningMessages {
+    return this.#running;
   }
 
   setBreakerPaused(isPaused: boolean): void {
@@ -274,17 +298,20 @@ export class HandlerConsumer implements RegisteredHandler {
     const state = this.#closed ? 'closed' : failure !== undefined ? 'failed' : current;
     const pausedBy = state === 'paused' && this.#isGroupPaused ? 'its group is paused in all processes' : undefined;
     const reason = failure ?? status?.reason ?? pausedBy;
+    const notice = this.#limitsNotice() ?? status?.notice;
+    const limits = this.spec.limits?.stored ?? {};
     return {
       name: this.name,
       channel,
       ...(mode.kind === 'group' && { group: mode.group }),
       state,
       ...(reason !== undefined && { reason }),
-      ...(status?.notice !== undefined && { notice: status.notice }),
+      ...(notice !== undefined && { notice }),
       inFlight: status?.inFlight ?? 0,
       stalledMs: status?.stalledMs ?? 0,
       assigned: status?.assigned ?? [],
       ...(status !== undefined && this.spec.isWork === true && { sharing: status.sharing ?? 'partitions' }),
+      ...(Object.keys(limits).length > 0 && { limits }),
       ...(this.breaker !== undefined && { breaker: this.breaker.state }),
       ...this.counters,
       ...this.skippedRuns?.health(),
@@ -327,6 +354,23 @@ export class HandlerConsumer implements RegisteredHandler {
     }
   };
 
+  get #capacity(): SubscriptionCapacity {
+    return this.spec.limits?.capacity ?? { concurrency: this.spec.concurrency };
+  }
+
+  #resize(): void {
+    if (this.#subscription?.resize === undefined) return;
+    const capacity = this.#capacity;
+    this.#concurrency = capacity.concurrency;
+    this.#subscription.resize(capacity);
+  }
+
+  #limitsNotice(): string | undefined {
+    if (this.#subscription === undefined || this.#concurrency === this.#capacity.concurrency)
+      return this.spec.limits?.notice;
+    return `the ${this.deps.engine.name} engine applies the group's new concurrency only after a restart`;
+  }
+
   #mustPause(): boolean {
     return this.#paused || this.#isGroupPaused || this.#isBreakerPaused || this.#isHeld;
   }
@@ -358,8 +402,8 @@ export class HandlerConsumer implements RegisteredHandler {
 
   async #start(): Promise<void> {
     if (this.#closed) return;
-    const { channel, preferred = [], mode, order, concurrency, from, source, transactional = false } = this.spec;
-    const { isRedelivered = false, isWork = false, waitingMax } = this.spec;
+    const { channel, preferred = [], mode, order, from, source, transactional = false } = this.spec;
+    const { isRedelivered = false, isWork = false } = this.spec;
     const redelivery = isRedelivered && { lost: this.#onPartitionLost, ...crashOptions(mode.kind === 'group'), isWork };
     try {
       await this.spec.prepare?.();
@@ -368,6 +412,8 @@ export class HandlerConsumer implements RegisteredHandler {
       const { channels, finishing } = this.spec;
       await this.deps.channels.create(channels);
       const paused = this.#mustPause();
+      const { concurrency, waitingMax } = this.#capacity;
+      this.#concurrency = concurrency;
       const { engine } = this.deps;
       this.checkTransactions();
       const base = {
@@ -392,6 +438,7 @@ export class HandlerConsumer implements RegisteredHandler {
       );
       if (this.#retries?.signal.aborted === true) return await this.#subscription.close(0); // `close` did not wait for it.
       this.#failure = undefined;
+      if (this.#capacity.concurrency !== concurrency || this.#capacity.waitingMax !== waitingMax) this.#resize();
       if (this.#mustPause()) this.#subscription.pause();
       else if (paused) this.#subscription.resume();
     } catch (reason) {

@@ -1,22 +1,13 @@
 import type { BusContext } from '../core/context.js';
-import type { BusEngine, RatePermit } from '../core/engine.js';
+import type { RatePermit, SubscriptionCapacity } from '../core/engine.js';
 import { TrunklineError, unsupportedFeature } from '../core/error.js';
+import { CONCURRENCY_MAX, GLOBAL_CONCURRENCY_MAX, type GroupLimits, LIMIT_NAMES } from '../core/group-limits.js';
 import type { Batched, RateLimit, WorkOptions } from '../core/handler-options.js';
 import { SlidingWindowRates } from '../engine-kit/sliding-window-rates.js';
-import { ConcurrencyLimiter } from './concurrency-limiter.js';
+import { ConcurrencyLimiter, type RunningMessages } from './concurrency-limiter.js';
 import { RateLimiter } from './rate-limiter.js';
 
 export type LimitDependencies = Pick<BusContext, 'engine' | 'clock' | 'random' | 'logger' | 'limits'>;
-
-/** The rate and concurrency limits of one handler. */
-export interface HandlerLimits {
-  readonly rate: RateLimiter | undefined;
-  readonly permits: ConcurrencyLimiter | undefined;
-  /** See `SubscriptionOptions`. */
-  readonly waitingMax: number | undefined;
-  /** Throws `UNSUPPORTED` if the engine lacks a feature that the limits need. Call it once the engine has started. */
-  readonly checkFeatures: () => void;
-}
 
 /** Consumers with the same value count against the same limits. */
 export interface SharedLimits {
@@ -26,32 +17,143 @@ export interface SharedLimits {
   readonly windows: SlidingWindowRates;
 }
 
-const GLOBAL_CONCURRENCY_MAX = 100_000;
-
-/** Throws `MISUSE` for an invalid limit, and `UNSUPPORTED` if the engine is already known to lack a feature. */
-export function createHandlerLimits(
-  deps: LimitDependencies,
-  handlerName: string,
-  group: string,
-  options: WorkOptions & Partial<Batched>,
-  shared: SharedLimits = { group, windows: new SlidingWindowRates() },
-): HandlerLimits {
-  const checkFeatures = (): void => requireFeatures(deps.engine, handlerName, options);
-  if (deps.engine.capabilities.negotiates !== true) checkFeatures();
-  return {
-    rate: options.rate && createRateLimiter(deps, handlerName, shared, options.rate),
-    permits: createConcurrencyLimiter(deps, handlerName, shared.group, options),
-    waitingMax: waitingLimit(options, deps.limits.concurrency),
-    checkFeatures,
-  };
+export interface LimitedHandler {
+  readonly name: string;
+  readonly group: string;
+  readonly options: WorkOptions & Partial<Batched>;
+  /** Applies to the limits in `options`. A stored limit belongs to `group` alone. Default: limits of its own. */
+  readonly shared: SharedLimits | undefined;
+  readonly running: () => RunningMessages;
 }
 
-function requireFeatures(engine: BusEngine, handlerName: string, { rate, globalConcurrency }: WorkOptions): void {
-  const { rates, permits } = engine.capabilities;
-  if (rate?.global === true && rates === undefined)
-    throw unsupportedFeature(engine, handlerName, 'rate: { global: true }', 'globalRates');
-  if (globalConcurrency !== undefined && permits === undefined)
-    throw unsupportedFeature(engine, handlerName, 'the option globalConcurrency', 'globalConcurrency');
+/** The rate and concurrency limits of one handler: its options, and over them the limits that its group has stored. */
+export class HandlerLimits {
+  rate: RateLimiter | undefined;
+  permits: ConcurrencyLimiter | undefined;
+  /** The stored limits that are in effect. */
+  stored: GroupLimits = {};
+  /** For health: why other stored limits are not. */
+  notice: string | undefined;
+  readonly #shared: SharedLimits;
+  #isClosed = false;
+
+  /** Throws `MISUSE` for an invalid limit, and `UNSUPPORTED` if the engine is already known to lack a feature. */
+  constructor(
+    private readonly deps: LimitDependencies,
+    private readonly handler: LimitedHandler,
+  ) {
+    this.#shared = handler.shared ?? { group: handler.group, windows: new SlidingWindowRates() };
+    if (deps.engine.capabilities.negotiates !== true) this.checkFeatures();
+    checkGlobalConcurrency(handler);
+    this.#updateRate();
+    this.#updatePermits();
+  }
+
+  /** The group of the global limits in its options, if it has any. */
+  get permitGroup(): string | undefined {
+    const { globalConcurrency, rate } = this.handler.options;
+    return globalConcurrency !== undefined || rate?.global === true ? this.#shared.group : undefined;
+  }
+
+  /** A batch handler holds one delivery for each message in the batch. */
+  get capacity(): SubscriptionCapacity {
+    const { batch, concurrency: own } = this.handler.options;
+    const given = this.stored.concurrency ?? own;
+    const concurrency = batch === undefined ? (given ?? this.deps.limits.concurrency) : (given ?? 1) * batch.size;
+    const waitingMax = waitingLimit(this.rate?.limit, this.#globalConcurrency, concurrency);
+    return { concurrency, ...(waitingMax !== undefined && { waitingMax }) };
+  }
+
+  /** For health: why the waiting messages cannot get permits. */
+  readonly problem = (): string | undefined => this.rate?.problem() ?? this.permits?.problem();
+
+  /** Throws `UNSUPPORTED` if the engine lacks a feature that the options need. Call it once the engine has started. */
+  readonly checkFeatures = (): void => {
+    const [{ engine }, { name, options }] = [this.deps, this.handler];
+    if (options.rate?.global === true && engine.capabilities.rates === undefined)
+      throw unsupportedFeature(engine, name, 'rate: { global: true }', 'globalRates');
+    if (options.globalConcurrency !== undefined && engine.capabilities.permits === undefined)
+      throw unsupportedFeature(engine, name, 'the option globalConcurrency', 'globalConcurrency');
+  };
+
+  /** Replaces the stored limits. One that this handler cannot follow is left out, and reported. */
+  apply(limits: GroupLimits): void {
+    if (this.#isClosed) return;
+    const obstacles = this.#obstacles(limits);
+    const given = LIMIT_NAMES.filter((name) => limits[name] !== undefined);
+    const notices = given.flatMap((name) =>
+      obstacles[name] === false ? [] : `the group's ${name} is ignored, because ${obstacles[name]}`,
+    );
+    const notice = notices.length === 0 ? undefined : notices.join('; ');
+    if (notice !== undefined && notice !== this.notice) this.deps.logger.warn(`${this.handler.name}: ${notice}`);
+    this.notice = notice;
+    const previous = this.stored;
+    this.stored = Object.fromEntries(given.flatMap((name) => (obstacles[name] === false ? [[name, limits[name]]] : [])));
+    if (JSON.stringify(previous.rate) !== JSON.stringify(this.stored.rate)) this.#updateRate();
+    this.#updatePermits();
+    this.permits?.refresh();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.permits?.close();
+  }
+
+  get #globalConcurrency(): number | undefined {
+    return this.stored.globalConcurrency ?? this.handler.options.globalConcurrency;
+  }
+
+  #obstacles({ concurrency = 1, rate }: GroupLimits): Readonly<Record<keyof GroupLimits, string | false>> {
+    const { batch } = this.handler.options;
+    const { rates, permits } = this.deps.engine.capabilities;
+    const unsupported = `the ${this.deps.engine.name} engine has no limits across processes`;
+    return {
+      concurrency:
+        concurrency * (batch?.size ?? 1) > CONCURRENCY_MAX && `its batches would exceed ${CONCURRENCY_MAX} messages`,
+      globalConcurrency: batch === undefined ? permits === undefined && unsupported : 'the handler takes batches',
+      rate: rate?.global === true && rates === undefined && unsupported,
+    };
+  }
+
+  #updateRate(): void {
+    const [own, stored, previous] = [this.handler.options.rate, this.stored.rate, this.rate];
+    this.rate =
+      stored === undefined
+        ? own && this.#createRateLimiter(own, this.#shared.group)
+        : this.#createRateLimiter({ ...own, ...stored }, this.handler.group);
+    previous?.retire();
+  }
+
+  #createRateLimiter(limit: RateLimit, group: string): RateLimiter {
+    const { engine, clock, logger } = this.deps;
+    const { count, perMs } = limit;
+    const acquire = (name: string): RatePermit | Promise<RatePermit> =>
+      limit.global === true
+        ? engine.capabilities.rates!.acquire({ group, name, count, perMs })
+        : this.#shared.windows.acquire({ group, name, count, perMs }, clock.monotonicMs());
+    return new RateLimiter(limit, { handlerName: this.handler.name, clock, logger, acquire });
+  }
+
+  #updatePermits(): void {
+    const { engine, clock, random, logger } = this.deps;
+    const [limit, previous] = [this.#globalConcurrency, this.permits];
+    const group = this.stored.globalConcurrency === undefined ? this.#shared.group : this.handler.group;
+    if (limit === undefined || previous?.group !== group) {
+      this.permits = undefined;
+      previous?.retire();
+    }
+    if (limit === undefined) return;
+    const size = { limit, concurrency: this.capacity.concurrency };
+    this.permits ??= new ConcurrencyLimiter(group, size, {
+      handlerName: this.handler.name,
+      holderId: random.uuid(),
+      running: this.handler.running,
+      clock,
+      logger,
+      update: (update) => engine.capabilities.permits!.update({ group, ...update }),
+    });
+    this.permits.size = size;
+  }
 }
 
 /**
@@ -60,56 +162,22 @@ function requireFeatures(engine: BusEngine, handlerName: string, { rate, globalC
  * permits.
  */
 function waitingLimit(
-  { rate, globalConcurrency, concurrency }: WorkOptions,
-  defaultConcurrency: number,
+  rate: RateLimit | undefined,
+  globalConcurrency: number | undefined,
+  concurrency: number,
 ): number | undefined {
   if (rate?.by !== undefined) return undefined;
   const byRate = rate === undefined ? Infinity : Math.min(1_000, Math.ceil((rate.count * 1_000) / rate.perMs));
   if (globalConcurrency === undefined) return rate && byRate;
-  return Math.min(byRate, globalConcurrency, concurrency ?? defaultConcurrency);
+  return Math.min(byRate, globalConcurrency, concurrency);
 }
 
-function createRateLimiter(
-  deps: LimitDependencies,
-  handlerName: string,
-  { group, windows }: SharedLimits,
-  limit: RateLimit,
-): RateLimiter {
-  const { engine, clock, logger } = deps;
-  const { count, perMs } = limit;
-  if (limit.global === true) {
-    const acquire = (name: string): Promise<RatePermit> =>
-      engine.capabilities.rates!.acquire({ group, name, count, perMs });
-    return new RateLimiter(limit, { handlerName, clock, logger, acquire });
-  }
-  const acquire = (name: string): RatePermit => windows.acquire({ group, name, count, perMs }, clock.monotonicMs());
-  return new RateLimiter(limit, { handlerName, clock, logger, acquire });
-}
-
-function createConcurrencyLimiter(
-  { engine, clock, random, logger, limits }: LimitDependencies,
-  handlerName: string,
-  group: string,
-  { globalConcurrency: limit, concurrency = limits.concurrency, batch }: WorkOptions & Partial<Batched>,
-): ConcurrencyLimiter | undefined {
-  if (limit === undefined) return undefined;
+function checkGlobalConcurrency({ name, options: { globalConcurrency: limit, batch } }: LimitedHandler): void {
+  if (limit === undefined) return;
   if (!(Number.isInteger(limit) && limit >= 1 && limit <= GLOBAL_CONCURRENCY_MAX)) {
     const detail = `globalConcurrency must be an integer from 1 to ${GLOBAL_CONCURRENCY_MAX}, got ${limit}`;
-    throw new TrunklineError('MISUSE', `${handlerName}: ${detail}`);
+    throw new TrunklineError('MISUSE', `${name}: ${detail}`);
   }
-  if (batch !== undefined) {
-    throw new TrunklineError(
-      'MISUSE',
-      `${handlerName}: globalConcurrency cannot be combined with batch; omit one of them`,
-    );
-  }
-  return new ConcurrencyLimiter({
-    handlerName,
-    holderId: random.uuid(),
-    limit,
-    concurrency,
-    clock,
-    logger,
-    update: (update) => engine.capabilities.permits!.update({ group, ...update }),
-  });
+  if (batch !== undefined)
+    throw new TrunklineError('MISUSE', `${name}: globalConcurrency cannot be combined with batch; omit one of them`);
 }

@@ -3,6 +3,7 @@ import { isPromise } from '../core/codec.js';
 import { RedeliverAfter } from '../core/engine-errors.js';
 import type { RatePermit } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
+import { RATE_MAX } from '../core/group-limits.js';
 import type { RateLimit } from '../core/handler-options.js';
 import type { Message } from '../core/message.js';
 import { PostponedBacklog } from './postponed-backlog.js';
@@ -49,6 +50,7 @@ export class RateLimiter {
   readonly #queues = new Map<string, WaitQueue>();
   readonly #postponed: PostponedBacklog;
   #failure: string | undefined;
+  #isRetired = false;
 
   constructor(
     readonly limit: RateLimit,
@@ -56,7 +58,7 @@ export class RateLimiter {
   ) {
     const { count, perMs } = limit;
     this.#postponed = new PostponedBacklog(dependencies.clock, perMs / count);
-    if (Number.isInteger(count) && count >= 1 && count <= 100_000 && perMs >= 1 && perMs <= 86_400_000) return;
+    if (Number.isInteger(count) && count >= 1 && count <= RATE_MAX.count && perMs >= 1 && perMs <= RATE_MAX.perMs) return;
     const given = `got count ${count} and perMs ${perMs}`;
     throw new TrunklineError(
       'MISUSE',
@@ -101,6 +103,12 @@ export class RateLimiter {
     if (queue !== undefined) this.#wake(name, queue, 1);
   }
 
+  /** The limit was replaced or removed, so all waiting messages are redelivered. */
+  retire(): void {
+    this.#isRetired = true;
+    for (const [name, queue] of this.#queues) this.#wake(name, queue, Infinity);
+  }
+
   #onUnavailable(reason: unknown): RatePermit {
     const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
     this.#failure = `cannot acquire a global rate-limit permit: ${error}`;
@@ -134,6 +142,7 @@ export class RateLimiter {
   }
 
   #join(name: string, hasWaited: boolean, redeliver: () => void, nextMs: number | undefined): Timer {
+    if (this.#isRetired) return this.dependencies.clock.after(0, redeliver);
     const queue = this.#queues.get(name) ?? { retrying: new Set(), arrivals: new Set(), timer: undefined };
     this.#queues.set(name, queue);
     const waiters = hasWaited ? queue.retrying : queue.arrivals;

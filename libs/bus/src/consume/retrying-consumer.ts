@@ -11,12 +11,13 @@ import type { RetryPolicy } from '../core/retry.js';
 import { BatchCollector } from './batches.js';
 import { breakerPolicy } from './breaker-policy.js';
 import { CircuitBreaker } from './circuit-breaker.js';
+import type { RunningMessages } from './concurrency-limiter.js';
 import { type DeadLetterDependencies, DeadLetterWriter, deadLetterSpec } from './dead-letter-writer.js';
 import { type PipelineDependencies, DeliveryPipeline } from './delivery-pipeline.js';
 import type { SourceChoice } from './delivery-source.js';
 import type { CommitListener } from './delivery-tracker.js';
 import { type ConsumerDependencies, HandlerConsumer } from './handler-consumer.js';
-import { type SharedLimits, createHandlerLimits } from './handler-limits.js';
+import { HandlerLimits, type SharedLimits } from './handler-limits.js';
 import { HandlerTimeout } from './handler-timeout.js';
 import { idempotent } from './idempotent.js';
 import type { Handler } from './intercepted-handler.js';
@@ -51,9 +52,9 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const by = { kind, channel: contract.name, group: mode.kind === 'group' ? group : undefined };
   const timeoutMs = options.timeoutMs ?? (contract.kind === 'queue' ? contract.timeoutMs : undefined);
   const timeout = HandlerTimeout.of(name, timeoutMs, deps.clock);
-  const { handler, concurrency } = singleMessageHandler(deps, name, by, spec, timeout);
-  const { rate, permits, waitingMax, checkFeatures } = createHandlerLimits(deps, name, group, options, spec.limits);
-  if (permits !== undefined) interceptors.unshift(permits.interceptor);
+  const handler = singleMessageHandler(deps, name, by, spec, timeout);
+  const running = (): RunningMessages => consumer.running;
+  const limits = new HandlerLimits(deps, { name, group, options, shared: spec.limits, running });
   const breaker = createBreaker(deps, name, options, (isPaused) => consumer.setBreakerPaused(isPaused));
   const pipeline = new DeliveryPipeline(deps, {
     by,
@@ -63,7 +64,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
     interceptors,
     handler: breaker?.wrap(handler) ?? handler,
     deadLetters: new DeadLetterWriter(deps, group),
-    rate,
+    limits,
     get tracker() {
       return source?.current?.tracker;
     },
@@ -77,7 +78,8 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       channel: contract.name,
       mode,
       order,
-      concurrency,
+      concurrency: limits.capacity.concurrency,
+      limits,
       ...(contract.kind === 'queue' && contract.priorities && { preferred: [highChannel(contract.name)] }),
       from: options.from ?? 'earliest',
       transactional: options.transactional ?? false,
@@ -86,10 +88,9 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       isRedelivered: true,
       settings: { attempts: retry.attempts, timeoutMs, batchSize: options.batch?.size },
       isWork: contract.kind === 'queue',
-      ...(waitingMax !== undefined && { waitingMax }),
       // A finishing delivery still holds its permit, which its successor would have to wait for.
       get finishing() {
-        return permits === undefined ? source?.current?.tracker?.finishing : undefined;
+        return limits.permits === undefined ? source?.current?.tracker?.finishing : undefined;
       },
       get channels() {
         const own = source?.current?.channels ?? channelsOf(contract);
@@ -98,17 +99,17 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       },
       source,
       deadLetters: deadLetterSpec(group),
-      ...((permits !== undefined || options.rate?.global === true) && { permitGroup: spec.limits?.group ?? group }),
-      prepare: checkFeatures,
+      ...(limits.permitGroup !== undefined && { permitGroup: limits.permitGroup }),
+      prepare: limits.checkFeatures,
     },
     (delivery) =>
       source?.current?.divert?.(delivery, consumer) ??
-      permits?.run(delivery, () => pipeline.deliver(delivery, consumer)) ??
+      limits.permits?.run(delivery, () => pipeline.deliver(delivery, consumer)) ??
       pipeline.deliver(delivery, consumer),
   );
-  for (const limit of [timeout, rate, permits]) consumer.blockers.watch(limit?.problem);
+  for (const limit of [timeout, limits]) consumer.blockers.watch(limit?.problem);
   consumer.blockers.watch(() => commits()?.problem());
-  for (const each of [permits, breaker]) consumer.onClose(() => each?.close());
+  for (const each of [limits, breaker]) consumer.onClose(() => each?.close());
   consumer.onClose(() => commits()?.close());
   consumer.breaker = breaker;
   return consumer;
@@ -150,17 +151,16 @@ function checkTransactional(name: string, order: DeliveryOrder, { mode, options 
   if (problem !== undefined) throw new TrunklineError('MISUSE', `${name}: transactional: true ${problem}`);
 }
 
-/** The per-message handler and its concurrency. A batch handler holds one delivery for each message in the batch. */
+/** The handler of one message. For a batch handler, it adds the message to a batch. */
 function singleMessageHandler(
   deps: RetryingConsumerDependencies,
   name: string,
   by: HandledBy,
   { handler, options }: ConsumerDefinition,
   timeout: HandlerTimeout | undefined,
-): { readonly handler: Handler; readonly concurrency: number } {
-  const { batch, concurrency } = options;
-  if (batch === undefined)
-    return { handler: timeout?.wrap(handler) ?? handler, concurrency: concurrency ?? deps.limits.concurrency };
+): Handler {
+  const { batch } = options;
+  if (batch === undefined) return timeout?.wrap(handler) ?? handler;
   const batchHandler: BatchHandler<never> = (payloads, messages) =>
     deps.flowIds.inBatch(messages, () => (handler as BatchHandler<never>)(payloads, messages));
   const batches = new BatchCollector(
@@ -169,7 +169,7 @@ function singleMessageHandler(
     observed(deps, by, timeout?.wrapBatch(batchHandler) ?? batchHandler),
     deps.clock,
   );
-  return { handler: (payload, message) => batches.add(payload, message), concurrency: (concurrency ?? 1) * batch.size };
+  return (payload, message) => batches.add(payload, message);
 }
 
 function observed(

@@ -1,3 +1,5 @@
+import type { GroupLimits } from './group-limits.js';
+
 /** `open`: the handler is paused. `half-open`: one message may run as a probe. */
 export type BreakerState = 'closed' | 'open' | 'half-open';
 
@@ -20,6 +22,8 @@ export interface HandlerHealth {
   readonly assigned: readonly string[];
   /** Whether it leases jobs or owns partitions. Present for a queue's worker once it has subscribed. */
   readonly sharing?: 'leases' | 'partitions';
+  /** The limits of `HandlerGroup.setLimits` that it follows. Absent if there are none. */
+  readonly limits?: GroupLimits;
   /** Present with the option `breaker`. Unless it is `closed`, the state is `failed`. */
   readonly breaker?: BreakerState;
   /** This count and the following ones start with the process. */

@@ -1,7 +1,7 @@
 import { type Clock, backoffDelayMs, invariant } from '@trunkline/kernel';
 import { localStateFields } from '../core/deprecated-port/renamed-fields.js';
 import { RedeliverAfter } from '../core/engine-errors.js';
-import type { Deliver, Delivery, DeliveryOrder } from '../core/engine.js';
+import type { Deliver, Delivery, DeliveryOrder, SubscriptionCapacity } from '../core/engine.js';
 import { IdleWaiter, waitAtMost } from '../core/waiting.js';
 import { AbandonedRuns } from './abandoned-runs.js';
 import { type Entry, type Retry, PartitionQueue } from './partition-queue.js';
@@ -103,6 +103,7 @@ export class PartitionDispatcher {
   readonly #abandoned = new AbandonedRuns();
   /** Preferred messages started since the last other message. */
   #preferredStarts = 0;
+  #concurrency: number;
   #running = 0;
   #paused = false;
   #stopped = false;
@@ -111,6 +112,7 @@ export class PartitionDispatcher {
 
   constructor(options: DispatcherOptions) {
     invariant(Number.isInteger(options.concurrency) && options.concurrency >= 1, 'concurrency is 1 or more');
+    this.#concurrency = options.concurrency;
     this.#options = {
       skipsInheritedDelays: false,
       lookAheadMax: 1_000,
@@ -135,7 +137,7 @@ export class PartitionDispatcher {
    * nothing is waiting: a long job on its own is not a stall.
    */
   get stalledMs(): number {
-    const isFull = this.#running >= this.#options.concurrency && !(this.#ready.isEmpty && this.#preferredReady.isEmpty);
+    const isFull = this.#running >= this.#concurrency && !(this.#ready.isEmpty && this.#preferredReady.isEmpty);
     const nowMs = this.#options.clock.monotonicMs();
     const since = [...this.#partitions.keys()].map((queue) => queue.blockedSinceMs(isFull) ?? nowMs);
     return nowMs - Math.min(nowMs, this.#abandoned.blockingSinceMs, ...since);
@@ -179,6 +181,12 @@ export class PartitionDispatcher {
 
   resume(): void {
     this.#paused = false;
+    this.#pump();
+  }
+
+  /** Running deliveries beyond a lower `concurrency` continue. */
+  resize({ concurrency }: SubscriptionCapacity): void {
+    this.#concurrency = concurrency;
     this.#pump();
   }
 
@@ -273,7 +281,7 @@ export class PartitionDispatcher {
   #pump(): void {
     if (this.#pumping) return;
     this.#pumping = true;
-    while (!this.#paused && !this.#stopped && this.#running < this.#options.concurrency) {
+    while (!this.#paused && !this.#stopped && this.#running < this.#concurrency) {
       const entry = this.#dequeue();
       if (entry === undefined) break;
       entry.queue.ready -= 1;

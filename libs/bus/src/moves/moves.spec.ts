@@ -214,3 +214,17 @@ it.each(REDRIVERS)('runs a dead letter of a schedule that %s redrives after the 
   await clock.pass(1_000);
   expect(times).toEqual([times[0], times[0]]);
 });
+
+it('keeps a stored concurrency that a worker received before its queue moved', async () => {
+  await leave((bus) => bus.enqueue(Mails, 'old'));
+  let started = 0;
+  const handle = async () => void (started++, await sleep(clock, 1_000));
+  const worker = await start((bus) => bus.work(Mails, handle));
+  await worker.group(Mails).setLimits({ concurrency: 2 });
+  await clock.pass(2 * UNTIL_MOVED_MS);
+  await Promise.all(['a', 'b', 'c', 'd'].map((mail) => worker.enqueue(Mails, mail)));
+  await clock.pass(500);
+  const result = { stage: stageOf('mails'), started };
+  await clock.pass(5_000);
+  expect(result).toEqual({ stage: 'stored', started: 3 });
+});

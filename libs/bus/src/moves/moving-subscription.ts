@@ -1,5 +1,5 @@
 import { sleep } from '@trunkline/kernel';
-import type { Subscription, SubscriptionStatus } from '../core/engine.js';
+import type { Subscription, SubscriptionCapacity, SubscriptionStatus } from '../core/engine.js';
 import type { Backlog } from '../core/metrics.js';
 import { errorMessage } from '../core/thrown-value.js';
 import { type AttemptDependencies, MoveAttempts } from './move-attempts.js';
@@ -25,6 +25,7 @@ export class MovingSubscription implements Subscription {
   readonly #closing = new AbortController();
   readonly #attempts: MoveAttempts;
   #attempt: Promise<void> | undefined;
+  #capacity: SubscriptionCapacity | undefined;
   #isMover = false;
   #isHeld = false;
   #isStored = false;
@@ -60,6 +61,11 @@ export class MovingSubscription implements Subscription {
   resume(): void {
     this.isPaused = false;
     this.inner?.resume();
+  }
+
+  resize(capacity: SubscriptionCapacity): void {
+    this.#capacity = capacity;
+    this.inner?.resize?.(capacity);
   }
 
   close(deadlineMs: number): Promise<void> {
@@ -145,6 +151,7 @@ export class MovingSubscription implements Subscription {
     if (this.#closing.signal.aborted) return await joined.close(0);
     this.inner = joined;
     this.#failure = undefined;
+    if (this.#capacity !== undefined) joined.resize?.(this.#capacity);
     if (!this.isPaused) joined.resume();
   }
 

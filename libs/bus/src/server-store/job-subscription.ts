@@ -1,6 +1,6 @@
 import type { JobRetention } from '@trunkline/jobs';
 import type { BusContext } from '../core/context.js';
-import type { Deliver, Subscription, SubscriptionOptions, SubscriptionStatus } from '../core/engine.js';
+import type { Deliver, Subscription, SubscriptionCapacity, SubscriptionOptions, SubscriptionStatus } from '../core/engine.js';
 import type { JobWorker, StoredQueue } from '../core/job-store.js';
 import { waitAtMost } from '../core/waiting.js';
 import { LeaseDispatcher } from '../engine-kit/leases/lease-dispatcher.js';
@@ -97,6 +97,10 @@ class JobSubscription implements Subscription {
 
   resume(): void {
     this.#dispatcher.resume();
+  }
+
+  resize(capacity: SubscriptionCapacity): void {
+    this.#dispatcher.resize(capacity);
   }
 
   close(deadlineMs: number): Promise<void> {

@@ -4,7 +4,7 @@ import type { ConsoleContext } from '../core/context.js';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import type { QueueList, QueueStats, ScheduleStats } from '../queues/api-types.js';
 import { DelayedJobCounter } from './delayed-jobs.js';
-import { PausedGroups } from './paused-groups.js';
+import { GroupControls } from './group-controls.js';
 import { QueueRates } from './queue-rates.js';
 import { type ClusterState, type LogRange, type Source, storedRanges, sum, unfinishedRanges } from './source.js';
 import { SCHEDULE_SUFFIX, type StoredEntry, type StoredQueues } from './stored-queues.js';
@@ -21,7 +21,7 @@ type Measurement = Omit<ScheduleStats, 'name' | 'title' | 'group' | 'isPaused' |
 /** Computes the statistics of all queues and schedules from the state of the cluster. */
 export class QueueStatistics {
   readonly #delayed: DelayedJobCounter;
-  readonly #paused: PausedGroups;
+  readonly #controls: GroupControls;
   readonly #oldest: Timestamps;
   readonly #lastTicks: Timestamps;
   readonly #rates = new QueueRates();
@@ -33,7 +33,7 @@ export class QueueStatistics {
   ) {
     const shared = sharedChannels(context.sharedTopicPrefix);
     this.#delayed = new DelayedJobCounter(source, shared.delays);
-    this.#paused = new PausedGroups(source, shared.pauses.channel);
+    this.#controls = new GroupControls(source, shared.pauses.channel);
     this.#oldest = new Timestamps(source);
     this.#lastTicks = new Timestamps(source);
   }
@@ -48,8 +48,8 @@ export class QueueStatistics {
     const logNames = [...queueNames(state, declared)].filter(
       (name) => !stored.has(name) && !owned.has(name) && serviceOfSchedules(name) === undefined,
     );
-    const [paused, measureLog] = await Promise.all([
-      this.#paused.load(state, this.context.signal),
+    const [{ paused, limits }, measureLog] = await Promise.all([
+      this.#controls.load(state, this.context.signal),
       this.#measureLogs(state, logNames),
     ]);
     const openLetters = new Map(deadLetters.map(({ group, open }) => [group, open]));
@@ -67,6 +67,7 @@ export class QueueStatistics {
         name,
         group,
         isPaused: paused.has(group),
+        ...(limits.has(group) && { limits: limits.get(group) }),
         deadLetters: openLetters.get(group) ?? 0,
         ...measured,
         ...(hasRates && this.#rates.record(name, { atMs: state.takenAtMs, added, unfinished, finishedPerSecond })),

@@ -1,5 +1,11 @@
 import type { MessageSummary, MessageView, PayloadView } from '../payloads/api-types.js';
 
+export interface QueueLimits {
+  readonly concurrency?: number;
+  readonly globalConcurrency?: number;
+  readonly rate?: { readonly count: number; readonly perMs: number; readonly global?: boolean };
+}
+
 export interface QueueStats {
   readonly name: string;
   /** The group of its workers, which also names its dead letters. */
@@ -19,6 +25,8 @@ export interface QueueStats {
   /** The number of worker processes. */
   readonly workers?: number | undefined;
   readonly isPaused: boolean;
+  /** Absent unless limits are stored for its workers. */
+  readonly limits?: QueueLimits | undefined;
   /** Absent until a worker has started. */
   readonly sharing?: 'leases' | 'partitions' | undefined;
   /** Dead letters that were neither redriven nor discarded. */

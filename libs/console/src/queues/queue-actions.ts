@@ -43,6 +43,13 @@ export class QueueActions {
     this.deps.inventory.invalidate();
   }
 
+  async clearLimits(name: string): Promise<void> {
+    await this.deps.queues.stats(name);
+    await this.#checkPrefix();
+    await this.context.bus.group(queue(name, bytes())).clearLimits();
+    this.deps.inventory.invalidate();
+  }
+
   async runSchedule(name: string): Promise<void> {
     const { bus, engine, clock } = this.context;
     if (!('title' in (await this.deps.queues.stats(name)))) throw new HttpError(409, `${name} is not a schedule.`);

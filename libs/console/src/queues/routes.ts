@@ -57,6 +57,7 @@ export function queueActionRoutes(actions: QueueActions): Route[] {
   return [
     action('pause', true, (name) => actions.setPaused(name, true)),
     action('resume', false, (name) => actions.setPaused(name, false)),
+    action('clear-limits', true, (name) => actions.clearLimits(name)),
     action('run', true, (name) => actions.runSchedule(name)),
     action('job/cancel', true, onJob('cancel')),
     action('job/retry', false, onJob('retry')),

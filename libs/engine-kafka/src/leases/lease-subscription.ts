@@ -3,7 +3,7 @@ import {
   type Lease,
   LeaseDispatcher,
   type Subscription,
-  type SubscriptionOptions,
+  type SubscriptionCapacity, type SubscriptionOptions,
   type SubscriptionStatus,
 } from '@trunkline/bus/engine';
 import { type Cluster, type TopicImage, nameOfPartition } from '@trunkline/client';
@@ -84,6 +84,10 @@ export class LeaseSubscription<L extends Lease> implements Subscription {
 
   resume(): void {
     this.#dispatcher.resume();
+  }
+
+  resize(capacity: SubscriptionCapacity): void {
+    this.#dispatcher.resize(capacity);
   }
 
   close(deadlineMs: number): Promise<void> {

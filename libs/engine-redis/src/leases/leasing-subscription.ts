@@ -2,7 +2,7 @@ import {
   type Deliver,
   LeaseDispatcher,
   type Subscription,
-  type SubscriptionOptions,
+  type SubscriptionCapacity, type SubscriptionOptions,
   type SubscriptionStatus,
   TrunklineError,
 } from '@trunkline/bus/engine';
@@ -106,6 +106,10 @@ export class LeasingSubscription implements Subscription {
 
   resume(): void {
     this.#dispatcher.resume();
+  }
+
+  resize(capacity: SubscriptionCapacity): void {
+    this.#dispatcher.resize(capacity);
   }
 
   close(deadlineMs: number): Promise<void> {

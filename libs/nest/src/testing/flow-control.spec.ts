@@ -58,3 +58,16 @@ it('dead-letters the jobs of the same outage if the settings turn the breaker of
   await testBus.time.advance(60_000);
   expect(bus.health().lanes).toMatchObject([{ deadLettered: 30 }]);
 });
+
+it('applies stored limits to a decorated worker', async () => {
+  const { testBus, bus, enqueue, worker } = await setUp();
+  await bus.group(Sync).setLimits({ concurrency: 2, rate: { count: 10, perMs: 60_000 } });
+  await testBus.idle();
+  await enqueue(30);
+  await testBus.time.advance(90_000);
+  expect(worker.done).toHaveLength(20);
+  expect(bus.health().lanes[0]).not.toHaveProperty('notice');
+  await bus.group(Sync).clearLimits();
+  await testBus.idle();
+  expect(worker.done).toHaveLength(30);
+});

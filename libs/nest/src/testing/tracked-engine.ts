@@ -179,6 +179,7 @@ export class TrackedEngine implements BusEngine {
         setConsuming(true);
         subscription.resume();
       },
+      ...(subscription.resize !== undefined && { resize: subscription.resize.bind(subscription) }),
       close: async (deadlineMs) => {
         setConsuming(false);
         await subscription.close(deadlineMs);

@@ -11,6 +11,7 @@ import { describeBusPausing } from './bus/pausing.js';
 import { describeBusPubSub } from './bus/pub-sub.js';
 import { describeBusQueues } from './bus/queues.js';
 import { describeCircuitBreaker } from './bus/circuit-breaker.js';
+import { describeGroupLimits } from './bus/group-limits.js';
 import { describeGlobalConcurrency } from './bus/global-concurrency.js';
 import { describeBusRates } from './bus/rate-limits.js';
 import { describeBusRequests } from './bus/requests.js';
@@ -68,6 +69,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     describeBusRates(kit);
     describeGlobalConcurrency(kit);
     if (tested.features.replay) describeCircuitBreaker(kit);
+    if (tested.features.replay) describeGroupLimits(kit);
     if (tested.features.replay) describeBusHandling(kit);
     if (tested.features.replay) describeBusDeadLetters(kit);
     if (tested.features.replay) describeBusTables(kit);
@@ -117,6 +119,7 @@ function describeQueues(kit: Kit): void {
   describeBusRates(kit);
   describeGlobalConcurrency(kit);
   describeCircuitBreaker(kit);
+  describeGroupLimits(kit);
   describeBusHandling(kit);
   describeBusDeadLetters(kit);
   describeTrackedJobs(kit);

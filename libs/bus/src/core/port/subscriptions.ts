@@ -125,6 +125,9 @@ export interface SubscriptionStatus {
   readonly sharing?: 'leases' | 'partitions';
 }
 
+/** The options of a subscription that can change while it runs. */
+export type SubscriptionCapacity = Pick<SubscriptionOptions, 'concurrency' | 'waitingMax'>;
+
 /** An active subscription. */
 export interface Subscription {
   /**
@@ -136,6 +139,8 @@ export interface Subscription {
   /** No new deliveries start. Running ones finish. */
   pause(): void;
   resume(): void;
+  /** Running deliveries beyond a lower `concurrency` finish. Without it, a group's new concurrency needs a restart. */
+  resize?(capacity: SubscriptionCapacity): void;
   /**
    * Stops fetching, waits at most `deadlineMs` for running deliveries, commits, and leaves the group. Deliveries that
    * did not settle in time stay unacknowledged, and another member receives them.

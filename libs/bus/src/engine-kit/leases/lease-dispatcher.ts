@@ -1,7 +1,7 @@
 import { type Clock, type Timer, InFlightMap, backoffDelayMs, invariant, soon } from '@trunkline/kernel';
 import { countsCrashes, crashFields, crashesOf, localStateFields } from '../../core/deprecated-port/renamed-fields.js';
 import { RedeliverAfter } from '../../core/engine-errors.js';
-import type { Deliver, Delivery, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
+import type { Deliver, Delivery, SubscriptionCapacity, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
 import type { TrunklineError } from '../../core/error.js';
 import { IdleWaiter, waitAtMost } from '../../core/waiting.js';
 import { type HeldLease, HeldLeases } from './held-leases.js';
@@ -34,6 +34,7 @@ export interface LeaseDispatcherOptions<L extends Lease> {
   readonly onError?: (operation: LeaseOperation, error: TrunklineError) => void;
 }
 
+const WAITING_MAX = 1_000;
 /** The backoff for a rejection that does not specify a delay. */
 const REDELIVERY_BACKOFF = { initialMs: 100, maxMs: 10_000 };
 /** How long `close` waits for the store to confirm the last settlements. */
@@ -54,8 +55,9 @@ const LINGER_BATCHES = 4;
  */
 export class LeaseDispatcher<L extends Lease = Lease> {
   readonly #options: LeaseDispatcherOptions<L>;
-  readonly #heldMax: number;
-  readonly #waitingMax: number;
+  #concurrency: number;
+  #heldMax: number;
+  #waitingMax: number;
   readonly #held: HeldLeases<L>;
   readonly #window: PrefetchWindow;
   readonly #claimer: LeaseClaimer<L>;
@@ -82,10 +84,11 @@ export class LeaseDispatcher<L extends Lease = Lease> {
 
   constructor(options: LeaseDispatcherOptions<L>) {
     const { subscription, clock, source, onError, pollMs = 1_000, batchMs = 0, heldMax = 2_000 } = options;
-    const { concurrency, channels, preferred = [], order, waitingMax = 1_000 } = subscription;
+    const { concurrency, channels, preferred = [], order, waitingMax = WAITING_MAX } = subscription;
     invariant(Number.isInteger(concurrency) && concurrency >= 1, 'concurrency is 1 or more');
     invariant(order !== 'partition', 'leases cannot keep the order of a partition');
     this.#options = options;
+    this.#concurrency = concurrency;
     this.#heldMax = concurrency + heldMax;
     this.#waitingMax = waitingMax;
     this.#isPaused = subscription.paused === true;
@@ -174,6 +177,14 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     this.#pump();
   }
 
+  /** Running deliveries beyond a lower `concurrency` continue. */
+  resize({ concurrency, waitingMax = WAITING_MAX }: SubscriptionCapacity): void {
+    this.#heldMax += concurrency - this.#concurrency;
+    this.#concurrency = this.#window.concurrency = concurrency;
+    this.#waitingMax = waitingMax;
+    this.#pump();
+  }
+
   /** Waits at most `deadlineMs` for running deliveries, releases everything else, and sends the last settlements. */
   close(deadlineMs: number): Promise<void> {
     this.#closed ??= this.#close(deadlineMs);
@@ -198,8 +209,8 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   }
 
   #freeSlots(): number {
-    const { concurrency, finishing } = this.#options.subscription;
-    return concurrency + Math.min(concurrency, finishing?.count ?? 0) - this.inFlight;
+    const finishing = this.#options.subscription.finishing?.count ?? 0;
+    return this.#concurrency + Math.min(this.#concurrency, finishing) - this.inFlight;
   }
 
   #bytesFree(): number {
@@ -207,14 +218,14 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   }
 
   #stall(): Stall {
-    const { clock, source, subscription } = this.#options;
+    const { clock, source } = this.#options;
     const { ready, suspect, queued } = this.#held.counts;
     const isIsolating = this.#isolation.isActive || this.#isolation.isYielding;
     const isOutOfBytes = this.#bytesFree() <= 0;
     const holdsUpOthers = (isReached: boolean): boolean =>
       isReached && !this.#isPaused && !this.#isClosing && (ready + suspect > 0 || (source.hasAvailable?.() ?? true));
     const limits = {
-      running: holdsUpOthers(isIsolating || isOutOfBytes || this.inFlight >= subscription.concurrency),
+      running: holdsUpOthers(isIsolating || isOutOfBytes || this.inFlight >= this.#concurrency),
       held: holdsUpOthers(this.#held.size >= this.#heldMax),
       // Each permit frees a position until the next claim, so a full list is seldom exactly at its limit.
       queued: holdsUpOthers(isOutOfBytes || (queued >= this.#waitingMax / 2 && source.looksPastReleases !== true)),

@@ -17,7 +17,7 @@ export class PrefetchWindow {
   #finishedJobs = 0;
 
   constructor(
-    private readonly concurrency: number,
+    public concurrency: number,
     private readonly sizeMax: number,
   ) {}
 

@@ -1,0 +1,48 @@
+import type { GroupLimitChanges, GroupLimits } from '@trunkline/bus';
+import { CliError, UsageError } from '../core/errors.js';
+import type { Session } from '../core/session.js';
+import type { TableView } from '../core/table.js';
+import { workersOf } from './paused.js';
+import { SCHEDULE_SUFFIX } from './stored.js';
+
+export interface LimitOptions {
+  readonly concurrency?: number | 'none';
+  readonly globalConcurrency?: number | 'none';
+  readonly rate?: { readonly count: number; readonly perMs: number } | 'none';
+  readonly rateScope?: 'process' | 'global';
+  readonly clear?: boolean;
+}
+
+/** Applies the given changes, if any, and prints the stored limits. */
+export async function limits(session: Session, name: string, options: LimitOptions): Promise<void> {
+  const changes = changesOf(options);
+  if (name.endsWith(SCHEDULE_SUFFIX)) throw new CliError(`${name} is a schedule, which has no limits`);
+  const workers = await workersOf(session, name);
+  await (options.clear === true ? workers.clearLimits() : workers.setLimits(changes));
+  const stored = await workers.getLimits();
+  session.print.result(stored, () => limitsTable(stored));
+}
+
+function changesOf({ concurrency, globalConcurrency, rate, rateScope }: LimitOptions): GroupLimitChanges {
+  if (rateScope !== undefined && typeof rate !== 'object') throw new UsageError('--rate-scope needs --rate COUNT/TIME');
+  const scope = rateScope && { global: rateScope === 'global' };
+  return {
+    concurrency: concurrency === 'none' ? null : concurrency,
+    globalConcurrency: globalConcurrency === 'none' ? null : globalConcurrency,
+    rate: rate === 'none' ? null : rate && { ...rate, ...scope },
+  };
+}
+
+function limitsTable({ concurrency, globalConcurrency, rate }: GroupLimits): TableView {
+  const scope = rate?.global === undefined ? '' : rate.global ? ', in all processes' : ', in each process';
+  const rows = [
+    ['concurrency', concurrency],
+    ['global concurrency', globalConcurrency],
+    ['rate', rate && `${rate.count} per ${rate.perMs} ms${scope}`],
+  ];
+  return {
+    head: ['limit', 'value'],
+    rows: rows.filter(([, value]) => value !== undefined),
+    empty: 'no limits are stored; the workers use their own options',
+  };
+}
