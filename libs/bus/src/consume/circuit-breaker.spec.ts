@@ -96,6 +96,16 @@ describe('a circuit breaker', () => {
     expect({ runs, dead: dead(), breaker: worker.health().breaker }).toEqual({ runs: 8, dead: 1, breaker: 'closed' });
   });
 
+  it.each([
+    ['first', (job: number) => job < 10],
+    ['spread', (job: number) => job % 8 === 0 && job < 80],
+  ])('dead-letters ten poison jobs that come %s among others, although no more follow', async (_, isPoison) => {
+    const { clock, bus, enqueue, dead } = await setUp();
+    await enqueue(range(100).map((job) => (isPoison(job) ? -1 : job)));
+    await clock.pass(20_000);
+    expect({ dead: dead(), status: bus.health().status }).toEqual({ dead: 10, status: 'up' });
+  });
+
   it('does not count rejected or undecodable messages, and dead-letters them as probes', async () => {
     const { clock, bus, create, dependency, worker, enqueue, dead } = await setUp({ concurrency: 1 });
     await enqueue(range(10).map(() => -2));
