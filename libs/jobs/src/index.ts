@@ -7,5 +7,8 @@ export * from './job-states.js';
 export { InvalidJournal } from './journal/entry-bytes.js';
 export * from './limits.js';
 export type { MachineJob, MachinePage } from './queries.js';
+export type * from './set-types.js';
+export type * from './tenant-types.js';
 export type { JobListener, MachineSettlement } from './transitions.js';
 export type * from './types.js';
+export type * from './watch-types.js';

@@ -6,12 +6,16 @@ import type { JobOptions } from './types.js';
 /** The headers in which a record carries the options of its job. Numbers are decimal strings. */
 export const JOB_HEADER = {
   id: 'tl-job-id',
-  /** `replace`, or absent. */
+  /** `replace`, `after`, or absent. */
   ifExists: 'tl-if-exists',
   /** In milliseconds since the epoch. */
   dueAt: 'tl-not-before',
   priority: 'tl-priority',
   kind: 'tl-kind',
+  tenant: 'tl-tenant',
+  set: 'tl-set',
+  /** Only for a sender that checks the record's admission. A redriven dead letter ignores it. */
+  maxWaiting: 'tl-max-waiting',
   /** Marks a redriven dead letter, which never replaces a job and has no history. */
   redrives: 'tl-redrives',
   /** The JSON of a `JobHistory`. */
@@ -28,9 +32,17 @@ export function jobOptionsOf(headers: { get(name: string): Uint8Array | null | u
   const priority = decimal(headers.get(JOB_HEADER.priority)) ?? 0;
   const kind = bounded(headers.get(JOB_HEADER.kind), JOB_LIMITS.kindBytesMax);
   const history = id && bounded(headers.get(JOB_HEADER.history), JOB_LIMITS.historyBytesMax);
+  const tenant = bounded(headers.get(JOB_HEADER.tenant), JOB_LIMITS.tenantBytesMax);
+  const set = bounded(headers.get(JOB_HEADER.set), JOB_LIMITS.setBytesMax);
+  const maxWaiting = decimal(headers.get(JOB_HEADER.maxWaiting));
+  const policy = ifExists && !headers.get(JOB_HEADER.redrives) ? fromUtf8(ifExists) : undefined;
   return {
     id,
-    replaces: ifExists !== undefined && fromUtf8(ifExists) === 'replace' && !headers.get(JOB_HEADER.redrives),
+    replaces: policy === 'replace',
+    follows: policy === 'after',
+    maxWaiting: maxWaiting === undefined || headers.get(JOB_HEADER.redrives) ? undefined : maxWaiting,
+    tenant: tenant && fromUtf8(tenant),
+    set: set && fromUtf8(set),
     dueAtMs: decimal(headers.get(JOB_HEADER.dueAt)),
     priority: priority >= 1 && priority <= JOB_LIMITS.priorityLevels ? priority : undefined,
     kind: kind && fromUtf8(kind),

@@ -15,6 +15,31 @@ export const JOB_LIMITS = {
   /** The header `tl-job-history`. It fits the longest progress and errors, even if JSON escapes every character. */
   historyBytesMax: 65_536,
   pageSizeMax: 1_000,
+  /** The discarded records whose offsets are remembered. */
+  discardedMax: 50_000,
+  tenantBytesMax: 256,
+  tenantWeightMax: 1_000,
+  /** The tenants that have settings. */
+  tenantSettingsMax: 100_000,
+  /** A tenant's rate may catch up on this much lateness. */
+  tenantRateSlackMs: 50,
+  setBytesMax: 256,
+  /** A set without unfinished members or seal is forgotten after this time, or when this many later ones are idle. */
+  idleSetMs: 604_800_000,
+  idleSetsMax: 100_000,
+  checkpointBytesMax: 65_536,
+  outputItemBytesMax: 262_144,
+  /** The output of one job, over all its attempts. */
+  outputItemsMax: 100_000,
+  outputBytesMax: 268_435_456,
+  /** No further output is added to a report once it has this size, or `pageSizeMax` items. */
+  reportBytesMax: 1_048_576,
+  /** A queue records its latest changes, for this long after they were last requested. */
+  changesMax: 10_000,
+  changesLingerMs: 60_000,
 } as const;
+
+/** A noncharacter, which sorts after all other text. */
+export const INTERNAL_ID_PREFIX = '\u{10FFFF}';
 
 export const DEFAULT_JOB_RETENTION = { keepFinishedMs: 86_400_000, keepFinishedCount: 10_000 } as const;

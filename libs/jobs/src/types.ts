@@ -8,10 +8,34 @@ export interface Now {
 
 /** What the headers of a record say about its job. */
 export interface JobOptions {
-  /** UTF-8. A job with an id is tracked: it can be looked up and changed, and is kept after it has finished. */
+  /**
+   * UTF-8. A job with an id is tracked: it can be looked up and changed, and is kept after it has finished.
+   *
+   * An id that starts with `INTERNAL_ID_PREFIX` makes the job internal: a schedule, or the seal of a set. It has no key,
+   * kind, priority, tenant or history. It is left out of stats, purges, changes that are watched, and lists without that
+   * prefix, and it is removed when it finishes.
+   */
   readonly id?: Uint8Array | undefined;
   /** An unfinished job with this id is discarded. Otherwise the new one is. */
   readonly replaces?: boolean | undefined;
+  /**
+   * If a `running` job has this id, the new one is its successor: `delayed` without a due time or an id until that job
+   * has finished, and then added as if its record had just arrived. It replaces an earlier successor, and is cancelled
+   * when the running job is cancelled or replaced. If that job is unfinished in another state, the new one is discarded.
+   */
+  readonly follows?: boolean | undefined;
+  /**
+   * The job is refused if this many others are `delayed`, `waiting` or `retrying`, unless it replaces one. For an
+   * internal job, the unfinished internal jobs count instead.
+   */
+  readonly maxWaiting?: number | undefined;
+  /** Keys are separate for each tenant. Default: `''`, which takes turns like any tenant and has no limits. */
+  readonly tenant?: string | undefined;
+  /**
+   * The job is a member of this set. An internal job seals the set instead: it is `delayed` without a due time until the
+   * set has no unfinished member. It is discarded if the set has been sealed before.
+   */
+  readonly set?: string | undefined;
   readonly dueAtMs?: number | undefined;
   /** From 1, the highest, to `JOB_LIMITS.priorityLevels`. Default: the lowest. */
   readonly priority?: number | undefined;
@@ -56,10 +80,22 @@ export interface NewJob extends JobOptions {
   readonly result?: Uint8Array | number | undefined;
 }
 
-/** How long, and how many, finished jobs are kept. */
+/**
+ * What the store did with a record.
+ *
+ * - `added`: it became a job, or is not one that the store could have discarded.
+ * - `taken`: its id was in use, or its set was sealed already.
+ * - `full`: it exceeded its `maxWaiting`.
+ * - `unknown`: `JOB_LIMITS.discardedMax` later records were discarded, so the store no longer knows.
+ */
+export type JobAdmission = 'added' | 'taken' | 'full' | 'unknown';
+
+/** How long, and how many, finished jobs are kept. With 0, only waits that have begun see how a job ended. */
 export interface JobRetention {
   readonly keepFinishedMs: number;
   readonly keepFinishedCount: number;
+  /** Limits of their own for failed jobs, which then do not count towards the other two. */
+  readonly failed?: { readonly keepMs: number; readonly keepCount: number } | undefined;
 }
 
 /** What a worker can take. */
@@ -74,6 +110,8 @@ export interface JobDemand {
   readonly kinds?: readonly string[] | undefined;
   /** The claimed jobs permanently leave the order of their keys. */
   readonly ignoresKeys?: boolean | undefined;
+  /** Available internal jobs are leased first, in the order of their turns. They count as no priority's pick. */
+  readonly takesInternal?: boolean | undefined;
 }
 
 export interface JobClaim extends JobDemand {
@@ -110,6 +148,10 @@ export interface JobLease {
   readonly crashes: number;
   /** It had failed, and was enqueued again on request. */
   readonly isRestarted: boolean;
+  /** The JSON that an earlier lease saved last. */
+  readonly checkpoint?: string | undefined;
+  /** For an internal job: the due time of its record or of its last `repeat` settlement, or 0. */
+  readonly dueAtMs?: number | undefined;
 }
 
 /** The end of a lease. If the job was cancelled or replaced meanwhile, every kind only ends the lease. */
@@ -134,6 +176,8 @@ export type JobSettlement<Result = Uint8Array> = { readonly token: number } & (
   | { readonly kind: 'release'; readonly hasStarted: boolean; readonly delayMs?: number | undefined }
   /** Like the expiry of the lease: the job is available again, keeps its turn, and has one more crash. */
   | { readonly kind: 'expire' }
+  /** An internal job is `delayed` until that time, without failures or crashes. Any other job completes. */
+  | { readonly kind: 'repeat'; readonly dueAtMs: number }
 );
 
 /** The states that the holder of a lease can give its job. */
@@ -163,6 +207,8 @@ export interface JobInfo {
   readonly state: JobState;
   readonly priority: number;
   readonly kind: string;
+  readonly tenant?: string | undefined;
+  readonly set?: string | undefined;
   /** How often it has started. */
   readonly starts: number;
   readonly enqueuedAtMs: number;
@@ -183,6 +229,10 @@ export interface JobQuery {
   readonly order: 'id' | 'oldest' | 'newest';
   readonly state?: JobState | undefined;
   readonly kind?: string | undefined;
+  readonly tenant?: string | undefined;
+  readonly set?: string | undefined;
+  /** Only with the order `id`: the start of the ids. */
+  readonly prefix?: string | undefined;
   /** At most `JOB_LIMITS.pageSizeMax`. */
   readonly limit: number;
   /** The id, or for the other orders the offset, of the previous page's last job. */
@@ -195,6 +245,21 @@ export interface JobQuery {
  * - `retry` enqueues a `failed` job again, with all its attempts.
  */
 export type JobChange = 'cancel' | 'runNow' | 'retry';
+
+/** Which unfinished jobs to cancel. Internal jobs never are. */
+export interface JobPurge {
+  /** Includes successors. */
+  readonly includesDelayed: boolean;
+  /** Only the jobs of this tenant. */
+  readonly tenant?: string | undefined;
+}
+
+/** Which finished jobs to remove. */
+export interface JobCleaning {
+  readonly state: 'completed' | 'failed' | 'cancelled';
+  /** Since they finished, by the store's clock. */
+  readonly olderThanMs: number;
+}
 
 export interface JobStats {
   /** Untracked jobs count while they are unfinished. */

@@ -1,14 +1,26 @@
 import type {
+  JobAdmission,
   JobChange,
+  JobCleaning,
   JobDemand,
   JobInfo,
   JobLease,
+  JobOutput,
+  JobPurge,
   JobQuery,
   JobRenewal,
   JobRetention,
+  JobSetInfo,
   JobSettlement,
+  JobSighting,
   JobStats,
+  JobUpdates,
   LeasedState,
+  NameQuery,
+  OutputAdmission,
+  TenantChange,
+  TenantDefaults,
+  TenantInfo,
 } from '@trunkline/jobs';
 import type { ChannelSpec } from './port/channels.js';
 import type { Delivery } from './port/messages.js';
@@ -99,7 +111,55 @@ export interface StoredQueue {
    * Cancels the waiting and retrying jobs, and the delayed ones if requested. Resolves with their number. A leased job
    * with an id is cancelled later if its worker reports that it has not started.
    */
-  purge(options: { readonly includesDelayed: boolean }): Promise<number>;
+  purge(options: JobPurge): Promise<number>;
+  /** What became of the records at these offsets of partition 0: at most `JOB_LIMITS.batchSizeMax`. */
+  admissions(offsets: readonly number[]): Promise<readonly JobAdmission[]>;
+  /** Removes finished jobs, and resolves with their number. */
+  clean(cleaning: JobCleaning): Promise<number>;
+  readonly tenants: StoredTenants;
+  readonly sets: StoredSets;
+  /**
+   * Waits until the job differs from `seen` or has more output, and reports it. It resolves at once without `seen`, and
+   * if the job has finished. Output starts after `seen.outputs` if the offsets are equal, and otherwise at the first item.
+   * A wait that has begun sees the job's end even if it is not retained. Otherwise it behaves like `finished`.
+   */
+  watch(id: string, seen: JobSighting | undefined, signal: AbortSignal): Promise<JobReport | undefined>;
+  /**
+   * Waits for updates after a cursor. Without one, it resolves at once with the current cursor. Like `finished`, it
+   * outlasts outages and shares connections.
+   */
+  updates(after: string | undefined, signal: AbortSignal): Promise<JobUpdates>;
+}
+
+export interface JobReport {
+  /** With its result. */
+  readonly job: StoredJob;
+  readonly outputs: readonly JobOutput[];
+  /** All the items of the job, including those that this report has no room for. */
+  readonly outputCount: number;
+}
+
+export interface Page<Item> {
+  readonly items: readonly Item[];
+  readonly hasMore: boolean;
+}
+
+/** The named tenants of partition 0. */
+export interface StoredTenants {
+  get(name: string): Promise<TenantInfo | undefined>;
+  list(query: NameQuery): Promise<Page<TenantInfo>>;
+  /** Resolves with false if that would exceed `JOB_LIMITS.tenantSettingsMax`. */
+  change(name: string, change: TenantChange): Promise<boolean>;
+  /** Replaces the defaults. */
+  setDefaults(defaults: TenantDefaults): Promise<void>;
+}
+
+/** The sets of partition 0. */
+export interface StoredSets {
+  get(name: string): Promise<JobSetInfo | undefined>;
+  list(query: NameQuery): Promise<Page<JobSetInfo>>;
+  /** Cancels the unfinished members, also running ones, and resolves with their number. It creates an unknown set. */
+  cancel(name: string): Promise<number>;
 }
 
 export interface JobWorkerOptions {
@@ -142,6 +202,17 @@ export interface JobWorker {
   renew(leases: readonly LeaseReference[]): Promise<Record<keyof JobRenewal, readonly LeaseReference[]>>;
   /** Stores JSON. It has no effect after the lease has ended. */
   progress(lease: LeaseReference, progress: string): Promise<void>;
+  /**
+   * Stores JSON for the job's later leases, until it is completed or cancelled. Resolves once that is durable, or with
+   * false if the lease has ended or is revoked.
+   */
+  checkpoint(lease: LeaseReference, checkpoint: string): Promise<boolean>;
+  /**
+   * Appends to a tracked job's output, and resolves once that is durable. `index` is the number of items that this lease
+   * has stored before, so a repeated call adds nothing. At most one call for each lease is in flight, with at most
+   * `JOB_LIMITS.pageSizeMax` items and twice `JOB_LIMITS.outputItemBytesMax` bytes.
+   */
+  emit(lease: LeaseReference, index: number, items: readonly Uint8Array[]): Promise<OutputAdmission>;
   /**
    * Sets the state of a leased job that has not started. It keeps its lease, and a purge cancels it while it is
    * `waiting`. Resolves with false if the lease has ended or is revoked.
