@@ -1,3 +1,5 @@
+import type { JobAdmission } from '@trunkline/jobs';
+
 /**
  * Header values are bytes. The bus writes lower-case ASCII names; other names pass unchanged. If a name occurs twice,
  * the last value applies. Received headers are untrusted.
@@ -34,6 +36,11 @@ export interface OutgoingMessage {
    * is never published in one call with other messages.
    */
   readonly isBestEffort?: boolean;
+  /**
+   * Only for a queue of the job store, outside transactions: called before `publish` resolves, with what became of the
+   * record. A message that `dedupe` drops is `taken`. If the engine cannot find out, it reports `unknown`.
+   */
+  readonly onAdmission?: (admission: JobAdmission) => void;
 }
 
 /** Identifies duplicate sends. */
