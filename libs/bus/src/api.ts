@@ -61,6 +61,14 @@ export {
   topic,
 } from './core/contract.js';
 export type {
+  JobKind,
+  JobKindOptions,
+  QueueWithKinds,
+  TrackedJobKind,
+  TrackedJobKindOptions,
+  TrackedQueueWithKinds,
+} from './core/job-kinds.js';
+export type {
   ContractUsage,
   NamedGroup,
   PlanOptions,
@@ -144,6 +152,9 @@ export {
 export type { BusObserver, HandledBy } from './core/observer.js';
 export {
   type Backoff,
+  type BackoffFunction,
+  type HandlerRetry,
+  type JobRetry,
   type ErrorClass,
   type RetryPolicy,
   ATTEMPTS_MAX,
@@ -175,6 +186,7 @@ export {
   type JobResultOptions,
   type JobState,
   type JobStatus,
+  type JobStatusOptions,
   type JobTimes,
   type QueueJobs,
   type UntrackedQueue,

@@ -70,7 +70,7 @@ import { planResources } from './plan/plan.js';
 import { type UseSources, channelsAtStart, queuesAtStart, useSources } from './plan/uses.js';
 import type { Recurrence } from './queues/recurrence.js';
 import { createSchedule } from './queues/schedule.js';
-import { createWorker } from './queues/worker.js';
+import { Workers } from './queues/workers.js';
 import { PreparedMessages } from './send/prepared.js';
 import { checkRequestOptions } from './send/send-checks.js';
 import { deferStreamErrors } from './streams/sources.js';
@@ -97,6 +97,7 @@ export class Bus implements BusApi {
   readonly #streams: Streams;
   readonly #pauses: GroupPauses;
   readonly #jobs: JobAccess;
+  readonly #workers: Workers;
   readonly #subscriptions: Subscriptions;
   readonly #lifecycle: Lifecycle;
   readonly #consumers = new Map<string, HandlerConsumer>();
@@ -116,6 +117,7 @@ export class Bus implements BusApi {
     this.#requests = new Requests(components);
     this.#streams = new Streams(components);
     this.#jobs = new JobAccess(components, (queue) => this.#beforeSend(queue));
+    this.#workers = new Workers(components, (name, advice, create) => this.#register(name, advice, create));
     this.#subscriptions = new Subscriptions(components, {
       has: (name) => this.#consumers.has(name),
       check: (name, advice) => this.#checkRegistration(name, advice),
@@ -183,13 +185,13 @@ export class Bus implements BusApi {
    * @example
    * const report = await bus.job(Reports, id).result({ timeoutMs: 60_000 });
    */
-  job<Result>(queue: TrackedQueue<unknown, never, Result, never>, id: string): JobHandle<Result> {
-    return this.#jobs.job(queue, id) as JobHandle<Result>;
+  job<Result, T = unknown>(queue: TrackedQueue<T, never, Result, never>, id: string): JobHandle<Result, T> {
+    return this.#jobs.job(queue, id) as JobHandle<Result, T>;
   }
 
-  /** Counts, lists and purges the jobs of a queue. Throws `MISUSE` if it is not tracked. */
-  jobs(queue: TrackedQueue<unknown, never, unknown, never>): QueueJobs {
-    return this.#jobs.jobs(queue);
+  /** Counts, lists and purges the jobs of a queue. Throws `MISUSE` for an untracked queue or a kind. */
+  jobs<T = unknown>(queue: TrackedQueue<T, never, unknown, never>): QueueJobs<T> {
+    return this.#jobs.jobs(queue) as QueueJobs<T>;
   }
 
   /**
@@ -323,7 +325,10 @@ export class Bus implements BusApi {
     return this.#subscriptions.subscribe(source, handler, options);
   }
 
-  /** Registers a worker for a queue. With the `batch` option, it receives arrays of jobs and messages. */
+  /**
+   * Registers a worker for a queue, or for one of its kinds. With the `batch` option, it receives arrays of jobs and
+   * messages. The kinds of a queue may differ only in `retry`, `timeoutMs`, `interceptors` and `idempotent`.
+   */
   work<T, In, Result, ResultIn>(
     queue: TrackedQueue<T, In, Result, ResultIn>,
     handler: JobBatchHandler<NoInfer<T>, NoInfer<ResultIn>>,
@@ -341,11 +346,7 @@ export class Bus implements BusApi {
   ): RegisteredHandler;
   work<T, In>(queue: UntrackedQueue<T, In>, handler: WorkHandler<NoInfer<T>>, options?: WorkOptions): RegisteredHandler;
   work(queue: Queue<unknown>, handler: Handler, options: WorkOptions & Partial<Batched> = {}): RegisteredHandler {
-    this.#components.channels.claim(queue);
-    return this.#register(`work ${queue.name}`, 'raise its concurrency instead', () => {
-      const worker = createWorker(this.#components, queue, handler, options);
-      return isTracked(queue) ? this.#components.codecs.handles(worker, queue) : worker;
-    });
+    return this.#workers.add(queue, handler, options);
   }
 
   /**

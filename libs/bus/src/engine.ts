@@ -122,3 +122,4 @@ export type {
   JobSettlement,
   JobStats,
 } from '@trunkline/jobs';
+export { checkKindName, isJobKind, kindInHeaders, kindNameOf, kindsOf, withoutKind } from './core/job-kinds.js';

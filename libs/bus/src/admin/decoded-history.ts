@@ -6,6 +6,7 @@ import { decodePayload } from '../core/decoding.js';
 import type { HistoryPoint } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { typeName } from '../core/input-types.js';
+import { isJobKind, kindInHeaders, payloadCodec } from '../core/job-kinds.js';
 import { type Message, DeliveredMessage } from '../core/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { StoreSelector } from '../queues/store-selector.js';
@@ -33,7 +34,7 @@ interface HistoryDependencies extends Pick<BusContext, 'engine' | 'clock' | 'lim
 
 /**
  * Reads and decodes the stored messages of a topic or queue. On the log-based store, high-priority jobs follow the
- * normal ones. Throws at a message that the contract cannot decode.
+ * normal ones. A kind yields only its own jobs. Throws at a message that the contract cannot decode.
  */
 export async function* decodedHistory<T, In>(
   deps: HistoryDependencies,
@@ -55,7 +56,9 @@ export async function* decodedHistory<T, In>(
   for (const { channel } of specs) {
     for await (const delivery of readHistory(deps, channel, mode)) {
       const isTombstone = delivery.value === null && contract.kind === 'topic' && contract.tombstones;
-      const codec = contract.codec as Codec<T, never>;
+      const kind = contract.kind === 'queue' ? kindInHeaders(delivery.headers) : '';
+      if (isJobKind(contract) && kind !== contract.kindName) continue;
+      const codec = (contract.kind === 'queue' ? payloadCodec(contract, kind) : contract.codec) as Codec<T, never>;
       const payload = isTombstone ? (null as T) : await decodePayload(codec, delivery, deps);
       yield { payload, message: new DeliveredMessage(delivery) };
     }

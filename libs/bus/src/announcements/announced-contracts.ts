@@ -38,12 +38,12 @@ function settingsOf(contract: Contract): AnnouncedSettings {
   const { timeoutMs } = contract;
   if (contract.kind !== 'queue')
     return definedSettings({ ...channel, timeoutMs, broadcast: isBroadcastCall(contract) });
-  const { priorities, sharing, retry } = contract;
+  const { priorities, priorityLevels, sharing, retry } = contract;
   const kept = isTracked(contract) && {
     keepFinishedMs: contract.keepFinishedMs,
     keepFinishedCount: contract.keepFinishedCount,
   };
-  const jobs = { tracked: isTracked(contract), priorities, sharing, attempts: retry.attempts };
+  const jobs = { tracked: isTracked(contract), priorities, priorityLevels, sharing, attempts: retry.attempts };
   return definedSettings({ ...channel, timeoutMs, ...jobs, ...kept });
 }
 

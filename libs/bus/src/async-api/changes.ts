@@ -16,12 +16,14 @@ export function breakingChanges(before: AsyncApiDocument, after: AsyncApiDocumen
     if (current === undefined) return [`${name}: the channel was removed`];
     return Object.entries(messages).flatMap(([id, previous]) => {
       const next = current.messages[id];
-      if (next === undefined)
-        return [`${name}: ${previous.name === undefined ? `its ${id}` : `the error ${previous.name}`} was removed`];
+      const isKind = id.startsWith('kind.');
+      const named = isKind ? `the kind ${JSON.stringify(previous.name)}` : `the error ${previous.name}`;
+      if (next === undefined) return [`${name}: ${previous.name === undefined ? `its ${id}` : named} was removed`];
+      const subject = isKind ? `${name}, ${named}` : name;
       if (next.contentType !== previous.contentType) {
-        return [`${name}: its content type changed from ${previous.contentType} to ${next.contentType}`];
+        return [`${subject}: its content type changed from ${previous.contentType} to ${next.contentType}`];
       }
-      return changesOf(before, name, previous.payload, next.payload).map((change) => `${name}: ${change}`);
+      return changesOf(before, name, previous.payload, next.payload).map((change) => `${subject}: ${change}`);
     });
   });
   return [...removed, ...channels];

@@ -1,6 +1,8 @@
+import { JOB_HEADER } from '@trunkline/jobs';
 import type { Codec, JsonSchema } from '../core/codec.js';
 import { type Contract, type DeclaredError, isCall } from '../core/contract.js';
 import { HEADER } from '../core/headers.js';
+import { kindsOf, withoutKind } from '../core/job-kinds.js';
 
 /** Options of {@link asyncApi}. */
 export interface AsyncApiOptions {
@@ -29,7 +31,7 @@ export interface AsyncApiChannel {
 }
 
 export interface AsyncApiMessage {
-  /** The error code, if the message is a declared error of a call. */
+  /** The error code of a call's declared error, or the kind of a job. */
   readonly name?: string;
   readonly headers?: JsonSchema;
   readonly contentType: string;
@@ -69,11 +71,12 @@ const CORRELATION = { location: `$message.header#/${HEADER.correlationId}` };
 export function asyncApi({ title, version, description, contracts, handled = [] }: AsyncApiOptions): AsyncApiDocument {
   const channels: Record<string, AsyncApiChannel> = {};
   const operations: Record<string, AsyncApiOperation> = {};
-  for (const contract of contracts.toSorted((left, right) => (left.name < right.name ? -1 : 1))) {
+  for (const contract of contracts.map(withoutKind).toSorted((left, right) => (left.name < right.name ? -1 : 1))) {
     const { name, kind } = contract;
     const [request, reply] = codecsOf(contract);
     const messages = {
       message: messageOf(request, reply !== undefined),
+      ...kindMessages(contract),
       ...(contract.kind === 'upload' && { part: messageOf(contract.part, true) }),
     };
     channels[name] = { address: name, description: DESCRIPTIONS[kind], messages };
@@ -114,6 +117,16 @@ function codecsOf(contract: Contract): readonly [Codec<unknown, never>, Codec<un
 
 function messageOf({ contentType, jsonSchema }: Codec<unknown, never>, isOfCall: boolean): AsyncApiMessage {
   return { contentType, payload: jsonSchema?.() ?? {}, ...(isOfCall && { correlationId: CORRELATION }) };
+}
+
+/** A message's id may not contain every character that a kind may, so the others are escaped. */
+function kindMessages(contract: Contract): Readonly<Record<string, AsyncApiMessage>> {
+  const messages = [...kindsOf(contract)].map(([name, { codec }]) => {
+    const id = name.replace(/[^A-Za-z0-9.-]/gu, (character) => `_${character.codePointAt(0)!.toString(16)}_`);
+    const headers = { type: 'object', properties: { [JOB_HEADER.kind]: { const: name } }, required: [JOB_HEADER.kind] };
+    return [`kind.${id}`, { name, headers, ...messageOf(codec, false) }] as const;
+  });
+  return Object.fromEntries(messages);
 }
 
 function repliesOf(contract: Contract, reply: Codec<unknown, never>): Readonly<Record<string, AsyncApiMessage>> {

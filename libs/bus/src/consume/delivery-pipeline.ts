@@ -11,20 +11,21 @@ import type { Interceptor } from '../core/interceptor.js';
 import { positionOf } from '../core/log-position.js';
 import { DeliveredMessage, equalsAscii } from '../core/message.js';
 import type { HandledBy } from '../core/observer.js';
-import { type RetryPolicy, exponential, retryDelayMs } from '../core/retry.js';
+import { type HandlerRetryPolicy, exponential, retryDelayMs } from '../core/retry.js';
 import { caught } from '../core/thrown-value.js';
 import type { DeadLetterWriter, FinalFailure } from './dead-letter-writer.js';
 import type { DeliveryTracker } from './delivery-tracker.js';
 import type { HandlerConsumer } from './handler-consumer.js';
 import { type Handle, type Handler, interruptible } from './intercepted-handler.js';
 import type { RateLimiter } from './rate-limiter.js';
+import { RetryRules } from './retry-rules.js';
 
 /** The per-handler settings of a pipeline. */
 export interface PipelineOptions {
   readonly by: HandledBy;
   readonly codec: Codec<unknown, never>;
   readonly tombstones: boolean;
-  readonly retry: RetryPolicy;
+  readonly retry: HandlerRetryPolicy;
   readonly interceptors: readonly Interceptor[];
   readonly handler: Handler;
   readonly deadLetters: DeadLetterWriter;
@@ -72,10 +73,12 @@ export class DeliveryPipeline {
   readonly #deps: PipelineDependencies;
   readonly #options: PipelineOptions;
   readonly #handle: Handle;
+  readonly #retries: RetryRules;
 
   constructor(deps: PipelineDependencies, options: PipelineOptions) {
     this.#deps = deps;
     this.#options = options;
+    this.#retries = new RetryRules(deps, options.by, options.retry);
     this.#handle = interruptible(options.by, [...deps.interceptors, ...options.interceptors], options.handler);
   }
 
@@ -105,14 +108,14 @@ export class DeliveryPipeline {
     if (this.#isForOtherGroup(delivery)) return;
     const { failures } = delivery;
     const crashes = crashesOf(delivery);
-    if (failures !== undefined && failures.count >= this.#options.retry.attempts) {
+    if (failures !== undefined && failures.count >= this.#retries.policyOf(delivery).attempts) {
       const reason = new TrunklineError(
         'HANDLER_FAILED',
         `the message failed ${failures.count} times in another process`,
       );
       return await this.#giveUp(delivery, reason, failures.count, consumer);
     }
-    if (crashes >= Math.max(CRASHES_MAX, this.#options.retry.attempts)) {
+    if (crashes >= CRASHES_MAX && crashes >= this.#retries.policyOf(delivery).attempts) {
       const reason = new TrunklineError(
         'HANDLER_FAILED',
         `${crashes} runs in a row were interrupted: the process crashed or blocked its event loop`,
@@ -210,7 +213,7 @@ export class DeliveryPipeline {
       consumer.failureLog.interrupted(message, reason);
       throw message.aborted; // The message is redelivered with its remaining attempts.
     }
-    const { retry } = this.#options;
+    const retry = this.#retries.policyOf(delivery);
     const requestedDelayMs = reason instanceof RetryLater ? reason.delayMs : undefined;
     const usedAttempts = delivery.failures?.count ?? 0;
     const attempts = usedAttempts + (requestedDelayMs === undefined ? 1 : 0);
@@ -229,7 +232,7 @@ export class DeliveryPipeline {
     consumer.journal?.record(consumer, delivery, 'retried', startedMs, reason);
     const count = breakerDelayMs === undefined ? attempts : usedAttempts;
     const failures: Failures = { count, firstMs: this.#firstFailedMs(delivery) };
-    const delayMs = requestedDelayMs ?? breakerDelayMs ?? retryDelayMs(retry.backoff, attempts, this.#deps.random);
+    const delayMs = requestedDelayMs ?? breakerDelayMs ?? this.#retries.delayMs(retry, attempts, reason);
     consumer.failureLog.retrying(message, reason, delayMs);
     this.#deps.observer?.retried(this.#options.by, delivery, reason, delayMs);
     if (this.#options.tracker !== undefined) await this.#options.tracker.retrying(delivery, reason);

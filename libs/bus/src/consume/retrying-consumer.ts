@@ -7,13 +7,13 @@ import { TrunklineError, unsupportedFeature } from '../core/error.js';
 import type { BatchHandler, Batched, WorkOptions } from '../core/handler-options.js';
 import type { HandlerKind, Interceptor } from '../core/interceptor.js';
 import type { HandledBy } from '../core/observer.js';
-import type { RetryPolicy } from '../core/retry.js';
+import type { HandlerRetryPolicy } from '../core/retry.js';
 import { BatchCollector } from './batches.js';
 import { breakerPolicy } from './breaker-policy.js';
 import { CircuitBreaker } from './circuit-breaker.js';
 import type { RunningMessages } from './concurrency-limiter.js';
 import { type DeadLetterDependencies, DeadLetterWriter, deadLetterSpec } from './dead-letter-writer.js';
-import { type PipelineDependencies, DeliveryPipeline } from './delivery-pipeline.js';
+import { type PipelineDependencies, type PipelineOptions, DeliveryPipeline } from './delivery-pipeline.js';
 import type { SourceChoice } from './delivery-source.js';
 import type { CommitListener } from './delivery-tracker.js';
 import { type ConsumerDependencies, HandlerConsumer } from './handler-consumer.js';
@@ -23,18 +23,29 @@ import { idempotent } from './idempotent.js';
 import type { Handler } from './intercepted-handler.js';
 import { MemoryDedupeStore } from './memory-dedupe-store.js';
 
-/** Describes a subscriber or a worker. */
-export interface ConsumerDefinition {
-  readonly kind: HandlerKind;
+/** One handler of a consumer. A worker has one for each kind of job. */
+export interface HandlerDefinition {
   readonly contract: Contract;
   readonly codec: Codec<unknown, never>;
+  readonly retry: HandlerRetryPolicy;
+  readonly handler: Handler;
+  readonly options: WorkOptions & Partial<Batched>;
+}
+
+/** Describes a subscriber or a worker, with its first handler. */
+export interface ConsumerDefinition extends HandlerDefinition {
+  readonly kind: HandlerKind;
   readonly tombstones: boolean;
   readonly mode: SubscriptionMode;
   /** `<name>.<group>`. The dead-letter channel is this name plus `.dead`. */
   readonly group: string;
-  readonly retry: RetryPolicy;
-  readonly handler: Handler;
-  readonly options: WorkOptions & Partial<Batched>;
+  /** Divides the deliveries among the first handler and those that `add` prepares later. They share the limits. */
+  readonly route?:
+    | ((
+        first: DeliveryPipeline,
+        add: (definition: HandlerDefinition) => DeliveryPipeline,
+      ) => Pick<DeliveryPipeline, 'deliver'>)
+    | undefined;
   /** For a worker. Default: the engine's `subscribe`. */
   readonly source?: SourceChoice;
   /** Default: limits of its own. */
@@ -45,30 +56,23 @@ export type RetryingConsumerDependencies = ConsumerDependencies & PipelineDepend
 
 /** Creates a consumer whose failed messages are retried and then dead-lettered. */
 export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec: ConsumerDefinition): HandlerConsumer {
-  const { kind, contract, codec, tombstones, mode, group, retry, options, source } = spec;
+  const { kind, contract, tombstones, mode, group, retry, options, source } = spec;
   const name = `${kind} ${contract.name}`;
   const order = checkedOrder(deps, name, spec);
-  const interceptors = [...(options.interceptors ?? []), ...dedupeInterceptors(deps, name, options)];
   const by = { kind, channel: contract.name, group: mode.kind === 'group' ? group : undefined };
-  const timeoutMs = options.timeoutMs ?? (contract.kind === 'queue' ? contract.timeoutMs : undefined);
-  const timeout = HandlerTimeout.of(name, timeoutMs, deps.clock);
-  const handler = singleMessageHandler(deps, name, by, spec, timeout);
+  const first = prepareHandler(deps, name, by, spec);
+  const { timeoutMs, timeout } = first;
   const running = (): RunningMessages => consumer.running;
   const limits = new HandlerLimits(deps, { name, group, options, shared: spec.limits, running });
   const breaker = createBreaker(deps, name, options, (isPaused) => consumer.setBreakerPaused(isPaused));
-  const pipeline = new DeliveryPipeline(deps, {
-    by,
-    codec,
-    tombstones,
-    retry,
-    interceptors,
-    handler: breaker?.wrap(handler) ?? handler,
-    deadLetters: new DeadLetterWriter(deps, group),
-    limits,
-    get tracker() {
-      return source?.current?.tracker;
-    },
-  });
+  const shared = { by, tombstones, limits, deadLetters: new DeadLetterWriter(deps, group) };
+  const pipelineOf = (prepared: PreparedHandler): DeliveryPipeline => createPipeline(deps, shared, prepared, breaker, source);
+  const addHandler = (definition: HandlerDefinition): DeliveryPipeline => {
+    const further = prepareHandler(deps, name, by, definition);
+    consumer.blockers.watch(further.timeout?.problem);
+    return pipelineOf(further);
+  };
+  const pipeline = spec.route?.(pipelineOf(first), addHandler) ?? pipelineOf(first);
   const commits = (): CommitListener | undefined =>
     options.transactional === true ? source?.current?.tracker?.commits : undefined;
   const consumer: HandlerConsumer = new HandlerConsumer(
@@ -115,6 +119,25 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   return consumer;
 }
 
+function createPipeline(
+  deps: PipelineDependencies,
+  shared: Pick<PipelineOptions, 'by' | 'tombstones' | 'limits' | 'deadLetters'>,
+  { codec, retry, interceptors, handler }: PreparedHandler,
+  breaker: CircuitBreaker | undefined,
+  source: SourceChoice | undefined,
+): DeliveryPipeline {
+  return new DeliveryPipeline(deps, {
+    ...shared,
+    codec,
+    retry,
+    interceptors,
+    handler: breaker?.wrap(handler) ?? handler,
+    get tracker() {
+      return source?.current?.tracker;
+    },
+  });
+}
+
 function createBreaker(
   { clock, random, logger }: PipelineDependencies,
   handlerName: string,
@@ -123,6 +146,27 @@ function createBreaker(
 ): CircuitBreaker | undefined {
   const policy = breakerPolicy(handlerName, options.breaker);
   return policy && new CircuitBreaker(policy, { clock, random, logger, handlerName, setPaused });
+}
+
+interface PreparedHandler extends Pick<HandlerDefinition, 'codec' | 'retry' | 'handler'> {
+  readonly interceptors: readonly Interceptor[];
+  readonly timeoutMs: number | undefined;
+  readonly timeout: HandlerTimeout | undefined;
+}
+
+/** Applies the options that belong to one handler. */
+function prepareHandler(
+  deps: RetryingConsumerDependencies,
+  name: string,
+  by: HandledBy,
+  definition: HandlerDefinition,
+): PreparedHandler {
+  const { contract, codec, retry, options } = definition;
+  const interceptors = [...(options.interceptors ?? []), ...dedupeInterceptors(deps, name, options)];
+  const timeoutMs = options.timeoutMs ?? (contract.kind === 'queue' ? contract.timeoutMs : undefined);
+  const timeout = HandlerTimeout.of(name, timeoutMs, deps.clock);
+  const handler = singleMessageHandler(deps, name, by, definition, timeout);
+  return { codec, retry, interceptors, timeoutMs, timeout, handler };
 }
 
 /** The handler's order. Throws if its options contradict each other or the engine. */
@@ -156,7 +200,7 @@ function singleMessageHandler(
   deps: RetryingConsumerDependencies,
   name: string,
   by: HandledBy,
-  { handler, options }: ConsumerDefinition,
+  { handler, options }: HandlerDefinition,
   timeout: HandlerTimeout | undefined,
 ): Handler {
   const { batch } = options;

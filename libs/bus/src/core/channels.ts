@@ -1,6 +1,7 @@
 import { type Contract, isCall } from './contract.js';
 import type { BusEngine, ChannelSpec } from './engine.js';
 import { TrunklineError } from './error.js';
+import { withoutKind } from './job-kinds.js';
 
 /** Tracks which channels exist, and which contract each name stands for in this process. */
 export class Channels {
@@ -11,8 +12,10 @@ export class Channels {
   constructor(readonly engine: BusEngine) {}
 
   /** Registers a contract's name. Throws `MISUSE` if an incompatible contract already uses it. */
-  claim(contract: Contract): void {
-    const known = this.#contracts.get(contract.name);
+  claim(given: Contract): void {
+    const known = this.#contracts.get(given.name);
+    if (known === given) return;
+    const contract = withoutKind(given);
     if (known === contract) return;
     if (known === undefined) {
       this.#contracts.set(contract.name, contract);

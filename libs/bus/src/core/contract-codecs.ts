@@ -1,5 +1,6 @@
 import type { Codec } from './codec.js';
 import { type Contract, isTracked } from './contract.js';
+import { kindsOf } from './job-kinds.js';
 
 type AnyCodec = Codec<unknown, never>;
 
@@ -18,7 +19,7 @@ export function handlerCodecs(contract: Contract): readonly AnyCodec[] {
 
 /** The first problem that a codec of these contracts reports. */
 export function codecProblem(contracts: readonly Contract[]): string | undefined {
-  for (const contract of contracts) {
+  for (const contract of contracts.flatMap((each) => [each, ...kindsOf(each).values()])) {
     for (const codec of [...senderCodecs(contract), ...handlerCodecs(contract)]) {
       const problem = codec.problem?.();
       if (problem !== undefined) return problem;

@@ -1,7 +1,12 @@
-import { trackingOptions } from './tracking-options.js';
+import { JOB_LIMITS } from '@trunkline/jobs';
+import { checkInteger, trackingOptions } from './tracking-options.js';
 import { type Codec, bindCodec } from './codec.js';
 import { TrunklineError } from './error.js';
+import { type QueueWithKinds, type TrackedQueueWithKinds, withKinds } from './job-kinds.js';
 import { type RetryPolicy, DEFAULT_RETRY, retryPolicy } from './retry.js';
+import { checkedTimeout } from './timeouts.js';
+
+export { checkedTimeout };
 
 /** Settings used when a contract's channel is created. An existing channel keeps its own. */
 export interface ChannelOptions {
@@ -31,8 +36,12 @@ export interface Queue<T, In = T> extends ChannelOptions {
   readonly name: string;
   readonly codec: Codec<T, In>;
   readonly retry: RetryPolicy;
-  /** Whether jobs may have `priority: 'high'`. Those jobs use a separate channel, `<name>.high`. */
+  /** Whether jobs may have a `priority`. On the log-based store, the highest has its own channel, `<name>.high`. */
   readonly priorities: boolean;
+  /** Present if `priorities` was given as a number. Otherwise a queue with priorities has two levels. */
+  readonly priorityLevels?: number;
+  /** The default `concurrency` of its workers. */
+  readonly concurrency?: number;
   /** The default `timeoutMs` of its workers. */
   readonly timeoutMs?: number;
   /** See {@link QueueOptions.sharing}. */
@@ -127,8 +136,13 @@ export interface TopicOptions extends ChannelOptions {
 export interface QueueOptions extends ChannelOptions {
   /** Default: 5 attempts, `exponential(200, 30_000)`. */
   readonly retry?: Partial<RetryPolicy>;
-  /** Allows `priority: 'high'`. Every service that works this queue must set it the same way. Default: false. */
-  readonly priorities?: boolean;
+  /**
+   * The number of priority levels, 2 to 16. `true` means 2: `high` and `normal`. More levels need the job store. Every
+   * service that uses this queue must set it the same way. Default: false.
+   */
+  readonly priorities?: boolean | number;
+  /** How many jobs of all its kinds run at once in a process, unless the worker sets its own: 1 to 10,000. Default: 16. */
+  readonly concurrency?: number;
   /** The longest time for one attempt, unless the worker sets its own `timeoutMs`: 1 ms to one day. Default: no limit. */
   readonly timeoutMs?: number;
   /**
@@ -193,6 +207,7 @@ export interface UploadCallOptions<Request, Part, Reply, RequestIn, PartIn, Repl
 }
 
 const TIMEOUT_MS = 30_000;
+const CONCURRENCY_MAX = 10_000;
 
 /**
  * Defines a topic. Throws `MISUSE` for an invalid name.
@@ -218,7 +233,7 @@ export function topic<T, In>(name: string, codec: Codec<T, In>, options: TopicOp
 }
 
 /**
- * Defines a queue. Throws `MISUSE` for an invalid name or an unbounded retry policy.
+ * Defines a queue. Throws `MISUSE` for an invalid name or option.
  *
  * @example
  * export const SendEmail = queue('email.send', json<{ to: string }>(), { retry: { attempts: 8 } });
@@ -227,16 +242,19 @@ export function queue<T, In = T, Result = void, ResultIn = Result>(
   name: string,
   codec: Codec<T, In>,
   options: TrackedQueueOptions<Result, ResultIn>,
-): TrackedQueue<T, In, Result, ResultIn>;
-export function queue<T, In = T>(name: string, codec: Codec<T, In>, options?: QueueOptions): Queue<T, In>;
+): TrackedQueueWithKinds<T, In, Result, ResultIn>;
+export function queue<T, In = T>(name: string, codec: Codec<T, In>, options?: QueueOptions): QueueWithKinds<T, In>;
 export function queue<T, In>(name: string, codec: Codec<T, In>, options: QueueOptions = {}): Queue<T, In> {
-  return Object.freeze({
+  const { timeoutMs, concurrency } = options;
+  if (concurrency !== undefined) checkInteger(`queue ${name}: concurrency`, concurrency, CONCURRENCY_MAX);
+  return withKinds({
     kind: 'queue',
     name: contractName('queue', name),
     codec: bindCodec(codec, name, 'value'),
     retry: retryPolicy(options.retry, DEFAULT_RETRY, `queue ${name}`),
-    priorities: options.priorities ?? false,
-    ...(options.timeoutMs !== undefined && { timeoutMs: checkedTimeout(`queue ${name}`, options.timeoutMs) }),
+    ...priorityOptions(name, options),
+    ...(concurrency !== undefined && { concurrency }),
+    ...(timeoutMs !== undefined && { timeoutMs: checkedTimeout(`queue ${name}`, timeoutMs) }),
     ...sharingOption(name, options),
     ...trackingOptions(name, options),
     ...channelOptions(name, options),
@@ -331,6 +349,18 @@ export function channelName(what: string, name: string): string {
   return name;
 }
 
+function priorityOptions(
+  name: string,
+  { priorities }: QueueOptions,
+): Pick<Queue<unknown>, 'priorities' | 'priorityLevels'> {
+  const given = priorities ?? false;
+  if (typeof given === 'boolean') return { priorities: given };
+  if (Number.isInteger(given) && given >= 2 && given <= JOB_LIMITS.priorityLevels)
+    return { priorities: true, priorityLevels: given };
+  const expected = `true, false or an integer from 2 to ${JOB_LIMITS.priorityLevels}`;
+  throw new TrunklineError('MISUSE', `queue ${name}: priorities must be ${expected}, got ${String(given)}`);
+}
+
 function sharingOption(name: string, { sharing }: QueueOptions): Pick<QueueOptions, 'sharing'> {
   if (sharing === undefined) return {};
   if (sharing === 'leases' || sharing === 'partitions') return { sharing };
@@ -349,14 +379,6 @@ function channelOptions(name: string, { partitions, retentionMs }: ChannelOption
 
 function timeoutOf(name: string, timeoutMs: number = TIMEOUT_MS): number {
   return checkedTimeout(`call ${name}`, timeoutMs);
-}
-
-/** Validates and returns the timeout of a call: 1 ms to one day. */
-export function checkedTimeout(what: string, timeoutMs: number): number {
-  if (!(timeoutMs >= 1 && timeoutMs <= 86_400_000)) {
-    throw new TrunklineError('MISUSE', `${what}: timeoutMs must be from 1 to 86400000 (one day), got ${timeoutMs}`);
-  }
-  return timeoutMs;
 }
 
 /** A channel name has at most 249 characters, and `.redriven` is appended to the group's name. */

@@ -3,7 +3,7 @@ import type { DeliveryOrder } from './engine.js';
 import type { HandlerHealth } from './health.js';
 import type { Interceptor } from './interceptor.js';
 import type { Message, UploadMessage } from './message.js';
-import type { Backoff, RetryPolicy } from './retry.js';
+import type { Backoff, HandlerRetry } from './retry.js';
 
 /** Handles only one of several messages with the same key, for as long as the store remembers that key. */
 export interface IdempotentOptions {
@@ -70,7 +70,7 @@ export interface HandlerOptions {
 interface ConsumingOptions extends HandlerOptions {
   /** Which messages run one at a time. Default: `key`, or `partition` with `transactional`. */
   readonly order?: DeliveryOrder;
-  readonly retry?: Partial<RetryPolicy>;
+  readonly retry?: HandlerRetry;
   /** Messages over the limit wait, without using an attempt. */
   readonly rate?: RateLimit;
   /**

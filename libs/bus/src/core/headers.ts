@@ -35,6 +35,8 @@ export const HEADER = {
   jobId: 'tl-job-id',
   /** Distinguishes the tracked jobs that have had one id. */
   jobRun: 'tl-job-run',
+  /** The `retry` option of a job, as JSON. */
+  jobRetry: 'tl-retry',
   /** For a delayed message: its due time, its destination, when it leaves its tier, and how late it may be. */
   notBefore: 'tl-not-before',
   delayFor: 'tl-delay-for',
@@ -136,6 +138,7 @@ const UNCOUNTED_HEADERS = [
   HEADER.rootId,
   HEADER.causeId,
   HEADER.delayFor,
+  HEADER.jobRetry,
   JOB_HEADER.ifExists,
   JOB_HEADER.priority,
   JOB_HEADER.kind,

@@ -2,7 +2,8 @@ import { type Random, backoffDelayMs } from '@trunkline/kernel';
 import { TrunklineError } from './error.js';
 import { wrongType } from './input-types.js';
 
-const DAY_MS = 86_400_000;
+/** The longest delay before a retry. */
+export const BACKOFF_MS_MAX = 86_400_000;
 
 /** The delay before a retry. Create one with {@link exponential} or {@link fixed}. */
 export interface Backoff {
@@ -19,6 +20,26 @@ export interface RetryPolicy {
   readonly backoff: Backoff;
   /** Error classes that dead-letter the message immediately, without a retry. Default: none. */
   readonly never?: readonly ErrorClass[];
+}
+
+/**
+ * Returns the delay in milliseconds, from 0 to one day, after attempt number `attempt` has failed with `error`. The
+ * first attempt is 1. No jitter is applied.
+ */
+export type BackoffFunction = (attempt: number, error: unknown) => number;
+
+/** The retry settings of a handler, which override those of its contract. */
+export interface HandlerRetry extends Partial<Omit<RetryPolicy, 'backoff'>> {
+  readonly backoff?: Backoff | BackoffFunction;
+}
+
+/** The retry settings of one job, which override those of its worker. */
+export type JobRetry = Partial<Pick<RetryPolicy, 'attempts' | 'backoff'>>;
+
+/** The policy that a handler applies. */
+export interface HandlerRetryPolicy extends RetryPolicy {
+  /** Replaces `backoff`, unless it throws or returns an invalid delay. */
+  readonly backoffFunction?: BackoffFunction | undefined;
 }
 
 /** An error class, which may be abstract. */
@@ -46,9 +67,24 @@ export function retryPolicy(policy: Partial<RetryPolicy> | undefined, base: Retr
   if (!Number.isInteger(attempts) || attempts < 1 || attempts > ATTEMPTS_MAX) {
     throw new TrunklineError('MISUSE', `${subject}: retry.attempts must be an integer from 1 to 100, got ${attempts}`);
   }
+  if (typeof policy?.backoff === 'function') {
+    const advice = 'use fixed() or exponential() here';
+    throw new TrunklineError('MISUSE', `${subject}: retry.backoff can be a function only in a handler; ${advice}`);
+  }
   const never = policy?.never ?? base.never ?? [];
   checkErrorClasses(`${subject}: retry.never`, never);
   return { attempts, backoff: checked(policy?.backoff ?? base.backoff), never };
+}
+
+/** Like {@link retryPolicy}, but the backoff may be a function. */
+export function handlerRetryPolicy(
+  policy: HandlerRetry | undefined,
+  base: RetryPolicy,
+  subject: string,
+): HandlerRetryPolicy {
+  const { backoff = base.backoff, ...rest } = policy ?? {};
+  if (typeof backoff !== 'function') return retryPolicy({ ...rest, backoff }, base, subject);
+  return { ...retryPolicy(rest, base, subject), backoffFunction: backoff };
 }
 
 /** The delay in milliseconds after attempt number `attempt`, counted from 1, has failed. */
@@ -71,9 +107,9 @@ function checkErrorClasses(subject: string, classes: readonly ErrorClass[]): voi
 
 function checked(backoff: Backoff): Backoff {
   const { firstMs, maxMs } = backoff;
-  if (!(firstMs >= 0 && maxMs >= firstMs && maxMs <= DAY_MS)) {
+  if (!(firstMs >= 0 && maxMs >= firstMs && maxMs <= BACKOFF_MS_MAX)) {
     const given = `firstMs ${firstMs}, maxMs ${maxMs}`;
-    throw new TrunklineError('MISUSE', `a backoff needs 0 <= firstMs <= maxMs <= ${DAY_MS} (one day), got ${given}`);
+    throw new TrunklineError('MISUSE', `a backoff needs 0 <= firstMs <= maxMs <= ${BACKOFF_MS_MAX} (one day), got ${given}`);
   }
   return backoff;
 }

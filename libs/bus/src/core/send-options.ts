@@ -1,5 +1,6 @@
 import type { RemoteError } from './error.js';
 import type { Message } from './message.js';
+import type { JobRetry } from './retry.js';
 
 /** Options that every send accepts. */
 export interface SendOptions {
@@ -36,8 +37,13 @@ export interface EnqueueOptions extends SendOptions {
   readonly delayMs?: number;
   /** Delays the job until this time. Cannot be combined with `delayMs`. */
   readonly at?: Date;
-  /** On a queue with `priorities`, `high` jobs start first. Every eighth start goes to a normal job. */
-  readonly priority?: 'high' | 'normal';
+  /**
+   * From 1, which starts first, to the queue's number of `priorities`. `high` is 1, and `normal` is the lowest level.
+   * Every eighth start goes to the lower levels in rotation. Default: `normal`.
+   */
+  readonly priority?: 'high' | 'normal' | number;
+  /** Overrides the attempts or the backoff of the queue, the kind and the worker, for this job. */
+  readonly retry?: JobRetry;
 }
 
 export interface TrackedEnqueueOptions extends Omit<EnqueueOptions, 'dedupeMs'> {

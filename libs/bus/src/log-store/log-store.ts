@@ -1,16 +1,23 @@
+import type { Blockers } from '../consume/blockers.js';
 import type { DeliverySource } from '../consume/delivery-source.js';
 import { channelsOf } from '../core/channels.js';
 import { isTracked } from '../core/contract.js';
-import type { ChannelSpec } from '../core/engine.js';
+import { RedeliverAfter } from '../core/engine-errors.js';
+import type { ChannelSpec, Delivery } from '../core/engine.js';
+import { isJobKind, kindInHeaders, labelOf, needsJobStore } from '../core/job-kinds.js';
+import { positionOf } from '../core/log-position.js';
 import type { Backlog } from '../core/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import type { AnyTrackedQueue, EnqueuedJob, QueueJobs } from '../queues/job-types.js';
 import type { AnyQueue, JobOperations, QueueStore, ScheduleDefinition, ScheduleRunner } from '../queues/queue-store.js';
+import { middlePriority } from '../send/job-options.js';
 import { readBacklog } from './backlog.js';
 import type { Delays } from './delays/delays.js';
 import { delayIfEarly } from './delays/early-jobs.js';
 import { TrackedQueues, type TrackingDependencies } from './jobs/tracked-queues.js';
 import { Schedule } from './schedules/schedules.js';
+
+const HELD_JOB_RETRY_MS = 30_000;
 
 export interface LogStoreDependencies extends TrackingDependencies {
   readonly delays: Delays;
@@ -29,10 +36,12 @@ export class LogStore implements QueueStore {
   }
 
   enqueue(queue: AnyQueue, payload: unknown, options: EnqueueOptions): Promise<unknown> {
+    checkSupported(queue, options);
     return this.deps.sender.send(queue, payload, options);
   }
 
   enqueueTracked(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
+    checkSupported(queue, options);
     return this.tracked.enqueue(queue, payload, options);
   }
 
@@ -56,7 +65,7 @@ export class LogStore implements QueueStore {
       channels,
       tracker,
       // Also with native delays: a sender that used the engine's job store has left its delayed jobs in the queue.
-      divert: (delivery, consumer) => delayIfEarly(deps, delivery, consumer),
+      divert: (delivery, consumer) => delayIfEarly(deps, delivery, consumer) ?? holdIfOfKind(delivery, consumer),
       prepare: () => {
         deps.delays.forward(channels.map(({ channel }) => channel));
         return tracker?.prepare();
@@ -74,4 +83,23 @@ export class LogStore implements QueueStore {
   schedule(schedule: ScheduleDefinition): ScheduleRunner {
     return new Schedule(this.deps, schedule, this.sourceOf(schedule.ticks));
   }
+}
+
+function checkSupported(queue: AnyQueue, options: EnqueueOptions): void {
+  if (isJobKind(queue)) throw needsJobStore(labelOf(queue), 'a job with a kind');
+  const priority = middlePriority(queue, options);
+  if (priority !== undefined) throw needsJobStore(queue.name, `priority ${priority} of ${queue.priorityLevels}`);
+}
+
+/**
+ * A worker that owns partitions may have taken the queue from the job store after a job with a kind was sent. Its
+ * handler would misread that job, so the job waits, and health reports it.
+ */
+function holdIfOfKind(delivery: Delivery, { blockers }: { readonly blockers: Blockers }): Promise<void> | undefined {
+  const kind = kindInHeaders(delivery.headers);
+  if (kind === '') return undefined;
+  const position = positionOf(delivery);
+  const cause = needsJobStore(`job ${position}`, `its kind ${JSON.stringify(kind)}`);
+  blockers.set(position, cause.message, delivery);
+  return Promise.reject(new RedeliverAfter(HELD_JOB_RETRY_MS, { cause }));
 }

@@ -8,6 +8,7 @@ import { IdleWaiter } from '../core/waiting.js';
 import type { AnyTrackedQueue, EnqueuedJob, QueueJobs } from '../queues/job-types.js';
 import type {
   AnyQueue,
+  HandledKinds,
   JobOperations,
   MovingStore,
   QueueStore,
@@ -69,7 +70,7 @@ export class MovingQueue implements MovingStore {
 
   job(queue: AnyTrackedQueue, id: string): JobOperations {
     return {
-      status: () => this.#run((store) => store.job(queue, id).status()),
+      status: (options) => this.#run((store) => store.job(queue, id).status(options)),
       change: (change) => this.#run((store) => store.job(queue, id).change(change)),
       result: async (signal) => {
         const { result } = await this.#run(async (store) => ({ result: this.#result(store, queue, id, signal) }));
@@ -90,12 +91,12 @@ export class MovingQueue implements MovingStore {
     return this.#run((store) => store.backlog(queue));
   }
 
-  sourceOf(queue: AnyQueue): DeliverySource {
-    if (this.#moved !== undefined) return this.#moved.sourceOf(queue);
+  sourceOf(queue: AnyQueue, kinds?: HandledKinds): DeliverySource {
+    if (this.#moved !== undefined) return this.#moved.sourceOf(queue, kinds);
     const { deps } = this;
     return new MovingSource(deps, this, queue, {
       before: deps.logStore.sourceOf(queue),
-      after: async (store) => store.sourceOf(queue),
+      after: async (store) => store.sourceOf(queue, kinds),
     });
   }
 

@@ -1,9 +1,11 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
 import type { Clock } from '@trunkline/kernel';
 import type { Channels } from '../core/channels.js';
+import { booleanOption } from '../core/context.js';
 import { type Contract, isTracked } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import { wrongType } from '../core/input-types.js';
+import { checkKindName, isJobKind, labelOf } from '../core/job-kinds.js';
 import type { Backlog } from '../core/metrics.js';
 import { checkInteger, checkJobId, notTracked } from '../core/tracking-options.js';
 import { BacklogMetrics } from './backlog-metrics.js';
@@ -11,6 +13,8 @@ import { TrackedJob } from './job-handle.js';
 import { JOB_STATES, type JobHandle, type JobListOptions, type QueueJobs } from './job-types.js';
 import type { AnyQueue, QueueStore } from './queue-store.js';
 import type { StoreSelector } from './store-selector.js';
+
+const ORDERS = ['id', 'oldest', 'newest'];
 
 /** Implements `bus.job`, `bus.jobs` and `bus.backlog` on whichever store a queue has. */
 export class JobAccess {
@@ -41,6 +45,10 @@ export class JobAccess {
 
   jobs(queue: Contract): QueueJobs {
     if (!isTracked(queue)) throw notTracked(queue.name, 'bus.jobs');
+    if (isJobKind(queue)) {
+      const advice = 'pass the queue, and select the kind with list({ kind })';
+      throw new TrunklineError('MISUSE', `${labelOf(queue)}: bus.jobs covers all kinds of a queue; ${advice}`);
+    }
     return {
       counts: () => this.#use(queue, (store) => store.jobs(queue).counts()),
       list: async (options = {}) => {
@@ -80,7 +88,14 @@ export class JobAccess {
   }
 }
 
-export function checkListOptions(queue: string, { state, limit = 1, cursor = '' }: JobListOptions): void {
+export function checkListOptions(queue: string, options: JobListOptions): void {
+  const { state, kind, order = 'id', limit = 1, cursor = '' } = options;
+  booleanOption(`${queue}: payload`, options.payload);
+  if (!ORDERS.includes(order))
+    throw new TrunklineError('MISUSE', `${queue}: order must be one of ${ORDERS.join(', ')}, got ${order}`);
+  if (typeof kind === 'object' && kind !== null && isJobKind(kind)) {
+    if (kind.name !== queue) throw new TrunklineError('MISUSE', `${queue}: ${labelOf(kind)} belongs to another queue`);
+  } else if (kind !== undefined) checkKindName(queue, kind);
   checkInteger(`${queue}: limit`, limit, JOB_LIMITS.pageSizeMax);
   if (typeof cursor !== 'string') throw wrongType(`${queue}: cursor`, 'a string', cursor);
   if (state === undefined || JOB_STATES.includes(state)) return;

@@ -1,10 +1,11 @@
 import type { JobChange } from '@trunkline/jobs';
 import type { Clock } from '@trunkline/kernel';
+import { booleanOption } from '../core/context.js';
 import { checkedTimeout } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import { checkRequestOptions } from '../send/send-checks.js';
 import { jobName } from './job-errors.js';
-import type { JobHandle, JobResultOptions, JobStatus } from './job-types.js';
+import type { JobHandle, JobResultOptions, JobStatus, JobStatusOptions } from './job-types.js';
 import type { JobOperations } from './queue-store.js';
 
 const RESULT_TIMEOUT_MS = 30_000;
@@ -29,8 +30,9 @@ export class TrackedJob implements JobHandle<unknown> {
     this.#deps = deps;
   }
 
-  status(): Promise<JobStatus | undefined> {
-    return this.#deps.use((job) => job.status());
+  async status(options: JobStatusOptions = {}): Promise<JobStatus | undefined> {
+    booleanOption(`${this.#deps.queue}: payload`, options.payload);
+    return await this.#deps.use((job) => job.status(options));
   }
 
   async result(options: JobResultOptions = {}): Promise<unknown> {

@@ -1,5 +1,6 @@
 import type { JobError, JobState } from '@trunkline/jobs';
 import type { Queue, TrackedQueue } from '../core/contract.js';
+import type { JobKind } from '../core/job-kinds.js';
 import type { Message } from '../core/message.js';
 
 export { JOB_STATES, type JobError, type JobState } from '@trunkline/jobs';
@@ -28,8 +29,12 @@ export interface JobTimes {
   readonly finishedAtMs?: number;
 }
 
-export interface JobStatus {
+export interface JobStatus<T = unknown> {
   readonly id: string;
+  /** Absent for a job without a kind. */
+  readonly kind?: string;
+  /** Absent at the lowest level, and on the log-based store. */
+  readonly priority?: number;
   readonly state: JobState;
   /** How often the job has started. */
   readonly attempt: number;
@@ -38,6 +43,15 @@ export interface JobStatus {
   /** Present while the job is `retrying` or `failed`. */
   readonly error?: JobError;
   readonly times: JobTimes;
+  /** On request, unless the job is `completed` or `cancelled`. A job with a `kind` has the payload of that kind. */
+  readonly payload?: T;
+  /** Why a requested payload could not be decoded. */
+  readonly payloadError?: JobError;
+}
+
+export interface JobStatusOptions {
+  /** Also reads and decodes payloads. It needs the job store. Default: false. */
+  readonly payload?: boolean;
 }
 
 export interface JobResultOptions {
@@ -48,10 +62,10 @@ export interface JobResultOptions {
 }
 
 /** Refers to whichever job has an id. Each operation sees all that completed before it, in any process. */
-export interface JobHandle<Result = void> {
+export interface JobHandle<Result = void, T = unknown> {
   readonly id: string;
   /** Undefined if the id is unknown, or its job finished and is no longer kept. */
-  status(): Promise<JobStatus | undefined>;
+  status(options?: JobStatusOptions): Promise<JobStatus<T> | undefined>;
   /**
    * Waits until the job has finished, and resolves with its handler's return value.
    *
@@ -66,26 +80,29 @@ export interface JobHandle<Result = void> {
   retry(): Promise<boolean>;
 }
 
-export interface JobListOptions {
+export interface JobListOptions extends JobStatusOptions {
   /** Default: all states. */
   readonly state?: JobState;
+  /** A kind, or its name. It needs the job store. Default: all jobs. */
+  readonly kind?: JobKind<unknown, never> | string | undefined;
+  /** `oldest` and `newest` follow the order of enqueueing. Default: `id`. */
+  readonly order?: 'id' | 'oldest' | 'newest';
   /** 1 to 1,000. Default: 100. */
   readonly limit?: number;
   /** The `cursor` of the previous page. */
   readonly cursor?: string | undefined;
 }
 
-export interface JobPage {
-  /** Ordered by id. */
-  readonly jobs: readonly JobStatus[];
+export interface JobPage<T = unknown> {
+  readonly jobs: readonly JobStatus<T>[];
   /** Absent on the last page. */
   readonly cursor?: string;
 }
 
 /** The jobs of a tracked queue. `counts` and `list` take time in proportion to their number. */
-export interface QueueJobs {
+export interface QueueJobs<T = unknown> {
   counts(): Promise<Readonly<Record<JobState, number>>>;
-  list(options?: JobListOptions): Promise<JobPage>;
+  list(options?: JobListOptions): Promise<JobPage<T>>;
   /** Cancels every job that is `delayed`, `waiting` or `retrying`, and resolves with their number. */
   purge(): Promise<number>;
 }

@@ -2,6 +2,7 @@ import { type Channels, highChannel } from '../core/channels.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { HEADER } from '../core/headers.js';
 import { headerText } from '../core/message.js';
+import { jobStoreFeature } from '../send/job-options.js';
 import type { StoredJobRoute, StoredJobRouter } from '../send/prepared.js';
 import type { ServerQueueStore } from './queue-store.js';
 import type { StoreSelector } from './store-selector.js';
@@ -18,18 +19,20 @@ export class QueueRouter implements StoredJobRouter {
 
   async routesOf(messages: readonly OutgoingMessage[]): Promise<readonly (StoredJobRoute | undefined)[]> {
     const names = messages.map(contractNameOf);
-    const withHighJobs = new Set(names.filter((name, at) => name !== messages[at]!.channel));
+    const knownQueues = new Set(
+      names.filter((name, at) => name !== messages[at]!.channel || jobStoreFeature(messages[at]!) !== undefined),
+    );
     const routes = [...new Set(names)].map(
-      async (name) => [name, await this.#route(name, withHighJobs.has(name))] as const,
+      async (name) => [name, await this.#route(name, knownQueues.has(name))] as const,
     );
     const byName = new Map(await Promise.all(routes));
     return names.map((name) => byName.get(name));
   }
 
-  async #route(name: string, hasHighJobs: boolean): Promise<StoredJobRoute | undefined> {
+  async #route(name: string, isQueue: boolean): Promise<StoredJobRoute | undefined> {
     const queue = this.channels.contractOf(name);
     if (queue !== undefined && queue.kind !== 'queue') return undefined;
-    const store = await (queue === undefined ? this.#unknown(name, hasHighJobs) : this.stores.find(name, queue));
+    const store = await (queue === undefined ? this.#unknown(name, isQueue) : this.stores.find(name, queue));
     if (store === undefined) return undefined;
     // The dead letters of a schedule that has moved name its former channel, which has no workers.
     const schedule = await this.stores.findSchedule(name);
@@ -37,14 +40,14 @@ export class QueueRouter implements StoredJobRouter {
     return (prepared) => store.send(prepared, queue);
   }
 
-  async #unknown(name: string, hasHighJobs: boolean): Promise<ServerQueueStore | undefined> {
+  async #unknown(name: string, isQueue: boolean): Promise<ServerQueueStore | undefined> {
     if (this.#plain.has(name)) {
       if (!(await this.stores.hasMoved(name))) return undefined;
       this.#plain.delete(name);
     }
     // If only `<queue>.high` were created, the job store could take the queue later, and nothing would read that channel.
     const exists = this.channels.isReady(name);
-    const store = await (hasHighJobs ? this.stores.open(name) : this.stores.find(name));
+    const store = await (isQueue ? this.stores.open(name) : this.stores.find(name));
     if (exists && store === undefined) this.#plain.add(name);
     return store;
   }

@@ -9,7 +9,7 @@ import type { Backlog } from '../core/metrics.js';
 import type { QueueMoves } from '../core/queue-moves.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import type { PreparedMessage } from '../send/message-builder.js';
-import type { AnyTrackedQueue, EnqueuedJob, JobStatus, QueueJobs } from './job-types.js';
+import type { AnyTrackedQueue, EnqueuedJob, JobStatus, JobStatusOptions, QueueJobs } from './job-types.js';
 import type { Recurrence } from './recurrence.js';
 
 export type AnyQueue = Queue<unknown, never>;
@@ -27,8 +27,16 @@ export interface QueueStore {
   job(queue: AnyTrackedQueue, id: string): JobOperations;
   jobs(queue: AnyTrackedQueue): QueueJobs;
   backlog(queue: AnyQueue): Promise<Backlog>;
-  sourceOf(queue: AnyQueue): DeliverySource;
+  sourceOf(queue: AnyQueue, kinds?: HandledKinds): DeliverySource;
   schedule(schedule: ScheduleDefinition): ScheduleRunner;
+}
+
+/** The kinds of job that a worker has handlers for. The empty name stands for the jobs without a kind. */
+export interface HandledKinds {
+  readonly names: readonly string[];
+  contractOf(kind: string): AnyQueue | undefined;
+  /** Set by the worker's subscription, which must claim again when `names` changes. */
+  onChange: (() => void) | undefined;
 }
 
 /** A queue of the server-side store. */
@@ -66,7 +74,7 @@ export interface MovingStores {
 
 /** The operations behind a `JobHandle`. */
 export interface JobOperations {
-  status(): Promise<JobStatus | undefined>;
+  status(options?: JobStatusOptions): Promise<JobStatus | undefined>;
   /** Waits until the job has finished or the signal is aborted. */
   result(signal: AbortSignal): Promise<unknown>;
   change(change: JobChange): Promise<boolean>;

@@ -1,12 +1,14 @@
 import type { DeliverySource, SourceChoice } from '../consume/delivery-source.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { Handler } from '../consume/intercepted-handler.js';
-import { type RetryingConsumerDependencies, createRetryingConsumer } from '../consume/retrying-consumer.js';
+import { type ConsumerDefinition, type HandlerDefinition, type RetryingConsumerDependencies, createRetryingConsumer } from '../consume/retrying-consumer.js';
 import { WORKERS, groupName, isTracked } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import type { Batched, WorkOptions } from '../core/handler-options.js';
-import { retryPolicy } from '../core/retry.js';
+import { labelOf, needsJobStore, withoutKind } from '../core/job-kinds.js';
+import { handlerRetryPolicy } from '../core/retry.js';
 import { capturingResult, capturingResults } from './job-results.js';
+import type { KindRouter } from './kind-router.js';
 import type { AnyQueue, QueueStore } from './queue-store.js';
 import type { StoreSelector } from './store-selector.js';
 
@@ -14,14 +16,15 @@ export interface WorkerDependencies extends RetryingConsumerDependencies {
   readonly stores: StoreSelector;
 }
 
-type WorkerOptions = WorkOptions & Partial<Batched>;
+export type WorkerOptions = WorkOptions & Partial<Batched>;
 
-/** Creates the consumer of a queue. Each job is with one worker at a time. */
+/** Creates the consumer of a queue, with its first handler. Each job is with one worker at a time. */
 export function createWorker(
   deps: WorkerDependencies,
   queue: AnyQueue,
   handler: Handler,
   options: WorkerOptions,
+  kinds: KindRouter,
 ): HandlerConsumer {
   const { stores } = deps;
   const ownership = partitionOption(queue, options);
@@ -29,10 +32,14 @@ export function createWorker(
   const prefersLog = ownership !== undefined || options.from === 'latest';
   const storeOf = async (): Promise<QueueStore> => {
     if (prefersLog && !(await stores.moveToLog(queue)) && ownership !== undefined) throw leased(queue.name, ownership);
-    return await stores.storeOf(queue);
+    const store = await stores.storeOf(queue);
+    if (kinds.names.some((name) => name !== '')) await requireJobStore(stores, queue);
+    return store;
   };
-  const source = sourceChoice(storeOf, (store) => store.sourceOf(queue));
-  const consumer = createJobConsumer(deps, queue, withResults(queue, handler, options), options, source);
+  const source = sourceChoice(storeOf, (store) => store.sourceOf(withoutKind(queue), kinds));
+  const consumer = createJobConsumer(deps, queue, withResults(queue, handler, options), options, source, (first, add) =>
+    kinds.connect(queue, first, add),
+  );
   if (prefersLog) stores.expectLog(queue.name, ownership !== undefined);
   return consumer;
 }
@@ -44,21 +51,30 @@ export function createJobConsumer(
   handler: Handler,
   options: WorkerOptions,
   source: SourceChoice,
+  route?: ConsumerDefinition['route'],
 ): HandlerConsumer {
   const group = groupName(queue, WORKERS);
   const usesLeases = partitionOption(queue, options) === undefined;
   return createRetryingConsumer(deps, {
+    ...jobHandler(queue, handler, options),
     kind: 'work',
-    contract: queue,
-    codec: queue.codec,
     tombstones: false,
     mode: usesLeases ? { kind: 'group', group, leases: true } : { kind: 'group', group },
     group,
-    retry: retryPolicy(options.retry, queue.retry, `work ${queue.name}`),
-    handler,
-    options,
     source,
+    route,
   });
+}
+
+export function jobHandler(queue: AnyQueue, handler: Handler, options: WorkerOptions): HandlerDefinition {
+  const retry = handlerRetryPolicy(options.retry, queue.retry, `work ${labelOf(queue)}`);
+  return { contract: queue, codec: queue.codec, retry, handler, options };
+}
+
+/** Rejects with `UNSUPPORTED` if the queue is log-based. */
+export async function requireJobStore(stores: StoreSelector, queue: AnyQueue): Promise<void> {
+  if ((await stores.find(queue.name, queue)) === undefined)
+    throw needsJobStore(`work ${queue.name}`, 'a handler for a kind');
 }
 
 /** Creates a source once for each store that is chosen. */
@@ -78,13 +94,14 @@ export function sourceChoice(
   return choice;
 }
 
-function withResults(queue: AnyQueue, handler: Handler, { batch }: WorkerOptions): Handler {
+/** Stores what the handler returns, if its contract has a `result`. */
+export function withResults(queue: AnyQueue, handler: Handler, { batch }: WorkerOptions): Handler {
   if (!isTracked(queue) || queue.result === undefined) return handler;
   return batch === undefined ? capturingResult(handler) : capturingResults(queue.name, handler);
 }
 
 /** The option for which a worker owns partitions. Undefined if it leases jobs. */
-function partitionOption({ name, sharing }: AnyQueue, { order, transactional }: WorkOptions): string | undefined {
+export function partitionOption({ name, sharing }: AnyQueue, { order, transactional }: WorkOptions): string | undefined {
   if (transactional !== true && order !== 'partition')
     return sharing === 'partitions' ? `sharing: 'partitions'` : undefined;
   const option = transactional === true ? 'transactional: true' : `order: 'partition'`;

@@ -2,12 +2,15 @@ import type { Codec } from '../core/codec.js';
 import { handlerCodecs, senderCodecs } from '../core/contract-codecs.js';
 import type { Contract } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
+import { withoutKind } from '../core/job-kinds.js';
 import type { BusLimits } from '../core/limits.js';
 import { errorMessage } from '../core/thrown-value.js';
 
 /** A preparation, and how many sends have yet to resume from it. */
 interface Preparation {
-  readonly done: Promise<void>;
+  done: Promise<void>;
+  /** The contracts that `done` covers. The kinds of a queue share a preparation, so that their sends keep their order. */
+  readonly contracts: Set<Contract>;
   waiting: number;
 }
 
@@ -31,27 +34,37 @@ export class CodecPreparer {
     return this.#prepare([...declared.flatMap(senderCodecs), ...handled.flatMap(handlerCodecs)]);
   }
 
+  /** Prepares the codec of a contract's results, for a handler that joins a consumer. Undefined if it is prepared. */
+  prepareResults(contract: Contract): Promise<void> | undefined {
+    const codecs = handlerCodecs(contract);
+    return codecs.some((codec) => this.#isPending(codec)) ? this.#prepare(codecs) : undefined;
+  }
+
   /** Whether a send must go through {@link after}. */
   mustWait(contract: Contract): boolean {
     // A send must not overtake those that have yet to resume from a finished preparation.
-    if (this.#preparations.size > 0 && this.#preparations.has(contract)) return true;
+    if (this.#preparations.size > 0 && this.#preparations.has(withoutKind(contract))) return true;
     if ('codec' in contract) return this.#isPending(contract.codec);
     return this.#isPending(contract.request) || (contract.kind === 'upload' && this.#isPending(contract.part));
   }
 
   /** Calls `send` once the contract's codecs are prepared. Sends resume in the order of their calls. */
   after(contract: Contract, send: () => Promise<unknown>): Promise<unknown> {
-    const preparation = this.#preparations.get(contract) ?? { done: this.#prepare(senderCodecs(contract)), waiting: 0 };
+    const shared = withoutKind(contract);
+    const prepare = (): Promise<void> => this.#prepare(senderCodecs(contract));
+    const preparation = this.#preparations.get(shared) ?? { done: prepare(), contracts: new Set([contract]), waiting: 0 };
     const { maxPendingSends } = this.limits;
     if (preparation.waiting >= maxPendingSends) {
       const detail = `${contract.name}: ${maxPendingSends} sends are waiting for their codec (limits.maxPendingSends)`;
       throw new TrunklineError('OVERLOADED', `${detail}; await earlier sends first`);
     }
-    this.#preparations.set(contract, preparation);
+    if (!preparation.contracts.has(contract)) preparation.done = preparation.done.then(prepare);
+    preparation.contracts.add(contract);
+    this.#preparations.set(shared, preparation);
     preparation.waiting += 1;
     const resume = (): void => {
       preparation.waiting -= 1;
-      if (preparation.waiting === 0) this.#preparations.delete(contract);
+      if (preparation.waiting === 0) this.#preparations.delete(shared);
     };
     return preparation.done.then(
       () => {

@@ -1,10 +1,13 @@
+import { JOB_HEADER } from '@trunkline/jobs';
 import { type Clock, utf8 } from '@trunkline/kernel';
 import { highChannel } from '../core/channels.js';
 import { type Queue, isTracked } from '../core/contract.js';
-import type { BusEngine, Dedupe } from '../core/engine.js';
+import type { BusEngine, Dedupe, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { HEADER } from '../core/headers.js';
 import { typeName, wrongType } from '../core/input-types.js';
+import { isJobKind } from '../core/job-kinds.js';
+import { jobRetryHeader } from '../core/job-retry.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import { checkJobId, notTracked } from '../core/tracking-options.js';
 
@@ -22,7 +25,6 @@ export function checkJobOptions(contract: Queue<unknown, never>, options: JobOpt
     throw notTracked(queue, options.id === undefined ? 'ifExists' : 'the id option');
   }
   const { dedupeId, delayMs, at, expiresAt } = options;
-  const priority: unknown = options.priority ?? 'normal';
   if (dedupeId !== undefined && typeof dedupeId !== 'string')
     throw wrongType(`${queue}: dedupeId`, 'a string', dedupeId);
   if (typeof (delayMs ?? 0) !== 'number') throw wrongType(`${queue}: delayMs`, 'a number', delayMs);
@@ -30,9 +32,19 @@ export function checkJobOptions(contract: Queue<unknown, never>, options: JobOpt
   if (expiresAt !== undefined && typeName(expiresAt) !== 'Date') {
     throw wrongType(`${queue}: expiresAt`, 'a Date', expiresAt);
   }
-  if (priority !== 'high' && priority !== 'normal') {
-    throw new TrunklineError('MISUSE', `${queue}: priority must be 'high' or 'normal', got ${String(priority)}`);
+  checkPriority(contract, options.priority ?? 'normal');
+}
+
+function checkPriority({ name, priorities, priorityLevels = 2 }: Queue<unknown, never>, priority: unknown): void {
+  if (priority === 'normal') return;
+  const isLevel = typeof priority === 'number' && Number.isInteger(priority) && priority >= 1;
+  if (!priorities && (isLevel || priority === 'high')) {
+    const needed = isLevel ? `priority ${priority} needs a queue defined with priorities` : `priority 'high' needs a queue defined with priorities: true`;
+    throw new TrunklineError('MISUSE', `${name}: ${needed}`);
   }
+  if (priority === 'high' || (isLevel && priority <= priorityLevels)) return;
+  const expected = `'high', 'normal' or an integer from 1 to ${priorityLevels}`;
+  throw new TrunklineError('MISUSE', `${name}: priority must be ${expected}, got ${String(priority)}`);
 }
 
 function checkTrackedOptions(queue: string, { id, ifExists, dedupeMs }: JobOptions): void {
@@ -46,12 +58,23 @@ function checkTrackedOptions(queue: string, { id, ifExists, dedupeMs }: JobOptio
     throw new TrunklineError('MISUSE', `${queue}: a tracked queue takes id instead of dedupeMs`);
 }
 
-/** The channel for a job's priority. Throws `MISUSE` if the queue has no priorities. */
-export function channelFor({ name, priorities }: Queue<unknown, never>, { priority }: EnqueueOptions): string {
-  if (priority !== 'high') return name;
-  if (!priorities)
-    throw new TrunklineError('MISUSE', `${name}: priority 'high' needs a queue defined with priorities: true`);
-  return highChannel(name);
+/** The channel for a job's priority. */
+export function channelFor({ name }: Queue<unknown, never>, { priority }: EnqueueOptions): string {
+  return priority === 'high' || priority === 1 ? highChannel(name) : name;
+}
+
+/** A priority between the highest and the lowest. Only such a level needs a header, and with it the job store. */
+export function middlePriority(
+  { priorityLevels = 2 }: Queue<unknown, never>,
+  { priority }: EnqueueOptions,
+): number | undefined {
+  return typeof priority === 'number' && priority > 1 && priority < priorityLevels ? priority : undefined;
+}
+
+/** The feature of a built job that only the job store has, if any. */
+export function jobStoreFeature({ headers }: OutgoingMessage): string | undefined {
+  if (headers.has(JOB_HEADER.kind)) return 'a job with a kind';
+  return headers.has(JOB_HEADER.priority) ? 'a priority between the highest and the lowest' : undefined;
 }
 
 /** The due time of a delayed job, or undefined. Throws `MISUSE` for an invalid time. */
@@ -73,9 +96,15 @@ export function dueAt(name: string, { delayMs, at }: EnqueueOptions, clock: Cloc
 
 export function addJobHeaders(
   headers: Map<string, Uint8Array>,
-  name: string,
-  { id, dedupeId, expiresAt }: JobOptions,
+  contract: Queue<unknown, never>,
+  options: JobOptions,
 ): void {
+  const { name } = contract;
+  const { id, dedupeId, expiresAt, retry } = options;
+  const priority = middlePriority(contract, options);
+  if (priority !== undefined) headers.set(JOB_HEADER.priority, utf8(String(priority)));
+  if (isJobKind(contract)) headers.set(JOB_HEADER.kind, utf8(contract.kindName));
+  if (retry !== undefined) headers.set(HEADER.jobRetry, jobRetryHeader(name, retry));
   if (id !== undefined) headers.set(HEADER.jobId, utf8(id));
   if (dedupeId !== undefined) {
     if (dedupeId.length === 0 || dedupeId.length > DEDUPE_ID_LENGTH_MAX) {

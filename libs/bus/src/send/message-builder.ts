@@ -58,7 +58,7 @@ export class MessageBuilder {
     if (key !== undefined) message.key = key;
     let dueAtMs: number | undefined;
     if (contract.kind === 'queue') {
-      addJobHeaders(headers, name, options);
+      addJobHeaders(headers, contract, options);
       message.channel = channelFor(contract, options);
       const dedupe = dedupeOf(name, options, engine);
       if (dedupe !== undefined) message.dedupe = dedupe;

@@ -3,7 +3,9 @@ import type { BusContext } from '../core/context.js';
 import type { Queue, Topic } from '../core/contract.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
+import { needsJobStore } from '../core/job-kinds.js';
 import type { EnqueueOptions, PublishOptions, TrackedEnqueueOptions } from '../core/send-options.js';
+import { jobStoreFeature } from './job-options.js';
 import type { PreparedMessage } from './message-builder.js';
 import type { SendBatcher } from './send-batcher.js';
 import { checkPrepared } from './send-checks.js';
@@ -81,6 +83,8 @@ export class PreparedMessages {
     const sent = prepared.map(async (each, at) => {
       const { message, dueAtMs } = each;
       checkPrepared(message, dueAtMs, limits);
+      const feature = routes[at] === undefined ? jobStoreFeature(message) : undefined;
+      if (feature !== undefined) throw needsJobStore(message.channel, feature);
       await (routes[at]?.(each) ?? (dueAtMs === undefined ? batcher.send(message) : delays.send(message, dueAtMs)));
     });
     const results = await Promise.allSettled(sent);

@@ -1,8 +1,8 @@
-import { JOB_HEADER } from '@trunkline/jobs';
+import { JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
 import { highChannel } from '../core/channels.js';
 import type { OutgoingMessage } from '../core/engine.js';
-import { HEADER } from '../core/headers.js';
+import { HEADER, headerNumber } from '../core/headers.js';
 import { HIGH_DEDUPE_PREFIX } from '../core/queue-moves.js';
 import type { AnyQueue } from '../queues/queue-store.js';
 import type { PreparedMessage } from '../send/message-builder.js';
@@ -27,6 +27,11 @@ export function jobRecord(
   const isDelayed = dueAtMs !== undefined && dueAtMs > nowMs;
   const record = { ...message, channel };
   if (isHigh || belongsInFirstPartition(message, queue)) record.partition = 0;
+  if (message.dedupe !== undefined) {
+    // Each priority has its own windows, marked by one prefix for each level.
+    const level = isHigh ? 1 : Math.min(headerNumber(message.headers, JOB_HEADER.priority) ?? 0, JOB_LIMITS.priorityLevels);
+    if (level > 0) record.dedupe = { ...message.dedupe, id: HIGH_DEDUPE_PREFIX.repeat(level) + message.dedupe.id };
+  }
   if (!isHigh && !isDelayed && !replaces) return record;
   const headers = new Map(message.headers);
   if (replaces) headers.set(JOB_HEADER.ifExists, REPLACE);
@@ -35,8 +40,6 @@ export function jobRecord(
     headers.set(HEADER.delayFor, utf8(channel)); // A worker that owns partitions moves such a job to its delay log.
   }
   if (isHigh) headers.set(JOB_HEADER.priority, HIGHEST_PRIORITY);
-  if (isHigh && message.dedupe !== undefined)
-    record.dedupe = { ...message.dedupe, id: HIGH_DEDUPE_PREFIX + message.dedupe.id };
   record.headers = headers;
   return record;
 }

@@ -4,9 +4,11 @@ import type { Deliver, Subscription, SubscriptionCapacity, SubscriptionOptions, 
 import type { JobWorker, StoredQueue } from '../core/job-store.js';
 import { waitAtMost } from '../core/waiting.js';
 import { LeaseDispatcher } from '../engine-kit/leases/lease-dispatcher.js';
+import type { HandledKinds } from '../queues/queue-store.js';
 import { BacklogProbe } from './backlog-probe.js';
 import { JobLeases } from './job-leases.js';
 import type { LeasedJob } from './leased-job.js';
+import { UnhandledKinds } from './unhandled-kinds.js';
 
 /** How long the calls to a remote store wait for each other while jobs arrive fast. */
 const BATCH_MS = 8;
@@ -24,6 +26,8 @@ export interface JobSelection {
   readonly partitions?: number | undefined;
   /** Default: the jobs without a kind. */
   readonly kinds?: readonly string[];
+  /** For a queue's worker, whose kinds may change. It replaces `kinds`. */
+  readonly handled?: HandledKinds | undefined;
   /** Default: true. */
   readonly prefetches?: boolean;
 }
@@ -47,12 +51,21 @@ export function subscribeToJobs(
   };
   const own = { ...options, channels: [deps.channel], preferred: [] };
   if (jobs?.intercept === undefined) return subscribe(own, deliver);
-  return jobs.intercept({ queue: deps.stored, kinds: selection.kinds ?? [''], options: own, deliver, subscribe });
+  return jobs.intercept({
+    queue: deps.stored,
+    get kinds() {
+      return selection.handled?.names ?? selection.kinds ?? [''];
+    },
+    options: own,
+    deliver,
+    subscribe,
+  });
 }
 
 class JobSubscription implements Subscription {
   readonly leases: JobLeases;
   readonly #dispatcher: LeaseDispatcher<LeasedJob>;
+  readonly #unhandled: UnhandledKinds | undefined;
   #closed: Promise<void> | undefined;
   #end: () => void = () => {};
   readonly ended = new Promise<void>((resolve) => (this.#end = resolve));
@@ -60,16 +73,23 @@ class JobSubscription implements Subscription {
   constructor(
     private readonly deps: JobSubscriptionDependencies,
     private readonly worker: JobWorker,
-    { kinds, prefetches = true, partitions = 1 }: JobSelection,
+    { kinds, handled, prefetches = true, partitions = 1 }: JobSelection,
     subscription: SubscriptionOptions,
     deliver: Deliver,
   ) {
     const { clock, stored, logger, channel } = deps;
-    const demand = { kinds, ignoresKeys: subscription.order === 'none' };
+    const demand = { kinds: handled?.names ?? kinds, ignoresKeys: subscription.order === 'none' };
     const isLocal = worker.isLocal === true;
     let lastError: string | undefined;
     const backlog = new BacklogProbe(clock, stored);
     this.leases = new JobLeases({ clock, stored, worker, demand, backlog, wake: () => this.#dispatcher.wake() });
+    if (handled !== undefined) {
+      this.#unhandled = new UnhandledKinds(clock, stored, handled);
+      handled.onChange = () => {
+        demand.kinds = handled.names;
+        this.leases.interrupt();
+      };
+    }
     for (let partition = 0; partition < partitions; partition++) this.leases.partitions.add(partition);
     this.#dispatcher = new LeaseDispatcher({
       subscription,
@@ -87,7 +107,10 @@ class JobSubscription implements Subscription {
   }
 
   status(): SubscriptionStatus {
-    return this.#dispatcher.status([...this.leases.partitions].map((each) => `${this.deps.channel}/${each}`));
+    const status = this.#dispatcher.status([...this.leases.partitions].map((each) => `${this.deps.channel}/${each}`));
+    const notice = this.#closed === undefined ? this.#unhandled?.notice(status) : undefined;
+    if (notice === undefined) return status;
+    return { ...status, notice: status.notice === undefined ? notice : `${status.notice}; ${notice}` };
   }
 
   pause(): void {

@@ -9,7 +9,7 @@ import { type DeliveredMessage, headerText } from '../core/message.js';
 import { JOB_ID_LENGTH_MAX } from '../core/tracking-options.js';
 import { EXPIRED, jobError, stateOutage, unstorableResult } from '../queues/job-errors.js';
 import type { AnyTrackedQueue } from '../queues/job-types.js';
-import type { AnyQueue } from '../queues/queue-store.js';
+import type { AnyQueue, HandledKinds } from '../queues/queue-store.js';
 import type { PayloadEncoder } from '../send/payload-encoder.js';
 import { LeasedAttempt } from './leased-attempt.js';
 import { LeasedJob } from './leased-job.js';
@@ -26,6 +26,7 @@ export class LeaseTracker implements DeliveryTracker {
   constructor(
     private readonly queue: AnyQueue,
     private readonly encoder: PayloadEncoder,
+    private readonly kinds?: HandledKinds,
   ) {
     this.#tracked = isTracked(queue) ? queue : undefined;
   }
@@ -49,6 +50,7 @@ export class LeaseTracker implements DeliveryTracker {
     }
     if (job.isRevoked) return false;
     const attempt = this.#tracked && new LeasedAttempt(name, job);
+    const contract = this.kinds?.contractOf(job.kind) ?? this.queue;
     message.job = attempt;
     job.hasStarted = true;
     job.onRevoked = () => {
@@ -65,7 +67,7 @@ export class LeaseTracker implements DeliveryTracker {
       if (attempt?.storing !== undefined) await attempt.storing;
     }
     if (job.isRevoked) return false;
-    const result = this.#encode(attempt?.result);
+    const result = this.#encode(contract, attempt?.result);
     job.result = result instanceof Promise ? await result : result;
     job.outcome = 'complete';
     return true;
@@ -101,9 +103,9 @@ export class LeaseTracker implements DeliveryTracker {
     return true;
   }
 
-  #encode(result: unknown): Uint8Array | Promise<Uint8Array> | undefined {
-    const { name } = this.queue;
-    const codec = this.#tracked?.result;
+  #encode(contract: AnyQueue, result: unknown): Uint8Array | Promise<Uint8Array> | undefined {
+    const { name } = contract;
+    const codec = isTracked(contract) ? contract.result : undefined;
     if (codec === undefined || result === undefined) return undefined;
     const headers = new Map<string, Uint8Array>();
     let packed: Uint8Array | Promise<Uint8Array>;

@@ -15,6 +15,7 @@ export class LeasedJob implements Lease, LeaseReference {
   readonly delivery: JobDelivery;
   readonly partition: number;
   readonly token: number;
+  readonly kind: string;
   id: string | undefined;
   hasStarted = false;
   /** Set while a tracked job waits for a permit to start. */
@@ -31,13 +32,14 @@ export class LeasedJob implements Lease, LeaseReference {
 
   constructor(
     readonly worker: JobWorker,
-    { record, token, id, attempt, failures, crashes, isRestarted }: ClaimedJob,
+    { record, token, id, kind, attempt, failures, crashes, isRestarted }: ClaimedJob,
     readonly sinceMs: number,
   ) {
     const { channel, partition, offset, key, value, timestampMs } = record;
     this.partition = partition;
     this.token = token;
     this.id = id;
+    this.kind = kind;
     this.delivery = {
       channel,
       partition,

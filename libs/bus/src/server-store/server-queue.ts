@@ -11,6 +11,7 @@ import { CallOrder } from '../queues/call-order.js';
 import type { AnyTrackedQueue, EnqueuedJob, QueueJobs } from '../queues/job-types.js';
 import type {
   AnyQueue,
+  HandledKinds,
   JobOperations,
   ScheduleDefinition,
   ScheduleRunner,
@@ -20,14 +21,13 @@ import type { PreparedMessage } from '../send/message-builder.js';
 import type { PayloadEncoder } from '../send/payload-encoder.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { type Sender, checkTransactional, transactionOf } from '../send/sender.js';
+import { listStoredJobs } from './job-list.js';
 import { jobRecord } from './job-record.js';
 import { subscribeToJobs } from './job-subscription.js';
 import { LeaseTracker } from './lease-tracker.js';
-import { StoredJobOperations, statusOf } from './stored-job.js';
+import { StoredJobOperations } from './stored-job.js';
 import { StoredSchedule } from './stored-schedule.js';
 import { tickRecord } from './stored-ticks.js';
-
-const PAGE_SIZE = 100;
 
 export interface ServerQueueDependencies extends Pick<
   BusContext,
@@ -94,16 +94,11 @@ export class ServerQueue implements ServerQueueStore {
     return new StoredJobOperations(this.#deps, queue, id);
   }
 
-  jobs(): QueueJobs {
+  jobs(queue: AnyTrackedQueue): QueueJobs {
     const { stored } = this.#deps;
     return {
       counts: async () => ({ ...(await stored.stats()).counts }),
-      list: async ({ state, limit = PAGE_SIZE, cursor = '' } = {}) => {
-        const page = await stored.list({ order: 'id', state, limit, after: cursor === '' ? undefined : cursor });
-        const jobs = page.jobs.map(statusOf);
-        const last = jobs.at(-1);
-        return page.hasMore && last !== undefined ? { jobs, cursor: last.id } : { jobs };
-      },
+      list: (options = {}) => listStoredJobs(this.#deps, queue, options),
       purge: () => stored.purge({ includesDelayed: true }),
     };
   }
@@ -113,15 +108,15 @@ export class ServerQueue implements ServerQueueStore {
     return { jobs: counts.waiting + counts.running + counts.retrying, oldestWaitingMs };
   }
 
-  sourceOf(queue: AnyQueue): DeliverySource {
+  sourceOf(queue: AnyQueue, handled?: HandledKinds): DeliverySource {
     const { encoder } = this.#deps;
     const retention = isTracked(queue) ? retentionOf(queue) : undefined;
     return {
       channels: [],
-      tracker: new LeaseTracker(queue, encoder),
+      tracker: new LeaseTracker(queue, encoder, handled),
       prepare: () => this.#deps.onWorker(queue, this),
       subscribe: (options, deliver) =>
-        subscribeToJobs(this.#deps, { retention, partitions: queue.partitions }, options, deliver),
+        subscribeToJobs(this.#deps, { retention, handled, partitions: queue.partitions }, options, deliver),
       lag: async () => (await this.backlog()).jobs,
     };
   }

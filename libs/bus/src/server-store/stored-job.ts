@@ -1,10 +1,12 @@
-import type { JobChange, JobInfo } from '@trunkline/jobs';
+import { type JobChange, type JobInfo, JOB_LIMITS } from '@trunkline/jobs';
 import type { BusContext } from '../core/context.js';
-import { decodePayload } from '../core/decoding.js';
-import type { StoredQueue } from '../core/job-store.js';
+import { type DecoderSettings, decodePayload } from '../core/decoding.js';
+import { TrunklineError } from '../core/error.js';
+import { kindNameOf, otherKind, payloadCodec } from '../core/job-kinds.js';
+import type { JobRecord, StoredQueue } from '../core/job-store.js';
 import type { CallOrder } from '../queues/call-order.js';
-import { jobCancelled, jobFailed, jobNotFound } from '../queues/job-errors.js';
-import type { AnyTrackedQueue, JobProgress, JobStatus } from '../queues/job-types.js';
+import { jobCancelled, jobError, jobFailed, jobNotFound } from '../queues/job-errors.js';
+import type { AnyTrackedQueue, JobProgress, JobStatus, JobStatusOptions } from '../queues/job-types.js';
 import type { JobOperations } from '../queues/queue-store.js';
 import { decodeResult } from './stored-result.js';
 
@@ -21,10 +23,11 @@ export class StoredJobOperations implements JobOperations {
     private readonly id: string,
   ) {}
 
-  async status(): Promise<JobStatus | undefined> {
+  async status({ payload = false }: JobStatusOptions = {}): Promise<JobStatus | undefined> {
     await this.deps.order.earlierCalls(this.id);
-    const job = await this.deps.stored.lookup(this.id);
-    return job && statusOf(job);
+    const job = await this.deps.stored.lookup(this.id, { withRecord: payload });
+    if (job?.record === undefined) return job && statusOf(job);
+    return { ...statusOf(job), ...(await payloadOf(this.deps, this.queue, job.kind, job.record)) };
   }
 
   async result(signal: AbortSignal): Promise<unknown> {
@@ -36,6 +39,8 @@ export class StoredJobOperations implements JobOperations {
     if (job === undefined) throw jobNotFound(name, id, keepFinishedMs, keepFinishedCount);
     if (job.state === 'cancelled') throw jobCancelled(name, id);
     if (job.state === 'failed') throw jobFailed(name, id, job.error ?? { code: 'HANDLER_FAILED', text: '' });
+    if (codec !== undefined && job.kind !== kindNameOf(this.queue))
+      throw new TrunklineError('MISUSE', otherKind(this.queue, job.kind));
     if (codec === undefined || job.result === undefined || job.result.length === 0) return undefined;
     const position = { channel: name, partition: 0, offset: job.offset, timestampMs: job.finishedAtMs };
     return await decodePayload(codec, { ...position, ...decodeResult(name, job.result), key: null, attempt: 1 }, deps);
@@ -46,12 +51,28 @@ export class StoredJobOperations implements JobOperations {
   }
 }
 
+/** A payload that cannot be decoded must not hide its job, or the rest of a page. */
+export async function payloadOf(
+  settings: DecoderSettings,
+  queue: AnyTrackedQueue,
+  kind: string,
+  record: JobRecord,
+): Promise<Pick<JobStatus, 'payload' | 'payloadError'>> {
+  try {
+    return { payload: await decodePayload(payloadCodec(queue, kind), { ...record, attempt: 1 }, settings) };
+  } catch (reason) {
+    return { payloadError: jobError(reason) };
+  }
+}
+
 /** The status of a job that has an id. */
 export function statusOf(job: JobInfo): JobStatus {
-  const { id = '', state, starts, error, enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs } = job;
+  const { id = '', kind, priority, state, starts, error, enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs } = job;
   const progress = parsedProgress(job.progress);
   return {
     id,
+    ...(kind !== '' && { kind }),
+    ...(priority < JOB_LIMITS.priorityLevels && { priority }),
     state,
     attempt: starts,
     ...(progress !== undefined && { progress }),

@@ -6,7 +6,7 @@ import type { BusContext } from '../core/context.js';
 import { type Topic, groupName } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import type { Batched, SubscribeOptions } from '../core/handler-options.js';
-import { retryPolicy } from '../core/retry.js';
+import { handlerRetryPolicy } from '../core/retry.js';
 
 export type SubscriberDependencies = RetryingConsumerDependencies & Pick<BusContext, 'service' | 'retry'>;
 
@@ -33,7 +33,7 @@ export function createSubscriber(
     tombstones: topic.tombstones,
     mode: broadcast ? { kind: 'broadcast' } : { kind: 'group', group },
     group,
-    retry: retryPolicy(options.retry, deps.retry, `subscribe ${topic.name}`),
+    retry: handlerRetryPolicy(options.retry, deps.retry, `subscribe ${topic.name}`),
     handler,
     options,
     limits,

@@ -51,6 +51,7 @@ function contents(operations: readonly AsyncApiOperation[]): Markup | string {
 function section({ channels }: AsyncApiDocument, { channel, action, summary, reply }: AsyncApiOperation): Markup {
   const name = nameOf(channel);
   const [request] = Object.values(channels[name]?.messages ?? {});
+  const kinds = Object.entries(channels[name]?.messages ?? {}).filter(([id]) => id.startsWith('kind.'));
   const responses = reply === undefined ? [] : Object.values(channels[nameOf(reply.channel)]?.messages ?? {});
   const [response] = responses;
   const errors = responses.flatMap((entry) =>
@@ -60,6 +61,7 @@ function section({ channels }: AsyncApiDocument, { channel, action, summary, rep
 <h2>${name}</h2>
 <p class="soft">${summary} ${DIRECTIONS[action]}.</p>
 ${request === undefined ? '' : message(reply === undefined ? 'Message' : 'Request', request)}
+${kinds.map(([, kind]) => message(`Kind ${kind.name}`, kind))}
 ${response === undefined ? '' : message('Response', response)}
 ${errors.length === 0 ? '' : markup`<h3>Errors</h3><ul>${errors}</ul>`}
 </section>

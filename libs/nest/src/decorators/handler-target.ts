@@ -14,6 +14,13 @@ export function targetName(target: HandlerTarget): string {
   return typeof target === 'string' || types.isRegExp(target) ? String(target) : target.name;
 }
 
+/** Like {@link targetName}, followed by the kind of job if the target is one: `media resize`. */
+export function handlerName(target: HandlerTarget): string {
+  return typeof target === 'object' && 'kindName' in target
+    ? `${targetName(target)} ${String(target.kindName)}`
+    : targetName(target);
+}
+
 /** Whether a handler may receive the messages of more than one topic. */
 export function hasSeveralTopics(target: HandlerTarget): boolean {
   return isList(target) || types.isRegExp(target) || (typeof target !== 'string' && target.kind === 'pattern');

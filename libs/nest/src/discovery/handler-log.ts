@@ -1,6 +1,6 @@
 import type { RegisteredHandler } from '@trunkline/bus';
 import type { Logger } from '@trunkline/kernel';
-import { hasSeveralTopics, targetName } from '../decorators/handler-target.js';
+import { handlerName, hasSeveralTopics } from '../decorators/handler-target.js';
 import type { DiscoveredHandler } from './explorer.js';
 
 /** Logs `Bound Billing.send: work email.send (group=email.send.workers)` once the handler is consuming. */
@@ -24,5 +24,5 @@ function describe({ label: where, metadata }: DiscoveredHandler): string {
   const bus = metadata.bus === undefined ? '' : ` on bus "${metadata.bus}"`;
   if (metadata.kind === 'schedule') return `${where}: schedule ${metadata.name}, ${metadata.when.text}${bus}`;
   const { kind: verb, contract } = metadata;
-  return `${where}: ${verb} ${targetName(contract)}${bus}`;
+  return `${where}: ${verb} ${handlerName(contract)}${bus}`;
 }

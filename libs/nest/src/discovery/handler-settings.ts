@@ -1,6 +1,6 @@
 import type { BatchOptions, BreakerOptions, DeliveryOrder, RateLimit, RetryPolicy } from '@trunkline/bus';
 import type { HandlerMetadata } from '../decorators/handler-metadata.js';
-import { targetName } from '../decorators/handler-target.js';
+import { handlerName, targetName } from '../decorators/handler-target.js';
 import { misuse } from '../errors.js';
 import type { DiscoveredHandler } from './explorer.js';
 
@@ -39,7 +39,9 @@ export interface ConfiguredHandler extends DiscoveredHandler {
 
 /**
  * Applies the settings to the handlers of a bus. The keys are the names of topics, queues, calls and schedules. A
- * subscriber with its own group is `orders.placed mail`, and a broadcast subscriber is `orders.placed broadcast`.
+ * subscriber with its own group is `orders.placed mail`, and a broadcast subscriber is `orders.placed broadcast`. A
+ * queue's entry applies to all its kinds, and `media resize` to one.
+ *
  * Throws `MISUSE` for a setting that a handler does not accept.
  */
 export function applySettings(
@@ -51,18 +53,24 @@ export function applySettings(
     throw misuse(`handlers must be true, false or an object of settings by name, got ${JSON.stringify(settings)}`);
   }
   return handlers.map((handler) => {
-    const name = nameOf(handler.metadata);
-    const own = Object.hasOwn(settings, name) ? settings[name] : undefined;
-    if (own === undefined) return { ...handler, isEnabled: true };
+    let configured: ConfiguredHandler = { ...handler, isEnabled: true };
+    for (const name of namesOf(handler.metadata)) {
+      const own = Object.hasOwn(settings, name) ? settings[name] : undefined;
+      if (own !== undefined) configured = withEntry(configured, name, own);
+    }
+    return configured;
+  });
+}
+
+function withEntry(handler: ConfiguredHandler, name: string, own: HandlerSettings): ConfiguredHandler {
     if (typeof own !== 'object') {
       throw misuse(`handlers["${name}"] must be an object such as { enabled: false }, got ${JSON.stringify(own)}`);
     }
-    const { enabled = true, ...rest } = own;
+    const { enabled = handler.isEnabled, ...rest } = own;
     if (typeof enabled !== 'boolean') {
       throw misuse(`handlers["${name}"].enabled must be true or false, got ${JSON.stringify(enabled)}`);
     }
     return { ...handler, metadata: withSettings(handler.metadata, rest, name), isEnabled: enabled };
-  });
 }
 
 /** Throws `MISUSE` for a name in the settings that no handler has. */
@@ -70,11 +78,17 @@ export function checkSettingNames(
   handlers: readonly DiscoveredHandler[],
   settings: boolean | Readonly<Record<string, HandlerSettings>> = true,
 ): void {
-  const names = handlers.map(({ metadata }) => nameOf(metadata));
+  const names = [...new Set(handlers.flatMap(({ metadata }) => namesOf(metadata)))];
   const unknown = Object.keys(settings).find((name) => !names.includes(name));
   if (unknown === undefined) return;
   const known = names.length === 0 ? 'the bus has no handlers' : `the handlers are ${names.toSorted().join(', ')}`;
   throw misuse(`handlers["${unknown}"]: no handler has that name; ${known}`);
+}
+
+/** The entries that apply to a handler. That of a kind overrides that of its queue. */
+function namesOf(metadata: HandlerMetadata): readonly string[] {
+  if (metadata.kind !== 'work') return [nameOf(metadata)];
+  return [...new Set([nameOf(metadata), handlerName(metadata.contract)])];
 }
 
 function nameOf(metadata: HandlerMetadata): string {

@@ -103,7 +103,7 @@ export class ActivityTracker {
   async describeStoredJobs(): Promise<readonly string[]> {
     if (this.isVirtualTime) return [];
     const lines = [...this.#groups.values()].map(async ({ name, stored, consumers }) => {
-      const isPending = stored !== undefined && consumers > 0 && (await hasUnfinishedJobs(stored));
+      const isPending = consumers > 0 && (await Promise.all([...stored].map(hasUnfinishedJobs))).includes(true);
       return isPending ? [`${name}: jobs are waiting for a handler or a retry`] : [];
     });
     return (await Promise.all(lines)).flat();

@@ -17,7 +17,7 @@ export class ConsumerTracker {
   /** The number of subscriptions that are consuming. With none, no progress is expected. */
   consumers = 0;
   /** Set for the workers of a job store, which knows better than this tracker which jobs are unfinished. */
-  stored: StoredWork | undefined;
+  readonly stored = new Set<StoredWork>();
   readonly #pending = new Map<string, PendingDelivery>();
   /** Acknowledged offsets, so that a duplicate delivery is not counted twice. */
   readonly #acknowledged = new Map<string, Set<number>>();

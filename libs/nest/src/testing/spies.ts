@@ -1,6 +1,7 @@
 import {
   BatchFailed,
   type Call,
+  type Contract,
   type Message,
   type Queue,
   type SendInterceptor,
@@ -11,7 +12,8 @@ import {
   TrunklineError,
   type UploadCall,
 } from '@trunkline/bus';
-import { hasSeveralTopics, targetName } from '../decorators/handler-target.js';
+import { kindInHeaders } from '@trunkline/bus/engine';
+import { handlerName, hasSeveralTopics, targetName } from '../decorators/handler-target.js';
 import type { DiscoveredHandler } from '../discovery/explorer.js';
 import type { RunHandler } from '../module/test-hooks.js';
 import { type WaitOptions, timeoutOf } from './wait-options.js';
@@ -98,20 +100,21 @@ export class Spies {
   readonly #spies = new Map<string, HandlerSpy<unknown>[]>();
   readonly #sent = new Map<string, SentMessage<unknown>[]>();
 
-  /** Returns a spy that records the handler runs of a contract from now on. */
+  /** Returns a spy that records the handler runs of a contract from now on. A queue's spy includes its kinds. */
   on<T, In>(contract: Topic<T, In> | Queue<T, In>): HandlerSpy<T>;
   on<Req, Rep, ReqIn, RepIn>(
     contract: Call<Req, Rep, ReqIn, RepIn> | StreamCall<Req, Rep, ReqIn, RepIn>,
   ): HandlerSpy<Req>;
   on<Req, Part, Rep, ReqIn, PartIn, RepIn>(contract: UploadCall<Req, Part, Rep, ReqIn, PartIn, RepIn>): HandlerSpy<Req>;
-  on({ name }: { readonly name: string }): HandlerSpy<never> {
+  on(contract: Contract): HandlerSpy<never> {
+    const name = handlerName(contract);
     const spy = new HandlerSpy<unknown>(name);
     this.#spies.set(name, [...(this.#spies.get(name) ?? []), spy]);
     return spy as HandlerSpy<never>;
   }
 
-  sent(channel: string): readonly SentMessage<unknown>[] {
-    return [...(this.#sent.get(channel) ?? [])];
+  sent(contract: Contract): readonly SentMessage<unknown>[] {
+    return [...(this.#sent.get(handlerName(contract)) ?? [])];
   }
 
   /** Records a publish or enqueue once the engine has accepted it, and a request as soon as it starts. */
@@ -121,16 +124,21 @@ export class Spies {
     if (isRequest) this.#recordSend(channel, { kind, payload, options });
     const result = await next(exchange);
     if (!isRequest) this.#recordSend(channel, { kind, payload, options });
+    // The bus adds its headers after the interceptors have started.
+    const jobKind = kind === 'enqueue' ? kindInHeaders(exchange.headers) : '';
+    if (jobKind !== '') this.#recordSend(`${channel} ${jobKind}`, { kind, payload, options });
     return result;
   };
 
   handler(run: RunHandler, { metadata, label }: DiscoveredHandler): RunHandler {
     const name = metadata.kind === 'schedule' ? metadata.name : targetName(metadata.contract);
     const isByChannel = metadata.kind === 'subscribe' && hasSeveralTopics(metadata.contract);
+    const ownName = metadata.kind === 'work' ? handlerName(metadata.contract) : name;
     return async (payload, message) => {
       // The messages of a batch come from one topic.
-      const spies = this.#spies.get(isByChannel ? [message].flat()[0]!.channel : name);
-      if (spies === undefined) return await run(payload, message);
+      const names = isByChannel ? [[message].flat()[0]!.channel] : [...new Set([name, ownName])];
+      const spies = names.flatMap((each) => this.#spies.get(each) ?? []);
+      if (spies.length === 0) return await run(payload, message);
       const record = (
         outcomeAt: (index: number) => Pick<HandlerCall<unknown>, 'outcome' | 'result' | 'error'>,
       ): void => {

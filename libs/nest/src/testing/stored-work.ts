@@ -11,12 +11,13 @@ const UNFINISHED = ['retrying', 'waiting', 'running'] as const;
  */
 export async function hasUnfinishedJobs({ queue, kinds }: StoredWork): Promise<boolean> {
   const { counts } = await queue.stats();
-  const states = UNFINISHED.filter((state) => counts[state] > 0);
-  if (states.length === 0 || kinds.includes('')) return states.length > 0;
-  // The queue of a service's schedules may have jobs for a paused one.
+  if (UNFINISHED.every((state) => counts[state] === 0)) return false;
+  // The queue may have jobs of a kind without a handler, or for a paused schedule.
   for (const state of UNFINISHED) {
     const pages = await Promise.all(kinds.map((kind) => queue.list({ order: 'oldest', state, kind, limit: 1 })));
     if (pages.some(({ jobs }) => jobs.length > 0)) return true;
   }
-  return false;
+  // A job that has changed its state meanwhile may be in none of the lists.
+  const after = (await queue.stats()).counts;
+  return UNFINISHED.some((state) => after[state] !== counts[state]);
 }

@@ -3,6 +3,8 @@ import {
   type Bus,
   type BusEngine,
   type Call,
+  type Codec,
+  type Contract,
   type DeadLetter,
   type Queue,
   type StreamCall,
@@ -10,7 +12,7 @@ import {
   TrunklineError,
   type UploadCall,
 } from '@trunkline/bus';
-import { type AdaptedEngine, type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
+import { type AdaptedEngine, type AnyEngine, adaptEngine, isJobKind, kindInHeaders, kindsOf } from '@trunkline/bus/engine';
 import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
 import { SeededRandom, VirtualClock, nodeClock } from '@trunkline/platform';
 import type { TrunklineModuleOptions } from '../module/module-options.js';
@@ -145,18 +147,22 @@ export class TestBus {
   sent<Req, Part, Rep, ReqIn, PartIn, RepIn>(
     contract: UploadCall<Req, Part, Rep, ReqIn, PartIn, RepIn>,
   ): readonly SentMessage<ReqIn>[];
-  sent({ name }: { readonly name: string }): readonly SentMessage<never>[] {
-    return this.#spies.sent(name) as readonly SentMessage<never>[];
+  sent(contract: Contract): readonly SentMessage<never>[] {
+    return this.#spies.sent(contract) as readonly SentMessage<never>[];
   }
 
-  /** The dead letters of a topic or queue, from all groups that consume it. */
-  async deadLetters<T, In>({ name, codec }: Topic<T, In> | Queue<T, In>): Promise<readonly TestDeadLetter<T>[]> {
+  /** The dead letters of a topic, a queue with all its kinds, or one kind, from all groups that consume it. */
+  async deadLetters<T, In>(contract: Topic<T, In> | Queue<T, In>): Promise<readonly TestDeadLetter<T>[]> {
+    const { name } = contract;
     const bus = this.#buses.findLast((each) => each.health().state === 'running');
     if (bus === undefined)
       throw new TrunklineError('CLOSED', `cannot list the dead letters of ${name}: no bus of this test is running`);
     const letters: TestDeadLetter<T>[] = [];
     for (const group of this.#activity.groupsOf(name)) {
       for await (const letter of bus.deadLetters(group).list()) {
+        const kind = kindInHeaders(letter.headers);
+        if (isJobKind(contract) && kind !== contract.kindName) continue;
+        const codec = (kindsOf(contract).get(kind) ?? contract).codec as Codec<T, never>;
         const payload = await undefinedOnError(async () =>
           letter.value === null ? undefined : await codec.decode(letter.value),
         );

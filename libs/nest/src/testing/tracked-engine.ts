@@ -95,9 +95,9 @@ export class TrackedEngine implements BusEngine {
     stored?: StoredWork,
   ): Promise<Subscription> {
     const consumer = this.activity.subscribed(options);
-    consumer.stored = stored;
+    if (stored !== undefined) consumer.stored.add(stored);
     const subscribing = subscribe((delivery) => this.#deliver(consumer, delivery, deliver));
-    return this.#tracked(await this.activity.track(subscribing), consumer);
+    return this.#tracked(await this.activity.track(subscribing), consumer, stored);
   }
 
   /** Messages are counted before the write, because one may be handled before the engine responds. */
@@ -161,7 +161,7 @@ export class TrackedEngine implements BusEngine {
     return reason.until !== undefined && this.activity.isVirtualTime ? Infinity : reason.delayMs;
   }
 
-  #tracked(subscription: Subscription, consumer: ConsumerTracker): Subscription {
+  #tracked(subscription: Subscription, consumer: ConsumerTracker, stored?: StoredWork): Subscription {
     let isConsuming = false;
     const setConsuming = (value: boolean): void => {
       if (value !== isConsuming) consumer.consumers += value ? 1 : -1;
@@ -183,6 +183,7 @@ export class TrackedEngine implements BusEngine {
       close: async (deadlineMs) => {
         setConsuming(false);
         await subscription.close(deadlineMs);
+        if (stored !== undefined) consumer.stored.delete(stored);
         this.activity.unsubscribed(consumer);
       },
     };

@@ -19,6 +19,7 @@ import { describeBusStreams } from './bus/streams.js';
 import { describeBusTables } from './bus/tables.js';
 import { describeBusTransactions } from './bus/transactions.js';
 import { describeBusUploads } from './bus/uploads.js';
+import { describeJobFeatures } from './bus/job-features.js';
 import { describeJobRaces } from './bus/job-races.js';
 import { describeStoredQueues } from './bus/stored-queues.js';
 import { describeTelemetry } from './bus/telemetry.js';
@@ -64,6 +65,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     describeBusQueues(kit);
     if (tested.hasJobStore === true) describeJobStore(kit);
     if (tested.hasJobStore === true) describeStoredQueues(kit);
+    if (tested.hasJobStore === true) describeJobFeatures(kit);
     describeBusDelays(kit);
     if (tested.features.replay) describeBacklog(kit);
     describeBusRates(kit);
@@ -100,6 +102,7 @@ export function describeEngineWithJobStore(name: string, tested: EngineUnderTest
     describeJobStore(kit);
     if (!withBus) return;
     describeStoredQueues(kit);
+    describeJobFeatures(kit);
     describeQueues(kit);
   });
 }

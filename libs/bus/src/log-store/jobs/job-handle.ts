@@ -3,6 +3,7 @@ import type { BusContext } from '../../core/context.js';
 import { decodePayload } from '../../core/decoding.js';
 import type { Delivery } from '../../core/engine.js';
 import type { TrunklineError } from '../../core/error.js';
+import { needsJobStore } from '../../core/job-kinds.js';
 import type { CallOrder } from '../../queues/call-order.js';
 import { jobCancelled, jobFailed, jobNotFound } from '../../queues/job-errors.js';
 import type { JobOperations } from '../../queues/queue-store.js';
@@ -13,7 +14,7 @@ import { attachmentKey } from './operations.js';
 import { sendAgain } from './send-again.js';
 import type { JobListener, StateReader } from './state-reader.js';
 import { NO_HEADERS } from './state-writer.js';
-import type { AnyTrackedQueue, JobStatus } from '../../queues/job-types.js';
+import type { AnyTrackedQueue, JobStatus, JobStatusOptions } from '../../queues/job-types.js';
 
 export interface JobHandleDependencies extends Pick<BusContext, 'clock' | 'limits' | 'claims'> {
   readonly queue: AnyTrackedQueue;
@@ -33,7 +34,8 @@ export class LoggedJob implements JobOperations {
     this.#deps = deps;
   }
 
-  async status(): Promise<JobStatus | undefined> {
+  async status({ payload }: JobStatusOptions = {}): Promise<JobStatus | undefined> {
+    if (payload === true) throw needsJobStore(this.#deps.queue.name, 'status with payload');
     const entry = await this.#entry();
     return entry && statusOf(this.id, entry, this.#deps.clock.nowMs());
   }

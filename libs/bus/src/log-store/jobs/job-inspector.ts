@@ -9,7 +9,7 @@ import { readHistory } from '../../engine-kit/read-history.js';
 import { checkListOptions } from '../../queues/job-access.js';
 import { restoreMessage } from './attachments.js';
 import { inlineRecord } from './job-handle.js';
-import { countJobs, listNewestJobs, statusOf } from './job-queries.js';
+import { countJobs, listJobsByAge, statusOf } from './job-queries.js';
 import type { JobEntry } from './job-table.js';
 import { MESSAGE_ATTACHMENT, attachmentKey } from './operations.js';
 import { Replica } from './replica.js';
@@ -86,7 +86,7 @@ export class JobInspector {
   /** Like `QueueJobs.list`, but the most recently enqueued jobs come first. */
   list(options: JobListOptions = {}): JobPage {
     checkListOptions(this.queue, options);
-    return listNewestJobs(this.#loaded().table, options, this.deps.clock.nowMs());
+    return listJobsByAge(this.#loaded().table, options, this.deps.clock.nowMs());
   }
 
   entry(id: string): JobEntry | undefined {

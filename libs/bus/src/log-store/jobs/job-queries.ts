@@ -56,24 +56,26 @@ function newestFirst([aMs, aId]: Enqueued, [bMs, bId]: Enqueued): number {
   return bMs - aMs || Number(aId > bId) - Number(aId < bId);
 }
 
-/** Pages are ordered by the time of enqueueing, newest first. A cursor is `<time> <id>` of the last job of a page. */
-export function listNewestJobs(
+/** Pages are ordered by the time of enqueueing, by default newest first. A cursor is `<time> <id>` of the last job of a page. */
+export function listJobsByAge(
   table: JobTable,
-  { state, limit = 100, cursor = '' }: JobListOptions,
+  { state, order, limit = 100, cursor = '' }: JobListOptions,
   nowMs: number,
 ): JobPage {
   const [, afterMs, afterId = ''] = /^(\S+) (.*)$/s.exec(cursor) ?? [];
-  const after: Enqueued = [cursor === '' ? Infinity : Number(afterMs), afterId];
+  const compare = order === 'oldest' ? (a: Enqueued, b: Enqueued) => newestFirst(b, a) : newestFirst;
+  const startMs = order === 'oldest' ? -Infinity : Infinity;
+  const after: Enqueued = [cursor === '' ? startMs : Number(afterMs), afterId];
   if (Number.isNaN(after[0])) throw new TrunklineError('MISUSE', 'cursor must be the cursor of a previous page');
   let found: Enqueued[] = [];
   for (const jobs of [table.unfinished, table.finished]) {
     jobs.forEach((entry, id) => {
       const job: Enqueued = [entry.enqueuedAtMs, id];
-      if ((state !== undefined && stateOf(entry, nowMs) !== state) || newestFirst(job, after) <= 0) return;
-      if (found.push(job) > 2 * (limit + 1)) found = found.sort(newestFirst).slice(0, limit + 1);
+      if ((state !== undefined && stateOf(entry, nowMs) !== state) || compare(job, after) <= 0) return;
+      if (found.push(job) > 2 * (limit + 1)) found = found.sort(compare).slice(0, limit + 1);
     });
   }
-  const page = found.sort(newestFirst).slice(0, limit);
+  const page = found.sort(compare).slice(0, limit);
   const jobs = page.map(([, id]) => statusOf(id, table.get(id)!, nowMs));
   return found.length > limit ? { jobs, cursor: page.at(-1)!.join(' ') } : { jobs };
 }

@@ -3,13 +3,14 @@ import type { BusContext } from '../../core/context.js';
 import { lacksFeature } from '../../core/deprecated-port/missing-features.js';
 import type { SubscriptionStatus } from '../../core/engine.js';
 import { unsupportedFeature } from '../../core/error.js';
+import { needsJobStore } from '../../core/job-kinds.js';
 import type { TrackedEnqueueOptions } from '../../core/send-options.js';
 import type { JobOperations } from '../../queues/queue-store.js';
 import type { PayloadEncoder } from '../../send/payload-encoder.js';
 import { type Sender, transactionOf } from '../../send/sender.js';
 import { CallOrder } from '../../queues/call-order.js';
 import { LoggedJob } from './job-handle.js';
-import { countJobs, listJobs } from './job-queries.js';
+import { countJobs, listJobs, listJobsByAge } from './job-queries.js';
 import { JobSender, type JobSenderDependencies } from './job-sender.js';
 import { JobTracker } from './job-tracker.js';
 import { StateReader } from './state-reader.js';
@@ -66,8 +67,11 @@ export class TrackedQueues {
         return countJobs(reader.table, clock.nowMs());
       },
       async list(options = {}) {
+        const { kind, payload, order = 'id' } = options;
+        if (kind !== undefined || payload === true)
+          throw needsJobStore(queue.name, `list with ${kind === undefined ? 'payload' : 'kind'}`);
         await reader.commit();
-        return listJobs(reader.table, options, clock.nowMs());
+        return (order === 'id' ? listJobs : listJobsByAge)(reader.table, options, clock.nowMs());
       },
       purge: () => reader.count(['purge']),
     };

@@ -1,0 +1,161 @@
+import { JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
+import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { type Codec, bindCodec } from './codec.js';
+import type { Contract, Queue, TrackedQueue } from './contract.js';
+import type { MessageHeaders } from './engine.js';
+import { TrunklineError } from './error.js';
+import { wrongType } from './input-types.js';
+import { type RetryPolicy, retryPolicy } from './retry.js';
+import { checkedTimeout } from './timeouts.js';
+import { trackingOptions } from './tracking-options.js';
+
+type AnyQueue = Queue<unknown, never>;
+
+/** The settings in which a kind may differ from its queue. */
+export interface JobKindOptions {
+  /** Applied over the queue's policy. */
+  readonly retry?: Partial<RetryPolicy>;
+  /** Default: the queue's. */
+  readonly timeoutMs?: number;
+}
+
+export interface TrackedJobKindOptions<Result = void, ResultIn = Result> extends JobKindOptions {
+  /** Encodes the handler's return value. Default: no result is stored, whatever the queue's own jobs have. */
+  readonly result?: Codec<Result, ResultIn>;
+}
+
+/** One type of job in a queue. Use it like a queue; its `name` is the queue's. */
+export interface JobKind<T, In = T> extends Queue<T, In> {
+  readonly kindName: string;
+  readonly queue: AnyQueue;
+}
+
+/** A kind of a queue defined with `tracked: true`. */
+export interface TrackedJobKind<T, In = T, Result = void, ResultIn = Result>
+  extends TrackedQueue<T, In, Result, ResultIn>, JobKind<T, In> {}
+
+/** A queue as `queue` returns it. */
+export interface QueueWithKinds<T, In = T> extends Queue<T, In> {
+  /**
+   * Defines a type of job with its own payload and handler. The kinds of a queue share its concurrency, limits, pause,
+   * counts and dead letters. They need the job store.
+   *
+   * @throws {TrunklineError} `MISUSE` unless the name is new in this queue and has 1 to 256 bytes as UTF-8.
+   * @example
+   * export const Resize = Media.jobKind('resize', json<{ url: string }>(), { timeoutMs: 60_000 });
+   */
+  jobKind<K, KIn = K>(name: string, codec: Codec<K, KIn>, options?: JobKindOptions): JobKind<K, KIn>;
+}
+
+/** A tracked queue as `queue` returns it. */
+export interface TrackedQueueWithKinds<T, In = T, Result = void, ResultIn = Result> extends TrackedQueue<
+  T,
+  In,
+  Result,
+  ResultIn
+> {
+  /** See {@link QueueWithKinds.jobKind}. */
+  jobKind<K, KIn = K, KResult = void, KResultIn = KResult>(
+    name: string,
+    codec: Codec<K, KIn>,
+    options?: TrackedJobKindOptions<KResult, KResultIn>,
+  ): TrackedJobKind<K, KIn, KResult, KResultIn>;
+}
+
+/** Registered globally, because the CLI reads contracts that another copy of the library has created. */
+const KINDS = Symbol.for('trunkline.jobKinds');
+const NO_KINDS: ReadonlyMap<string, JobKind<unknown, never>> = new Map();
+
+/** Adds `jobKind` to a queue, and freezes it. The additions are not enumerable, so the contract stays plain data. */
+export function withKinds<T, In>(queue: Queue<T, In>): Queue<T, In> {
+  const kinds = new Map<string, JobKind<unknown, never>>();
+  const jobKind = (name: string, codec: Codec<unknown>, options: TrackedJobKindOptions<unknown> = {}): AnyQueue => {
+    checkKindName(queue.name, name);
+    const kind = defineKind(queue, name, codec, options);
+    if (kinds.has(name)) throw new TrunklineError('MISUSE', `${labelOf(kind)} is defined twice; share one definition`);
+    kinds.set(name, kind);
+    return kind;
+  };
+  return Object.freeze(Object.defineProperties(queue, { jobKind: { value: jobKind }, [KINDS]: { value: kinds } }));
+}
+
+function defineKind(
+  queue: AnyQueue,
+  kindName: string,
+  codec: Codec<unknown>,
+  { retry, timeoutMs, result }: TrackedJobKindOptions<unknown>,
+): JobKind<unknown, never> {
+  const { result: _ofQueue, ...shared }: AnyQueue & { readonly result?: unknown } = queue;
+  const subject = `queue ${queue.name}, kind ${JSON.stringify(kindName)}`;
+  return Object.freeze({
+    ...trackingOptions(queue.name, { tracked: 'tracked' in queue, result }),
+    ...shared,
+    kindName,
+    queue,
+    codec: bindCodec(codec, queue.name, 'value'),
+    retry: retryPolicy(retry, queue.retry, subject),
+    ...(timeoutMs !== undefined && { timeoutMs: checkedTimeout(subject, timeoutMs) }),
+  });
+}
+
+/** A lone surrogate or a leading byte order mark is rejected, because it would change on its way through a header. */
+export function checkKindName(queue: string, name: unknown): void {
+  if (typeof name !== 'string') throw wrongType(`${queue}: a kind`, 'a string', name);
+  const { kindBytesMax } = JOB_LIMITS;
+  if (name !== '' && utf8(name).length <= kindBytesMax && !/\p{Surrogate}|^\uFEFF/u.test(name)) return;
+  throw new TrunklineError('MISUSE', `${queue}: a kind must be valid text of 1 to ${kindBytesMax} bytes as UTF-8`);
+}
+
+/** Whether a contract was defined with `jobKind`. */
+export function isJobKind(contract: Contract): contract is JobKind<unknown, never> {
+  return 'kindName' in contract;
+}
+
+/** The kind of the contract's jobs. It is empty for a queue itself. */
+export function kindNameOf(contract: Contract): string {
+  return isJobKind(contract) ? contract.kindName : '';
+}
+
+/** The queue of a kind, or else the contract itself. */
+export function withoutKind<C extends Contract>(contract: C): C | AnyQueue {
+  return isJobKind(contract) ? contract.queue : contract;
+}
+
+/** The kinds that have been defined for a queue, by name. */
+export function kindsOf(contract: Contract): ReadonlyMap<string, JobKind<unknown, never>> {
+  return (withoutKind(contract) as { readonly [KINDS]?: typeof NO_KINDS })[KINDS] ?? NO_KINDS;
+}
+
+/** The kind of a job's record. Like the job store, it ignores a header that is too long. */
+export function kindInHeaders(headers: MessageHeaders): string {
+  const kind = headers.get(JOB_HEADER.kind);
+  return kind === undefined || kind.length > JOB_LIMITS.kindBytesMax ? '' : fromUtf8(kind);
+}
+
+/** The codec for the payload of a job of this kind. Throws `DECODE_FAILED` if `contract` does not cover that kind. */
+export function payloadCodec(contract: AnyQueue, kindName: string): Codec<unknown, never> {
+  if (kindName === kindNameOf(contract)) return contract.codec;
+  if (isJobKind(contract)) throw new TrunklineError('DECODE_FAILED', otherKind(contract, kindName));
+  const kind = kindsOf(contract).get(kindName);
+  if (kind !== undefined) return kind.codec;
+  const detail = `the job has the kind ${JSON.stringify(kindName)}, which this process has not defined`;
+  throw new TrunklineError('DECODE_FAILED', `${contract.name}: ${detail}`);
+}
+
+/** The error message for a job that was read with the contract of another kind. */
+export function otherKind(contract: AnyQueue, kindName: string): string {
+  const actual = kindName === '' ? 'no kind' : `the kind ${JSON.stringify(kindName)}`;
+  return `${labelOf(contract)}: the job has ${actual}; read it with its own contract`;
+}
+
+/** Such as `media` or `media, kind "resize"`. */
+export function labelOf(contract: Contract): string {
+  return isJobKind(contract) ? `${contract.name}, kind ${JSON.stringify(contract.kindName)}` : contract.name;
+}
+
+/** The error for a feature that the log-based store lacks. */
+export function needsJobStore(queue: string, feature: string): TrunklineError {
+  const cases = 'it is on Apache Kafka or an older broker, its workers own partitions, or it has not moved yet';
+  const detail = `${feature} needs the job store, but this queue is log-based: ${cases}`;
+  return new TrunklineError('UNSUPPORTED', `${queue}: ${detail}`);
+}

@@ -1,0 +1,40 @@
+import { fromUtf8, utf8 } from '@trunkline/kernel';
+import type { MessageHeaders } from './engine.js';
+import { TrunklineError } from './error.js';
+import { HEADER } from './headers.js';
+import { typeName, wrongType } from './input-types.js';
+import { type HandlerRetryPolicy, type JobRetry, DEFAULT_RETRY, retryPolicy } from './retry.js';
+
+const HEADER_BYTES_MAX = 256;
+
+/** The value of the header `tl-retry`. Throws `MISUSE` for invalid settings. */
+export function jobRetryHeader(queue: string, retry: JobRetry): Uint8Array {
+  return utf8(JSON.stringify(checked(queue, retry)));
+}
+
+/** Applies a job's own settings over its worker's policy. The header is untrusted, and an invalid one is ignored. */
+export function withJobRetry(policy: HandlerRetryPolicy, headers: MessageHeaders): HandlerRetryPolicy {
+  const header = headers.get(HEADER.jobRetry);
+  if (header === undefined || header.length > HEADER_BYTES_MAX) return policy;
+  try {
+    const own = checked('', JSON.parse(fromUtf8(header)) as JobRetry);
+    return { ...policy, ...own, ...(own.backoff !== undefined && { backoffFunction: undefined }) };
+  } catch {
+    return policy;
+  }
+}
+
+/** A copy with only the known settings. */
+function checked(queue: string, retry: JobRetry): JobRetry {
+  if (typeName(retry) !== 'Object') throw wrongType(`${queue}: retry`, 'an object', retry);
+  const { attempts, backoff, never } = retryPolicy(retry, DEFAULT_RETRY, queue);
+  if (never !== undefined && never.length > 0)
+    throw new TrunklineError('MISUSE', `${queue}: retry.never cannot be set for one job; set it on the queue or worker`);
+  const { firstMs, maxMs, factor } = backoff;
+  if (![firstMs, maxMs, factor].every(Number.isFinite) || factor < 1)
+    throw new TrunklineError('MISUSE', `${queue}: retry.backoff must be the result of fixed() or exponential()`);
+  return {
+    ...(retry.attempts !== undefined && { attempts }),
+    ...(retry.backoff !== undefined && { backoff: { firstMs, maxMs, factor } }),
+  };
+}

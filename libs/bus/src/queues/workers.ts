@@ -1,0 +1,147 @@
+import { JOB_LIMITS } from '@trunkline/jobs';
+import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import type { Handle, Handler } from '../consume/intercepted-handler.js';
+import { isTracked } from '../core/contract.js';
+import { TrunklineError } from '../core/error.js';
+import type { RegisteredHandler } from '../core/handler-options.js';
+import { typeName } from '../core/input-types.js';
+import { isJobKind, kindNameOf, labelOf } from '../core/job-kinds.js';
+import type { Message } from '../core/message.js';
+import { waitAtMost } from '../core/waiting.js';
+import type { CodecPreparer } from '../send/codec-preparer.js';
+import { KindRouter } from './kind-router.js';
+import type { AnyQueue } from './queue-store.js';
+import {
+  type WorkerDependencies,
+  type WorkerOptions,
+  createWorker,
+  jobHandler,
+  partitionOption,
+  requireJobStore,
+  withResults,
+} from './worker.js';
+
+const ADVICE = 'raise its concurrency instead';
+/** The options in which the handlers of one queue may differ. All others belong to the subscription that they share. */
+const OWN_OPTIONS = ['retry', 'timeoutMs', 'interceptors', 'idempotent'];
+
+type Register = (name: string, advice: string, create: () => HandlerConsumer) => HandlerConsumer;
+
+interface Worker {
+  readonly consumer: HandlerConsumer;
+  readonly kinds: KindRouter;
+  /** Those of its first handler. */
+  readonly options: WorkerOptions;
+}
+
+/** The workers of a bus. A queue has one, which all its kinds share. */
+export class Workers {
+  readonly #workers = new Map<string, Worker>();
+
+  constructor(
+    private readonly deps: WorkerDependencies & { readonly service: string; readonly codecs: CodecPreparer },
+    private readonly register: Register,
+  ) {}
+
+  /** Registers the handler of a queue, or of one of its kinds. */
+  add(contract: AnyQueue, handler: Handler, given: WorkerOptions): RegisteredHandler {
+    this.deps.channels.claim(contract);
+    const concurrency = given.concurrency ?? contract.concurrency;
+    const options = concurrency === undefined ? given : { ...given, concurrency };
+    if (isJobKind(contract)) checkKindOptions(contract, options);
+    const existing = this.#workers.get(contract.name);
+    if (existing !== undefined) this.#join(existing, contract, handler, options);
+    const worker = existing ?? this.#create(contract, handler, options);
+    return this.#handle(worker, contract, existing === undefined ? undefined : this.#checkStore(worker, contract));
+  }
+
+  #create(contract: AnyQueue, handler: Handler, options: WorkerOptions): Worker {
+    const kinds = new KindRouter();
+    const consumer = this.register(`work ${contract.name}`, ADVICE, () => {
+      const created = createWorker(this.deps, contract, handler, options, kinds);
+      return isTracked(contract) ? this.deps.codecs.handles(created, contract) : created;
+    });
+    const worker = { consumer, kinds, options };
+    this.#workers.set(contract.name, worker);
+    consumer.onClose(() => this.#workers.delete(contract.name));
+    return worker;
+  }
+
+  #join({ kinds, options: shared }: Worker, contract: AnyQueue, handler: Handler, options: WorkerOptions): void {
+    const subject = `work ${labelOf(contract)}`;
+    if (kinds.names.includes(kindNameOf(contract)))
+      throw new TrunklineError('MISUSE', `${subject}: registered twice in the service ${this.deps.service}; ${ADVICE}`);
+    if (kinds.names.length === JOB_LIMITS.claimKindsMax) {
+      const limit = `a process can handle at most ${JOB_LIMITS.claimKindsMax} kinds of one queue`;
+      throw new TrunklineError('MISUSE', `${subject}: ${limit}`);
+    }
+    const different = differentOption(shared, options);
+    if (different !== undefined) {
+      const detail = `${different} differs from another handler of this queue; its kinds share it, so give each the same`;
+      throw new TrunklineError('MISUSE', `${subject}: ${detail}`);
+    }
+    const prepared = this.#afterPreparing(contract, withResults(contract, handler, options));
+    kinds.add(contract, jobHandler(contract, prepared, options));
+  }
+
+  /** The bus prepares only the result codec of a worker's first handler at start-up. */
+  #afterPreparing(contract: AnyQueue, handler: Handler): Handler {
+    if (!isTracked(contract) || contract.result?.prepare === undefined) return handler;
+    return async (payload: unknown, message: Message) => {
+      await this.deps.codecs.prepareResults(contract);
+      return await (handler as Handle)(payload, message);
+    };
+  }
+
+  /** A worker checks its store when it starts. This covers a kind that is added afterwards. */
+  #checkStore({ consumer, kinds }: Worker, contract: AnyQueue): Promise<void> | undefined {
+    if (!isJobKind(contract) || consumer.health().state === 'waiting') return undefined;
+    const checked = consumer.ready().then(() => requireJobStore(this.deps.stores, contract));
+    checked.catch((reason: unknown) => {
+      if (!(reason instanceof TrunklineError && reason.code === 'UNSUPPORTED')) return;
+      this.deps.logger.error(`${consumer.name}: failed to start consuming`, { error: String(reason) });
+      consumer.blockers.watch(() => (kinds.names.includes(contract.kindName) ? reason.message : undefined));
+    });
+    return checked;
+  }
+
+  /** `close` applies to this handler, and everything else to the worker. */
+  #handle({ consumer, kinds }: Worker, contract: AnyQueue, checked: Promise<void> | undefined): RegisteredHandler {
+    let closed: Promise<void> | undefined;
+    const close = async (deadlineMs: number): Promise<void> => {
+      if (kinds.names.length === 1) await consumer.close(deadlineMs);
+      else await waitAtMost(this.deps.clock, deadlineMs, kinds.remove(kindNameOf(contract)));
+    };
+    return {
+      get name() {
+        return consumer.name;
+      },
+      pause: () => consumer.pause(),
+      resume: () => consumer.resume(),
+      close: (deadlineMs) => (closed ??= close(deadlineMs)),
+      ready: () => checked ?? consumer.ready(),
+      health: () => (closed === undefined ? consumer.health() : { ...consumer.health(), state: 'closed' }),
+    };
+  }
+}
+
+function checkKindOptions(contract: AnyQueue, options: WorkerOptions): void {
+  const option =
+    partitionOption(contract, options) ??
+    (options.from === 'latest' ? `from: 'latest'` : options.batch === undefined ? undefined : 'batch');
+  if (option === undefined) return;
+  const detail = `a kind cannot be combined with ${option}; give these jobs a queue of their own`;
+  throw new TrunklineError('UNSUPPORTED', `work ${labelOf(contract)}: ${detail}`);
+}
+
+/** The first shared option in which two handlers differ. */
+function differentOption(first: object, second: object): string | undefined {
+  const names = Object.keys({ ...first, ...second }).filter((name) => !OWN_OPTIONS.includes(name));
+  return names.find((name) => !isSame(Reflect.get(first, name), Reflect.get(second, name)));
+}
+
+function isSame(first: unknown, second: unknown): boolean {
+  if (typeName(first) !== 'Object' || typeName(second) !== 'Object') return first === second;
+  const [left, right] = [first as Record<string, unknown>, second as Record<string, unknown>];
+  return Object.keys({ ...left, ...right }).every((name) => isSame(left[name], right[name]));
+}

@@ -1,0 +1,14 @@
+import { describe } from '@jest/globals';
+import type { Kit } from '../kit.js';
+import { describeJobKinds } from './job-kinds.js';
+import { describeJobOptions } from './job-options.js';
+import { describeJobReads } from './job-reads.js';
+
+/** The features of queues that need the job store. */
+export function describeJobFeatures(kit: Kit): void {
+  describe('job features', () => {
+    describeJobKinds(kit);
+    describeJobOptions(kit);
+    describeJobReads(kit);
+  });
+}
