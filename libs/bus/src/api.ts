@@ -149,6 +149,7 @@ export {
   DURATION_BOUNDS_S,
   errorType,
 } from './core/metrics.js';
+export type { JobFailure, JobFailureHandler, JobFailureOptions } from './queues/job-failure.js';
 export type { BusObserver, HandledBy } from './core/observer.js';
 export {
   type Backoff,
@@ -187,6 +188,7 @@ export {
   type JobState,
   type JobStatus,
   type JobStatusOptions,
+  type JobCleanOptions,
   type JobTimes,
   type QueueJobs,
   type UntrackedQueue,

@@ -55,6 +55,7 @@ import type {
   TrackedEnqueueOptions,
 } from './core/send-options.js';
 import { JobAccess } from './queues/job-access.js';
+import type { JobFailureHandler, JobFailureOptions } from './queues/job-failure.js';
 import type {
   EnqueuedJob,
   JobBatchHandler,
@@ -159,8 +160,9 @@ export class Bus implements BusApi {
    * Adds a job to a queue and resolves once the engine has stored it.
    *
    * Delivery is at least once. Jobs with the same `key` run one at a time, in the order they were enqueued. On a
-   * tracked queue it resolves with the job's id, also if an unfinished job already has that id.
+   * tracked queue it resolves with the job's id, and with `created: false` if an unfinished job already has that id.
    *
+   * @throws {TrunklineError} `QUEUE_FULL` if the queue has `maxWaiting` waiting jobs.
    * @example
    * await bus.enqueue(SendEmail, { to }, { key: to, delayMs: 60_000 });
    */
@@ -347,6 +349,21 @@ export class Bus implements BusApi {
   work<T, In>(queue: UntrackedQueue<T, In>, handler: WorkHandler<NoInfer<T>>, options?: WorkOptions): RegisteredHandler;
   work(queue: Queue<unknown>, handler: Handler, options: WorkOptions & Partial<Batched> = {}): RegisteredHandler {
     return this.#workers.add(queue, handler, options);
+  }
+
+  /**
+   * Calls `handler` in one process of this service for each job that is dead-lettered or expires, at least once, wherever
+   * it ran. A queue's hook also receives the jobs of its kinds, each with the payload of its kind.
+   *
+   * @example
+   * bus.onJobFailed(Resize, (input, { error }) => images.markFailed(input.id, error.text));
+   */
+  onJobFailed<T, In>(
+    queue: Queue<T, In>,
+    handler: JobFailureHandler<NoInfer<T>>,
+    options: JobFailureOptions = {},
+  ): RegisteredHandler {
+    return this.#workers.addHook(queue, handler, options);
   }
 
   /**

@@ -2,7 +2,14 @@
 export { type HealthOptions, type HealthResult, type HealthSource, TrunklineHealthIndicator } from './health.js';
 export { CONTEXT_TYPE, type TrunklineRequest } from './pipeline/handler-runner.js';
 export { type CronOptions, cron } from './decorators/cron.js';
-export { type HandlerResult, Respond, Schedule, Subscribe, Work } from './decorators/handler-decorators.js';
+export {
+  type HandlerResult,
+  OnJobFailed,
+  Respond,
+  Schedule,
+  Subscribe,
+  Work,
+} from './decorators/handler-decorators.js';
 export { Ctx, Headers, Key, Payload } from './decorators/parameter-decorators.js';
 export { dto } from './codecs/dto.js';
 export { proto } from './codecs/proto.js';

@@ -9,7 +9,7 @@ import { typeName } from '../core/input-types.js';
 import { isJobKind, kindInHeaders, payloadCodec } from '../core/job-kinds.js';
 import { type Message, DeliveredMessage } from '../core/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
-import type { StoreSelector } from '../queues/store-selector.js';
+import { type StoreSelector, schedulesChannel } from '../queues/store-selector.js';
 
 /** The range of messages to read. */
 export interface HistoryOptions {
@@ -53,10 +53,12 @@ export async function* decodedHistory<T, In>(
   const specs =
     contract.kind === 'queue' ? (await deps.stores.storeOf(contract)).channelsOf(contract) : channelsOf(contract);
   await deps.channels.create(specs);
+  // In a service's queue of schedules, the kind names the schedule, and all ticks have one type.
+  const hasKinds = contract.kind === 'queue' && !contract.name.endsWith(schedulesChannel(''));
   for (const { channel } of specs) {
     for await (const delivery of readHistory(deps, channel, mode)) {
       const isTombstone = delivery.value === null && contract.kind === 'topic' && contract.tombstones;
-      const kind = contract.kind === 'queue' ? kindInHeaders(delivery.headers) : '';
+      const kind = hasKinds ? kindInHeaders(delivery.headers) : '';
       if (isJobKind(contract) && kind !== contract.kindName) continue;
       const codec = (contract.kind === 'queue' ? payloadCodec(contract, kind) : contract.codec) as Codec<T, never>;
       const payload = isTombstone ? (null as T) : await decodePayload(codec, delivery, deps);

@@ -38,12 +38,21 @@ function settingsOf(contract: Contract): AnnouncedSettings {
   const { timeoutMs } = contract;
   if (contract.kind !== 'queue')
     return definedSettings({ ...channel, timeoutMs, broadcast: isBroadcastCall(contract) });
-  const { priorities, priorityLevels, sharing, retry } = contract;
+  const { priorities, priorityLevels, sharing, retry, maxWaiting } = contract;
   const kept = isTracked(contract) && {
     keepFinishedMs: contract.keepFinishedMs,
     keepFinishedCount: contract.keepFinishedCount,
+    keepFailedMs: contract.keepFailedMs,
+    keepFailedCount: contract.keepFailedCount,
   };
-  const jobs = { tracked: isTracked(contract), priorities, priorityLevels, sharing, attempts: retry.attempts };
+  const jobs = {
+    tracked: isTracked(contract),
+    priorities,
+    priorityLevels,
+    sharing,
+    maxWaiting,
+    attempts: retry.attempts,
+  };
   return definedSettings({ ...channel, timeoutMs, ...jobs, ...kept });
 }
 

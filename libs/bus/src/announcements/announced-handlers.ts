@@ -10,6 +10,7 @@ export function announcedHandler(consumer: HandlerConsumer, service: string, now
   const { spec, recurrence, concurrency } = consumer;
   const { assigned: _assigned, ...health } = consumer.health();
   const { order, transactional, isTable } = spec;
+  const [verb] = spec.name.split(' '); // The name of a spec starts with its kind.
   const nextAtMs = recurrence?.next(nowMs);
   const schedule = recurrence && {
     name: spec.channel.slice(`${service}.`.length, -'.schedule'.length),
@@ -19,8 +20,7 @@ export function announcedHandler(consumer: HandlerConsumer, service: string, now
   return {
     ...health,
     ...(health.reason !== undefined && { reason: reportedText(health.reason) }),
-    // The name of a spec starts with its kind.
-    kind: isTable === true ? 'subscribe' : (spec.name.split(' ')[0] as HandlerKind),
+    kind: isTable === true || verb === 'onJobFailed' ? 'subscribe' : (verb as HandlerKind),
     contracts: [spec.channel],
     settings: definedSettings({ concurrency, order, transactional, table: isTable, ...spec.settings }),
     ...(schedule !== undefined && { schedule }),

@@ -42,14 +42,15 @@ export function deadLetterSpec(group: string): ChannelSpec {
 
 /** Writes messages to a group's dead-letter channel, with their original bytes and the failure in the headers. */
 export class DeadLetterWriter {
-  /** `<name>.<group>.dead`. */
+  /** By default `<name>.<group>.dead`. */
   readonly channel: string;
 
   constructor(
     private readonly deps: DeadLetterDependencies,
     readonly group: string,
+    private readonly spec = deadLetterSpec(group),
   ) {
-    this.channel = deadLetterSpec(group).channel;
+    this.channel = spec.channel;
   }
 
   /**
@@ -58,7 +59,7 @@ export class DeadLetterWriter {
    */
   async write(delivery: Delivery, failure: FinalFailure): Promise<void> {
     const { channels, claims, limits, logger } = this.deps;
-    if (!channels.isReady(this.channel)) await channels.create([deadLetterSpec(this.group)]);
+    if (!channels.isReady(this.channel)) await channels.create([this.spec]);
     const { key, value, channel, partition, offset } = delivery;
     const headers = headersWithin(delivery.headers, limits);
     const fits = (content: Content): Promise<boolean> =>

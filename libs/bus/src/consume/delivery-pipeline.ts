@@ -15,6 +15,7 @@ import { type HandlerRetryPolicy, exponential, retryDelayMs } from '../core/retr
 import { caught } from '../core/thrown-value.js';
 import type { DeadLetterWriter, FinalFailure } from './dead-letter-writer.js';
 import type { DeliveryTracker } from './delivery-tracker.js';
+import type { ExpiryNotices } from './expiry-notices.js';
 import type { HandlerConsumer } from './handler-consumer.js';
 import { type Handle, type Handler, interruptible } from './intercepted-handler.js';
 import type { RateLimiter } from './rate-limiter.js';
@@ -29,6 +30,8 @@ export interface PipelineOptions {
   readonly interceptors: readonly Interceptor[];
   readonly handler: Handler;
   readonly deadLetters: DeadLetterWriter;
+  /** For a worker. */
+  readonly expiries?: ExpiryNotices | undefined;
   readonly limits: { readonly rate: RateLimiter | undefined };
   readonly tracker?: DeliveryTracker | undefined;
 }
@@ -165,6 +168,10 @@ export class DeliveryPipeline {
 
   async #expire(delivery: Delivery, consumer: HandlerConsumer): Promise<void> {
     try {
+      await this.#options.expiries?.write(delivery).catch((cause: unknown) => {
+        const detail = `failure hooks cannot be notified of an expired job: ${errorSummary(cause)}`;
+        throw this.#outageRetry(delivery, new TrunklineError('STORE_UNAVAILABLE', detail, { cause }));
+      });
       await this.#options.tracker?.expired(delivery);
     } catch (reason) {
       return await this.#failed(delivery, reason, new DeliveredMessage(delivery), consumer);
@@ -175,7 +182,8 @@ export class DeliveryPipeline {
   #drop(delivery: Delivery, consumer: HandlerConsumer, outcome: 'cancelled' | 'expired', startedMs?: number): void {
     consumer.journal?.record(consumer, delivery, outcome, startedMs);
     consumer.counters.expired += 1;
-    if (redeliveryStateOf(delivery)?.hasWaited === true) this.#options.limits.rate?.skip(new DeliveredMessage(delivery));
+    if (redeliveryStateOf(delivery)?.hasWaited === true)
+      this.#options.limits.rate?.skip(new DeliveredMessage(delivery));
     consumer.blockers.clear(positionOf(delivery));
   }
 

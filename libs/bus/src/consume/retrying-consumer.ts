@@ -16,6 +16,7 @@ import { type DeadLetterDependencies, DeadLetterWriter, deadLetterSpec } from '.
 import { type PipelineDependencies, type PipelineOptions, DeliveryPipeline } from './delivery-pipeline.js';
 import type { SourceChoice } from './delivery-source.js';
 import type { CommitListener } from './delivery-tracker.js';
+import { ExpiryNotices } from './expiry-notices.js';
 import { type ConsumerDependencies, HandlerConsumer } from './handler-consumer.js';
 import { HandlerLimits, type SharedLimits } from './handler-limits.js';
 import { HandlerTimeout } from './handler-timeout.js';
@@ -65,8 +66,10 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const running = (): RunningMessages => consumer.running;
   const limits = new HandlerLimits(deps, { name, group, options, shared: spec.limits, running });
   const breaker = createBreaker(deps, name, options, (isPaused) => consumer.setBreakerPaused(isPaused));
-  const shared = { by, tombstones, limits, deadLetters: new DeadLetterWriter(deps, group) };
-  const pipelineOf = (prepared: PreparedHandler): DeliveryPipeline => createPipeline(deps, shared, prepared, breaker, source);
+  const expiries = kind === 'work' ? new ExpiryNotices(deps, group) : undefined;
+  const shared = { by, tombstones, limits, expiries, deadLetters: new DeadLetterWriter(deps, group) };
+  const pipelineOf = (prepared: PreparedHandler): DeliveryPipeline =>
+    createPipeline(deps, shared, prepared, breaker, source);
   const addHandler = (definition: HandlerDefinition): DeliveryPipeline => {
     const further = prepareHandler(deps, name, by, definition);
     consumer.blockers.watch(further.timeout?.problem);
@@ -121,7 +124,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
 
 function createPipeline(
   deps: PipelineDependencies,
-  shared: Pick<PipelineOptions, 'by' | 'tombstones' | 'limits' | 'deadLetters'>,
+  shared: Pick<PipelineOptions, 'by' | 'tombstones' | 'limits' | 'deadLetters' | 'expiries'>,
   { codec, retry, interceptors, handler }: PreparedHandler,
   breaker: CircuitBreaker | undefined,
   source: SourceChoice | undefined,
@@ -237,7 +240,7 @@ function dedupeInterceptors(
   return [idempotent({ ttlMs: options.ttlMs, store, ...(options.key !== undefined && { key: options.key }) })];
 }
 
-function checkOrderAndFrom(name: string, order: string, from: string): void {
+export function checkOrderAndFrom(name: string, order: string, from: string): void {
   if (order !== 'key' && order !== 'partition' && order !== 'none') {
     throw new TrunklineError('MISUSE', `${name}: order must be 'key', 'partition' or 'none', got ${order}`);
   }

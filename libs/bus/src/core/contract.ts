@@ -42,6 +42,8 @@ export interface Queue<T, In = T> extends ChannelOptions {
   readonly priorityLevels?: number;
   /** The default `concurrency` of its workers. */
   readonly concurrency?: number;
+  /** See {@link QueueOptions.maxWaiting}. */
+  readonly maxWaiting?: number;
   /** The default `timeoutMs` of its workers. */
   readonly timeoutMs?: number;
   /** See {@link QueueOptions.sharing}. */
@@ -143,6 +145,11 @@ export interface QueueOptions extends ChannelOptions {
   readonly priorities?: boolean | number;
   /** How many jobs of all its kinds run at once in a process, unless the worker sets its own: 1 to 10,000. Default: 16. */
   readonly concurrency?: number;
+  /**
+   * `enqueue` rejects with `QUEUE_FULL` while this many jobs are delayed, waiting or retrying. The senders' value applies.
+   * It needs the job store. Default: no limit.
+   */
+  readonly maxWaiting?: number;
   /** The longest time for one attempt, unless the worker sets its own `timeoutMs`: 1 ms to one day. Default: no limit. */
   readonly timeoutMs?: number;
   /**
@@ -159,10 +166,14 @@ export interface TrackedQueueOptions<Result = void, ResultIn = Result> extends Q
   readonly tracked: true;
   /** Encodes the handler's return value. Default: no result is stored. */
   readonly result?: Codec<Result, ResultIn>;
-  /** How long a finished job is kept, up to 366 days. The workers' value applies. Default: one day. */
+  /** How long a finished job is kept: 0 to 366 days. The workers' value applies. Default: one day. */
   readonly keepFinishedMs?: number;
-  /** How many finished jobs are kept: 1 to 1,000,000. The workers' value applies. Default: 10,000. */
+  /** How many finished jobs are kept: 0 to 1,000,000. The workers' value applies. Default: 10,000. */
   readonly keepFinishedCount?: number;
+  /** With this or `keepFailedCount`, failed jobs have limits of their own. It needs the job store. Default: one day. */
+  readonly keepFailedMs?: number;
+  /** See `keepFailedMs`. Default: 10,000. */
+  readonly keepFailedCount?: number;
 }
 
 /** A queue defined with `tracked: true`. */
@@ -171,6 +182,9 @@ export interface TrackedQueue<T, In = T, Result = void, ResultIn = Result> exten
   readonly result?: Codec<Result, ResultIn>;
   readonly keepFinishedMs: number;
   readonly keepFinishedCount: number;
+  /** Both are present if failed jobs have limits of their own. */
+  readonly keepFailedMs?: number;
+  readonly keepFailedCount?: number;
 }
 
 export interface CallOptions<Request, Reply, RequestIn, ReplyIn> extends ChannelOptions {
@@ -208,6 +222,7 @@ export interface UploadCallOptions<Request, Part, Reply, RequestIn, PartIn, Repl
 
 const TIMEOUT_MS = 30_000;
 const CONCURRENCY_MAX = 10_000;
+const WAITING_MAX = 1_000_000_000;
 
 /**
  * Defines a topic. Throws `MISUSE` for an invalid name.
@@ -245,7 +260,8 @@ export function queue<T, In = T, Result = void, ResultIn = Result>(
 ): TrackedQueueWithKinds<T, In, Result, ResultIn>;
 export function queue<T, In = T>(name: string, codec: Codec<T, In>, options?: QueueOptions): QueueWithKinds<T, In>;
 export function queue<T, In>(name: string, codec: Codec<T, In>, options: QueueOptions = {}): Queue<T, In> {
-  const { timeoutMs, concurrency } = options;
+  const { timeoutMs, concurrency, maxWaiting } = options;
+  if (maxWaiting !== undefined) checkInteger(`queue ${name}: maxWaiting`, maxWaiting, WAITING_MAX);
   if (concurrency !== undefined) checkInteger(`queue ${name}: concurrency`, concurrency, CONCURRENCY_MAX);
   return withKinds({
     kind: 'queue',
@@ -254,6 +270,7 @@ export function queue<T, In>(name: string, codec: Codec<T, In>, options: QueueOp
     retry: retryPolicy(options.retry, DEFAULT_RETRY, `queue ${name}`),
     ...priorityOptions(name, options),
     ...(concurrency !== undefined && { concurrency }),
+    ...(maxWaiting !== undefined && { maxWaiting }),
     ...(timeoutMs !== undefined && { timeoutMs: checkedTimeout(`queue ${name}`, timeoutMs) }),
     ...sharingOption(name, options),
     ...trackingOptions(name, options),

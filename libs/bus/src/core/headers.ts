@@ -142,6 +142,7 @@ const UNCOUNTED_HEADERS = [
   JOB_HEADER.ifExists,
   JOB_HEADER.priority,
   JOB_HEADER.kind,
+  JOB_HEADER.maxWaiting,
   JOB_HEADER.history,
 ];
 

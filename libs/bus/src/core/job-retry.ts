@@ -29,7 +29,10 @@ function checked(queue: string, retry: JobRetry): JobRetry {
   if (typeName(retry) !== 'Object') throw wrongType(`${queue}: retry`, 'an object', retry);
   const { attempts, backoff, never } = retryPolicy(retry, DEFAULT_RETRY, queue);
   if (never !== undefined && never.length > 0)
-    throw new TrunklineError('MISUSE', `${queue}: retry.never cannot be set for one job; set it on the queue or worker`);
+    throw new TrunklineError(
+      'MISUSE',
+      `${queue}: retry.never cannot be set for one job; set it on the queue or worker`,
+    );
   const { firstMs, maxMs, factor } = backoff;
   if (![firstMs, maxMs, factor].every(Number.isFinite) || factor < 1)
     throw new TrunklineError('MISUSE', `${queue}: retry.backoff must be the result of fixed() or exponential()`);

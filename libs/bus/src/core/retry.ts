@@ -109,7 +109,10 @@ function checked(backoff: Backoff): Backoff {
   const { firstMs, maxMs } = backoff;
   if (!(firstMs >= 0 && maxMs >= firstMs && maxMs <= BACKOFF_MS_MAX)) {
     const given = `firstMs ${firstMs}, maxMs ${maxMs}`;
-    throw new TrunklineError('MISUSE', `a backoff needs 0 <= firstMs <= maxMs <= ${BACKOFF_MS_MAX} (one day), got ${given}`);
+    throw new TrunklineError(
+      'MISUSE',
+      `a backoff needs 0 <= firstMs <= maxMs <= ${BACKOFF_MS_MAX} (one day), got ${given}`,
+    );
   }
   return backoff;
 }

@@ -8,7 +8,7 @@ const KEEP_MS_MAX = 366 * 86_400_000;
 const KEEP_COUNT_MAX = 1_000_000;
 export const JOB_ID_LENGTH_MAX = 256;
 
-const TRACKING_OPTIONS = ['result', 'keepFinishedMs', 'keepFinishedCount'] as const;
+const TRACKING_OPTIONS = ['result', 'keepFinishedMs', 'keepFinishedCount', 'keepFailedMs', 'keepFailedCount'] as const;
 
 type TrackingOptions = { readonly [Name in 'tracked' | (typeof TRACKING_OPTIONS)[number]]?: unknown };
 
@@ -25,15 +25,23 @@ export function trackingOptions(name: string, given: object): object {
   if (result !== undefined && typeof Reflect.get(Object(result), 'encode') !== 'function') {
     throw wrongType(`queue ${name}: result`, 'a codec', result);
   }
-  checkInteger(`queue ${name}: keepFinishedMs`, keepFinishedMs, KEEP_MS_MAX);
-  checkInteger(`queue ${name}: keepFinishedCount`, keepFinishedCount, KEEP_COUNT_MAX);
+  checkInteger(`queue ${name}: keepFinishedMs`, keepFinishedMs, KEEP_MS_MAX, 0);
+  checkInteger(`queue ${name}: keepFinishedCount`, keepFinishedCount, KEEP_COUNT_MAX, 0);
   const codec = result === undefined ? {} : { result: bindCodec(result as Codec<unknown>, name, 'result') };
-  return { tracked, keepFinishedMs, keepFinishedCount, ...codec };
+  return { tracked, keepFinishedMs, keepFinishedCount, ...failedRetention(name, options), ...codec };
 }
 
-export function checkInteger(subject: string, value: unknown, max: number): void {
-  if (typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= max) return;
-  throw new TrunklineError('MISUSE', `${subject} must be an integer from 1 to ${max}, got ${String(value)}`);
+function failedRetention(name: string, options: TrackingOptions): object {
+  if (options.keepFailedMs === undefined && options.keepFailedCount === undefined) return {};
+  const { keepFailedMs = DEFAULT_KEEP_MS, keepFailedCount = DEFAULT_KEEP_COUNT } = options;
+  checkInteger(`queue ${name}: keepFailedMs`, keepFailedMs, KEEP_MS_MAX, 0);
+  checkInteger(`queue ${name}: keepFailedCount`, keepFailedCount, KEEP_COUNT_MAX, 0);
+  return { keepFailedMs, keepFailedCount };
+}
+
+export function checkInteger(subject: string, value: unknown, max: number, min = 1): void {
+  if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max) return;
+  throw new TrunklineError('MISUSE', `${subject} must be an integer from ${min} to ${max}, got ${String(value)}`);
 }
 
 /** A lone surrogate is rejected, because the id would change on its way through a UTF-8 header. */

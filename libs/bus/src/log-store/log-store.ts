@@ -87,6 +87,7 @@ export class LogStore implements QueueStore {
 
 function checkSupported(queue: AnyQueue, options: EnqueueOptions): void {
   if (isJobKind(queue)) throw needsJobStore(labelOf(queue), 'a job with a kind');
+  if (queue.maxWaiting !== undefined) throw needsJobStore(queue.name, 'maxWaiting');
   const priority = middlePriority(queue, options);
   if (priority !== undefined) throw needsJobStore(queue.name, `priority ${priority} of ${queue.priorityLevels}`);
 }

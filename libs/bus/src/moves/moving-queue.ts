@@ -84,6 +84,7 @@ export class MovingQueue implements MovingStore {
       counts: () => this.#run((store) => store.jobs(queue).counts()),
       list: (options) => this.#run((store) => store.jobs(queue).list(options)),
       purge: () => this.#run((store) => store.jobs(queue).purge()),
+      clean: (options) => this.#run((store) => store.jobs(queue).clean(options)),
     };
   }
 

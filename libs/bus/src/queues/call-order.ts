@@ -16,8 +16,8 @@ export interface JobCall {
   /** The id was generated, so no other call can name it yet. */
   readonly isIdNew?: boolean;
   readonly key?: string | Uint8Array | undefined;
-  /** Set for an enqueue that may be merged with its neighbors. */
-  readonly ifExists?: 'skip' | 'replace' | undefined;
+  /** Set for an enqueue outside a transaction. Unless it is `after`, the call may be merged with its neighbors. */
+  readonly ifExists?: TrackedEnqueueOptions['ifExists'];
 }
 
 /** Runs `action` once the earlier calls allow it. `bytes` is the memory that it holds until then. */
@@ -74,17 +74,29 @@ export class CallOrder {
     return isUnrelated ? prepare(this.#runUnrelated) : this.#prepared(call, prepare);
   }
 
-  /** Like `prepared`, for an enqueue. `prepare` gets its options with the job's id. */
+  /**
+   * Like `prepared`, for an enqueue. `prepare` gets its options with the job's id. Its action resolves with a boolean
+   * if it knows whether the job was added.
+   */
   async enqueue(
     options: TrackedEnqueueOptions,
     uniqueId: () => string,
-    prepare: (withId: TrackedEnqueueOptions & EnqueuedJob, inOrder: InOrder) => Promise<unknown>,
+    prepare: (withId: TrackedEnqueueOptions & { readonly id: string }, inOrder: InOrder) => Promise<unknown>,
   ): Promise<EnqueuedJob> {
     const { id = uniqueId(), ifExists = 'skip', key } = options;
     const isIdNew = options.id === undefined;
     const call = { id, isIdNew, key, ifExists: transactionOf(options) === undefined ? ifExists : undefined };
-    await this.prepared(call, (inOrder) => prepare({ ...options, id }, inOrder));
-    return { id };
+    let created: boolean | undefined;
+    // The outcome is taken here, because a send interceptor need not return it.
+    const noting =
+      (inOrder: InOrder): InOrder =>
+      async (action, bytes) => {
+        const outcome = await inOrder(action, bytes);
+        // An interceptor may send again, and then find its own job.
+        if (created !== true) created = typeof outcome === 'boolean' ? outcome : undefined;
+      };
+    await this.prepared(call, (inOrder) => prepare({ ...options, id }, isIdNew ? inOrder : noting(inOrder)));
+    return { id, created: isIdNew || created };
   }
 
   /** Resolves when the earlier calls with this id have finished. Undefined if there are none. */
@@ -168,8 +180,8 @@ export class CallOrder {
       if (first === undefined || first.idNode?.previous !== undefined || !isReady(first)) continue;
       const group = [first];
       candidates.push(this.#stopWaiting(first));
-      let next = first.call.ifExists === undefined ? undefined : first.idNode?.next?.value;
-      for (; next?.call.ifExists !== undefined && isReady(next); next = next.idNode?.next?.value) {
+      let next = isMergeable(first) ? first.idNode?.next?.value : undefined;
+      for (; next !== undefined && isMergeable(next) && isReady(next); next = next.idNode?.next?.value) {
         group.push(next);
         candidates.push(this.#stopWaiting(next));
       }
@@ -183,7 +195,8 @@ export class CallOrder {
       const winner = remaining.findLast(({ call }) => call.ifExists === 'replace') ?? remaining[0]!;
       try {
         const value = await winner.step!.action();
-        for (const { step } of remaining) step!.resolve(value);
+        for (const [at, slot] of remaining.entries())
+          slot.step!.resolve(slot === winner ? value : mergedOutcome(slot, at));
         break;
       } catch (reason) {
         // An outage would fail the others too. Any other error is about this call only.
@@ -211,6 +224,16 @@ export class CallOrder {
     }
     return idNode && this.#ids.remove(idNode);
   }
+}
+
+function isMergeable({ call }: Slot): boolean {
+  return call.ifExists === 'skip' || call.ifExists === 'replace';
+}
+
+/** Whether an enqueue that was not sent would have added a job. Only the first of a group could have found the id free. */
+function mergedOutcome({ call }: Slot, position: number): boolean | undefined {
+  if (call.ifExists === 'replace') return true;
+  return position === 0 ? undefined : false;
 }
 
 function isReady({ isWaiting, step, keyNode }: Slot): boolean {

@@ -10,11 +10,12 @@ import type { Backlog } from '../core/metrics.js';
 import { checkInteger, checkJobId, notTracked } from '../core/tracking-options.js';
 import { BacklogMetrics } from './backlog-metrics.js';
 import { TrackedJob } from './job-handle.js';
-import { JOB_STATES, type JobHandle, type JobListOptions, type QueueJobs } from './job-types.js';
+import { JOB_STATES, type JobCleanOptions, type JobHandle, type JobListOptions, type QueueJobs } from './job-types.js';
 import type { AnyQueue, QueueStore } from './queue-store.js';
 import type { StoreSelector } from './store-selector.js';
 
 const ORDERS = ['id', 'oldest', 'newest'];
+const FINISHED_STATES = ['completed', 'failed', 'cancelled'];
 
 /** Implements `bus.job`, `bus.jobs` and `bus.backlog` on whichever store a queue has. */
 export class JobAccess {
@@ -56,6 +57,10 @@ export class JobAccess {
         return await this.#use(queue, (store) => store.jobs(queue).list(options));
       },
       purge: () => this.#use(queue, (store) => store.jobs(queue).purge()),
+      clean: async (options) => {
+        checkCleanOptions(queue.name, options);
+        return await this.#use(queue, (store) => store.jobs(queue).clean(options));
+      },
     };
   }
 
@@ -86,6 +91,13 @@ export class JobAccess {
       }
     });
   }
+}
+
+function checkCleanOptions(queue: string, options: JobCleanOptions | undefined): void {
+  const { state = 'undefined', olderThanMs = 0 } = options ?? {};
+  if (!FINISHED_STATES.includes(state))
+    throw new TrunklineError('MISUSE', `${queue}: clean needs a state of ${FINISHED_STATES.join(', ')}, got ${state}`);
+  checkInteger(`${queue}: olderThanMs`, olderThanMs, Number.MAX_SAFE_INTEGER, 0);
 }
 
 export function checkListOptions(queue: string, options: JobListOptions): void {

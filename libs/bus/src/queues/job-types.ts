@@ -14,6 +14,11 @@ export type UntrackedQueue<T, In = T> = Queue<T, In> & { readonly tracked?: fals
 /** The result of `enqueue` on a tracked queue. */
 export interface EnqueuedJob {
   readonly id: string;
+  /**
+   * False if an unfinished job had the id and was kept. For a given id, it is undefined if that is not known: in a
+   * transaction, on the log-based store, or if the engine failed after it had stored the record.
+   */
+  readonly created?: boolean | undefined;
 }
 
 /** A number, a string, or an object or array. At most 1,024 characters as JSON. */
@@ -99,12 +104,21 @@ export interface JobPage<T = unknown> {
   readonly cursor?: string;
 }
 
+/** Selects the finished jobs to remove. */
+export interface JobCleanOptions {
+  readonly state: 'completed' | 'failed' | 'cancelled';
+  /** Only jobs that finished at least this long ago. Default: 0. */
+  readonly olderThanMs?: number;
+}
+
 /** The jobs of a tracked queue. `counts` and `list` take time in proportion to their number. */
 export interface QueueJobs<T = unknown> {
   counts(): Promise<Readonly<Record<JobState, number>>>;
   list(options?: JobListOptions): Promise<JobPage<T>>;
   /** Cancels every job that is `delayed`, `waiting` or `retrying`, and resolves with their number. */
   purge(): Promise<number>;
+  /** Removes finished jobs, and resolves with their number. Their dead letters stay. It needs the job store. */
+  clean(options: JobCleanOptions): Promise<number>;
 }
 
 /** The message of a tracked job. */

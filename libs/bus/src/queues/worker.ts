@@ -1,7 +1,12 @@
 import type { DeliverySource, SourceChoice } from '../consume/delivery-source.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { Handler } from '../consume/intercepted-handler.js';
-import { type ConsumerDefinition, type HandlerDefinition, type RetryingConsumerDependencies, createRetryingConsumer } from '../consume/retrying-consumer.js';
+import {
+  type ConsumerDefinition,
+  type HandlerDefinition,
+  type RetryingConsumerDependencies,
+  createRetryingConsumer,
+} from '../consume/retrying-consumer.js';
 import { WORKERS, groupName, isTracked } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import type { Batched, WorkOptions } from '../core/handler-options.js';
@@ -34,6 +39,8 @@ export function createWorker(
     if (prefersLog && !(await stores.moveToLog(queue)) && ownership !== undefined) throw leased(queue.name, ownership);
     const store = await stores.storeOf(queue);
     if (kinds.names.some((name) => name !== '')) await requireJobStore(stores, queue);
+    const option = jobStoreOption(queue);
+    if (option !== undefined) await requireJobStore(stores, queue, option);
     return store;
   };
   const source = sourceChoice(storeOf, (store) => store.sourceOf(withoutKind(queue), kinds));
@@ -72,9 +79,20 @@ export function jobHandler(queue: AnyQueue, handler: Handler, options: WorkerOpt
 }
 
 /** Rejects with `UNSUPPORTED` if the queue is log-based. */
-export async function requireJobStore(stores: StoreSelector, queue: AnyQueue): Promise<void> {
-  if ((await stores.find(queue.name, queue)) === undefined)
-    throw needsJobStore(`work ${queue.name}`, 'a handler for a kind');
+export async function requireJobStore(
+  stores: StoreSelector,
+  queue: AnyQueue,
+  feature = 'a handler for a kind',
+): Promise<void> {
+  if ((await stores.find(queue.name, queue)) === undefined) throw needsJobStore(`work ${queue.name}`, feature);
+}
+
+/** The first option of a queue that the log-based store cannot honor. */
+function jobStoreOption(queue: AnyQueue): string | undefined {
+  if (queue.maxWaiting !== undefined) return 'maxWaiting';
+  if (!isTracked(queue)) return undefined;
+  if (queue.keepFailedMs !== undefined) return 'a separate retention for failed jobs';
+  return queue.keepFinishedMs === 0 || queue.keepFinishedCount === 0 ? 'a retention of 0' : undefined;
 }
 
 /** Creates a source once for each store that is chosen. */
@@ -101,7 +119,10 @@ export function withResults(queue: AnyQueue, handler: Handler, { batch }: Worker
 }
 
 /** The option for which a worker owns partitions. Undefined if it leases jobs. */
-export function partitionOption({ name, sharing }: AnyQueue, { order, transactional }: WorkOptions): string | undefined {
+export function partitionOption(
+  { name, sharing }: AnyQueue,
+  { order, transactional }: WorkOptions,
+): string | undefined {
   if (transactional !== true && order !== 'partition')
     return sharing === 'partitions' ? `sharing: 'partitions'` : undefined;
   const option = transactional === true ? 'transactional: true' : `order: 'partition'`;

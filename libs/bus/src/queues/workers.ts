@@ -1,7 +1,7 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { Handle, Handler } from '../consume/intercepted-handler.js';
-import { isTracked } from '../core/contract.js';
+import { type Contract, isTracked } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import type { RegisteredHandler } from '../core/handler-options.js';
 import { typeName } from '../core/input-types.js';
@@ -9,6 +9,8 @@ import { isJobKind, kindNameOf, labelOf } from '../core/job-kinds.js';
 import type { Message } from '../core/message.js';
 import { waitAtMost } from '../core/waiting.js';
 import type { CodecPreparer } from '../send/codec-preparer.js';
+import { FailureHook, hookName } from './failure-hook.js';
+import type { JobFailureOptions } from './job-failure.js';
 import { KindRouter } from './kind-router.js';
 import type { AnyQueue } from './queue-store.js';
 import {
@@ -53,6 +55,15 @@ export class Workers {
     if (existing !== undefined) this.#join(existing, contract, handler, options);
     const worker = existing ?? this.#create(contract, handler, options);
     return this.#handle(worker, contract, existing === undefined ? undefined : this.#checkStore(worker, contract));
+  }
+
+  /** Registers the failure hook of a queue, or of one of its kinds. */
+  addHook(contract: AnyQueue, handler: Handler, options: JobFailureOptions): RegisteredHandler {
+    const { name, kind } = contract as Contract;
+    if (kind !== 'queue') throw new TrunklineError('MISUSE', `${name}: onJobFailed needs a queue, got a ${kind}`);
+    this.deps.channels.claim(contract);
+    const create = (): HandlerConsumer => new FailureHook(this.deps, contract, handler, options).consumer;
+    return this.register(hookName(contract), 'call both functions from one hook', create);
   }
 
   #create(contract: AnyQueue, handler: Handler, options: WorkerOptions): Worker {

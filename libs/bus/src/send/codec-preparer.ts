@@ -52,7 +52,11 @@ export class CodecPreparer {
   after(contract: Contract, send: () => Promise<unknown>): Promise<unknown> {
     const shared = withoutKind(contract);
     const prepare = (): Promise<void> => this.#prepare(senderCodecs(contract));
-    const preparation = this.#preparations.get(shared) ?? { done: prepare(), contracts: new Set([contract]), waiting: 0 };
+    const preparation = this.#preparations.get(shared) ?? {
+      done: prepare(),
+      contracts: new Set([contract]),
+      waiting: 0,
+    };
     const { maxPendingSends } = this.limits;
     if (preparation.waiting >= maxPendingSends) {
       const detail = `${contract.name}: ${maxPendingSends} sends are waiting for their codec (limits.maxPendingSends)`;

@@ -33,13 +33,21 @@ export function checkJobOptions(contract: Queue<unknown, never>, options: JobOpt
     throw wrongType(`${queue}: expiresAt`, 'a Date', expiresAt);
   }
   checkPriority(contract, options.priority ?? 'normal');
+  // A rejected job would open its window, and the engine would then drop the sender's next try.
+  if (options.dedupeMs !== undefined && contract.maxWaiting !== undefined)
+    throw new TrunklineError(
+      'MISUSE',
+      `${queue}: dedupeMs cannot be combined with maxWaiting; track the queue and use id`,
+    );
 }
 
 function checkPriority({ name, priorities, priorityLevels = 2 }: Queue<unknown, never>, priority: unknown): void {
   if (priority === 'normal') return;
   const isLevel = typeof priority === 'number' && Number.isInteger(priority) && priority >= 1;
   if (!priorities && (isLevel || priority === 'high')) {
-    const needed = isLevel ? `priority ${priority} needs a queue defined with priorities` : `priority 'high' needs a queue defined with priorities: true`;
+    const needed = isLevel
+      ? `priority ${priority} needs a queue defined with priorities`
+      : `priority 'high' needs a queue defined with priorities: true`;
     throw new TrunklineError('MISUSE', `${name}: ${needed}`);
   }
   if (priority === 'high' || (isLevel && priority <= priorityLevels)) return;
@@ -50,8 +58,8 @@ function checkPriority({ name, priorities, priorityLevels = 2 }: Queue<unknown, 
 function checkTrackedOptions(queue: string, { id, ifExists, dedupeMs }: JobOptions): void {
   const mode: unknown = ifExists ?? 'skip';
   if (id !== undefined) checkJobId(queue, id);
-  if (mode !== 'skip' && mode !== 'replace') {
-    throw new TrunklineError('MISUSE', `${queue}: ifExists must be 'skip' or 'replace', got ${String(mode)}`);
+  if (mode !== 'skip' && mode !== 'replace' && mode !== 'after') {
+    throw new TrunklineError('MISUSE', `${queue}: ifExists must be 'skip', 'replace' or 'after', got ${String(mode)}`);
   }
   // A job that the engine has dropped would be `waiting` indefinitely.
   if (dedupeMs !== undefined)

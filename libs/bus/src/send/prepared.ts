@@ -44,10 +44,10 @@ export class PreparedMessages {
     options: PublishOptions | EnqueueOptions | TrackedEnqueueOptions = {},
   ): Promise<PreparedMessage> {
     this.deps.channels.claim(contract);
-    if ('ifExists' in options && options.ifExists === 'replace') {
+    if ('ifExists' in options && (options.ifExists === 'replace' || options.ifExists === 'after')) {
       throw new TrunklineError(
         'UNSUPPORTED',
-        `${contract.name}: a prepared job cannot use ifExists: 'replace'; use enqueue`,
+        `${contract.name}: a prepared job cannot use ifExists: '${options.ifExists}'; use enqueue`,
       );
     }
     let built: PreparedMessage | undefined;

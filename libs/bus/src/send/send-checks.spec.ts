@@ -75,7 +75,7 @@ describe('an invalid send fails alone', () => {
     [{ at: 1_700_000_000_000 }, 'at must be a Date, got number'],
     [{ expiresAt: '2030-01-01' }, 'expiresAt must be a Date, got string'],
     [{ delayMs: true }, 'delayMs must be a number, got boolean'],
-    [{ priority: 1 }, `priority must be 'high' or 'normal', got 1`],
+    [{ priority: 0 }, `priority must be 'high', 'normal' or an integer from 1 to 2, got 0`],
   ])('with the job option %j', async (options, error) => {
     const { bus } = await startBus();
     await expect(bus.enqueue(Jobs, 1, options as never)).rejects.toThrow(`[MISUSE] jobs: ${error}`);

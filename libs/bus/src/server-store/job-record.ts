@@ -4,16 +4,16 @@ import { highChannel } from '../core/channels.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { HEADER, headerNumber } from '../core/headers.js';
 import { HIGH_DEDUPE_PREFIX } from '../core/queue-moves.js';
+import type { TrackedEnqueueOptions } from '../core/send-options.js';
 import type { AnyQueue } from '../queues/queue-store.js';
 import type { PreparedMessage } from '../send/message-builder.js';
 
 const HIGHEST_PRIORITY = utf8('1');
-const REPLACE = utf8('replace');
 
 export interface RecordOptions {
   /** The queue's contract, if this process knows it. */
   readonly queue?: AnyQueue | undefined;
-  readonly replaces?: boolean;
+  readonly ifExists?: TrackedEnqueueOptions['ifExists'];
   readonly nowMs: number;
 }
 
@@ -21,7 +21,7 @@ export interface RecordOptions {
 export function jobRecord(
   channel: string,
   { message, dueAtMs }: PreparedMessage,
-  { queue, replaces = false, nowMs }: RecordOptions,
+  { queue, ifExists = 'skip', nowMs }: RecordOptions,
 ): OutgoingMessage {
   const isHigh = message.channel !== channel && message.channel === highChannel(channel);
   const isDelayed = dueAtMs !== undefined && dueAtMs > nowMs;
@@ -29,12 +29,14 @@ export function jobRecord(
   if (isHigh || belongsInFirstPartition(message, queue)) record.partition = 0;
   if (message.dedupe !== undefined) {
     // Each priority has its own windows, marked by one prefix for each level.
-    const level = isHigh ? 1 : Math.min(headerNumber(message.headers, JOB_HEADER.priority) ?? 0, JOB_LIMITS.priorityLevels);
+    const level = isHigh
+      ? 1
+      : Math.min(headerNumber(message.headers, JOB_HEADER.priority) ?? 0, JOB_LIMITS.priorityLevels);
     if (level > 0) record.dedupe = { ...message.dedupe, id: HIGH_DEDUPE_PREFIX.repeat(level) + message.dedupe.id };
   }
-  if (!isHigh && !isDelayed && !replaces) return record;
+  if (!isHigh && !isDelayed && ifExists === 'skip') return record;
   const headers = new Map(message.headers);
-  if (replaces) headers.set(JOB_HEADER.ifExists, REPLACE);
+  if (ifExists !== 'skip') headers.set(JOB_HEADER.ifExists, utf8(ifExists));
   if (isDelayed) {
     headers.set(JOB_HEADER.dueAt, utf8(String(Math.ceil(dueAtMs))));
     headers.set(HEADER.delayFor, utf8(channel)); // A worker that owns partitions moves such a job to its delay log.
@@ -50,12 +52,19 @@ function belongsInFirstPartition({ partition, headers }: OutgoingMessage, queue:
 }
 
 /**
- * Ids and priorities need one partition. Other queues use all the partitions that they name. A worker that owns
+ * Ids, priorities and `maxWaiting` need one partition. Other queues use all the partitions that they name. A worker that owns
  * partitions may take such a queue over without its senders noticing, and a key must then stay in its partition.
  */
 export function isRoutedByKey(
   queue:
-    { readonly partitions?: number | undefined; readonly priorities: boolean; readonly tracked?: boolean } | undefined,
+    | {
+        readonly partitions?: number | undefined;
+        readonly priorities: boolean;
+        readonly tracked?: boolean;
+        readonly maxWaiting?: number | undefined;
+      }
+    | undefined,
 ): boolean {
-  return queue !== undefined && (queue.partitions ?? 1) > 1 && !queue.priorities && queue.tracked !== true;
+  if (queue === undefined || (queue.partitions ?? 1) <= 1) return false;
+  return !queue.priorities && queue.tracked !== true && queue.maxWaiting === undefined;
 }

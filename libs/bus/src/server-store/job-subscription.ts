@@ -1,6 +1,12 @@
 import type { JobRetention } from '@trunkline/jobs';
 import type { BusContext } from '../core/context.js';
-import type { Deliver, Subscription, SubscriptionCapacity, SubscriptionOptions, SubscriptionStatus } from '../core/engine.js';
+import type {
+  Deliver,
+  Subscription,
+  SubscriptionCapacity,
+  SubscriptionOptions,
+  SubscriptionStatus,
+} from '../core/engine.js';
 import type { JobWorker, StoredQueue } from '../core/job-store.js';
 import { waitAtMost } from '../core/waiting.js';
 import { LeaseDispatcher } from '../engine-kit/leases/lease-dispatcher.js';

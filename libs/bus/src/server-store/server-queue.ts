@@ -2,7 +2,7 @@ import type { JobRetention } from '@trunkline/jobs';
 import type { DeliverySource } from '../consume/delivery-source.js';
 import type { BusContext } from '../core/context.js';
 import { isTracked } from '../core/contract.js';
-import type { ChannelSpec, DeliveryTransaction, OutgoingMessage } from '../core/engine.js';
+import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import type { StoredQueue } from '../core/job-store.js';
 import type { Backlog } from '../core/metrics.js';
@@ -21,6 +21,7 @@ import type { PreparedMessage } from '../send/message-builder.js';
 import type { PayloadEncoder } from '../send/payload-encoder.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { type Sender, checkTransactional, transactionOf } from '../send/sender.js';
+import { sendAndCheck } from './admission.js';
 import { listStoredJobs } from './job-list.js';
 import { jobRecord } from './job-record.js';
 import { subscribeToJobs } from './job-subscription.js';
@@ -57,33 +58,22 @@ export class ServerQueue implements ServerQueueStore {
   }
 
   enqueue(queue: AnyQueue, payload: unknown, options: EnqueueOptions): Promise<unknown> {
-    return this.#deps.sender.build(queue, payload, options, (job) => this.send(job, queue, transactionOf(options)));
+    return this.#deps.sender.build(queue, payload, options, (job) => this.#enqueue(job, queue, options));
   }
 
   enqueueTracked(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
     const { sender, order, uniqueId } = this.#deps;
     return order.enqueue(options, uniqueId, (withId, inOrder) =>
       sender.build(queue, payload, withId, (job) =>
-        inOrder(
-          async () => await this.send(job, queue, transactionOf(options), options.ifExists === 'replace'),
-          job.message.value?.byteLength,
-        ),
+        inOrder(async () => await this.#enqueue(job, queue, options), job.message.value?.byteLength),
       ),
     );
   }
 
-  /** Throws or rejects. */
-  send(
-    prepared: PreparedMessage,
-    queue: AnyQueue | undefined,
-    transaction?: DeliveryTransaction,
-    replaces = false,
-  ): Promise<void> {
+  /** `maxWaiting` does not apply, because the job's sender has already received its response. */
+  send(prepared: PreparedMessage, queue: AnyQueue | undefined): Promise<void> {
     const { channel, clock, batcher } = this.#deps;
-    const record = jobRecord(channel, prepared, { queue, replaces, nowMs: clock.nowMs() });
-    if (transaction === undefined) return batcher.send(record);
-    checkTransactional(channel, prepared);
-    return transaction.publish([record]);
+    return batcher.send(jobRecord(channel, prepared, { queue, nowMs: clock.nowMs() }));
   }
 
   sendTick(name: string, tick: OutgoingMessage): Promise<void> {
@@ -100,6 +90,7 @@ export class ServerQueue implements ServerQueueStore {
       counts: async () => ({ ...(await stored.stats()).counts }),
       list: (options = {}) => listStoredJobs(this.#deps, queue, options),
       purge: () => stored.purge({ includesDelayed: true }),
+      clean: ({ state, olderThanMs = 0 }) => stored.clean({ state, olderThanMs }),
     };
   }
 
@@ -144,8 +135,27 @@ export class ServerQueue implements ServerQueueStore {
   idle(): Promise<void> {
     return this.#deps.order.idle();
   }
+
+  /** Resolves with whether the job was added, if the store was asked and knows. Throws or rejects. */
+  #enqueue(prepared: PreparedMessage, queue: AnyQueue, options: TrackedEnqueueOptions): Promise<boolean | void> {
+    const { channel, clock, batcher } = this.#deps;
+    const { id, ifExists } = options;
+    const record = jobRecord(channel, prepared, { queue, ifExists, nowMs: clock.nowMs() });
+    const transaction = transactionOf(options);
+    if (transaction !== undefined) {
+      // The store decides only after the commit, when the sender could not be notified of a rejection.
+      checkTransactional(channel, prepared);
+      return transaction.publish([record]);
+    }
+    const { maxWaiting } = queue;
+    if (maxWaiting !== undefined || (id !== undefined && ifExists !== 'replace'))
+      return sendAndCheck(batcher, record, maxWaiting);
+    return ifExists === 'replace' ? batcher.send(record).then(() => true) : batcher.send(record);
+  }
 }
 
-function retentionOf({ keepFinishedMs, keepFinishedCount }: AnyTrackedQueue): JobRetention {
-  return { keepFinishedMs, keepFinishedCount };
+function retentionOf(queue: AnyTrackedQueue): JobRetention {
+  const { keepFinishedMs, keepFinishedCount, keepFailedMs: keepMs, keepFailedCount: keepCount } = queue;
+  if (keepMs === undefined || keepCount === undefined) return { keepFinishedMs, keepFinishedCount };
+  return { keepFinishedMs, keepFinishedCount, failed: { keepMs, keepCount } };
 }

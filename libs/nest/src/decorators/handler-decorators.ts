@@ -4,8 +4,10 @@ import type {
   Batched,
   Call,
   Contract,
+  JobFailureOptions,
   Message,
   PayloadOf,
+  Queue,
   Recurrence,
   RespondOptions,
   ScheduleOptions,
@@ -127,6 +129,23 @@ export function Work(contract: unknown, options: WorkOptions & BusSelector = {})
     options: rest,
     ...(bus && { bus }),
   });
+}
+
+/**
+ * Runs a method once per service for each job of a queue or kind that fails permanently, even if its worker crashed. See
+ * `Bus.onJobFailed`.
+ *
+ * @example
+ * \@OnJobFailed(Resize)
+ * async markFailed(input: ResizeInput, failure: JobFailure) {}
+ */
+export function OnJobFailed<T, In>(
+  queue: Queue<T, In>,
+  options?: JobFailureOptions & BusSelector,
+): Decorator<T, HandlerResult<void>>;
+export function OnJobFailed(contract: unknown, options: JobFailureOptions & BusSelector = {}): MethodDecorator {
+  const { bus, ...rest } = options;
+  return handlerDecorator({ kind: 'onJobFailed', contract: contract as Contract, options: rest, ...(bus && { bus }) });
 }
 
 /**

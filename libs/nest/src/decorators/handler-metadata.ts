@@ -1,5 +1,6 @@
 import type {
   Contract,
+  JobFailureOptions,
   Recurrence,
   RespondOptions,
   ScheduleOptions,
@@ -22,6 +23,7 @@ export type HandlerMetadata = BusSelector &
   (
     | { readonly kind: 'subscribe'; readonly contract: HandlerTarget; readonly options: SubscribeOptions }
     | { readonly kind: 'work'; readonly contract: Contract | string; readonly options: WorkOptions }
+    | { readonly kind: 'onJobFailed'; readonly contract: Contract; readonly options: JobFailureOptions }
     | { readonly kind: 'respond'; readonly contract: Contract; readonly options: RespondOptions }
     | {
         readonly kind: 'schedule';

@@ -111,6 +111,13 @@ export class HandlerBinder {
             throw misuse(`@Work takes a queue, but ${contract.name} is a ${contract.kind}`);
           return this.bus.work(contract as AnyQueue, this.#runIgnoringResult(handler), metadata.options);
         }
+        case 'onJobFailed':
+          if (typeof metadata.contract !== 'object') throw misuse('@OnJobFailed takes the contract of a queue or kind');
+          return this.bus.onJobFailed(
+            metadata.contract as AnyQueue,
+            this.#runIgnoringResult(handler),
+            metadata.options,
+          );
         case 'respond':
           return this.#respond(handler, metadata);
         case 'schedule':

@@ -26,6 +26,7 @@ const CONSUMER_SETTINGS = ['concurrency', 'order', 'rate', 'retry', 'from', 'bat
 const ALLOWED_SETTINGS: Readonly<Record<HandlerMetadata['kind'], readonly string[]>> = {
   subscribe: CONSUMER_SETTINGS,
   work: CONSUMER_SETTINGS,
+  onJobFailed: ['concurrency', 'from'],
   respond: ['concurrency'],
   schedule: ['retry'],
 };
@@ -40,7 +41,7 @@ export interface ConfiguredHandler extends DiscoveredHandler {
 /**
  * Applies the settings to the handlers of a bus. The keys are the names of topics, queues, calls and schedules. A
  * subscriber with its own group is `orders.placed mail`, and a broadcast subscriber is `orders.placed broadcast`. A
- * queue's entry applies to all its kinds, and `media resize` to one.
+ * queue's entry applies to all its kinds, and `media resize` to one. A failure hook is `onJobFailed media`.
  *
  * Throws `MISUSE` for a setting that a handler does not accept.
  */
@@ -63,14 +64,14 @@ export function applySettings(
 }
 
 function withEntry(handler: ConfiguredHandler, name: string, own: HandlerSettings): ConfiguredHandler {
-    if (typeof own !== 'object') {
-      throw misuse(`handlers["${name}"] must be an object such as { enabled: false }, got ${JSON.stringify(own)}`);
-    }
-    const { enabled = handler.isEnabled, ...rest } = own;
-    if (typeof enabled !== 'boolean') {
-      throw misuse(`handlers["${name}"].enabled must be true or false, got ${JSON.stringify(enabled)}`);
-    }
-    return { ...handler, metadata: withSettings(handler.metadata, rest, name), isEnabled: enabled };
+  if (typeof own !== 'object') {
+    throw misuse(`handlers["${name}"] must be an object such as { enabled: false }, got ${JSON.stringify(own)}`);
+  }
+  const { enabled = handler.isEnabled, ...rest } = own;
+  if (typeof enabled !== 'boolean') {
+    throw misuse(`handlers["${name}"].enabled must be true or false, got ${JSON.stringify(enabled)}`);
+  }
+  return { ...handler, metadata: withSettings(handler.metadata, rest, name), isEnabled: enabled };
 }
 
 /** Throws `MISUSE` for a name in the settings that no handler has. */
@@ -93,6 +94,7 @@ function namesOf(metadata: HandlerMetadata): readonly string[] {
 
 function nameOf(metadata: HandlerMetadata): string {
   if (metadata.kind === 'schedule') return metadata.name;
+  if (metadata.kind === 'onJobFailed') return `onJobFailed ${handlerName(metadata.contract)}`;
   const name = targetName(metadata.contract);
   if (metadata.kind !== 'subscribe') return name;
   const { broadcast = false, group } = metadata.options;

@@ -131,6 +131,7 @@ export class Spies {
   };
 
   handler(run: RunHandler, { metadata, label }: DiscoveredHandler): RunHandler {
+    if (metadata.kind === 'onJobFailed') return run; // A queue's spy records the runs of its jobs.
     const name = metadata.kind === 'schedule' ? metadata.name : targetName(metadata.contract);
     const isByChannel = metadata.kind === 'subscribe' && hasSeveralTopics(metadata.contract);
     const ownName = metadata.kind === 'work' ? handlerName(metadata.contract) : name;

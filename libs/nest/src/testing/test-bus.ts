@@ -12,7 +12,14 @@ import {
   TrunklineError,
   type UploadCall,
 } from '@trunkline/bus';
-import { type AdaptedEngine, type AnyEngine, adaptEngine, isJobKind, kindInHeaders, kindsOf } from '@trunkline/bus/engine';
+import {
+  type AdaptedEngine,
+  type AnyEngine,
+  adaptEngine,
+  isJobKind,
+  kindInHeaders,
+  kindsOf,
+} from '@trunkline/bus/engine';
 import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
 import { SeededRandom, VirtualClock, nodeClock } from '@trunkline/platform';
 import type { TrunklineModuleOptions } from '../module/module-options.js';

@@ -19,6 +19,7 @@ import { describeBusStreams } from './bus/streams.js';
 import { describeBusTables } from './bus/tables.js';
 import { describeBusTransactions } from './bus/transactions.js';
 import { describeBusUploads } from './bus/uploads.js';
+import { describeFailureHooks } from './bus/failure-hooks.js';
 import { describeJobFeatures } from './bus/job-features.js';
 import { describeJobRaces } from './bus/job-races.js';
 import { describeStoredQueues } from './bus/stored-queues.js';
@@ -66,6 +67,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     if (tested.hasJobStore === true) describeJobStore(kit);
     if (tested.hasJobStore === true) describeStoredQueues(kit);
     if (tested.hasJobStore === true) describeJobFeatures(kit);
+    if (tested.features.replay) describeFailureHooks(kit);
     describeBusDelays(kit);
     if (tested.features.replay) describeBacklog(kit);
     describeBusRates(kit);
@@ -103,6 +105,7 @@ export function describeEngineWithJobStore(name: string, tested: EngineUnderTest
     if (!withBus) return;
     describeStoredQueues(kit);
     describeJobFeatures(kit);
+    describeFailureHooks(kit);
     describeQueues(kit);
   });
 }

@@ -300,11 +300,11 @@ it('rejects invalid input', async () => {
   expect(() => bus.jobs(Plain as never)).toThrow('tracked: true');
   expect(() => bus.job(Reports, '')).toThrow('1 to 256 characters');
   expect(() => queue('q', text(), { result: text() } as never)).toThrow('result needs tracked: true');
-  expect(() => queue('q', text(), { tracked: true, keepFinishedCount: 0 })).toThrow('keepFinishedCount must be');
+  expect(() => queue('q', text(), { tracked: true, keepFinishedCount: -1 })).toThrow('keepFinishedCount must be');
   await expect(enqueue({ id: 'a' }, Plain)).rejects.toThrow('the id option needs');
   await expect(enqueue({ id: 7 })).rejects.toThrow('a job id');
   await expect(enqueue({ id: '\ud800' })).rejects.toThrow('valid text');
-  await expect(enqueue({ ifExists: 'merge' })).rejects.toThrow(`'skip' or 'replace'`);
+  await expect(enqueue({ ifExists: 'merge' })).rejects.toThrow(`'skip', 'replace' or 'after'`);
   await expect(enqueue({ dedupeId: 'a', dedupeMs: 1 })).rejects.toThrow('id instead of dedupeMs');
   await expect(bus.jobs(Reports).list({ state: 'done' as never })).rejects.toThrow('state must be one of');
   bus.work(Reports, async (_, message) => String(await message.progress('x'.repeat(2_000))), {

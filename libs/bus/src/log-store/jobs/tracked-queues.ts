@@ -40,6 +40,7 @@ export class TrackedQueues {
   enqueue(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
     const { sender, order } = this.#stateOf(queue);
     const { ifExists = 'skip' } = options;
+    if (ifExists === 'after') throw needsJobStore(queue.name, `ifExists: 'after'`);
     const transaction = transactionOf(options);
     return order.enqueue(options, this.deps.uniqueId, (withId, inOrder) =>
       this.deps.sender.send(queue, payload, withId, (prepared) =>
@@ -74,6 +75,7 @@ export class TrackedQueues {
         return (order === 'id' ? listJobs : listJobsByAge)(reader.table, options, clock.nowMs());
       },
       purge: () => reader.count(['purge']),
+      clean: () => Promise.reject(needsJobStore(queue.name, 'clean')),
     };
   }
 

@@ -1,5 +1,6 @@
 import { describe } from '@jest/globals';
 import type { Kit } from '../kit.js';
+import { describeJobAdmission } from './job-admission.js';
 import { describeJobKinds } from './job-kinds.js';
 import { describeJobOptions } from './job-options.js';
 import { describeJobReads } from './job-reads.js';
@@ -10,5 +11,6 @@ export function describeJobFeatures(kit: Kit): void {
     describeJobKinds(kit);
     describeJobOptions(kit);
     describeJobReads(kit);
+    describeJobAdmission(kit);
   });
 }

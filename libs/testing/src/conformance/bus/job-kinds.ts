@@ -52,7 +52,22 @@ function describeRouting(kit: Kit): void {
 
   it('are any text, and are never confused with each other', async () => {
     const jobs = queue(kit.name('jobs'), json<number>(), { tracked: true });
-    const names = ['a', 'A', 'a ', 'a:b', 'a,b', 'a\0b', 'a\nb', '{a}', '}{', '*', '0', '\u00e9', 'e\u0301', '__proto__'];
+    const names = [
+      'a',
+      'A',
+      'a ',
+      'a:b',
+      'a,b',
+      'a\0b',
+      'a\nb',
+      '{a}',
+      '}{',
+      '*',
+      '0',
+      '\u00e9',
+      'e\u0301',
+      '__proto__',
+    ];
     names.push('🙂'.repeat(64));
     const kinds = names.map((name) => jobs.jobKind(name, json<string>()));
     const bus = await started(kit, 'shop');

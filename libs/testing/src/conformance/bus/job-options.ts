@@ -21,7 +21,8 @@ function describePriorities(kit: Kit): void {
   it('start in order, with high as the first level and normal as the last', async () => {
     const jobs = queue(kit.name('jobs'), json<string>(), { priorities: 5, concurrency: 1, partitions: 3 });
     const bus = await started(kit, 'shop');
-    for (const priority of [5, 'normal', 4, 2, 'high', 3, 1] as const) await bus.enqueue(jobs, `${priority}`, { priority });
+    for (const priority of [5, 'normal', 4, 2, 'high', 3, 1] as const)
+      await bus.enqueue(jobs, `${priority}`, { priority });
     const seen: string[] = [];
     bus.work(jobs, (job) => void seen.push(job));
     expect(await atLeast(7, seen)).toEqual(['high', '1', '2', '3', '4', '5', 'normal']);
@@ -102,6 +103,9 @@ function describeRetries(kit: Kit): void {
     await bus.enqueue(jobs, 'a');
     await until('the job is dead-lettered', () => worker.health().deadLettered === 1, WAIT_MS);
     expect(calls).toEqual(['1 busy', '2 busy', '3 busy']);
-    expect(JSON.stringify(logger).match(/retry\.backoff \w+/g)).toEqual(['retry.backoff returned', 'retry.backoff threw']);
+    expect(JSON.stringify(logger).match(/retry\.backoff \w+/g)).toEqual([
+      'retry.backoff returned',
+      'retry.backoff threw',
+    ]);
   });
 }
