@@ -25,7 +25,6 @@ import {
   isTracked,
 } from './core/contract.js';
 import { type AdaptedEngine, adaptEngine } from './core/deprecated-port/adapter.js';
-import { TrunklineError } from './core/error.js';
 import type {
   BatchHandler,
   Batched,
@@ -64,6 +63,7 @@ import type {
   QueueJobs,
   UntrackedQueue,
 } from './queues/job-types.js';
+import { HandlerRegistry } from './lifecycle/handler-registry.js';
 import { healthOf, withCodecProblem } from './lifecycle/health.js';
 import { type HandlerControl, Lifecycle } from './lifecycle/lifecycle.js';
 import { Declarations } from './plan/declarations.js';
@@ -101,7 +101,7 @@ export class Bus implements BusApi {
   readonly #workers: Workers;
   readonly #subscriptions: Subscriptions;
   readonly #lifecycle: Lifecycle;
-  readonly #consumers = new Map<string, HandlerConsumer>();
+  readonly #handlers: HandlerRegistry;
   readonly #declarations: Declarations;
 
   /** @throws {TrunklineError} `MISUSE` for an invalid service name, limit or retry policy. */
@@ -113,19 +113,16 @@ export class Bus implements BusApi {
     this.service = components.service;
     this.logger = components.logger;
     this.prepared = new PreparedMessages(components);
-    this.#pauses = new GroupPauses(components, () => this.#consumers.values());
+    this.#handlers = new HandlerRegistry(this.service, () => this.#lifecycle);
+    this.#pauses = new GroupPauses(components, () => this.#handlers.consumers.values());
     this.#declarations = new Declarations(components);
     this.#requests = new Requests(components);
     this.#streams = new Streams(components);
     this.#jobs = new JobAccess(components, (queue) => this.#beforeSend(queue));
-    this.#workers = new Workers(components, (name, advice, create) => this.#register(name, advice, create));
-    this.#subscriptions = new Subscriptions(components, {
-      has: (name) => this.#consumers.has(name),
-      check: (name, advice) => this.#checkRegistration(name, advice),
-      register: (name, advice, create) => this.#register(name, advice, create),
-    });
+    this.#workers = new Workers(components, (name, advice, create) => this.#handlers.register(name, advice, create));
+    this.#subscriptions = new Subscriptions(components, this.#handlers);
     const managed = {
-      consumers: this.#consumers,
+      consumers: this.#handlers.consumers,
       declared: this.#declarations.sends,
       queuesAtStart: () => queuesAtStart(this.#useSources()),
       channelsAtStart: (unopened?: readonly string[]) => channelsAtStart(this.#useSources(unopened)),
@@ -135,7 +132,7 @@ export class Bus implements BusApi {
       callers: [this.#requests, this.#streams],
       jobs: this.#jobs,
       discovery: this.#subscriptions.discovery,
-      announcer: new Announcer(components, this, this.#consumers),
+      announcer: new Announcer(components, this, this.#handlers.consumers),
     };
     this.#lifecycle = new Lifecycle(
       components,
@@ -375,7 +372,7 @@ export class Bus implements BusApi {
    */
   schedule(name: string, when: Recurrence, handler: ScheduleHandler, options: ScheduleOptions = {}): RegisteredHandler {
     const create = (): HandlerConsumer => createSchedule(this.#components, name, when, handler, options);
-    return this.#register(`schedule ${name}`, 'choose another name', create);
+    return this.#handlers.register(`schedule ${name}`, 'choose another name', create);
   }
 
   respond<Req, Rep, ReqIn, RepIn>(
@@ -422,7 +419,7 @@ export class Bus implements BusApi {
   table<T, In>(topic: Topic<T | null, In>, options: TableOptions = {}): Table<T> {
     this.#components.channels.claim(topic);
     const table = new Table<T>(this.#components, topic, options);
-    this.#register(table.consumer.name, 'share one table instance', () => table.consumer);
+    this.#handlers.register(table.consumer.name, 'share one table instance', () => table.consumer);
     return table;
   }
 
@@ -458,8 +455,7 @@ export class Bus implements BusApi {
 
   /** Looks up a handler of this process by its name in `health()`, such as `work email.send`. */
   handler(name: string): RegisteredHandler | undefined {
-    const named = this.#consumers.get(name) ?? [...this.#consumers.values()].find((each) => each.name === name);
-    return named ?? this.#subscriptions.find(name);
+    return this.#handlers.find(name) ?? this.#subscriptions.find(name);
   }
 
   /**
@@ -501,7 +497,7 @@ export class Bus implements BusApi {
     const internal = [cancellations, this.#pauses, delays, logStore.tracked, leftovers];
     const health = healthOf(
       state,
-      [...this.#consumers.values()],
+      [...this.#handlers.consumers.values()],
       [...internal, this.#subscriptions.discovery],
       this.#components.inbox,
       counts,
@@ -522,8 +518,8 @@ export class Bus implements BusApi {
       engine: this.#components.engine.name,
       health: this.health(),
       sends: this.#components.sendPipeline.metrics,
-      handlers: [...this.#consumers.values()].map((consumer) => consumer.metrics()),
-      queues: this.#jobs.metrics.of(this.#consumers.values(), this.#declarations, this.#lifecycle),
+      handlers: [...this.#handlers.consumers.values()].map((consumer) => consumer.metrics()),
+      queues: this.#jobs.metrics.of(this.#handlers.consumers.values(), this.#declarations, this.#lifecycle),
     };
   }
 
@@ -538,7 +534,11 @@ export class Bus implements BusApi {
   }
 
   #useSources(unopened?: readonly string[]): UseSources {
-    return useSources({ ...this.#components, declarations: this.#declarations }, this.#consumers.values(), unopened);
+    return useSources(
+      { ...this.#components, declarations: this.#declarations },
+      this.#handlers.consumers.values(),
+      unopened,
+    );
   }
 
   #beforeSend(contract: Contract, options?: RequestOptions): Promise<void> | undefined {
@@ -549,28 +549,8 @@ export class Bus implements BusApi {
 
   #registerResponder(call: Contract, create: () => HandlerConsumer): RegisteredHandler {
     this.#components.channels.claim(call);
-    return this.#register(`respond ${call.name}`, 'a service can have only one responder per call', () =>
+    return this.#handlers.register(`respond ${call.name}`, 'a service can have only one responder per call', () =>
       this.#components.codecs.handles(create(), call),
     );
-  }
-
-  #checkRegistration(name: string, advice: string): void {
-    if (this.#consumers.has(name)) {
-      throw new TrunklineError('MISUSE', `${name}: registered twice in the service ${this.service}; ${advice}`);
-    }
-    const { state } = this.#lifecycle;
-    if (state !== 'new' && state !== 'running' && state !== 'starting') throw this.#lifecycle.notRunning(name);
-  }
-
-  #register(name: string, advice: string, create: () => HandlerConsumer): HandlerConsumer {
-    this.#checkRegistration(name, advice);
-    const consumer = create();
-    this.#consumers.set(name, consumer);
-    // Subscribers of one topic would share a name in health, so they take their registered names, which include the group.
-    const sameName = [...this.#consumers].filter(([, other]) => other.spec.name === consumer.spec.name);
-    if (sameName.length > 1) for (const [registered, other] of sameName) other.name = registered;
-    consumer.onClose(() => this.#consumers.delete(name));
-    this.#lifecycle.add(consumer);
-    return consumer;
   }
 }

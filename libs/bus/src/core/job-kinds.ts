@@ -15,7 +15,7 @@ type AnyQueue = Queue<unknown, never>;
 export interface JobKindOptions {
   /** Applied over the queue's policy. */
   readonly retry?: Partial<RetryPolicy>;
-  /** Default: the queue's. */
+  /** The longest time for one attempt. Default: the queue's. */
   readonly timeoutMs?: number;
 }
 

@@ -20,7 +20,7 @@ async function start(admission: JobAdmission | undefined) {
   const sent: OutgoingMessage[] = [];
   engine.publish = async (messages) => {
     sent.push(...messages.filter(({ channel }) => [Reports.name, Bounded.name].includes(channel)));
-    await publish(messages.map(({ onAdmission: _, ...message }) => message));
+    await publish(messages.map((message) => ({ ...message, onAdmission: () => {} })));
     if (admission !== undefined) for (const { onAdmission } of messages) onAdmission?.(admission);
   };
   const bus = harness.bus('shop', { engine });

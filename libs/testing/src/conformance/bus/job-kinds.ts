@@ -90,7 +90,8 @@ function describeRouting(kit: Kit): void {
     await bus.enqueue(resize, { width: 1 });
     await bus.enqueue(caption, 'cat');
     const payloads: unknown[] = [];
-    for (const of of [media, caption]) for await (const { payload } of bus.history(of)) payloads.push(payload);
+    for (const contract of [media, caption])
+      for await (const { payload } of bus.history(contract)) payloads.push(payload);
     expect(payloads).toEqual([{ width: 1 }, 'cat', 'cat']);
   });
 }
