@@ -1,4 +1,5 @@
 import { deadLetterChannels } from '../admin/dead-letter-box.js';
+import { expirySpec } from '../consume/expiry-notices.js';
 import type { ConsumerSpec, HandlerConsumer } from '../consume/handler-consumer.js';
 import { type Channels, channelsOf } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
@@ -94,7 +95,8 @@ function handlerUses(sources: UseSources, consumer: ConsumerSpec): ResourceUse[]
   const { name: by, channel, mode, permitGroup } = consumer;
   const contract = sources.channels.contractOf(channel);
   const uses = writes(by, consumer.deadLetters === undefined ? [] : [consumer.deadLetters]);
-  if (contract?.kind === 'queue') uses.push(...workerUses(sources, consumer, contract));
+  if (contract?.kind === 'queue')
+    uses.push(...workerUses(sources, consumer, contract), ...expiryUses(sources, by, contract));
   else {
     const own = consumer.channels.filter((spec) => spec.channel !== consumer.deadLetters?.channel);
     uses.push(...reads(by, own), ...groupUses(consumer));
@@ -128,6 +130,12 @@ function workerUses(sources: UseSources, consumer: ConsumerSpec, queue: Contract
   // A schedule adds its own ticks.
   const ticks = sources.schedules.has(queue.name) ? contractUses(sources, by, 'write', queue) : [];
   return [...own, ...ticks, { by, kind: 'join', subscription: { channels: [channel], mode, order } }];
+}
+
+/** A worker notifies failure hooks of expired jobs. The plan knows only the hooks of this process. */
+function expiryUses({ consumers }: UseSources, by: string, queue: Contract): ResourceUse[] {
+  const spec = expirySpec(groupName(queue, WORKERS));
+  return consumers.some(({ preferred }) => preferred?.includes(spec.channel) === true) ? writes(by, [spec]) : [];
 }
 
 /** A worker moves delayed jobs through the tiers of their log, and then to the queue. */

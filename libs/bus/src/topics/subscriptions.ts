@@ -8,6 +8,7 @@ import { TrunklineError } from '../core/error.js';
 import type { Batched, RegisteredHandler, SubscribeOptions } from '../core/handler-options.js';
 import { fnv1a } from '../engine-kit/partition-queue.js';
 import { SlidingWindowRates } from '../engine-kit/sliding-window-rates.js';
+import type { HandlerRegistry } from '../lifecycle/handler-registry.js';
 import { PatternSubscriber, type SubscribeTo } from './pattern-subscriber.js';
 import { type SubscriberDependencies, createSubscriber, subscriberGroup } from './subscriber.js';
 import { SubscriberSet } from './subscriber-set.js';
@@ -18,14 +19,6 @@ type Options = SubscribeOptions & Partial<Batched>;
 
 /** What a handler subscribes to. */
 export type TopicSource = Topic<unknown, never> | TopicList | TopicPattern<unknown>;
-
-/** The handlers of a bus. */
-export interface HandlerRegistry {
-  has(name: string): boolean;
-  /** Throws what `register` would throw for this name. */
-  check(name: string, advice: string): void;
-  register(name: string, advice: string, create: () => HandlerConsumer): HandlerConsumer;
-}
 
 const ADVICE = 'set the group option on one of them';
 
