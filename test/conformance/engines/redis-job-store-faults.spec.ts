@@ -64,7 +64,11 @@ async function earlierRelease(server: RedisServer, options: RedisOptions, delive
 /** Forwards to a server, and closes a connection instead of forwarding the next response that contains `lose`. */
 async function startRelay(server: RedisServer) {
   const port = await freePort();
-  const relay = { url: `redis://127.0.0.1:${port}`, lose: undefined as string | undefined };
+  const close = () => {
+    for (const socket of sockets) socket.destroy();
+    listener.close();
+  };
+  const relay = { url: `redis://127.0.0.1:${port}`, lose: undefined as string | undefined, close };
   const sockets = new Set<Socket>();
   const listener = createServer((client) => {
     const upstream = connect(server.port, '127.0.0.1');
@@ -81,10 +85,7 @@ async function startRelay(server: RedisServer) {
     });
   });
   await new Promise<void>((resolve) => listener.listen(port, '127.0.0.1', resolve));
-  fixture.defer(() => {
-    for (const socket of sockets) socket.destroy();
-    listener.close();
-  });
+  fixture.defer(close);
   return relay;
 }
 
@@ -234,30 +235,26 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
     expect(await queue.lookup('a')).toMatchObject({ starts: 1 });
   });
 
-  it('ends a lease after 10 s, or after 30 s if its worker is still connected', async () => {
+  it('takes over from a disconnected worker in seconds, its keys after 10 s, and from a blocked one after 30 s', async () => {
     const server = await fixture.server();
-    let timeMs = Date.now();
-    const { engine, queue, join } = await openQueue(server, { jobTimeMs: () => timeMs });
-    const [blocked, dead] = [await join(), await join()];
-    await engine.publish([job('', { id: 'blocked' }, 'ada'), job('', { id: 'dead' }, 'bob')]);
-    await claim(blocked, 1);
-    await claim(dead, 1);
-    await dead.close();
-    await until(
-      'it has unsubscribed',
-      () => server.cli('pubsub', 'channels', 'tl:worker:*').trim().split('\n').length === 1,
-    );
+    const relay = await startRelay(server);
+    let timeMs = Date.now(); // While it does not move, no lease expires and no heartbeat shows.
+    const options = { jobTimeMs: () => timeMs };
+    const { engine, queue, join } = await openQueue(server, options);
+    const [blocked, dead] = [await openQueue(server, options), await openQueue(relay, options)];
+    await engine.publish([job('', { id: 'blocked' }), job('', { id: 'keyed' }, 'ada'), job('', { id: 'keyless' })]);
+    await claim(await blocked.join(), 1);
+    await claim(await dead.join(), 2);
+    const idle = await join();
+    relay.close();
+    expect(await claim(idle, 9, AbortSignal.timeout(8_000))).toMatchObject([{ id: 'keyless', crashes: 1 }]);
     const runningAfter = async (stepMs: number) => {
       timeMs += stepMs;
       return (await queue.list({ order: 'id', state: 'running', limit: 9 })).jobs.map(({ id }) => id).join();
     };
-    const running = [
-      await runningAfter(9_999),
-      await runningAfter(1),
-      await runningAfter(19_999),
-      await runningAfter(1),
-    ];
-    expect(running).toEqual(['blocked,dead', 'blocked', 'blocked', '']);
+    const running = [];
+    for (const stepMs of [9_999, 1, 19_999, 1]) running.push(await runningAfter(stepMs));
+    expect(running).toEqual(['blocked,keyed,keyless', 'blocked,keyless', 'blocked,keyless', '']);
   });
 
   it('hands a result to its waiters although no finished job is kept, and then frees it', async () => {

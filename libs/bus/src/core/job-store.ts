@@ -186,6 +186,8 @@ export interface LeaseReference {
 export interface JobWorker {
   /** How long a claim or a renewal lasts. */
   readonly leaseMs: number;
+  /** How long it lasts for a job with a key while the worker is disconnected. Default: `leaseMs`. */
+  readonly keyedLeaseMs?: number;
   /** Its calls need no I/O, so the caller neither prefetches jobs nor batches calls. Default: false. */
   readonly isLocal?: boolean;
   /**

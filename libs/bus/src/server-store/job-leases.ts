@@ -43,7 +43,8 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   }
 
   get keyedLeaseMs(): number {
-    return this.deps.worker.isLocal === true ? this.leaseMs : this.leaseMs * TRUSTED_LEASE_SHARE;
+    const { isLocal, leaseMs, keyedLeaseMs = leaseMs } = this.deps.worker;
+    return isLocal === true ? keyedLeaseMs : keyedLeaseMs * TRUSTED_LEASE_SHARE;
   }
 
   async claim({ count, bytes, runMax: perKeyMax }: ClaimRequest): Promise<readonly LeasedJob[]> {

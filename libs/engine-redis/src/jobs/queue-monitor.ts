@@ -1,6 +1,7 @@
 import type { Timer } from '@trunkline/kernel';
 import { RETRY_BACKOFF } from '../connection/client.js';
 import { ValueReader } from '../value-reader.js';
+import { CrashDetector, HEARTBEAT_MS } from './crash-detector.js';
 import type { JobPartition } from './job-partition.js';
 import type { QueuePartitions } from './queue-partitions.js';
 import { readList } from './replies.js';
@@ -17,12 +18,13 @@ export interface MonitoredWorker {
 }
 
 /**
- * Wakes the workers that a process has for one queue. It follows notifications, and polls only when a job is due, a lease
- * ends, another sender has appended, or the store's periodic check calls it.
+ * Wakes the workers that a process has for one queue. It follows notifications, and polls only while jobs are leased,
+ * when a job is due, another sender has appended, or the store's periodic check calls it.
  */
 export class QueueMonitor {
   readonly #workers = new Set<MonitoredWorker>();
   readonly #subscriptions = new Map<string, Promise<() => void>>();
+  readonly #detectors = new Map<JobPartition, CrashDetector>();
   #timer: Timer | undefined;
   #timerAtMs = Infinity;
   #isPolling = false;
@@ -43,6 +45,11 @@ export class QueueMonitor {
     this.#subscriptions.clear();
   }
 
+  /** Polls soon. The polls continue while any worker has a lease, as heartbeats and to detect crashes. */
+  expectLeases(): void {
+    this.#pollIn(HEARTBEAT_MS);
+  }
+
   /** Calls during a poll cause one more afterwards. */
   poll(): void {
     this.#needsPoll = true;
@@ -56,6 +63,7 @@ export class QueueMonitor {
       try {
         await this.#pollAll();
       } catch {
+        for (const detector of this.#detectors.values()) detector.reportOutage();
         this.#wake(); // Their claims report the error.
         this.#pollIn(RETRY_BACKOFF.maxMs);
       }
@@ -80,6 +88,17 @@ export class QueueMonitor {
     const kinds = readList(reader, () => reader.text());
     this.#wake(reader.integer() === 1 ? undefined : kinds);
     if (reader.integer() === 1) this.queue.freed(partition, 0);
+    const length = reader.count() / 2;
+    const heartbeats = new Map(Array.from({ length }, () => [reader.text(), reader.integer()]));
+    if (length > 0) this.expectLeases();
+    for (const { name } of this.#workers) heartbeats.delete(name);
+    void this.#detectorOf(partition).check(heartbeats);
+  }
+
+  #detectorOf(partition: JobPartition): CrashDetector {
+    const detector = this.#detectors.get(partition) ?? new CrashDetector(this.queue.context, partition);
+    this.#detectors.set(partition, detector);
+    return detector;
   }
 
   #listen(name: string): Promise<unknown> {
@@ -93,6 +112,7 @@ export class QueueMonitor {
   }
 
   #receive(message: Buffer): void {
+    this.expectLeases(); // Most claims are not announced, but the jobs that they take are.
     if (message[0] !== WAKE_MARKER) return this.poll();
     const reader = new ValueReader(message, 1);
     const length = reader.count() - 1;

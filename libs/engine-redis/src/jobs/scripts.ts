@@ -80,6 +80,7 @@ export const RENEW = request(BODIES.renew);
 export const PROGRESS = request(BODIES.progress);
 export const MARK = request(BODIES.mark);
 export const ADOPT = request(BODIES.adopt);
+export const TAKE_OVER = request(BODIES['take-over']);
 export const LEAVE = request(BODIES.leave);
 
 export const LOOKUP = request(LIBRARIES.reading, BODIES.lookup);

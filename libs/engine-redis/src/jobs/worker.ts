@@ -29,7 +29,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
   /** Also its pub/sub channel. The subscription shows that its process is alive. */
   readonly name: string;
   readonly leaseMs: number;
-  readonly #graceMs: number;
+  readonly keyedLeaseMs: number;
   #claims = 0;
   #lostClaim: LostClaim | undefined;
   /** The kinds of the latest claim. */
@@ -48,7 +48,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
   ) {
     const { keys, settings } = queue.context;
     this.name = keys.worker(randomBytes(9).toString('base64url'));
-    ({ leaseMs: this.leaseMs, graceMs: this.#graceMs } = jobTiming(settings));
+    ({ leaseMs: this.leaseMs, keyedLeaseMs: this.keyedLeaseMs } = jobTiming(settings));
   }
 
   /** Call `close` if it rejects. */
@@ -86,6 +86,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
       const sinceMs = this.queue.context.settings.clock.monotonicMs();
       const jobs = await this.#claimFromAny(demand);
       if (jobs.length === 0) await this.#waitForWake(signal);
+      else this.monitor.expectLeases();
       if (jobs.length > 0 || signal.aborted) return { jobs, sinceMs };
       this.#requireOpen();
     }
@@ -110,7 +111,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
     const revoked: LeaseReference[] = [];
     await this.#inSteps(leases, async (partition, step) => {
       const tokens = step.map(({ token }) => integerOf(token));
-      const reader = await partition.request(RENEW, [this.leaseMs, this.#graceMs, ...tokens]);
+      const reader = await partition.request(RENEW, [this.leaseMs, this.keyedLeaseMs, ...tokens]);
       const readLease = (): LeaseReference => ({ partition: step[0]!.partition, token: reader.integer() });
       reader.count();
       lost.push(...readList(reader, readLease));
@@ -145,7 +146,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
       const number = ++this.#claims;
       const index = number % partitions.length;
       const partition = partitions[index]!;
-      const args = [this.name, number, this.leaseMs, this.#graceMs, ...demandArguments(demand)];
+      const args = [this.name, number, this.leaseMs, this.keyedLeaseMs, ...demandArguments(demand)];
       try {
         const jobs = readClaimedJobs(await partition.request(CLAIM, args), this.queue.channel, index);
         if (jobs.length > 0) return jobs;

@@ -1,4 +1,5 @@
 import { type Timer, asError } from '@trunkline/kernel';
+import { withoutSubscriber } from '../connection/subscribers.js';
 import type { RedisContext } from '../context.js';
 import { HEARTBEAT, REMOVE_MEMBER } from './scripts.js';
 
@@ -95,17 +96,9 @@ export class Presence {
     }
   }
 
-  /** A cluster node counts only its own subscribers. If any node cannot tell, the leases have to expire instead. */
   async #withoutConnection(members: readonly string[]): Promise<readonly string[]> {
-    if (members.length === 0) return members;
-    const { client } = this.context.reads;
     const channels = members.map((member) => this.#channelOf(member));
-    try {
-      const nodes = 'nodes' in client ? client.nodes('all') : [client];
-      const replies = await Promise.all(nodes.map((node) => node.call('pubsub', ['numsub', ...channels])));
-      return members.filter((_, index) => replies.every((reply) => (reply as unknown[])[2 * index + 1] === 0));
-    } catch {
-      return [];
-    }
+    const absent = await withoutSubscriber(this.context.reads, channels);
+    return members.filter((member) => absent.includes(this.#channelOf(member)));
   }
 }

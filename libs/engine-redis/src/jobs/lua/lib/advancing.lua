@@ -1,8 +1,5 @@
 -- What the passing of time does to jobs. Each function does a bounded step, and commits it.
 
--- How often a lease is checked while it is kept for a connected worker.
-local GRACE_STEP_MS = 1000
-
 -- Returns the first members with a prefix whose time has come.
 local function due_members(prefix)
   local before = pack('>c2d', '(' .. prefix, now + 1)
@@ -36,29 +33,15 @@ local function run_timers()
   end
 end
 
--- A process with a blocked event loop cannot renew, but keeps its subscription. Redis drops that of a dead process. A
--- node of a cluster sees only its own subscribers.
-local function is_connected(worker, known)
-  if known[worker] == nil then known[worker] = (redis.pcall('PUBSUB', 'NUMSUB', worker)[2] or 0) > 0 end
-  return known[worker]
-end
-
 local function expire_leases()
-  local pages, connected, count = due_members('e'), {}, 0
+  local pages, count = due_members('e'), 0
   for at = 1, #pages do pages[at] = last_number(pages[at]) end
   table.sort(pages)
   for _, page in ipairs(pages) do
     for token = page * PAGE, (page + 1) * PAGE - 1 do
-      local seq = leased_seq(token)
-      local terms = lease_terms[token]
-      if seq and terms[ENDS_AT] <= now then
+      if leased_seq(token) and lease_terms[token][ENDS_AT] <= now then
         count = count + 1
-        if terms[GRACE_UNTIL] > now and is_connected(terms[WORKER], connected) then
-          put_leases(token, 1, seq, { min(terms[GRACE_UNTIL], now + GRACE_STEP_MS), terms[GRACE_UNTIL], terms[WORKER] })
-        else
-          local job = end_lease(token)
-          if job then count_crash(job) end
-        end
+        expire_lease(token)
       end
     end
     if count >= STEP_JOBS then return end

@@ -1,8 +1,8 @@
 -- The stored form of leases. A page holds those of consecutive tokens, as a MessagePack list of groups. A group starts
 -- with the terms of its leases, which pairs of a position in the page and a seq follow. The terms are when the leases
--- end, until when they are kept for a worker that is still connected, and the worker's pub/sub channel.
+-- end, until when a disconnected worker may run jobs with a key, and the worker's pub/sub channel.
 local PAGE = 64
-local ENDS_AT, GRACE_UNTIL, WORKER = 1, 2, 3
+local ENDS_AT, KEYED_UNTIL, WORKER = 1, 2, 3
 
 -- By token, for the pages that were read.
 local lease_seqs, lease_terms = {}, {}

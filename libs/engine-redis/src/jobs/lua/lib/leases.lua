@@ -58,3 +58,8 @@ local function count_crash(job)
   set_extra(job, 'crashes', (extra_of(job).crashes or 0) + 1)
   give_back(job, true)
 end
+
+local function expire_lease(token)
+  local job = end_lease(token)
+  if job then count_crash(job) end
+end

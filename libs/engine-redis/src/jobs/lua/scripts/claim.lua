@@ -1,10 +1,10 @@
 -- Leases ready jobs.
--- Arguments: worker, claim number, lease ms, grace ms, count, bytes, jobs per key, 1 to ignore keys, then the kinds.
+-- Arguments: worker, claim number, lease ms, keyed lease ms, count, bytes, jobs per key, 1 to ignore keys, then the kinds.
 -- Result: { the batches of `find_batches`, the jobs and spans }. Each of those is its first token, its size, its ids,
 -- kind and history, and either its first offset in a batch or its entries (0 for a deleted one). The history is 0, or
 -- { attempt, crashes, 1 if restarted, failures or 0 }.
-local worker, number, lease_ms, grace_ms, count, max_bytes, per_key_max, ignores_keys = unpack(args, 1, 8)
-local kinds, terms = {}, { now + lease_ms, now + grace_ms, worker }
+local worker, number, lease_ms, keyed_ms, count, max_bytes, per_key_max, ignores_keys = unpack(args, 1, 8)
+local kinds, terms = {}, { now + lease_ms, now + keyed_ms, worker }
 -- The leased jobs and spans, and the number and size of their jobs.
 local leased, leased_count, bytes = {}, 0, 0
 for at = 9, #args do kinds[args[at]] = true end

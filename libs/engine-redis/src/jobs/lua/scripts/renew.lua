@@ -1,5 +1,5 @@
 -- Extends leases.
--- Arguments: lease ms, grace ms, then the tokens. Result: { the tokens that have ended, those that are revoked }.
+-- Arguments: lease ms, keyed lease ms, then the tokens. Result: { the tokens that have ended, those that are revoked }.
 return respond(function()
   local lost, revoked, terms = {}, {}, {}
   for at = 3, #args do
