@@ -3,6 +3,7 @@ import { redis } from '@trunkline/engine-redis';
 
 const engine = redis(JSON.parse(process.argv[2]));
 const seen = [];
+let hasSubscribed = false;
 const commands = {
   start: () => engine.start(),
   ensure: (channel) => engine.ensure([{ channel, partitions: 3, isWork: true }]),
@@ -18,13 +19,11 @@ const commands = {
     ]),
   subscribe: async (channel, mode) => {
     const options = { channels: [channel], mode, order: 'key', concurrency: 1, from: 'earliest' };
-    const deliver = async ({ value }) => void seen.push(Buffer.from(value).toString());
-    return await engine.subscribe(options, deliver).then(
-      (subscription) => subscription.status().state,
-      () => 'rejected',
-    );
+    await engine.subscribe(options, async ({ value }) => void seen.push(Buffer.from(value).toString()));
+    hasSubscribed = true;
   },
-  seen: () => seen,
+  startSubscribing: (channel, mode) => void commands.subscribe(channel, mode).catch(() => {}),
+  seen: () => ({ seen, hasSubscribed }),
 };
 
 process.on('message', async ([name, ...args]) => process.send({ result: await commands[name](...args) }));

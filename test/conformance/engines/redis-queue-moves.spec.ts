@@ -255,11 +255,10 @@ describeUnless(whyLeftOut('redis-server') ?? whyUnavailable(), 'processes of ear
       const queue = await take(engine);
 
       const late = await startEarlier(options);
-      const state = await late.run('subscribe', CHANNEL, mode);
-      if (commit === SECOND_RELEASE) expect(['rejected', 'failed']).toContain(state); // The first ignores the error.
+      await late.run('startSubscribing', CHANNEL, mode);
       for (const partition of [0, 1, 2]) await sender.run('publish', CHANNEL, `late ${partition}`, { partition });
       await sleep(1_200); // Its workers poll every second.
-      expect(await late.run('seen')).toEqual([]);
+      expect(await late.run('seen')).toEqual({ seen: [], hasSubscribed: false });
       expect(await complete(queue, 3)).toEqual(['late 0', 'late 1', 'late 2']);
       const { messages } = await movesOf(engine).delayed!(CHANNEL, 10);
       const texts = messages.map(({ key, value, headers }) => [key!, value!, headers.get('h')!].map(fromUtf8));
