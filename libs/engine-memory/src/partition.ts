@@ -1,4 +1,5 @@
 import type { Delivery, OutgoingMessage } from '@trunkline/bus/engine';
+import type { JobAdmission } from '@trunkline/jobs';
 import { KeyIndex, sizeOf } from './compaction.js';
 
 /**
@@ -14,7 +15,7 @@ export interface PartitionLimits {
 export interface JobSink {
   readonly count: number;
   fits(message: OutgoingMessage): boolean;
-  add(message: Delivery): void;
+  add(message: Delivery): JobAdmission;
 }
 
 /** The messages of one partition, in write order. */
@@ -96,7 +97,8 @@ export class MemoryPartition {
     this.#compaction?.keys.add(stored);
     if (this.#compaction === undefined) this.#trim();
     else this.#compact();
-    this.jobs?.add(stored);
+    const admission = this.jobs?.add(stored);
+    if (admission !== undefined) message.onAdmission?.(admission);
     for (const wake of this.#readers.keys()) wake();
   }
 

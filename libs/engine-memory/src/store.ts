@@ -156,6 +156,7 @@ export class MemoryStore {
       const partition = this.#target(message, maxMessageBytes);
       if (partition instanceof TrunklineError) failed.set(index, partition);
       else if (this.#isFirst(message, timestampMs)) partition.append(message, timestampMs);
+      else if (partition.jobs !== undefined) message.onAdmission?.('taken');
     }
     if (failed.size > 0) throw new PublishFailed(failed);
   }

@@ -19,21 +19,29 @@ export function kindNumbers({ kinds }: JobTable, names: readonly string[] | unde
 
 /** Leases ready jobs, each with the jobs of its key that follow it. */
 export function claimJobs(transitions: Transitions, claim: JobClaim, now: Now): MachineLease[] {
-  const { rows, ready, keys } = transitions.table;
+  const { rows, ready, keys, tenants } = transitions.table;
   const kinds = kindNumbers(transitions.table, claim.kinds);
   const count = Math.min(claim.count, JOB_LIMITS.batchSizeMax);
   const leases: MachineLease[] = [];
   let bytes = 0;
   const isFull = (): boolean => leases.length >= count || bytes >= claim.bytes;
+  tenants.advance(now.wallMs);
+  while (claim.takesInternal === true && ready.internal.size > 0 && !isFull()) {
+    const slot = ready.internal.first;
+    leases.push({ ...lease(transitions, slot, claim, now), dueAtMs: rows.dueAtMs[slot]! });
+    bytes += rows.bytes[slot]!;
+  }
   while (!isFull()) {
     let slot = ready.take(kinds);
     if (slot === NONE) break;
     if (claim.ignoresKeys === true && rows.key[slot] !== 0) transitions.detach(slot);
+    const perKeyMax = rows.tenant[slot] === 0 ? claim.perKeyMax : 1;
+    tenants.countPick(rows.tenant[slot]!);
     for (let length = 1; ; length++) {
       leases.push(lease(transitions, slot, claim, now));
       bytes += rows.bytes[slot]!;
       slot = keys.next(slot); // The list is circular, and ends at the first job, which is now running.
-      if (slot === NONE || length >= claim.perKeyMax || isFull()) break;
+      if (slot === NONE || length >= perKeyMax || isFull()) break;
       if (rows.state[slot] !== WAITING || !kinds.includes(rows.kind[slot]!)) break;
     }
   }
@@ -46,9 +54,11 @@ function lease(transitions: Transitions, slot: number, { worker, number, leaseMs
   // The clock keeps tokens rising after a queue has been recreated or has lost data.
   const token = (counters.lastToken = Math.max(counters.lastToken + 1, Math.floor(now.wallMs) * 1_000));
   const expiresAtMs = now.monotonicMs + leaseMs;
-  const details = transitions.start({ slot, token, worker, claim: number, leaseMs, expiresAtMs }, now.wallMs);
+  const held = { slot, token, worker, claim: number, leaseMs, expiresAtMs, isPurged: false };
+  const details = transitions.start(held, now.wallMs);
   counters.touched = 1;
-  return {
+  const checkpoint = table.checkpoints.get(rows.offset[slot]!);
+  const granted = {
     token,
     id: idOf(table, slot),
     kind: table.kinds.nameOf(rows.kind[slot]!),
@@ -63,4 +73,5 @@ function lease(transitions: Transitions, slot: number, { worker, number, leaseMs
     payload: rows.payloadOf(slot),
     bytes: rows.bytes[slot]!,
   };
+  return checkpoint === undefined ? granted : { ...granted, checkpoint };
 }

@@ -140,7 +140,7 @@ class Run {
     const operation = this.pick(
       () => same(machine.adopt(token, id), model.adopt(token, id)),
       () => same(machine.adopt(token, id), model.adopt(token, id)),
-      () => same(machine.purge(includesDelayed, now), model.purge(includesDelayed, nowMs)),
+      () => same(machine.purge({ includesDelayed }, now), model.purge(includesDelayed, nowMs)),
       () => {
         model.retention = { keepFinishedCount: this.pick(1, 5, 100), keepFinishedMs: this.pick(50, 5_000) };
         machine.setRetention(model.retention);

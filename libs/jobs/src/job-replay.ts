@@ -19,6 +19,6 @@ export class JobReplay {
   }
 
   finish(now: Now): JobMachine {
-    return new JobMachine(this.options, this.#loader.finish(now.monotonicMs));
+    return new JobMachine(this.options, this.#loader.finish(now));
   }
 }

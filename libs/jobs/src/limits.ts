@@ -39,6 +39,9 @@ export const JOB_LIMITS = {
   changesLingerMs: 60_000,
 } as const;
 
+/** One call of the machine takes at most this many steps of each kind, such as making a due job available. */
+export const STEPS_MAX = 10_000;
+
 /** A noncharacter, which sorts after all other text. */
 export const INTERNAL_ID_PREFIX = '\u{10FFFF}';
 

@@ -1,7 +1,8 @@
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { JOB_STATES, type JobState } from './job-states.js';
+import { INTERNAL_ID_PREFIX, JOB_LIMITS } from './limits.js';
 import type { JobTable } from './table/job-table.js';
-import { Details, FREE, NONE, isFinished, reportedState } from './table/rows.js';
+import { Details, FREE, NONE, PARKED, isFinished, reportedState } from './table/rows.js';
 import type { JobInfo, JobQuery, JobStats } from './types.js';
 
 /** A job, with what only the machine's host can resolve. */
@@ -26,15 +27,15 @@ export function idOf({ ids }: JobTable, slot: number): string | undefined {
 export function describeJob(table: JobTable, slot: number): MachineJob {
   const { rows, kinds } = table;
   const details = rows.details.get(slot) ?? NO_DETAILS;
-  return {
+  const job = {
     id: idOf(table, slot),
     offset: rows.offset[slot]!,
     state: JOB_STATES[reportedState(rows.state[slot]!)]!,
-    priority: rows.priority[slot]!,
+    priority: rows.priority[slot]! || JOB_LIMITS.priorityLevels,
     kind: kinds.nameOf(rows.kind[slot]!),
     starts: details.starts,
     enqueuedAtMs: rows.enqueuedAtMs[slot]!,
-    dueAtMs: rows.dueAtMs[slot]!,
+    dueAtMs: rows.state[slot] === PARKED ? 0 : rows.dueAtMs[slot]!,
     startedAtMs: details.startedAtMs,
     finishedAtMs: details.finishedAtMs,
     progress: details.progress,
@@ -43,6 +44,9 @@ export function describeJob(table: JobTable, slot: number): MachineJob {
     payload: rows.payloadOf(slot) === NONE ? undefined : rows.payloadOf(slot),
     result: details.result,
   };
+  if (rows.tenant[slot] !== 0) Object.assign(job, { tenant: table.tenants.at(rows.tenant[slot]!).name });
+  if (rows.set[slot] !== 0) Object.assign(job, { set: table.sets.names.nameOf(rows.set[slot]!) });
+  return job;
 }
 
 /** False for a job that stays only for its revoked lease. */
@@ -66,6 +70,9 @@ export function listJobs(table: JobTable, query: JobQuery): MachinePage {
   const { rows, kinds } = table;
   const state = query.state === undefined ? NONE : JOB_STATES.indexOf(query.state);
   const kind = query.kind === undefined ? NONE : kinds.find(query.kind);
+  const tenant = query.tenant === undefined ? NONE : table.tenants.find(query.tenant)?.number;
+  const set = query.set === undefined ? NONE : table.sets.names.find(query.set);
+  const isInternal = query.order === 'id' && query.prefix?.startsWith(INTERNAL_ID_PREFIX) === true;
   const { isAfterCursor, compare } = orderingOf(table, query);
   const wanted = query.limit + 1;
   let slots: number[] = [];
@@ -74,7 +81,9 @@ export function listJobs(table: JobTable, query: JobQuery): MachinePage {
     // Newer jobs tend to have higher slots, and most rows are rejected sooner if the best come first.
     const slot = query.order === 'newest' ? rows.end - 1 - index : index;
     if (rows.state[slot] === FREE || (state !== NONE && reportedState(rows.state[slot]!) !== state)) continue;
-    if ((kind !== NONE && rows.kind[slot] !== kind) || !isAfterCursor(slot)) continue;
+    if ((tenant !== NONE && rows.tenant[slot] !== tenant) || (set !== NONE && rows.set[slot] !== set)) continue;
+    if ((kind !== NONE && rows.kind[slot] !== kind) || rows.isInternal(slot) !== isInternal || !isAfterCursor(slot))
+      continue;
     if ((bound !== NONE && compare(slot, bound) > 0) || slots.push(slot) < 2 * wanted) continue;
     slots = slots.sort(compare).slice(0, wanted);
     bound = slots.at(-1)!;
@@ -88,14 +97,15 @@ interface Ordering {
   readonly compare: (a: number, b: number) => number;
 }
 
-function orderingOf(table: JobTable, { order, after }: JobQuery): Ordering {
+function orderingOf(table: JobTable, { order, after, prefix = '' }: JobQuery): Ordering {
   const { ids, rows } = table;
   if (order === 'id') {
     const cursor = utf8(String(after ?? ''));
+    const start = utf8(prefix);
     let boundSlot = NONE;
     let boundId = cursor;
     return {
-      isAfterCursor: (slot) => rows.idAt[slot] !== 0 && ids.compareTo(slot, cursor) > 0,
+      isAfterCursor: (slot) => rows.idAt[slot] !== 0 && ids.compareTo(slot, cursor) > 0 && ids.startsWith(slot, start),
       compare(a, b) {
         if (b !== boundSlot) [boundSlot, boundId] = [b, ids.get(b)!];
         return ids.compareTo(a, boundId);

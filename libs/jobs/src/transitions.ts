@@ -1,12 +1,13 @@
+import { countStart, recordRetry, resetUnstarted } from './attempts.js';
 import { truncated } from './job-history.js';
-import { JOB_STATES } from './job-states.js';
-import { JOB_LIMITS } from './limits.js';
+import { allocateRow, importOutcome } from './new-rows.js';
 import { type MachineJob, describeJob } from './queries.js';
-import { hashKey } from './table/hashes.js';
+import type { JobSet } from './table/job-sets.js';
 import type { JobTable } from './table/job-table.js';
-import { CANCELLED, COMPLETED, DELAYED, type Details, FAILED, type Lease, NONE } from './table/rows.js';
-import { POSTPONED, RETRYING, RUNNING, WAITING, isFinished } from './table/rows.js';
-import type { JobHistory, JobSettlement, LeasedState, NewJob } from './types.js';
+import { CANCELLED, COMPLETED, DELAYED, type Details, FAILED, FREE, type Lease, NONE } from './table/rows.js';
+import { PARKED, POSTPONED, RETRYING, RUNNING, WAITING, isFinished, reportedState } from './table/rows.js';
+import type { JobSettlement, LeasedState, NewJob } from './types.js';
+import type { Observers } from './watch/observers.js';
 
 /** A listener is called in the middle of an operation, so it must not call the machine. */
 export interface JobListener {
@@ -14,56 +15,72 @@ export interface JobListener {
   finished?(job: MachineJob): void;
   /** The job of this lease was cancelled or replaced. */
   revoked?(worker: string, token: number): void;
-  /** No job needs this payload or result any more. */
+  /** No job needs this payload, result or item of output any more. */
   freed?(handle: number): void;
 }
 
 /** A result is its bytes, which the machine keeps and journals, or a handle of the host's. */
 export type MachineSettlement = JobSettlement<Uint8Array | number>;
 
-type RetrySettlement = Extract<MachineSettlement, { readonly kind: 'retry' }>;
-
 /** The changes of one job's state. Each leaves the table consistent. */
 export class Transitions {
   constructor(
     readonly table: JobTable,
     private readonly listener: JobListener,
+    readonly observers: Observers,
   ) {}
 
-  /** Its id must be free. */
-  insert(job: NewJob, nowMs: number): void {
-    const { rows, ids, kinds, counters } = this.table;
-    const { priority = JOB_LIMITS.priorityLevels, dueAtMs = 0, history } = job;
-    const slot = rows.allocate();
-    rows.offset[slot] = job.offset;
-    rows.setPayload(slot, job.offset);
-    rows.bytes[slot] = job.bytes;
-    rows.enqueuedAtMs[slot] = history?.enqueuedAtMs ?? job.timestampMs;
-    rows.priority[slot] = priority;
-    rows.setOptional(slot, dueAtMs, job.key === null ? 0 : hashKey(job.key, priority), kinds.acquire(job.kind ?? ''));
-    if (job.id !== undefined) ids.set(slot, job.id);
-    if (history !== undefined) this.#importHistory(slot, history);
-    if (history?.state !== undefined) return this.#importOutcome(slot, history, job.result, nowMs);
-    if (dueAtMs === 0) return this.#enqueue(slot);
-    rows.order[slot] = ++counters.sequence;
-    rows.rank[slot] = dueAtMs;
-    this.table.enter(slot, DELAYED);
+  /** Its id must be free, unless it is the successor of the job in the slot `follows`. */
+  insert(job: NewJob, nowMs: number, follows: number): void {
+    const { table } = this;
+    const { rows, sets } = table;
+    const slot = allocateRow(table, job);
+    const set = job.set ? sets.open(job.set) : undefined;
+    if (job.id !== undefined && follows === NONE) table.ids.set(slot, job.id);
+    if (job.history?.state !== undefined) {
+      if (!importOutcome(table, slot, job.history, job.result, nowMs)) this.#freePayload(slot);
+      if (set !== undefined) set.counts[rows.state[slot]!]! += 1;
+    } else {
+      const isSeal = set !== undefined && rows.isInternal(slot);
+      if (isSeal) set.state = 'sealed';
+      table.countUnfinished(slot, 1);
+      if (isSeal || follows !== NONE) this.#park(slot, follows);
+      else this.#schedule(slot);
+    }
+    this.observers.updated(table, slot);
+    if (set === undefined) return;
+    if (set.isCancelled && !rows.isInternal(slot) && !isFinished(rows.state[slot]!))
+      this.finish(slot, CANCELLED, nowMs);
+    else this.review(set, nowMs);
   }
 
-  /** Ends the wait of a delayed, retrying or postponed job. */
+  /** Must follow each change of a set. It ends a sealed set that has no unfinished member. */
+  review(set: JobSet, nowMs: number): void {
+    if (set.state === 'sealed' && set.unfinished === 0) {
+      set.state = 'ended';
+      if (set.seal !== NONE) this.makeAvailable(set.seal);
+    }
+    this.table.sets.rest(set, nowMs);
+  }
+
+  /** Ends the wait of a delayed, retrying or postponed job, or of a seal. */
   makeAvailable(slot: number): void {
     const { table } = this;
+    const state = table.rows.state[slot]!;
     table.leave(slot);
-    if (table.rows.state[slot] === DELAYED) return this.#enqueue(slot);
-    if (table.rows.state[slot] === RETRYING) {
+    if (state === RETRYING) {
       const details = table.rows.detailsOf(slot);
       details.availableAtMs = table.rows.rank[slot]!;
       details.error = undefined;
       table.charge(details);
     }
-    table.rows.rank[slot] = 0;
-    table.enter(slot, WAITING);
-    table.offer(slot);
+    if (reportedState(state) === DELAYED) this.#enqueue(slot);
+    else {
+      table.rows.rank[slot] = 0;
+      table.enter(slot, WAITING);
+      table.offer(slot);
+    }
+    if (state !== POSTPONED) this.observers.updated(table, slot);
   }
 
   /** Enqueues a failed job again. */
@@ -74,7 +91,10 @@ export class Transitions {
     table.rows.detailsOf(slot).isRestarted = true;
     table.rows.enqueuedAtMs[slot] = nowMs;
     table.rows.dueAtMs[slot] = 0;
+    table.sets.uncount(table.rows.set[slot]!, FAILED);
+    table.countUnfinished(slot, 1);
     this.#enqueue(slot);
+    this.observers.updated(table, slot);
   }
 
   /** Takes a waiting job that is not ready out of its key's order. */
@@ -88,74 +108,72 @@ export class Transitions {
 
   start(lease: Lease, nowMs: number): Details {
     this.table.addLease(lease);
-    return this.#countStart(lease.slot, nowMs);
+    const details = countStart(this.table, lease.slot, nowMs);
+    this.observers.updated(this.table, lease.slot);
+    return details;
   }
 
   /** Sets the state of a leased job. Returns false if the job is finished afterwards. */
   mark(lease: Lease, state: LeasedState, nowMs: number): boolean {
     const { table } = this;
     const { slot } = lease;
-    if (state === 'running' && table.rows.state[slot] === WAITING) this.#countStart(slot, nowMs);
+    const before = table.rows.state[slot]!;
+    if (state === 'running' && table.rows.state[slot] === WAITING) countStart(this.table, slot, nowMs);
     if (state === 'waiting' && table.rows.state[slot] === RUNNING && this.#undoStart(lease, nowMs)) {
       table.leave(slot);
       table.enter(slot, WAITING);
     }
-    return !isFinished(table.rows.state[slot]!);
+    return this.#announce(slot, before);
   }
 
   settle(lease: Lease, settlement: MachineSettlement, nowMs: number): void {
-    const { table } = this;
     const { slot } = lease;
-    const details = table.rows.detailsOf(slot);
-    table.deleteLease(lease);
-    if (isFinished(table.rows.state[slot]!)) return this.#endRevoked(slot);
-    if (table.rows.state[slot] === WAITING) this.#countStart(slot, nowMs);
-    switch (settlement.kind) {
-      case 'complete':
-        details.result = settlement.result;
-        return this.finish(slot, COMPLETED, nowMs);
-      case 'fail':
-        details.error = truncated(settlement.error);
-        return this.finish(slot, FAILED, nowMs);
-      case 'retry':
-        return this.#retry(slot, settlement, nowMs);
-      case 'release':
-        if (!settlement.hasStarted && !this.#undoStart(lease, nowMs)) return;
-        if (details.starts === 0 && !details.isRestarted) this.#resetUnstarted(slot, details);
-        return settlement.delayMs ? this.#suspend(slot, POSTPONED, nowMs + settlement.delayMs) : this.#giveBack(slot);
-      case 'expire':
-        details.crashes += 1;
-        return this.#giveBack(slot);
-    }
+    const before = this.table.rows.state[slot]!;
+    this.table.deleteLease(lease);
+    if (isFinished(before)) return this.#endRevoked(slot);
+    if (before === WAITING) countStart(this.table, slot, nowMs);
+    this.#apply(lease, settlement, nowMs);
+    this.#announce(slot, before);
   }
 
-  /** Finishes an unfinished job. A lease that it has is revoked, and keeps its key closed. */
-  finish(slot: number, state: number, nowMs: number): void {
+  /**
+   * Finishes an unfinished job. A lease that it has is revoked, and keeps its key closed. If a member of the job's own set
+   * replaces it, it does not count, and the set is reviewed once that member is in.
+   */
+  finish(slot: number, state: number, nowMs: number, replacingSet?: string): void {
     const { table } = this;
-    const { rows } = table;
+    const { rows, successors } = table;
     const lease = rows.details.get(slot)?.lease;
-    const isTracked = rows.idAt[slot] !== 0;
+    const set = rows.set[slot] === 0 ? undefined : table.sets.at(rows.set[slot]!);
+    const isInternal = rows.isInternal(slot);
+    const successor = successors.size === 0 ? undefined : successors.get(rows.offset[slot]!);
+    if (rows.state[slot] === PARKED && !isInternal) successors.delete(rows.rank[slot]!);
     table.leave(slot);
+    table.countUnfinished(slot, -1);
     rows.rank[slot] = ++table.counters.sequence;
     table.enter(slot, state);
     if (lease === undefined) this.#leaveKey(slot);
     else this.listener.revoked?.(lease.worker, lease.token);
-    if (!isTracked) return this.forget(slot);
-    const details = rows.detailsOf(slot);
-    details.finishedAtMs = nowMs;
-    if (state !== FAILED) {
-      details.error = undefined;
-      this.#freePayload(slot);
+    if (rows.idAt[slot] !== 0) this.#report(slot, nowMs);
+    if (rows.idAt[slot] === 0 || isInternal) this.forget(slot);
+    if (set !== undefined && set.name !== replacingSet) {
+      if (!isInternal) set.counts[state]! += 1;
+      this.review(set, nowMs);
     }
-    table.charge(details);
-    this.listener.finished?.(describeJob(table, slot));
+    if (successor === undefined) return;
+    if (state === CANCELLED) this.finish(successor, CANCELLED, nowMs, replacingSet);
+    else this.#promote(successor, slot, nowMs);
   }
 
-  /** Frees the id of a job in any state, without reporting an outcome. */
-  discard(slot: number, nowMs: number): void {
-    if (isFinished(this.table.rows.state[slot]!)) return this.forget(slot);
-    this.table.ids.delete(slot);
-    this.finish(slot, CANCELLED, nowMs);
+  /** Frees the id of a job in any state for a job of the set `bySet`, without reporting an outcome. */
+  discard(slot: number, nowMs: number, bySet: string | undefined): void {
+    const { rows, ids, sets } = this.table;
+    if (!isFinished(rows.state[slot]!)) {
+      ids.delete(slot);
+      return this.finish(slot, CANCELLED, nowMs, bySet);
+    }
+    if (sets.names.nameOf(rows.set[slot]!) === bySet) sets.uncount(rows.set[slot]!, rows.state[slot]!);
+    this.forget(slot);
   }
 
   /** Removes a finished job. Its row stays for as long as a revoked lease needs it. */
@@ -166,59 +184,106 @@ export class Transitions {
     table.ids.delete(slot);
     this.#freePayload(slot);
     if (typeof details?.result === 'number') this.listener.freed?.(details.result);
+    this.#freeOutput(table.rows.offset[slot]!);
+    table.checkpoints.set(table.rows.offset[slot]!, undefined);
     if (details?.lease === undefined) table.remove(slot);
     else table.changes.changed(slot);
   }
 
-  #importHistory(slot: number, history: JobHistory): void {
-    const { state, starts = 0, startedAtMs = 0, progress, failedAttempts } = history;
-    const error = state === undefined || state === 'failed' ? history.error : undefined;
-    if (starts + startedAtMs === 0 && (progress ?? error ?? failedAttempts) === undefined) return;
+  #apply(lease: Lease, settlement: MachineSettlement, nowMs: number): void {
+    const { slot } = lease;
     const details = this.table.rows.detailsOf(slot);
-    this.table.charge(Object.assign(details, { starts, startedAtMs, progress, error, failedAttempts }));
+    switch (settlement.kind) {
+      case 'complete':
+        details.result = settlement.result;
+        return this.finish(slot, COMPLETED, nowMs);
+      case 'fail':
+        details.error = truncated(settlement.error);
+        return this.finish(slot, FAILED, nowMs);
+      case 'retry':
+        recordRetry(this.table, slot, settlement, nowMs);
+        return this.#suspend(slot, RETRYING, nowMs + settlement.delayMs);
+      case 'release':
+        if (!settlement.hasStarted && !this.#undoStart(lease, nowMs)) return;
+        if (details.starts === 0 && !details.isRestarted) resetUnstarted(this.table, slot, details);
+        return settlement.delayMs ? this.#suspend(slot, POSTPONED, nowMs + settlement.delayMs) : this.#giveBack(slot);
+      case 'repeat':
+        return this.#repeat(slot, settlement.dueAtMs, nowMs);
+      case 'expire':
+        details.crashes += 1;
+        return this.#giveBack(slot);
+    }
   }
 
-  /** The listener is not told, because nobody can be waiting for an id that had no unfinished job. */
-  #importOutcome(slot: number, { state, finishedAtMs = 0 }: JobHistory, result: NewJob['result'], nowMs: number): void {
+  #repeat(slot: number, dueAtMs: number, nowMs: number): void {
     const { table } = this;
-    const { rows } = table;
-    const details = rows.detailsOf(slot);
-    details.finishedAtMs = Math.min(finishedAtMs, nowMs);
-    if (state === 'completed') details.result = result;
-    table.charge(details);
-    rows.order[slot] = rows.rank[slot] = ++table.counters.sequence;
-    table.enter(slot, JOB_STATES.indexOf(state!));
-    if (details.result === rows.payloadOf(slot)) rows.setPayload(slot, NONE);
-    else if (state !== 'failed') this.#freePayload(slot);
+    if (!table.rows.isInternal(slot)) return this.finish(slot, COMPLETED, nowMs);
+    table.dropDetails(slot);
+    table.checkpoints.set(table.rows.offset[slot]!, undefined);
+    table.rows.dueAtMs[slot] = dueAtMs;
+    table.rows.order[slot] = ++table.counters.sequence;
+    this.#suspend(slot, DELAYED, dueAtMs);
   }
 
-  #countStart(slot: number, nowMs: number): Details {
+  /** Reports a change of state, unless `finish` has. Returns whether the job is unfinished. */
+  #announce(slot: number, before: number): boolean {
+    const state = this.table.rows.state[slot]!;
+    if (state === FREE || isFinished(state)) return false;
+    if (reportedState(state) !== before) this.observers.updated(this.table, slot);
+    return true;
+  }
+
+  /** Reports the end of a tracked job. */
+  #report(slot: number, nowMs: number): void {
     const { table } = this;
-    table.leave(slot);
-    table.enter(slot, RUNNING);
     const details = table.rows.detailsOf(slot);
-    details.starts += 1;
-    details.startedAtMs = nowMs;
-    details.progress = details.error = undefined;
+    details.finishedAtMs = nowMs;
+    if (table.rows.state[slot] !== FAILED) {
+      details.error = undefined;
+      this.#freePayload(slot);
+      table.checkpoints.set(table.rows.offset[slot]!, undefined);
+    }
     table.charge(details);
-    return details;
+    this.listener.finished?.(describeJob(table, slot));
+    this.observers.updated(table, slot);
+  }
+
+  /** Gives a successor the id of the finished job that it follows. */
+  #promote(slot: number, follows: number, nowMs: number): void {
+    const { table } = this;
+    const id = table.ids.get(follows)!.slice();
+    table.successors.delete(table.rows.offset[follows]!);
+    this.discard(follows, nowMs, table.sets.names.nameOf(table.rows.set[slot]!));
+    table.leave(slot);
+    table.ids.set(slot, id);
+    this.#schedule(slot);
+    this.observers.updated(table, slot);
+  }
+
+  #park(slot: number, follows: number): void {
+    const { rows, successors } = this.table;
+    rows.order[slot] = 0;
+    rows.rank[slot] = follows === NONE ? 0 : rows.offset[follows]!;
+    if (follows !== NONE) successors.set(rows.offset[follows]!, slot);
+    this.table.enter(slot, PARKED);
+  }
+
+  #schedule(slot: number): void {
+    const { rows, counters } = this.table;
+    if (rows.dueAtMs[slot] === 0) return this.#enqueue(slot);
+    rows.order[slot] = ++counters.sequence;
+    rows.rank[slot] = rows.dueAtMs[slot]!;
+    this.table.enter(slot, DELAYED);
   }
 
   /** The job has not started after all. If a purge has passed it as running, it is cancelled, and this returns false. */
-  #undoStart({ slot, token }: Lease, nowMs: number): boolean {
+  #undoStart({ slot, token, isPurged }: Lease, nowMs: number): boolean {
     const { rows, counters } = this.table;
     const details = rows.detailsOf(slot);
     if (--details.starts === 0) details.startedAtMs = 0;
-    if (token > counters.purgedToken || rows.idAt[slot] === 0) return true;
+    if ((token > counters.purgedToken && !isPurged) || rows.idAt[slot] === 0 || rows.isInternal(slot)) return true;
     this.finish(slot, CANCELLED, nowMs);
     return false;
-  }
-
-  /** A job that has never started needs details only for the failed attempts that it was imported with. */
-  #resetUnstarted(slot: number, details: Details): void {
-    if (details.failedAttempts === undefined) return this.table.dropDetails(slot);
-    details.progress = undefined;
-    this.table.charge(details);
   }
 
   #enqueue(slot: number): void {
@@ -228,23 +293,6 @@ export class Transitions {
     if (rows.key[slot] !== 0) keys.append(slot);
     this.table.enter(slot, WAITING);
     this.table.offer(slot);
-  }
-
-  #retry(slot: number, { delayMs, attempt, failures, error }: RetrySettlement, nowMs: number): void {
-    const { table } = this;
-    const details = table.rows.detailsOf(slot);
-    details.retries = attempt - 1;
-    details.failureCount = failures?.count ?? 0;
-    details.firstFailedMs = failures?.firstMs ?? 0;
-    details.crashes = 0;
-    if (error !== undefined && table.rows.idAt[slot] !== 0) {
-      details.error = truncated(error);
-      const failed = { attempt: details.starts, startedAtMs: details.startedAtMs, failedAtMs: nowMs };
-      const attempts = [...(details.failedAttempts ?? []), { ...failed, error: details.error }];
-      details.failedAttempts = attempts.slice(-JOB_LIMITS.failedAttemptsMax);
-      table.charge(details);
-    }
-    this.#suspend(slot, RETRYING, nowMs + delayMs);
   }
 
   #suspend(slot: number, state: number, untilMs: number): void {
@@ -271,6 +319,11 @@ export class Transitions {
     if (key === 0) return;
     this.table.keys.remove(slot);
     this.table.offerKey(key);
+  }
+
+  #freeOutput(offset: number): void {
+    for (const { value } of this.table.outputs.of(offset)) if (typeof value === 'number') this.listener.freed?.(value);
+    this.table.outputs.delete(offset);
   }
 
   #freePayload(slot: number): void {

@@ -1,5 +1,4 @@
 import type {
-  JobAdmission,
   JobChange,
   JobCleaning,
   JobDemand,
@@ -112,8 +111,6 @@ export interface StoredQueue {
    * with an id is cancelled later if its worker reports that it has not started.
    */
   purge(options: JobPurge): Promise<number>;
-  /** What became of the records at these offsets of partition 0: at most `JOB_LIMITS.batchSizeMax`. */
-  admissions(offsets: readonly number[]): Promise<readonly JobAdmission[]>;
   /** Removes finished jobs, and resolves with their number. */
   clean(cleaning: JobCleaning): Promise<number>;
   readonly tenants: StoredTenants;

@@ -1,8 +1,11 @@
 import type { Delivery, OutgoingMessage, StoredJob } from '@trunkline/bus/engine';
-import { JobMachine, type MachineJob, type Now, jobOptionsOf } from '@trunkline/jobs';
-import { type Clock, soon } from '@trunkline/kernel';
+import { type JobAdmission, JobMachine, type MachineJob, type Now, jobOptionsOf } from '@trunkline/jobs';
+import { type Clock, type Timer, soon } from '@trunkline/kernel';
 import { sizeOf } from '../compaction.js';
 import type { JobSink, PartitionLimits } from '../partition.js';
+
+/** Longer timers overflow in Node. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** A worker, as seen by its queue. */
 export interface QueueMember {
@@ -13,6 +16,12 @@ export function nowOf(clock: Clock): Now {
   return { wallMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };
 }
 
+/** Calls `wake` when time next changes the machine. */
+export function timerFor(machine: JobMachine, clock: Clock, wake: () => void): Timer | undefined {
+  const delayMs = machine.nextDeadlineInMs(nowOf(clock));
+  return delayMs === Infinity ? undefined : clock.after(Math.min(Math.ceil(delayMs), TIMER_MS_MAX), wake);
+}
+
 /**
  * The jobs of one channel: one machine for all its partitions, and the records that the machine needs. The partitions
  * drop their oldest messages like those of a topic. It has no timer, because each caller brings its clock.
@@ -21,8 +30,9 @@ export class MemoryQueue implements JobSink {
   readonly members = new Map<string, QueueMember>();
   /** Called after the jobs have changed, for claims that wait. */
   readonly watchers = new Set<() => void>();
-  /** By id. Undefined means that the queue was disowned. */
-  readonly finishWaiters = new Map<string, Set<(job: StoredJob | undefined) => void>>();
+  /** Ends the waits for jobs and updates when the queue is disowned. */
+  readonly waits = new Set<() => void>();
+  readonly #finishWaiters = new Map<string, Set<(job: StoredJob) => void>>();
   isDisowned = false;
   /** Set if the channel was plain before. */
   moveStage: 'importing' | 'stored' | undefined;
@@ -31,6 +41,8 @@ export class MemoryQueue implements JobSink {
   #recordBytes = 0;
   #isNotifying = false;
   #workers = 0;
+  /** The monotonic time less the wall time, at the latest call that had both. A record has only a wall time. */
+  #clockOffsetMs = 0;
 
   constructor(
     readonly channel: string,
@@ -39,7 +51,7 @@ export class MemoryQueue implements JobSink {
     this.#machine = new JobMachine({
       listener: {
         finished: (job) => {
-          for (const resolve of this.finishWaiters.get(job.id!) ?? []) resolve(storedJob(job, true));
+          for (const resolve of this.#finishWaiters.get(job.id!) ?? []) resolve(storedJob(job, true));
         },
         revoked: (worker, token) => this.members.get(worker)?.revoked(token),
         freed: (handle) => this.#free(handle),
@@ -57,30 +69,41 @@ export class MemoryQueue implements JobSink {
     return this.count === 0 || (this.count < messagesMax && this.#recordBytes + sizeOf(message) <= bytesMax);
   }
 
-  add(record: Delivery): void {
+  add(record: Delivery): JobAdmission {
     const { key, value, headers, timestampMs } = record;
     const offset = this.#machine.nextOffset;
     const bytes = (key?.length ?? 0) + (value?.length ?? 0);
-    // Leases never expire here, so the monotonic time does not matter.
-    const now = { wallMs: timestampMs, monotonicMs: 0 };
+    const now = { wallMs: timestampMs, monotonicMs: timestampMs + this.#clockOffsetMs };
     this.#machine.advance(now);
     const options = jobOptionsOf(headers);
     const result = options.history?.state === 'completed' && value?.length ? value : undefined;
     // The machine frees the record of an imported outcome while it adds it.
     this.#records.set(offset, record);
     this.#recordBytes += sizeOf(record);
-    if (!this.#machine.add({ ...options, offset, bytes, timestampMs, key, result }, now)) this.#free(offset);
+    const isAdded = this.#machine.add({ ...options, offset, bytes, timestampMs, key, result }, now);
+    if (!isAdded) this.#free(offset);
     this.changed();
+    return isAdded ? 'added' : this.#machine.admission(offset);
   }
 
   /** The machine, brought up to the caller's time. */
   machineAt(now: Now): JobMachine {
+    this.#clockOffsetMs = now.monotonicMs - now.wallMs;
     this.#machine.advance(now);
     return this.#machine;
   }
 
   record(handle: number | undefined): Delivery | undefined {
     return handle === undefined ? undefined : this.#records.get(handle);
+  }
+
+  /** Returns a function that ends the wait. */
+  onFinished(id: string, notify: (job: StoredJob) => void): () => void {
+    const waiters = this.#finishWaiters.get(id) ?? new Set();
+    this.#finishWaiters.set(id, waiters.add(notify));
+    return () => {
+      if (waiters.delete(notify) && waiters.size === 0) this.#finishWaiters.delete(id);
+    };
   }
 
   /** Adds a worker, and returns its name. */
@@ -104,7 +127,7 @@ export class MemoryQueue implements JobSink {
   disown(): boolean {
     if (!this.#machine.isUntouched || this.members.size > 0 || this.moveStage !== undefined) return false;
     this.isDisowned = true;
-    for (const waiters of this.finishWaiters.values()) for (const resolve of waiters) resolve(undefined);
+    for (const end of this.waits) end();
     return true;
   }
 

@@ -1,10 +1,15 @@
 import type { ClaimedJob, JobWorker, JobWorkerOptions, LeaseReference } from '@trunkline/bus/engine';
-import type { JobDemand, JobMachine, JobRenewal, JobSettlement, Now, LeasedState } from '@trunkline/jobs';
+import type {
+  JobDemand,
+  JobMachine,
+  JobRenewal,
+  JobSettlement,
+  Now,
+  LeasedState,
+  OutputAdmission,
+} from '@trunkline/jobs';
 import { type Clock, type Timer, soon } from '@trunkline/kernel';
-import { type MemoryQueue, nowOf } from './queue.js';
-
-/** Longer timers overflow in Node. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
+import { type MemoryQueue, nowOf, timerFor } from './queue.js';
 
 type Claim = Awaited<ReturnType<JobWorker['claim']>>;
 
@@ -50,9 +55,8 @@ export class MemoryWorker implements JobWorker {
         const machine = queue.machineAt(now);
         const jobs = this.#lease(machine, demand, now);
         if (jobs.length > 0) return end(jobs);
-        const delayMs = machine.nextDeadlineInMs(now);
         timer?.cancel();
-        timer = delayMs === Infinity ? undefined : clock.after(Math.min(delayMs, TIMER_MS_MAX), attempt);
+        timer = timerFor(machine, clock, attempt);
       };
       if (signal.aborted || !queue.members.has(this.#name)) return abort();
       this.#endClaim = abort;
@@ -87,6 +91,15 @@ export class MemoryWorker implements JobWorker {
     this.queue.machineAt(nowOf(this.clock)).progress(token, progress);
   }
 
+  async checkpoint({ token }: LeaseReference, checkpoint: string): Promise<boolean> {
+    return this.queue.machineAt(nowOf(this.clock)).checkpoint(token, checkpoint);
+  }
+
+  async emit({ token }: LeaseReference, index: number, items: readonly Uint8Array[]): Promise<OutputAdmission> {
+    const copies = items.map((item) => ({ value: new Uint8Array(item), bytes: item.length }));
+    return this.queue.machineAt(nowOf(this.clock)).emit(token, index, copies).admission;
+  }
+
   async mark({ token }: LeaseReference, state: LeasedState): Promise<boolean> {
     return this.#change((machine, now) => machine.mark(token, state, now));
   }
@@ -112,7 +125,7 @@ export class MemoryWorker implements JobWorker {
 
   #lease(machine: JobMachine, demand: JobDemand, now: Now): ClaimedJob[] {
     const leases = machine.claim({ ...demand, worker: this.#name, number: 0, leaseMs: this.leaseMs }, now);
-    // Leasing a job outside its key's order can make a job of another kind available.
+    // A lease outside its key's order can make a job of another kind available.
     if (leases.length > 0 && demand.ignoresKeys === true) this.queue.changed();
     return leases.map(({ payload, offset: _offset, bytes: _bytes, ...lease }) => {
       const record = this.queue.record(payload)!;

@@ -5,16 +5,37 @@ import { type EntryReader, type EntryWriter, InvalidJournal } from './entry-byte
 
 /*
  * An entry is: VERSION, its flags, the counters, any number of items, and END. An item is JOB with an offset and the
- * whole image of that job, or REMOVED with an offset.
+ * whole image of that job, REMOVED with an offset, or one of those in `side-items.ts`.
  *
  * The changes of one flush are atomic. They may take several entries, and apply only once the last has been read.
  */
 export const VERSION = 1;
 export const FLAG = { isFirst: 1, isLast: 2 } as const;
-export const ITEM = { end: 0, job: 1, removed: 2 } as const;
+export const ITEM = {
+  end: 0,
+  job: 1,
+  removed: 2,
+  failedRetention: 3,
+  tenantDefaults: 4,
+  tenant: 5,
+  set: 6,
+  checkpoint: 7,
+  output: 8,
+  outputRemoved: 9,
+  discards: 10,
+} as const;
 
 /** Which optional parts an image has. */
-const PART = { details: 1, restarted: 2, lease: 4, notes: 8, resultBytes: 16, resultHandle: 32 } as const;
+const PART = {
+  details: 1,
+  restarted: 2,
+  lease: 4,
+  notes: 8,
+  resultBytes: 16,
+  resultHandle: 32,
+  owners: 64,
+  purged: 128,
+} as const;
 
 export const COUNTER_NAMES = [
   'nextOffset',
@@ -31,7 +52,7 @@ export const COUNTER_NAMES = [
 type Notes = Pick<Details, 'progress' | 'error' | 'failedAttempts'>;
 
 /** Writes everything but the offset. */
-export function writeImage(writer: EntryWriter, { rows, ids, kinds }: JobTable, slot: number): void {
+export function writeImage(writer: EntryWriter, { rows, ids, kinds, tenants, sets }: JobTable, slot: number): void {
   writer.number(rows.state[slot]!);
   writer.number(rows.priority[slot]!);
   // The handle is usually the offset itself, which then takes one byte.
@@ -47,20 +68,24 @@ export function writeImage(writer: EntryWriter, { rows, ids, kinds }: JobTable, 
   if (id === undefined) writer.number(0);
   else writer.bytes(id);
   const details = rows.details.get(slot);
-  if (details === undefined) writer.number(0);
-  else writeDetails(writer, details);
+  const owners = rows.tenant[slot] === 0 && rows.set[slot] === 0 ? 0 : PART.owners;
+  if (details === undefined) writer.number(owners);
+  else writeDetails(writer, details, owners);
+  if (owners === 0) return;
+  writer.text(tenants.at(rows.tenant[slot]!).name);
+  writer.text(sets.names.nameOf(rows.set[slot]!));
 }
 
 /** The numbers with which an image starts. */
 const numbers = new Float64Array(9);
 
-/** Fills a slot that has no kind, id or details, and adds it to no index. */
+/** Fills a slot that has no names, id or details, and adds it to no index. */
 export function readImage(reader: EntryReader, table: JobTable, slot: number): void {
   const { rows, ids, kinds } = table;
   reader.numbers(numbers);
   const state = numbers[0]!;
   const priority = numbers[1]!;
-  if (!(state < FREE && priority >= 1 && priority <= JOB_LIMITS.priorityLevels)) {
+  if (!(state < FREE && priority >= 0 && priority <= JOB_LIMITS.priorityLevels)) {
     throw new InvalidJournal(`the journal has a job with the state ${state} and the priority ${priority}`);
   }
   rows.state[slot] = state;
@@ -75,15 +100,17 @@ export function readImage(reader: EntryReader, table: JobTable, slot: number): v
   const idLength = reader.number();
   if (idLength > 0) ids.load(slot, reader.entry, reader.skip(idLength), idLength);
   const parts = reader.number();
-  if (parts !== 0) table.charge(readDetails(reader, parts, rows.detailsOf(slot), slot));
+  if ((parts & PART.details) !== 0) table.charge(readDetails(reader, parts, rows.detailsOf(slot), slot));
+  if ((parts & PART.owners) === 0) rows.setOwners(slot, 0, 0);
+  else rows.setOwners(slot, table.tenants.acquire(reader.text()).number, table.sets.names.acquire(reader.text()));
 }
 
-function writeDetails(writer: EntryWriter, details: Details): void {
+function writeDetails(writer: EntryWriter, details: Details, owners: number): void {
   const { lease, progress, error, failedAttempts, result } = details;
   const hasNotes = (progress ?? error ?? failedAttempts) !== undefined;
   const resultPart = result === undefined ? 0 : typeof result === 'number' ? PART.resultHandle : PART.resultBytes;
   const parts = (details.isRestarted ? PART.restarted : 0) | (lease ? PART.lease : 0) | (hasNotes ? PART.notes : 0);
-  writer.number(PART.details | parts | resultPart);
+  writer.number(PART.details | parts | resultPart | owners | (lease?.isPurged === true ? PART.purged : 0));
   writer.number(details.starts);
   writer.number(details.retries);
   writer.number(details.failureCount);
@@ -115,7 +142,7 @@ function readDetails(reader: EntryReader, parts: number, details: Details, slot:
   details.availableAtMs = reader.number();
   if ((parts & PART.lease) !== 0) {
     const [token, worker, claim, leaseMs] = [reader.number(), reader.text(), reader.number(), reader.number()];
-    details.lease = { slot, token, worker, claim, leaseMs, expiresAtMs: 0 };
+    details.lease = { slot, token, worker, claim, leaseMs, expiresAtMs: 0, isPurged: (parts & PART.purged) !== 0 };
   }
   if ((parts & PART.notes) !== 0) {
     ({ progress: details.progress, error: details.error, failedAttempts: details.failedAttempts } = readNotes(reader));

@@ -2,6 +2,7 @@ import type { JobTable } from '../table/job-table.js';
 import { FREE } from '../table/rows.js';
 import { EntryWriter } from './entry-bytes.js';
 import { COUNTER_NAMES, FLAG, ITEM, VERSION, writeImage } from './format.js';
+import { writeSideChanges, writeSideItems } from './side-items.js';
 
 /** An entry takes no further job once it has this size. */
 const ENTRY_BYTES = 256 * 1_024;
@@ -22,21 +23,31 @@ export function changeEntries(table: JobTable): Uint8Array[] {
 }
 
 /**
- * One entry with the jobs from a slot on, and the slot at which the next entry continues. It includes the pending
- * changes, because an image must not be newer than the rest of the journal.
+ * The entries of a snapshot. Each includes the pending changes, because an image must not be newer than the rest of the
+ * journal.
  */
-export function snapshotEntry(table: JobTable, fromSlot: number): { entry: Uint8Array; nextSlot: number } {
-  const writer = startEntry(new EntryWriter(), table);
+export function* snapshotEntries(table: JobTable): Generator<Uint8Array, void, undefined> {
+  const writer = new EntryWriter();
+  let endBytes = 0;
+  const steps = writeAll(writer, table, () => writer.length >= endBytes);
+  for (let isDone = false; !isDone;) {
+    writeChanges(startEntry(writer, table), table, () => {});
+    endBytes = writer.length + ENTRY_BYTES;
+    isDone = steps.next().done === true;
+    yield endEntry(writer, FLAG.isFirst | FLAG.isLast);
+  }
+}
+
+/** Yields whenever the entry is full. */
+function* writeAll(writer: EntryWriter, table: JobTable, isFull: () => boolean): Generator<void> {
   const { rows, changes } = table;
-  writeChanges(writer, table, () => {});
-  const endBytes = writer.length + ENTRY_BYTES;
-  let slot = fromSlot;
-  for (; slot < rows.end && writer.length < endBytes; slot++) {
+  for (let slot = 0; slot < rows.end; slot++) {
+    if (isFull()) yield;
     if (rows.state[slot] === FREE) continue;
     writeJob(writer, table, slot);
     changes.journaled(slot);
   }
-  return { entry: endEntry(writer, FLAG.isFirst | FLAG.isLast), nextSlot: slot };
+  yield* writeSideItems(writer, table, isFull);
 }
 
 function writeChanges(writer: EntryWriter, table: JobTable, beforeItem: () => void): void {
@@ -50,6 +61,7 @@ function writeChanges(writer: EntryWriter, table: JobTable, beforeItem: () => vo
     beforeItem();
     writeJob(writer, table, slot);
   }
+  writeSideChanges(writer, table, beforeItem);
 }
 
 function writeJob(writer: EntryWriter, table: JobTable, slot: number): void {

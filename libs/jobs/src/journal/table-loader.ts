@@ -1,9 +1,12 @@
 import { JobTable, type JobTableOptions } from '../table/job-table.js';
 import { release } from '../table/release.js';
-import { DELAYED, FREE, NONE, isFinished } from '../table/rows.js';
+import { DELAYED, FREE, NONE, PARKED, isFinished, reportedState } from '../table/rows.js';
+import type { Tenants } from '../table/tenants.js';
+import type { Now } from '../types.js';
 import { EntryReader, InvalidJournal } from './entry-bytes.js';
 import { COUNTER_NAMES, FLAG, ITEM, VERSION, readImage } from './format.js';
 import { OffsetIndex } from './offset-index.js';
+import { readSideItem } from './side-items.js';
 
 /** Rebuilds a table from journal entries: first the rows, and at the end their indexes. */
 export class TableLoader {
@@ -31,9 +34,11 @@ export class TableLoader {
   }
 
   /** Every lease gets its whole time again, because renewals are not journaled. */
-  finish(monotonicMs: number): JobTable {
+  finish({ wallMs, monotonicMs }: Now, earlier?: Tenants): JobTable {
     this.#byOffset.discard();
     this.#table.changes.whileRestoring(() => this.#buildIndexes(monotonicMs));
+    this.#table.sets.restore();
+    this.#table.tenants.restore(wallMs, earlier);
     return this.#table;
   }
 
@@ -47,11 +52,14 @@ export class TableLoader {
       const state = rows.state[slot]!;
       if (state === FREE) continue;
       const lease = rows.details.get(slot)?.lease;
+      if (!isFinished(state)) table.countUnfinished(slot, 1);
+      if (state === PARKED && !rows.isInternal(slot)) table.successors.set(rows.rank[slot]!, slot);
       table.enter(slot, state);
       if (lease !== undefined) table.addLease({ ...lease, expiresAtMs: monotonicMs + lease.leaseMs });
       if (rows.key[slot] === 0) {
         if (lease === undefined) table.offer(slot);
-      } else if (lease !== undefined || (state !== DELAYED && !isFinished(state))) keyed[keyedCount++] = slot;
+      } else if (lease !== undefined || (reportedState(state) !== DELAYED && !isFinished(state)))
+        keyed[keyedCount++] = slot;
     }
     table.restoreKeys(keyed.subarray(0, keyedCount));
     release(keyed);
@@ -61,7 +69,10 @@ export class TableLoader {
     const table = this.#table;
     for (const name of COUNTER_NAMES) table.counters[name] = reader.number();
     for (let item = reader.number(); item !== ITEM.end; item = reader.number()) {
-      if (item > ITEM.removed) throw new InvalidJournal(`the journal has an item of the unknown type ${item}`);
+      if (item > ITEM.removed) {
+        readSideItem(reader, table, item);
+        continue;
+      }
       const offset = reader.number();
       const known = this.#byOffset.find(offset);
       if (item === ITEM.job) readImage(reader, table, known === NONE ? this.#allocate(offset) : this.#clear(known));
@@ -82,7 +93,7 @@ export class TableLoader {
     const table = this.#table;
     table.ids.unload(slot);
     table.dropDetails(slot);
-    table.kinds.release(table.rows.kind[slot]!);
+    table.releaseNames(slot);
     return slot;
   }
 

@@ -13,7 +13,7 @@ export class ChangeTracker {
 
   constructor(
     private readonly rows: Rows,
-    private readonly isEnabled: boolean,
+    readonly isEnabled: boolean,
   ) {}
 
   countersChanged(): void {

@@ -87,6 +87,15 @@ export class IdIndex {
     return length - id.length;
   }
 
+  startsWith(slot: number, prefix: Uint8Array): boolean {
+    const at = this.rows.idAt[slot]!;
+    if (this.#sizeAt(at) - HEADER_BYTES < prefix.length) return false;
+    for (let index = 0; index < prefix.length; index++) {
+      if (this.#bytes[at + HEADER_BYTES + index] !== prefix[index]) return false;
+    }
+    return true;
+  }
+
   #sizeAt(at: number): number {
     return HEADER_BYTES + this.#view.getUint16(at + LENGTH_AT);
   }

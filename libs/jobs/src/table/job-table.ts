@@ -1,14 +1,20 @@
 import { JOB_STATES } from '../job-states.js';
 import { DEFAULT_JOB_RETENTION } from '../limits.js';
+import type { JobRetention } from '../types.js';
 import { ChangeTracker } from './change-tracker.js';
+import { Discards } from './discards.js';
 import { IdIndex } from './id-index.js';
+import { JobSets } from './job-sets.js';
+import { JournaledMap } from './journaled-map.js';
 import { KeyQueues } from './key-queues.js';
-import { Kinds } from './kinds.js';
 import { LeaseTable } from './lease-table.js';
+import { Names } from './names.js';
+import { Outputs } from './outputs.js';
 import { ReadyJobs } from './ready-jobs.js';
-import { DELAYED, type Details, type Lease, NONE, POSTPONED, RETRYING, Rows, WAITING } from './rows.js';
+import { DELAYED, type Details, FAILED, type Lease, NONE, POSTPONED, RETRYING, Rows, WAITING } from './rows.js';
 import { isFinished, reportedState } from './rows.js';
 import { SlotHeap } from './slot-heap.js';
+import { Tenants } from './tenants.js';
 
 export interface JobTableOptions {
   /** A random number that keeps senders from choosing ids that collide in the index. Default: 0. */
@@ -38,39 +44,74 @@ const ROW_BYTES = 100;
 const DETAILS_BYTES = 300;
 const KIND_BYTES = 1_000;
 const ERROR_BYTES = 150;
+const CHECKPOINT_BYTES = 100;
 
 /**
  * The jobs of a queue and their indexes. Each state has one home:
  *
  * - `delayed`, `retrying` and postponed jobs are in `due`.
  * - A `waiting` job without a lease is in `ready` if it has no key, or is the first of a key that has no lease.
- * - Finished jobs with an id are in `finished`. Those without one stay only for a lease that has not ended.
+ * - A parked job is in `successors`, or is the `seal` of its set.
+ * - Finished jobs with an id are in `finished` or `failed`. The others stay only for a lease that has not ended.
  * - A job with a key is in `keys` from when it becomes available until it has finished and has no lease.
  */
 export class JobTable {
   readonly rows = new Rows();
   readonly counters = new Counters();
-  readonly kinds = new Kinds();
+  readonly kinds = new Names();
   readonly keys = new KeyQueues(this.rows);
-  readonly ready = new ReadyJobs(this.rows, this.counters);
+  readonly ready: ReadyJobs;
   readonly due = new SlotHeap(this.rows);
   readonly finished = new SlotHeap(this.rows);
+  readonly failed = new SlotHeap(this.rows);
+  /** By the offset of the job that they follow. */
+  readonly successors = new Map<number, number>();
   readonly leases = new LeaseTable();
   readonly ids: IdIndex;
   readonly changes: ChangeTracker;
-  /** By state code. A finished job counts while it is in `finished`. */
+  readonly tenants: Tenants;
+  readonly sets: JobSets;
+  readonly discards: Discards;
+  readonly outputs: Outputs;
+  /** By the offsets of their jobs. They are no part of an image, which is journaled at each change of its job. */
+  readonly checkpoints: JournaledMap<number, string>;
+  /** Its only key is `''`. */
+  readonly failedRetention: JournaledMap<string, NonNullable<JobRetention['failed']>>;
+  /** The unfinished internal jobs. */
+  internalCount = 0;
+  /** By state code, without internal jobs. A finished job counts while it is in a heap. */
   readonly counts = JOB_STATES.map(() => 0);
   #chargedBytes = 0;
 
   constructor({ seed = 0, isJournaled = false }: JobTableOptions) {
     this.ids = new IdIndex(this.rows, seed);
     this.changes = new ChangeTracker(this.rows, isJournaled);
+    this.tenants = new Tenants(this.rows, this.changes);
+    this.ready = new ReadyJobs(this.rows, this.counters, this.tenants);
+    this.sets = new JobSets(this.changes);
+    this.discards = new Discards(this.changes);
+    this.outputs = new Outputs(this.changes);
+    this.checkpoints = new JournaledMap(this.changes, (json) => CHECKPOINT_BYTES + 2 * json.length);
+    this.failedRetention = new JournaledMap(this.changes);
   }
 
   get sizeBytes(): number {
-    const { rows, ids, kinds } = this;
+    const { rows, ids, kinds, tenants, sets, discards, outputs, checkpoints } = this;
     const objectBytes = rows.details.size * DETAILS_BYTES + kinds.size * KIND_BYTES;
-    return rows.size * ROW_BYTES + ids.liveBytes + objectBytes + this.#chargedBytes;
+    const sideBytes =
+      tenants.sizeBytes + sets.sizeBytes + discards.sizeBytes + outputs.sizeBytes + checkpoints.sizeBytes;
+    return rows.size * ROW_BYTES + ids.liveBytes + objectBytes + sideBytes + this.#chargedBytes;
+  }
+
+  /** Counts a job as unfinished in its tenant and set, or no longer. `enter` and `leave` of such states lie in between. */
+  countUnfinished(slot: number, change: 1 | -1): void {
+    const { rows, tenants, sets } = this;
+    if (rows.isInternal(slot)) this.internalCount += change;
+    if (rows.tenant[slot] !== 0) tenants.countJob(tenants.at(rows.tenant[slot]!), change);
+    if (rows.set[slot] === 0) return;
+    const set = sets.open(sets.names.nameOf(rows.set[slot]!));
+    if (rows.isInternal(slot)) set.seal = change === 1 ? slot : NONE;
+    else set.unfinished += change;
   }
 
   /** Counts a job in its state, and puts it in the heap of that state unless that is `ready`. */
@@ -78,8 +119,8 @@ export class JobTable {
     this.rows.state[slot] = state;
     this.changes.changed(slot);
     if (isFinished(state) && this.rows.idAt[slot] === 0) return;
-    this.counts[reportedState(state)]! += 1;
-    if (isFinished(state)) this.finished.add(slot);
+    this.#count(slot, state, 1);
+    if (isFinished(state)) (state === FAILED ? this.failed : this.finished).add(slot);
     else if (state === DELAYED || state === RETRYING || state === POSTPONED) this.due.add(slot);
   }
 
@@ -87,9 +128,10 @@ export class JobTable {
   leave(slot: number): void {
     const state = this.rows.state[slot]!;
     const isInHeap = this.rows.heapIndex[slot] !== NONE;
-    if (isInHeap || !isFinished(state)) this.counts[reportedState(state)]! -= 1;
+    if (isInHeap || !isFinished(state)) this.#count(slot, state, -1);
     if (!isInHeap) return;
     if (state === WAITING) this.ready.remove(slot);
+    else if (state === FAILED) this.failed.remove(slot);
     else (isFinished(state) ? this.finished : this.due).remove(slot);
   }
 
@@ -126,6 +168,7 @@ export class JobTable {
     const key = this.rows.key[lease.slot]!;
     this.rows.detailsOf(lease.slot).lease = lease;
     this.leases.add(lease);
+    if (!this.rows.isInternal(lease.slot)) this.tenants.countLease(this.rows.tenant[lease.slot]!, 1);
     if (key !== 0) this.keys.countLease(key, 1);
   }
 
@@ -133,6 +176,7 @@ export class JobTable {
     const key = this.rows.key[lease.slot]!;
     this.rows.detailsOf(lease.slot).lease = undefined;
     this.leases.delete(lease);
+    if (!this.rows.isInternal(lease.slot)) this.tenants.countLease(this.rows.tenant[lease.slot]!, -1);
     if (key !== 0) this.keys.countLease(key, -1);
     this.changes.changed(lease.slot);
   }
@@ -156,9 +200,25 @@ export class JobTable {
   /** Frees a job that is in no index. */
   remove(slot: number): void {
     this.dropDetails(slot);
-    this.kinds.release(this.rows.kind[slot]!);
+    this.releaseNames(slot);
     this.changes.removed(slot);
     this.rows.free(slot);
+  }
+
+  releaseNames(slot: number): void {
+    this.kinds.release(this.rows.kind[slot]!);
+    this.tenants.release(this.rows.tenant[slot]!);
+    this.sets.names.release(this.rows.set[slot]!);
+  }
+
+  #count(slot: number, state: number, change: 1 | -1): void {
+    const { rows } = this;
+    if (rows.isInternal(slot)) return;
+    const code = reportedState(state);
+    this.counts[code]! += change;
+    if (isFinished(state)) return;
+    if (rows.tenant[slot] !== 0) this.tenants.at(rows.tenant[slot]!).counts[code]! += change;
+    if (rows.set[slot] !== 0) this.sets.at(rows.set[slot]!)!.counts[code]! += change;
   }
 
   #makeReady(slot: number): void {

@@ -1,6 +1,8 @@
 import { JOB_LIMITS } from '../limits.js';
 import { NONE, type Rows } from './rows.js';
 import { SlotHeap } from './slot-heap.js';
+import { goesBefore } from './tenant.js';
+import type { Tenants } from './tenants.js';
 
 /** Where the rotation among priorities stands. */
 export interface PriorityRotation {
@@ -15,21 +17,28 @@ interface ReadyKind {
   readonly heaps: SlotHeap[];
 }
 
-/** The jobs that a worker could start, by kind and priority, in the order of their turns. */
+/** The jobs that a worker could start, by kind, priority and tenant, in the order of their turns. */
 export class ReadyJobs {
+  readonly internal: SlotHeap;
+  /** The jobs of the unnamed tenant. */
   readonly #kinds = new Map<number, ReadyKind>();
 
   constructor(
     private readonly rows: Rows,
     private readonly rotation: PriorityRotation,
-  ) {}
+    private readonly tenants: Tenants,
+  ) {
+    this.internal = new SlotHeap(rows);
+  }
 
   has(kind: number): boolean {
-    return (this.#kinds.get(kind)?.priorities ?? 0) !== 0;
+    return this.#prioritiesOf(kind) !== 0;
   }
 
   add(slot: number): void {
-    const { rows } = this;
+    const { rows, tenants } = this;
+    if (rows.isInternal(slot)) return this.internal.add(slot);
+    if (rows.tenant[slot] !== 0) return tenants.ready.add(slot, tenants.at(rows.tenant[slot]!));
     const priority = rows.priority[slot]!;
     let ready = this.#kinds.get(rows.kind[slot]!);
     if (ready === undefined) this.#kinds.set(rows.kind[slot]!, (ready = { priorities: 0, heaps: [] }));
@@ -38,8 +47,11 @@ export class ReadyJobs {
   }
 
   remove(slot: number): void {
-    const kind = this.rows.kind[slot]!;
-    const priority = this.rows.priority[slot]!;
+    const { rows, tenants } = this;
+    if (rows.isInternal(slot)) return this.internal.remove(slot);
+    if (rows.tenant[slot] !== 0) return tenants.ready.remove(slot, tenants.at(rows.tenant[slot]!));
+    const kind = rows.kind[slot]!;
+    const priority = rows.priority[slot]!;
     const ready = this.#kinds.get(kind)!;
     const heap = ready.heaps[priority]!;
     heap.remove(slot);
@@ -50,23 +62,35 @@ export class ReadyJobs {
   /** Removes and returns the job of these kinds that starts next, or returns `NONE`. */
   take(kinds: readonly number[]): number {
     let priorities = 0;
-    for (const kind of kinds) priorities |= this.#kinds.get(kind)?.priorities ?? 0;
+    for (const kind of kinds) priorities |= this.#prioritiesOf(kind);
     if (priorities === 0) return NONE;
     const priority = this.#choose(priorities);
-    const { rank } = this.rows;
+    const named = this.tenants.ready;
     let best = NONE;
     for (const kind of kinds) {
-      const first = this.#kinds.get(kind)?.heaps[priority]?.first ?? NONE;
-      if (first !== NONE && (best === NONE || rank[first]! < rank[best]!)) best = first;
+      best = this.#earlier(best, this.#kinds.get(kind)?.heaps[priority]?.first ?? NONE);
+      if (named.size > 0) best = this.#earlier(best, named.first(kind, priority));
     }
     this.remove(best);
     return best;
   }
 
-  /** The next job of each kind and priority. */
+  /** The next job of each kind and priority: that of the unnamed tenant, and that of the first named one. */
   firsts(): number[] {
     const slots = [...this.#kinds.values()].flatMap(({ heaps }) => heaps.map(({ first }) => first));
-    return slots.filter((slot) => slot !== NONE);
+    return slots.filter((slot) => slot !== NONE).concat(this.tenants.ready.firsts());
+  }
+
+  #prioritiesOf(kind: number): number {
+    return (this.#kinds.get(kind)?.priorities ?? 0) | this.tenants.ready.prioritiesOf(kind);
+  }
+
+  /** The job that starts first. Either may be `NONE`. */
+  #earlier(a: number, b: number): number {
+    if (a === NONE || b === NONE) return a === NONE ? b : a;
+    const { rank, tenant } = this.rows;
+    if (tenant[a] === tenant[b]) return rank[b]! < rank[a]! ? b : a;
+    return goesBefore(this.tenants.at(tenant[b]!), this.tenants.at(tenant[a]!)) ? b : a;
   }
 
   #choose(priorities: number): number {

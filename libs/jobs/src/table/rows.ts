@@ -12,15 +12,17 @@ export const FAILED = 5;
 export const CANCELLED = 6;
 /** A job that was released with a delay. It is reported as `waiting`. */
 export const POSTPONED = 7;
+/** A successor or a seal, which waits for other jobs. It is reported as `delayed`. */
+export const PARKED = 8;
 /** The state of a slot that holds no job. */
-export const FREE = 8;
+export const FREE = 9;
 
 /** No slot, position or handle. */
 export const NONE = -1;
 
 const CAPACITY_MIN = 16;
 /** The width of all columns. */
-const SLOT_BYTES = 7 * 8 + 6 * 4 + 4;
+const SLOT_BYTES = 7 * 8 + 8 * 4 + 4;
 /** Unused pages of a large array take no memory, whereas the array that it replaces does until it is collected. */
 export const GROWTH_FACTOR = 4;
 
@@ -32,6 +34,8 @@ export interface Lease {
   readonly leaseMs: number;
   /** On the monotonic clock. */
   expiresAtMs: number;
+  /** Its tenant was purged during the lease. */
+  isPurged: boolean;
 }
 
 /** What only a job that has started or finished needs. Absent numbers are 0. */
@@ -63,16 +67,21 @@ export class Rows {
   #payloadShift = new Float64Array(0);
   /** Its position among the jobs of its key, and among those that are due together. */
   order = new Float64Array(0);
-  /** Its position in a heap: its due time, its turn, or its position among the finished jobs. 0 before its first turn. */
+  /**
+   * Its position in a heap: its due time, its turn, or its position among the finished jobs. 0 before its first turn.
+   * For a successor, the offset of the job that it follows.
+   */
   rank = new Float64Array(0);
   enqueuedAtMs = new Float64Array(0);
   dueAtMs = new Float64Array(0);
-  /** A hash of its priority and key, or 0. */
+  /** A hash of its priority, tenant and key, or 0. */
   key = new Float64Array(0);
   bytes = new Uint32Array(0);
   /** Where `IdIndex` keeps its id, or 0. */
   idAt = new Uint32Array(0);
   kind = new Uint32Array(0);
+  tenant = new Uint32Array(0);
+  set = new Uint32Array(0);
   /** Also links the free slots. */
   heapIndex = new Int32Array(0);
   /** These two and `isInKey` belong to `KeyQueues`. */
@@ -80,6 +89,7 @@ export class Rows {
   nextInKey = new Int32Array(0);
   isInKey = new Uint8Array(0);
   state = new Uint8Array(0);
+  /** 0 for an internal job. */
   priority = new Uint8Array(0);
   /** Belongs to `ChangeTracker`. */
   flags = new Uint8Array(0);
@@ -128,6 +138,16 @@ export class Rows {
     if (this.kind[slot] !== kind) this.kind[slot] = kind;
   }
 
+  /** Like `setOptional`. */
+  setOwners(slot: number, tenant: number, set: number): void {
+    if (this.tenant[slot] !== tenant) this.tenant[slot] = tenant;
+    if (this.set[slot] !== set) this.set[slot] = set;
+  }
+
+  isInternal(slot: number): boolean {
+    return this.priority[slot] === 0;
+  }
+
   /** Creates them if necessary. */
   detailsOf(slot: number): Details {
     let details = this.details.get(slot);
@@ -171,6 +191,8 @@ export class Rows {
     this.bytes = moved(this.bytes, Uint32Array);
     this.idAt = moved(this.idAt, Uint32Array);
     this.kind = moved(this.kind, Uint32Array);
+    this.tenant = moved(this.tenant, Uint32Array);
+    this.set = moved(this.set, Uint32Array);
     this.heapIndex = moved(this.heapIndex, Int32Array);
     this.previousInKey = moved(this.previousInKey, Int32Array);
     this.nextInKey = moved(this.nextInKey, Int32Array);
@@ -204,5 +226,6 @@ export function isFinished(state: number): boolean {
 
 /** The index in `JOB_STATES`. */
 export function reportedState(state: number): number {
-  return state === POSTPONED ? WAITING : state;
+  if (state < POSTPONED) return state;
+  return state === POSTPONED ? WAITING : DELAYED;
 }

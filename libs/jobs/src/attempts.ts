@@ -1,0 +1,47 @@
+import { truncated } from './job-history.js';
+import { JOB_LIMITS } from './limits.js';
+import type { JobTable } from './table/job-table.js';
+import { type Details, RUNNING } from './table/rows.js';
+import type { JobSettlement } from './types.js';
+
+// What a job remembers of its attempts.
+
+type RetrySettlement = Extract<JobSettlement, { readonly kind: 'retry' }>;
+
+export function countStart(table: JobTable, slot: number, nowMs: number): Details {
+  table.leave(slot);
+  table.enter(slot, RUNNING);
+  const details = table.rows.detailsOf(slot);
+  details.starts += 1;
+  details.startedAtMs = nowMs;
+  details.progress = details.error = undefined;
+  table.charge(details);
+  return details;
+}
+
+/** A job that has never started needs details only for the failed attempts that it was imported with. */
+export function resetUnstarted(table: JobTable, slot: number, details: Details): void {
+  if (details.failedAttempts === undefined) return table.dropDetails(slot);
+  details.progress = undefined;
+  table.charge(details);
+}
+
+export function recordRetry(
+  table: JobTable,
+  slot: number,
+  { attempt, failures, error }: RetrySettlement,
+  nowMs: number,
+): void {
+  const details = table.rows.detailsOf(slot);
+  details.retries = attempt - 1;
+  details.failureCount = failures?.count ?? 0;
+  details.firstFailedMs = failures?.firstMs ?? 0;
+  details.crashes = 0;
+  if (error !== undefined && table.rows.idAt[slot] !== 0) {
+    details.error = truncated(error);
+    const failed = { attempt: details.starts, startedAtMs: details.startedAtMs, failedAtMs: nowMs };
+    const attempts = [...(details.failedAttempts ?? []), { ...failed, error: details.error }];
+    details.failedAttempts = attempts.slice(-JOB_LIMITS.failedAttemptsMax);
+    table.charge(details);
+  }
+}

@@ -1,0 +1,80 @@
+import { utf8 } from '@trunkline/kernel';
+import { isInternalId } from './admission.js';
+import { JOB_LIMITS } from './limits.js';
+import type { JobTable } from './table/job-table.js';
+import type { NewOutput } from './table/outputs.js';
+import { NONE, RUNNING, isFinished } from './table/rows.js';
+import type { Transitions } from './transitions.js';
+import type { OutputAdmission } from './watch-types.js';
+
+// What the holder of a lease can store with its job. The lease's token fences each write.
+
+export interface Emission {
+  readonly admission: OutputAdmission;
+  /** The machine keeps this many of the items, which are the last ones. */
+  readonly keptCount: number;
+}
+
+export function saveProgress({ table, observers }: Transitions, token: number, json: string): void {
+  const slot = leasedSlot(table, token);
+  if (slot === NONE || table.rows.state[slot] !== RUNNING || table.rows.idAt[slot] === 0) return;
+  if (json.length > JOB_LIMITS.progressLengthMax) return;
+  const details = table.rows.detailsOf(slot);
+  details.progress = json;
+  table.charge(details);
+  table.changes.changed(slot);
+  observers.updated(table, slot, json);
+}
+
+export function saveCheckpoint(table: JobTable, token: number, json: string): boolean {
+  const slot = leasedSlot(table, token);
+  if (slot === NONE || utf8(json).length > JOB_LIMITS.checkpointBytesMax) return false;
+  table.checkpoints.set(table.rows.offset[slot]!, json);
+  return true;
+}
+
+export function emitOutput(
+  { table, observers }: Transitions,
+  token: number,
+  index: number,
+  items: readonly NewOutput[],
+): Emission {
+  const { rows, outputs } = table;
+  const slot = leasedSlot(table, token);
+  if (slot === NONE) return { admission: 'lost', keptCount: 0 };
+  if (rows.idAt[slot] === 0) return { admission: 'untracked', keptCount: 0 };
+  const offset = rows.offset[slot]!;
+  const last = outputs.of(offset).at(-1);
+  const first = Math.max(index, last?.token === token ? last.indexInLease + 1 : 0);
+  const added = items.slice(first - index);
+  if (!outputs.fits(offset, added)) return { admission: 'full', keptCount: 0 };
+  const attempt = rows.detailsOf(slot).starts;
+  for (const [at, { value, bytes }] of added.entries()) {
+    outputs.set(offset, outputs.of(offset).length, { value, bytes, attempt, token, indexInLease: first + at });
+  }
+  observers.emitted(table, slot);
+  return { admission: 'stored', keptCount: added.length };
+}
+
+export function adoptId(transitions: Transitions, token: number, id: string): boolean {
+  const { table, observers } = transitions;
+  const { rows, ids } = table;
+  const slot = leasedSlot(table, token);
+  const bytes = utf8(id);
+  if (slot === NONE || rows.state[slot] !== RUNNING) return false;
+  if (id === '' || bytes.length > JOB_LIMITS.idBytesMax || isInternalId(bytes)) return false;
+  const existing = ids.find(bytes);
+  if (rows.idAt[slot] !== 0) return existing === slot;
+  if (existing !== NONE && !isFinished(rows.state[existing]!)) return false;
+  if (existing !== NONE) transitions.forget(existing);
+  ids.set(slot, bytes);
+  table.changes.changed(slot);
+  observers.updated(table, slot);
+  return true;
+}
+
+/** `NONE` if the lease has ended or is revoked. */
+function leasedSlot({ leases, rows }: JobTable, token: number): number {
+  const slot = leases.get(token)?.slot;
+  return slot === undefined || isFinished(rows.state[slot]!) ? NONE : slot;
+}

@@ -1,0 +1,109 @@
+import { utf8 } from '@trunkline/kernel';
+import { kindNumbers } from './claim.js';
+import { JOB_LIMITS } from './limits.js';
+import { type MachineJob, type MachinePage, describeJob, isVisible, listJobs, statsOf } from './queries.js';
+import type { JobSetInfo } from './set-types.js';
+import type { JobTable } from './table/job-table.js';
+import type { NamePage } from './table/name-order.js';
+import { NONE } from './table/rows.js';
+import type { NameQuery, TenantInfo } from './tenant-types.js';
+import type { JobAdmission, JobQuery, JobStats, Now } from './types.js';
+import type { JobSighting } from './watch-types.js';
+import { type MachineReport, reportOf } from './watch/reports.js';
+
+/** The operations of a `JobMachine` that change nothing. */
+export class MachineView {
+  constructor(protected table: JobTable) {}
+
+  /** The first offset that has not been added or skipped. */
+  get nextOffset(): number {
+    return this.table.counters.nextOffset;
+  }
+
+  /** The unfinished jobs, and the finished ones that are kept. */
+  get size(): number {
+    return this.table.rows.size;
+  }
+
+  get unfinishedCount(): number {
+    const { rows, finished, failed } = this.table;
+    return rows.size - finished.size - failed.size;
+  }
+
+  /** An estimate of the memory that the jobs need. */
+  get sizeBytes(): number {
+    return this.table.sizeBytes;
+  }
+
+  /** True until a job has been leased, changed, replaced, skipped or imported. Until then, the records tell the whole state. */
+  get isUntouched(): boolean {
+    return this.table.counters.touched === 0;
+  }
+
+  get hasChanges(): boolean {
+    return this.table.changes.hasChanges;
+  }
+
+  /** Whether a claim of these kinds would get a job. */
+  hasAvailable(kinds?: readonly string[], takesInternal = false): boolean {
+    if (takesInternal && this.table.ready.internal.size > 0) return true;
+    return kindNumbers(this.table, kinds).some((kind) => this.table.ready.has(kind));
+  }
+
+  /** Whether another job of its key follows the job of this lease. */
+  hasSuccessor(token: number): boolean {
+    const { leases, keys } = this.table;
+    const slot = leases.get(token)?.slot;
+    return slot !== undefined && keys.next(slot) !== NONE && keys.next(slot) !== slot;
+  }
+
+  lookup(id: string): MachineJob | undefined {
+    const slot = this.table.ids.find(utf8(id));
+    return slot === NONE ? undefined : describeJob(this.table, slot);
+  }
+
+  /** Scans all jobs. */
+  at(offset: number): MachineJob | undefined {
+    const table = this.table;
+    const [slot] = table.rows.select((each) => table.rows.offset[each] === offset && isVisible(table, each), 1);
+    return slot === undefined ? undefined : describeJob(table, slot);
+  }
+
+  /** Scans all jobs. */
+  list(query: JobQuery): MachinePage {
+    return listJobs(this.table, { ...query, limit: Math.min(query.limit, JOB_LIMITS.pageSizeMax) });
+  }
+
+  stats(now: Now): JobStats {
+    return statsOf(this.table, now.wallMs);
+  }
+
+  /** What became of a record that has been added. */
+  admission(offset: number): JobAdmission {
+    return this.table.discards.admissionOf(offset);
+  }
+
+  /** Undefined if the id is unknown. */
+  report(id: string, seen?: JobSighting): MachineReport | undefined {
+    const slot = this.table.ids.find(utf8(id));
+    return slot === NONE ? undefined : reportOf(this.table, slot, seen);
+  }
+
+  tenant(name: string): TenantInfo | undefined {
+    return this.table.tenants.get(name);
+  }
+
+  /** Scans all tenants. */
+  listTenants(query: NameQuery): NamePage<TenantInfo> {
+    return this.table.tenants.list(query);
+  }
+
+  set(name: string): JobSetInfo | undefined {
+    return this.table.sets.byName.get(name)?.describe();
+  }
+
+  /** Scans all sets. */
+  listSets(query: NameQuery): NamePage<JobSetInfo> {
+    return this.table.sets.list(query);
+  }
+}

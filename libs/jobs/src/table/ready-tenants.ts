@@ -1,0 +1,95 @@
+import { type HeapItem, ObjectHeap } from './object-heap.js';
+import { NONE, type Rows } from './rows.js';
+import { SlotHeap } from './slot-heap.js';
+import { type Tenant, goesBefore } from './tenant.js';
+
+/** The ready jobs of one named tenant, kind and priority. */
+export interface TenantJobs extends HeapItem {
+  readonly tenant: Tenant;
+  readonly kind: number;
+  readonly priority: number;
+  readonly slots: SlotHeap;
+}
+
+interface EligibleKind {
+  /** Bit `p` is set if priority `p` has an eligible tenant with a job. */
+  priorities: number;
+  readonly heaps: ObjectHeap<TenantJobs>[];
+}
+
+const PRIORITY_BITS = 32;
+
+/** The ready jobs of named tenants. Only eligible tenants are in a heap, so the others cost nothing to skip. */
+export class ReadyTenants {
+  /** The number of `TenantJobs`. */
+  size = 0;
+  readonly #kinds = new Map<number, EligibleKind>();
+
+  constructor(private readonly rows: Rows) {}
+
+  /** A bit for each priority in which this kind has a job that can start. */
+  prioritiesOf(kind: number): number {
+    return this.size === 0 ? 0 : (this.#kinds.get(kind)?.priorities ?? 0);
+  }
+
+  /** The next job of the tenant that goes first, or `NONE`. */
+  first(kind: number, priority: number): number {
+    return this.#kinds.get(kind)?.heaps[priority]?.first?.slots.first ?? NONE;
+  }
+
+  /** `first` for each kind and priority. */
+  firsts(): number[] {
+    return [...this.#kinds.values()].flatMap(({ heaps }) => heaps.flatMap(({ first }) => first?.slots.first ?? []));
+  }
+
+  add(slot: number, tenant: Tenant): void {
+    const kind = this.rows.kind[slot]!;
+    const priority = this.rows.priority[slot]!;
+    let jobs = tenant.ready.get(kind * PRIORITY_BITS + priority);
+    if (jobs === undefined) {
+      jobs = { tenant, kind, priority, slots: new SlotHeap(this.rows), heapIndex: NONE };
+      tenant.ready.set(kind * PRIORITY_BITS + priority, jobs);
+      this.size += 1;
+      if (tenant.isEligible) this.#put(jobs);
+    }
+    jobs.slots.add(slot);
+  }
+
+  remove(slot: number, tenant: Tenant): void {
+    const key = this.rows.kind[slot]! * PRIORITY_BITS + this.rows.priority[slot]!;
+    const jobs = tenant.ready.get(key)!;
+    jobs.slots.remove(slot);
+    if (jobs.slots.size > 0) return;
+    tenant.ready.delete(key);
+    this.size -= 1;
+    this.#withdraw(jobs);
+  }
+
+  /** Must follow each change of a tenant's eligibility, load or pass. */
+  reorder(tenant: Tenant): void {
+    for (const jobs of tenant.ready.values()) {
+      if (tenant.isEligible) this.#put(jobs);
+      else this.#withdraw(jobs);
+    }
+  }
+
+  #put(jobs: TenantJobs): void {
+    let kind = this.#kinds.get(jobs.kind);
+    if (kind === undefined) this.#kinds.set(jobs.kind, (kind = { priorities: 0, heaps: [] }));
+    (kind.heaps[jobs.priority] ??= new ObjectHeap(precedes)).put(jobs);
+    kind.priorities |= 1 << jobs.priority;
+  }
+
+  #withdraw(jobs: TenantJobs): void {
+    if (jobs.heapIndex === NONE) return;
+    const kind = this.#kinds.get(jobs.kind)!;
+    const heap = kind.heaps[jobs.priority]!;
+    heap.remove(jobs);
+    if (heap.size === 0) kind.priorities &= ~(1 << jobs.priority);
+    if (kind.priorities === 0 && jobs.kind !== 0) this.#kinds.delete(jobs.kind);
+  }
+}
+
+function precedes(a: TenantJobs, b: TenantJobs): boolean {
+  return goesBefore(a.tenant, b.tenant);
+}

@@ -1,0 +1,53 @@
+import { utf8 } from '@trunkline/kernel';
+import type { TenantInfo, TenantSettings } from '../tenant-types.js';
+import { type KeySalt, saltOf } from './hashes.js';
+import { sortKeyOf } from './name-order.js';
+import type { TenantJobs } from './ready-tenants.js';
+import { DELAYED, NONE, RETRYING, RUNNING, WAITING } from './rows.js';
+
+/** What the scheduler knows of a tenant. Only its settings are journaled. */
+export class Tenant {
+  /** Its leases, divided by its weight. */
+  load = 0;
+  pass = 0;
+  readonly sortKey: string;
+  isEligible = true;
+  leases = 0;
+  unfinished = 0;
+  /** The rows that refer to it, including those of finished jobs. */
+  uses = 0;
+  /** Its rate permits no lease before this time. */
+  nextAtMs = 0;
+  /** When time next changes it. It is in the heap of timers unless this is 0. */
+  wakeAtMs = 0;
+  heapIndex = NONE;
+  settings: TenantSettings | undefined;
+  /** By the codes of the unfinished states. */
+  readonly counts = [0, 0, 0, 0];
+  /** Belongs to `ReadyTenants`. */
+  readonly ready = new Map<number, TenantJobs>();
+  readonly salt: KeySalt;
+
+  constructor(
+    readonly name: string,
+    readonly number: number,
+  ) {
+    this.sortKey = sortKeyOf(name);
+    this.salt = saltOf(utf8(name));
+  }
+
+  get isKnown(): boolean {
+    return this.unfinished + this.leases > 0 || this.settings !== undefined;
+  }
+
+  describe(): TenantInfo {
+    const { name, counts, settings = {} } = this;
+    const [delayed, waiting] = [counts[DELAYED]!, counts[WAITING]!];
+    return { name, counts: { delayed, waiting, running: counts[RUNNING]!, retrying: counts[RETRYING]! }, settings };
+  }
+}
+
+export function goesBefore(a: Tenant, b: Tenant): boolean {
+  if (a.load !== b.load) return a.load < b.load;
+  return a.pass === b.pass ? a.sortKey < b.sortKey : a.pass < b.pass;
+}
