@@ -4,7 +4,8 @@ import {
   LeaseDispatcher,
   type Settlement,
   type Subscription,
-  type SubscriptionCapacity, type SubscriptionOptions,
+  type SubscriptionCapacity,
+  type SubscriptionOptions,
   type SubscriptionStatus,
 } from '@trunkline/bus/engine';
 import type { Timer } from '@trunkline/kernel';

@@ -5,7 +5,8 @@ import {
   HistoryWatch,
   PartitionDispatcher,
   type Subscription,
-  type SubscriptionCapacity, type SubscriptionOptions,
+  type SubscriptionCapacity,
+  type SubscriptionOptions,
   type SubscriptionStatus,
   historyOffset,
 } from '@trunkline/bus/engine';

@@ -148,7 +148,7 @@ describe('jobOptionsOf', () => {
 
   it('reads the options', () => {
     const headers = { 'tl-job-id': 'é', 'tl-if-exists': 'replace', 'tl-not-before': '17', 'tl-priority': '16' };
-    const options = { id: utf8('é'), replaces: true, dueAtMs: 17, priority: 16, kind: 'resize' };
+    const options = { id: utf8('é'), replaces: true, follows: false, dueAtMs: 17, priority: 16, kind: 'resize' };
     expect(read({ ...headers, 'tl-kind': 'resize' })).toEqual(options);
     expect(read({ ...headers, 'tl-redrives': '1' }).replaces).toBe(false);
   });
@@ -163,6 +163,6 @@ describe('jobOptionsOf', () => {
     ['tl-priority', '17'],
     ['tl-if-exists', 'replace'],
   ])('ignores an unusable %s (%#)', (name, value) => {
-    expect(read({ [name]: value })).toEqual({ replaces: false });
+    expect(read({ [name]: value })).toEqual({ replaces: false, follows: false });
   });
 });

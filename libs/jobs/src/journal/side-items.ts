@@ -2,6 +2,7 @@ import { JobSet } from '../table/job-sets.js';
 import type { JobTable } from '../table/job-table.js';
 import type { JournaledMap } from '../table/journaled-map.js';
 import { CANCELLED, COMPLETED } from '../table/rows.js';
+import type { TenantDefaults, TenantSettings } from '../tenant-types.js';
 import { type EntryReader, type EntryWriter, InvalidJournal } from './entry-bytes.js';
 import { ITEM } from './format.js';
 
@@ -16,10 +17,18 @@ interface Codec<Value, Key = unknown> {
 class MapItems<Key, Value> {
   constructor(
     readonly type: number,
-    readonly mapOf: (table: JobTable) => JournaledMap<Key, Value>,
+    private readonly mapOf: (table: JobTable) => JournaledMap<Key, Value>,
     private readonly keys: Codec<Key>,
     private readonly values: Codec<Value, Key>,
   ) {}
+
+  keysOf(table: JobTable): Key[] {
+    return Array.from(this.mapOf(table).entries.keys());
+  }
+
+  takeChanged(table: JobTable): Key[] {
+    return this.mapOf(table).takeChanged();
+  }
 
   write(writer: EntryWriter, table: JobTable, key: Key): void {
     const value = this.mapOf(table).get(key);
@@ -78,17 +87,17 @@ const SET: Codec<JobSet, string> = {
   },
 };
 
-const MAPS = [
+const MAPS: readonly Pick<MapItems<unknown, unknown>, 'type' | 'write' | 'read' | 'keysOf' | 'takeChanged'>[] = [
   new MapItems(ITEM.failedRetention, (table) => table.failedRetention, TEXT, RETENTION),
-  new MapItems(ITEM.tenantDefaults, (table) => table.tenants.defaults, TEXT, SETTINGS),
-  new MapItems(ITEM.tenant, (table) => table.tenants.settings, TEXT, SETTINGS),
+  new MapItems<string, TenantDefaults>(ITEM.tenantDefaults, (table) => table.tenants.defaults, TEXT, SETTINGS),
+  new MapItems<string, TenantSettings>(ITEM.tenant, (table) => table.tenants.settings, TEXT, SETTINGS),
   new MapItems(ITEM.set, (table) => table.sets.byName, TEXT, SET),
   new MapItems(ITEM.checkpoint, (table) => table.checkpoints, NUMBER, TEXT),
-] as unknown as readonly MapItems<unknown, unknown>[];
+];
 
 export function writeSideChanges(writer: EntryWriter, table: JobTable, beforeItem: () => void): void {
   for (const items of MAPS) {
-    for (const key of items.mapOf(table).takeChanged()) {
+    for (const key of items.takeChanged(table)) {
       beforeItem();
       items.write(writer, table, key);
     }
@@ -113,7 +122,7 @@ export function writeSideChanges(writer: EntryWriter, table: JobTable, beforeIte
 export function* writeSideItems(writer: EntryWriter, table: JobTable, isFull: () => boolean): Generator<void> {
   writeDiscards(writer, table.discards.codes);
   for (const items of MAPS) {
-    for (const key of Array.from(items.mapOf(table).entries.keys())) {
+    for (const key of items.keysOf(table)) {
       if (isFull()) yield;
       items.write(writer, table, key);
     }

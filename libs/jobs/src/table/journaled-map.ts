@@ -9,7 +9,7 @@ export class JournaledMap<Key, Value> {
 
   constructor(
     private readonly changes: ChangeTracker,
-    private readonly sizeOf: (value: Value, key: Key) => number = () => 0,
+    private readonly sizeOf: (value: Value) => number = () => 0,
   ) {}
 
   get entries(): ReadonlyMap<Key, Value> {
@@ -30,10 +30,10 @@ export class JournaledMap<Key, Value> {
   /** Like `set`, for a replay. */
   load(key: Key, value: Value | undefined): void {
     const previous = this.#entries.get(key);
-    if (previous !== undefined) this.sizeBytes -= this.sizeOf(previous, key);
+    if (previous !== undefined) this.sizeBytes -= this.sizeOf(previous);
     if (value === undefined) return void this.#entries.delete(key);
     this.#entries.set(key, value);
-    this.sizeBytes += this.sizeOf(value, key);
+    this.sizeBytes += this.sizeOf(value);
   }
 
   /** Must follow each change within a value. */
