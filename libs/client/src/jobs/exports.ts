@@ -6,6 +6,8 @@ export { ClientIdentity, earlierClients } from './earlier-clients.js';
 export { JobClient } from './job-client.js';
 export { type ClaimOutcome, JobMembership } from './job-membership.js';
 export { JobPartitionClient } from './job-partition-client.js';
+export { JobSetClient } from './job-set-client.js';
+export { JobTenantClient } from './job-tenant-client.js';
 
 /**
  * Whether the brokers have a job store.

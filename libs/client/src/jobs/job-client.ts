@@ -45,6 +45,7 @@ export class JobClient {
   readonly #backoffs = new Set<() => void>();
   readonly #times: JobSessionTimes;
   readonly #unsubscribe: () => void;
+  #sequence = 0;
   #closed: KafkaError | undefined;
 
   constructor(
@@ -58,6 +59,11 @@ export class JobClient {
     this.#unsubscribe = cluster.onImage(() => {
       for (const session of this.#sessions.values()) session.checkLeaders();
     });
+  }
+
+  /** A number that rises with each call. */
+  nextSequence(): number {
+    return ++this.#sequence;
   }
 
   /** Starts one attempt of a call. */

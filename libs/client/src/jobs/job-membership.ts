@@ -4,10 +4,10 @@ import type { DecodedJobResult } from '@trunkline/protocol';
 import { KafkaError } from '../error.js';
 import { type TopicPartition, nameOfPartition } from '../topic-partition.js';
 import type { JobClient } from './job-client.js';
-import { requireFit } from './job-partition-client.js';
 import { type ReceivedLease, leasesOf } from './job-results.js';
 import type { JobOperation, StartedJobCall } from './job-session.js';
 import { clamp } from './job-settlements.js';
+import { requireFit } from './job-text.js';
 
 /** @internal */
 export interface JobMembershipOptions extends TopicPartition {
@@ -103,6 +103,7 @@ export class JobMembership {
         perKeyMax: clamp(demand.perKeyMax, 1),
         kinds,
         ignoresKeys: demand.ignoresKeys === true,
+        takesInternal: demand.takesInternal === true,
         waits,
       };
       try {

@@ -1,35 +1,54 @@
 import {
   JOB_LIMITS,
   JOB_STATES,
+  type JobAdmission,
   type JobChange,
+  type JobCleaning,
+  type JobPurge,
   type JobQuery,
   type JobRenewal,
   type JobSettlement,
+  type JobSighting,
   type JobStats,
+  type JobUpdates,
   type LeasedState,
+  type OutputAdmission,
 } from '@trunkline/jobs';
 import { type Uuid, utf8 } from '@trunkline/kernel';
 import {
   type DecodedJobResult,
+  JOB_ADMISSIONS,
   JOB_CHANGES,
   JOB_EXCHANGE_LIMITS,
   JOB_MOVE_STAGES,
   JOB_ORDERS,
+  JOB_OUTPUT_ADMISSIONS,
 } from '@trunkline/protocol';
 import { KafkaError } from '../error.js';
 import type { TopicPartition } from '../topic-partition.js';
 import type { JobClient } from './job-client.js';
-import { type ReceivedJob, type ReceivedJobRecord, jobOf, recordOf, statsOf } from './job-results.js';
+import {
+  type ReceivedJob,
+  type ReceivedJobRecord,
+  type ReceivedReport,
+  jobOf,
+  nameOfCode,
+  recordOf,
+  statsOf,
+  updatesOf,
+} from './job-results.js';
+import type { JobOperation } from './job-session.js';
 import { clamp, settlementCalls } from './job-settlements.js';
+import { fits, optionalText, requireFit } from './job-text.js';
 
-/** Stands for a broker's memory for one token. */
+type WireSighting = NonNullable<NonNullable<JobOperation['watchJob']>['seen']>;
+
+/** Stands for a broker's memory for one token, offset or item. */
 const TOKEN_BYTES = 128;
 
 /**
  * The calls on one partition of a queue that need no membership. They are retried after a leader change, and reject
  * with INVALID_TOPIC_EXCEPTION if the topic does not belong to the job store.
- *
- * Text is checked here, because a call that cannot be encoded would fail the others in its request.
  *
  * @internal
  */
@@ -64,19 +83,45 @@ export class JobPartitionClient implements TopicPartition {
     return jobs[0] && jobOf(jobs[0]);
   }
 
+  /** Waits until the job differs from `seen`, however long the partition is unavailable. */
+  async watchJob(id: string, seen: JobSighting | undefined, signal: AbortSignal): Promise<ReceivedReport | undefined> {
+    if (!fits(id, JOB_LIMITS.idBytesMax)) return undefined;
+    const watchJob = { id, seen: seen === undefined ? null : sightingOf(seen) };
+    const { jobs, outputs, value } = await this.#request({ watchJob }, { timeoutMs: Infinity, signal });
+    return jobs[0] && { job: jobOf(jobs[0]), outputs, outputCount: value };
+  }
+
+  /** Outlasts outages. With `waits`, the result for a cursor has an update or a gap. */
+  async updates(after: string | undefined, waits: boolean, signal: AbortSignal): Promise<JobUpdates> {
+    // No cursor is that long, so the broker reports a gap.
+    const updates = { after: after?.slice(0, JOB_EXCHANGE_LIMITS.cursorLengthMax) ?? null, waits };
+    return updatesOf(await this.#request({ updates }, { timeoutMs: Infinity, signal }));
+  }
+
+  async admissions(offsets: readonly number[]): Promise<readonly JobAdmission[]> {
+    if (offsets.length > JOB_LIMITS.batchSizeMax) {
+      throw new KafkaError('MISUSE', `at most ${JOB_LIMITS.batchSizeMax} admissions can be read at a time`);
+    }
+    const { admissions } = await this.#request({ admissions: offsets }, { sizeBytes: TOKEN_BYTES * offsets.length });
+    if (admissions.length !== offsets.length) throw new KafkaError('PROTOCOL_VIOLATION', 'admissions are missing');
+    return admissions.map((code) => nameOfCode('an admission', JOB_ADMISSIONS, code));
+  }
+
   async record(offset: number): Promise<ReceivedJobRecord | undefined> {
     if (!Number.isSafeInteger(offset) || offset < 0) return undefined;
     return recordOf(await this.#request({ read: { offset } }), offset, this, this.client.cluster.ports.crc32c);
   }
 
   async list(query: JobQuery): Promise<{ readonly jobs: readonly ReceivedJob[]; readonly hasMore: boolean }> {
-    const { state, kind, after } = query;
-    if (kind !== undefined) requireFit('kind', kind, JOB_LIMITS.kindBytesMax);
+    const { state, after } = query;
     if (typeof after === 'string') requireFit('after', after, JOB_LIMITS.idBytesMax);
     const list = {
       order: JOB_ORDERS.indexOf(query.order),
       state: state === undefined ? -1 : JOB_STATES.indexOf(state),
-      kind: kind ?? null,
+      kind: optionalText('kind', query.kind, JOB_LIMITS.kindBytesMax),
+      tenant: optionalText('tenant', query.tenant, JOB_LIMITS.tenantBytesMax),
+      set: optionalText('set', query.set, JOB_LIMITS.setBytesMax),
+      prefix: optionalText('prefix', query.prefix, JOB_LIMITS.idBytesMax),
       limit: clamp(query.limit, 0, JOB_LIMITS.pageSizeMax),
       afterId: typeof after === 'string' ? after : null,
       afterOffset: typeof after === 'number' ? after : -1,
@@ -97,8 +142,14 @@ export class JobPartitionClient implements TopicPartition {
     return value < 0 ? undefined : value === 1;
   }
 
-  async purge(includesDelayed: boolean): Promise<number> {
-    return (await this.#request({ purge: { attemptId: this.#newId(), includesDelayed } })).value;
+  async purge({ includesDelayed, tenant }: JobPurge): Promise<number> {
+    const purge = { includesDelayed, tenant: optionalText('tenant', tenant, JOB_LIMITS.tenantBytesMax) };
+    return (await this.#request({ purge: { attemptId: this.#newId(), ...purge } })).value;
+  }
+
+  async clean({ state, olderThanMs }: JobCleaning): Promise<number> {
+    const clean = { attemptId: this.#newId(), state: JOB_STATES.indexOf(state), olderThanMs };
+    return (await this.#request({ clean })).value;
   }
 
   async disown(): Promise<boolean> {
@@ -106,18 +157,14 @@ export class JobPartitionClient implements TopicPartition {
   }
 
   /** Waits until the queue can no longer be disowned, however long the partition is unavailable. */
-  async watch(): Promise<void> {
-    await this.#request({ watch: {} }, { timeoutMs: Infinity });
+  async watchQueue(): Promise<void> {
+    await this.#request({ watchQueue: {} }, { timeoutMs: Infinity });
   }
 
   // The next five move a plain topic into the job store, and are for partition 0.
 
   async stage(): Promise<(typeof JOB_MOVE_STAGES)[number]> {
-    const { value } = await this.#request({ stage: {} });
-    const stage = JOB_MOVE_STAGES[value];
-    if (stage === undefined)
-      throw new KafkaError('PROTOCOL_VIOLATION', `unknown stage ${value} of a move`, { about: this.topic });
-    return stage;
+    return nameOfCode('the stage of a move', JOB_MOVE_STAGES, (await this.#request({ stage: {} })).value);
   }
 
   async hold(holder: string, ms: number): Promise<boolean> {
@@ -164,6 +211,27 @@ export class JobPartitionClient implements TopicPartition {
     await this.#request({ progress: { token, json } }, { sizeBytes: json.length });
   }
 
+  async checkpoint(token: number, json: string): Promise<boolean> {
+    requireFit('a checkpoint', json, JOB_LIMITS.checkpointBytesMax);
+    const checkpoint = { token, sequence: this.client.nextSequence(), json: utf8(json) };
+    return (await this.#request({ checkpoint }, { sizeBytes: checkpoint.json.length })).value === 1;
+  }
+
+  async emit(token: number, index: number, items: readonly Uint8Array[]): Promise<OutputAdmission> {
+    const { outputItemBytesMax, pageSizeMax } = JOB_LIMITS;
+    if (items.some(({ length }) => length > outputItemBytesMax)) return 'full';
+    const sizeBytes = items.reduce((sum, { length }) => sum + length, 0);
+    if (items.length > pageSizeMax || sizeBytes > 2 * outputItemBytesMax) {
+      throw new KafkaError(
+        'MISUSE',
+        `a call may emit at most ${pageSizeMax} items and ${2 * outputItemBytesMax} bytes`,
+      );
+    }
+    const emit = { token, index: clamp(index, 0), items };
+    const { value } = await this.#request({ emit }, { sizeBytes: sizeBytes + TOKEN_BYTES * items.length });
+    return nameOfCode('the admission of output', JOB_OUTPUT_ADMISSIONS, value);
+  }
+
   async mark(token: number, state: LeasedState): Promise<boolean> {
     return (await this.#request({ mark: { token, isRunning: state === 'running' } })).value === 1;
   }
@@ -187,15 +255,16 @@ export class JobPartitionClient implements TopicPartition {
   }
 }
 
+function sightingOf({ offset, outputs, state, starts = -1, progress }: JobSighting): WireSighting {
+  return {
+    offset,
+    outputs,
+    state: state === undefined ? -1 : JOB_STATES.indexOf(state),
+    starts,
+    progress: optionalText('progress', progress, 3 * JOB_LIMITS.progressLengthMax),
+  };
+}
+
 function requireHolder(holder: string): void {
   requireFit('a holder', holder, JOB_EXCHANGE_LIMITS.holderLengthMax);
-}
-
-function fits(text: string, bytesMax: number): boolean {
-  return 3 * text.length <= bytesMax || (text.length <= bytesMax && utf8(text).length <= bytesMax);
-}
-
-/** Throws KafkaError MISUSE if the text is longer than `bytesMax` in UTF-8. */
-export function requireFit(name: string, text: string, bytesMax: number): void {
-  if (!fits(text, bytesMax)) throw new KafkaError('MISUSE', `${name} must have at most ${bytesMax} bytes`);
 }

@@ -1,5 +1,13 @@
-import { JOB_STATES, type JobInfo, type JobLease, type JobState, type JobStats } from '@trunkline/jobs';
-import { type Crc32c, asError } from '@trunkline/kernel';
+import {
+  JOB_STATES,
+  type JobInfo,
+  type JobLease,
+  type JobOutput,
+  type JobState,
+  type JobStats,
+  type JobUpdates,
+} from '@trunkline/jobs';
+import { type Crc32c, asError, fromUtf8 } from '@trunkline/kernel';
 import type { DecodedJobResult } from '@trunkline/protocol';
 import { NamedHeaders, RecordBatch, RecordCursor } from '@trunkline/records';
 import { KafkaError } from '../error.js';
@@ -32,10 +40,28 @@ export interface ReceivedJob extends JobInfo {
   readonly result?: Uint8Array;
 }
 
+/** @internal */
+export interface ReceivedReport {
+  readonly job: ReceivedJob;
+  readonly outputs: readonly JobOutput[];
+  readonly outputCount: number;
+}
+
+/** The name that a code stands for. Throws KafkaError PROTOCOL_VIOLATION if it is unknown. */
+export function nameOfCode<Name>(what: string, names: readonly Name[], code: number): Name {
+  const name = names[code];
+  if (name === undefined) throw new KafkaError('PROTOCOL_VIOLATION', `${what} has the unknown code ${code}`);
+  return name;
+}
+
+export function countsOf(counts: readonly number[]): Record<JobState, number> {
+  return Object.fromEntries(JOB_STATES.map((state, code) => [state, counts[code] ?? 0])) as Record<JobState, number>;
+}
+
 /** Throws KafkaError PROTOCOL_VIOLATION if the records do not match the leases. */
 export function leasesOf(result: DecodedJobResult, at: TopicPartition, crc32c: Crc32c): ReceivedLease[] {
   const records = recordsOf(result, result.leases, at, crc32c);
-  return result.leases.map(({ token, id, kind, history }, index) => ({
+  return result.leases.map(({ token, id, kind, history, resume }, index) => ({
     token,
     id: id ?? undefined,
     kind,
@@ -43,6 +69,8 @@ export function leasesOf(result: DecodedJobResult, at: TopicPartition, crc32c: C
     failures: history?.failures ?? undefined,
     crashes: history?.crashes ?? 0,
     isRestarted: history?.isRestarted ?? false,
+    checkpoint: resume?.checkpoint ? fromUtf8(resume.checkpoint) : undefined,
+    dueAtMs: resume?.dueAtMs?.value,
     record: records[index]!,
   }));
 }
@@ -58,17 +86,30 @@ export function recordOf(
   return recordsOf(result, [{ offset, timestampMs: result.value }], at, crc32c)[0];
 }
 
-export function jobOf({ result, ...job }: DecodedJobResult['jobs'][number]): ReceivedJob {
-  const state = JOB_STATES[job.state];
-  if (state === undefined) throw new KafkaError('PROTOCOL_VIOLATION', `a job has the unknown state ${job.state}`);
+export function jobOf({ result, tenant, set, ...job }: DecodedJobResult['jobs'][number]): ReceivedJob {
+  const state = nameOfCode('the state of a job', JOB_STATES, job.state);
   const info = { ...job, state, id: job.id ?? undefined, progress: job.progress ?? undefined };
-  return { ...info, error: job.error ?? undefined, ...(result !== null && { result }) };
+  const present = {
+    ...(tenant !== null && { tenant }),
+    ...(set !== null && { set }),
+    ...(result !== null && { result }),
+  };
+  return { ...info, error: job.error ?? undefined, ...present };
+}
+
+export function updatesOf({ updates }: DecodedJobResult): JobUpdates {
+  if (updates === null) throw new KafkaError('PROTOCOL_VIOLATION', 'the result has no updates');
+  const items = updates.items.map(({ progress, ...update }) => ({
+    ...update,
+    state: nameOfCode('the state of a job', JOB_STATES, update.state),
+    ...(progress !== null && { progress }),
+  }));
+  return { updates: items, cursor: updates.cursor, hasGap: updates.hasGap };
 }
 
 export function statsOf({ stats }: DecodedJobResult): JobStats & { readonly workers: number } {
   if (stats === null) throw new KafkaError('PROTOCOL_VIOLATION', 'the result has no stats');
-  const counts = Object.fromEntries(JOB_STATES.map((state, code) => [state, stats.counts[code] ?? 0]));
-  return { ...stats, counts: counts as Record<JobState, number> };
+  return { ...stats, counts: countsOf(stats.counts) };
 }
 
 function recordsOf(

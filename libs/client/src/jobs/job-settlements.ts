@@ -58,6 +58,8 @@ function encode(settlement: JobSettlement): WireSettlement {
     }
     case 'expire':
       return { token, kind: KIND.expire };
+    case 'repeat':
+      return { token, kind: KIND.repeat, repeat: { dueAtMs: clamp(settlement.dueAtMs, 0, Number.MAX_SAFE_INTEGER) } };
   }
 }
 

@@ -3,6 +3,12 @@ import { DedupeProduce, type DedupeProduceRequest } from '@trunkline/protocol';
 import type { Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 
+/**
+ * Where a queue of the job store has a deduplicated record. Undefined if that is not known, as for a duplicate that an
+ * earlier attempt may have stored.
+ */
+export type DedupeOutcome = { readonly partition: number; readonly offset: number } | 'duplicate' | undefined;
+
 /** A record that is stored unless it is a duplicate. */
 export interface DedupeSend {
   readonly record: DedupeProduceRequest['records'][number];
@@ -10,7 +16,7 @@ export interface DedupeSend {
   readonly sizeBytes: number;
   /** The monotonic time at which it fails. */
   readonly deadlineMs: number;
-  readonly done: (error?: Error) => void;
+  readonly done: (error?: Error, outcome?: DedupeOutcome) => void;
 }
 
 export interface DedupeWriterDependencies {
@@ -49,8 +55,8 @@ export class DedupePartitionWriter {
       if (this.queue.some((entry) => typeof entry !== 'function' && entry.record.key !== null))
         await this.deps.flush(this.topic);
       const sends = this.#nextSends();
-      const error = await this.#deliver(sends).catch(asError);
-      for (const { done } of sends) done(error);
+      const outcomes = await this.#deliver(sends).catch(asError);
+      sends.forEach(({ done }, at) => (outcomes instanceof Error ? done(outcomes) : done(undefined, outcomes[at])));
     }
     onEmpty();
   }
@@ -67,7 +73,7 @@ export class DedupePartitionWriter {
   }
 
   /** A retry is safe within the window, because the broker drops the records that it already has. */
-  async #deliver(sends: readonly DedupeSend[]): Promise<undefined> {
+  async #deliver(sends: readonly DedupeSend[]): Promise<readonly DedupeOutcome[]> {
     const { topic, partition } = this;
     const { cluster, requestTimeoutMs } = this.deps;
     const { clock } = cluster.ports;
@@ -75,6 +81,7 @@ export class DedupePartitionWriter {
     const about = `topic ${topic}/${partition}`;
     const request = { topic, partition, windowMs, records: sends.map(({ record }) => record) };
     let error: unknown = new KafkaError('TIMED_OUT', 'earlier messages used up deliveryTimeoutMs', { about });
+    let mayBeStored = false;
     for (let attempt = 1; clock.monotonicMs() < deadlineMs; attempt++) {
       try {
         const nodeId = (await cluster.topic(topic))?.partitions[partition]?.leader ?? -1;
@@ -86,10 +93,12 @@ export class DedupePartitionWriter {
           timeoutMs,
         });
         KafkaError.check(response.body.errorCode, about, response.body.errorMessage);
-        return undefined;
+        const duplicate = mayBeStored ? undefined : 'duplicate';
+        return response.body.offsets.map((offset) => (offset < 0 ? duplicate : { partition, offset }));
       } catch (reason) {
         if (!(reason instanceof KafkaError && reason.retriable)) throw reason;
         error = reason;
+        mayBeStored ||= !reason.is('LEADER_NOT_AVAILABLE');
       }
       cluster.doubt(topic, partition);
       await sleep(clock, backoffDelayMs(BACKOFF, attempt));

@@ -1,7 +1,7 @@
 import { asError, concatBytes, utf8 } from '@trunkline/kernel';
 import { partitionOfKey } from '@trunkline/protocol';
 import { KafkaError } from '../error.js';
-import { DedupePartitionWriter, type DedupeWriterDependencies } from './dedupe-partition-writer.js';
+import { DedupePartitionWriter, type DedupeSend, type DedupeWriterDependencies } from './dedupe-partition-writer.js';
 
 export interface DedupeSenderDependencies extends DedupeWriterDependencies {
   readonly deliveryTimeoutMs: number;
@@ -19,7 +19,7 @@ export interface DedupeMessage {
   readonly headers: ReadonlyMap<string, Uint8Array>;
 }
 
-type Done = (error?: Error) => void;
+type Done = DedupeSend['done'];
 
 const RECORD_OVERHEAD_BYTES = 100;
 
@@ -55,9 +55,9 @@ export class DedupeSender {
       return onDone(new KafkaError('OVERLOADED', 'the send buffer is full'));
     }
     this.#bufferedBytes += sizeBytes;
-    const done: Done = (error) => {
+    const done: Done = (error, outcome) => {
       this.#bufferedBytes -= sizeBytes;
-      onDone(error);
+      onDone(error, outcome);
     };
     // The mark of a high-priority job stays outside the hash, so that a broker can add it to the ids of `<queue>.high`.
     const mark = id.startsWith(' ') ? ' ' : '';

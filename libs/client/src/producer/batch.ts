@@ -118,14 +118,20 @@ export class ProducerBatch {
   }
 
   /** Invokes every record's callback. `appendTimeMs` is -1 if the records keep their own timestamps. */
-  settle(error: KafkaError | undefined, partition: number, baseOffset: number, appendTimeMs: number): void {
+  settle(
+    error: KafkaError | undefined,
+    partition: number,
+    baseOffset: number,
+    appendTimeMs: number,
+    areJobsAdded = false,
+  ): void {
     const callbacks = this.#callbacks;
     const timestamps = this.#timestamps;
     this.#callbacks = NO_CALLBACKS;
     this.#timestamps = NO_TIMESTAMPS;
     for (let index = 0; index < callbacks.length; index++) {
       const timestampMs = appendTimeMs < 0 ? timestamps[index]! : appendTimeMs;
-      callbacks[index]!(error, partition, baseOffset < 0 ? -1 : baseOffset + index, timestampMs);
+      callbacks[index]!(error, partition, baseOffset < 0 ? -1 : baseOffset + index, timestampMs, areJobsAdded);
     }
   }
 

@@ -26,6 +26,7 @@ export interface SettleEffect {
   readonly error: KafkaError | undefined;
   readonly baseOffset: number;
   readonly appendTimeMs: number;
+  readonly areJobsAdded?: boolean | undefined;
   /** Errors of individual records, by index in the batch. */
   readonly recordErrors?: ReadonlyMap<number, string>;
 }

@@ -2,6 +2,7 @@ import type { KafkaError } from '../error.js';
 import type { Latch, ProducerBatch } from './batch.js';
 import type { ProducerEffect } from './effects.js';
 import type { PartitionWriter } from './partition-writer.js';
+import type { BatchResponse } from './produce-response.js';
 
 /** The batches that have not completed yet. */
 export class IncompleteBatches {
@@ -37,9 +38,11 @@ export class IncompleteBatches {
     this.#newest = pending;
   }
 
-  written(writer: PartitionWriter, batch: ProducerBatch, baseOffset: number, appendTimeMs: number): void {
+  written(writer: PartitionWriter, batch: ProducerBatch, response: BatchResponse): void {
+    const { appendTimeMs, areJobsAdded } = response;
+    const baseOffset = response.code === 0 ? response.baseOffset : -1;
     if (!batch.isAbandoned) {
-      this.effects.push({ kind: 'settle', batch, writer, error: undefined, baseOffset, appendTimeMs });
+      this.effects.push({ kind: 'settle', batch, writer, error: undefined, baseOffset, appendTimeMs, areJobsAdded });
     }
     this.#ended(batch);
   }

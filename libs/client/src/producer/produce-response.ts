@@ -14,6 +14,7 @@ export interface BatchResponse {
   readonly baseOffset: number;
   readonly appendTimeMs: number;
   readonly logStartOffset: number;
+  readonly areJobsAdded?: boolean | undefined;
   readonly message?: string | undefined;
   readonly recordErrors?: ReadonlyMap<number, string> | undefined;
   /** The current leader, if the response names one (KIP-951). */
@@ -124,6 +125,7 @@ function toBatchResponse(partition: PartitionResponse, nodes: Body['nodeEndpoint
     baseOffset: Number(baseOffset),
     appendTimeMs: Number(logAppendTimeMs),
     logStartOffset: Number(logStartOffset),
+    areJobsAdded: partition.areJobsAdded,
   };
   if (errorCode === ERROR_CODES.NONE.code) return response;
   const { leaderId, leaderEpoch } = partition.currentLeader;

@@ -222,7 +222,7 @@ export class ProducerMachine {
     const { action, error, isUncertain, staleLeader } = decide(response, writer, batch, sizeBytes, this.settings);
     if (action === 'written') {
       writer.written(batch, response.baseOffset < 0 ? -1 : response.baseOffset + batch.recordCount);
-      this.#pending.written(writer, batch, response.code === 0 ? response.baseOffset : -1, response.appendTimeMs);
+      this.#pending.written(writer, batch, response);
       return;
     }
     const { topic, partition } = writer;

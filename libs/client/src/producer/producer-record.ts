@@ -41,4 +41,6 @@ export type SendCallback = (
   partition: number,
   offset: number,
   timestampMs: number,
+  /** A job store has confirmed that the record became a job. */
+  isJobAdded?: boolean,
 ) => void;

@@ -339,9 +339,10 @@ export class Producer {
     });
   }
 
-  #settle({ batch, writer, error, baseOffset, appendTimeMs, recordErrors }: SettleEffect): void {
+  #settle({ batch, writer, error, baseOffset, appendTimeMs, areJobsAdded, recordErrors }: SettleEffect): void {
     if (error !== undefined) this.#transactions?.batchFailed(error);
-    if (recordErrors === undefined) return batch.settle(error, writer.partition, baseOffset, appendTimeMs);
+    if (recordErrors === undefined)
+      return batch.settle(error, writer.partition, baseOffset, appendTimeMs, areJobsAdded);
     batch.settleEach((index) => recordError(error!, recordErrors.get(index)), writer.partition);
   }
 

@@ -108,6 +108,7 @@ const produceResponse = fc.record({
           ),
           errorMessage: seldom(fc.constant(null), text),
           currentLeader: seldom(fc.constant(undefined), leader),
+          areJobsAdded: seldom(fc.boolean(), omitted),
         }),
       ),
     }),

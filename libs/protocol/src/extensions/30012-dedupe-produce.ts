@@ -1,5 +1,5 @@
 import { type RequestOf, api } from '../api.js';
-import { array, bytes, int16, int32, int64, nullable, string, struct } from '../schema.js';
+import { array, bytes, float64, int16, int32, int64, nullable, string, struct, tagged } from '../schema.js';
 
 const request = struct({
   topic: string,
@@ -19,7 +19,13 @@ const request = struct({
   ),
 });
 
-const response = struct({ errorCode: int16, errorMessage: nullable(string), appendedCount: int32 });
+const response = struct({
+  errorCode: int16,
+  errorMessage: nullable(string),
+  appendedCount: int32,
+  /** Only for a queue of the job store: the offset of each record, or -1 for a duplicate. */
+  offsets: tagged(0, array(float64)),
+});
 
 /** DedupeProduce (30012): appends the records whose ids the partition does not remember, with acks=all. */
 export const DedupeProduce = api({

@@ -27,13 +27,26 @@ export const JOB_EXCHANGE_LIMITS = {
   delayMsMax: 1e15,
   holderLengthMax: 256,
   holdMsMax: 3_600_000,
+  cursorLengthMax: 256,
 } as const;
 
 // The index of a name in these lists is its code on the wire.
-export const JOB_SETTLEMENT_KINDS = ['complete', 'fail', 'retry', 'release', 'releaseStarted', 'expire'] as const;
+export const JOB_SETTLEMENT_KINDS = [
+  'complete',
+  'fail',
+  'retry',
+  'release',
+  'releaseStarted',
+  'expire',
+  'repeat',
+] as const;
 export const JOB_CHANGES = ['cancel', 'runNow', 'retry'] as const;
 export const JOB_ORDERS = ['id', 'oldest', 'newest'] as const;
 export const JOB_MOVE_STAGES = ['log', 'held', 'importing', 'stored'] as const;
+export const JOB_ADMISSIONS = ['added', 'taken', 'full', 'unknown'] as const;
+export const JOB_OUTPUT_ADMISSIONS = ['stored', 'lost', 'full', 'untracked'] as const;
+export const JOB_SET_STATES = ['open', 'sealed', 'ended'] as const;
+export const JOB_TENANT_SETTINGS = ['concurrency', 'rate', 'weight', 'holdMs'] as const;
 
 function optional<T extends AnyType>(type: T): Optional<Nullable<T>> {
   return withDefault(nullable(type), null as Decoded<Nullable<T>>);
@@ -43,6 +56,10 @@ function optional<T extends AnyType>(type: T): Optional<Nullable<T>> {
 
 const jobError = struct({ code: string, text: string });
 const failures = struct({ count: int32, firstMs: float64 });
+const optionalNumber = optional(struct({ value: float64 }));
+const tenantLimits = { concurrency: optionalNumber, rate: optional(struct({ count: float64, perMs: float64 })) };
+/** With a `name`, only that one. Otherwise a page, and `value` says whether there are more. */
+const nameQuery = struct({ name: nullable(string), limit: int32, after: nullable(string) });
 
 /** At most one is set. A call without an operation only checks that the partition belongs to the job store. */
 const operations = {
@@ -57,7 +74,13 @@ const operations = {
       disconnectGraceMs: int32,
       /** The numbers of the claims whose results it did not get. Their leases are given back. */
       lostClaims: array(int32),
-      retention: nullable(struct({ keepFinishedMs: float64, keepFinishedCount: float64 })),
+      retention: nullable(
+        struct({
+          keepFinishedMs: float64,
+          keepFinishedCount: float64,
+          failed: optional(struct({ keepMs: float64, keepCount: float64 })),
+        }),
+      ),
     }),
   ),
   /** Returns `leases` and `records`. With a count of 0 it leases nothing, and `value` says whether it could. */
@@ -71,6 +94,7 @@ const operations = {
       perKeyMax: int32,
       kinds: array(string),
       ignoresKeys: bool,
+      takesInternal: withDefault(bool, false),
       /** Waits until there is a job or the call is cancelled. */
       waits: bool,
     }),
@@ -85,16 +109,38 @@ const operations = {
         retry: optional(struct({ delayMs: float64, attempt: int32, failures: nullable(failures) })),
         /** For a release. */
         postpone: optional(struct({ delayMs: float64 })),
+        repeat: optional(struct({ dueAtMs: float64 })),
       }),
     ),
   ),
   /** Returns `lost` and `revoked`. */
   renew: optional(array(float64)),
   progress: optional(struct({ token: float64, json: string })),
+  /**
+   * `value` says whether the lease still holds. `sequence` rises with each checkpoint of the lease, so that a delayed
+   * one cannot overwrite its successor. The JSON can be too long for a string.
+   */
+  checkpoint: optional(struct({ token: float64, sequence: float64, json: bytes })),
+  /** `index` counts the items that the lease has stored before. `value` is one of `JOB_OUTPUT_ADMISSIONS`. */
+  emit: optional(struct({ token: float64, index: int32, items: array(bytes) })),
   /** Makes a leased job `waiting` or `running`. `value` says whether its lease still holds. */
   mark: optional(struct({ token: float64, isRunning: bool })),
   /** With `waits`, it returns once the job has finished, with its result. */
   lookup: optional(struct({ id: string, withRecord: bool, waits: bool })),
+  /** Waits until the job differs from `seen`, and returns it with `outputs`. `value` counts all of its output. */
+  watchJob: optional(
+    struct({
+      id: string,
+      /** A state or `starts` of -1 is unknown. */
+      seen: nullable(
+        struct({ offset: float64, outputs: float64, state: int8, starts: float64, progress: nullable(string) }),
+      ),
+    }),
+  ),
+  /** Returns `updates`. With `waits` and a cursor, it waits until there is an update or a gap. */
+  updates: optional(struct({ after: nullable(string), waits: bool })),
+  /** Returns what became of the records at these offsets. */
+  admissions: optional(array(float64)),
   /** Returns the record of the job at this offset. */
   read: optional(struct({ offset: float64 })),
   /** A state of -1 is any state. */
@@ -103,20 +149,40 @@ const operations = {
       order: int8,
       state: int8,
       kind: nullable(string),
+      tenant: optional(string),
+      set: optional(string),
+      prefix: optional(string),
       limit: int32,
       afterId: nullable(string),
       afterOffset: float64,
     }),
   ),
   stats: optional(struct({})),
-  // The next three return `value`. A leader returns the same one for a repeated `attemptId`.
+  tenants: optional(nameQuery),
+  sets: optional(nameQuery),
+  // The next seven return `value`. A leader returns the same one for a repeated `attemptId`.
   adopt: optional(struct({ attemptId: uuid, token: float64, id: string })),
   /** `value` is -1 for an unknown id. `retriedForMs` is the time since the first attempt, or 0 for that attempt. */
   change: optional(struct({ attemptId: uuid, id: string, kind: int8, retriedForMs: int32 })),
-  purge: optional(struct({ attemptId: uuid, includesDelayed: bool })),
+  purge: optional(struct({ attemptId: uuid, includesDelayed: bool, tenant: optional(string) })),
+  clean: optional(struct({ attemptId: uuid, state: int8, olderThanMs: float64 })),
+  /** An absent setting stays, unless `removes` has its code in `JOB_TENANT_SETTINGS`. */
+  changeTenant: optional(
+    struct({
+      attemptId: uuid,
+      name: string,
+      ...tenantLimits,
+      weight: optionalNumber,
+      holdMs: optionalNumber,
+      pause: optional(struct({ isPaused: bool })),
+      removes: withDefault(array(int8), []),
+    }),
+  ),
+  tenantDefaults: optional(struct({ attemptId: uuid, ...tenantLimits })),
+  cancelSet: optional(struct({ attemptId: uuid, name: string })),
   disown: optional(struct({})),
   /** Waits until the queue can no longer be disowned, and so fails when it is. */
-  watch: optional(struct({})),
+  watchQueue: optional(struct({})),
   // The rest move a plain topic into the job store. They go to partition 0, whether or not it belongs to the store.
   /** `value` is the topic's stage. */
   stage: optional(struct({})),
@@ -148,6 +214,8 @@ const lease = struct({
   kind: string,
   /** Null for a job's first delivery. */
   history: nullable(struct({ attempt: int32, failures: nullable(failures), crashes: int32, isRestarted: bool })),
+  /** Null unless the job has a checkpoint or is internal. */
+  resume: optional(struct({ checkpoint: nullable(bytes), dueAtMs: optionalNumber })),
 });
 
 const job = struct({
@@ -156,6 +224,8 @@ const job = struct({
   state: int8,
   priority: int8,
   kind: string,
+  tenant: optional(string),
+  set: optional(string),
   starts: float64,
   enqueuedAtMs: float64,
   dueAtMs: float64,
@@ -166,6 +236,19 @@ const job = struct({
   failedAttempts: array(struct({ attempt: int32, startedAtMs: float64, failedAtMs: float64, error: jobError })),
   result: optional(bytes),
 });
+
+// `counts` is by state.
+const tenant = struct({
+  name: string,
+  counts: array(float64),
+  ...tenantLimits,
+  weight: optionalNumber,
+  heldUntilMs: optionalNumber,
+  isPaused: bool,
+});
+const set = struct({ name: string, counts: array(float64), state: int8, isCancelled: bool });
+
+const update = struct({ id: string, kind: string, state: int8, starts: float64, progress: nullable(string) });
 
 const result = struct({
   callId: int32,
@@ -187,6 +270,11 @@ const result = struct({
   records: optional(bytes),
   /** `counts` is by state. */
   stats: optional(struct({ counts: array(float64), oldestWaitingMs: float64, workers: int32 })),
+  admissions: withDefault(array(int8), []),
+  tenants: withDefault(array(tenant), []),
+  sets: withDefault(array(set), []),
+  outputs: withDefault(array(struct({ attempt: float64, value: bytes })), []),
+  updates: optional(struct({ items: array(update), cursor: string, hasGap: bool })),
 });
 
 const response = struct({

@@ -2,6 +2,7 @@ import type { Uuid } from '@trunkline/kernel';
 import { type HotReader, type HotWriter, hotCount, hotElements, hotTopics, isInt16, isInt32 } from '../codec/hot.js';
 import type { Reader } from '../codec/reader.js';
 import type { Writer } from '../codec/writer.js';
+import { JOBS_ADDED_TAG } from './00-produce-hot.js';
 
 // The broker's specialized codecs for Produce: non-transactional requests, and responses without error details.
 
@@ -62,6 +63,7 @@ interface PartitionResponse {
   readonly recordErrors?: readonly unknown[] | undefined;
   readonly errorMessage?: string | null | undefined;
   readonly currentLeader?: object | undefined;
+  readonly areJobsAdded?: boolean | undefined;
 }
 
 interface Response {
@@ -74,7 +76,7 @@ interface Response {
   readonly nodeEndpoints?: readonly unknown[] | undefined;
 }
 
-/** Whether the response is the common case: offsets are numbers, and there are no error messages or tags. */
+/** Whether the response is the common case: offsets are numbers, and there are no error messages or leaders. */
 function isPlain({ responses, throttleTimeMs = 0, nodeEndpoints }: Response, byId: boolean): boolean {
   if (!isInt32(throttleTimeMs) || !Array.isArray(responses)) return false;
   if (nodeEndpoints !== undefined && nodeEndpoints.length > 0) return false;
@@ -113,8 +115,13 @@ function writePartition(writer: Writer, result: PartitionResponse): void {
   writer.int64(result.baseOffset);
   writer.int64(result.logAppendTimeMs!);
   writer.int64(result.logStartOffset!);
-  // No record errors, error message or tags.
+  // No record errors or error message.
   writer.unsignedVarint(1);
   writer.unsignedVarint(0);
-  writer.unsignedVarint(0);
+  if (result.areJobsAdded !== true) return writer.unsignedVarint(0);
+  // One tag, with a size of 1.
+  writer.unsignedVarint(1);
+  writer.unsignedVarint(JOBS_ADDED_TAG);
+  writer.unsignedVarint(1);
+  writer.int8(1);
 }

@@ -5,6 +5,9 @@ import type { Reader } from '../codec/reader.js';
 
 // The client's specialized codecs for the flexible versions of Produce. See `HotCodec`.
 
+/** Far above the tags that Kafka assigns. */
+export const JOBS_ADDED_TAG = 30_000;
+
 interface PartitionData {
   readonly index: number;
   readonly records: Uint8Array | readonly Uint8Array[] | null;
@@ -67,15 +70,17 @@ const PARTITION_BYTES_MIN = 33;
 const PARTITION_DECODED_BYTES = 200;
 const NO_LEADER = Object.freeze({ leaderId: -1, leaderEpoch: -1 });
 
-/** Returns undefined, to fall back, if there are record errors, an error message or tags. */
+/** Returns undefined, to fall back, if there are record errors, an error message or tags of Kafka. */
 function readPartition(reader: Reader) {
   const index = reader.int32();
   const errorCode = reader.int16();
   const baseOffset = reader.int64();
   const logAppendTimeMs = reader.int64();
   const logStartOffset = reader.int64();
-  // No record errors, error message or tags.
-  if (reader.unsignedVarint() !== 1 || reader.unsignedVarint() !== 0 || reader.unsignedVarint() !== 0) return undefined;
+  // No record errors or error message.
+  if (reader.unsignedVarint() !== 1 || reader.unsignedVarint() !== 0) return undefined;
+  const tagCount = reader.unsignedVarint();
+  if (tagCount !== 0 && (tagCount !== 1 || !readJobsAdded(reader))) return undefined;
   return {
     index,
     errorCode,
@@ -85,7 +90,13 @@ function readPartition(reader: Reader) {
     recordErrors: NO_ELEMENTS,
     errorMessage: null,
     currentLeader: NO_LEADER,
+    areJobsAdded: tagCount === 1,
   };
+}
+
+/** Reads a tag, its size and its value. */
+function readJobsAdded(reader: Reader): boolean {
+  return reader.unsignedVarint() === JOBS_ADDED_TAG && reader.unsignedVarint() === 1 && reader.int8() === 1;
 }
 
 type Partition = NonNullable<ReturnType<typeof readPartition>>;

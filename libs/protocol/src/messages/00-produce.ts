@@ -1,6 +1,7 @@
 import { type RequestOf, type ResponseOf, api } from '../api.js';
 import {
   array,
+  bool,
   ignorable,
   int16,
   int32,
@@ -15,7 +16,7 @@ import {
   uuid,
   withDefault,
 } from '../schema.js';
-import { hotProduceRequest, hotProduceResponse } from './00-produce-hot.js';
+import { JOBS_ADDED_TAG, hotProduceRequest, hotProduceResponse } from './00-produce-hot.js';
 import { hotBrokerRequest, hotBrokerResponse } from './00-produce-broker-hot.js';
 
 /**
@@ -83,6 +84,8 @@ const response = struct({
               }),
             ),
           ),
+          /** An extension for Trunkline's client: the job store has indexed the batch, and has discarded no record. */
+          areJobsAdded: ignorable(tagged(JOBS_ADDED_TAG, since(9, bool), false)),
         }),
       ),
     }),
