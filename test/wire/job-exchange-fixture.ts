@@ -17,18 +17,28 @@ export async function createQueue(sender: Sender): Promise<void> {
   await sender.send(apis.CreateTopics, 7, { topics, timeoutMs: 5_000 });
 }
 
-export async function enqueue(sender: Sender, ...jobs: { value: string; key?: string; id?: string; pad?: number }[]) {
-  const records = jobs.map(({ value, key, id, pad }) => ({
+interface Job {
+  value: string;
+  key?: string;
+  id?: string;
+  tenant?: string;
+  pad?: number;
+}
+
+export async function enqueue(sender: Sender, ...jobs: Job[]) {
+  const records = jobs.map(({ value, key, id, tenant, pad }) => ({
     value: utf8(value),
     key: key === undefined ? null : utf8(key),
     headers: [
       ...(id === undefined ? [] : [{ key: 'tl-job-id', value: utf8(id) }]),
+      ...(tenant === undefined ? [] : [{ key: 'tl-tenant', value: utf8(tenant) }]),
       ...(pad === undefined ? [] : [{ key: 'pad', value: new Uint8Array(pad) }]),
     ],
     timestampMs: 1,
   }));
   const topicData = [{ name: QUEUE, partitionData: [{ index: 0, records: buildBatch(records, { crc32c }) }] }];
-  await sender.send(apis.Produce, 9, { acks: -1, timeoutMs: 5_000, topicData });
+  const { responses } = await sender.send(apis.Produce, 9, { acks: -1, timeoutMs: 5_000, topicData });
+  return responses[0]!.partitionResponses[0]!;
 }
 
 export const join = (fields = {}): Operation => ({

@@ -96,6 +96,14 @@ describe('a session', () => {
     ['the size of a job id', { lookup: { id: 'é'.repeat(513), withRecord: false, waits: false } }],
     ['leaseMs must be from', join({ leaseMs: 0 })],
     ['count must be from', claim({ count: 20_001 })],
+    ['a repetition must have a due time', { settle: [{ token: 1, kind: 6 }] }],
+    ['a checkpoint must be JSON', { checkpoint: { token: 1, sequence: 1, json: Uint8Array.of(123) } }],
+    ['the size of a checkpoint', { checkpoint: { token: 1, sequence: 1, json: new Uint8Array(65_537).fill(49) } }],
+    ['the size of the items', { emit: { token: 1, index: 0, items: Array(3).fill(new Uint8Array(200_000)) } }],
+    ['can be cleaned', { clean: { attemptId: WORKER, state: 1, olderThanMs: 0 } }],
+    ['weight', { changeTenant: { attemptId: WORKER, name: 'a', weight: { value: 1_001 } } }],
+    ['rate', { tenantDefaults: { attemptId: WORKER, rate: { count: NaN, perMs: 1 } } }],
+    ['set', { cancelSet: { attemptId: WORKER, name: 'é'.repeat(129) } }],
     ['the number of operations', { stats: {}, disown: {} }],
   ] as const;
 

@@ -116,13 +116,13 @@ describe('a watch', () => {
   beforeEach(() => createQueue(test));
 
   it('fails when the queue is disowned', async () => {
-    const watch = session.start({ watch: {} });
+    const watch = session.start({ watchQueue: {} });
     expect(await valueOf({ disown: {} })).toBe(1);
     expect(errorOf(await session.next(watch))).toBe('INVALID_TOPIC_EXCEPTION');
   });
 
   it('ends once a job has been leased', async () => {
-    const watch = session.start({ watch: {} });
+    const watch = session.start({ watchQueue: {} });
     await enqueue(test, { value: 'a' });
     await session.call(join());
     expect(session.results.get(watch)).toBeUndefined();

@@ -16,13 +16,26 @@ export interface TestJob {
   readonly dueAtMs?: number;
   readonly timestampMs?: number;
   readonly history?: JobHistory;
+  readonly tenant?: string;
+  readonly set?: string;
 }
 
 export const YEAR_MS = 365 * 86_400_000;
 
-export function recordOf({ value, id, key, dueAtMs, history, timestampMs = Date.now() }: TestJob): NewRecord {
+export function recordOf({
+  value,
+  id,
+  key,
+  dueAtMs,
+  history,
+  tenant,
+  set,
+  timestampMs = Date.now(),
+}: TestJob): NewRecord {
   const options = Object.entries({
     [JOB_HEADER.id]: id,
+    [JOB_HEADER.tenant]: tenant,
+    [JOB_HEADER.set]: set,
     [JOB_HEADER.dueAt]: dueAtMs,
     [JOB_HEADER.history]: history && JSON.stringify(history),
   });
@@ -148,8 +161,15 @@ export class TestQueue {
     if (job === undefined) return undefined;
     const jobs = await this.jobs();
     const [record] = job.payload === undefined ? [] : await jobs.readRecords([job.payload]);
-    const result = job.result === undefined ? undefined : fromUtf8(await jobs.readResult(job.result));
+    const result = job.result === undefined ? undefined : textOf((await jobs.readValues([job.result]))?.[0]);
     return { ...job, record, value: textOf(record?.value), result };
+  }
+
+  /** The first page of a job's output, each item after its attempt. */
+  async output(id: string): Promise<string[]> {
+    const { outputs } = (await this.run((jobs) => jobs.report(id)))!;
+    const values = await (await this.jobs()).readValues(outputs.map(({ value }) => value));
+    return outputs.map(({ attempt }, at) => `${attempt} ${fromUtf8(values![at]!)}`);
   }
 
   /** The states that have jobs. */
@@ -166,6 +186,11 @@ function textOf(bytes: Uint8Array | null | undefined): string | undefined {
 function check<T extends { readonly errorCode: number; readonly errorMessage?: string | null }>(response: T): T {
   if (response.errorCode !== 0) throw new Error(`${errorName(response.errorCode)}: ${response.errorMessage}`);
   return response;
+}
+
+export function purge(partition: JobPartition, includesDelayed: boolean): Promise<number> {
+  const { endOffset } = partition.partition.log;
+  return partition.inSlices((jobs, now, countMax) => jobs.purge({ includesDelayed }, now, countMax, endOffset));
 }
 
 export function jobsOf(count: number, job: (index: number) => TestJob): TestJob[] {

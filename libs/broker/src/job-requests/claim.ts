@@ -11,6 +11,8 @@ import type { ServedQueue } from './served-queue.js';
 const CLAIM_BYTES_MAX = 4 * 1024 * 1024;
 /** Headers are not part of a job's size, so the records of a claim have a limit of their own. */
 const RECORDS_BYTES_MAX = 2 * CLAIM_BYTES_MAX;
+/** Neither are checkpoints. In characters. */
+const CHECKPOINTS_LENGTH_MAX = 1024 * 1024;
 /** A job whose record cannot be read is tried again after this time. It keeps its position in its key. */
 const UNREADABLE_DELAY_MS = 10_000;
 
@@ -23,10 +25,20 @@ export async function claimJobs(
   const { jobs, workers, claims } = queue;
   const worker = workers.find(call, body.workerId, body.epoch);
   if (worker.claim !== undefined) throw new ApiError('INVALID_REQUEST', 'a worker may have one claim at a time');
-  const { number, count, perKeyMax, kinds, ignoresKeys } = body;
+  const { number, count, perKeyMax, kinds, ignoresKeys, takesInternal } = body;
   const { leaseMs } = worker.join;
   const bytes = Math.min(body.maxBytes, CLAIM_BYTES_MAX);
-  const claim: JobClaim = { worker: worker.name, number, leaseMs, count, bytes, perKeyMax, kinds, ignoresKeys };
+  const claim: JobClaim = {
+    worker: worker.name,
+    number,
+    leaseMs,
+    count,
+    bytes,
+    perKeyMax,
+    kinds,
+    ignoresKeys,
+    takesInternal,
+  };
   worker.claim = call;
   try {
     for (;;) {
@@ -40,11 +52,16 @@ export async function claimJobs(
         call.release();
         continue;
       }
-      const batch = batchOf(records as readonly StoredRecord[], call.components.crc32c, RECORDS_BYTES_MAX);
+      const batch = batchOf(
+        withinCheckpointLimit(records as readonly StoredRecord[], leases),
+        call.components.crc32c,
+        RECORDS_BYTES_MAX,
+      );
       if (batch.count < leases.length) await settle(jobs, leases.slice(batch.count), released);
-      call.hold(call.session.budgets.claims, batch.bytes.length);
-      call.charge('consumer_byte_rate', batch.bytes.length);
       const sent = leases.slice(0, batch.count).map((lease, at) => leaseOf(lease, records[at]!));
+      const sentBytes = sent.reduce((sum, { resume }) => sum + (resume?.checkpoint?.length ?? 0), batch.bytes.length);
+      call.hold(call.session.budgets.claims, sentBytes);
+      call.charge('consumer_byte_rate', sentBytes);
       // Leases that take longer than this to commit are of no use to the worker.
       await call.committed(jobs, leaseMs / 2);
       return { leases: sent, records: batch.bytes, grantedAtMs: atMs };
@@ -52,6 +69,16 @@ export async function claimJobs(
   } finally {
     worker.claim = undefined;
   }
+}
+
+/** The records of the first leases whose checkpoints fit into a result. */
+function withinCheckpointLimit(
+  records: readonly StoredRecord[],
+  leases: readonly LeasedJob[],
+): readonly StoredRecord[] {
+  let length = 0;
+  const count = leases.findIndex(({ checkpoint }) => (length += checkpoint?.length ?? 0) > CHECKPOINTS_LENGTH_MAX);
+  return count < 0 ? records : records.slice(0, count);
 }
 
 /** If this fails, the worker's next join repeats it, or the leases expire. */

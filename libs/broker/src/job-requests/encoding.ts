@@ -1,11 +1,18 @@
-import { JOB_STATES, type JobSettlement } from '@trunkline/jobs';
-import type { Crc32c } from '@trunkline/kernel';
-import { type DecodedJobCall, type EncodableJobResult, JOB_SETTLEMENT_KINDS } from '@trunkline/protocol';
+import { JOB_STATES, type JobSetInfo, type JobSettlement, type JobUpdates, type TenantInfo } from '@trunkline/jobs';
+import { type Crc32c, utf8 } from '@trunkline/kernel';
+import {
+  type DecodedJobCall,
+  type EncodableJobResult,
+  JOB_SET_STATES,
+  JOB_SETTLEMENT_KINDS,
+} from '@trunkline/protocol';
 import { BatchBuilder, BatchSlab, type EncodedRecord, type LogRecord } from '@trunkline/records';
 import type { HostedJob, LeasedJob } from '../jobs/job-partition.js';
 
 type WireLease = NonNullable<EncodableJobResult['leases']>[number];
 type WireJob = NonNullable<EncodableJobResult['jobs']>[number];
+type WireTenant = NonNullable<EncodableJobResult['tenants']>[number];
+type WireSet = NonNullable<EncodableJobResult['sets']>[number];
 
 const slab = new BatchSlab();
 
@@ -24,7 +31,7 @@ export function batchOf(
 }
 
 export function leaseOf(lease: LeasedJob, { timestampMs }: LogRecord): WireLease {
-  const { token, offset, id = null, kind, attempt, failures = null, crashes, isRestarted } = lease;
+  const { token, offset, id = null, kind, attempt, failures = null, crashes, isRestarted, checkpoint, dueAtMs } = lease;
   const isFirst = attempt === 1 && failures === null && crashes === 0 && !isRestarted;
   return {
     token,
@@ -33,15 +40,54 @@ export function leaseOf(lease: LeasedJob, { timestampMs }: LogRecord): WireLease
     id,
     kind,
     history: isFirst ? null : { attempt, failures, crashes, isRestarted },
+    resume:
+      checkpoint === undefined && dueAtMs === undefined
+        ? null
+        : { checkpoint: checkpoint === undefined ? null : utf8(checkpoint), dueAtMs: optionalNumber(dueAtMs) },
   };
 }
 
 export function jobOf(job: HostedJob, result: Uint8Array | null = null): WireJob {
-  const { id = null, progress = null, error = null } = job;
+  const { id = null, progress = null, error = null, tenant = null, set = null } = job;
   const { offset, priority, kind, starts, enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs, failedAttempts } = job;
   const times = { enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs };
   const state = JOB_STATES.indexOf(job.state);
-  return { id, offset, state, priority, kind, starts, ...times, progress, error, failedAttempts, result };
+  return { id, offset, state, priority, kind, tenant, set, starts, ...times, progress, error, failedAttempts, result };
+}
+
+export function tenantOf({ name, counts, settings }: TenantInfo): WireTenant {
+  return {
+    name,
+    counts: countsOf(counts),
+    concurrency: optionalNumber(settings.concurrency),
+    rate: settings.rate ?? null,
+    weight: optionalNumber(settings.weight),
+    heldUntilMs: optionalNumber(settings.heldUntilMs),
+    isPaused: settings.isPaused === true,
+  };
+}
+
+export function setOf({ name, counts, state, isCancelled }: JobSetInfo): WireSet {
+  return { name, counts: countsOf(counts), state: JOB_SET_STATES.indexOf(state), isCancelled };
+}
+
+export function countsOf(counts: Partial<JobSetInfo['counts']>): number[] {
+  return JOB_STATES.map((state) => counts[state] ?? 0);
+}
+
+export function updatesOf({ updates, cursor, hasGap }: JobUpdates): EncodableJobResult['updates'] {
+  const items = updates.map(({ id, kind, state, starts, progress = null }) => ({
+    id,
+    kind,
+    state: JOB_STATES.indexOf(state),
+    starts,
+    progress,
+  }));
+  return { items, cursor, hasGap };
+}
+
+function optionalNumber(value: number | undefined): { readonly value: number } | null {
+  return value === undefined ? null : { value };
 }
 
 /** The settlement must have been validated. */
@@ -62,5 +108,7 @@ export function settlementOf(body: NonNullable<DecodedJobCall['settle']>[number]
       return { token, kind: 'release', hasStarted: kind === 'releaseStarted', delayMs: postpone?.delayMs };
     case 'expire':
       return { token, kind };
+    case 'repeat':
+      return { token, kind, dueAtMs: body.repeat!.dueAtMs };
   }
 }

@@ -100,9 +100,9 @@ export class JobSession implements CallSession {
     this.#steps.push(() => this.#start(call, bytes));
   }
 
-  #hasCapacity({ lookup }: DecodedJobCall): boolean {
+  #hasCapacity({ lookup, watchJob, updates }: DecodedJobCall): boolean {
     const { used, max } = this.host.callBytes;
-    const limit = lookup?.waits === true ? WAITS_SHARE * max : max;
+    const limit = lookup?.waits === true || (watchJob ?? updates) !== null ? WAITS_SHARE * max : max;
     return this.#callBytes < RESERVED_CALL_BYTES || (used < limit && this.#callBytes < SESSION_SHARE * limit);
   }
 

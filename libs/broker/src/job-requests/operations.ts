@@ -1,57 +1,74 @@
-import { JOB_STATES, type JobSettlement, type Now } from '@trunkline/jobs';
-import { type DecodedJobCall, JOB_CHANGES } from '@trunkline/protocol';
+import { JOB_STATES, type JobCleaning, type JobSettlement, type Now } from '@trunkline/jobs';
+import { fromUtf8 } from '@trunkline/kernel';
+import { type DecodedJobCall, JOB_CHANGES, JOB_OUTPUT_ADMISSIONS } from '@trunkline/protocol';
 import type { JobOperations } from '../jobs/job-partition.js';
 import { claimJobs } from './claim.js';
-import { settlementOf } from './encoding.js';
+import { countsOf, settlementOf } from './encoding.js';
 import type { CallResult, JobCall } from './job-call.js';
-import { listJobs, lookUp, readRecord, waitForJob } from './lookups.js';
+import { listJobs, listSets, listTenants, lookUp, readRecord } from './lookups.js';
 import type { ServedQueue } from './served-queue.js';
+import { tenantChangeOf, tenantDefaultsOf } from './tenant-changes.js';
+import { waitForAdmissions, waitForJob, waitForUpdates, watchJob, watchQueue } from './waits.js';
 
 /** Covers the transit of a repeated call, which `retriedForMs` does not include. */
 const CLOCK_MARGIN_MS = 1_000;
 /** The batch around a stored result. */
 const RESULT_OVERHEAD_BYTES = 128;
 
+type Operation = (jobs: JobOperations, now: Now) => CallResult;
+
 /** Runs the operation of a validated call. Unless it has to wait, the machine runs before this returns. Never throws. */
 export async function runOperation(call: JobCall, queue: ServedQueue): Promise<CallResult> {
-  const { join, claim, lookup, read, list, disown, purge } = call.body;
+  const { body } = call;
+  const { join, claim, lookup, read, list, tenants, sets, updates, disown } = body;
   if (claim !== null) return await claimJobs(call, queue, claim);
   if (join !== null) return await queue.workers.join(call, join);
   if (lookup !== null) return await (lookup.waits ? waitForJob : lookUp)(call, queue, lookup);
   if (read !== null) return await readRecord(call, queue, read);
   if (list !== null) return await listJobs(call, queue, list);
+  if (tenants !== null) return await listTenants(call, queue, tenants);
+  if (sets !== null) return await listSets(call, queue, sets);
+  if (updates !== null) return await waitForUpdates(call, queue, updates);
+  if (body.admissions !== null) return await waitForAdmissions(call, queue, body.admissions);
+  if (body.watchJob !== null) return await watchJob(call, queue, body.watchJob);
   if (disown !== null) return { value: Number(queue.workers.count === 0 && (await queue.jobs.disown())) };
-  if (call.body.watch !== null) return await watchQueue(call, queue);
-  if (purge !== null) {
-    const value = await queue.purge(purge.attemptId, purge.includesDelayed);
-    await call.committed(queue.jobs);
-    return { value };
-  }
-  const operation = operationOf(call, queue);
-  if (operation === undefined) return {};
-  const result = await queue.jobs.run(operation);
+  if (body.watchQueue !== null) return await watchQueue(call, queue);
+  const operation = leaseOperationOf(call, queue) ?? queueOperationOf(call, queue);
+  const running =
+    operation === undefined ? changeInSlices(call, queue)?.then((value) => ({ value })) : queue.jobs.run(operation);
+  if (running === undefined) return {};
+  const result = await running;
   await call.committed(queue.jobs);
   return result;
 }
 
-async function watchQueue(call: JobCall, queue: ServedQueue): Promise<CallResult> {
-  await new Promise<void>((resolve, reject) => {
-    const park = (jobs: JobOperations): void => {
-      if (call.isCancelled || !queue.canBeDisowned(jobs)) return resolve();
-      const remove = queue.onKept((error) => (error === undefined ? resolve() : reject(error)));
-      call.onCancel = () => {
-        remove();
-        resolve();
-      };
-    };
-    Promise.resolve(queue.jobs.run(park)).catch(reject);
-  });
-  await call.committed(queue.jobs);
-  return {};
+/** Starts a change of any number of jobs, if the call is one. */
+function changeInSlices(
+  { body: { purge, clean, cancelSet } }: JobCall,
+  queue: ServedQueue,
+): Promise<number> | undefined {
+  if (purge !== null) {
+    const options = { includesDelayed: purge.includesDelayed, tenant: purge.tenant ?? undefined };
+    const { endOffset } = queue.jobs.partition.log;
+    return queue.onceInSlices(purge.attemptId, (jobs, now, countMax) => jobs.purge(options, now, countMax, endOffset));
+  }
+  if (clean !== null) {
+    const state = JOB_STATES[clean.state] as JobCleaning['state'];
+    let startedMs: number | undefined;
+    // The age grows with each slice, so that jobs that finish meanwhile cannot prolong the call.
+    return queue.onceInSlices(clean.attemptId, (jobs, now, countMax) => {
+      const elapsedMs = Math.max(0, now.wallMs - (startedMs ??= now.wallMs));
+      return jobs.clean({ state, olderThanMs: clean.olderThanMs + elapsedMs }, now, countMax);
+    });
+  }
+  if (cancelSet === null) return undefined;
+  return queue.onceInSlices(cancelSet.attemptId, (jobs, now, countMax) =>
+    jobs.cancelSet(cancelSet.name, now, countMax),
+  );
 }
 
-function operationOf(call: JobCall, queue: ServedQueue): ((jobs: JobOperations, now: Now) => CallResult) | undefined {
-  const { settle, renew, progress, mark, stats, adopt, change } = call.body;
+function leaseOperationOf(call: JobCall, queue: ServedQueue): Operation | undefined {
+  const { settle, renew, progress, checkpoint, emit, mark, adopt } = call.body;
   if (settle !== null) {
     return (jobs, now) => {
       let bytes = 0;
@@ -70,16 +87,51 @@ function operationOf(call: JobCall, queue: ServedQueue): ((jobs: JobOperations, 
   }
   if (mark !== null)
     return (jobs, now) => ({ value: Number(jobs.mark(mark.token, mark.isRunning ? 'running' : 'waiting', now)) });
+  if (checkpoint !== null) {
+    return (jobs, now) => {
+      const { token, sequence, json } = checkpoint;
+      call.charge('producer_byte_rate', json.length);
+      if (queue.isLatestCheckpoint(token, sequence)) return { value: Number(jobs.checkpoint(token, fromUtf8(json))) };
+      const { lost, revoked } = jobs.renew([token], now);
+      return { value: Number(lost.length + revoked.length === 0) };
+    };
+  }
+  if (emit !== null) {
+    return (jobs) => {
+      call.charge(
+        'producer_byte_rate',
+        emit.items.reduce((sum, { length }) => sum + length, 0),
+      );
+      return { value: JOB_OUTPUT_ADMISSIONS.indexOf(jobs.emit(emit.token, emit.index, emit.items)) };
+    };
+  }
+  if (adopt === null) return undefined;
+  return (jobs) => ({ value: queue.once(adopt.attemptId, () => Number(jobs.adopt(adopt.token, adopt.id))) });
+}
+
+function queueOperationOf(call: JobCall, queue: ServedQueue): Operation | undefined {
+  const { stats, changeTenant, tenantDefaults, change } = call.body;
   if (stats !== null) {
     return (jobs, now) => {
       const { counts, oldestWaitingMs } = jobs.stats(now);
       return {
-        stats: { counts: JOB_STATES.map((state) => counts[state]), oldestWaitingMs, workers: queue.workers.count },
+        stats: { counts: countsOf(counts), oldestWaitingMs, workers: queue.workers.count },
       };
     };
   }
-  if (adopt !== null) {
-    return (jobs) => ({ value: queue.once(adopt.attemptId, () => Number(jobs.adopt(adopt.token, adopt.id))) });
+  if (changeTenant !== null) {
+    const { attemptId, name } = changeTenant;
+    return (jobs, now) => ({
+      value: queue.once(attemptId, () => Number(jobs.changeTenant(name, tenantChangeOf(changeTenant), now))),
+    });
+  }
+  if (tenantDefaults !== null) {
+    return (jobs, now) => ({
+      value: queue.once(tenantDefaults.attemptId, () => {
+        jobs.setTenantDefaults(tenantDefaultsOf(tenantDefaults), now);
+        return 1;
+      }),
+    });
   }
   if (change !== null)
     return (jobs, now) => ({ value: queue.once(change.attemptId, () => changeJob(jobs, change, now)) });

@@ -49,7 +49,7 @@ export class ParkedClaims {
       const parked: Parked = {
         call,
         claim,
-        kindsKey: JSON.stringify(claim.kinds),
+        kindsKey: JSON.stringify([claim.kinds, claim.takesInternal]),
         resolve,
         reject,
         timer: undefined,
@@ -91,7 +91,7 @@ export class ParkedClaims {
   #offer(parked: Parked, jobs: JobOperations, now: Now): boolean {
     const { call, claim } = parked;
     if (!this.#parked.has(parked)) return true;
-    if (!jobs.hasAvailable(claim.kinds)) return false;
+    if (!jobs.hasAvailable(claim.kinds, claim.takesInternal)) return false;
     const { quotas, clock } = call.components;
     const budget = call.session.budgets.claims;
     const bytes = Math.min(claim.bytes, budget.leftBytes, fetchAllowanceBytes(quotas, call.context));

@@ -1,24 +1,34 @@
+import type { Now } from '@trunkline/jobs';
 import type { ApiError, Uuid } from '@trunkline/kernel';
 import type { JobComponents, JobHost } from './dependencies.js';
 import type { HostedJob, JobOperations, JobPartition, JobWatcher } from '../jobs/job-partition.js';
+import type { JobCall } from './job-call.js';
 import { ParkedClaims } from './parked-claims.js';
 import { Workers } from './workers.js';
 
 /** The outcomes that are remembered for repeated calls. */
 const OUTCOMES_MAX = 1_000;
+/** The leases whose latest checkpoint is remembered, to fence a delayed one. */
+const CHECKPOINTS_MAX = 10_000;
 export const CHECK_INTERVAL_MS = 1_000;
 
-/** Gets the job that has finished, or the reason why the wait has ended. */
-export type FinishListener = (outcome: HostedJob | ApiError) => void;
+type FinishListener = (job: HostedJob) => void;
+
+/** Either calls `resolve`, or arranges for that and returns a function that undoes it. */
+type StartWait<T> = (jobs: JobOperations, now: Now, resolve: (value: T) => void) => (() => void) | void;
 
 /** What the clients of one partition have in progress during a leader epoch: workers, claims and waits for results. */
 export class ServedQueue implements JobWatcher {
   readonly workers: Workers;
   readonly claims: ParkedClaims;
   readonly #waits = new Map<string, Set<FinishListener>>();
-  readonly #watches = new Set<(error?: ApiError) => void>();
+  readonly #watches = new Set<() => void>();
+  readonly #indexListeners = new Set<() => void>();
+  /** Rejects each call that waits. */
+  readonly #parked = new Set<(reason: ApiError) => void>();
+  readonly #checkpoints = new Map<number, number>();
   readonly #outcomes = new Map<Uuid, number>();
-  readonly #purges = new Map<Uuid, Promise<number>>();
+  readonly #sliced = new Map<Uuid, Promise<number>>();
   #checkedMs = -Infinity;
 
   constructor(
@@ -29,6 +39,27 @@ export class ServedQueue implements JobWatcher {
     this.claims = new ParkedClaims(jobs);
     this.workers = new Workers(jobs, components, host);
     jobs.watch(this);
+  }
+
+  /** Parks a call. Resolves with undefined if it is cancelled, and rejects if the queue is no longer served. */
+  async wait<T>(call: JobCall, start: StartWait<T>): Promise<T | undefined> {
+    let stop: (() => void) | void = undefined;
+    let fail!: (reason: unknown) => void;
+    try {
+      return await new Promise<T | undefined>((resolve, reject) => {
+        fail = reject;
+        const park = (jobs: JobOperations, now: Now): void => {
+          if (call.isCancelled) return resolve(undefined);
+          stop = start(jobs, now, resolve);
+          call.onCancel = () => resolve(undefined);
+          this.#parked.add(reject);
+        };
+        Promise.resolve(this.jobs.run(park)).catch(reject);
+      });
+    } finally {
+      this.#parked.delete(fail);
+      (stop as (() => void) | undefined)?.();
+    }
   }
 
   /** Calls `listener` once. Returns a function that removes it. */
@@ -42,15 +73,21 @@ export class ServedQueue implements JobWatcher {
     };
   }
 
+  /** Calls `listener` whenever further records may have been indexed. Returns a function that removes it. */
+  onIndexed(listener: () => void): () => void {
+    this.#indexListeners.add(listener);
+    return () => void this.#indexListeners.delete(listener);
+  }
+
   canBeDisowned({ isUntouched }: JobOperations): boolean {
     return isUntouched && this.jobs.partition.config.moved === undefined;
   }
 
   /**
-   * Calls `listener` once: after a {@link check} has found that the queue can no longer be disowned, or with the reason
-   * why it is no longer served. Returns a function that removes it.
+   * Calls `listener` once: after a {@link check} has found that the queue can no longer be disowned. Returns a
+   * function that removes it.
    */
-  onKept(listener: (error?: ApiError) => void): () => void {
+  onKept(listener: () => void): () => void {
     this.#watches.add(listener);
     return () => void this.#watches.delete(listener);
   }
@@ -64,22 +101,32 @@ export class ServedQueue implements JobWatcher {
     return outcome;
   }
 
-  /** Like {@link once}, for a purge. A repeated call joins the purge in progress, and continues one that has failed. */
-  async purge(attemptId: Uuid, includesDelayed: boolean): Promise<number> {
-    const outcome = this.#outcomes.get(attemptId) ?? this.#purges.get(attemptId);
+  /** Like {@link once}, for a change in slices. A repeated call joins it, or continues it if it has failed. */
+  async onceInSlices(attemptId: Uuid, slice: Parameters<JobPartition['inSlices']>[0]): Promise<number> {
+    const outcome = this.#outcomes.get(attemptId) ?? this.#sliced.get(attemptId);
     if (outcome !== undefined) return await outcome;
-    const purging = this.jobs.purge(includesDelayed);
-    this.#purges.set(attemptId, purging);
+    const running = this.jobs.inSlices(slice);
+    this.#sliced.set(attemptId, running);
     try {
-      const count = await purging;
+      const count = await running;
       return this.once(attemptId, () => count);
     } finally {
-      this.#purges.delete(attemptId);
+      this.#sliced.delete(attemptId);
     }
+  }
+
+  /** Records a checkpoint of a lease. Returns false if a later one has arrived before it. */
+  isLatestCheckpoint(token: number, sequence: number): boolean {
+    if (sequence < (this.#checkpoints.get(token) ?? 0)) return false;
+    this.#checkpoints.delete(token);
+    this.#checkpoints.set(token, sequence);
+    if (this.#checkpoints.size > CHECKPOINTS_MAX) this.#checkpoints.delete(this.#checkpoints.keys().next().value!);
+    return true;
   }
 
   available(): void {
     this.claims.serve();
+    for (const listener of this.#indexListeners) listener();
   }
 
   finished(job: HostedJob): void {
@@ -114,13 +161,11 @@ export class ServedQueue implements JobWatcher {
   #fail(reason: ApiError): void {
     this.claims.fail(reason);
     this.workers.fail(reason);
-    for (const listeners of this.#waits.values()) for (const listener of listeners) listener(reason);
-    this.#waits.clear();
-    this.#endWatches(reason);
+    for (const reject of this.#parked) reject(reason);
   }
 
-  #endWatches(error?: ApiError): undefined {
-    for (const listener of this.#watches) listener(error);
+  #endWatches(): undefined {
+    for (const listener of this.#watches) listener();
     this.#watches.clear();
   }
 }

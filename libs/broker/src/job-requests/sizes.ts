@@ -5,12 +5,16 @@ import type { CallResult } from './job-call.js';
 const CALL_BYTES = 1_500;
 const ELEMENT_BYTES = 100;
 const LEASE_BYTES = 64;
+const OUTPUT_BYTES = 16;
 const JOB_BYTES = 256;
 
 /** The estimated heap that a call holds until its result is sent. */
-export function callBytes({ topic, settle, renew, claim, join, lookup, progress }: DecodedJobCall): number {
+export function callBytes(call: DecodedJobCall): number {
+  const { topic, settle, renew, claim, join, lookup, progress, checkpoint, emit, watchJob, admissions } = call;
   let bytes = CALL_BYTES + 2 * (topic.length + (lookup?.id.length ?? 0) + (progress?.json.length ?? 0));
-  bytes += 8 * ((renew?.length ?? 0) + (join?.lostClaims.length ?? 0));
+  bytes += 8 * ((renew?.length ?? 0) + (join?.lostClaims.length ?? 0) + (admissions?.length ?? 0));
+  bytes += (checkpoint?.json.length ?? 0) + 2 * ((watchJob?.id.length ?? 0) + (watchJob?.seen?.progress?.length ?? 0));
+  for (const item of emit?.items ?? []) bytes += ELEMENT_BYTES + item.length;
   for (const kind of claim?.kinds ?? []) bytes += ELEMENT_BYTES + 4 * kind.length;
   for (const { result, error } of settle ?? []) {
     bytes += ELEMENT_BYTES + (result?.length ?? 0) + 2 * (error?.text.length ?? 0);
@@ -19,9 +23,15 @@ export function callBytes({ topic, settle, renew, claim, join, lookup, progress 
 }
 
 /** The approximate size of a result in a response. */
-export function resultBytes({ records, leases = [], jobs = [], lost = [], revoked = [] }: CallResult): number {
-  let bytes = (records?.length ?? 0) + 8 * (lost.length + revoked.length);
-  for (const { id, kind } of leases) bytes += LEASE_BYTES + (id?.length ?? 0) + kind.length;
+export function resultBytes(all: CallResult): number {
+  const { records, leases = [], jobs = [], lost = [], revoked = [], admissions, tenants, sets, outputs, updates } = all;
+  let bytes = (records?.length ?? 0) + 8 * (lost.length + revoked.length) + (admissions?.length ?? 0);
+  for (const { id, kind, resume } of leases)
+    bytes += LEASE_BYTES + (id?.length ?? 0) + kind.length + (resume?.checkpoint?.length ?? 0);
+  for (const { name } of tenants ?? sets ?? []) bytes += ELEMENT_BYTES + name.length;
+  for (const { value } of outputs ?? []) bytes += OUTPUT_BYTES + value.length;
+  for (const { id, kind, progress } of updates?.items ?? [])
+    bytes += OUTPUT_BYTES + id.length + kind.length + (progress?.length ?? 0);
   for (const { id, progress, error, failedAttempts, result } of jobs) {
     bytes +=
       JOB_BYTES + (id?.length ?? 0) + (progress?.length ?? 0) + (error?.text.length ?? 0) + (result?.length ?? 0);

@@ -1,5 +1,12 @@
-import { JOB_LIMITS, JOB_STATES, type JobError } from '@trunkline/jobs';
-import { ApiError, utf8 } from '@trunkline/kernel';
+import {
+  JOB_LIMITS,
+  JOB_STATES,
+  type JobError,
+  checkSetName,
+  checkTenantChange,
+  checkTenantDefaults,
+} from '@trunkline/jobs';
+import { ApiError, fromUtf8, utf8 } from '@trunkline/kernel';
 import {
   type DecodedJobCall,
   JOB_CHANGES,
@@ -7,15 +14,18 @@ import {
   JOB_OPERATION_NAMES,
   JOB_ORDERS,
   JOB_SETTLEMENT_KINDS,
+  JOB_TENANT_SETTINGS,
   LEASE_LIMITS,
 } from '@trunkline/protocol';
 import { requireRange } from '../handlers/limits/require-range.js';
 import { isMoveCall } from './move-operations.js';
+import { tenantChangeOf, tenantDefaultsOf } from './tenant-changes.js';
 
 type Body<Name extends keyof DecodedJobCall> = NonNullable<DecodedJobCall[Name]>;
 
 /** Each costs a scan of the partition's leases. A client has one, unless its joins fail too. */
 const LOST_CLAIMS_MAX = 16;
+const FINISHED_STATES: readonly unknown[] = ['completed', 'failed', 'cancelled'];
 
 /** Throws ApiError INVALID_REQUEST unless the call has at most one operation, and its numbers and text are in range. */
 export function validateCall(call: DecodedJobCall): void {
@@ -46,6 +56,64 @@ export function validateCall(call: DecodedJobCall): void {
     requireRange('the kind of a change', change.kind, 0, JOB_CHANGES.length - 1);
     requireInteger('retriedForMs', change.retriedForMs);
   }
+  validateOutputCall(call);
+  validateQueueCall(call);
+}
+
+function validateOutputCall({ checkpoint, emit, watchJob, updates }: DecodedJobCall): void {
+  if (checkpoint !== null) {
+    requireInteger('a token', checkpoint.token);
+    requireInteger('the sequence of a checkpoint', checkpoint.sequence);
+    requireRange('the size of a checkpoint in bytes', checkpoint.json.length, 1, JOB_LIMITS.checkpointBytesMax);
+    requireJson('a checkpoint', fromUtf8(checkpoint.json));
+  }
+  if (emit !== null) {
+    requireInteger('a token', emit.token);
+    requireInteger('the index of output', emit.index);
+    requireRange('the number of items', emit.items.length, 0, JOB_LIMITS.pageSizeMax);
+    const bytes = emit.items.reduce((sum, { length }) => sum + length, 0);
+    requireRange('the size of the items in bytes', bytes, 0, 2 * JOB_LIMITS.outputItemBytesMax);
+  }
+  if (watchJob !== null) requireText('a job id', watchJob.id, JOB_LIMITS.idBytesMax);
+  const seen = watchJob?.seen ?? null;
+  if (seen !== null) {
+    requireInteger('an offset', seen.offset, -1);
+    requireInteger('the number of items', seen.outputs);
+    requireRange('state', seen.state, -1, JOB_STATES.length - 1);
+    requireInteger('starts', seen.starts, -1);
+  }
+  requireRange('the length of a cursor', updates?.after?.length ?? 0, 0, JOB_EXCHANGE_LIMITS.cursorLengthMax);
+}
+
+function validateQueueCall(call: DecodedJobCall): void {
+  const { admissions, purge, clean, tenants, sets, changeTenant, tenantDefaults, cancelSet } = call;
+  if (admissions !== null) {
+    requireRange('the number of offsets', admissions.length, 0, JOB_LIMITS.batchSizeMax);
+    for (const offset of admissions) requireInteger('an offset', offset);
+  }
+  if (purge !== null) requireText('a tenant', purge.tenant ?? '', JOB_LIMITS.tenantBytesMax);
+  if (clean !== null) {
+    if (!FINISHED_STATES.includes(JOB_STATES[clean.state])) {
+      throw new ApiError('INVALID_REQUEST', 'only completed, failed and cancelled jobs can be cleaned');
+    }
+    requireRange('olderThanMs', clean.olderThanMs, 0, Infinity);
+  }
+  if (tenants !== null) validateNameQuery('a tenant', tenants, JOB_LIMITS.tenantBytesMax);
+  if (sets !== null) validateNameQuery('a set', sets, JOB_LIMITS.setBytesMax);
+  if (changeTenant !== null) {
+    const { name, removes } = changeTenant;
+    requireRange('the number of removed settings', removes.length, 0, JOB_TENANT_SETTINGS.length);
+    for (const code of removes) requireRange('the code of a setting', code, 0, JOB_TENANT_SETTINGS.length - 1);
+    requireValid(() => checkTenantChange(name, tenantChangeOf(changeTenant)));
+  }
+  if (tenantDefaults !== null) requireValid(() => checkTenantDefaults(tenantDefaultsOf(tenantDefaults)));
+  if (cancelSet !== null) requireValid(() => checkSetName(cancelSet.name));
+}
+
+function validateNameQuery(what: string, { name, limit, after }: Body<'tenants'>, bytesMax: number): void {
+  requireRange('limit', limit, 0, JOB_LIMITS.pageSizeMax);
+  requireText(what, name ?? '', bytesMax);
+  requireText(what, after ?? '', bytesMax);
 }
 
 function validateMove({ partition, hold, release, take }: DecodedJobCall): void {
@@ -64,6 +132,9 @@ function validateJoin({ epoch, leaseMs, disconnectGraceMs, lostClaims, retention
   if (retention === null) return;
   requireRange('keepFinishedMs', retention.keepFinishedMs, 0, Infinity);
   requireRange('keepFinishedCount', retention.keepFinishedCount, 0, Infinity);
+  if (retention.failed === null) return;
+  requireRange('keepMs of failed jobs', retention.failed.keepMs, 0, Infinity);
+  requireRange('keepCount of failed jobs', retention.failed.keepCount, 0, Infinity);
 }
 
 function validateClaim({ number, count, maxBytes, perKeyMax, kinds }: Body<'claim'>): void {
@@ -77,12 +148,15 @@ function validateClaim({ number, count, maxBytes, perKeyMax, kinds }: Body<'clai
 
 function validateSettlements(settlements: Body<'settle'>): void {
   requireRange('the number of settlements', settlements.length, 0, JOB_LIMITS.batchSizeMax);
-  for (const { token, kind, error, retry, postpone } of settlements) {
+  for (const { token, kind, error, retry, postpone, repeat } of settlements) {
     requireInteger('a token', token);
     requireRange('the kind of a settlement', kind, 0, JOB_SETTLEMENT_KINDS.length - 1);
     const name = JOB_SETTLEMENT_KINDS[kind];
     if (name === 'fail' && error === null) throw new ApiError('INVALID_REQUEST', 'a failure must have an error');
     if (name === 'retry' && retry === null) throw new ApiError('INVALID_REQUEST', 'a retry must have a delay');
+    if (name === 'repeat' && repeat === null)
+      throw new ApiError('INVALID_REQUEST', 'a repetition must have a due time');
+    if (repeat !== null) requireInteger('dueAtMs', repeat.dueAtMs);
     if (error !== null) validateError(error);
     if (postpone !== null) requireRange('delayMs', postpone.delayMs, 0, JOB_EXCHANGE_LIMITS.delayMsMax);
     if (retry === null) continue;
@@ -102,20 +176,36 @@ function validateError({ code, text }: JobError): void {
 function validateProgress({ token, json }: Body<'progress'>): void {
   requireInteger('a token', token);
   requireRange('the length of progress', json.length, 1, JOB_LIMITS.progressLengthMax);
-  try {
-    JSON.parse(json);
-  } catch {
-    throw new ApiError('INVALID_REQUEST', 'progress must be JSON');
-  }
+  requireJson('progress', json);
 }
 
-function validateList({ order, state, kind, limit, afterId, afterOffset }: Body<'list'>): void {
+function validateList({ order, state, kind, tenant, set, prefix, limit, afterId, afterOffset }: Body<'list'>): void {
   requireRange('order', order, 0, JOB_ORDERS.length - 1);
   requireRange('state', state, -1, JOB_STATES.length - 1);
   requireRange('limit', limit, 0, JOB_LIMITS.pageSizeMax);
   requireText('a kind', kind ?? '', JOB_LIMITS.kindBytesMax);
+  requireText('a tenant', tenant ?? '', JOB_LIMITS.tenantBytesMax);
+  requireText('a set', set ?? '', JOB_LIMITS.setBytesMax);
+  requireText('a prefix', prefix ?? '', JOB_LIMITS.idBytesMax);
   requireText('a job id', afterId ?? '', JOB_LIMITS.idBytesMax);
   requireInteger('an offset', afterOffset, -1);
+}
+
+/** A check of the machine, which would otherwise throw inside an operation and be taken for a defect. */
+function requireValid(check: () => void): void {
+  try {
+    check();
+  } catch (reason) {
+    throw reason instanceof RangeError ? new ApiError('INVALID_REQUEST', reason.message) : reason;
+  }
+}
+
+function requireJson(what: string, json: string): void {
+  try {
+    JSON.parse(json);
+  } catch {
+    throw new ApiError('INVALID_REQUEST', `${what} must be JSON`);
+  }
 }
 
 function requireInteger(what: string, value: number, min = 0): void {

@@ -67,7 +67,8 @@ export class Workers {
         if (!this.#hasExpiredDead) jobs.expireLeases((holder) => this.#isDead(holder), now);
         this.#hasExpiredDead = true;
         for (const number of join.lostClaims) jobs.undoClaim(name, number, now);
-        if (join.retention !== null) jobs.setRetention(join.retention);
+        const { retention } = join;
+        if (retention !== null) jobs.setRetention({ ...retention, failed: retention.failed ?? undefined });
       });
       await call.committed(this.jobs);
     } catch (reason) {

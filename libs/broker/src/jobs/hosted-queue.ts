@@ -1,4 +1,5 @@
 import { ApiError, asError, type Epoch, ExponentialBackoff, type Offset, type Timer } from '@trunkline/kernel';
+import type { AppendInfo } from '@trunkline/log';
 import { JOB_STORE_CONFIG } from '@trunkline/metadata';
 import type { RecordBatch } from '@trunkline/records';
 import type { Partition } from '../replica/partition.js';
@@ -68,6 +69,10 @@ export class HostedQueue implements QueueHooks, PartitionWatcher {
     this.leader?.update();
   }
 
+  hasAdded({ baseOffset, lastOffset, duplicate }: AppendInfo): boolean {
+    return !duplicate && this.leader?.hasAdded(baseOffset, lastOffset) === true;
+  }
+
   async release(offset: Offset): Promise<void> {
     await (await this.find()).release(offset);
   }
@@ -118,7 +123,8 @@ export class HostedQueue implements QueueHooks, PartitionWatcher {
     const events = new JobEvents((reason) =>
       services.onProblem(partition, `a watcher failed: ${asError(reason).stack}`),
     );
-    const options = { seed: services.random.below(2 ** 31), isJournaled: true, listener: events };
+    const { random } = services;
+    const options = { seed: random.below(2 ** 31), epoch: random.uuid(), isJournaled: true, listener: events };
     const loaded = await loadJournal(partition.log, options, nextSlice, firstQueueOffset(partition));
     checkLeadership();
     const onFailed = (reason: unknown): void => this.#fail(reason);

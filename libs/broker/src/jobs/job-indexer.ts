@@ -1,4 +1,4 @@
-import { type JobMachine, jobOptionsOf, type Now } from '@trunkline/jobs';
+import { type JobMachine, jobOptionsOf, type NewJob, type Now } from '@trunkline/jobs';
 import { ApiError, type Compression, type Offset } from '@trunkline/kernel';
 import type { LogRead } from '@trunkline/log';
 import { NamedHeaders, type RecordBatch, RecordCursor } from '@trunkline/records';
@@ -16,6 +16,8 @@ const NO_HEADERS: ReadonlyMap<string, Uint8Array> = new Map();
  * watermark: whatever follows from a record is journaled after it, and so is lost with it.
  */
 export class JobIndexer {
+  /** The offset of the latest record that did not become a job. */
+  lastDiscarded = -1;
   /** The batches of the latest read that are left, last first, and the offset after that read. */
   #read: { readonly batches: RecordBatch[]; readonly nextOffset: number } | undefined;
   #cursor: RecordCursor | undefined;
@@ -96,16 +98,31 @@ export class JobIndexer {
   #add(cursor: RecordCursor, now: Now): void {
     const { bytes, headersAt, offset, timestampMs, key } = cursor;
     const headers = bytes[headersAt] === 0 ? NO_HEADERS : new NamedHeaders(bytes, headersAt, cursor.end);
-    const { id, replaces, dueAtMs, priority, kind, history } = jobOptionsOf(headers);
+    const { id, replaces, follows, maxWaiting, tenant, set, dueAtMs, priority, kind, history } = jobOptionsOf(headers);
     const result = history?.state === 'completed' && cursor.valueBytes > 0 ? offset : undefined;
     const size = Math.max(0, cursor.keyBytes) + Math.max(0, cursor.valueBytes);
     const enqueuedAtMs = timestampMs < 0 ? now.wallMs : timestampMs;
     // An inherited record is added as of its own time, so that the jobs that have since become overdue keep their order.
     const addedAt = offset < this.#inheritedEnd ? { ...now, wallMs: Math.min(enqueuedAtMs, now.wallMs) } : now;
     if (addedAt !== now) this.machine.advance(addedAt);
-    this.machine.add(
-      { id, replaces, dueAtMs, priority, kind, history, result, offset, bytes: size, timestampMs: enqueuedAtMs, key },
-      addedAt,
-    );
+    // A spread of the options would be much slower.
+    const job: NewJob = {
+      id,
+      replaces,
+      follows,
+      maxWaiting,
+      tenant,
+      set,
+      dueAtMs,
+      priority,
+      kind,
+      history,
+      result,
+      offset,
+      bytes: size,
+      timestampMs: enqueuedAtMs,
+      key,
+    };
+    if (!this.machine.add(job, addedAt)) this.lastDiscarded = offset;
   }
 }

@@ -61,7 +61,7 @@ export class JobJournal {
     if (machine.hasChanges) for (const entry of machine.takeChanges()) this.#appendEntry(entry);
   }
 
-  /** Appends a result or a copy, and returns its offset. */
+  /** Appends a result, an item of output or a copy, and returns its offset. */
   appendRecord(value: Uint8Array): number {
     this.countSkipped(value.length);
     return this.#append(value);

@@ -9,10 +9,11 @@ import { jobOperations } from './job-operations.js';
 import type { JobOperations, JobPartition, JobWatcher } from './job-partition.js';
 import type { JobServices } from './job-services.js';
 import type { JournalExtent } from './load-journal.js';
-import { decodeCopy, decodeResult } from './queue-records.js';
+import { decodeCopy } from './queue-records.js';
 import { QueueRetention } from './queue-retention.js';
 import { RecordReader } from './record-reader.js';
 import type { StoredRecord } from './stored-record.js';
+import { readValues } from './stored-values.js';
 
 export interface JobLeaderOptions {
   readonly partition: Partition;
@@ -34,7 +35,7 @@ interface PendingOperation {
 
 /** Indexing that nobody has observed is journaled after this much of the log, which bounds the search for the journal. */
 const UNJOURNALED = { offsets: 4_096, bytes: 1024 * 1024 } as const;
-const PURGE_SLICE_JOBS = 8_192;
+const SLICE_JOBS = 8_192;
 const PENDING_OPERATIONS_MAX = 10_000;
 /** Due times follow the wall clock, whose steps a timer does not notice. */
 const TIMER_MS_MAX = 60_000;
@@ -86,7 +87,7 @@ export class JobLeader implements JobPartition {
       onUnreadable: (problem) => services.onProblem(partition, problem),
     });
     this.#retention = new QueueRetention({ ...shared, journal, reader: this.#reader });
-    this.#operations = jobOperations(machine, journal);
+    this.#operations = jobOperations(machine, journal, services.isFull);
   }
 
   get unfinishedCount(): number {
@@ -101,15 +102,22 @@ export class JobLeader implements JobPartition {
     return this.#machine.stats(this.#now());
   }
 
+  /** Whether these new records are indexed, and all became jobs. */
+  hasAdded(baseOffset: number, lastOffset: number): boolean {
+    return this.#machine.nextOffset > lastOffset && this.#indexer.lastDiscarded < baseOffset;
+  }
+
   run<T>(operation: (jobs: JobOperations, now: Now) => T): T | Promise<T> {
     this.#checkServing();
     const { log } = this.partition;
     const until = log.transactions?.oldestOpen()?.firstOffset ?? log.endOffset;
     if (this.#pending.length === 0 && !this.#isDisowning) {
       const now = this.#now();
+      // The end of a tenant's hold or rate interval is not journaled, and would leave no timer to wake a claim.
+      const isDue = this.#timer !== undefined && this.#machine.nextDeadlineInMs(now) <= 0;
       this.#guarded(() => this.#catchUp(now));
       this.#check();
-      if (this.#machine.nextOffset >= until) return this.#execute(operation, now);
+      if (this.#machine.nextOffset >= until) return this.#execute(operation, now, isDue);
     }
     if (this.#pending.length >= PENDING_OPERATIONS_MAX) {
       throw new ApiError('REQUEST_TIMED_OUT', `too many requests are waiting for the jobs of ${this.partition.name}`);
@@ -132,23 +140,15 @@ export class JobLeader implements JobPartition {
     return this.#reader.read(handles, (record) => (record.isWrapped ? decodeCopy(record) : record));
   }
 
-  readResult(result: Uint8Array | number): Uint8Array | Promise<Uint8Array> {
-    if (typeof result !== 'number') return result;
-    return Promise.resolve(this.#reader.read([result], decodeResult)).then(([bytes]) => {
-      if (bytes !== undefined) return bytes;
-      throw new ApiError(
-        'KAFKA_STORAGE_ERROR',
-        `the result at offset ${result} of ${this.partition.name} is unreadable`,
-      );
-    });
+  readValues(values: readonly (Uint8Array | number)[]): Promise<Uint8Array[] | undefined> {
+    return readValues(this.#reader, this.partition, values);
   }
 
-  async purge(includesDelayed: boolean): Promise<number> {
-    const { endOffset } = this.partition.log;
+  async inSlices(slice: (jobs: JobOperations, now: Now, countMax: number) => number): Promise<number> {
     for (let total = 0; ;) {
-      const count = await this.run((_, now) => this.#machine.purge(includesDelayed, now, PURGE_SLICE_JOBS, endOffset));
+      const count = await this.run((jobs, now) => slice(jobs, now, SLICE_JOBS));
       total += count;
-      if (count < PURGE_SLICE_JOBS) return total;
+      if (count < SLICE_JOBS) return total;
       await this.committed();
       await this.#nextSlice();
     }
@@ -258,7 +258,7 @@ export class JobLeader implements JobPartition {
     }
   }
 
-  #execute<T>(operation: (jobs: JobOperations, now: Now) => T, now: Now): T {
+  #execute<T>(operation: (jobs: JobOperations, now: Now) => T, now: Now, hasAdvanced = false): T {
     try {
       return operation(this.#operations, now);
     } catch (reason) {
@@ -268,7 +268,7 @@ export class JobLeader implements JobPartition {
       this.#guarded(() => {
         const { hasChanges } = this.#machine;
         this.#flush();
-        this.#afterChanges(hasChanges || this.#events.hasPending, now);
+        this.#afterChanges(hasAdvanced || hasChanges || this.#events.hasPending, now);
       });
       this.#check();
     }

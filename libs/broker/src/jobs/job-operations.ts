@@ -1,23 +1,33 @@
 import type { JobMachine } from '@trunkline/jobs';
 import type { JobJournal } from './job-journal.js';
 import type { JobOperations } from './job-partition.js';
-import { encodeResult } from './queue-records.js';
-
-/** A larger result is a record of its own, so that it stays out of memory and out of snapshots. */
-const INLINE_RESULT_BYTES_MAX = 256;
+import { INLINE_BYTES_MAX, storeValue } from './stored-values.js';
 
 /** The operations of a machine that requests may use. */
-export function jobOperations(machine: JobMachine, journal: Pick<JobJournal, 'appendRecord'>): JobOperations {
-  const store = (result: Uint8Array): Uint8Array | number =>
-    result.length > INLINE_RESULT_BYTES_MAX ? journal.appendRecord(encodeResult(result)) : new Uint8Array(result);
+export function jobOperations(
+  machine: JobMachine,
+  journal: Pick<JobJournal, 'appendRecord'>,
+  isFull: () => boolean,
+): JobOperations {
   return {
     get isUntouched(): boolean {
       return machine.isUntouched;
     },
+    get nextOffset(): number {
+      return machine.nextOffset;
+    },
     settle: (settlement, now) =>
       settlement.kind === 'complete' && settlement.result !== undefined
-        ? machine.settle({ ...settlement, result: store(settlement.result) }, now)
+        ? machine.settle({ ...settlement, result: storeValue(journal, settlement.result) }, now)
         : machine.settle(settlement, now),
+    emit: (token, index, items) => {
+      const { admission } = machine.emit(token, index, []);
+      if (admission !== 'stored') return admission;
+      // A full store must not stop running jobs, so their output goes to the log instead.
+      const inlineBytesMax = isFull() ? 0 : INLINE_BYTES_MAX;
+      const stored = items.map((item) => ({ value: storeValue(journal, item, inlineBytesMax), bytes: item.length }));
+      return machine.emit(token, index, stored).admission;
+    },
     hasAvailable: machine.hasAvailable.bind(machine),
     claim: machine.claim.bind(machine),
     renew: machine.renew.bind(machine),
@@ -32,5 +42,20 @@ export function jobOperations(machine: JobMachine, journal: Pick<JobJournal, 'ap
     stats: machine.stats.bind(machine),
     change: machine.change.bind(machine),
     setRetention: machine.setRetention.bind(machine),
+    checkpoint: machine.checkpoint.bind(machine),
+    admission: machine.admission.bind(machine),
+    purge: machine.purge.bind(machine),
+    clean: machine.clean.bind(machine),
+    tenant: machine.tenant.bind(machine),
+    listTenants: machine.listTenants.bind(machine),
+    changeTenant: machine.changeTenant.bind(machine),
+    setTenantDefaults: machine.setTenantDefaults.bind(machine),
+    set: machine.set.bind(machine),
+    listSets: machine.listSets.bind(machine),
+    cancelSet: machine.cancelSet.bind(machine),
+    report: machine.report.bind(machine),
+    watch: machine.watch.bind(machine),
+    updates: machine.updates.bind(machine),
+    watchUpdates: machine.watchUpdates.bind(machine),
   };
 }

@@ -1,16 +1,4 @@
-import type {
-  JobChange,
-  JobClaim,
-  JobInfo,
-  JobLease,
-  JobQuery,
-  JobRenewal,
-  JobRetention,
-  JobSettlement,
-  JobStats,
-  Now,
-  LeasedState,
-} from '@trunkline/jobs';
+import type { JobMachine, JobSettlement, MachineJob, MachineLease, Now, OutputAdmission } from '@trunkline/jobs';
 import type { ApiError } from '@trunkline/kernel';
 import type { Partition } from '../replica/partition.js';
 import type { StoredRecord } from './stored-record.js';
@@ -56,14 +44,17 @@ export interface JobPartition {
    */
   readRecords(handles: readonly number[]): (StoredRecord | undefined)[] | Promise<(StoredRecord | undefined)[]>;
 
-  /** Returns the bytes of a job's `result`. Rejects with KAFKA_STORAGE_ERROR if they are unreadable. */
-  readResult(result: Uint8Array | number): Uint8Array | Promise<Uint8Array>;
+  /**
+   * Returns the bytes of results and items of output. Resolves with undefined if retention has deleted one since `run`
+   * returned its handle, and rejects with KAFKA_STORAGE_ERROR if one is unreadable.
+   */
+  readValues(values: readonly (Uint8Array | number)[]): Promise<Uint8Array[] | undefined>;
 
   /**
-   * Cancels the waiting and retrying jobs that were appended before the call, and resolves with their number. Await
-   * `committed` afterwards. A backlog is purged in slices, between which other operations run.
+   * Runs `slice` until it changes fewer than `countMax` jobs, and resolves with their total. Other operations run between
+   * the slices. Await `committed` afterwards.
    */
-  purge(includesDelayed: boolean): Promise<number>;
+  inSlices(slice: (jobs: JobOperations, now: Now, countMax: number) => number): Promise<number>;
 
   /** Notifies `watcher` until {@link unwatch} or the end. */
   watch(watcher: JobWatcher): void;
@@ -76,41 +67,52 @@ export interface JobPartition {
   disown(): Promise<boolean>;
 }
 
+type UnchangedOperation =
+  | 'isUntouched'
+  | 'nextOffset'
+  | 'hasAvailable'
+  | 'claim'
+  | 'renew'
+  | 'undoClaim'
+  | 'expireLeases'
+  | 'progress'
+  | 'mark'
+  | 'adopt'
+  | 'lookup'
+  | 'at'
+  | 'list'
+  | 'stats'
+  | 'change'
+  | 'setRetention'
+  | 'checkpoint'
+  | 'admission'
+  | 'purge'
+  | 'clean'
+  | 'tenant'
+  | 'listTenants'
+  | 'changeTenant'
+  | 'setTenantDefaults'
+  | 'set'
+  | 'listSets'
+  | 'cancelSet'
+  | 'report'
+  | 'watch'
+  | 'updates'
+  | 'watchUpdates';
+
 /** The operations of `JobMachine` that requests use. They are valid only inside {@link JobPartition.run}. */
-export interface JobOperations {
-  readonly isUntouched: boolean;
-  hasAvailable(kinds?: readonly string[]): boolean;
-  claim(claim: JobClaim, now: Now): readonly LeasedJob[];
+export interface JobOperations extends Pick<JobMachine, UnchangedOperation> {
   /** Copies the result, into the journal or into a record of its own. */
   settle(settlement: JobSettlement, now: Now): boolean;
-  renew(tokens: readonly number[], now: Now): JobRenewal;
-  undoClaim(worker: string, number: number, now: Now): void;
-  expireLeases(matches: (worker: string, isKeyed: boolean) => boolean, now: Now): void;
-  progress(token: number, json: string): void;
-  mark(token: number, state: LeasedState, now: Now): boolean;
-  adopt(token: number, id: string): boolean;
-  lookup(id: string): HostedJob | undefined;
-  at(offset: number): HostedJob | undefined;
-  list(query: JobQuery): { readonly jobs: readonly HostedJob[]; readonly hasMore: boolean };
-  stats(now: Now): JobStats;
-  change(id: string, change: JobChange, now: Now): boolean;
-  setRetention(retention: JobRetention): void;
+  /** Copies the items likewise. */
+  emit(token: number, index: number, items: readonly Uint8Array[]): OutputAdmission;
 }
 
-export interface LeasedJob extends JobLease {
-  readonly offset: number;
-  /** A handle for {@link JobPartition.readRecords}. */
-  readonly payload: number;
-  /** The size of its key and value. */
-  readonly bytes: number;
-}
+/** Its `payload` is a handle for {@link JobPartition.readRecords}. */
+export type LeasedJob = MachineLease;
 
-export interface HostedJob extends JobInfo {
-  /** A handle for {@link JobPartition.readRecords}, unless the record has been freed. */
-  readonly payload: number | undefined;
-  /** For {@link JobPartition.readResult}. */
-  readonly result: Uint8Array | number | undefined;
-}
+/** Its `payload` is a handle for {@link JobPartition.readRecords}, and its `result` is for {@link JobPartition.readValues}. */
+export type HostedJob = MachineJob;
 
 /**
  * Observes a partition. The calls are synchronous and come after the changes were appended, so a watcher may call

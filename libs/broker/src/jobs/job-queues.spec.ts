@@ -7,7 +7,7 @@ import { ConsumerGroupHeartbeat, DeleteTopics, errorName, JoinGroup, ShareGroupH
 import { batchesIn, buildBatch, buildEndTransactionMarker, RecordBatch } from '@trunkline/records';
 import { startTestBroker, type TestBroker, type TestBrokerOptions, until } from '@trunkline/testing';
 import { FIRST_SEGMENT } from '../../test/test-partition.js';
-import { jobsOf, recordOf, TestQueue, YEAR_MS } from '../../test/test-queue.js';
+import { jobsOf, purge, recordOf, TestQueue, YEAR_MS } from '../../test/test-queue.js';
 import { buildQueueBatch, encodeJournalRecord } from './queue-records.js';
 
 let node: TestBroker;
@@ -83,7 +83,7 @@ describe('the jobs of a queue', () => {
     await queue.add(jobsOf(20_000, () => ({ value: '' })));
     await queue.counts();
     const jobs = await queue.jobs();
-    const purging = jobs.purge(false);
+    const purging = purge(jobs, false);
     queue.partition.append(RecordBatch.parse(buildBatch([recordOf({ value: 'new' })], { crc32c })), undefined);
     expect((await jobs.run((machine, now) => machine.stats(now))).counts.waiting).toBeGreaterThan(10_000);
     expect(await purging).toBe(20_000);
@@ -184,9 +184,25 @@ describe('a full store', () => {
     expect(queue.problems).toEqual([expect.stringContaining('is full')]);
     const [lease] = await queue.claim({ count: 1 });
     expect(await queue.settle({ token: lease!.token, kind: 'complete' })).toEqual([true]);
-    expect(await (await queue.jobs()).purge(true)).toBe(1_999);
+    expect(await purge(await queue.jobs(), true)).toBe(1_999);
     await queue.add([{ value: 'x' }]);
     expect(queue.problems).toEqual([]);
+  });
+
+  it('lets running jobs save checkpoints and emit, and keeps that output out of memory', async () => {
+    const queue = await start({ config: { 'trunkline.job.store.max.bytes': '50000' } });
+    await queue.jobs();
+    await queue.add(jobsOf(2_000, (index) => ({ id: `${index}`, value: '', tenant: 'shop' })));
+    expect(queue.problems).toEqual([expect.stringContaining('is full')]);
+    const [{ token }] = await queue.claim({ count: 1 });
+    const outcomes = await queue.run((jobs, now) => [
+      jobs.checkpoint(token, '1'),
+      jobs.emit(token, 0, [Uint8Array.of(120)]),
+      typeof jobs.report('0')!.outputs[0]!.value,
+      jobs.changeTenant('shop', { concurrency: 5 }, now),
+    ]);
+    expect(outcomes).toEqual([true, 'stored', 'number', true]);
+    expect(await queue.output('0')).toEqual(['1 x']);
   });
 
   it('can be drained below the disk reserve', async () => {

@@ -44,6 +44,7 @@ export class JobQueues implements JobPartitions {
       memory: { bytes: 0 },
       silentMs: config.integer('broker.session.timeout.ms'),
       unmark: (topic) => unmarkQueue(topic, options),
+      isFull: () => this.#isFull,
       fullError: () => this.#fullError(),
       onProblem: ({ name }, problem) => this.#log.warn(`queue ${name}: ${problem}`),
       onClosed: ({ partition }) => this.#hosted.delete(partition),

@@ -16,6 +16,8 @@ export interface JobServices extends JobPlatform {
   readonly cache: WindowCache;
   /** The estimated memory of all machines. */
   readonly memory: { bytes: number };
+  /** Whether that memory is used up. */
+  readonly isFull: () => boolean;
   /** A leader that no follower has fetched from for this long may have been replaced. */
   readonly silentMs: number;
   /** Removes a topic's mark, and resolves once this broker has applied that. */

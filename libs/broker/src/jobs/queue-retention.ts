@@ -30,7 +30,7 @@ const MOVES_PER_RELOCATION = 32_768;
 /**
  * Decides how much of a queue's log is deleted. Only the leader does: followers delete what it has deleted.
  *
- * The log start never passes the record of a job that still needs it, a kept result, a record that is not indexed, or
+ * The log start never passes the record of a job that still needs it, a kept result or output, a record that is not indexed, or
  * the latest snapshot. It moves only after the state that no longer needs the records is committed.
  */
 export class QueueRetention {
@@ -66,7 +66,7 @@ export class QueueRetention {
     const needed = this.#firstNeeded(offset);
     if (needed >= offset) return this.#release(offset);
     const { name } = this.options.partition;
-    const message = `${name} is a queue, and offset ${needed} holds an unfinished job, a failed one or a result`;
+    const message = `${name} is a queue, and offset ${needed} holds an unfinished job, a failed one, a result or output`;
     throw new ApiError(
       'POLICY_VIOLATION',
       `${message}; purge the queue, or delete only the records before that offset`,

@@ -41,10 +41,10 @@ it('rejects new ids at its limit, still drops duplicates, and frees expired ids'
   const appender = new DedupeAppender({ ...components, clock }, 2);
   const partition = components.replicas.partition('jobs', 0)!;
   await appender.prepare(partition, async () => []);
-  expect(appender.append(partition, recordsOf('a', 'b'), 500)).toBe(2);
+  expect(appender.append(partition, recordsOf('a', 'b'), 500)).toEqual([0, 1]);
   expect(() => appender.append(partition, recordsOf('c'), 500)).toThrow('can remember 2 dedupe ids');
-  expect(appender.append(partition, recordsOf('a'), 500)).toBe(0);
+  expect(appender.append(partition, recordsOf('a'), 500)).toEqual([-1]);
   clock.advance(1_000);
-  expect(appender.append(partition, recordsOf('a', 'c'), 500)).toBe(2);
+  expect(appender.append(partition, recordsOf('a', 'c'), 500)).toEqual([2, 3]);
   expect(partition.log.endOffset).toBe(4);
 });

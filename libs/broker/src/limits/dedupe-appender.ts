@@ -49,8 +49,8 @@ export class DedupeAppender {
     return entry.loading;
   }
 
-  /** Checks the ids and appends in one tick. Returns the number of appended records, which are not committed yet. */
-  append(partition: Partition, records: DedupeProduceRequest['records'], windowMs: number): number {
+  /** Checks the ids and appends in one tick. Returns each record's offset, which is not committed yet, or -1. */
+  append(partition: Partition, records: DedupeProduceRequest['records'], windowMs: number): number[] {
     const { clock, crc32c, compression } = this.deps;
     const entry = this.#entries.get(partition);
     if (entry?.index.isCurrent !== true || entry.loading !== undefined) {
@@ -61,16 +61,19 @@ export class DedupeAppender {
     const nowMs = Math.floor(clock.nowMs());
     const added = new Set<string>();
     const builder = new BatchBuilder({ crc32c });
+    const offsets: number[] = [];
     for (const { id, key, value, headers, timestampMs } of records) {
-      if (added.has(id) || (ids.get(id) ?? 0) > nowMs) continue;
+      const isDuplicate = added.has(id) || (ids.get(id) ?? 0) > nowMs;
+      offsets.push(isDuplicate ? -1 : partition.log.endOffset + added.size);
+      if (isDuplicate) continue;
       added.add(id);
       builder.append(key, value, [...headers, dedupeHeader(id, nowMs + windowMs)], Number(timestampMs));
     }
-    if (added.size === 0) return 0;
+    if (added.size === 0) return offsets;
     if (this.#idCount + added.size > this.idsMax) throw this.#memoryFull();
     partition.append(validateProduced(builder.build(), partition.rules, { crc32c, compression, nowMs }), undefined);
     for (const id of added) ids.set(id, nowMs + windowMs);
-    return added.size;
+    return offsets;
   }
 
   close(): void {

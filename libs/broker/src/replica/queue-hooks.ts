@@ -1,4 +1,5 @@
 import type { Offset } from '@trunkline/kernel';
+import type { AppendInfo } from '@trunkline/log';
 import type { RecordBatch } from '@trunkline/records';
 
 /** Lets the job store take part in the appends and deletions of a queue's leader. */
@@ -7,6 +8,8 @@ export interface QueueHooks {
   admit(batch: RecordBatch): void;
   /** Called inside the append of a producer's batch or a transaction marker, before followers are notified. */
   appended(): void;
+  /** Whether it is known by now that every record of a new batch became a job. */
+  hasAdded(batch: AppendInfo): boolean;
   /** Resolves once the queue needs nothing below `offset`. Rejects with an ApiError if it still does. */
   release(offset: Offset): Promise<void>;
 }

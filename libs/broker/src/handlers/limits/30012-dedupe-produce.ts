@@ -29,14 +29,20 @@ export const dedupeProduce = handler({
     try {
       const loading = globalLimits.dedupe.prepare(partition, () => formerPartitions(partition, components));
       await Promise.race([loading, timedOut]);
-      const appendedCount = globalLimits.dedupe.append(partition, request.records, Number(request.windowMs));
+      const offsets = globalLimits.dedupe.append(partition, request.records, Number(request.windowMs));
+      const appendedCount = offsets.filter((offset) => offset >= 0).length;
       metrics.messagesIn += appendedCount;
       const { endOffset } = partition.log;
       partition.watch(watcher);
       for (partition.mustLead(leaderEpoch); partition.highWatermark < endOffset; partition.mustLead(leaderEpoch)) {
         await Promise.race([new Promise<void>((resolve) => (watcher.moved = resolve)), timedOut]);
       }
-      return { errorCode: 0, errorMessage: null, appendedCount };
+      return {
+        errorCode: 0,
+        errorMessage: null,
+        appendedCount,
+        offsets: partition.config.isQueue === true ? offsets : [],
+      };
     } finally {
       timer.cancel();
       partition.unwatch(watcher);

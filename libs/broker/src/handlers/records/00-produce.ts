@@ -54,6 +54,7 @@ class PartitionOutcome extends ProducedPartition implements PartitionResponse {
   errorMessage: string | null = null;
   recordErrors = NO_RECORD_ERRORS;
   currentLeader: { readonly leaderId: number; readonly leaderEpoch: number } | undefined;
+  areJobsAdded = false;
 
   /** Records an error for a batch that was not appended. */
   reject(error: ApiError, partition: Partition | undefined): void {
@@ -280,6 +281,7 @@ function append(row: PartitionOutcome, topic: TopicOutcome, records: Uint8Array 
     row.baseOffset = appended.baseOffset;
     row.logAppendTimeMs = appended.logAppendTimeMs;
     row.logStartOffset = appended.logStartOffset;
+    row.areJobsAdded = partition.queue?.hasAdded(appended) === true && components.earlierConnections.isCurrent(context);
     metrics.bytesIn += sizeBytes;
     metrics.messagesIn += recordCount;
   } catch (reason) {
@@ -343,6 +345,7 @@ function encodeError(
   const hidden = apiVersion <= NO_STORAGE_ERROR_UNTIL && error === 'KAFKA_STORAGE_ERROR';
   const response = hidden ? 'NOT_LEADER_OR_FOLLOWER' : error;
   row.errorCode = errorCode(response);
+  row.areJobsAdded = false;
   if (response !== 'NOT_LEADER_OR_FOLLOWER' || apiVersion < CURRENT_LEADER_SINCE) return;
   const requested = { topic: name, topicId, index: row.index };
   const leader = currentLeader(components.metadata.image, requested, listenerName);

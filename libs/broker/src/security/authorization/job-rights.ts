@@ -11,9 +11,14 @@ export function requireJobRights(call: DecodedJobCall, access: Access | undefine
     call.settle ??
     call.renew ??
     call.progress ??
+    call.checkpoint ??
+    call.emit ??
     call.mark ??
     call.adopt ??
     call.purge ??
+    call.clean ??
+    call.changeTenant ??
+    call.tenantDefaults ??
     call.disown ??
     call.hold ??
     call.release ??
@@ -22,11 +27,11 @@ export function requireJobRights(call: DecodedJobCall, access: Access | undefine
   ) {
     access.enforce('Read', 'Group', `${topic}.workers`);
     access.enforce('Read', 'Topic', topic);
-  } else if (call.change !== null) {
+  } else if (call.change ?? call.cancelSet) {
     access.enforce('Write', 'Topic', topic); // A sender can already discard a job, by replacing it.
   } else if (call.read !== null || lookup?.withRecord === true) {
     access.enforce('Read', 'Topic', topic);
-  } else if (lookup !== null || call.list !== null) {
+  } else if (lookup ?? call.list ?? call.watchJob ?? call.updates ?? call.admissions ?? call.tenants ?? call.sets) {
     if (!access.allows('Write', 'Topic', topic)) access.enforce('Read', 'Topic', topic);
   } else access.enforce('Describe', 'Topic', topic);
 }
