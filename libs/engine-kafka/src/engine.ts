@@ -166,8 +166,9 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     if (running === undefined) return this.#allowExit();
     running.outages.shutdownStarted();
     await Promise.all([...this.#shared.open].map((subscription) => subscription.close(CLOSE_DEADLINE_MS)));
-    await running.jobs?.close();
+    await running.jobs?.closeWorkers();
     await running.publisher.close();
+    running.jobs?.close(); // The last sends may need their admissions.
     await running.channels.close();
     await running.client.close();
     running.outages.close();

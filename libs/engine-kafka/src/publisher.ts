@@ -9,6 +9,7 @@ import {
 import { type Cluster, DedupeSender, PUSH_CONNECTION, Producer, type ProducerHeader } from '@trunkline/client';
 import { bestEffortProducer } from './best-effort-producer.js';
 import { asTrunklineError } from './errors.js';
+import type { AdmissionReader } from './jobs/admission-reader.js';
 import { digestOf } from './limits/digest.js';
 import type { KafkaSettings } from './options.js';
 import { producerOptions } from './producer-options.js';
@@ -36,6 +37,8 @@ interface TopicState {
  * carry the deferred acknowledgements.
  */
 export class Publisher {
+  /** Set if the brokers have a job store. */
+  admissions: AdmissionReader | undefined;
   readonly #flushed: Producer;
   readonly #os: Producer;
   readonly #dedupe: DedupeSender;
@@ -98,6 +101,7 @@ export class Publisher {
     const bestEffort = this.#bestEffort?.close({ timeoutMs: BEST_EFFORT_CLOSE_MS });
     if (this.#dedupe.isBusy) await this.#dedupe.flush();
     await Promise.all([this.#flushed.close({ timeoutMs }), this.#os.close({ timeoutMs }), bestEffort]);
+    await this.admissions?.flush();
   }
 
   #publish(message: OutgoingMessage, call: PublishCall, index: number, isAwaited: boolean): void {
@@ -110,19 +114,20 @@ export class Publisher {
 
   /** Deduplicated messages bypass the producer, so plain messages with their key must wait for them. */
   #publishInOrder(message: OutgoingMessage, call: PublishCall, index: number): void {
-    const { channel, partition, key, dedupe } = message;
+    const { channel, partition, key, dedupe, onAdmission } = message;
     if (dedupe !== undefined) {
-      this.#dedupe.send(message, dedupe, (error) => call.done(index, error && this.#translateError(error, channel)));
+      this.#dedupe.send(message, dedupe, (error, outcome) => {
+        if (error !== undefined) return call.done(index, this.#translateError(error, channel));
+        if (onAdmission !== undefined && typeof outcome === 'object') return this.#admit(message, outcome, call, index);
+        onAdmission?.(outcome === 'duplicate' ? 'taken' : 'unknown');
+        call.done(index);
+      });
     } else if (key === undefined) this.#produce(message, call, index);
     else this.#dedupe.inOrder(channel, key, () => this.#produce(message, call, index), partition);
   }
 
-  #produce(
-    { channel, partition, key, value, headers }: OutgoingMessage,
-    call: PublishCall,
-    index: number,
-    isAwaited = true,
-  ): void {
+  #produce(message: OutgoingMessage, call: PublishCall, index: number, isAwaited = true): void {
+    const { channel, partition, key, value, headers, onAdmission } = message;
     const state = this.#stateOf(channel);
     // Apart from jobs, only replies name a partition. Their caller has a timeout, so they need not be durable.
     const producer = (partition !== undefined && !state.isQueue) || state.isOs ? this.#os : this.#flushed;
@@ -131,10 +136,29 @@ export class Publisher {
     const awaited = isAwaited && producer === this.#os ? 1 : 0;
     state.pending += 1;
     this.#countAwaited(awaited);
-    producer.enqueue(record, (error) => {
+    producer.enqueue(record, (error, storedIn, offset, _timestampMs, isJobAdded) => {
       state.pending -= 1;
       this.#countAwaited(-awaited);
-      call.done(index, error === undefined ? undefined : this.#translateError(error, channel));
+      if (error !== undefined) return call.done(index, this.#translateError(error, channel));
+      if (onAdmission !== undefined && isJobAdded !== true) {
+        return this.#admit(message, { partition: storedIn, offset }, call, index);
+      }
+      onAdmission?.('added');
+      call.done(index);
+    });
+  }
+
+  /** Settles a stored message once the job store has reported what became of it. An offset of -1 is unknown. */
+  #admit(
+    { channel, onAdmission }: OutgoingMessage,
+    { partition, offset }: { readonly partition: number; readonly offset: number },
+    call: PublishCall,
+    index: number,
+  ): void {
+    const reading = offset < 0 ? undefined : this.admissions?.read(channel, partition, offset);
+    void Promise.resolve(reading).then((admission) => {
+      onAdmission?.(admission ?? 'unknown');
+      call.done(index);
     });
   }
 

@@ -2,7 +2,7 @@ import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import type { BusEngine, ClaimedJob } from '@trunkline/bus/engine';
 import { EmbeddedCluster } from '@trunkline/engine-embedded';
 import { type KafkaOptions, kafka } from '@trunkline/engine-kafka';
-import { fromUtf8 } from '@trunkline/kernel';
+import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { until } from '@trunkline/testing';
 import { DEMAND, NEVER, completed, job, join, leaseOf, openQueue, valueOf, work } from './job-store-fixture.js';
 
@@ -39,11 +39,17 @@ it.each(['crash', 'stop'] as const)('keeps leases, parked claims and waits over 
   const seen: string[] = [];
   const working = work(other, stop.signal, (one) => seen.push(valueOf(one)));
   const waiting = queue.finished('a', NEVER);
+  await holder.emit(leaseOf(jobs[0]!), 0, [utf8('before')]);
+  const watching = queue.watch('a', { offset: 0, outputs: 1, state: 'running', starts: 1 }, NEVER);
+  const updating = queue.updates((await queue.updates(undefined, NEVER)).cursor, NEVER);
 
   await cluster[fault](leader);
   await until('both workers have joined the new leader', async () => (await queue.stats()).workers === 2, 30_000);
   expect(await holder.renew(jobs.map(leaseOf))).toEqual({ lost: [], revoked: [] });
   expect(seen).toEqual([]);
+  expect(await updating).toMatchObject({ hasGap: true });
+  expect(await holder.emit(leaseOf(jobs[0]!), 0, [utf8('before'), utf8('after')])).toBe('stored');
+  expect((await watching)!.outputs.map(({ value }) => fromUtf8(value))).toEqual(['after']);
   await holder.settle([{ ...completed(jobs[0]!), result: jobs[0]!.record.value! }]);
   expect(fromUtf8((await waiting)!.result!)).toBe('first');
   await until('the next job of the key has run', () => seen.length > 0);

@@ -3,6 +3,7 @@ import { type Cluster, JobClient, JobPartitionClient } from '@trunkline/client';
 import type { Channels } from '../channels.js';
 import type { KafkaSettings } from '../options.js';
 import type { Publisher } from '../publisher.js';
+import { AdmissionReader } from './admission-reader.js';
 import { KafkaQueue } from './kafka-queue.js';
 import { KafkaQueueMoves } from './kafka-queue-moves.js';
 import type { KafkaWorker } from './kafka-worker.js';
@@ -28,6 +29,7 @@ export class KafkaJobStore implements JobStore {
     const { sessionTimeoutMs, requestTimeoutMs, jobStore } = settings;
     this.#client = new JobClient(cluster, { leaseMs: sessionTimeoutMs, timeoutMs: requestTimeoutMs });
     this.moves = new KafkaQueueMoves(this.#client, jobStore);
+    publisher.admissions = new AdmissionReader(this.#client);
   }
 
   async open(spec: ChannelSpec): Promise<StoredQueue | undefined> {
@@ -66,8 +68,11 @@ export class KafkaJobStore implements JobStore {
     return counts && counts.waiting + counts.running + counts.retrying;
   }
 
-  async close(): Promise<void> {
+  async closeWorkers(): Promise<void> {
     await Promise.all([...this.#workers].map((worker) => worker.close()));
+  }
+
+  close(): void {
     this.#client.close();
   }
 

@@ -1,23 +1,33 @@
 import {
   JOB_LIMITS,
   type JobChange,
+  type JobCleaning,
+  type JobPurge,
   type JobQuery,
   type JobRecord,
+  type JobReport,
+  type JobSighting,
+  type JobUpdates,
   type JobWorker,
   type JobWorkerOptions,
   type QueueStats,
   type StoredJob,
   type StoredQueue,
+  type StoredSets,
+  type StoredTenants,
 } from '@trunkline/bus/engine';
-import { type JobClient, JobPartitionClient } from '@trunkline/client';
+import { type JobClient, JobPartitionClient, JobSetClient, JobTenantClient } from '@trunkline/client';
 import { locate, positioned } from './job-positions.js';
 import { KafkaWorker } from './kafka-worker.js';
+import { updatesOfAll } from './partition-updates.js';
 import { isPlainTopic, rethrow } from './store-errors.js';
 
 type Page = Awaited<ReturnType<StoredQueue['list']>>;
 
 /** A queue of the broker's job store. Partition 0 is asked first, because the bus sends only to that one. */
 export class KafkaQueue implements StoredQueue {
+  readonly tenants: StoredTenants;
+  readonly sets: StoredSets;
   readonly #first: JobPartitionClient;
 
   constructor(
@@ -26,6 +36,18 @@ export class KafkaQueue implements StoredQueue {
     private readonly workers: Set<KafkaWorker>,
   ) {
     this.#first = new JobPartitionClient(client, topic, 0);
+    const [tenants, sets] = [new JobTenantClient(client, this.#first), new JobSetClient(client, this.#first)];
+    this.tenants = {
+      get: (name) => tenants.get(name).catch(rethrow),
+      list: (query) => tenants.list(query).catch(rethrow),
+      change: (name, change) => tenants.change(name, change).catch(rethrow),
+      setDefaults: (defaults) => tenants.setDefaults(defaults).catch(rethrow),
+    };
+    this.sets = {
+      get: (name) => sets.get(name).catch(rethrow),
+      list: (query) => sets.list(query).catch(rethrow),
+      cancel: (name) => sets.cancel(name).catch(rethrow),
+    };
   }
 
   async join(options: JobWorkerOptions): Promise<JobWorker> {
@@ -42,20 +64,33 @@ export class KafkaQueue implements StoredQueue {
 
   onDisowned(listener: () => void): void {
     // After any other failure, the caller still learns of it from its next operation.
-    this.#first.watch().catch((reason: unknown) => (isPlainTopic(reason) ? listener() : undefined));
+    this.#first.watchQueue().catch((reason: unknown) => (isPlainTopic(reason) ? listener() : undefined));
   }
 
   lookup(id: string, { withRecord = false }: { readonly withRecord?: boolean } = {}): Promise<StoredJob | undefined> {
     return this.#findJob((partition) => partition.lookup(id, withRecord)).catch(rethrow);
   }
 
-  async finished(id: string, signal: AbortSignal): Promise<StoredJob | undefined> {
-    try {
-      return await this.#findJob((partition) => partition.finished(id, signal));
-    } catch (reason) {
-      signal.throwIfAborted();
-      return rethrow(reason);
-    }
+  finished(id: string, signal: AbortSignal): Promise<StoredJob | undefined> {
+    return abortable(
+      this.#findJob((partition) => partition.finished(id, signal)),
+      signal,
+    );
+  }
+
+  watch(id: string, seen: JobSighting | undefined, signal: AbortSignal): Promise<JobReport | undefined> {
+    const watch = async (client: JobPartitionClient): Promise<JobReport | undefined> => {
+      const at = seen && locate(seen.offset);
+      const own = at?.partition === client.partition ? { ...seen!, offset: at.offset } : undefined;
+      const report = await client.watchJob(id, own, signal);
+      return report && { ...report, job: positioned(report.job, client.partition) };
+    };
+    return abortable(this.#find(watch), signal);
+  }
+
+  updates(after: string | undefined, signal: AbortSignal): Promise<JobUpdates> {
+    const { random } = this.client.cluster.ports;
+    return abortable(updatesOfAll([this.#first, ...this.#others()], after, random, signal), signal);
   }
 
   async list(query: JobQuery): Promise<Page> {
@@ -85,9 +120,16 @@ export class KafkaQueue implements StoredQueue {
     return (await this.#find((partition) => partition.change(id, change)).catch(rethrow)) === true;
   }
 
-  async purge({ includesDelayed }: { readonly includesDelayed: boolean }): Promise<number> {
-    const counts = await this.#onAll((partition) => partition.purge(includesDelayed));
-    return counts.reduce((sum, count) => sum + count, 0);
+  purge(options: JobPurge): Promise<number> {
+    return this.#sum((partition) => partition.purge(options));
+  }
+
+  clean(cleaning: JobCleaning): Promise<number> {
+    return this.#sum((partition) => partition.clean(cleaning));
+  }
+
+  async #sum(call: (partition: JobPartitionClient) => Promise<number>): Promise<number> {
+    return (await this.#onAll(call)).reduce((sum, count) => sum + count, 0);
   }
 
   #findJob(call: (partition: JobPartitionClient) => Promise<StoredJob | undefined>): Promise<StoredJob | undefined> {
@@ -121,6 +163,14 @@ export class KafkaQueue implements StoredQueue {
       this.client.cluster.image.topics.get(this.topic)?.partitions.length ?? 0,
     );
   }
+}
+
+/** Rejects with the signal's reason once it is aborted. */
+function abortable<T>(wait: Promise<T>, signal: AbortSignal): Promise<T> {
+  return wait.catch((reason: unknown) => {
+    signal.throwIfAborted();
+    return rethrow(reason);
+  });
 }
 
 const ORDERS: Record<JobQuery['order'], (left: StoredJob, right: StoredJob) => number> = {

@@ -74,6 +74,18 @@ export class KafkaWorker implements JobWorker {
     return this.#clientOf(partition).progress(token, progress).catch(rethrow);
   }
 
+  checkpoint({ partition, token }: LeaseReference, checkpoint: string): Promise<boolean> {
+    return this.#clientOf(partition).checkpoint(token, checkpoint).catch(rethrow);
+  }
+
+  emit(
+    { partition, token }: LeaseReference,
+    index: number,
+    items: readonly Uint8Array[],
+  ): ReturnType<JobWorker['emit']> {
+    return this.#clientOf(partition).emit(token, index, items).catch(rethrow);
+  }
+
   mark({ partition, token }: LeaseReference, state: Parameters<JobWorker['mark']>[1]): Promise<boolean> {
     return this.#clientOf(partition).mark(token, state).catch(rethrow);
   }

@@ -44,7 +44,7 @@ export class OtherPartitions {
       this.#ready.delete(removed);
       void removed.close();
     }
-    const kindsKey = JSON.stringify(demand.kinds ?? ['']);
+    const kindsKey = JSON.stringify([demand.kinds ?? [''], demand.takesInternal === true]);
     for (const membership of this.#all) {
       const watched = this.#watched.get(membership);
       if (watched !== undefined && watched.kindsKey !== kindsKey) watched.abort.abort();
