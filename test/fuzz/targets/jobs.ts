@@ -14,7 +14,8 @@ const { JobExchange } = apis;
 const REQUESTS_PER_ROUND = 1_000;
 const QUEUE = 'q';
 const PLAIN_TOPICS = ['p1', 'p2'];
-const IDS = ['a', 'b', 'c', 'd'];
+const IDS = ['a', 'b', 'c', 'd', '\u{10FFFF}internal'];
+const NAMES = ['x', 'y'];
 const KINDS = ['', '', '', 'k'];
 const WORKERS = ['AAAAAAAAAAAAAAAAAAAAAg', 'AAAAAAAAAAAAAAAAAAAAAw', 'AAAAAAAAAAAAAAAAAAAABA'];
 const NO_OPERATION = Object.fromEntries(apis.JOB_OPERATION_NAMES.map((name) => [name, null]));
@@ -22,7 +23,10 @@ const NO_OPERATION = Object.fromEntries(apis.JOB_OPERATION_NAMES.map((name) => [
 /** What the sessions of a round have learned, so that their calls refer to live state. */
 interface Known {
   readonly tokens: number[];
+  /** The latest report of each job, with which a watch has to wait. */
+  readonly sightings: Map<string, NonNullable<apis.DecodedJobCall['watchJob']>['seen']>;
   epoch: number;
+  cursor: string | null;
 }
 
 /**
@@ -35,7 +39,7 @@ export async function fuzzJobs(round: Round): Promise<void> {
   const topics = [{ name: QUEUE, numPartitions: 1, replicationFactor: 1, assignments: [], configs }];
   for (const name of PLAIN_TOPICS) topics.push({ ...topics[0]!, name, numPartitions: 2, configs: [] });
   await fuzzed.send(apis.CreateTopics, 7, { topics, timeoutMs: 10_000 });
-  const known: Known = { tokens: [], epoch: 0 };
+  const known: Known = { tokens: [], sightings: new Map(), epoch: 0, cursor: null };
   const sessions = Array.from({ length: 3 }, () => new FuzzedSession(round, known, fuzzed));
   while (round.inputs < REQUESTS_PER_ROUND && fuzzed.errors.length === 0) {
     if (round.chance(20)) await enqueue(fuzzed, round);
@@ -62,7 +66,10 @@ async function enqueue(fuzzed: FuzzedBroker, round: Round): Promise<void> {
   const jobs = Array.from({ length: round.between([1, 4]) }, () => {
     const options = {
       'tl-job-id': round.pick(IDS),
-      'tl-if-exists': 'replace',
+      'tl-if-exists': round.pick(['replace', 'after']),
+      'tl-tenant': round.pick(NAMES),
+      'tl-set': round.pick(NAMES),
+      'tl-max-waiting': String(round.below(50)),
       'tl-not-before': String(nowMs + round.below(2_000)),
       'tl-priority': String(round.below(18)),
       'tl-kind': round.pick(KINDS),
@@ -117,10 +124,14 @@ class FuzzedSession {
       const { errorCode, results } = apis.decodeResponse(JobExchange, 0, frame).body;
       this.#inFlight -= 1;
       this.#hasFailed ||= errorCode !== 0;
-      for (const { callId, isPartial, leases } of results) {
+      for (const { callId, isPartial, leases, updates, jobs, outputs } of results) {
         ok(this.#running.has(callId), `received a result of call ${callId}, which is not running`);
         if (!isPartial) this.#running.delete(callId);
         for (const { token } of leases) this.known.tokens.push(token);
+        for (const { id, offset, state, starts, progress } of jobs) {
+          this.known.sightings.set(id ?? '', { offset, state, starts, progress, outputs: outputs.length });
+        }
+        this.known.cursor = updates?.cursor ?? this.known.cursor;
       }
     }
   }
@@ -174,21 +185,33 @@ class FuzzedSession {
     const roll = round.below(100);
     if (roll < 5 || (roll < 35 && epoch === undefined)) {
       this.#epochs.set(workerId, ++known.epoch);
-      const retention = round.chance(30) ? { keepFinishedMs: 500, keepFinishedCount: 2 } : null;
+      const failed = round.chance(50) ? { keepMs: 500, keepCount: round.below(2) } : null;
+      const retention = round.chance(30) ? { keepFinishedMs: 500, keepFinishedCount: round.below(3), failed } : null;
       const times = { leaseMs: round.pick([100, 3_000]), disconnectGraceMs: round.pick([0, 500]) };
       return { join: { workerId, epoch: known.epoch, ...times, lostClaims: [round.below(4)], retention } };
     }
     if (roll < 35) {
       const demand = { count: round.below(5), maxBytes: round.pick([1, 10_000]), perKeyMax: round.between([1, 3]) };
       const modes = { kinds: [round.pick(KINDS)], ignoresKeys: round.chance(10), waits: round.chance(50) };
-      return { claim: { workerId, epoch: epoch!, number: round.below(4), ...demand, ...modes } };
+      return {
+        claim: {
+          workerId,
+          epoch: epoch!,
+          number: round.below(4),
+          ...demand,
+          ...modes,
+          takesInternal: round.chance(50),
+        },
+      };
     }
     if (roll < 55) {
       const retry = { delayMs: round.below(1_000), attempt: 2, failures: { count: 1, firstMs: 1 } };
       const result = new Uint8Array(round.pick([0, 10, 5_000]));
-      const settlement = () => ({ token: token(), kind: round.below(6), result, error, retry });
+      const repeat = { dueAtMs: this.fuzzed.clock.nowMs() + round.below(1_000) };
+      const settlement = () => ({ token: token(), kind: round.below(7), result, error, retry, repeat });
       return { settle: Array.from({ length: round.between([1, 3]) }, settlement) };
     }
+    if (roll < 75) return round.chance(50) ? this.#outputOperation(id, token()) : this.#groupOperation(attemptId);
     const page = { order: round.below(3), state: round.below(8) - 1, limit: round.between([1, 5]) };
     return round.pick<Partial<apis.EncodableJobCall>>([
       {},
@@ -201,6 +224,9 @@ class FuzzedSession {
         list: {
           ...page,
           kind: round.pick([null, 'k']),
+          tenant: round.pick([null, '', ...NAMES]),
+          set: round.pick([null, '', ...NAMES]),
+          prefix: round.pick([null, id]),
           afterId: round.pick([null, id]),
           afterOffset: round.below(9) - 1,
         },
@@ -209,11 +235,58 @@ class FuzzedSession {
       { mark: { token: token(), isRunning: round.chance(50) } },
       { adopt: { attemptId, token: token(), id } },
       { change: { attemptId, id, kind: round.below(3), retriedForMs: round.below(2) } },
-      round.chance(10) ? { purge: { attemptId, includesDelayed: round.chance(50) } } : {},
+      round.chance(10)
+        ? { purge: { attemptId, includesDelayed: round.chance(50), tenant: round.pick([null, ...NAMES]) } }
+        : {},
       known.tokens.length > 0 ? { disown: {} } : {},
-      { watch: {} },
+      { watchQueue: {} },
       this.#moveOperation(),
       this.#moveOperation(),
+    ]);
+  }
+
+  #outputOperation(id: string, token: number): Partial<apis.EncodableJobCall> {
+    const { round, known } = this;
+    const items = Array.from({ length: round.below(3) }, () => new Uint8Array(round.pick([0, 10, 5_000])));
+    const seen = {
+      offset: round.below(500),
+      outputs: round.below(3),
+      state: round.below(8) - 1,
+      starts: round.below(3) - 1,
+      progress: null,
+    };
+    return round.pick<Partial<apis.EncodableJobCall>>([
+      { checkpoint: { token, sequence: round.below(9), json: utf8('{"row":1}') } },
+      { emit: { token, index: round.below(3), items } },
+      { watchJob: { id, seen: round.pick([null, seen, known.sightings.get(id) ?? null]) } },
+      { updates: { after: known.cursor, waits: round.chance(80) } },
+      { admissions: [round.below(500), round.below(5_000)] },
+    ]);
+  }
+
+  /** Acts on a tenant, a set or the finished jobs. */
+  #groupOperation(attemptId: string): Partial<apis.EncodableJobCall> {
+    const { round } = this;
+    const name = round.pick(NAMES);
+    const number = (max: number) => (round.chance(40) ? { value: round.between([1, max]) } : null);
+    const limits = {
+      concurrency: number(3),
+      rate: round.chance(30) ? { count: 1, perMs: round.between([1, 200]) } : null,
+    };
+    const settings = {
+      weight: number(9),
+      holdMs: number(500),
+      pause: { isPaused: round.chance(20) },
+      removes: [round.below(4)],
+    };
+    const query = { name: round.pick([null, name]), limit: round.below(3), after: round.pick([null, name]) };
+    return round.pick<Partial<apis.EncodableJobCall>>([
+      { tenants: query },
+      { sets: query },
+      { changeTenant: { attemptId, name, ...limits, ...settings } },
+      { tenantDefaults: { attemptId, ...limits } },
+      { clean: { attemptId, state: round.between([4, 6]), olderThanMs: round.below(100) } },
+      round.chance(10) ? { cancelSet: { attemptId, name } } : {},
     ]);
   }
 
