@@ -18,9 +18,12 @@ export interface Result extends Payload {
 const retry = { attempts: ATTEMPTS, backoff: fixed(150) };
 export const PlainJobs = queue('plain', json<Payload>(), { partitions: 2, retry });
 export const TrackedJobs = queue('tracked', json<Payload>(), { tracked: true, result: json<Result>(), retry });
+/** Used through the store's port, without a bus. */
+export const SET_QUEUE = 'sets';
 export const QUEUES = [
   { name: PlainJobs.name, partitions: 2 },
   { name: TrackedJobs.name, partitions: 1 },
+  { name: SET_QUEUE, partitions: 1 },
 ] as const;
 
 /** One call of `enqueue`. All times of the ledger are virtual. */

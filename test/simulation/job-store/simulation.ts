@@ -86,12 +86,15 @@ class JobsSimulation {
     else if (roll < 585) workload.disturbWorkers();
     else if (roll < 600) operator.act(QUEUES);
     else if (roll < 650) await this.#sim.run(random.below(3_000));
+    else if (roll < 700) workload.setSender.sendSet();
     else await this.#sim.run(random.below(60));
     workload.monitor.poll();
   }
 
   /** Stops the leader of a queue while it has uncommitted jobs, leases and outcomes. */
-  async #interruptLeader({ sender, monitor }: StoreWorkload): Promise<void> {
+  async #interruptLeader({ sender, setSender, monitor }: StoreWorkload): Promise<void> {
+    setSender.sendSet();
+    await this.#sim.run(this.#sim.random.below(60));
     sender.enqueue();
     sender.change();
     await this.#sim.run(this.#sim.random.below(8_000) / 1_000);

@@ -7,27 +7,38 @@ import { findViolations } from './checks.js';
 import { QueueMonitor } from './queue-monitor.js';
 import { StoreLedger } from './ledger.js';
 import { StoreSender } from './sender.js';
+import { SetLedger } from './set-ledger.js';
+import { SetSender } from './set-sender.js';
+import { SetWorker } from './set-worker.js';
 import { StoreWorker } from './worker.js';
 
 const LOOKUP_MS_MAX = 30_000;
 
-/** Two queues and a schedule on the brokers' job store, whose workers are killed, frozen, cut off and replaced. */
+/**
+ * Two queues and a schedule on the brokers' job store, whose workers are killed, frozen, cut off and replaced, and a
+ * queue of sets with checkpoints and output.
+ */
 export class StoreWorkload {
   readonly sender: StoreSender;
+  readonly setSender: SetSender;
   readonly monitor: QueueMonitor;
   readonly #ledger = new StoreLedger();
+  readonly #setLedger = new SetLedger();
+  readonly #setWorker: SetWorker;
   #workers: StoreWorker[] = [];
   #recoveryStartMs = Infinity;
 
   constructor(private readonly env: LeaseEnvironment) {
     this.monitor = new QueueMonitor(env.sim, env.nodes);
     this.sender = new StoreSender(env.host('sender'), this.#ledger);
+    this.setSender = new SetSender(env.host('sender'), this.#setLedger);
+    this.#setWorker = new SetWorker(env.host('worker'), this.#setLedger);
     this.#addWorker();
     this.#addWorker();
   }
 
   get hosts(): readonly SimHost[] {
-    return [this.sender, ...this.#workers].map(({ host }) => host);
+    return [this.sender, this.setSender, this.#setWorker, ...this.#workers].map(({ host }) => host);
   }
 
   get acknowledgedCount(): number {
@@ -45,6 +56,7 @@ export class StoreWorkload {
 
   beginRecovery(): void {
     this.#ledger.isRecovering = true;
+    this.#setLedger.isRecovering = true;
     this.#recoveryStartMs = this.env.sim.nowMs;
   }
 
@@ -58,6 +70,7 @@ export class StoreWorkload {
     const { runs, ticks } = this.#ledger;
     return [
       ...(this.sender.inFlight > 0 ? [`the sender has ${this.sender.inFlight} calls in flight`] : []),
+      ...(this.setSender.inFlight + this.#setWorker.running > 0 ? ['a set is still being sent, watched or run'] : []),
       ...runs.filter(({ returnedMs }) => returnedMs === Infinity).map(({ value }) => `job ${value} is running`),
       ...(ticks.some(({ startMs }) => startMs > this.#recoveryStartMs) ? [] : ['the schedule has not run again']),
       ...this.healthProblems(),
@@ -74,13 +87,16 @@ export class StoreWorkload {
   async check(): Promise<void> {
     const { sim, nodes } = this.env;
     await sim.settle('the job lookups', this.sender.observeAll(), LOOKUP_MS_MAX);
+    await sim.settle('the checks of the sets', this.setSender.check(), LOOKUP_MS_MAX);
     const earliest = (wallMs: number): number => Math.min(...nodes.map((node) => node.timeOf(wallMs)));
     this.#ledger.violations.push(...findViolations(this.#ledger, earliest));
   }
 
   /** Also removes the workers that have exited. */
   takeViolations(): string[] {
-    const found = [this.sender, ...this.#workers, this.#ledger].flatMap(({ violations }) => violations.splice(0));
+    const found = [this.sender, ...this.#workers, this.#ledger, this.#setLedger].flatMap(({ violations }) =>
+      violations.splice(0),
+    );
     for (const worker of this.#workers) if (worker.hasLeft && worker.host.alive) worker.crash(true);
     this.#workers = this.#workers.filter(({ host }) => host.alive);
     return found;

@@ -81,6 +81,10 @@ const REQUIRED_FAULTS = {
     'job seen as failed',
     'job seen as cancelled',
     'outcome seen again',
+    'set ended',
+    'set cancelled',
+    'output fenced',
+    'job resumed from a checkpoint',
   ],
 };
 

@@ -86,29 +86,34 @@ export class BusProcess {
   }
 
   #createBus(): Bus {
-    const { ports, sim, name, bootstrap, usesPush } = this.host;
+    const { ports, sim } = this.host;
     const { random } = ports;
-    const engine = new KafkaEngine(
-      {
-        brokers: bootstrap.split(','),
-        clientId: name,
-        push: usesPush,
-        partitions: BUS_PARTITIONS,
-        connectTimeoutMs: 800,
-        requestTimeoutMs: 2_000,
-        deliveryTimeoutMs: DELIVERY_MS,
-        sessionTimeoutMs: SESSION_TIMEOUT_MS,
-        heartbeatMs: 300,
-        rebalanceTimeoutMs: 4_000,
-        revokeDeadlineMs: 2_000,
-        commitMs: 1 + sim.random.below(300),
-        metadataMaxAgeMs: 5_000,
-        fetchWaitMs: 1 + sim.random.below(500),
-        ...this.engineOptions,
-      },
-      ports,
-    );
+    const engine = createEngine(this.host, this.engineOptions);
     const limits = { inboxPartitions: BUS_PARTITIONS, concurrency: 1 + sim.random.below(6) };
     return new Bus({ service: this.service, engine, clock: ports.clock, random, limits, logger: ports.logger });
   }
+}
+
+export function createEngine(host: SimHost, options: { readonly jobStore?: boolean } = {}): KafkaEngine {
+  const { ports, sim, name, bootstrap, usesPush } = host;
+  return new KafkaEngine(
+    {
+      brokers: bootstrap.split(','),
+      clientId: name,
+      push: usesPush,
+      partitions: BUS_PARTITIONS,
+      connectTimeoutMs: 800,
+      requestTimeoutMs: 2_000,
+      deliveryTimeoutMs: DELIVERY_MS,
+      sessionTimeoutMs: SESSION_TIMEOUT_MS,
+      heartbeatMs: 300,
+      rebalanceTimeoutMs: 4_000,
+      revokeDeadlineMs: 2_000,
+      commitMs: 1 + sim.random.below(300),
+      metadataMaxAgeMs: 5_000,
+      fetchWaitMs: 1 + sim.random.below(500),
+      ...options,
+    },
+    ports,
+  );
 }
