@@ -38,9 +38,10 @@ export class IncompleteBatches {
     this.#newest = pending;
   }
 
-  written(writer: PartitionWriter, batch: ProducerBatch, response: BatchResponse): void {
-    const { appendTimeMs, areJobsAdded } = response;
-    const baseOffset = response.code === 0 ? response.baseOffset : -1;
+  /** A request with acks=0 has no response. */
+  written(writer: PartitionWriter, batch: ProducerBatch, response: BatchResponse | undefined): void {
+    const { appendTimeMs = -1, areJobsAdded } = response ?? {};
+    const baseOffset = response?.code === 0 ? response.baseOffset : -1;
     if (!batch.isAbandoned) {
       this.effects.push({ kind: 'settle', batch, writer, error: undefined, baseOffset, appendTimeMs, areJobsAdded });
     }

@@ -191,7 +191,7 @@ export class ProducerMachine {
     for (const { writer, batch } of request.batches) {
       writer.markAttemptEnded(batch);
       writer.written(batch, -1);
-      this.#pending.written(writer, batch, -1, -1);
+      this.#pending.written(writer, batch, undefined);
       if (!writer.isEmpty) this.#ready.add(writer);
     }
   }

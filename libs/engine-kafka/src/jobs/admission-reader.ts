@@ -1,5 +1,5 @@
-import { JOB_LIMITS, type JobAdmission } from '@trunkline/bus/engine';
 import { type JobClient, JobPartitionClient } from '@trunkline/client';
+import { JOB_LIMITS, type JobAdmission } from '@trunkline/jobs';
 import { isPlainTopic } from './store-errors.js';
 
 interface Lookup {

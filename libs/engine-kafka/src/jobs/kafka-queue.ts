@@ -1,13 +1,9 @@
 import {
   JOB_LIMITS,
   type JobChange,
-  type JobCleaning,
-  type JobPurge,
   type JobQuery,
   type JobRecord,
   type JobReport,
-  type JobSighting,
-  type JobUpdates,
   type JobWorker,
   type JobWorkerOptions,
   type QueueStats,
@@ -17,6 +13,7 @@ import {
   type StoredTenants,
 } from '@trunkline/bus/engine';
 import { type JobClient, JobPartitionClient, JobSetClient, JobTenantClient } from '@trunkline/client';
+import type { JobCleaning, JobPurge, JobSighting, JobUpdates } from '@trunkline/jobs';
 import { locate, positioned } from './job-positions.js';
 import { KafkaWorker } from './kafka-worker.js';
 import { updatesOfAll } from './partition-updates.js';

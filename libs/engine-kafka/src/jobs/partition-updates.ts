@@ -1,5 +1,5 @@
-import { JOB_LIMITS, type JobUpdate, type JobUpdates } from '@trunkline/bus/engine';
 import type { JobPartitionClient } from '@trunkline/client';
+import { JOB_LIMITS, type JobUpdate, type JobUpdates } from '@trunkline/jobs';
 import type { Random } from '@trunkline/kernel';
 
 /** No broker's cursor contains it. */
