@@ -2,7 +2,14 @@ import { describe, expect, it } from '@jest/globals';
 import { JOB_HEADER, type JobQuery } from '@trunkline/bus/engine';
 import { until } from '../../until.js';
 import { type Kit, WAIT_MS, bytesOf, rejection, textOf } from '../kit.js';
+import { describeInternalJobs } from './internal-jobs.js';
+import { describeJobAdmissions } from './job-admissions.js';
 import { describeJobImports } from './job-imports.js';
+import { describeJobOutput } from './job-output.js';
+import { describeJobRetention } from './job-retention.js';
+import { describeJobSets } from './job-sets.js';
+import { describeJobTenants } from './job-tenants.js';
+import { describeJobWatches } from './job-watches.js';
 import { describeQueueMoves } from './queue-moves.js';
 import { ERROR, NO_JOBS, TestQueue, YEAR_MS, leaseOf, valuesOf } from './test-queue.js';
 
@@ -14,6 +21,13 @@ export function describeJobStore(kit: Kit): void {
     describeScheduling(kit);
     describeChanges(kit);
     describeQueries(kit);
+    describeJobAdmissions(kit);
+    describeJobRetention(kit);
+    describeInternalJobs(kit);
+    describeJobTenants(kit);
+    describeJobSets(kit);
+    describeJobOutput(kit);
+    describeJobWatches(kit);
     describeJobImports(kit);
     describeQueueMoves(kit);
   });

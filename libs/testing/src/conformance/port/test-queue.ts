@@ -8,6 +8,7 @@ import {
   type JobSettlement,
   type JobWorker,
   type LeaseReference,
+  type OutgoingMessage,
   type StoredQueue,
 } from '@trunkline/bus/engine';
 import { type Kit, WAIT_MS, bytesOf, message, textOf } from '../kit.js';
@@ -17,6 +18,8 @@ type Outcome = JobSettlement extends infer Each ? (Each extends unknown ? Omit<E
 
 export const ERROR = { code: 'HANDLER_FAILED', text: 'no "route" to ☃' };
 export const NO_JOBS = { delayed: 0, waiting: 0, running: 0, retrying: 0, completed: 0, failed: 0, cancelled: 0 };
+/** Users' text: separators, Unicode and Redis hash tags. In the order of their UTF-8, which is not that of UTF-16. */
+export const NAMES = ['a', 'a\0b', 'a:b', 'a{b}:c', '{b}', 'é', '\uFB01', '😀'] as const;
 export const YEAR_MS = 365 * 86_400_000;
 
 export function leaseOf({ token, record }: ClaimedJob): LeaseReference {
@@ -67,10 +70,18 @@ export class TestQueue {
 
   /** A value of the form `key:rest` has a key. */
   send(value: string, options: JobHeaders = {}, partition = 0): Promise<void> {
-    const names = Object.keys(options) as (keyof JobHeaders)[];
-    const headers = new Map(names.map((name) => [JOB_HEADER[name], bytesOf(String(options[name]))]));
-    const key = value.includes(':') && { keyText: value.split(':')[0]! };
-    return this.engine.publish([message(this.channel, value, { headers, partition, ...key })]);
+    return this.engine.publish([this.#message(value, options, partition)]);
+  }
+
+  /** Sends jobs in one call, and resolves with what became of each. */
+  async admit(...jobs: readonly JobHeaders[]): Promise<(string | undefined)[]> {
+    const admissions: (string | undefined)[] = jobs.map(() => undefined);
+    const messages = jobs.map((options, at): OutgoingMessage => ({
+      ...this.#message('job', options, 0),
+      onAdmission: (admission) => void (admissions[at] = admission),
+    }));
+    await this.engine.publish(messages);
+    return admissions;
   }
 
   async join(retention?: JobRetention): Promise<TestWorker> {
@@ -81,5 +92,20 @@ export class TestQueue {
 
   finished(id: string): ReturnType<StoredQueue['finished']> {
     return this.port.finished(id, AbortSignal.timeout(WAIT_MS));
+  }
+
+  watch(id: string, seen?: Parameters<StoredQueue['watch']>[1]): ReturnType<StoredQueue['watch']> {
+    return this.port.watch(id, seen, AbortSignal.timeout(WAIT_MS));
+  }
+
+  async counts(): Promise<typeof NO_JOBS> {
+    return (await this.port.stats()).counts;
+  }
+
+  #message(value: string, options: JobHeaders, partition: number): OutgoingMessage {
+    const names = Object.keys(options) as (keyof JobHeaders)[];
+    const headers = new Map(names.map((name) => [JOB_HEADER[name], bytesOf(String(options[name]))]));
+    const key = value.includes(':') && { keyText: value.split(':')[0]! };
+    return message(this.channel, value, { headers, partition, ...key });
   }
 }
