@@ -108,7 +108,14 @@ export { BEST_EFFORT_CLOSE_MS, type SharedChannels, sharedChannels } from './cor
 export { FlowIds } from './telemetry/flow-ids.js';
 export type * from './core/job-store.js';
 export type * from './core/queue-moves.js';
-export { JOB_HEADER, JOB_LIMITS, DEFAULT_JOB_RETENTION, jobHistoryHeader, jobOptionsOf } from '@trunkline/jobs';
+export {
+  INTERNAL_ID_PREFIX,
+  JOB_HEADER,
+  JOB_LIMITS,
+  DEFAULT_JOB_RETENTION,
+  jobHistoryHeader,
+  jobOptionsOf,
+} from '@trunkline/jobs';
 export type {
   FailedAttempt,
   JobChange,

@@ -8,7 +8,12 @@ export function describeJobAdmissions(kit: Kit): void {
   it('reports the admission of each record before its publish resolves', async () => {
     const queue = await TestQueue.open(kit);
     const id = 'a{b}:c';
-    expect(await queue.admit({ id }, { id }, {}, { id, ifExists: 'replace' })).toEqual(['added', 'taken', 'added', 'added']);
+    expect(await queue.admit({ id }, { id }, {}, { id, ifExists: 'replace' })).toEqual([
+      'added',
+      'taken',
+      'added',
+      'added',
+    ]);
     expect(await queue.admit({ id, ifExists: 'after' })).toEqual(['taken']);
     expect(await queue.counts()).toEqual({ ...NO_JOBS, waiting: 2 });
   });
@@ -16,8 +21,16 @@ export function describeJobAdmissions(kit: Kit): void {
   it('rejects jobs beyond maxWaiting, unless they replace one, and does not count running jobs', async () => {
     const queue = await TestQueue.open(kit);
     const limit = { maxWaiting: 2 };
-    expect(await queue.admit({ id: 'a', ...limit }, limit, limit, { id: 'b', ...limit })).toEqual(['added', 'added', 'full', 'full']);
-    expect(await queue.admit({ id: 'a', ...limit }, { id: 'a', ifExists: 'replace', ...limit })).toEqual(['taken', 'added']);
+    expect(await queue.admit({ id: 'a', ...limit }, limit, limit, { id: 'b', ...limit })).toEqual([
+      'added',
+      'added',
+      'full',
+      'full',
+    ]);
+    expect(await queue.admit({ id: 'a', ...limit }, { id: 'a', ifExists: 'replace', ...limit })).toEqual([
+      'taken',
+      'added',
+    ]);
     await (await queue.join()).claimOne();
     expect(await queue.admit(limit, limit)).toEqual(['added', 'full']);
     expect(await queue.counts()).toEqual({ ...NO_JOBS, waiting: 2, running: 1 });
@@ -46,7 +59,7 @@ export function describeJobAdmissions(kit: Kit): void {
     const first = await worker.claimOne();
     expect(await queue.admit({ id: 'a', ifExists: 'after' })).toEqual(['added']);
     await queue.port.change('a', 'cancel');
-    await until(() => worker.revoked.includes(first.token));
+    await until('the lease is revoked', () => worker.revoked.includes(first.token));
     await worker.settle(first);
     expect(await queue.counts()).toEqual({ ...NO_JOBS, cancelled: 1 });
   });

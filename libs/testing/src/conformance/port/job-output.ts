@@ -68,7 +68,11 @@ function describeOutput(kit: Kit): void {
     await queue.send('job', { id: ID });
     const lease = leaseOf(await worker.claimOne());
     const { pageSizeMax, outputItemBytesMax } = JOB_LIMITS;
-    await worker.port.emit(lease, 0, Array.from({ length: pageSizeMax }, () => bytesOf('row')));
+    await worker.port.emit(
+      lease,
+      0,
+      Array.from({ length: pageSizeMax }, () => bytesOf('row')),
+    );
     for (let at = 0; at < 5; at++) {
       await worker.port.emit(lease, pageSizeMax + at, [new Uint8Array(outputItemBytesMax).fill(at)]);
     }

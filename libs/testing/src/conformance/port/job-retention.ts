@@ -7,16 +7,23 @@ export function describeJobRetention(kit: Kit): void {
   it.each([
     { keepFinishedCount: 0, keepCount: 2, kept: ['failed-1', 'failed-2'] },
     { keepFinishedCount: 1, keepCount: 0, kept: ['done-2'] },
-  ])('keeps $keepFinishedCount completed and $keepCount failed jobs', async ({ keepFinishedCount, keepCount, kept }) => {
-    const queue = await TestQueue.open(kit);
-    const worker = await queue.join({ keepFinishedMs: YEAR_MS, keepFinishedCount, failed: { keepMs: YEAR_MS, keepCount } });
-    await queue.admit(...[0, 1, 2].flatMap((index) => [{ id: `failed-${index}` }, { id: `done-${index}` }]));
-    for (const job of await worker.claim()) {
-      await worker.settle(job, job.id!.startsWith('done') ? { kind: 'complete' } : { kind: 'fail', error: ERROR });
-    }
-    const { jobs } = await queue.port.list({ order: 'id', limit: 10 });
-    expect(jobs.map(({ id }) => id)).toEqual(kept);
-  });
+  ])(
+    'keeps $keepFinishedCount completed and $keepCount failed jobs',
+    async ({ keepFinishedCount, keepCount, kept }) => {
+      const queue = await TestQueue.open(kit);
+      const worker = await queue.join({
+        keepFinishedMs: YEAR_MS,
+        keepFinishedCount,
+        failed: { keepMs: YEAR_MS, keepCount },
+      });
+      await queue.admit(...[0, 1, 2].flatMap((index) => [{ id: `failed-${index}` }, { id: `done-${index}` }]));
+      for (const job of await worker.claim()) {
+        await worker.settle(job, job.id!.startsWith('done') ? { kind: 'complete' } : { kind: 'fail', error: ERROR });
+      }
+      const { jobs } = await queue.port.list({ order: 'id', limit: 10 });
+      expect(jobs.map(({ id }) => id)).toEqual(kept);
+    },
+  );
 
   it('cleans the finished jobs of one state that are old enough', async () => {
     const queue = await TestQueue.open(kit);

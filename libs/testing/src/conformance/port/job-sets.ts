@@ -66,7 +66,7 @@ function describeMembers(kit: Kit): void {
     await queue.admit({ set }, { set }, { set, dueAt: 100 * YEAR_MS }, { set: 'other' }, SEAL);
     const running = await worker.claimOne();
     expect(await queue.port.sets.cancel(set)).toBe(3);
-    await until(() => worker.revoked.includes(running.token));
+    await until('the lease is revoked', () => worker.revoked.includes(running.token));
     expect(await queue.admit({ set, id: 'late' })).toEqual(['added']);
     expect(await queue.port.lookup('late')).toMatchObject({ state: 'cancelled', set });
     const counts = { ...NO_JOBS, cancelled: 4 };

@@ -41,7 +41,12 @@ function describeFairness(kit: Kit): void {
 
   it('keeps the keys of tenants apart', async () => {
     const queue = await TestQueue.open(kit);
-    for (const [value, tenant] of [['k:1', 'x'], ['k:2', 'x'], ['k:3', 'y']] as const) await queue.send(value, { tenant });
+    for (const [value, tenant] of [
+      ['k:1', 'x'],
+      ['k:2', 'x'],
+      ['k:3', 'y'],
+    ] as const)
+      await queue.send(value, { tenant });
     expect(valuesOf(await (await queue.join()).claim({ perKeyMax: 5 }))).toEqual(['k:1', 'k:3']);
   });
 }

@@ -94,7 +94,11 @@ function describeUpdates(kit: Kit): void {
       seen.push(...page.updates.map(({ state, starts, progress }) => [state, starts, progress]));
       cursor = page.cursor;
     }
-    expect(seen).toEqual([['running', 1, undefined], ['running', 1, '50'], ['completed', 1, undefined]]);
+    expect(seen).toEqual([
+      ['running', 1, undefined],
+      ['running', 1, '50'],
+      ['completed', 1, undefined],
+    ]);
   });
 
   it('reports a gap for a cursor that it did not issue', async () => {
