@@ -11,6 +11,7 @@ import { Responder } from './calls/responder.js';
 import { type Components, createComponents } from './components.js';
 import { GroupPauses } from './consume/group-pauses.js';
 import type { HandlerConsumer } from './consume/handler-consumer.js';
+import { HandlerRegistry } from './consume/handler-registry.js';
 import type { Handler } from './consume/intercepted-handler.js';
 import type { BusOptions } from './core/bus-options.js';
 import { booleanOption } from './core/context.js';
@@ -63,7 +64,6 @@ import type {
   QueueJobs,
   UntrackedQueue,
 } from './queues/job-types.js';
-import { HandlerRegistry } from './lifecycle/handler-registry.js';
 import { healthOf, withCodecProblem } from './lifecycle/health.js';
 import { type HandlerControl, Lifecycle } from './lifecycle/lifecycle.js';
 import { Declarations } from './plan/declarations.js';

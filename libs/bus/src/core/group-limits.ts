@@ -1,6 +1,6 @@
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { TrunklineError } from './error.js';
-import type { RateLimit } from './handler-options.js';
+import type { RateLimit } from './rate-limit.js';
 import { typeName, wrongType } from './input-types.js';
 
 /** The stored limits of a group. Each one replaces the handlers' option of the same name. */

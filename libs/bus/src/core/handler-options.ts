@@ -3,6 +3,7 @@ import type { DeliveryOrder } from './engine.js';
 import type { HandlerHealth } from './health.js';
 import type { Interceptor } from './interceptor.js';
 import type { Message, UploadMessage } from './message.js';
+import type { RateLimit } from './rate-limit.js';
 import type { Backoff, HandlerRetry } from './retry.js';
 
 /** Handles only one of several messages with the same key, for as long as the store remembers that key. */
@@ -23,22 +24,7 @@ export interface BatchOptions {
   readonly waitMs?: number;
 }
 
-/** Limits how often a handler runs. */
-export interface RateLimit {
-  /** The maximum number of messages in any window of `perMs`: 1 to 100,000. */
-  readonly count: number;
-  /** The length of the window, up to one day. */
-  readonly perMs: number;
-  /**
-   * Applies the limit separately to each returned string, such as `({ key }) => key ?? ''`. Default: one limit for all.
-   */
-  readonly by?: (message: Message) => string;
-  /**
-   * Shares the limit among all processes. Engines without `globalRates` reject the handler with `UNSUPPORTED`. Messages
-   * wait while the engine is unreachable. Default: false; each process has its own limit.
-   */
-  readonly global?: boolean;
-}
+export type { RateLimit };
 
 /** When a handler's circuit breaker opens, and how it probes. */
 export interface BreakerOptions {

@@ -1,8 +1,8 @@
 import { JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { type Codec, bindCodec } from './codec.js';
-import type { Contract, Queue, TrackedQueue } from './contract.js';
-import type { MessageHeaders } from './engine.js';
+import type { Contract, Queue, TrackedQueue } from './contract-types.js';
+import type { MessageHeaders } from './port/messages.js';
 import { TrunklineError } from './error.js';
 import { wrongType } from './input-types.js';
 import { type RetryPolicy, retryPolicy } from './retry.js';

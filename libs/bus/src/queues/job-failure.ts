@@ -1,4 +1,3 @@
-import { toDeadLetter, DeadLetterMarkers } from '../admin/dead-letter-records.js';
 import type { Delivery } from '../core/engine.js';
 import { HEADER, headerNumber } from '../core/headers.js';
 import { kindInHeaders } from '../core/job-kinds.js';
@@ -31,7 +30,6 @@ export interface JobFailureOptions {
   readonly from?: 'earliest' | 'latest';
 }
 
-const NO_MARKERS = new DeadLetterMarkers();
 const FAILURE_HEADER = /^tl-(error|origin)-/;
 
 /** A dead letter or an expiry notice as a hook sees it. */
@@ -51,14 +49,16 @@ export class FailedJob extends DeliveredMessage implements JobFailure {
     const { headers } = delivery;
     // The failure's own headers could take the job over the header limits.
     super({ ...delivery, headers: new Map([...headers].filter(([name]) => !FAILURE_HEADER.test(name))) });
-    const { error, attempts, lastFailedMs, origin } = toDeadLetter(delivery, NO_MARKERS);
+    const text = (name: string): string => headerText(headers, name) ?? '';
+    const stack = headerText(headers, HEADER.errorStack);
+    const error = { code: text(HEADER.errorCode), name: text(HEADER.errorClass), text: text(HEADER.errorText) };
     this.kind = kindInHeaders(headers) || undefined;
-    this.error = isExpired ? { ...EXPIRED } : error;
-    this.attempts = attempts;
-    this.failedAtMs = lastFailedMs;
+    this.error = isExpired ? { ...EXPIRED } : { ...error, ...(stack !== undefined && { stack }) };
+    this.attempts = headerNumber(headers, HEADER.errorAttempts) ?? 0;
+    this.failedAtMs = headerNumber(headers, HEADER.errorLast) ?? delivery.timestampMs;
     this.isTruncated = headerNumber(headers, HEADER.truncatedFrom) !== undefined;
     // A worker gives the job of an untracked sender its message id, or else its position.
-    const position = `${origin.channel}/${origin.partition}/${origin.offset}`;
+    const position = [HEADER.originChannel, HEADER.originPartition, HEADER.originOffset].map(text).join('/');
     if (isTracked) this.#jobId = headerText(headers, HEADER.jobId) ?? headerText(headers, HEADER.ceId) ?? position;
   }
 

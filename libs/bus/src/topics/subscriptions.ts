@@ -8,7 +8,7 @@ import { TrunklineError } from '../core/error.js';
 import type { Batched, RegisteredHandler, SubscribeOptions } from '../core/handler-options.js';
 import { fnv1a } from '../engine-kit/partition-queue.js';
 import { SlidingWindowRates } from '../engine-kit/sliding-window-rates.js';
-import type { HandlerRegistry } from '../lifecycle/handler-registry.js';
+import type { HandlerRegistry } from '../consume/handler-registry.js';
 import { PatternSubscriber, type SubscribeTo } from './pattern-subscriber.js';
 import { type SubscriberDependencies, createSubscriber, subscriberGroup } from './subscriber.js';
 import { SubscriberSet } from './subscriber-set.js';

@@ -1,6 +1,13 @@
-import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import type { HandlerConsumer } from './handler-consumer.js';
 import { TrunklineError } from '../core/error.js';
-import type { Lifecycle } from './lifecycle.js';
+import type { BusHealth } from '../core/health.js';
+
+/** The part of the bus's lifecycle that starts new consumers. */
+interface Lifecycle {
+  readonly state: BusHealth['state'];
+  notRunning(what: string): Error;
+  add(consumer: HandlerConsumer): void;
+}
 
 /** The consumers of a bus, by the names under which they were registered. */
 export class HandlerRegistry {
