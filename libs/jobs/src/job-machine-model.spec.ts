@@ -2,13 +2,18 @@ import { deepStrictEqual } from 'node:assert';
 import { describe, expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
 import { SimRandom } from '@trunkline/testing';
+import { isFinished, stateOf } from '../test/model-job.js';
 import { QueueModel } from '../test/queue-model.js';
-import { JobMachine, JobReplay, type JobHistory, type MachineSettlement } from './index.js';
+import { INTERNAL_ID_PREFIX, JOB_LIMITS, JobMachine, JobReplay } from './index.js';
+import type { JobAdmission, JobHistory, MachineSettlement, TenantChange } from './index.js';
 
 const SEED = Number(process.env['SEED'] ?? 1);
 const RUNS = Number(process.env['MODEL_RUNS'] ?? 40);
 const STEPS = 400;
 const IDS = ['a', 'b', 'ab', 'é', '{x}', '😀', ...Array.from({ length: 14 }, (_, index) => `job-${index}`)];
+const INTERNAL_IDS = ['x', 'y', 'z'].map((name) => INTERNAL_ID_PREFIX + name);
+const NAMES = ['a', 'a{b}:c', '\uFB01', '😀'];
+const PAGE = { limit: 100 };
 const ERROR = { code: 'HANDLER_FAILED', text: 'no "route" to ☃' };
 
 /** Applies the same random operations to a machine and to the model, and restarts the machine from its journal. */
@@ -24,7 +29,17 @@ class Run {
   offset = 0;
   claims = 0;
 
-  constructor(readonly random: SimRandom) {}
+  readonly admissions = new Map<number, JobAdmission>();
+  readonly ids: string[];
+  /** Some runs have no tenants or sets, and some have so few ids that most records conflict. */
+  readonly tenants: (string | undefined)[];
+  readonly sets: (string | undefined)[];
+
+  constructor(readonly random: SimRandom) {
+    this.ids = this.pick(IDS, [...IDS, ...INTERNAL_IDS], [...IDS.slice(0, 6), ...INTERNAL_IDS]);
+    this.tenants = [undefined, ...this.pick([], NAMES, NAMES)];
+    this.sets = [undefined, ...this.pick([], NAMES, NAMES.slice(0, 2))];
+  }
 
   get now() {
     return { wallMs: this.nowMs, monotonicMs: this.nowMs };
@@ -36,7 +51,7 @@ class Run {
 
   add() {
     const key = this.pick(undefined, 'k1', 'k2', 'k3');
-    const id = this.pick(undefined, this.pick(...IDS), this.pick(...IDS));
+    const id = this.pick(undefined, this.pick(...this.ids), this.pick(...this.ids));
     const job = {
       offset: (this.offset += this.pick(1, 1, 2 ** 31)),
       bytes: this.random.below(100),
@@ -44,13 +59,18 @@ class Run {
       key: key === undefined ? null : utf8(key),
       id: id === undefined ? undefined : utf8(id),
       replaces: this.random.below(4) === 0,
+      follows: this.random.below(2) === 0,
+      maxWaiting: this.pick(undefined, undefined, undefined, this.pick(0, 2, 10)),
+      tenant: this.pick(...this.tenants),
+      set: this.pick(...this.sets),
       dueAtMs: this.pick(undefined, undefined, this.nowMs + this.pick(-5, 20, 20, 300)),
       priority: this.pick(undefined, undefined, 1, 1, 5),
       kind: this.pick(undefined, undefined, undefined, 'x', 'y'),
       history: id !== undefined && this.random.below(4) === 0 ? this.history() : undefined,
       result: this.pick<Uint8Array | number | undefined>(undefined, this.offset, utf8('result')),
     };
-    const isAdded = this.model.add(job, this.nowMs);
+    this.admissions.set(job.offset, this.model.add(job, this.nowMs));
+    const isAdded = this.admissions.get(job.offset) === 'added';
     if (isAdded) this.handles.add(job.offset);
     same(this.machine.add(job, this.now), isAdded);
   }
@@ -76,12 +96,20 @@ class Run {
       leaseMs: this.pick(100, 400),
       kinds: this.pick(undefined, ['x'], ['', 'x', 'y'], ['', 'x', 'y']),
       ignoresKeys: this.random.below(10) === 0,
+      takesInternal: this.pick(true, false),
     };
-    const isAvailable = this.machine.hasAvailable(claim.kinds);
+    const isAvailable = this.machine.hasAvailable(claim.kinds, claim.takesInternal);
     const leases = this.machine.claim(claim, this.now);
     same(isAvailable, leases.length > 0);
     same(
-      leases.map(({ offset, id, attempt, crashes, token }) => ({ offset, id, attempt, crashes, token })),
+      leases.map(({ offset, id, attempt, crashes, checkpoint, token }) => ({
+        offset,
+        id,
+        attempt,
+        crashes,
+        checkpoint,
+        token,
+      })),
       this.model.claim(claim, this.nowMs),
     );
   }
@@ -103,6 +131,7 @@ class Run {
       { kind: 'release', token, hasStarted: this.pick(true, false) },
       { kind: 'release', token, hasStarted: false, delayMs: this.pick(0, 20, 300) },
       { kind: 'expire', token },
+      { kind: 'repeat', token, dueAtMs: this.nowMs + this.pick(-5, 20) },
     );
     const isApplied = this.model.settle(settlement, this.nowMs);
     if (isApplied && 'result' in settlement && settlement.result === handle) this.handles.add(handle);
@@ -110,17 +139,18 @@ class Run {
   }
 
   change() {
-    const [id, change] = [this.pick(...IDS), this.pick('cancel', 'runNow', 'retry', 'retry') as 'cancel'];
+    const [id, change] = [this.pick(...this.ids), this.pick('cancel', 'runNow', 'retry', 'retry') as 'cancel'];
     same(this.machine.change(id, change, this.now), this.model.change(id, change, this.nowMs));
   }
 
   advance() {
     const deadlineMs = this.nowMs + this.machine.nextDeadlineInMs(this.now);
-    const before = this.model.visible;
-    this.nowMs += this.pick(0, 1, 10, 40);
+    const observe = () => [this.model.visible, this.model.sets.list(), this.machine.hasAvailable(['', 'x', 'y'])];
+    const before = observe();
+    this.nowMs += this.random.below(40) === 0 ? JOB_LIMITS.idleSetMs : this.pick(0, 1, 10, 40);
     this.machine.advance(this.now);
     this.model.advance(this.nowMs);
-    if (this.nowMs < deadlineMs) same(this.model.visible, before);
+    if (this.nowMs < deadlineMs) same(observe(), before);
   }
 
   renew() {
@@ -134,15 +164,63 @@ class Run {
     same(this.machine.mark(marked, state, this.now), this.model.mark(marked, state, this.nowMs));
   }
 
+  write() {
+    const token = this.token();
+    const job = this.model.leased.find((each) => each.lease!.token === token && !isFinished(each));
+    const checkpoint = String(this.random.below(100));
+    same(this.machine.checkpoint(token, checkpoint), job !== undefined);
+    if (job !== undefined) job.checkpoint = checkpoint;
+    const repeated = Math.min(this.pick(0, 0, 1, 2), job?.lease!.emitted ?? 0);
+    const items = [1, 2].map((bytes) => ({
+      bytes,
+      value: this.pick<number | Uint8Array>(++this.offset, new Uint8Array(bytes)),
+    }));
+    const admission = job === undefined ? 'lost' : job.id === undefined ? 'untracked' : 'stored';
+    const kept = admission === 'stored' ? items.slice(repeated) : [];
+    same(this.machine.emit(token, (job?.lease!.emitted ?? 0) - repeated, items), { admission, keptCount: kept.length });
+    for (const { bytes, value } of kept) {
+      job!.outputs.push({ attempt: job!.starts, bytes });
+      job!.lease!.emitted += 1;
+      if (typeof value === 'number') this.handles.add(value);
+    }
+  }
+
+  configure() {
+    const { machine, model, now, nowMs } = this;
+    const [name, rate] = [this.pick(...NAMES), { count: this.pick(1, 3), perMs: 200 }];
+    const change = this.pick<TenantChange>(
+      { weight: this.pick(null, 2, 7) },
+      { concurrency: this.pick(null, 1, 2) },
+      { rate: this.pick(null, rate) },
+      { isPaused: this.pick(true, false, false) },
+      { holdMs: this.pick(null, 0, 10, 100) },
+    );
+    same(machine.changeTenant(name, change, now), true);
+    model.tenants.change(name, change, nowMs);
+    if (this.random.below(4) > 0) return;
+    const defaults = { concurrency: this.pick(undefined, 2), rate: this.pick(undefined, rate) };
+    machine.setTenantDefaults(defaults, now);
+    model.tenants.setDefaults(defaults);
+  }
+
   rare() {
     const { machine, model, now, nowMs } = this;
-    const [token, id, includesDelayed] = [this.token(), this.pick(...IDS), this.pick(true, false)];
+    const [token, id, includesDelayed] = [this.token(), this.pick(...this.ids), this.pick(true, false)];
+    const purge = { includesDelayed, tenant: this.pick(undefined, '', ...this.tenants) };
+    const cleaning = {
+      state: this.pick('completed', 'failed', 'cancelled') as 'failed',
+      olderThanMs: this.pick(0, 30),
+    };
+    const set = this.pick(...NAMES);
     const operation = this.pick(
+      () => same(machine.clean(cleaning, now), model.clean(cleaning, nowMs)),
+      () => same(machine.cancelSet(set, now), model.cancelSet(set, nowMs)),
       () => same(machine.adopt(token, id), model.adopt(token, id)),
       () => same(machine.adopt(token, id), model.adopt(token, id)),
-      () => same(machine.purge({ includesDelayed }, now), model.purge(includesDelayed, nowMs)),
+      () => same(machine.purge(purge, now), model.purge(purge, nowMs)),
       () => {
-        model.retention = { keepFinishedCount: this.pick(1, 5, 100), keepFinishedMs: this.pick(50, 5_000) };
+        const failed = this.pick(undefined, { keepCount: this.pick(0, 2, Infinity), keepMs: this.pick(20, Infinity) });
+        model.retention = { keepFinishedCount: this.pick(0, 1, 5, 100), keepFinishedMs: this.pick(50, 5_000), failed };
         machine.setRetention(model.retention);
       },
       () => {
@@ -185,14 +263,24 @@ class Run {
     this.machine = replay.finish(this.now);
     this.snapshot = undefined;
     for (const { lease } of this.model.leased) lease!.untilMs = this.nowMs + lease!.leaseMs;
+    this.model.tenants.restart();
     same(this.describe(), before);
+    for (const [offset, admission] of this.admissions) same(this.machine.admission(offset), admission);
   }
 
   describe() {
     const { machine } = this;
     const { jobs } = machine.list({ order: 'oldest', limit: 1_000 });
     const results = jobs.map((job) => ({ ...job, result: String(job.result) }));
-    return { results, stats: machine.stats(this.now), size: machine.size, isUntouched: machine.isUntouched };
+    // The first tenant depends on passes and rates, which a replay resets.
+    const oldestWaitingMs = this.tenants.length > 1 ? 0 : machine.stats(this.now).oldestWaitingMs;
+    return {
+      results,
+      counts: machine.stats(this.now).counts,
+      oldestWaitingMs,
+      size: machine.size,
+      isUntouched: machine.isUntouched,
+    };
   }
 
   compare() {
@@ -205,8 +293,14 @@ class Run {
     same(machine.stats(this.now).counts, model.counts);
     same(machine.size, model.jobs.length);
     same(new Set(machine.handlesBefore(Infinity)), this.handles);
-    const id = this.pick(...IDS);
-    same(machine.lookup(id)?.offset, model.visible.find((job) => job.id === id)?.offset);
+    const id = this.pick(...this.ids);
+    const [report, job] = [machine.report(id), model.find(id)];
+    same(
+      report && [report.job.offset, report.job.state, report.outputs.map(({ attempt, bytes }) => ({ attempt, bytes }))],
+      job && [job.offset, stateOf(job), job.outputs],
+    );
+    same(machine.listTenants(PAGE).items, model.tenants.list(this.nowMs));
+    same(machine.listSets(PAGE).items, model.sets.list());
   }
 
   #freed(handle: number) {
@@ -226,7 +320,9 @@ const WEIGHTS = {
   change: 2,
   advance: 3,
   renew: 1,
-  rare: 1,
+  write: 2,
+  configure: 1,
+  rare: 2,
   flush: 2,
   continueSnapshot: 1,
   restart: 1,
@@ -256,6 +352,7 @@ describe('JobMachine against a model', () => {
       'completed',
       'delayed',
       'failed',
+      'parked',
       'postponed',
       'retrying',
       'running with a lease',

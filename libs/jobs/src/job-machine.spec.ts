@@ -1,34 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
-import {
-  InvalidJournal,
-  type JobClaim,
-  JobMachine,
-  type JobQuery,
-  JobReplay,
-  type NewJob,
-  jobOptionsOf,
-} from './index.js';
-
-const START_MS = 1_800_000_000_000;
-const at = (ms: number) => ({ wallMs: START_MS + ms, monotonicMs: ms });
-
-type Given = Partial<Omit<NewJob, 'id' | 'key'>> & { id?: string; key?: string };
-
-function add(machine: JobMachine, { id, key, ...rest }: Given = {}) {
-  const text = { id: id === undefined ? undefined : utf8(id), key: key === undefined ? null : utf8(key) };
-  return machine.add({ offset: machine.nextOffset, bytes: 10, timestampMs: START_MS, ...text, ...rest }, at(0));
-}
-
-function claim(machine: JobMachine, given: Partial<JobClaim> = {}, now = at(0)) {
-  return machine.claim({ worker: 'w', number: 1, count: 100, bytes: 1e9, perKeyMax: 1, leaseMs: 1_000, ...given }, now);
-}
-
-function replayed(entries: Iterable<Uint8Array>) {
-  const replay = new JobReplay({ isJournaled: true });
-  for (const entry of entries) replay.apply(entry);
-  return replay.finish(at(0));
-}
+import { START_MS, add, at, claim, replayed } from '../test/machine-helpers.js';
+import { InvalidJournal, JobMachine, type JobQuery, JobReplay, jobOptionsOf } from './index.js';
 
 describe('JobMachine', () => {
   it('runs the delayed jobs of a key in the order of their times', () => {

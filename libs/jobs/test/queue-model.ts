@@ -1,35 +1,18 @@
-import { fromUtf8 } from '@trunkline/kernel';
-import { DEFAULT_JOB_RETENTION, JOB_STATES } from '../src/index.js';
-import type { JobChange, JobClaim, JobRetention, JobState, MachineSettlement, NewJob } from '../src/index.js';
-
-interface ModelJob {
-  readonly offset: number;
-  readonly bytes: number;
-  readonly priority: number;
-  readonly kind: string;
-  id: string | undefined;
-  key: string | undefined;
-  state: JobState | 'postponed';
-  order: number;
-  turn: number;
-  enqueuedMs: number;
-  dueMs: number;
-  finishedMs: number;
-  starts: number;
-  attempt: number;
-  crashes: number;
-  lease: { token: number; worker: string; claim: number; leaseMs: number; untilMs: number } | undefined;
-}
-
-const isFinished = ({ state }: ModelJob) => state === 'completed' || state === 'failed' || state === 'cancelled';
+import { DEFAULT_JOB_RETENTION, INTERNAL_ID_PREFIX, JOB_STATES } from '../src/index.js';
+import type { JobAdmission, JobChange, JobClaim, JobCleaning, JobPurge, JobRetention, JobState } from '../src/index.js';
+import type { MachineSettlement, NewJob } from '../src/index.js';
+import { type ModelJob, countIn, isFinished, modelJobOf, stateOf } from './model-job.js';
+import { SetModel } from './set-model.js';
+import { TenantModel } from './tenant-model.js';
 
 /** The rules of a queue in their plainest form: one array of jobs and no index. */
 export class QueueModel {
   jobs: ModelJob[] = [];
   retention: JobRetention = DEFAULT_JOB_RETENTION;
+  readonly tenants = new TenantModel(() => this.jobs);
+  readonly sets = new SetModel(() => this.jobs);
   #sequence = 0;
   #token = 0;
-  #purgedToken = 0;
   #higherPicks = 0;
   #lastLower = 0;
 
@@ -39,47 +22,46 @@ export class QueueModel {
 
   /** What a list of all jobs shows. */
   get visible() {
-    const jobs = this.jobs.filter((job) => job.id !== undefined || !isFinished(job));
-    return jobs.map(({ offset, id, state, starts }) => ({
-      offset,
-      id,
-      state: state === 'postponed' ? 'waiting' : state,
-      starts,
-    }));
+    return this.#listed.map((job) => ({ offset: job.offset, id: job.id, state: stateOf(job), starts: job.starts }));
   }
 
   get counts() {
-    const { visible } = this;
-    return Object.fromEntries(JOB_STATES.map((state) => [state, visible.filter((job) => job.state === state).length]));
+    return countIn(this.#listed, JOB_STATES);
   }
 
-  add({ offset, bytes, priority = 16, kind = '', dueAtMs, history: past, ...given }: NewJob, nowMs: number): boolean {
-    const id = given.id && fromUtf8(given.id);
-    const existing = id === undefined ? undefined : this.#find(id);
-    if (existing !== undefined) {
-      if (!isFinished(existing) && given.replaces !== true) return false;
-      if (past !== undefined && (!isFinished(existing) || existing.enqueuedMs >= past.enqueuedAtMs)) return false;
-      existing.id = undefined;
-      this.#finish(existing, 'cancelled', nowMs);
-    }
-    const key = given.key === null ? undefined : `${priority} ${fromUtf8(given.key)}`;
-    const state = past?.state ?? (dueAtMs === undefined ? 'waiting' : 'delayed');
-    const history = { turn: 0, finishedMs: 0, starts: past?.starts ?? 0, attempt: 1, crashes: 0, lease: undefined };
-    const order = ++this.#sequence;
-    if (past?.state !== undefined)
-      [history.turn, history.finishedMs] = [order, Math.min(past.finishedAtMs ?? 0, nowMs)];
-    const times = { enqueuedMs: past?.enqueuedAtMs ?? given.timestampMs, dueMs: dueAtMs ?? 0 };
-    this.jobs.push({ offset, bytes, priority, kind, id, key, state, order, ...times, ...history });
+  add(given: NewJob, nowMs: number): JobAdmission {
+    const job = modelJobOf(given, nowMs);
+    const existing = job.id === undefined ? undefined : this.find(job.id);
+    const admission = this.#admit(job, given, existing);
+    if (admission !== 'added') return admission;
+    if (existing !== undefined && !isFinished(existing) && given.replaces !== true) {
+      const earlier = this.#successorOf(existing);
+      if (earlier !== undefined) this.#finish(earlier, 'cancelled', nowMs, job.set);
+      Object.assign(job, { state: 'parked', id: undefined, follows: existing });
+    } else if (existing !== undefined) this.#takeId(existing, job, nowMs);
+    const isImportedOutcome = isFinished(job);
+    job.order = ++this.#sequence;
+    if (isImportedOutcome) job.turn = job.order;
+    else this.tenants.arrive(job.tenant);
+    this.jobs.push(job);
     this.#settleDown();
-    if (past?.state !== undefined) this.#forget(nowMs);
-    else if (dueAtMs !== undefined) this.#promote(nowMs);
-    return true;
+    if (job.set !== undefined) {
+      const set = this.sets.open(job.set);
+      if (job.isInternal) set.state = 'sealed';
+      else if (isFinished(job)) this.sets.count(job, 1);
+      else if (set.isCancelled) this.#finish(job, 'cancelled', nowMs);
+      this.#review(job.set, nowMs);
+    }
+    if (isImportedOutcome || job.set !== undefined) this.#forget(nowMs);
+    if (job.dueMs !== 0 && !isImportedOutcome) this.#promote(nowMs);
+    return 'added';
   }
 
   advance(nowMs: number): void {
     this.expire(({ lease }) => lease!.untilMs <= nowMs, nowMs);
     this.#promote(nowMs);
     this.#forget(nowMs);
+    this.sets.forget(nowMs);
   }
 
   expire(matches: (job: ModelJob) => boolean, nowMs: number): void {
@@ -91,26 +73,34 @@ export class QueueModel {
     const isFull = () =>
       taken.length >= demand.count || taken.reduce((sum, { bytes }) => sum + bytes, 0) >= demand.bytes;
     while (!isFull()) {
-      const startable = this.jobs.filter((job) => this.#canStart(job) && kinds.includes(job.kind));
-      if (startable.length === 0) break;
-      const priority = this.#choose([...new Set(startable.map((job) => job.priority))].sort((a, b) => a - b));
-      const first = startable.filter((job) => job.priority === priority).sort((a, b) => a.turn - b.turn)[0]!;
+      const first = this.#pick(kinds, demand.takesInternal === true, nowMs);
+      if (first === undefined) break;
+      const perKeyMax = first.tenant === '' ? demand.perKeyMax : 1;
       if (demand.ignoresKeys === true) first.key = undefined;
-      for (const job of first.key === undefined ? [first] : this.#inKey(first.key).slice(0, demand.perKeyMax)) {
-        if (isFull() || job.state !== 'waiting' || !kinds.includes(job.kind)) break;
+      for (const job of first.key === undefined ? [first] : this.#inKey(first.key).slice(0, perKeyMax)) {
+        if (isFull() || job.state !== 'waiting' || !(job.isInternal || kinds.includes(job.kind))) break;
         this.#token = Math.max(this.#token + 1, nowMs * 1_000);
-        job.lease = { token: this.#token, worker, claim: number, leaseMs, untilMs: nowMs + leaseMs };
+        job.lease = {
+          token: this.#token,
+          worker,
+          claim: number,
+          leaseMs,
+          untilMs: nowMs + leaseMs,
+          isPurged: false,
+          emitted: 0,
+        };
         job.state = 'running';
         job.starts += 1;
         taken.push(job);
       }
       this.#settleDown();
     }
-    return taken.map(({ offset, id, attempt, crashes, lease }) => ({
+    return taken.map(({ offset, id, attempt, crashes, checkpoint, lease }) => ({
       offset,
       id,
       attempt,
       crashes,
+      checkpoint,
       token: lease!.token,
     }));
   }
@@ -128,7 +118,7 @@ export class QueueModel {
     const job = this.jobs.find(({ lease }) => lease?.token === token);
     if (job !== undefined && !isFinished(job) && job.state !== state) {
       Object.assign(job, { state, starts: job.starts + (state === 'running' ? 1 : -1) });
-      if (state === 'waiting') this.#cancelIfPurged(job, token, nowMs);
+      if (state === 'waiting') this.#cancelIfPurged(job, job.lease!.isPurged, nowMs);
     }
     this.#forget(nowMs);
     return job !== undefined && !isFinished(job);
@@ -136,7 +126,8 @@ export class QueueModel {
 
   adopt(token: number, id: string): boolean {
     const job = this.jobs.find(({ lease, state }) => lease?.token === token && state === 'running');
-    const existing = this.#find(id);
+    const existing = this.find(id);
+    if (id.startsWith(INTERNAL_ID_PREFIX)) return false;
     if (job === undefined || job.id !== undefined) return job !== undefined && job === existing;
     if (existing !== undefined && !isFinished(existing)) return false;
     if (existing !== undefined) existing.id = undefined;
@@ -146,13 +137,16 @@ export class QueueModel {
   }
 
   change(id: string, change: JobChange, nowMs: number): boolean {
-    const job = this.#find(id);
+    const job = this.find(id);
     if (job === undefined) return false;
     if (change === 'cancel' ? isFinished(job) : job.state !== (change === 'retry' ? 'failed' : 'delayed')) return false;
     if (change === 'cancel') {
       this.#finish(job, 'cancelled', nowMs);
       this.#forget(nowMs);
     } else {
+      if (change === 'retry') this.sets.count(job, -1);
+      if (job.set !== undefined) this.sets.open(job.set);
+      this.tenants.arrive(job.tenant);
       Object.assign(job, { state: 'waiting', order: ++this.#sequence, turn: 0, enqueuedMs: nowMs });
       if (change === 'retry') Object.assign(job, { starts: 0, attempt: 1, crashes: 0 });
       this.#settleDown();
@@ -160,27 +154,100 @@ export class QueueModel {
     return true;
   }
 
-  purge(includesDelayed: boolean, nowMs: number): number {
-    this.#purgedToken = this.#token;
-    const states = ['waiting', 'postponed', 'retrying', includesDelayed && 'delayed'];
-    const jobs = this.jobs.filter(({ state }) => states.includes(state));
+  purge({ includesDelayed, tenant }: JobPurge, nowMs: number): number {
+    const jobs = this.jobs.filter((job) => !job.isInternal && job.tenant === (tenant ?? job.tenant));
+    for (const { lease } of jobs) if (lease !== undefined) lease.isPurged = true;
+    const states = ['waiting', 'retrying', includesDelayed && 'delayed'];
+    return this.#cancelAll(
+      jobs.filter((job) => states.includes(stateOf(job))),
+      nowMs,
+    );
+  }
+
+  cancelSet(name: string, nowMs: number): number {
+    this.sets.open(name).isCancelled = true;
+    this.#review(name, nowMs);
+    return this.#cancelAll(this.sets.members(name), nowMs);
+  }
+
+  clean({ state, olderThanMs }: JobCleaning, nowMs: number): number {
+    const jobs = this.#listed.filter((job) => job.state === state && job.finishedMs + olderThanMs <= nowMs);
+    for (const job of jobs) job.id = undefined;
+    this.#settleDown();
+    return jobs.length;
+  }
+
+  find(id: string): ModelJob | undefined {
+    return this.jobs.find((job) => job.id === id);
+  }
+
+  get #listed(): ModelJob[] {
+    return this.jobs.filter((job) => !job.isInternal && (job.id !== undefined || !isFinished(job)));
+  }
+
+  #admit(job: ModelJob, { replaces, follows, history, maxWaiting = Infinity }: NewJob, existing: ModelJob | undefined) {
+    if (job.state === 'parked' && (this.sets.byName.get(job.set!)?.state ?? 'open') !== 'open') return 'taken';
+    const replaced = existing === undefined || isFinished(existing) ? undefined : existing;
+    if (history !== undefined && !job.isInternal) {
+      if (replaced !== undefined || (existing?.enqueuedMs ?? -1) >= history.enqueuedAtMs) return 'taken';
+    } else if (replaced !== undefined && replaces !== true) {
+      if (follows !== true || replaced.state !== 'running' || job.isInternal) return 'taken';
+    }
+    const counts = (each: ModelJob) =>
+      !isFinished(each) && each.isInternal === job.isInternal && (job.isInternal || each.state !== 'running');
+    if (isFinished(job) || (replaced !== undefined && (counts(replaced) || this.#successorOf(replaced))))
+      return 'added';
+    return this.jobs.filter(counts).length >= maxWaiting ? 'full' : 'added';
+  }
+
+  #successorOf(job: ModelJob): ModelJob | undefined {
+    return this.jobs.find(({ follows, state }) => follows === job && state === 'parked');
+  }
+
+  #takeId(from: ModelJob, by: ModelJob, nowMs: number): void {
+    from.id = undefined;
+    if (!isFinished(from)) this.#finish(from, 'cancelled', nowMs, by.set);
+    else if (from.set === by.set) this.sets.count(from, -1);
+    this.#settleDown();
+  }
+
+  #pick(kinds: readonly string[], takesInternal: boolean, nowMs: number): ModelJob | undefined {
+    const ready = this.jobs.filter((job) => this.#canStart(job)).sort((a, b) => a.turn - b.turn);
+    if (takesInternal && ready.some((job) => job.isInternal)) return ready.find((job) => job.isInternal);
+    const jobs = ready.filter(
+      (job) => !job.isInternal && kinds.includes(job.kind) && this.tenants.isEligible(job.tenant, nowMs),
+    );
+    if (jobs.length === 0) return undefined;
+    const priority = this.#choose([...new Set(jobs.map((job) => job.priority))].sort((a, b) => a - b));
+    const candidates = jobs.filter((job) => job.priority === priority);
+    const tenant = this.tenants.pick([...new Set(candidates.map((job) => job.tenant))], nowMs);
+    return candidates.find((job) => job.tenant === tenant);
+  }
+
+  #cancelAll(jobs: readonly ModelJob[], nowMs: number): number {
     for (const job of jobs) {
-      this.#finish(job, 'cancelled', nowMs);
+      if (!isFinished(job)) this.#finish(job, 'cancelled', nowMs);
       this.#forget(nowMs);
     }
     return jobs.length;
   }
 
-  #find(id: string): ModelJob | undefined {
-    return this.jobs.find((job) => job.id === id);
+  #review(set: string, nowMs: number): void {
+    const seal = this.sets.review(set, nowMs);
+    if (seal !== undefined) seal.state = 'waiting';
+    this.#settleDown();
   }
 
   #end(settlement: MachineSettlement, nowMs: number): void {
     const job = this.jobs.find(({ lease }) => lease?.token === settlement.token)!;
+    const { isPurged } = job.lease!;
     job.lease = undefined;
     if (!isFinished(job)) {
       if (job.state === 'waiting') job.starts += 1;
-      if (settlement.kind === 'complete') this.#finish(job, 'completed', nowMs);
+      if (settlement.kind === 'repeat' && job.isInternal) {
+        Object.assign(job, { state: 'delayed', dueMs: settlement.dueAtMs, order: ++this.#sequence, turn: 0 });
+        Object.assign(job, { starts: 0, attempt: 1, crashes: 0, checkpoint: undefined });
+      } else if (settlement.kind === 'complete' || settlement.kind === 'repeat') this.#finish(job, 'completed', nowMs);
       else if (settlement.kind === 'fail') this.#finish(job, 'failed', nowMs);
       else if (settlement.kind === 'retry') {
         Object.assign(job, { state: 'retrying', dueMs: nowMs + settlement.delayMs, attempt: settlement.attempt });
@@ -192,20 +259,30 @@ export class QueueModel {
         if (settlement.kind === 'expire') job.crashes += 1;
         else if (!settlement.hasStarted) {
           job.starts -= 1;
-          this.#cancelIfPurged(job, settlement.token, nowMs);
+          this.#cancelIfPurged(job, isPurged, nowMs);
         }
       }
     }
     this.#settleDown();
   }
 
-  #cancelIfPurged(job: ModelJob, token: number, nowMs: number): void {
-    if (token <= this.#purgedToken && job.id !== undefined) this.#finish(job, 'cancelled', nowMs);
+  #cancelIfPurged(job: ModelJob, isPurged: boolean, nowMs: number): void {
+    if (isPurged && job.id !== undefined) this.#finish(job, 'cancelled', nowMs);
   }
 
-  #finish(job: ModelJob, state: JobState, nowMs: number): void {
+  #finish(job: ModelJob, state: JobState, nowMs: number, replacingSet?: string): void {
     Object.assign(job, { state, finishedMs: nowMs, turn: ++this.#sequence });
+    if (job.isInternal) job.id = undefined;
     this.#settleDown();
+    if (job.set !== undefined && job.set !== replacingSet) {
+      this.sets.count(job, 1);
+      this.#review(job.set, nowMs);
+    }
+    const successor = this.#successorOf(job);
+    if (successor === undefined) return;
+    if (state === 'cancelled') return this.#finish(successor, state, nowMs, replacingSet);
+    Object.assign(successor, { id: job.id, state: successor.dueMs ? 'delayed' : 'waiting', order: ++this.#sequence });
+    this.#takeId(job, successor, nowMs);
   }
 
   #promote(nowMs: number): void {
@@ -220,11 +297,14 @@ export class QueueModel {
   }
 
   #forget(nowMs: number): void {
-    const { keepFinishedCount, keepFinishedMs } = this.retention;
-    const kept = this.jobs.filter((job) => job.id !== undefined && isFinished(job)).sort((a, b) => a.turn - b.turn);
-    for (const [index, job] of kept.entries()) {
-      if (kept.length - index <= keepFinishedCount && job.finishedMs + keepFinishedMs > nowMs) break;
-      job.id = undefined;
+    const { keepFinishedCount, keepFinishedMs, failed } = this.retention;
+    const finished = this.#listed.filter(isFinished).sort((a, b) => a.turn - b.turn);
+    for (const limits of [{ keepCount: keepFinishedCount, keepMs: keepFinishedMs }, ...(failed ? [failed] : [])]) {
+      const kept = finished.filter((job) => (failed !== undefined && job.state === 'failed') === (limits === failed));
+      for (const [index, job] of kept.entries()) {
+        if (kept.length - index <= limits.keepCount && job.finishedMs + limits.keepMs > nowMs) break;
+        job.id = undefined;
+      }
     }
     this.#settleDown();
   }
@@ -236,7 +316,7 @@ export class QueueModel {
   }
 
   #inKey(key: string): ModelJob[] {
-    const isQueued = (job: ModelJob) => job.lease !== undefined || (job.state !== 'delayed' && !isFinished(job));
+    const isQueued = (job: ModelJob) => job.lease !== undefined || (stateOf(job) !== 'delayed' && !isFinished(job));
     return this.jobs.filter((job) => job.key === key && isQueued(job)).sort((a, b) => a.order - b.order);
   }
 

@@ -1,0 +1,90 @@
+import { fromUtf8 } from '@trunkline/kernel';
+import { INTERNAL_ID_PREFIX, type JobState, type NewJob } from '../src/index.js';
+
+export interface ModelLease {
+  readonly token: number;
+  readonly worker: string;
+  readonly claim: number;
+  readonly leaseMs: number;
+  untilMs: number;
+  isPurged: boolean;
+  emitted: number;
+}
+
+export interface ModelJob {
+  readonly offset: number;
+  readonly bytes: number;
+  readonly priority: number;
+  readonly kind: string;
+  readonly tenant: string;
+  readonly set: string | undefined;
+  readonly isInternal: boolean;
+  id: string | undefined;
+  key: string | undefined;
+  state: JobState | 'postponed' | 'parked';
+  /** The job whose successor it is. */
+  follows: ModelJob | undefined;
+  order: number;
+  turn: number;
+  enqueuedMs: number;
+  dueMs: number;
+  finishedMs: number;
+  starts: number;
+  attempt: number;
+  crashes: number;
+  checkpoint: string | undefined;
+  readonly outputs: { attempt: number; bytes: number }[];
+  lease: ModelLease | undefined;
+}
+
+export function modelJobOf(given: NewJob, nowMs: number): ModelJob {
+  const { offset, bytes, set } = given;
+  const id = given.id && fromUtf8(given.id);
+  const isInternal = id?.startsWith(INTERNAL_ID_PREFIX) === true;
+  const { priority = 16, kind = '', tenant = '', key = null, history }: Partial<NewJob> = isInternal ? {} : given;
+  const isSeal = isInternal && set !== undefined;
+  const dueMs = isSeal ? 0 : (given.dueAtMs ?? 0);
+  return {
+    offset,
+    bytes,
+    id,
+    set,
+    isInternal,
+    priority,
+    kind,
+    tenant,
+    dueMs,
+    key: key === null ? undefined : JSON.stringify([priority, tenant, fromUtf8(key)]),
+    state: isSeal ? 'parked' : (history?.state ?? (dueMs === 0 ? 'waiting' : 'delayed')),
+    enqueuedMs: history?.enqueuedAtMs ?? given.timestampMs,
+    finishedMs: Math.min(history?.finishedAtMs ?? 0, nowMs),
+    starts: history?.starts ?? 0,
+    order: 0,
+    turn: 0,
+    attempt: 1,
+    crashes: 0,
+    outputs: [],
+    follows: undefined,
+    checkpoint: undefined,
+    lease: undefined,
+  };
+}
+
+export function isFinished({ state }: ModelJob): boolean {
+  return state === 'completed' || state === 'failed' || state === 'cancelled';
+}
+
+export function stateOf({ state }: ModelJob): JobState {
+  return state === 'postponed' ? 'waiting' : state === 'parked' ? 'delayed' : state;
+}
+
+export function countIn<State extends JobState>(jobs: readonly ModelJob[], states: readonly State[]) {
+  const counts = states.map((state) => [state, jobs.filter((job) => stateOf(job) === state).length]);
+  return Object.fromEntries(counts) as Record<State, number>;
+}
+
+export const UNFINISHED = ['delayed', 'waiting', 'running', 'retrying'] as const;
+
+export function byBytes(a: string, b: string): number {
+  return Buffer.compare(Buffer.from(a), Buffer.from(b));
+}
