@@ -31,17 +31,20 @@ function scoped(library, files) {
       return keyword + equals === '' ? '' : keyword + list + equals;
     },
   );
-  return { ...library, lua: `local ${shared.join(', ')}\ndo\n${body}\nend` };
+  const declaration = shared.length === 0 ? '' : `local ${shared.join(', ')}\n`;
+  return { ...library, lua: `${declaration}do\n${body}\nend` };
 }
 
+/** A nested line keeps one space, by which lua-linker.ts finds the top-level functions. */
+const compact = (lua) => lua.replaceAll(/\s*\n/g, '\n').replaceAll(/\n +/g, '\n ').trim();
+
 function constant(constantName, files) {
-  const entries = files.map(
-    ({ name, lua }) => `  '${name}': ${JSON.stringify(lua.replaceAll(/\s*\n\s*/g, '\n').trim())},\n`,
-  );
+  const entries = files.map(({ name, lua }) => `  '${name}': ${JSON.stringify(compact(lua))},\n`);
   return `\nexport const ${constantName} = {\n${entries.join('')}};\n`;
 }
 
-const [libraries, bodies] = [readFiles('lua/lib/'), readFiles('lua/scripts/')];
+const libraries = [...readFiles('lua/lib/'), ...readFiles('lua/features/')];
+const bodies = readFiles('lua/scripts/');
 const source =
   '// Generated from the folder lua by `node test/scripts/embed-lua.mjs`. Do not edit.\n' +
   constant(

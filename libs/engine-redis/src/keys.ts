@@ -118,6 +118,8 @@ export interface JobKeys {
   readonly records: string;
   /** Also the name of the pub/sub channel that wakes workers. */
   readonly index: string;
+  /** Also the name of the pub/sub channel that announces updates. */
+  readonly updates: string;
   /** The last keys of every script, in order. */
   readonly all: readonly string[];
 }
@@ -126,7 +128,8 @@ export function jobKeys(partition: PartitionKeys): JobKeys {
   const key = (name: string): string => `${partition.base}:jobs:${name}`;
   const [state, records, index] = [key('state'), key('records'), key('index')];
   const lock = leaseKey(partition, workersGroup(partition.channel));
-  return { state, records, index, all: [partition.groups, lock, state, records, index, key('workers'), key('recent')] };
+  const all = [partition.groups, lock, state, records, index, key('workers'), key('recent')];
+  return { state, records, index, updates: key('updates'), all };
 }
 
 /** The keys of a partition that do not depend on a group or sender. */

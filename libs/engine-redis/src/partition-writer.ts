@@ -1,11 +1,12 @@
 import { type PublishCall, TrunklineError } from '@trunkline/bus/engine';
+import type { JobAdmission } from '@trunkline/jobs';
 import { ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { type BatchMessage, encodeBatch } from './batch-codec.js';
 import { RETRY_BACKOFF } from './connection/client.js';
 import { type ChannelConfig, streamTtlMs } from './channels.js';
 import { isOutOfMemory } from './errors.js';
-import { APPEND_JOBS } from './jobs/scripts.js';
-import { type PartitionKeys, jobKeys } from './keys.js';
+import { type JobMessage, JobAppender } from './jobs/job-appender.js';
+import type { PartitionKeys } from './keys.js';
 import type { RedisContext } from './context.js';
 import { APPEND, APPEND_WHEN_FULL } from './scripts.js';
 
@@ -17,7 +18,7 @@ const MAX_BATCH_ARGUMENTS = 50_000;
 const MAX_PUSHED_BYTES = 65_536;
 
 /** A message that Redis has not acknowledged yet. */
-export interface PendingMessage extends BatchMessage {
+export interface PendingMessage extends BatchMessage, JobMessage {
   readonly bytes: number;
   /** No attempt starts after this time, on the monotonic clock. */
   readonly lastTryMs: number;
@@ -34,6 +35,7 @@ export class PartitionWriter {
   #waiting: PendingMessage[] = [];
   #batchNumber = 0;
   #isSending = false;
+  #jobs: JobAppender | undefined;
   readonly #backoff = new ExponentialBackoff(RETRY_BACKOFF);
 
   constructor(
@@ -112,17 +114,16 @@ export class PartitionWriter {
     };
     const keys = [log, end, due, `${base}:sender:${this.sender}`, ids];
     const encoded = encodeBatch(head, batch);
+    let admissions: readonly JobAdmission[] | undefined;
     if (this.#config.isStored) {
-      await writes.run(
-        APPEND_JOBS,
-        [...keys, ...jobKeys(this.keys).all],
-        [encoded, settings.jobTimeMs?.() ?? '', batch.length],
-      );
+      this.#jobs ??= new JobAppender(this.context, this.keys, this.sender);
+      admissions = await this.#jobs.append(keys, encoded, batch);
     } else {
       await writes.run(this.#config.isEssential ? APPEND_WHEN_FULL : APPEND, [...keys, groups], [encoded]);
     }
     this.#backoff.reset();
     if (settings.waitAof > 0) await writes.waitForAof();
+    for (let at = 0; at < batch.length; at++) batch[at]!.onAdmission?.(admissions ? (admissions[at] ?? 'added') : 'unknown');
   }
 
   /** Rejects the messages whose delivery timeout has expired, and returns the others. */

@@ -131,13 +131,13 @@ export function script(body: string): Script {
 }
 
 /** Builds a script that may write at `maxmemory`: workers need it to drain their queues. */
-export function workerScript(body: string): Script {
-  return withHash(`#!lua flags=allow-oom\n${PRELUDE}${body}`);
+export function workerScript(body: string, link = (lua: string): string => lua): Script {
+  return withHash(`#!lua flags=allow-oom\n${link(PRELUDE + body)}`);
 }
 
 /** Builds a script that Redis rejects at `maxmemory`. Without the shebang, Redis would check only its first write. */
-export function senderScript(body: string): Script {
-  return withHash(`#!lua\n${PRELUDE}${body}`);
+export function senderScript(body: string, link = (lua: string): string => lua): Script {
+  return withHash(`#!lua\n${link(PRELUDE + body)}`);
 }
 
 function withHash(lua: string): Script {

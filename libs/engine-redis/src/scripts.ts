@@ -20,25 +20,39 @@ export const DISOWN_CHANNEL = workerScript(`
 if redis.call('HEXISTS', KEYS[1], 'store') == 1 then redis.call('HSET', KEYS[1], 'store', '0') end
 return 1`);
 
+/** Lua that the job store adds to the append. */
+export interface AppendHooks {
+  /** The expression for the time of the entries. */
+  readonly time?: string;
+  /** The result for a batch that was appended before. */
+  readonly repeatedResult?: string;
+  readonly beforeWriting?: string;
+  readonly afterEntry?: string;
+  readonly afterDuplicate?: string;
+  readonly afterDelaying?: string;
+  /** It may replace the notification. */
+  readonly beforeNotifying?: string;
+  readonly result?: string;
+}
+
 /**
  * Appends a batch once, however often it is sent. Returns the number of delayed messages.
  *
  * Keys: log, end, due, sender, ids, groups. Argument: the result of `encodeBatch`.
- *
- * `afterEntry` is Lua that runs for each new entry, and `beforeNotifying` may replace the notification.
  */
-export const appendBody = (afterEntry = '', beforeNotifying = ''): string => `
+export const appendBody = (hooks: AppendHooks = {}): string => `
 local args = cmsgpack.unpack(ARGV[1])
 if tonumber(args[1]) <= tonumber(redis.call('GET', KEYS[4]) or 0) then
   redis.call('PEXPIRE', KEYS[4], 600000) -- A write, so that WAITAOF also waits for the earlier attempt.
-  return 0
+  return ${hooks.repeatedResult ?? '0'}
 end
 -- Checked before the first write: an error does not undo what a script has written.
 if not redis.acl_check_cmd('PUBLISH', KEYS[1], '') then
   return redis.error_reply('NOPERM this user may not publish to the channel ' .. KEYS[1] .. ' (ACL rule: +publish &'
     .. string.match(KEYS[1], '^[^{]*') .. '*)')
 end
-local now, seq = now_ms(), end_of(KEYS[2])
+${hooks.beforeWriting ?? ''}
+local now, seq = ${hooks.time ?? 'now_ms()'}, end_of(KEYS[2])
 local before, delayed_count, at, size, time, fields = seq, 0, 7, #args, '-' .. text(now), {}
 while at <= size do
   local count, due_ms, dedupe, window, id = args[at], args[at + 1], args[at + 2]
@@ -47,10 +61,12 @@ while at <= size do
   at = at + 1
   if dedupe ~= '' then window, id = string.match(dedupe, '^(%d+) (.*)$') end
   if id and not is_first(KEYS[5], now, id, window) then -- A duplicate.
+    ${hooks.afterDuplicate ?? ''}
   elseif due_ms ~= '' and tonumber(due_ms) > now then
     delayed_count = delayed_count + 1
     local order = struct.pack('>I8I4', tonumber(args[1]), delayed_count) .. args[2]
     redis.call('ZADD', KEYS[3], due_ms, order .. cmsgpack.pack({ unpack(fields, 1, count) }))
+    ${hooks.afterDelaying ?? ''}
   else
     seq = seq + 1
     -- An integer is faster to format than a float, but has only 32 bits on some platforms.
@@ -58,7 +74,8 @@ while at <= size do
     if not redis.call('XADD', KEYS[1], 'NOMKSTREAM', entry, unpack(fields, 1, count)) then
       restore_groups(KEYS[1], KEYS[6], seq - 1)
       redis.call('XADD', KEYS[1], entry, unpack(fields, 1, count))
-    end${afterEntry}
+    end
+    ${hooks.afterEntry ?? ''}
   end
 end
 redis.call('SET', KEYS[4], args[1], 'PX', 600000)
@@ -67,9 +84,10 @@ if seq > before then
   expire(KEYS[1], KEYS[3], args[3])
 end
 local notification = delayed_count > 0 and 'delayed' or ''
-if seq > before and seq - before == args[5] then notification = '${PUSH_MARKER}' .. cmsgpack.pack(before, now) .. ARGV[1] end${beforeNotifying}
+if seq > before and seq - before == args[5] then notification = '${PUSH_MARKER}' .. cmsgpack.pack(before, now) .. ARGV[1] end
+${hooks.beforeNotifying ?? ''}
 redis.call('PUBLISH', KEYS[1], notification)
-return delayed_count`;
+return ${hooks.result ?? 'delayed_count'}`;
 
 export const APPEND = senderScript(appendBody());
 

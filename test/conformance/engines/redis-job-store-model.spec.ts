@@ -1,17 +1,21 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import type { StoredJob } from '@trunkline/bus/engine';
 import { redis } from '@trunkline/engine-redis';
-import { JOB_HEADER, JOB_STATES, JobMachine, type MachineJob, jobOptionsOf } from '@trunkline/jobs';
+import { INTERNAL_ID_PREFIX, JOB_HEADER, JOB_LIMITS, JOB_STATES, JobMachine, type MachineJob, jobOptionsOf } from '@trunkline/jobs';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { SeededRandom } from '@trunkline/platform';
 import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { SETS, TENANTS, featureOperations, removeSettings } from './redis-job-model-features.js';
 
 // Runs the same random operations on the Redis scripts and on JobMachine, and compares every result.
-// SEEDS sets the number of runs, and SEED the first one.
+// SEEDS sets the number of runs, and SEED the first one. Runs with an even seed start to use tenants, sets and the other
+// features after PLAIN_STEPS, and so change from the lean scripts to the full ones.
 
 const FIRST_SEED = Number(process.env['SEED'] ?? 1);
 const SEEDS = Array.from({ length: Number(process.env['SEEDS'] ?? 8) }, (_, index) => FIRST_SEED + index);
 const STEPS = 600;
+const PLAIN_STEPS = 60;
+const INTERNAL_IDS = ['schedule:a', 'schedule:b', 'seal:1', 'seal:2', ''].map((id) => INTERNAL_ID_PREFIX + id);
 const LEASE_MS = 60_000;
 const IDS = ['a', 'a\0', 'ab', 'b:c', '{tag}', 'é', '日本', '😀', '1e+8', '100000000', ' ', '(n', 'x'.repeat(1_024)];
 const KINDS = ['', 'mail', 'mail\0', '{é}', 'k'.repeat(256)];
@@ -26,7 +30,13 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   const below = (bound: number) => random.below(Math.max(1, bound));
   const chance = (share: number) => random.chance(100 * share);
   const oneOf = <T>(values: readonly T[]): T => values[below(values.length)]!;
-  const anyId = () => oneOf([oneOf(IDS), `id-${below(30)}`, `new-${values.length - below(100)}`]);
+  let hasFeatures = false;
+  const featureShares = { tenant: oneOf([0, 0.5, 0.95]), set: oneOf([0.1, 0.7]) };
+  const leasedIds: string[] = [];
+  const anyId = () => {
+    if (hasFeatures && chance(0.4)) return oneOf(chance(0.3) ? INTERNAL_IDS : ['a', ...leasedIds.slice(-6)]);
+    return oneOf([oneOf(IDS), `id-${below(30)}`, `new-${values.length - below(100)}`]);
+  };
   const usualShares = {
     due: 0.25,
     id: oneOf([0.3, 0.9]),
@@ -82,6 +92,12 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     );
     set(JOB_HEADER.priority, shares.priority, oneOf([1, 1, 2, 5, 16, 17, 0, '0x2']));
     set(JOB_HEADER.kind, shares.kind, oneOf([...KINDS, 'k'.repeat(257)]));
+    if (hasFeatures) {
+      set(JOB_HEADER.ifExists, 0.4, 'after');
+      set(JOB_HEADER.tenant, uniform ? 0.02 : featureShares.tenant, oneOf([...TENANTS, '', 't'.repeat(257)]));
+      set(JOB_HEADER.set, uniform ? uniform['set']! : featureShares.set, uniform ? SETS[0] : oneOf([...SETS, '']));
+      set(JOB_HEADER.maxWaiting, uniform ? 0 : 0.1, oneOf([0, 2, 10, 50, 'many']));
+    }
     const value = utf8(`${values.length} ${'v'.repeat(below(20))}`);
     values.push(fromUtf8(value));
     return {
@@ -102,6 +118,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       { kind: 'release', hasStarted: chance(0.5) },
       { kind: 'release', hasStarted: chance(0.5), delayMs: chance(0.5) ? 20 : 2_000 },
       { kind: 'expire' },
+      { kind: 'repeat', dueAtMs: timeMs + 1_000 * (below(4) - 1) },
     ] as const);
 
   const attempt = (_: unknown, index: number) => ({ attempt: index, startedAtMs: 1.5, failedAtMs: 2, error: error() });
@@ -126,15 +143,17 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   const operations: Record<string, (id?: string) => Promise<readonly [unknown, unknown]>> = {
     async publish() {
       const uniform = chance(uniformShare)
-        ? { id: below(2), key: below(2), kind: 0, priority: 0.02, due: 0 }
+        ? { id: below(2), key: below(2), set: below(2), kind: 0, priority: 0.02, due: 0 }
         : undefined;
       const messages = Array.from({ length: 1 + below(chance(0.1) ? 80 : uniform ? 12 : 4) }, () => message(uniform));
-      await engine.publish(messages);
-      for (const { key = null, value, headers } of messages) {
-        const bytes = value.length + (key?.length ?? 0);
-        machine.add({ ...jobOptionsOf(headers), offset: machine.nextOffset, bytes, timestampMs: timeMs, key }, now());
-      }
-      return [undefined, undefined];
+      const admissions: string[] = [];
+      await engine.publish(messages.map((each) => ({ ...each, onAdmission: (value) => admissions.push(value) })));
+      const expected = messages.map(({ key = null, value, headers }) => {
+        const [offset, bytes] = [machine.nextOffset, value.length + (key?.length ?? 0)];
+        machine.add({ ...jobOptionsOf(headers), offset, bytes, timestampMs: timeMs, key }, now());
+        return machine.admission(offset);
+      });
+      return [admissions, expected];
     },
     async import() {
       const record = message({ id: 0.95 });
@@ -154,9 +173,11 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
         perKeyMax: oneOf([1, 3, 100]),
         kinds: chance(0.3) ? undefined : KINDS.filter(() => chance(0.7)),
         ignoresKeys: chance(0.1),
+        takesInternal: chance(0.7),
       };
       const { jobs } = await worker.claim(demand, ABORTED);
       tokens.push(...jobs.map(({ token }) => token));
+      leasedIds.push(...jobs.flatMap(({ id }) => id ?? []));
       const leases = machine.claim({ ...demand, worker: 'w', number: 0, leaseMs: LEASE_MS }, now());
       return [
         jobs.map(({ record, ...job }) => ({ ...job, offset: record.offset, value: text(record.value) })),
@@ -197,8 +218,13 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       return [await queue.change(id, change), machine.change(id, change, now())];
     },
     async purge() {
-      const includesDelayed = chance(0.5);
-      return [await queue.purge({ includesDelayed }), machine.purge(includesDelayed, now())];
+      const tenant = hasFeatures && chance(0.7) ? oneOf([...TENANTS, '']) : undefined;
+      const options = { includesDelayed: chance(0.5), tenant };
+      return [await queue.purge(options), machine.purge(options, now())];
+    },
+    async clean() {
+      const cleaning = { state: oneOf(['completed', 'failed', 'cancelled'] as const), olderThanMs: oneOf([0, 1_000]) };
+      return [await queue.clean(cleaning), machine.clean(cleaning, now())];
     },
     async lookup(id = anyId()) {
       const [job, expected] = [await queue.lookup(id, { withRecord: true }), machine.lookup(id)];
@@ -218,6 +244,9 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
         limit: oneOf([1, 5, 1_000]),
         state: chance(0.5) ? oneOf(JOB_STATES) : undefined,
         kind: chance(0.2) ? oneOf(KINDS) : undefined,
+        tenant: chance(0.15) ? oneOf([...TENANTS, '']) : undefined,
+        set: chance(0.15) ? oneOf([...SETS, '']) : undefined,
+        prefix: order === 'id' && chance(0.3) ? oneOf(['a', 'id-1', '', INTERNAL_ID_PREFIX]) : undefined,
         after: chance(0.5) ? undefined : order === 'id' ? anyId() : below(values.length),
       };
       return [listed(await queue.list(query)), listed(machine.list(query))];
@@ -229,7 +258,10 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     async stats() {
       machine.advance(now());
       const { counts, oldestWaitingMs } = await queue.stats();
-      return [{ counts, oldestWaitingMs }, machine.stats(now())];
+      const expected = machine.stats(now());
+      // The stores may look at different named tenants.
+      const isExact = machine.listTenants({ limit: 1 }).items.length === 0;
+      return isExact ? [{ counts, oldestWaitingMs }, expected] : [counts, expected.counts];
     },
   };
   const weights = {
@@ -244,24 +276,43 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     stats: 2,
     renew: 2,
     mark: 4,
+    changeTenant: 3,
+    tenants: 2,
+    sets: 3,
+    emit: 3,
+    watch: 3,
+    updates: 3,
   };
-  const names = Object.keys(operations).flatMap((name) => Array<string>(Reflect.get(weights, name) ?? 1).fill(name));
+  const weighted = (some: object) =>
+    Object.keys(some).flatMap((name) => Array<string>(Reflect.get(weights, name) ?? 1).fill(name));
+  const names = weighted(operations);
+  const context = { queue, worker, machine, now, below, chance, oneOf, anyId, lease, info };
   for (let step = 0; step < STEPS; step++) {
-    const name = oneOf(names);
-    const [result, expected] = await operations[name]!();
-    expect({ step, name, result }).toEqual({ step, name, result: expected });
-    // A retry without a delay is due immediately, and the store's own timer may notice that at any moment.
-    if (name === 'settle') expect(await operations['stats']!().then(([stats]) => stats)).toEqual(machine.stats(now()));
+    if (step === PLAIN_STEPS && seed % 2 === 0) {
+      hasFeatures = true;
+      const features = featureOperations(context, retention);
+      names.push(...weighted(features));
+      Object.assign(operations, features);
+    }
+    // A step may leave work that is due immediately, and the store's own timer may notice that at any moment.
+    const chosen = oneOf(names);
+    for (const name of hasFeatures || chosen === 'settle' ? [chosen, 'stats'] : [chosen]) {
+      const [result, expected] = await operations[name]!();
+      expect({ step, chosen, result }).toEqual({ step, chosen, result: expected });
+    }
   }
 
   // Once every job has ended and is forgotten, nothing of it may be left in Redis.
   timeMs += LEASE_MS;
   await queue.purge({ includesDelayed: true });
-  timeMs += retention.keepFinishedMs;
+  for (const id of INTERNAL_IDS) await queue.change(id, 'cancel');
+  if (hasFeatures) await removeSettings(queue);
+  timeMs += retention.keepFinishedMs + JOB_LIMITS.idleSetMs;
   await queue.stats();
   await worker.close();
   const left = (command: string, key: string) => Number(server.cli(command, `tl:{${channel}/0}:jobs:${key}`));
   expect({ records: left('hlen', 'records'), index: left('zcard', 'index') }).toEqual({ records: 0, index: 1 });
+  expect(server.cli('keys', `tl:{${channel}/0}:jobs:output:*`).trim()).toBe('');
   expect(revoked.store).toEqual(revoked.model);
 }
 

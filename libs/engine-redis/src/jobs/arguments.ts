@@ -1,4 +1,4 @@
-import { JOB_LIMITS, type JobDemand, type JobError, type JobSettlement } from '@trunkline/jobs';
+import { JOB_LIMITS, JOB_STATES, type JobDemand, type JobError, type JobSettlement, type JobSighting, type NameQuery } from '@trunkline/jobs';
 import type { Packable } from '../pack-values.js';
 
 /** The nearest number that a script can take. */
@@ -7,12 +7,14 @@ export function integerOf(value: number): number {
 }
 
 /** The arguments of claim.lua from the count on. */
-export function demandArguments({ count, bytes, perKeyMax, ignoresKeys, kinds = [''] }: JobDemand): Packable[] {
+export function demandArguments(demand: JobDemand): Packable[] {
+  const { count, bytes, perKeyMax, ignoresKeys, takesInternal, kinds = [''] } = demand;
   return [
     integerOf(count),
     integerOf(bytes),
     Math.max(1, integerOf(perKeyMax)),
     ignoresKeys === true ? 1 : 0,
+    takesInternal === true ? 1 : 0,
     ...kinds,
   ];
 }
@@ -36,6 +38,9 @@ export function settlementArguments(settlements: readonly JobSettlement[]): Pack
       case 'expire':
         args.push(5);
         break;
+      case 'repeat':
+        args.push(7, integerOf(settlement.dueAtMs));
+        break;
       case 'retry': {
         const { delayMs, attempt, failures, error } = settlement;
         args.push(6, integerOf(delayMs), integerOf(attempt));
@@ -45,6 +50,19 @@ export function settlementArguments(settlements: readonly JobSettlement[]): Pack
     }
   }
   return args;
+}
+
+/** The arguments of watch.lua after a job's id and seq. */
+export function sightingArguments(seen: JobSighting | undefined): Packable[] {
+  if (seen === undefined) return [0, 0, 0, '', 0];
+  const { offset, outputs, state, starts, progress = 0 } = seen;
+  const stateCode = state === undefined ? 0 : JOB_STATES.indexOf(state) + 1;
+  return [integerOf(offset + 1), integerOf(outputs), stateCode, starts === undefined ? '' : integerOf(starts), progress];
+}
+
+/** The arguments of read-tenants.lua and read-sets.lua for a page. */
+export function pageArguments({ after = '', limit }: NameQuery): Packable[] {
+  return [after, Math.min(integerOf(limit), JOB_LIMITS.pageSizeMax)];
 }
 
 function errorArguments({ code, text }: JobError): Packable[] {

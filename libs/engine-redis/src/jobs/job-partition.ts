@@ -3,16 +3,20 @@ import type { Connection } from '../connection/connection.js';
 import { type JobKeys, type PartitionKeys, jobKeys } from '../keys.js';
 import type { RedisSettings } from '../options.js';
 import { type Packable, packValues } from '../pack-values.js';
-import type { Script } from '../script.js';
 import { ValueReader } from '../value-reader.js';
+import type { JobScript } from './scripts.js';
 
 /** The most jobs, leases or ids that one script takes. */
 export const STEP_JOBS = 1_000;
+
+/** The reply of a lean script for a partition that has used a feature. */
+const HAS_FEATURES = 2;
 
 /** Runs the scripts of the job store on one partition. lua/lib/request.lua describes the protocol. */
 export class JobPartition {
   readonly jobKeys: JobKeys;
   readonly #scriptKeys: readonly string[];
+  #hasFeatures = false;
 
   constructor(
     private readonly connection: Connection,
@@ -24,7 +28,7 @@ export class JobPartition {
   }
 
   /** Resolves with a reader of the result. Rejects with `UNSUPPORTED` if the store does not own the partition. */
-  async request(script: Script, args: readonly Packable[]): Promise<ValueReader> {
+  async request(script: JobScript, args: readonly Packable[]): Promise<ValueReader> {
     const result = await this.requestIfOwned(script, args);
     if (result !== undefined) return result;
     const detail = `queue ${this.keys.channel} no longer belongs to the job store: other workers own its partitions`;
@@ -32,20 +36,38 @@ export class JobPartition {
   }
 
   /** Like `request`, but also waits for the copies that the option `waitAof` requires. */
-  async requestDurably(script: Script, args: readonly Packable[]): Promise<ValueReader> {
+  async requestDurably(script: JobScript, args: readonly Packable[]): Promise<ValueReader> {
     const result = await this.request(script, args);
     if (this.settings.waitAof > 0) await this.connection.waitForAof();
     return result;
   }
 
-  async requestIfOwned(script: Script, args: readonly Packable[]): Promise<ValueReader | undefined> {
+  /**
+   * Repeats a script until it has passed all jobs, and resolves with the total of its counts. It takes the first seq and
+   * a bound (0 at first) after `args`, and returns a count, the next seq or 0, and the bound.
+   */
+  async removeInSteps(script: JobScript, args: readonly Packable[]): Promise<number> {
+    let count = 0;
+    for (let [from, bound] = [1, 0]; from > 0;) {
+      const reader = await this.requestDurably(script, [...args, from, bound]);
+      reader.count();
+      count += reader.integer();
+      [from, bound] = [reader.integer(), reader.integer()];
+    }
+    return count;
+  }
+
+  async requestIfOwned(script: JobScript, args: readonly Packable[]): Promise<ValueReader | undefined> {
     const packed = packValues(args);
+    let variant = (this.#hasFeatures ? undefined : script.lean) ?? script.full;
     for (let target: readonly number[] = []; ;) {
       const timeMs = this.settings.jobTimeMs?.() ?? '';
-      const reply = await this.connection.run(script, this.#scriptKeys, [packed, timeMs, ...target], true);
+      const reply = await this.connection.run(variant(), this.#scriptKeys, [packed, timeMs, ...target], true);
       if (reply === 0) return undefined;
-      if (!Array.isArray(reply)) return new ValueReader(reply as Buffer);
-      target = reply as readonly number[];
+      if (reply === HAS_FEATURES) this.#hasFeatures = true;
+      if (typeof reply === 'number') variant = script.full;
+      else if (Array.isArray(reply)) target = reply as readonly number[];
+      else return new ValueReader(reply as Buffer);
     }
   }
 }

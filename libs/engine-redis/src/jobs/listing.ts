@@ -16,7 +16,7 @@ export async function listJobs(
   query: JobQuery,
 ): Promise<{ readonly jobs: readonly StoredJob[]; readonly hasMore: boolean }> {
   const limit = Math.min(integerOf(query.limit), JOB_LIMITS.pageSizeMax);
-  const isSorted = query.order === 'id' && (await hasRareState(partition, query));
+  const isSorted = query.order === 'id' && !query.prefix && (await hasRareState(partition, query));
   const jobs = isSorted ? await sortById(partition, query) : await scan(partition, query, limit + 1);
   return { jobs: jobs.slice(0, limit), hasMore: jobs.length > limit };
 }
@@ -39,7 +39,8 @@ async function sortById(partition: JobPartition, query: JobQuery): Promise<Store
 }
 
 async function scan(partition: JobPartition, query: JobQuery, limit: number): Promise<StoredJob[]> {
-  const filter = [query.order, query.state === undefined ? 0 : JOB_STATES.indexOf(query.state) + 1, query.kind ?? 0];
+  const { order, state, kind = 0, tenant = 0, set = 0, prefix = '' } = query;
+  const filter = [order, state === undefined ? 0 : JOB_STATES.indexOf(state) + 1, kind, tenant, set, prefix];
   const jobs: StoredJob[] = [];
   for (let from = startOf(query); from !== 0 && jobs.length < limit;) {
     const reader = await partition.request(LIST, [...filter, limit - jobs.length, from]);
@@ -51,7 +52,8 @@ async function scan(partition: JobPartition, query: JobQuery, limit: number): Pr
 }
 
 /** The previous id, or the first seq. A seq is an offset plus 1. */
-function startOf({ order, after }: JobQuery): Packable {
-  if (order === 'id') return String(after ?? '');
+function startOf({ order, after, prefix = '' }: JobQuery): Packable {
+  const id = String(after ?? '');
+  if (order === 'id') return Buffer.from(id).compare(Buffer.from(prefix)) < 0 ? '' : id;
   return order === 'oldest' ? Math.max(1, integerOf(Number(after ?? -1) + 2)) : integerOf(Number(after ?? Infinity));
 }

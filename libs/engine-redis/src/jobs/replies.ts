@@ -1,5 +1,5 @@
-import type { ClaimedJob, JobRecord, StoredJob } from '@trunkline/bus/engine';
-import { type FailedAttempt, JOB_STATES, type JobError, type JobFailures } from '@trunkline/jobs';
+import type { ClaimedJob, JobRecord, JobReport, Page, StoredJob } from '@trunkline/bus/engine';
+import { type FailedAttempt, JOB_STATES, type JobError, type JobFailures, type JobState } from '@trunkline/jobs';
 import { invariant } from '@trunkline/kernel';
 import { decodeBatch } from '../batch-codec.js';
 import { readDelivery } from '../delivery.js';
@@ -10,7 +10,7 @@ import type { ValueReader } from '../value-reader.js';
 const VALUES_PER_SPAN = 6;
 const FIRST_DELIVERY: LeaseHistory = { attempt: 1, crashes: 0, isRestarted: false, failures: undefined };
 
-type LeaseHistory = Pick<ClaimedJob, 'attempt' | 'crashes' | 'isRestarted' | 'failures'>;
+type LeaseHistory = Pick<ClaimedJob, 'attempt' | 'crashes' | 'isRestarted' | 'failures' | 'checkpoint' | 'dueAtMs'>;
 
 export function readList<T>(reader: ValueReader, read: () => T): T[] {
   const values: T[] = [];
@@ -22,6 +22,19 @@ export function readOptional<T>(reader: ValueReader, read: () => T): T | undefin
   if (!reader.isAtInteger) return read();
   reader.integer();
   return undefined;
+}
+
+/** Reads the result of read-tenants.lua or read-sets.lua. */
+export function readPage<T>(reader: ValueReader, read: (reader: ValueReader) => T): Page<T> {
+  reader.count();
+  const items = readList(reader, () => readOptional(reader, () => read(reader))).filter((item) => item !== undefined);
+  return { items, hasMore: reader.integer() === 1 };
+}
+
+/** Reads a count for each state, in their order. */
+export function readCounts(reader: ValueReader): Record<JobState, number> {
+  const counts = readList(reader, () => reader.integer());
+  return Object.fromEntries(counts.map((count, code) => [JOB_STATES[code], count])) as Record<JobState, number>;
 }
 
 /** Reads the result of claim.lua. */
@@ -38,11 +51,14 @@ export function readClaimedJobs(reader: ValueReader, channel: string, partition:
     const size = reader.integer();
     const ids = readList(reader, () => reader.text() || undefined);
     kind = reader.text(kind);
-    const { attempt, crashes, isRestarted, failures } = readHistory(reader);
+    const history = readHistory(reader);
+    const { attempt, crashes, isRestarted, failures } = history;
     const records = reader.isAtInteger ? recordsAt(batches, reader.integer(), size) : readList(reader, readEntry);
     for (let at = 0; at < size; at++) {
       const record = records[at];
-      if (record) jobs.push({ token: token + at, id: ids[at], kind, attempt, crashes, isRestarted, failures, record });
+      if (record === undefined) continue;
+      const job = { token: token + at, id: ids[at], kind, attempt, crashes, isRestarted, failures, record };
+      jobs.push(history === FIRST_DELIVERY ? job : { ...job, ...history });
     }
   }
   return jobs;
@@ -75,9 +91,22 @@ export function readJob(reader: ValueReader, channel: string, partition = 0): St
     error: readOptional(reader, () => readError(reader)),
     failedAttempts: readList(reader, () => readFailedAttempt(reader)),
   };
+  const tenant = readOptional(reader, () => reader.text());
+  const set = readOptional(reader, () => reader.text());
   const result = readOptional(reader, () => reader.string());
   const record = readOptional(reader, () => readRecord(reader, channel, partition));
-  return { ...job, ...(result && { result }), ...(record && { record }) };
+  return { ...job, ...(tenant && { tenant }), ...(set && { set }), ...(result && { result }), ...(record && { record }) };
+}
+
+/** Reads a report of watch.lua. */
+export function readReport(reader: ValueReader, channel: string): JobReport {
+  reader.count();
+  const job = readJob(reader, channel);
+  const outputs = readList(reader, () => {
+    const item = reader.string();
+    return { attempt: item.readUInt32BE(), value: item.subarray(4) };
+  });
+  return { job, outputs, outputCount: reader.integer() };
 }
 
 function readBatch(reader: ValueReader, channel: string, partition: number): readonly JobRecord[] {
@@ -99,12 +128,15 @@ function readHistory(reader: ValueReader): LeaseHistory {
     return FIRST_DELIVERY;
   }
   reader.count();
-  return {
+  const history = {
     attempt: reader.integer(),
     crashes: reader.integer(),
     isRestarted: reader.integer() === 1,
     failures: readOptional(reader, () => readFailures(reader)),
   };
+  const checkpoint = readOptional(reader, () => reader.text());
+  const dueAtMs = reader.isAtInteger ? reader.integer() : void reader.skip();
+  return { ...history, ...(checkpoint !== undefined && { checkpoint }), ...(dueAtMs !== undefined && { dueAtMs }) };
 }
 
 function readFailures(reader: ValueReader): JobFailures {

@@ -3,7 +3,7 @@ import { JOB_STATES, type JobState } from '@trunkline/jobs';
 import type { RedisContext } from '../context.js';
 import type { ValueReader } from '../value-reader.js';
 import { JobPartition } from './job-partition.js';
-import { readList } from './replies.js';
+import { readCounts } from './replies.js';
 import { STATS } from './scripts.js';
 
 export interface PartitionStats extends QueueStats {
@@ -56,8 +56,7 @@ async function storedPartitions({ channels, reads, keys }: RedisContext, channel
 
 function readStats(reader: ValueReader): PartitionStats {
   reader.count();
-  const byCode = readList(reader, () => reader.integer());
-  const counts = countsOf((state) => byCode[JOB_STATES.indexOf(state)]!);
+  const counts = readCounts(reader);
   return {
     counts,
     lag: counts.waiting + counts.running + counts.retrying,

@@ -1,24 +1,38 @@
-import type { JobRecord, JobWorker, JobWorkerOptions, QueueStats, StoredJob, StoredQueue } from '@trunkline/bus/engine';
-import type { JobChange, JobQuery } from '@trunkline/jobs';
-import { integerOf } from './arguments.js';
-import { FinishWaits } from './finish-waits.js';
+import type { JobRecord, JobReport, JobWorker, JobWorkerOptions, QueueStats, StoredJob, StoredQueue } from '@trunkline/bus/engine';
+import { JOB_STATES, type JobChange, type JobCleaning, type JobPurge, type JobQuery, type JobSighting, type JobUpdates } from '@trunkline/jobs';
+import { integerOf, sightingArguments } from './arguments.js';
 import type { JobPartition } from './job-partition.js';
+import { JobWaits } from './job-waits.js';
 import { listJobs } from './listing.js';
 import { QueueMonitor } from './queue-monitor.js';
 import type { QueuePartitions } from './queue-partitions.js';
-import { readJob, readOptional, readRecord } from './replies.js';
-import { CHANGE, LOOKUP, PURGE, RECORD } from './scripts.js';
+import { readJob, readOptional, readRecord, readReport } from './replies.js';
+import { AWAIT, CHANGE, CLEAN, LOOKUP, PURGE, RECORD, WATCH, fullOnly } from './scripts.js';
+import { RedisSets } from './sets.js';
 import { partitionStats, totalStats } from './stats.js';
+import { RedisTenants } from './tenants.js';
+import { UpdateWaits } from './update-waits.js';
 import { RedisJobWorker } from './worker.js';
+
+interface PartitionWaits {
+  readonly ends: JobWaits<StoredJob>;
+  readonly changes: JobWaits<JobReport>;
+}
 
 /** A queue of the store, with the workers and waits that this process has for it. */
 export class RedisStoredQueue implements StoredQueue {
+  readonly tenants: RedisTenants;
+  readonly sets: RedisSets;
   readonly #workers = new Set<RedisJobWorker>();
   readonly #monitor: QueueMonitor;
-  readonly #waits: FinishWaits[] = [];
+  readonly #waits: PartitionWaits[] = [];
+  readonly #updates: UpdateWaits;
 
   constructor(readonly partitions: QueuePartitions) {
     this.#monitor = new QueueMonitor(partitions);
+    this.#updates = new UpdateWaits(partitions.context, partitions.first);
+    this.tenants = new RedisTenants(partitions.first);
+    this.sets = new RedisSets(partitions);
   }
 
   async join(options: JobWorkerOptions): Promise<JobWorker> {
@@ -39,8 +53,21 @@ export class RedisStoredQueue implements StoredQueue {
 
   async finished(id: string, signal: AbortSignal): Promise<StoredJob | undefined> {
     const waits = this.#allWaits;
-    if (waits.length === 1) return await waits[0]!.finished(id, signal);
-    return latestOf(await Promise.all(waits.map((each) => each.finished(id, signal))));
+    if (waits.length === 1) return await waits[0]!.ends.wait(id, [], signal);
+    return latestOf(await Promise.all(waits.map(({ ends }) => ends.wait(id, [], signal))));
+  }
+
+  async watch(id: string, seen: JobSighting | undefined, signal: AbortSignal): Promise<JobReport | undefined> {
+    const waits = this.#allWaits;
+    if (waits.length === 1) return await waits[0]!.changes.wait(id, sightingArguments(seen), signal);
+    // Unlike a lookup, these waits outlast an outage.
+    const reports = await Promise.all(waits.map(({ changes }) => changes.wait(id, sightingArguments(undefined), signal)));
+    const jobs = reports.map((report) => report?.job);
+    return await waits[jobs.indexOf(latestOf(jobs))]!.changes.wait(id, sightingArguments(seen), signal);
+  }
+
+  updates(after: string | undefined, signal: AbortSignal): Promise<JobUpdates> {
+    return this.#updates.wait(after, signal);
   }
 
   list(query: JobQuery): ReturnType<StoredQueue['list']> {
@@ -67,15 +94,19 @@ export class RedisStoredQueue implements StoredQueue {
     return isChanged;
   }
 
-  async purge({ includesDelayed }: { readonly includesDelayed: boolean }): Promise<number> {
-    const counts = await Promise.all(this.partitions.all.map((partition) => this.#purge(partition, includesDelayed)));
-    return counts.reduce((sum, count) => sum + count, 0);
+  purge(options: JobPurge): Promise<number> {
+    return this.#removeFromAll((partition) => purgePartition(partition, options));
+  }
+
+  clean(cleaning: JobCleaning): Promise<number> {
+    return this.#removeFromAll((partition) => cleanPartition(partition, cleaning));
   }
 
   /** Does what notifications and failed requests may have left undone. */
   check(): void {
     this.#monitor.poll();
-    for (const waits of this.#waits) waits.checkAll();
+    this.#updates.checkAll();
+    for (const { ends, changes } of this.#waits) for (const waits of [ends, changes]) waits.checkAll();
     for (const worker of this.#workers) worker.undoLostClaim().catch(() => {}); // The next check repeats it.
   }
 
@@ -85,13 +116,18 @@ export class RedisStoredQueue implements StoredQueue {
   }
 
   async close(): Promise<void> {
-    for (const waits of this.#allWaits) waits.close();
+    this.#updates.close();
+    for (const { ends, changes } of this.#allWaits) for (const waits of [ends, changes]) waits.close();
     await Promise.all([...this.#workers].map((worker) => worker.close()));
   }
 
-  get #allWaits(): readonly FinishWaits[] {
+  get #allWaits(): readonly PartitionWaits[] {
     const { all, context } = this.partitions;
-    while (this.#waits.length < all.length) this.#waits.push(new FinishWaits(context, all[this.#waits.length]!));
+    while (this.#waits.length < all.length) {
+      const partition = all[this.#waits.length]!;
+      const ends = new JobWaits(context, partition, AWAIT, readJob);
+      this.#waits.push({ ends, changes: new JobWaits(context, partition, WATCH, readReport) });
+    }
     return this.#waits;
   }
 
@@ -106,17 +142,27 @@ export class RedisStoredQueue implements StoredQueue {
     );
   }
 
-  async #purge(partition: JobPartition, includesDelayed: boolean): Promise<number> {
-    let count = 0;
-    for (let [from, last] = [1, 0]; from > 0;) {
-      const reader = await partition.requestDurably(PURGE, [includesDelayed ? 1 : 0, from, last]);
-      reader.count();
-      count += reader.integer();
-      [from, last] = [reader.integer(), reader.integer()];
-    }
-    await this.partitions.context.trimmer.trim(partition.keys, this.partitions.config);
-    return count;
+  /** Resolves with the total of the counts, once the space of the removed jobs is free. */
+  async #removeFromAll(remove: (partition: JobPartition) => Promise<number>): Promise<number> {
+    const { all, context, config } = this.partitions;
+    let total = 0;
+    await Promise.all(
+      all.map(async (partition) => {
+        const count = await remove(partition);
+        total += count;
+        await context.trimmer.trim(partition.keys, config);
+      }),
+    );
+    return total;
   }
+}
+
+function purgePartition(partition: JobPartition, { includesDelayed, tenant }: JobPurge): Promise<number> {
+  return partition.removeInSteps(tenant === undefined ? PURGE : fullOnly(PURGE), [includesDelayed ? 1 : 0, tenant ?? 0]);
+}
+
+function cleanPartition(partition: JobPartition, { state, olderThanMs }: JobCleaning): Promise<number> {
+  return partition.removeInSteps(CLEAN, [JOB_STATES.indexOf(state) + 1, integerOf(olderThanMs)]);
 }
 
 /** Of the jobs that have one id in different partitions, the first unfinished one, or else the last to finish. */

@@ -6,14 +6,14 @@ import {
   type LeaseReference,
   TrunklineError,
 } from '@trunkline/bus/engine';
-import { JOB_LIMITS, type JobDemand, type JobSettlement, type LeasedState } from '@trunkline/jobs';
+import { INTERNAL_ID_PREFIX, JOB_LIMITS, type JobDemand, type JobSettlement, type LeasedState, type OutputAdmission } from '@trunkline/jobs';
 import { ValueReader } from '../value-reader.js';
 import { demandArguments, integerOf, settlementArguments } from './arguments.js';
 import { type JobPartition, stepsOf } from './job-partition.js';
 import type { MonitoredWorker, QueueMonitor } from './queue-monitor.js';
 import type { QueuePartitions } from './queue-partitions.js';
 import { readClaimedJobs, readList } from './replies.js';
-import { ADOPT, CLAIM, CONFIGURE, LEAVE, MARK, PROGRESS, RENEW, SETTLE, UNDO_CLAIM } from './scripts.js';
+import { ADOPT, CHECKPOINT, CLAIM, CONFIGURE, EMIT, LEAVE, MARK, PROGRESS, RENEW, SETTLE, UNDO_CLAIM, fullOnly } from './scripts.js';
 import { jobTiming } from './timing.js';
 
 const DEFAULT_KINDS = [''];
@@ -34,6 +34,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
   #lostClaim: LostClaim | undefined;
   /** The kinds of the latest claim. */
   #kinds: readonly string[] = [];
+  #takesInternal = false;
   /** Jobs may have become ready since the latest claim was sent. */
   #isWoken = false;
   #endWait: (() => void) | undefined;
@@ -63,12 +64,15 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
   async configure(): Promise<void> {
     const { retention } = this.options;
     if (retention === undefined) return;
-    const args = [integerOf(retention.keepFinishedMs), integerOf(retention.keepFinishedCount)];
-    await Promise.all(this.queue.all.map((partition) => partition.request(CONFIGURE, args)));
+    const { keepFinishedMs, keepFinishedCount, failed } = retention;
+    const args = [keepFinishedMs, keepFinishedCount, ...(failed ? [failed.keepMs, failed.keepCount] : [])].map(integerOf);
+    const script = failed ? fullOnly(CONFIGURE) : CONFIGURE;
+    await Promise.all(this.queue.all.map((partition) => partition.request(script, args)));
   }
 
   wake(kinds?: readonly string[]): void {
-    if (kinds !== undefined && !kinds.some((kind) => this.#kinds.includes(kind))) return;
+    const takes = (kind: string): boolean => this.#kinds.includes(kind) || (this.#takesInternal && kind === INTERNAL_ID_PREFIX);
+    if (kinds !== undefined && !kinds.some(takes)) return;
     this.#isWoken = true;
     this.#endWait?.();
   }
@@ -76,6 +80,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
   async claim(demand: JobDemand, signal: AbortSignal): Promise<{ jobs: readonly ClaimedJob[]; sinceMs: number }> {
     this.#requireOpen();
     this.#kinds = demand.kinds ?? DEFAULT_KINDS;
+    this.#takesInternal = demand.takesInternal === true;
     if (this.#kinds.length > JOB_LIMITS.claimKindsMax) {
       const detail = `a worker can claim at most ${JOB_LIMITS.claimKindsMax} kinds of jobs, got ${this.#kinds.length}`;
       throw new TrunklineError('ENGINE_REFUSED', `queue ${this.queue.channel}: ${detail}`);
@@ -125,12 +130,26 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
     await this.#partition(partition).request(PROGRESS, [integerOf(token), progress]);
   }
 
+  async checkpoint({ partition, token }: LeaseReference, checkpoint: string): Promise<boolean> {
+    if (Buffer.byteLength(checkpoint) > JOB_LIMITS.checkpointBytesMax) return false;
+    return (await this.#partition(partition).requestDurably(CHECKPOINT, [integerOf(token), checkpoint])).integer() === 1;
+  }
+
+  async emit({ partition, token }: LeaseReference, index: number, items: readonly Uint8Array[]): Promise<OutputAdmission> {
+    if (items.length > JOB_LIMITS.pageSizeMax) {
+      const detail = `one call can emit at most ${JOB_LIMITS.pageSizeMax} items, got ${items.length}`;
+      throw new TrunklineError('ENGINE_REFUSED', `queue ${this.queue.channel}: ${detail}`);
+    }
+    const reader = await this.#partition(partition).requestDurably(EMIT, [integerOf(token), integerOf(index), ...items]);
+    return reader.text() as OutputAdmission;
+  }
+
   async mark({ partition, token }: LeaseReference, state: LeasedState): Promise<boolean> {
     return (await this.#partition(partition).request(MARK, [integerOf(token), state])).integer() === 1;
   }
 
   async adopt({ partition, token }: LeaseReference, id: string): Promise<boolean> {
-    if (id === '' || Buffer.byteLength(id) > JOB_LIMITS.idBytesMax) return false;
+    if (id === '' || id.startsWith(INTERNAL_ID_PREFIX) || Buffer.byteLength(id) > JOB_LIMITS.idBytesMax) return false;
     return (await this.#partition(partition).requestDurably(ADOPT, [integerOf(token), id])).integer() === 1;
   }
 

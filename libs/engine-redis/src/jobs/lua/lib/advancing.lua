@@ -11,11 +11,12 @@ local function first_time(prefix)
   return member and unpack_from('>d', member, 2) or NEVER
 end
 
-local function run_timers()
-  for _, member in ipairs(due_members('t')) do
+local function run_timers(prefix)
+  for _, member in ipairs(due_members(prefix)) do
     local job = get_stored(last_number(member))
     member_changes[member] = false
     if job.state == DELAYED then
+      if IS_FULL then job.since = max(job.since, extra_of(job).enqueued_at or job.written_at) end
       set_state(job, WAITING)
       enqueue(job)
     elseif job.state == RETRYING then
@@ -48,26 +49,18 @@ local function expire_leases()
   end
 end
 
-local function excess_finished()
-  return state.counts[COMPLETED] + state.counts[FAILED] + state.counts[CANCELLED] - state.keep_count
-end
-
--- Drops the finished jobs beyond the retention.
-local function forget_finished()
-  if excess_finished() <= 0 and state.forget_at > now then return end
+-- Drops the first jobs of a list of finished ones: `excess` jobs, and those beyond the age limit. Returns when it must
+-- run again.
+local function forget_from(prefix, keep_ms, excess)
   local dropped, members, at = 0, {}, 1
-  state.forget_at = now
   while dropped < STEP_JOBS do
-    if at > #members then members, at = first_members('f', 2 * #members + 2, members[#members]), 1 end
-    local job, excess = members[at] and get_stored(last_number(members[at])), excess_finished()
-    local forget_at = job and job.since + state.keep_ms or NEVER
-    if forget_at > now and excess <= 0 then
-      state.forget_at = min(forget_at, NEVER)
-      break
-    end
-    if forget_at > now and excess < size_of(job) then
+    if at > #members then members, at = first_members(prefix, 2 * #members + 2, members[#members]), 1 end
+    local job = members[at] and get_stored(last_number(members[at]))
+    local forget_at = job and job.since + keep_ms or NEVER
+    if forget_at > now and excess <= dropped then return min(forget_at, NEVER) end
+    if forget_at > now and excess - dropped < size_of(job) then
       local rest
-      job, rest = split(job, excess)
+      job, rest = split(job, excess - dropped)
       members[at] = finished_member(rest)
     else
       at = at + 1
@@ -75,15 +68,29 @@ local function forget_finished()
     dropped = dropped + size_of(job)
     drop(job)
   end
+  return now
+end
+
+-- Drops the finished jobs beyond the retention.
+local function forget_finished()
+  if IS_FULL and ext.refile_after then return keeping.refile() end
+  local counts = state.counts
+  local excess = counts[COMPLETED] + counts[FAILED] + counts[CANCELLED] - state.keep_count
+  if IS_FULL and ext.failed then excess = excess - counts[FAILED] end
+  if excess <= 0 and state.forget_at > now then return end
+  state.forget_at = forget_from('f', state.keep_ms, excess)
+  if IS_FULL and ext.failed then keeping.forget_failed() end
   commit()
 end
 
 local function advance()
   if state.wake_at <= now then
     expire_leases()
-    run_timers()
+    run_timers('t')
+    if IS_FULL then features.advance() end
     commit()
     state.wake_at = min(first_time('t'), first_time('e'))
+    if IS_FULL then state.wake_at = min(state.wake_at, features.next_time()) end
     commit()
   end
   forget_finished()

@@ -1,7 +1,8 @@
 -- What a step announces through pub/sub. Each message is a MessagePack array, and none has a payload.
 --   the channel `index`     '!', then the ms until `wake_at`, and the kinds of the jobs that became ready.
 --                           An append sends this on the channel `log` instead.
---   the channel `records`   the id and seq of each awaited job that has finished
+--   the channel `records`   the id and seq of each awaited job that has finished, or the id and 0 if a watched job
+--                           has changed
 --   a worker's channel      the key `log`, then the tokens of its revoked leases
 local MAX_WAIT_MS = 86400000
 

@@ -1,28 +1,25 @@
 -- Turns the entries of the log into jobs. It reads headers like `jobOptionsOf` in libs/jobs.
-local IS_OPTION = {
-  [ID_HEADER] = true, [IF_EXISTS_HEADER] = true, [DUE_AT_HEADER] = true, [PRIORITY_HEADER] = true, [KIND_HEADER] = true,
-  [REDRIVES_HEADER] = true, [HISTORY_HEADER] = true,
-}
 local DEFAULT_LANE = pack('>BH', PRIORITY_LEVELS, 0)
 
--- The jobs and spans that were read and not added yet, the fields of their ids and keys, and
--- the seqs that replace other jobs.
-local new_jobs, new_fields, replacing = {}, {}, {}
+-- The jobs and spans that were read and not added yet, the fields that adding them reads, and by seq what a job does
+-- if its id is taken.
+local new_jobs, new_fields, policies = {}, {}, {}
 -- The last of them if it can become a longer span, the seq that would continue it, and whether its jobs have keys.
 local open_span, span_end, is_span_keyed
 
-local function decimal(value) return value and #value <= 15 and string.find(value, '^%d+$') and tonumber(value) or 0 end
+local function decimal(value) return value and #value <= 15 and string.find(value, '^%d+$') and tonumber(value) end
 
 local function lane_of(priority, kind)
   if not priority and not kind then return DEFAULT_LANE end
-  priority, kind = decimal(priority), kind and #kind <= MAX_KIND_BYTES and kind or ''
+  priority, kind = decimal(priority) or 0, kind and #kind <= MAX_KIND_BYTES and kind or ''
   return pack('>BHc0', priority >= 1 and priority <= PRIORITY_LEVELS and priority or PRIORITY_LEVELS, #kind, kind)
 end
 
 local function extend_span(span, id, key, bytes)
-  if not span.extra then
-    span.extra = { sizes = { span.bytes }, ids = id ~= '' and { span.id } or nil, keys = key ~= '' and { span.key } or nil }
-    span.key = ''
+  if span_end == span.seq + 1 then
+    local extra = span.extra or {}
+    extra.sizes, extra.ids, extra.keys = { span.bytes }, id ~= '' and { span.id } or nil, key ~= '' and { span.key } or nil
+    span.extra, span.key = extra, ''
   end
   local extra, at = span.extra, span_end - span.seq + 1
   extra.sizes[at], span_end = bytes, span_end + 1
@@ -30,42 +27,50 @@ local function extend_span(span, id, key, bytes)
   if key ~= '' then extra.keys[at] = key end
 end
 
--- Reads the first `count` fields of an entry: value, key, then the headers.
+-- Reads the first `count` fields of an entry: value, key, then the headers. A lean script gets no entry with a feature.
 local function read_job(seq, time, fields, count)
-  local id, if_exists, due_at, priority, kind, redrives, history = ''
+  local id, if_exists, due_at, priority, kind, redrives, options = ''
   for at = 5, count - 1, 2 do
     local name = fields[at]
-    if IS_OPTION[name] then
-      local value = fields[at + 1]
-      if name == ID_HEADER then id = #value <= MAX_ID_BYTES and value or ''
-      elseif name == IF_EXISTS_HEADER then if_exists = value
-      elseif name == DUE_AT_HEADER then due_at = value
-      elseif name == PRIORITY_HEADER then priority = value
-      elseif name == KIND_HEADER then kind = value
-      elseif name == HISTORY_HEADER then history = value
-      else redrives = value end
-    end
+    if name == ID_HEADER then id = #fields[at + 1] <= MAX_ID_BYTES and fields[at + 1] or ''
+    elseif name == IF_EXISTS_HEADER then if_exists = fields[at + 1]
+    elseif name == DUE_AT_HEADER then due_at = fields[at + 1]
+    elseif name == PRIORITY_HEADER then priority = fields[at + 1]
+    elseif name == KIND_HEADER then kind = fields[at + 1]
+    elseif name == REDRIVES_HEADER then redrives = true end
+    if IS_FULL and admitting.OPTIONS[name] then options = features.with(options, admitting.OPTIONS[name], fields[at + 1]) end
   end
   if id ~= '' then new_fields[#new_fields + 1] = 'i' .. id end
-  if if_exists == 'replace' and not redrives then replacing[seq] = true end
-  history = history and id ~= '' and not redrives and parse_history(history)
-  if history then history.value = fields[2] end
-  local lane, span = lane_of(priority, kind), open_span
+  if if_exists and not redrives then policies[seq] = if_exists end
+  local lane, span, is_plain = lane_of(priority, kind), open_span, not due_at
   local key = fields[3] == 'key' and key_name(lane, fields[4]) or ''
-  local bytes, is_plain = #fields[2] + #(fields[4] or ''), not due_at and not history
+  if IS_FULL then options, lane, key = admitting.read_options(options, id, lane, key, redrives, fields) end
+  if IS_FULL and options and not options.is_plain then is_plain = false end
+  if IS_FULL and span_end and (options and options.set or nil) ~= extra_of(span).set then span_end = nil end
+  local bytes = #fields[2] + #(fields[4] or '')
   if key ~= '' then new_fields[#new_fields + 1] = key end
   if is_plain and seq == span_end and seq % BLOCK > 0 and lane == span.lane and time == span.written_at
     and (id == '') == (span.id == '') and (key ~= '') == is_span_keyed then
     return extend_span(span, id, key, bytes)
   end
-  due_at = decimal(due_at)
+  due_at = decimal(due_at) or 0
   open_span, span_end = {
     seq = seq, state = due_at > now and DELAYED or WAITING, starts = 0, bytes = bytes, written_at = time, order = 0,
     started_at = 0, since = (due_at > now or due_at > time) and due_at or time, turn = 0, token = 0, previous = 0,
-    next = 0, id = id, lane = lane, key = key,
-    extra = due_at > 0 and { due_at = due_at }, history = history,
+    next = 0, id = id, lane = lane, key = key, extra = due_at > 0 and { due_at = due_at },
   }, is_plain and seq + 1
+  if IS_FULL and options then admitting.set_options(open_span, options) end
   new_jobs[#new_jobs + 1], is_span_keyed = open_span, key ~= ''
+end
+
+-- Adds a job, unless an unfinished one has its id.
+local function add(job)
+  if IS_FULL then return admitting.add(job, policies[job.seq]) end
+  local holder = job.id ~= '' and job_with_id(job.id)
+  if holder and holder.state < COMPLETED and policies[job.seq] ~= 'replace' then return discard(job, 't') end
+  if holder then supersede(holder, job) end
+  if job.id ~= '' then index_id(job.id, job.seq) end
+  insert(job)
 end
 
 -- Adds the jobs of a span from one position to another, whose ids are indexed and whose keys are reserved.
@@ -79,11 +84,12 @@ end
 -- Adds a span, of which the jobs with a taken id or a busy key are split off.
 local function add_span(span)
   local from, ids, keys = 1, span.extra.ids, span.extra.keys
+  if IS_FULL and job_sets.is_cancelled(span.extra.set) then return admitting.add_each(span) end
   for at = 1, (ids or keys) and size_of(span) or 0 do
     local seq = span.seq + at - 1
     if ids and get_field('i' .. ids[at]) or keys and not is_key_free(keys[at]) then
       insert_slice(span, from, at - 1)
-      add(slice(span, at, at), replacing[seq])
+      add(slice(span, at, at))
       from = at + 1
     else
       if ids then index_id(ids[at], seq) end
@@ -99,9 +105,9 @@ local function add_new_jobs(seq)
   prefetch_fields(new_fields)
   for _, job in ipairs(new_jobs) do
     if job.lane ~= lane then lane, state.priorities = job.lane, bit.bor(state.priorities, 2 ^ string.byte(job.lane)) end
-    if size_of(job) > 1 then add_span(job) elseif job.history then import_job(job) else add(job, replacing[job.seq]) end
+    if size_of(job) > 1 then add_span(job) else add(job) end
   end
-  state.cursor = seq
+  state.cursor, new_jobs, new_fields, span_end = seq, {}, {}, nil
 end
 
 -- Calls `visit` with the entries from one seq to another, until the limits of a step are reached. Returns the last seq
@@ -125,7 +131,6 @@ end
 -- Indexes entries that were appended without the store, as many as one step allows.
 local function catch_up()
   if state.cursor >= last_seq then return end
-  new_jobs, new_fields, span_end = {}, {}, nil
   add_new_jobs(read_entries(state.cursor + 1, last_seq, function(seq, id, fields)
     read_job(seq, time_of(id), fields, #fields)
   end))

@@ -3,8 +3,8 @@
 -- Makes a leased job running if its worker has marked it as waiting.
 local function count_start(job)
   if job.state ~= WAITING then return end
-  set_state(job, RUNNING)
   job.starts, job.started_at = job.starts + 1, now
+  set_state(job, RUNNING)
   if job.extra then job.extra.progress, job.extra.error = nil, nil end
 end
 
@@ -20,11 +20,13 @@ local function end_lease(token, count)
   if not seq then return nil end
   local job = get_job(seq, count)
   put_leases(token, size_of(job))
+  if IS_FULL then features.count_leases(job, -size_of(job)) end
   if job.key ~= '' then
     local list = key_list(job.key)
     list.leases = list.leases - 1
   end
   job.token, job.ended_token, changed_jobs[seq] = 0, token, true
+  if IS_FULL and job.state == WAITING then job.reported_state = WAITING end
   count_start(job)
   if job.state == RUNNING then return job end
   if job.key ~= '' then open_key(job.key) end
@@ -33,7 +35,9 @@ end
 
 -- Whether a purge has passed a tracked job during the lease that it has, or that has ended in this script.
 local function is_purged(job)
-  return job.id ~= '' and (job.token > 0 and job.token or job.ended_token) <= (state.purged_token or 0)
+  local purged_token = state.purged_token or 0
+  if IS_FULL then purged_token = job.lane == INTERNAL_LANE and 0 or max(purged_token, tenancy.purged_token(job)) end
+  return job.id ~= '' and (job.token > 0 and job.token or job.ended_token) <= purged_token
 end
 
 -- Makes a job whose lease has ended available again. It keeps its turn, unless a delay postpones it.

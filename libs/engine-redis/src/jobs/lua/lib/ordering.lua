@@ -39,7 +39,13 @@ end
 
 local function make_ready(job)
   if job.turn == 0 then job.turn, changed_jobs[job.seq] = next_turns(size_of(job)), true end
+  if IS_FULL and extra_of(job).tenant then return tenancy.set_ready(job, true) end
   member_changes[ready_member(job)], ready_lanes[job.lane] = true, true
+end
+
+local function make_unready(job)
+  if IS_FULL and extra_of(job).tenant then return tenancy.set_ready(job, false) end
+  member_changes[ready_member(job)] = false
 end
 
 -- Makes the first job of a key ready if nothing holds it back, and returns it then.

@@ -1,5 +1,8 @@
 -- Chooses the next job of a claim. A lane holds the ready jobs of one priority and kind, by turn.
 
+-- Returns a cursor over the members with a prefix, which reads them in growing pages.
+local function open_cursor(prefix, page) return { prefix = prefix, members = {}, at = 1, page = page, has_more = true, added = {} } end
+
 -- Returns the lanes of some kinds, as a list of levels from the highest priority down, and by name.
 local function open_lanes(kinds, page)
   local levels, lanes = {}, {}
@@ -8,7 +11,7 @@ local function open_lanes(kinds, page)
       local level = { priority = priority }
       for kind in pairs(kinds) do
         local name = pack('>BHc0', priority, #kind, kind)
-        lanes[name] = { prefix = 'r' .. name, members = {}, at = 1, page = page, has_more = true, added = {} }
+        lanes[name] = open_cursor('r' .. name, page)
         level[#level + 1] = lanes[name]
       end
       levels[#levels + 1] = level
@@ -44,14 +47,14 @@ local function first_lane(level, wanted)
   return best
 end
 
--- Returns the lane for the next job, and whether a second priority has jobs too.
-local function choose_lane(levels, wanted)
+-- Returns what `first_of` finds in the level that gets the next pick, and whether a second priority has jobs too.
+local function choose_level(levels, wanted, first_of)
   local highest, lower, lower_priority
   for at = 1, #levels do
-    local lane, priority = first_lane(levels[at], wanted), levels[at].priority
-    if lane and not highest then highest = lane
-    elseif lane and (not lower or lower_priority <= state.lower and priority > state.lower) then
-      lower, lower_priority = lane, priority
+    local first, priority = first_of(levels[at], wanted), levels[at].priority
+    if first and not highest then highest = first
+    elseif first and (not lower or lower_priority <= state.lower and priority > state.lower) then
+      lower, lower_priority = first, priority
     end
   end
   if not lower then return highest, false end
@@ -61,16 +64,14 @@ local function choose_lane(levels, wanted)
   return lower, true
 end
 
--- Removes the next job or span from the ready ones, and returns it. The claim may still take `wanted` jobs, and adds
--- none once they have `bytes`.
-local function pick(levels, wanted, bytes)
-  local lane, is_contested = choose_lane(levels, wanted)
-  if not lane then return nil end
+-- Removes the first job or span of a lane from the ready ones, and returns it. It has at most `wanted` jobs, and none
+-- after those that have `bytes`.
+local function take_first(lane, wanted, bytes)
   local member = lane.members[lane.at]
   local job = get_stored(last_number(member))
   local sizes, count = extra_of(job).sizes, 1
-  member_changes[member] = false
-  while sizes and not is_contested and count < wanted and count < #sizes and bytes > sizes[count] do
+  make_unready(job)
+  while sizes and count < wanted and count < #sizes and bytes > sizes[count] do
     bytes, count = bytes - sizes[count], count + 1
   end
   if count == size_of(job) then
@@ -80,4 +81,11 @@ local function pick(levels, wanted, bytes)
   local head, rest = split(job, count)
   lane.members[lane.at] = ready_member(rest)
   return head
+end
+
+-- Removes the next job or span from the ready ones, and returns it.
+local function pick(levels, wanted, bytes)
+  if IS_FULL and ext.named_jobs > 0 then return fairness.pick(levels, wanted, bytes) end
+  local lane, is_contested = choose_level(levels, wanted, first_lane)
+  return lane and take_first(lane, is_contested and 1 or wanted, bytes)
 end

@@ -12,7 +12,7 @@
 --   extra            what most jobs lack, or false: due_at, attempt, failures, crashes, is_restarted, progress, error,
 --                    failed_attempts, result or has_large_result, is_awaited, enqueued_at if that differs from
 --                    written_at, postponed_until for a waiting job that was released with a delay, and is_dropped for
---                    a job that is kept only for its lease or its waiters
+--                    a job that is kept only for its lease or its waiters. The files in ../features add more.
 local DELAYED, WAITING, RUNNING, RETRYING, COMPLETED, FAILED, CANCELLED = 1, 2, 3, 4, 5, 6, 7
 local JOB_FORMAT = '>BI4I4ddddddddHc0Hc0Bc0'
 local NO_EXTRA = {}
@@ -76,20 +76,26 @@ local function set_extra(job, name, value)
   job.extra[name], changed_jobs[job.seq] = value, true
 end
 
-local function kind_of(job) return sub(job.lane, 4) end
+local function kind_of(job)
+  if IS_FULL and job.lane == INTERNAL_LANE then return '' end
+  return sub(job.lane, 4)
+end
 
 local function needs_record(job)
   return job.state ~= COMPLETED and job.state ~= CANCELLED and not extra_of(job).is_dropped
 end
 
 local function count_job(job, sign)
+  if IS_FULL and job.lane == INTERNAL_LANE then return internal_jobs.count(job, sign) end
   local seq, job_state, counts, change = job.seq, job.state, state.counts, sign * size_of(job)
   local slot = (seq - seq % BLOCK) / BLOCK * 8 + job_state
   counts[job_state], block_changes[slot] = counts[job_state] + change, (block_changes[slot] or 0) + change
   changed_jobs[seq] = true
+  if IS_FULL and job.extra and job_state < COMPLETED then features.count_unfinished(job, change) end
 end
 
 local function set_state(job, job_state)
+  if IS_FULL then watching.changing(job, job_state) end
   count_job(job, -1)
   job.state = job_state
   count_job(job, 1)

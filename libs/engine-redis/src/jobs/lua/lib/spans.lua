@@ -3,8 +3,8 @@
 -- job of its key. A span is added, leased, completed and dropped at the cost of one job. Any other change first splits
 -- the job off.
 --
--- Its `extra` has the lists `sizes`, `ids` (if tracked), `keys` (if any) and `results` (if any; false for none), and
--- nothing else.
+-- Its `extra` has the lists `sizes`, `ids` (if tracked), `keys` (if any) and `results` (if any; false for none), the
+-- name of their `set` (if any), and nothing else.
 
 -- A result up to this size is stored with its job.
 local MAX_INLINE_BYTES = 256
@@ -25,6 +25,7 @@ local function slice(span, from, to)
   elseif results and results[from] then
     extra = { result = results[from] }
   end
+  if IS_FULL and span.extra.set then extra = features.with(extra, 'set', span.extra.set) end
   return {
     seq = span.seq + skipped, state = span.state, starts = span.starts, bytes = sizes[from], written_at = span.written_at,
     order = span.order + skipped, started_at = span.started_at, since = span.since, turn = span.turn + skipped,

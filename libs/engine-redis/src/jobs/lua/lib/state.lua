@@ -16,6 +16,7 @@ local STATE_FIELDS = {
   'is_touched', -- The records no longer tell the whole state.
   'purged_token', -- The last token at the latest purge. Absent before one.
   'recent', -- The directory of the cached batches, if any.
+  'extension', -- See features/extension.lua. Absent until the partition has used a feature.
 }
 local NEVER = 2 ^ 53 - 1
 -- The value of `state` after the queue has become a plain channel.
@@ -50,21 +51,23 @@ local function create_state()
   return true
 end
 
--- Returns false if the store does not own the partition.
+-- Returns false if the store does not own the partition, or if this is a lean script and the full one is needed.
 local function load_state()
   local stored = redis.call('MGET', state_key, end_key)
   stored_state, last_seq = stored[1], tonumber(stored[2]) or 0
   if stored_state == DISOWNED then return false end
-  if not stored_state then return create_state() end
-  local values = cmsgpack.unpack(stored_state)
-  state = {}
-  for at, name in ipairs(STATE_FIELDS) do state[name] = values[at] end
-  return state.cursor <= last_seq or create_state()
+  if stored_state then
+    local values = cmsgpack.unpack(stored_state)
+    state = {}
+    for at = 1, #STATE_FIELDS do state[STATE_FIELDS[at]] = values[at] end
+  end
+  if IS_LEAN then return state and not state.extension and state.cursor == last_seq end
+  if IS_FULL then return (state and state.cursor <= last_seq or create_state()) and features.open(state) end
 end
 
 local function write_state()
   local values = {}
-  for at, name in ipairs(STATE_FIELDS) do values[at] = state[name] end
+  for at = 1, #STATE_FIELDS do values[at] = state[STATE_FIELDS[at]] end
   local packed = cmsgpack.pack(values)
   if packed ~= stored_state then write('SET', state_key, packed) end
   stored_state = packed

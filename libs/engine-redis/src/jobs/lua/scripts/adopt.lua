@@ -10,5 +10,6 @@ return respond(function()
   if holder then drop(holder) end
   job.id, changed_jobs[seq] = id, true
   index_id(id, seq)
+  if IS_FULL then watching.record(job, RUNNING) end
   return 1
 end, true)

@@ -1,27 +1,71 @@
--- The part of the append that indexes its entries.
--- KEYS[4] and KEYS[5] are its sender and ids, ARGV[1] is its batch, and ARGV[3] the number of its messages.
+-- The parts of the append that index its entries.
+-- KEYS[4] and KEYS[5] are its sender and ids. ARGV[1] is its batch, ARGV[3] the number of its messages, ARGV[4] its
+-- sender's id, and ARGV[5] is '1' if the sender needs the admissions.
+-- Result: 1 if nothing was appended and the full script must run. Otherwise '+' if the partition has used a feature or
+-- else '-', and then a letter for each message unless all were added: added, taken, full or unknown.
+local outcome_key, needs_outcome = sub(state_key, 1, -6) .. 'outcome:' .. ARGV[4], ARGV[5] == '1'
+local is_indexing, outcome = false, ''
+-- The dedupe ids by seq, and for each message that got no entry, the seq before it and its dedupe id.
+local dedupe_ids, skipped = {}, {}
 
--- The append calls this for each entry.
-local note_entry = read_job
-
--- The append calls this last, with the seq before its entries. It returns the notification. The entries are stored by
--- then, so an error must not fail the script: the next request indexes them, and reports it.
-local function index_appended(before)
-  local is_done, message = pcall(function()
-    if not load_state() then return '' end
-    advance()
-    if state.cursor == before then
-      if last_seq - before == tonumber(ARGV[3]) then keep_batch(before + 1, last_seq, ARGV[1]) end
-      add_new_jobs(last_seq)
-      commit()
-    end
-    catch_up()
-    -- Idle workers respond to any other notification with a request, which continues the work.
-    if state.cursor < last_seq then return '' end
-    return take_wake_message() or '!' .. cmsgpack.pack({ wake_in_ms() })
-  end)
-  return is_done and message or ''
+local function note_entry(seq, dedupe_id, fields, count)
+  dedupe_ids[seq] = dedupe_id
+  read_job(seq, now, fields, count)
 end
 
--- The append uses the store's time.
-local function now_ms() return now end
+local function note_skipped(seq, dedupe_id) skipped[#skipped + 1], skipped[#skipped + 2] = seq, dedupe_id end
+
+local function append_result() return (state and state.extension and '+' or '-') .. outcome end
+
+-- The result for a batch that was appended before.
+local function repeated_result(number)
+  local stored = needs_outcome and redis.call('GET', outcome_key) or ''
+  if sub(stored, 1, #number + 1) == number .. ' ' then outcome = sub(stored, #number + 2) end
+  return append_result()
+end
+
+-- Returns false if the append must be repeated. An error here must not fail the append: the next request indexes the
+-- entries, and reports it.
+local function prepare_append()
+  local is_done, is_loaded = pcall(function()
+    if not load_state() then return false end
+    advance()
+    if IS_FULL then catch_up() end
+    return true
+  end)
+  is_indexing = is_done and is_loaded and state.cursor == last_seq
+  if IS_LEAN then return is_indexing end
+  if is_indexing or not (is_done and is_loaded and needs_outcome) then return true end
+  redis.call('PUBLISH', log_key, '')
+  return false
+end
+
+local function describe_outcome(before, last)
+  local letters, refused, at = {}, {}, 1
+  for seq = before, last do
+    if seq > before then letters[#letters + 1] = is_indexing and (discards[seq] or 'a') or 'u' end
+    if is_indexing and discards[seq] == 'f' and dedupe_ids[seq] then
+      -- The sender may try again.
+      redis.call('ZREM', KEYS[5], dedupe_ids[seq])
+      refused[dedupe_ids[seq]] = true
+    end
+    while skipped[at] == seq do
+      local id = skipped[at + 1]
+      letters[#letters + 1], at = not id and 'u' or refused[id] and 'f' or 't', at + 2
+    end
+  end
+  return table.concat(letters)
+end
+
+-- The append calls this last, with the seq before its entries and their last one. It returns the notification.
+local function index_appended(number, before, last)
+  is_indexing = is_indexing and pcall(function()
+    if last - before == tonumber(ARGV[3]) then keep_batch(before + 1, last, ARGV[1]) end
+    add_new_jobs(last)
+    commit()
+  end)
+  if not is_indexing or skipped[1] or next(discards) then outcome = describe_outcome(before, last) end
+  if needs_outcome and outcome ~= '' then redis.call('SET', outcome_key, number .. ' ' .. outcome, 'PX', 600000) end
+  -- Idle workers respond to any other notification with a request, which continues the work.
+  return is_indexing and (take_wake_message() or '!' .. cmsgpack.pack({ wake_in_ms() })) or ''
+end

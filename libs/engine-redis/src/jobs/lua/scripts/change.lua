@@ -15,7 +15,9 @@ end
 
 local function restart(job)
   member_changes[finished_member(job)] = false
-  job.starts, job.started_at, job.extra = 0, 0, { is_restarted = true }
+  if IS_FULL then features.restarting(job) end
+  reset_attempts(job)
+  job.extra.is_restarted, job.extra.is_awaited = true, nil
   enqueue_now(job)
 end
 
@@ -23,7 +25,7 @@ return respond(function()
   local job, change = job_with_id(args[1]), args[2]
   if not job then return 0 end
   if change == 'cancel' and job.state < COMPLETED then finish(job, CANCELLED)
-  elseif change == 'runNow' and job.state == DELAYED then run_now(job)
+  elseif change == 'runNow' and job.state == DELAYED and not extra_of(job).is_parked then run_now(job)
   elseif change == 'retry' and job.state == FAILED then restart(job)
   else return 0 end
   state.is_touched = true

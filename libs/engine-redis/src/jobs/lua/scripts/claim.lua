@@ -1,33 +1,36 @@
 -- Leases ready jobs.
--- Arguments: worker, claim number, lease ms, keyed lease ms, count, bytes, jobs per key, 1 to ignore keys, then the kinds.
+-- Arguments: worker, claim number, lease ms, keyed lease ms, count, bytes, jobs per key, 1 to ignore keys, 1 to take
+-- internal jobs, then the kinds.
 -- Result: { the batches of `find_batches`, the jobs and spans }. Each of those is its first token, its size, its ids,
 -- kind and history, and either its first offset in a batch or its entries (0 for a deleted one). The history is 0, or
--- { attempt, crashes, 1 if restarted, failures or 0 }.
-local worker, number, lease_ms, keyed_ms, count, max_bytes, per_key_max, ignores_keys = unpack(args, 1, 8)
+-- { attempt, crashes, 1 if restarted, failures or 0, checkpoint or 0, the due time of an internal job or '' }.
+local worker, number, lease_ms, keyed_ms, count, max_bytes, per_key_max, ignores_keys, takes_internal = unpack(args, 1, 9)
 local kinds, terms = {}, { now + lease_ms, now + keyed_ms, worker }
 -- The leased jobs and spans, and the number and size of their jobs.
-local leased, leased_count, bytes = {}, 0, 0
-for at = 9, #args do kinds[args[at]] = true end
+local leased, leased_count, bytes, checkpoint_bytes = {}, 0, 0, 0
+for at = 10, #args do kinds[args[at]] = true end
 count, max_bytes = min(count, STEP_JOBS), min(max_bytes, STEP_BYTES)
 
 local function lease(job)
   local size, sizes = size_of(job), extra_of(job).sizes
+  job.token, job.starts, job.started_at = max(state.token + 1, now * 1000), job.starts + 1, now
   set_state(job, RUNNING)
   if job.extra then job.extra.progress, job.extra.error = nil, nil end
-  job.token, job.starts, job.started_at = max(state.token + 1, now * 1000), job.starts + 1, now
   put_leases(job.token, size, job.seq, terms)
+  if IS_FULL then features.count_leases(job, size) end
+  if IS_FULL then checkpoint_bytes = checkpoint_bytes + (extra_of(job).checkpoint_bytes or 0) end
   leased[#leased + 1], leased_count, state.token = job, leased_count + size, job.token + size - 1
   for at = 1, size do bytes = bytes + (sizes and sizes[at] or job.bytes) end
 end
 
-local function is_full() return leased_count >= count or bytes >= max_bytes end
+local function is_full() return leased_count >= count or bytes >= max_bytes or checkpoint_bytes >= STEP_BYTES end
 
 local function lease_from_key(job)
-  local list = key_list(job.key)
+  local list, most = key_list(job.key), extra_of(job).tenant and 1 or per_key_max
   repeat
     lease(job)
     list.leases = list.leases + 1
-    job = list.leases < per_key_max and not is_full() and job.next > 0 and get_stored(job.next)
+    job = list.leases < most and not is_full() and job.next > 0 and get_stored(job.next)
   until not job or job.state ~= WAITING or extra_of(job).postponed_until or not kinds[kind_of(job)]
 end
 
@@ -37,6 +40,7 @@ local function lease_without_key(job, lanes)
   job.key = ''
   lease(job)
   local following = open_key(name)
+  if IS_FULL and following and extra_of(following).tenant then return fairness.add_ready(following) end
   local lane = following and lanes[following.lane]
   if lane then lane.added[#lane.added + 1] = ready_member(following) end
 end
@@ -55,9 +59,13 @@ local function read_entries_of(wanted)
   return entries
 end
 
-local function history_of(extra)
-  if not (extra.attempt or extra.crashes or extra.is_restarted) then return 0 end
-  return { extra.attempt or 1, extra.crashes or 0, extra.is_restarted and 1 or 0, extra.failures or 0 }
+local function history_of(job)
+  local extra, checkpoint, due_at = extra_of(job), nil, nil
+  if IS_FULL then checkpoint, due_at = job_output.checkpoint_of(job), job.lane == INTERNAL_LANE and (extra.due_at or 0) end
+  if not (extra.attempt or extra.crashes or extra.is_restarted or checkpoint or due_at) then return 0 end
+  return {
+    extra.attempt or 1, extra.crashes or 0, extra.is_restarted and 1 or 0, extra.failures or 0, checkpoint or 0, due_at or '',
+  }
 end
 
 local function describe_leases()
@@ -70,7 +78,7 @@ local function describe_leases()
   for _, job in ipairs(leased) do
     local extra, token, count = extra_of(job), job.token, size_of(job)
     result[size + 1], result[size + 2], result[size + 3], result[size + 4], result[size + 5], result[size + 6], size =
-      token, count, extra.ids or { job.id }, kind_of(job), history_of(extra), job.seq - 1, size + 6
+      token, count, extra.ids or { job.id }, kind_of(job), history_of(job), job.seq - 1, size + 6
     if is_read[job] then
       local own = {}
       for at = 1, count do
@@ -90,7 +98,9 @@ end
 return respond(function()
   local levels, lanes = open_lanes(kinds, 16)
   while not is_full() do
-    local job = pick(levels, count - leased_count, max_bytes - bytes)
+    local job
+    if IS_FULL and takes_internal == 1 then job = internal_jobs.pick(count - leased_count) end
+    job = job or pick(levels, count - leased_count, max_bytes - bytes)
     if not job then break end
     if ignores_keys == 1 then free_keys(job) end
     if job.key == '' then lease(job) elseif ignores_keys == 1 then lease_without_key(job, lanes) else lease_from_key(job) end

@@ -1,22 +1,25 @@
 -- Lists jobs, as far as one step reaches.
--- Arguments: `id`, `oldest` or `newest`; the state, or 0 for all; the kind, or 0 for all; the limit; where to continue.
--- That is the previous id ('' at first) for the order `id`, and otherwise the first seq.
+-- Arguments: `id`, `oldest` or `newest`; the state, kind, tenant and set, each 0 for all; the start of the ids; the limit;
+-- where to continue. That is the previous id ('' at first) for the order `id`, and otherwise the first seq.
 -- Result: { the jobs, where to continue or 0 }.
-local order, wanted_state, kind, limit, from = unpack(args)
+local order, wanted_state, kind, tenant, set, prefix, limit, from = unpack(args)
 local found = {}
 
 -- Returns true when the list is full.
 local function collect(seq)
   local job = find_stored(seq)
-  if (wanted_state == 0 or job.state == wanted_state) and (kind == 0 or kind_of(job) == kind) then
+  local extra = extra_of(job)
+  if (wanted_state == 0 or job.state == wanted_state) and (kind == 0 or kind_of(job) == kind)
+    and (tenant == 0 or (extra.tenant or '') == tenant) and (set == 0 or (extra.set or '') == set) then
     found[#found + 1] = describe(view_job(seq))
   end
   return #found == limit
 end
 
 local function scan_ids()
-  local count = wanted_state == 0 and kind == 0 and min(limit, STEP_JOBS) or STEP_JOBS
-  local ids = redis.call('ZRANGEBYLEX', index_key, '(n' .. from, '(o', 'LIMIT', '0', text(count))
+  local count = wanted_state == 0 and kind == 0 and tenant == 0 and set == 0 and min(limit, STEP_JOBS) or STEP_JOBS
+  local first, after = from == '' and '[n' .. prefix or '(n' .. from, prefix == '' and INTERNAL_PREFIX or prefix .. '\255'
+  local ids = redis.call('ZRANGEBYLEX', index_key, first, '(n' .. after, 'LIMIT', '0', text(count))
   for at = 1, #ids do ids[at] = sub(ids[at], 2) end
   for _, id in ipairs(ids) do
     if collect(seq_with_id(id)) then return id end

@@ -7,14 +7,16 @@ return respond(function()
     field_changes['w' .. worker] = false
     write('ZREM', workers_key, worker)
   end
-  local members, kinds = {}, lane_heads()
+  local members, kinds = {}, select(2, lane_heads('r'))
+  if IS_FULL then tenancy.add_lanes(kinds) end
   for at = 2, #args do members[2 * at - 3], members[2 * at - 2] = text(now + args[1]), args[at] end
   write_all('ZADD', workers_key, members)
-  for at, member in ipairs(kinds) do kinds[at] = sub(member, 5, -17) end
+  for at, lane in ipairs(kinds) do kinds[at] = sub(lane, 4) end
   local counts = state.counts
   local needed = counts[DELAYED] + counts[WAITING] + counts[RUNNING] + counts[RETRYING] + counts[FAILED]
+  if IS_FULL then needed = needed + ext.internal_jobs end
   local workers = first_members('e', 1)[1] and redis.call('ZRANGE', workers_key, '0', '-1', 'WITHSCORES') or {}
   for at = 2, #workers, 2 do workers[at] = tonumber(workers[at]) end
   local has_unused = redis.call('XLEN', log_key) > needed
-  return { wake_in_ms(), kinds, #kinds == STEP_JOBS and 1 or 0, has_unused and 1 or 0, workers }
+  return { wake_in_ms(), kinds, #kinds >= STEP_JOBS and 1 or 0, has_unused and 1 or 0, workers }
 end)

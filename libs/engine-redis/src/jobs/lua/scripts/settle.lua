@@ -1,10 +1,10 @@
 -- Ends leases in order, and skips those that have ended.
 -- Arguments: for each settlement its token, its kind and its values:
 --   1 complete; 2 complete, result; 3 fail, code, text; 4 release, 1 if it has started, delay ms; 5 expire;
---   6 retry, delay ms, attempt, failure count and first time ('' if none), code and text (0 if none).
+--   6 retry, delay ms, attempt, failure count and first time ('' if none), code and text (0 if none); 7 repeat, due time.
 -- Result: 1.
 local COMPLETE, COMPLETE_WITH_RESULT = 1, 2
-local VALUE_COUNTS = { 0, 1, 2, 2, 0, 6 }
+local VALUE_COUNTS = { 0, 1, 2, 2, 0, 6, 1 }
 
 local function complete(job, result)
   if result and job.id ~= '' then set_result(job, result) end
@@ -36,7 +36,12 @@ end
 
 local function release(job, has_started, delay_ms) give_back(job, has_started == 1, delay_ms) end
 
-local APPLY = { complete, complete, fail, release, count_crash, retry }
+local function run_again(job, due_at)
+  if IS_FULL and job.lane == INTERNAL_LANE then return internal_jobs.delay(job, due_at) end
+  finish(job, COMPLETED)
+end
+
+local APPLY = { complete, complete, fail, release, count_crash, retry, run_again }
 
 -- Completes the jobs of a span together if at least two settlements from `at` on allow that. Returns where the next
 -- settlement starts, or nil.

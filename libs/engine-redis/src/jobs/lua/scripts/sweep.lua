@@ -24,7 +24,7 @@ end
 return respond(function()
   local first = first_from(log_key, '0')
   if not first then return 0 end
-  local acknowledged, needed = acknowledged_seq(), lowest_seq({ DELAYED, WAITING, RUNNING, RETRYING, FAILED })
+  local acknowledged, needed = acknowledged_seq(), lowest_seq({ 0, DELAYED, WAITING, RUNNING, RETRYING, FAILED })
   if needed == NEVER and acknowledged == last_seq and redis.call('EXISTS', due_key) == 0 then
     if redis.call('PTTL', log_key) < 0 then write('PEXPIRE', log_key, text(retention_ms)) end
   else

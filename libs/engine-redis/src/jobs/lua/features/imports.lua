@@ -1,6 +1,6 @@
 -- Jobs that are imported with their past. It follows job-history.ts in libs/jobs.
 
--- Returns the history in an untrusted header, or nil. Its helpers are nested, so that other scripts do not create them.
+-- Returns the history in an untrusted header, or nil. Its helpers are nested, so that only a call creates them.
 local function parse_history(header)
   local function decode(json)
     local is_valid, value = pcall(cjson.decode, json)
@@ -60,25 +60,23 @@ local function parse_history(header)
   return is_usable and history or nil
 end
 
--- Adds a job with a `history`, unless its id has an unfinished job, or a finished one that was not enqueued earlier.
-local function import_job(job)
-  local history, holder = job.history, job_with_id(job.id)
-  state.is_touched = true
-  if holder then
-    local enqueued_at = extra_of(holder).enqueued_at or holder.written_at
-    if holder.state < COMPLETED or enqueued_at >= history.enqueued_at then return free_record(job) end
-    drop(holder)
-  end
-  index_id(job.id, job.seq)
-  local due_at = extra_of(job).due_at
-  job.starts, job.started_at, job.extra = history.starts, history.started_at, {
-    due_at = due_at, enqueued_at = history.enqueued_at, progress = history.progress,
-    failed_attempts = history.failed_attempts, error = (history.state or FAILED) == FAILED and history.error or nil,
-  }
-  if job.state == WAITING then job.since = max(history.enqueued_at, due_at or 0) end
+-- Whether a job with a history may take the id of another: a finished one that was enqueued earlier.
+local function is_newer_import(history, holder)
+  return holder.state >= COMPLETED and (extra_of(holder).enqueued_at or holder.written_at) < history.enqueued_at
+end
+
+-- Adds a job with a history, whose id is indexed.
+local function import_job(job, history)
+  local extra = job.extra or {}
+  extra.enqueued_at, extra.progress, extra.failed_attempts = history.enqueued_at, history.progress, history.failed_attempts
+  extra.error = (history.state or FAILED) == FAILED and history.error or nil
+  job.starts, job.started_at, job.extra, state.is_touched = history.starts, history.started_at, extra, true
+  if job.state == WAITING then job.since = max(history.enqueued_at, extra.due_at or 0) end
   if not history.state then return insert(job) end
   jobs[job.seq], job.state, job.since = job, history.state, min(history.finished_at, now)
   count_job(job, 1)
+  watching.record(job, job.state)
+  job_sets.count_finished(job, 1)
   if job.state == COMPLETED and history.value ~= '' then set_result(job, history.value) end
   if job.state ~= FAILED then free_record(job) end
   retain(job)

@@ -1,26 +1,28 @@
-import { type StoredJob, TrunklineError } from '@trunkline/bus/engine';
+import { TrunklineError } from '@trunkline/bus/engine';
 import { ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { RETRY_BACKOFF } from '../connection/client.js';
 import type { RedisContext } from '../context.js';
+import type { Packable } from '../pack-values.js';
 import { ValueReader } from '../value-reader.js';
 import { type JobPartition, STEP_JOBS } from './job-partition.js';
-import { readJob } from './replies.js';
-import { AWAIT } from './scripts.js';
+import type { JobScript } from './scripts.js';
 
-interface Wait {
+interface Wait<Result> {
   readonly id: string;
+  /** The script's further arguments for this wait. */
+  readonly args: readonly Packable[];
   /** The seq of the unfinished job that had the id at the last check, or 0 before the first. */
   seq: number;
   /** The seqs of the jobs with the id that have finished since the wait began. One may precede the awaited job. */
   readonly finishedSeqs: number[];
-  resolve(job: StoredJob | undefined): void;
+  resolve(result: Result | undefined): void;
   reject(reason: unknown): void;
 }
 
-/** The waits of a process for the end of a partition's jobs. They share one subscription, and are checked in batches. */
-export class FinishWaits {
-  readonly #waits = new Map<string, Set<Wait>>();
-  readonly #unchecked = new Set<Wait>();
+/** The waits of a process for a partition's jobs, with await.lua or watch.lua. They share one subscription, and are checked in batches. */
+export class JobWaits<Result> {
+  readonly #waits = new Map<string, Set<Wait<Result>>>();
+  readonly #unchecked = new Set<Wait<Result>>();
   readonly #closed = new AbortController();
   #unlisten: (() => void) | undefined;
   #isChecking = false;
@@ -28,14 +30,16 @@ export class FinishWaits {
   constructor(
     private readonly context: RedisContext,
     private readonly partition: JobPartition,
+    private readonly script: JobScript,
+    private readonly read: (reader: ValueReader, channel: string) => Result,
   ) {}
 
-  async finished(id: string, signal: AbortSignal): Promise<StoredJob | undefined> {
+  async wait(id: string, args: readonly Packable[], signal: AbortSignal): Promise<Result | undefined> {
     signal.throwIfAborted();
     this.#closed.signal.throwIfAborted();
-    let wait!: Wait;
-    const outcome = new Promise<StoredJob | undefined>((resolve, reject) => {
-      wait = { id, seq: 0, finishedSeqs: [], resolve, reject };
+    let wait!: Wait<Result>;
+    const outcome = new Promise<Result | undefined>((resolve, reject) => {
+      wait = { id, args, seq: 0, finishedSeqs: [], resolve, reject };
     });
     const abort = (): void => wait.reject(signal.reason);
     const waits = this.#waits.get(id) ?? new Set();
@@ -65,7 +69,7 @@ export class FinishWaits {
     for (const waits of this.#waits.values()) for (const wait of waits) wait.reject(this.#closed.signal.reason);
   }
 
-  #check(wait: Wait): void {
+  #check(wait: Wait<Result>): void {
     this.#unchecked.add(wait);
     if (this.#isChecking) return;
     this.#isChecking = true;
@@ -75,7 +79,7 @@ export class FinishWaits {
   async #checkUnchecked(): Promise<void> {
     const backoff = new ExponentialBackoff(RETRY_BACKOFF);
     while (this.#unchecked.size > 0 && !this.#closed.signal.aborted) {
-      const batch: Wait[] = [];
+      const batch: Wait<Result>[] = [];
       for (const wait of this.#unchecked) {
         this.#unchecked.delete(wait);
         if (batch.push(wait) === STEP_JOBS) break;
@@ -92,20 +96,20 @@ export class FinishWaits {
     this.#isChecking = false;
   }
 
-  #repeat(waits: readonly Wait[]): void {
+  #repeat(waits: readonly Wait<Result>[]): void {
     for (const wait of waits) if (this.#waits.get(wait.id)?.has(wait) === true) this.#unchecked.add(wait);
   }
 
   /** Resolves with the number of waits that need no further check. */
-  async #checkBatch(batch: readonly Wait[]): Promise<number> {
+  async #checkBatch(batch: readonly Wait<Result>[]): Promise<number> {
     const { partition, context } = this;
     const reader = await partition.request(
-      AWAIT,
-      batch.flatMap(({ id, seq, finishedSeqs }) => [id, seq && (finishedSeqs.find((each) => each >= seq) ?? seq)]),
+      this.script,
+      batch.flatMap(({ id, args, seq, finishedSeqs }) => [id, seq && (finishedSeqs.find((each) => each >= seq) ?? seq), ...args]),
     );
     const count = reader.count();
     for (const wait of batch.slice(0, count)) {
-      if (!reader.isAtInteger) wait.resolve(readJob(reader, partition.keys.channel));
+      if (!reader.isAtInteger) wait.resolve(this.read(reader, partition.keys.channel));
       else if ((wait.seq = reader.integer()) === 0) wait.resolve(undefined);
     }
     if (this.#unlisten !== undefined || !batch.some(({ seq }) => seq > 0)) return count;
@@ -121,7 +125,7 @@ export class FinishWaits {
       const waits = this.#waits.get(reader.text()) ?? [];
       const seq = reader.integer();
       for (const wait of waits) {
-        wait.finishedSeqs.push(seq);
+        if (seq > 0) wait.finishedSeqs.push(seq);
         this.#check(wait);
       }
     }

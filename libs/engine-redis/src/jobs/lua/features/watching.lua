@@ -1,0 +1,55 @@
+-- Announces the changes of watched jobs, and records those of all tracked jobs while somebody follows the queue.
+-- `extra`: is_watched, until the job's next change.
+-- `ext`: updates_until, update_epoch (it changes when the recording starts), update_count (in this epoch).
+-- The list `jobs:updates` has the latest updates, and its pub/sub channel announces new ones.
+local updates_key, new_updates = sub(state_key, 1, -6) .. 'updates', {}
+
+function watching.notify(job)
+  if not extra_of(job).is_watched then return end
+  set_extra(job, 'is_watched', nil)
+  finished_events[#finished_events + 1], finished_events[#finished_events + 2] = job.id, 0
+end
+
+function watching.record(job, job_state, progress)
+  if (ext.updates_until or 0) <= now or job.id == '' or job.replaced_by or job.lane == INTERNAL_LANE then return end
+  for _, id in ipairs(extra_of(job).ids or { job.id }) do
+    new_updates[#new_updates + 1] = cmsgpack.pack({ id, kind_of(job), job_state - 1, job.starts, progress or 0 })
+  end
+end
+
+-- A marked job passes through `running` when its lease ends. Its `reported_state` hides that.
+function watching.changing(job, job_state)
+  watching.notify(job)
+  local reported_state = job.reported_state
+  if reported_state and job_state == RUNNING then return end
+  job.reported_state = nil
+  if job_state ~= reported_state then watching.record(job, job_state) end
+end
+
+function watching.progressed(job, progress)
+  watching.notify(job)
+  watching.record(job, job.state, progress)
+end
+
+function watching.write()
+  if #new_updates == 0 then return end
+  write_all('RPUSH', updates_key, new_updates)
+  write('LTRIM', updates_key, text(-MAX_UPDATES), '-1')
+  write('PEXPIRE', updates_key, text(UPDATES_LINGER_MS))
+  write('PUBLISH', updates_key, '')
+  ext.update_count, new_updates = ext.update_count + #new_updates, {}
+end
+
+-- Extends the recording, or starts one with the given epoch. Returns the number of the updates that it still has.
+function watching.keep_recording(epoch)
+  local has_lapsed = (ext.updates_until or 0) <= now
+  features.use()
+  ext.updates_until = now + UPDATES_LINGER_MS
+  if has_lapsed then ext.update_epoch, ext.update_count = epoch, 0 end
+  if has_lapsed then write('UNLINK', updates_key) else write('PEXPIRE', updates_key, text(UPDATES_LINGER_MS)) end
+  return has_lapsed and 0 or redis.call('LLEN', updates_key)
+end
+
+function watching.read_updates(from, count)
+  return redis.call('LRANGE', updates_key, text(from), text(from + count - 1))
+end

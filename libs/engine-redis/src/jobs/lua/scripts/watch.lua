@@ -1,0 +1,33 @@
+-- Reports the jobs that differ from what their watchers have seen, and marks the others, so that a change is announced.
+-- Arguments: for each job its id and seq as in await.lua, then the seen seq (0 for none), number of items, state, starts
+-- and progress. The last three are 0, '' and 0 if absent.
+-- Result: for each job 0 if it is unknown, its seq if it is unchanged, or { the job with its result, items, their total
+-- number }. It covers only the first jobs if the reports are large.
+local VALUES_PER_JOB = 7
+
+local function awaited_job(id, seq)
+  local job = seq > 0 and get_stored(seq)
+  return job and job.id == id and extra_of(job).is_awaited and job
+end
+
+return respond(function()
+  local result, bytes, items = {}, 0, 0
+  for at = 1, #args / VALUES_PER_JOB do
+    local id, known_seq, seq, outputs, job_state, starts, progress = unpack(args, (at - 1) * VALUES_PER_JOB + 1, at * VALUES_PER_JOB)
+    -- The seen job comes last: it may have ended between two waits, and its watcher still needs the rest of its output.
+    local job = awaited_job(id, known_seq) or job_with_id(id) or awaited_job(id, seq)
+    if not job then result[at] = 0
+    elseif job.seq == seq and job.state == job_state and job_state < COMPLETED and job.starts == starts
+      and (extra_of(job).progress or 0) == progress and job_output.count_of(job) <= outputs then
+      features.use()
+      if not extra_of(job).is_watched then set_extra(job, 'is_watched', true) end
+      job.extra.is_awaited, result[at] = true, job.seq
+    else
+      local read, size = job_output.read(job, job.seq == seq and outputs or 0)
+      result[at] = { describe(job, true, false), read, job_output.count_of(job) }
+      bytes, items = bytes + size + #(result_of(job) or ''), items + #read
+      if bytes >= STEP_BYTES or items >= 10 * STEP_JOBS then break end
+    end
+  end
+  return result
+end)

@@ -1,0 +1,39 @@
+import type { Page, StoredSets } from '@trunkline/bus/engine';
+import { type JobSetInfo, type NameQuery, checkSetName } from '@trunkline/jobs';
+import type { ValueReader } from '../value-reader.js';
+import { pageArguments } from './arguments.js';
+import type { QueuePartitions } from './queue-partitions.js';
+import { readCounts, readPage } from './replies.js';
+import { CANCEL_SET, READ_SETS } from './scripts.js';
+
+const SET_STATES = ['open', 'sealed', 'ended'] as const;
+
+/** The sets of a queue of the store. */
+export class RedisSets implements StoredSets {
+  constructor(private readonly partitions: QueuePartitions) {}
+
+  async get(name: string): Promise<JobSetInfo | undefined> {
+    return readPage(await this.partitions.first.request(READ_SETS, [name]), readSet).items[0];
+  }
+
+  async list(query: NameQuery): Promise<Page<JobSetInfo>> {
+    return readPage(await this.partitions.first.request(READ_SETS, pageArguments(query)), readSet);
+  }
+
+  async cancel(name: string): Promise<number> {
+    checkSetName(name);
+    const count = await this.partitions.first.removeInSteps(CANCEL_SET, [name]);
+    this.partitions.freed(this.partitions.first, count);
+    return count;
+  }
+}
+
+function readSet(reader: ValueReader): JobSetInfo {
+  reader.count();
+  return {
+    name: reader.text(),
+    state: SET_STATES[reader.integer()]!,
+    isCancelled: reader.integer() === 1,
+    counts: readCounts(reader),
+  };
+}
