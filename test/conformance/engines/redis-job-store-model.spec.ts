@@ -146,6 +146,10 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
         ? { id: below(2), key: below(2), set: below(2), kind: 0, priority: 0.02, due: 0 }
         : undefined;
       const messages = Array.from({ length: 1 + below(chance(0.1) ? 80 : uniform ? 12 : 4) }, () => message(uniform));
+      // The machine applies the retention after each job that arrives cancelled, and Redis after the batch.
+      const isCancelled = ({ headers }: (typeof messages)[0]) => machine.set(jobOptionsOf(headers).set ?? '')?.isCancelled;
+      const cancelledAt = retention.keepFinishedCount < 1_000 ? messages.findIndex(isCancelled) : -1;
+      if (cancelledAt >= 0) values.length -= messages.splice(cancelledAt + 1).length;
       const admissions: string[] = [];
       await engine.publish(messages.map((each) => ({ ...each, onAdmission: (value) => admissions.push(value) })));
       const expected = messages.map(({ key = null, value, headers }) => {
