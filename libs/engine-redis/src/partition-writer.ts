@@ -123,7 +123,8 @@ export class PartitionWriter {
     }
     this.#backoff.reset();
     if (settings.waitAof > 0) await writes.waitForAof();
-    for (let at = 0; at < batch.length; at++) batch[at]!.onAdmission?.(admissions ? (admissions[at] ?? 'added') : 'unknown');
+    for (let at = 0; at < batch.length; at++)
+      batch[at]!.onAdmission?.(admissions ? (admissions[at] ?? 'added') : 'unknown');
   }
 
   /** Rejects the messages whose delivery timeout has expired, and returns the others. */

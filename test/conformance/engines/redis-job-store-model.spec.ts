@@ -1,7 +1,15 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import type { StoredJob } from '@trunkline/bus/engine';
 import { redis } from '@trunkline/engine-redis';
-import { INTERNAL_ID_PREFIX, JOB_HEADER, JOB_LIMITS, JOB_STATES, JobMachine, type MachineJob, jobOptionsOf } from '@trunkline/jobs';
+import {
+  INTERNAL_ID_PREFIX,
+  JOB_HEADER,
+  JOB_LIMITS,
+  JOB_STATES,
+  JobMachine,
+  type MachineJob,
+  jobOptionsOf,
+} from '@trunkline/jobs';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { SeededRandom } from '@trunkline/platform';
 import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
@@ -147,7 +155,8 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
         : undefined;
       const messages = Array.from({ length: 1 + below(chance(0.1) ? 80 : uniform ? 12 : 4) }, () => message(uniform));
       // The machine applies the retention after each job that arrives cancelled, and Redis after the batch.
-      const isCancelled = ({ headers }: (typeof messages)[0]) => machine.set(jobOptionsOf(headers).set ?? '')?.isCancelled;
+      const isCancelled = ({ headers }: (typeof messages)[0]) =>
+        machine.set(jobOptionsOf(headers).set ?? '')?.isCancelled;
       const cancelledAt = retention.keepFinishedCount < 1_000 ? messages.findIndex(isCancelled) : -1;
       if (cancelledAt >= 0) values.length -= messages.splice(cancelledAt + 1).length;
       const admissions: string[] = [];

@@ -1,4 +1,12 @@
-import { JOB_LIMITS, JOB_STATES, type JobDemand, type JobError, type JobSettlement, type JobSighting, type NameQuery } from '@trunkline/jobs';
+import {
+  JOB_LIMITS,
+  JOB_STATES,
+  type JobDemand,
+  type JobError,
+  type JobSettlement,
+  type JobSighting,
+  type NameQuery,
+} from '@trunkline/jobs';
 import type { Packable } from '../pack-values.js';
 
 /** The nearest number that a script can take. */
@@ -57,7 +65,13 @@ export function sightingArguments(seen: JobSighting | undefined): Packable[] {
   if (seen === undefined) return [0, 0, 0, '', 0];
   const { offset, outputs, state, starts, progress = 0 } = seen;
   const stateCode = state === undefined ? 0 : JOB_STATES.indexOf(state) + 1;
-  return [integerOf(offset + 1), integerOf(outputs), stateCode, starts === undefined ? '' : integerOf(starts), progress];
+  return [
+    integerOf(offset + 1),
+    integerOf(outputs),
+    stateCode,
+    starts === undefined ? '' : integerOf(starts),
+    progress,
+  ];
 }
 
 /** The arguments of read-tenants.lua and read-sets.lua for a page. */

@@ -40,7 +40,11 @@ export class JobAppender {
   }
 
   /** Resolves with the admission of each message, or with none if all were added. */
-  async append(keys: readonly string[], encoded: Buffer, batch: readonly JobMessage[]): Promise<readonly JobAdmission[]> {
+  async append(
+    keys: readonly string[],
+    encoded: Buffer,
+    batch: readonly JobMessage[],
+  ): Promise<readonly JobAdmission[]> {
     const { writes, settings } = this.context;
     const needsFull = this.#hasFeatures || batch.some((message) => message.usesFeature);
     const needsOutcome = batch.some(({ onAdmission }) => onAdmission !== undefined);

@@ -105,7 +105,11 @@ export class JobWaits<Result> {
     const { partition, context } = this;
     const reader = await partition.request(
       this.script,
-      batch.flatMap(({ id, args, seq, finishedSeqs }) => [id, seq && (finishedSeqs.find((each) => each >= seq) ?? seq), ...args]),
+      batch.flatMap(({ id, args, seq, finishedSeqs }) => [
+        id,
+        seq && (finishedSeqs.find((each) => each >= seq) ?? seq),
+        ...args,
+      ]),
     );
     const count = reader.count();
     for (const wait of batch.slice(0, count)) {

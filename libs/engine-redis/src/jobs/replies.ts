@@ -95,7 +95,13 @@ export function readJob(reader: ValueReader, channel: string, partition = 0): St
   const set = readOptional(reader, () => reader.text());
   const result = readOptional(reader, () => reader.string());
   const record = readOptional(reader, () => readRecord(reader, channel, partition));
-  return { ...job, ...(tenant && { tenant }), ...(set && { set }), ...(result && { result }), ...(record && { record }) };
+  return {
+    ...job,
+    ...(tenant && { tenant }),
+    ...(set && { set }),
+    ...(result && { result }),
+    ...(record && { record }),
+  };
 }
 
 /** Reads a report of watch.lua. */

@@ -1,5 +1,21 @@
-import type { JobRecord, JobReport, JobWorker, JobWorkerOptions, QueueStats, StoredJob, StoredQueue } from '@trunkline/bus/engine';
-import { JOB_STATES, type JobChange, type JobCleaning, type JobPurge, type JobQuery, type JobSighting, type JobUpdates } from '@trunkline/jobs';
+import type {
+  JobRecord,
+  JobReport,
+  JobWorker,
+  JobWorkerOptions,
+  QueueStats,
+  StoredJob,
+  StoredQueue,
+} from '@trunkline/bus/engine';
+import {
+  JOB_STATES,
+  type JobChange,
+  type JobCleaning,
+  type JobPurge,
+  type JobQuery,
+  type JobSighting,
+  type JobUpdates,
+} from '@trunkline/jobs';
 import { integerOf, sightingArguments } from './arguments.js';
 import type { JobPartition } from './job-partition.js';
 import { JobWaits } from './job-waits.js';
@@ -61,7 +77,9 @@ export class RedisStoredQueue implements StoredQueue {
     const waits = this.#allWaits;
     if (waits.length === 1) return await waits[0]!.changes.wait(id, sightingArguments(seen), signal);
     // Unlike a lookup, these waits outlast an outage.
-    const reports = await Promise.all(waits.map(({ changes }) => changes.wait(id, sightingArguments(undefined), signal)));
+    const reports = await Promise.all(
+      waits.map(({ changes }) => changes.wait(id, sightingArguments(undefined), signal)),
+    );
     const jobs = reports.map((report) => report?.job);
     return await waits[jobs.indexOf(latestOf(jobs))]!.changes.wait(id, sightingArguments(seen), signal);
   }
@@ -158,7 +176,10 @@ export class RedisStoredQueue implements StoredQueue {
 }
 
 function purgePartition(partition: JobPartition, { includesDelayed, tenant }: JobPurge): Promise<number> {
-  return partition.removeInSteps(tenant === undefined ? PURGE : fullOnly(PURGE), [includesDelayed ? 1 : 0, tenant ?? 0]);
+  return partition.removeInSteps(tenant === undefined ? PURGE : fullOnly(PURGE), [
+    includesDelayed ? 1 : 0,
+    tenant ?? 0,
+  ]);
 }
 
 function cleanPartition(partition: JobPartition, { state, olderThanMs }: JobCleaning): Promise<number> {

@@ -1,5 +1,12 @@
 import type { Page, StoredTenants } from '@trunkline/bus/engine';
-import { type NameQuery, type TenantChange, type TenantDefaults, type TenantInfo, checkTenantChange, checkTenantDefaults } from '@trunkline/jobs';
+import {
+  type NameQuery,
+  type TenantChange,
+  type TenantDefaults,
+  type TenantInfo,
+  checkTenantChange,
+  checkTenantDefaults,
+} from '@trunkline/jobs';
 import type { Packable } from '../pack-values.js';
 import type { ValueReader } from '../value-reader.js';
 import { pageArguments } from './arguments.js';

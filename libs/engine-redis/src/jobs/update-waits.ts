@@ -112,7 +112,12 @@ export class UpdateWaits {
 
 function readUpdate(reader: ValueReader): JobUpdate {
   reader.count();
-  const update = { id: reader.text(), kind: reader.text(), state: JOB_STATES[reader.integer()]!, starts: reader.integer() };
+  const update = {
+    id: reader.text(),
+    kind: reader.text(),
+    state: JOB_STATES[reader.integer()]!,
+    starts: reader.integer(),
+  };
   const progress = readOptional(reader, () => reader.text());
   return progress === undefined ? update : { ...update, progress };
 }

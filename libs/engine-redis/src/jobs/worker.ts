@@ -6,14 +6,34 @@ import {
   type LeaseReference,
   TrunklineError,
 } from '@trunkline/bus/engine';
-import { INTERNAL_ID_PREFIX, JOB_LIMITS, type JobDemand, type JobSettlement, type LeasedState, type OutputAdmission } from '@trunkline/jobs';
+import {
+  INTERNAL_ID_PREFIX,
+  JOB_LIMITS,
+  type JobDemand,
+  type JobSettlement,
+  type LeasedState,
+  type OutputAdmission,
+} from '@trunkline/jobs';
 import { ValueReader } from '../value-reader.js';
 import { demandArguments, integerOf, settlementArguments } from './arguments.js';
 import { type JobPartition, stepsOf } from './job-partition.js';
 import type { MonitoredWorker, QueueMonitor } from './queue-monitor.js';
 import type { QueuePartitions } from './queue-partitions.js';
 import { readClaimedJobs, readList } from './replies.js';
-import { ADOPT, CHECKPOINT, CLAIM, CONFIGURE, EMIT, LEAVE, MARK, PROGRESS, RENEW, SETTLE, UNDO_CLAIM, fullOnly } from './scripts.js';
+import {
+  ADOPT,
+  CHECKPOINT,
+  CLAIM,
+  CONFIGURE,
+  EMIT,
+  LEAVE,
+  MARK,
+  PROGRESS,
+  RENEW,
+  SETTLE,
+  UNDO_CLAIM,
+  fullOnly,
+} from './scripts.js';
 import { jobTiming } from './timing.js';
 
 const DEFAULT_KINDS = [''];
@@ -65,13 +85,16 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
     const { retention } = this.options;
     if (retention === undefined) return;
     const { keepFinishedMs, keepFinishedCount, failed } = retention;
-    const args = [keepFinishedMs, keepFinishedCount, ...(failed ? [failed.keepMs, failed.keepCount] : [])].map(integerOf);
+    const args = [keepFinishedMs, keepFinishedCount, ...(failed ? [failed.keepMs, failed.keepCount] : [])].map(
+      integerOf,
+    );
     const script = failed ? fullOnly(CONFIGURE) : CONFIGURE;
     await Promise.all(this.queue.all.map((partition) => partition.request(script, args)));
   }
 
   wake(kinds?: readonly string[]): void {
-    const takes = (kind: string): boolean => this.#kinds.includes(kind) || (this.#takesInternal && kind === INTERNAL_ID_PREFIX);
+    const takes = (kind: string): boolean =>
+      this.#kinds.includes(kind) || (this.#takesInternal && kind === INTERNAL_ID_PREFIX);
     if (kinds !== undefined && !kinds.some(takes)) return;
     this.#isWoken = true;
     this.#endWait?.();
@@ -132,15 +155,25 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
 
   async checkpoint({ partition, token }: LeaseReference, checkpoint: string): Promise<boolean> {
     if (Buffer.byteLength(checkpoint) > JOB_LIMITS.checkpointBytesMax) return false;
-    return (await this.#partition(partition).requestDurably(CHECKPOINT, [integerOf(token), checkpoint])).integer() === 1;
+    return (
+      (await this.#partition(partition).requestDurably(CHECKPOINT, [integerOf(token), checkpoint])).integer() === 1
+    );
   }
 
-  async emit({ partition, token }: LeaseReference, index: number, items: readonly Uint8Array[]): Promise<OutputAdmission> {
+  async emit(
+    { partition, token }: LeaseReference,
+    index: number,
+    items: readonly Uint8Array[],
+  ): Promise<OutputAdmission> {
     if (items.length > JOB_LIMITS.pageSizeMax) {
       const detail = `one call can emit at most ${JOB_LIMITS.pageSizeMax} items, got ${items.length}`;
       throw new TrunklineError('ENGINE_REFUSED', `queue ${this.queue.channel}: ${detail}`);
     }
-    const reader = await this.#partition(partition).requestDurably(EMIT, [integerOf(token), integerOf(index), ...items]);
+    const reader = await this.#partition(partition).requestDurably(EMIT, [
+      integerOf(token),
+      integerOf(index),
+      ...items,
+    ]);
     return reader.text() as OutputAdmission;
   }
 
