@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
 import { START_MS, add, at, claim, replayed } from '../test/machine-helpers.js';
-import { InvalidJournal, JobMachine, type JobQuery, JobReplay, jobOptionsOf } from './index.js';
+import { InvalidJournal, JobMachine, type JobQuery, jobOptionsOf } from './index.js';
 
 describe('JobMachine', () => {
   it('runs the delayed jobs of a key in the order of their times', () => {

@@ -41,6 +41,7 @@ export class EntryWriter {
 
   bytes(value: Uint8Array): void {
     this.number(value.length);
+    if (value.length === 0) return;
     this.#reserve(value.length);
     this.#bytes.set(value, this.length);
     this.length += value.length;

@@ -63,7 +63,7 @@ export function writeImage(writer: EntryWriter, { rows, ids, kinds, tenants, set
   writer.number(rows.dueAtMs[slot]!);
   writer.number(rows.key[slot]!);
   writer.number(rows.bytes[slot]!);
-  writer.text(kinds.nameOf(rows.kind[slot]!));
+  writer.bytes(kinds.bytesOf(rows.kind[slot]!));
   const id = ids.get(slot);
   if (id === undefined) writer.number(0);
   else writer.bytes(id);
@@ -72,8 +72,8 @@ export function writeImage(writer: EntryWriter, { rows, ids, kinds, tenants, set
   if (details === undefined) writer.number(owners);
   else writeDetails(writer, details, owners);
   if (owners === 0) return;
-  writer.text(tenants.at(rows.tenant[slot]!).name);
-  writer.text(sets.names.nameOf(rows.set[slot]!));
+  writer.bytes(tenants.at(rows.tenant[slot]!).bytes);
+  writer.bytes(sets.names.bytesOf(rows.set[slot]!));
 }
 
 /** The numbers with which an image starts. */

@@ -1,6 +1,9 @@
+import { utf8 } from '@trunkline/kernel';
+
 /** Numbers the names that rows refer to, such as kinds. The name `''` is always 0. */
 export class Names {
   readonly #names: string[] = [''];
+  readonly #bytes: Uint8Array[] = [new Uint8Array(0)];
   readonly #uses: number[] = [0];
   readonly #numbers = new Map<string, number>([['', 0]]);
   readonly #unused: number[] = [];
@@ -11,6 +14,11 @@ export class Names {
 
   nameOf(number: number): string {
     return this.#names[number]!;
+  }
+
+  /** The UTF-8 of a name, which each image of a job has. */
+  bytesOf(number: number): Uint8Array {
+    return this.#bytes[number]!;
   }
 
   /** Undefined if no job has it. */
@@ -25,6 +33,7 @@ export class Names {
       number = this.#unused.pop() ?? this.#names.length;
       this.#numbers.set(name, number);
       this.#names[number] = name;
+      this.#bytes[number] = new Uint8Array(utf8(name));
     }
     this.#uses[number] = (this.#uses[number] ?? 0) + 1;
     return number;

@@ -35,15 +35,17 @@ export class ObjectHeap<Item extends HeapItem> {
   #place(item: Item, from: number): void {
     const items = this.#items;
     let hole = from;
+    // An item that moves down usually belongs at the bottom, so moving the hole there first halves the comparisons.
+    if (hole === 0 || !this.precedes(item, items[(hole - 1) >> 1]!)) {
+      for (let child = 2 * hole + 1; child < items.length; child = 2 * hole + 1) {
+        if (child + 1 < items.length && this.precedes(items[child + 1]!, items[child]!)) child += 1;
+        (items[hole] = items[child]!).heapIndex = hole;
+        hole = child;
+      }
+    }
     for (let parent = (hole - 1) >> 1; hole > 0 && this.precedes(item, items[parent]!); parent = (hole - 1) >> 1) {
       (items[hole] = items[parent]!).heapIndex = hole;
       hole = parent;
-    }
-    for (let child = 2 * hole + 1; hole >= from && child < items.length; child = 2 * hole + 1) {
-      if (child + 1 < items.length && this.precedes(items[child + 1]!, items[child]!)) child += 1;
-      if (!this.precedes(items[child]!, item)) break;
-      (items[hole] = items[child]!).heapIndex = hole;
-      hole = child;
     }
     (items[hole] = item).heapIndex = hole;
   }

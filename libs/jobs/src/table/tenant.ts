@@ -26,6 +26,8 @@ export class Tenant {
   readonly counts = [0, 0, 0, 0];
   /** Belongs to `ReadyTenants`. */
   readonly ready = new Map<number, TenantJobs>();
+  /** The UTF-8 of its name. */
+  readonly bytes: Uint8Array;
   readonly salt: KeySalt;
 
   constructor(
@@ -33,7 +35,8 @@ export class Tenant {
     readonly number: number,
   ) {
     this.sortKey = sortKeyOf(name);
-    this.salt = saltOf(utf8(name));
+    this.bytes = new Uint8Array(utf8(name));
+    this.salt = saltOf(this.bytes);
   }
 
   get isKnown(): boolean {

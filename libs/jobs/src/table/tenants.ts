@@ -10,7 +10,7 @@ import type { Rows } from './rows.js';
 import { Tenant } from './tenant.js';
 
 /** Estimates, with a name of the usual length. */
-const TENANT_BYTES = 700;
+const TENANT_BYTES = 900;
 const TENANT_JOBS_BYTES = 400;
 const SETTINGS_BYTES = 200;
 
