@@ -128,13 +128,17 @@ export class MovingSubscription implements Subscription {
     void this.steps
       .rejoin()
       .then((joined) => (this.#isStored ? joined.close(0) : this.#adopt(joined)))
-      .catch((reason: unknown) => this.#fail(reason))
+      .catch(async (reason: unknown) => {
+        // A broker rejects the join if the store has taken the queue since the stage was read.
+        const stage = await this.steps.gate.afterHold().catch(() => 'log' as const);
+        if (!hasMoved(stage)) this.#fail(reason);
+      })
       .finally(() => (this.#isJoining = false));
   }
 
   async #continueOnStore(): Promise<void> {
-    const { inner, steps } = this;
     await this.#attempt;
+    const { inner, steps } = this;
     this.inner = undefined;
     await inner?.close(LEAVE_MS);
     this.#isStored = true;
