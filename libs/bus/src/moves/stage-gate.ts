@@ -8,6 +8,8 @@ export const TRUSTED_MS = 500;
 export const IDLE_POLL_MS = 1_000;
 /** How often a process asks while a move is in progress. */
 export const MOVING_POLL_MS = 100;
+/** How long calls wait for an unreachable server. It is the default `deliveryTimeoutMs` of the engines. */
+const OUTAGE_MS = 30_000;
 
 /** What this process knows about the stage of one channel. */
 export class StageGate {
@@ -35,12 +37,17 @@ export class StageGate {
     return this.#asking;
   }
 
-  /** Waits for the end of a hold. */
+  /** Waits for the end of a hold, and of a short outage: an engine retries its sends, but not necessarily this request. */
   async afterHold(): Promise<Exclude<MoveStage, 'held'>> {
-    for (;;) {
-      const stage = await this.ask();
-      if (stage !== 'held') return stage;
-      await sleep(this.clock, MOVING_POLL_MS);
+    for (let respondedAtMs = this.clock.monotonicMs(); ; await sleep(this.clock, MOVING_POLL_MS)) {
+      try {
+        const stage = await this.ask();
+        if (stage !== 'held') return stage;
+        respondedAtMs = this.clock.monotonicMs();
+      } catch (reason) {
+        if (!TrunklineError.from(reason).retriable || this.clock.monotonicMs() - respondedAtMs >= OUTAGE_MS)
+          throw reason;
+      }
     }
   }
 
