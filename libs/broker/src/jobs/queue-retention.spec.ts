@@ -172,7 +172,7 @@ describe('a snapshot', () => {
       readBytes += result.sizeBytes;
       return result;
     };
-    const { replay } = await loadJournal(queue.partition, {}, async () => {});
+    const { replay } = await loadJournal(log, {}, async () => {});
     expect(replay.finish({ wallMs: 0, monotonicMs: 0 }).size).toBe(36);
     expect(readBytes).toBeLessThan(3_000_000);
   });
