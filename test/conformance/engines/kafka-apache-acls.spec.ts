@@ -21,6 +21,8 @@ const PROPERTIES = {
   'super.users': 'User:admin;User:ANONYMOUS',
 };
 const SHARED = 'trunkline.delays';
+/** Only the log-based store forwards delayed jobs. */
+const FORWARDED = { jobStore: false };
 const WAIT_MS = 60_000;
 
 function acl(
@@ -45,11 +47,12 @@ function testDelayedJobs(start: () => Promise<RunningBroker>): void {
   const buses: Bus[] = [];
   const logged: string[] = [];
 
-  function createBus(service: string): Bus {
+  function createBus(service: string, jobStore = true): Bus {
     const sasl = { mechanism: 'PLAIN', username: service, password: service } as const;
     const engine = kafka({
       brokers: [server.bootstrap],
       sasl,
+      jobStore,
       partitions: 1,
       heartbeatMs: 100,
       connectTimeoutMs: WAIT_MS,
@@ -61,8 +64,8 @@ function testDelayedJobs(start: () => Promise<RunningBroker>): void {
     return bus;
   }
 
-  async function startWorker(service: string, name: string) {
-    const bus = createBus(service);
+  async function startWorker(service: string, name: string, { jobStore = true } = {}) {
+    const bus = createBus(service, jobStore);
     const jobs = queue(`${service}.${name}`, json<number>());
     const seen = new Set<number>();
     bus.work(jobs, (job) => void seen.add(job));
@@ -114,7 +117,7 @@ function testDelayedJobs(start: () => Promise<RunningBroker>): void {
   });
 
   it('are held, with health down, while their queue may not be written', async () => {
-    const { bus, jobs, seen } = await startWorker('audit', 'held');
+    const { bus, jobs, seen } = await startWorker('audit', 'held', FORWARDED);
     const denial = acl('audit', 'topic', jobs.name, { patternType: 'literal', operation: 'write', permission: 'deny' });
     await changeAcls('create', [denial]);
     await bus.enqueue(jobs, 1, { delayMs: 100 });
@@ -130,7 +133,7 @@ function testDelayedJobs(start: () => Promise<RunningBroker>): void {
 
   it('turn health down when the worker may not join the group that forwards them', async () => {
     await changeAcls('create', [acl('audit', 'group', 'audit.stuck.tl-delays', { permission: 'deny' })]);
-    const { bus, jobs } = await startWorker('audit', 'stuck');
+    const { bus, jobs } = await startWorker('audit', 'stuck', FORWARDED);
     await bus.enqueue(jobs, 1, { delayMs: 100 });
     await until('health is down', () => bus.health().status === 'down', WAIT_MS);
     expect(bus.health().reason).toMatch(/audit.stuck.tl-delays.*GROUP_AUTHORIZATION_FAILED/);
