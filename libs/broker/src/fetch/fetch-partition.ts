@@ -64,6 +64,8 @@ export class FetchPartition {
 
   /** Applies new fetch parameters from the client. */
   update(params: PartitionFetchRequest): void {
+    // A follower drops the responses to its previous role.
+    if (params.currentLeaderEpoch !== this.currentLeaderEpoch) this.#sentHighWatermark = NOT_SENT;
     this.fetchOffset = clampedOffset(params.fetchOffset);
     this.bytesMax = params.partitionMaxBytes;
     this.currentLeaderEpoch = params.currentLeaderEpoch;
@@ -99,10 +101,10 @@ export class FetchPartition {
     );
   }
 
-  /** Remembers what was sent. After an error, the next successful result is always sent. */
+  /** Remembers what was sent. After an error or a divergence, the next successful result is always sent. */
   markSent(response: PartitionFetchResult): void {
     this.#sentErrorCode = response.errorCode;
-    this.#sentHighWatermark = response.errorCode === 0 ? response.highWatermark : NOT_SENT;
+    this.#sentHighWatermark = response.errorCode === 0 && !response.diverges ? response.highWatermark : NOT_SENT;
     this.#sentLogStartOffset = response.logStartOffset;
   }
 }
