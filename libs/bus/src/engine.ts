@@ -15,7 +15,7 @@ export {
   summarizeSchedules,
 } from './server-store/queue-summary.js';
 export { subscribeToJobs } from './server-store/job-subscription.js';
-export { isRoutedByKey } from './server-store/job-record.js';
+export { needsOnePartition } from './core/job-partitions.js';
 export { decodeResult } from './server-store/stored-result.js';
 export { statusOf as storedJobStatus } from './server-store/stored-job.js';
 export { manualTick } from './log-store/schedules/manual-tick.js';

@@ -68,7 +68,8 @@ export async function delayDestination(
   const bus = await session.bus();
   const isHigh = route?.isHigh === true;
   const isByKey = route !== undefined && route.partition === undefined;
-  const settings = { priorities: isHigh, ...(isByKey && { partitions: await requireTopic(session, topic) }) };
+  // A queue with priorities sends all its jobs to partition 0.
+  const settings = isByKey ? { partitions: await requireTopic(session, topic) } : { priorities: route !== undefined };
   const jobs = queue(topic, { ...bytes(), contentType }, settings);
   const dueAt = new Date(Date.now() + delayMs);
   return {

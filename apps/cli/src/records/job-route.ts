@@ -1,4 +1,4 @@
-import { isRoutedByKey } from '@trunkline/bus/engine';
+import { needsOnePartition } from '@trunkline/bus/engine';
 import { type ContractsOption, findContract } from '../contracts/payloads.js';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
@@ -30,5 +30,5 @@ export async function jobRoute(
   if (isHigh || (await requireTopic(session, queue)) === 1) return { queue, isHigh, partition: 0 };
   const contract = await findContract(queue, options);
   const settings = contract?.kind === 'queue' ? contract : await announcedQueue(session, queue);
-  return { queue, isHigh, partition: isRoutedByKey(settings) ? undefined : 0 };
+  return { queue, isHigh, partition: settings !== undefined && needsOnePartition(settings) ? 0 : undefined };
 }

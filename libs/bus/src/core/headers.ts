@@ -42,6 +42,8 @@ export const HEADER = {
   delayFor: 'tl-delay-for',
   delayReady: 'tl-delay-ready',
   delaySlack: 'tl-delay-slack',
+  /** On a prepared job: the job store needs it in partition 0, which a sender without the contract cannot tell. */
+  firstPartition: 'tl-first-partition',
   /** Which request a frame belongs to. */
   correlationId: 'tl-correlation-id',
   /** The reply address: `channel:partition` of an inbox. */
@@ -134,6 +136,7 @@ export function idHeader(headers: MessageHeaders, name: string): Uint8Array | un
 /** The bus adds these to a message that was already accepted, so they do not count against the limits. */
 const UNCOUNTED_HEADERS = [
   HEADER.forGroup,
+  HEADER.firstPartition,
   HEADER.redrives,
   HEADER.rootId,
   HEADER.causeId,

@@ -1,9 +1,12 @@
+import { utf8 } from '@trunkline/kernel';
 import { type Channels, channelsOf } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import type { Queue, Topic } from '../core/contract.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { needsJobStore } from '../core/job-kinds.js';
+import { HEADER } from '../core/headers.js';
+import { needsOnePartition } from '../core/job-partitions.js';
 import type { EnqueueOptions, PublishOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import { jobStoreFeature } from './job-options.js';
 import type { PreparedMessage } from './message-builder.js';
@@ -52,7 +55,7 @@ export class PreparedMessages {
     }
     let built: PreparedMessage | undefined;
     await this.deps.sender.build(contract, value, options, async (prepared) => void (built = prepared));
-    if (built !== undefined) return built;
+    if (built !== undefined) return contract.kind === 'queue' && needsOnePartition(contract) ? pinned(built) : built;
     throw new TrunklineError(
       'MISUSE',
       `${contract.name}: a send interceptor did not call next, so there is no message to prepare`,
@@ -92,6 +95,13 @@ export class PreparedMessages {
       return result.status === 'fulfilled' ? undefined : TrunklineError.from(result.reason, 'ENGINE_UNAVAILABLE');
     });
   }
+}
+
+function pinned(prepared: PreparedMessage): PreparedMessage {
+  const { message } = prepared;
+  if (message.key === undefined || message.headers.has(HEADER.jobId)) return prepared;
+  const headers = new Map(message.headers).set(HEADER.firstPartition, utf8('1'));
+  return { ...prepared, message: { ...message, headers } };
 }
 
 /** Uses the contract's settings if this process knows it, and otherwise the engine's defaults. */

@@ -1,6 +1,7 @@
 import { JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
 import { highChannel } from '../core/channels.js';
+import { needsOnePartition } from '../core/job-partitions.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { HEADER, headerNumber } from '../core/headers.js';
 import { HIGH_DEDUPE_PREFIX } from '../core/queue-moves.js';
@@ -46,25 +47,13 @@ export function jobRecord(
   return record;
 }
 
-/** A dead letter names the partition that it came from, which the log-based store may have chosen by its key. */
-function belongsInFirstPartition({ partition, headers }: OutgoingMessage, queue: AnyQueue | undefined): boolean {
-  return queue === undefined ? partition === undefined || headers.has(HEADER.jobId) : !isRoutedByKey(queue);
-}
-
 /**
- * Ids, priorities and `maxWaiting` need one partition. Other queues use all the partitions that they name. A worker that owns
- * partitions may take such a queue over without its senders noticing, and a key must then stay in its partition.
+ * A job with a key goes where any producer would put it, so that the key stays in one partition: a moved queue keeps its
+ * partitions, and a worker that owns partitions may take a queue over without its senders noticing. A dead letter names
+ * the partition that it came from.
  */
-export function isRoutedByKey(
-  queue:
-    | {
-        readonly partitions?: number | undefined;
-        readonly priorities: boolean;
-        readonly tracked?: boolean;
-        readonly maxWaiting?: number | undefined;
-      }
-    | undefined,
-): boolean {
-  if (queue === undefined || (queue.partitions ?? 1) <= 1) return false;
-  return !queue.priorities && queue.tracked !== true && queue.maxWaiting === undefined;
+function belongsInFirstPartition({ key, partition, headers }: OutgoingMessage, queue: AnyQueue | undefined): boolean {
+  if (queue !== undefined) return needsOnePartition(queue) || (key === undefined && (queue.partitions ?? 1) <= 1);
+  if (headers.has(HEADER.jobId) || headers.has(HEADER.firstPartition)) return true;
+  return key === undefined && partition === undefined;
 }
