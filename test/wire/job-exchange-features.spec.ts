@@ -3,7 +3,7 @@ import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
 import * as apis from '@trunkline/protocol';
 import { RecordBatch, buildBatch } from '@trunkline/records';
-import { ManualClock, type TestBroker, startTestBroker } from '@trunkline/testing';
+import { ManualClock, type TestBroker, startTestBroker, until } from '@trunkline/testing';
 import {
   OTHER_WORKER,
   QUEUE,
@@ -122,6 +122,19 @@ it('bounds a claim by the size of its checkpoints', async () => {
   await session.call({ settle: tokens.map((token) => ({ token, kind: RELEASE })) });
   expect((await session.call(claim({ number: 2 }))).leases).toHaveLength(16);
   expect((await session.call(claim({ number: 3 }))).leases).toHaveLength(4);
+});
+
+it('reads no further output for a client that does not collect it', async () => {
+  await enqueue(test, { value: 'job', id: 'a' });
+  const [{ token }] = (await session.call(claim())).leases;
+  await session.call({ emit: { token, index: 0, items: Array(2).fill(new Uint8Array(250_000)) } });
+  const first = session.start(...Array(100).fill({ watchJob: { id: 'a', seen: null } }));
+  const { resultBytes } = test.broker.components.jobSessions;
+  await until('the first response has arrived', () => session.results.has(first));
+  await clock.pass(100);
+  expect(resultBytes.used).toBeLessThan(10_000_000);
+  for (let at = 0; at < 100; at++) expect((await session.next(first + at)).outputs.length).toBe(2);
+  expect(resultBytes.used).toBe(0);
 });
 
 describe('an admission', () => {

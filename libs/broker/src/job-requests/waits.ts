@@ -6,7 +6,7 @@ import { requireJobRights } from '../security/authorization/job-rights.js';
 import { jobOf, updatesOf } from './encoding.js';
 import type { CallResult, JobCall } from './job-call.js';
 import type { ServedQueue } from './served-queue.js';
-import { withinBudget } from './within-budget.js';
+import { mustWait, withinBudget } from './within-budget.js';
 
 // The calls that wait for a change. Rights are checked again afterwards, because they may have been revoked meanwhile.
 
@@ -47,7 +47,7 @@ export async function watchJob(
   reads = 1,
 ): Promise<CallResult> {
   const seen = body.seen === null ? undefined : sightingOf(body.seen);
-  const report = await queue.wait<MachineReport | undefined>(call, (jobs, _now, resolve) => {
+  let report = await queue.wait<MachineReport | undefined>(call, (jobs, _now, resolve) => {
     const current = jobs.report(body.id, seen);
     return current === undefined || current.isNews ? resolve(current) : jobs.watch(body.id, seen!, resolve);
   });
@@ -56,13 +56,17 @@ export async function watchJob(
     await call.committed(queue.jobs);
     return {};
   }
-  const read = async (): Promise<CallResult> => {
-    await queue.jobs.run(() => {}); // Journals the change, if indexing or the passing of time has caused it.
-    return await readReport(queue, report, reads);
-  };
   // An exact estimate lets many small reports share one commit.
   const outputBytes = report.outputs.reduce((sum, { bytes }) => sum + bytes, REPORT_BYTES);
-  const result = await withinBudget(call, queue, read, typeof report.job.result === 'number' ? undefined : outputBytes);
+  const estimatedBytes = typeof report.job.result === 'number' ? undefined : outputBytes;
+  // A call that waits for its budget holds no list of items meanwhile.
+  if (report.outputs.length > 0 && mustWait(call)) report = undefined;
+  const read = async (): Promise<CallResult> => {
+    // This also journals the change, if indexing or the passing of time has caused it.
+    const current = await queue.jobs.run((jobs) => report ?? jobs.report(body.id, seen));
+    return current === undefined ? {} : await readReport(queue, current, reads);
+  };
+  const result = await withinBudget(call, queue, read, estimatedBytes);
   return result.jobs === undefined ? await watchJob(call, queue, body, reads + 1) : result;
 }
 

@@ -6,6 +6,10 @@ import { resultBytes } from './sizes.js';
 /** What a call holds of its budget until it knows the size of its result. */
 const ESTIMATED_BYTES = 512 * 1024;
 
+export function mustWait(call: JobCall): boolean {
+  return call.session.budgets.lookups.isSpent || call.throttleMs > 0;
+}
+
 /** Runs `read` when the session may hold a further result, and returns that once it is committed. */
 export async function withinBudget(
   call: JobCall,
@@ -14,7 +18,7 @@ export async function withinBudget(
   estimatedBytes: number = ESTIMATED_BYTES,
 ): Promise<CallResult> {
   const budget = call.session.budgets.lookups;
-  if (budget.isSpent || call.throttleMs > 0) await admitted(call, estimatedBytes);
+  if (mustWait(call)) await admitted(call, estimatedBytes);
   else call.hold(budget, estimatedBytes);
   if (call.isCancelled) throw new ApiError('REQUEST_TIMED_OUT', 'the call was cancelled');
   const result = await read();

@@ -3,7 +3,8 @@ import {
   type Lease,
   LeaseDispatcher,
   type Subscription,
-  type SubscriptionCapacity, type SubscriptionOptions,
+  type SubscriptionCapacity,
+  type SubscriptionOptions,
   type SubscriptionStatus,
 } from '@trunkline/bus/engine';
 import { type Cluster, type TopicImage, nameOfPartition } from '@trunkline/client';
