@@ -60,6 +60,16 @@ export const JOB_STORE = [
     'rows.rank[slot] = dueAtMs;',
     'rows.rank[slot] = dueAtMs - 200;',
   ]),
+  mutant("the job store's retention passes a job's output", 'output is kept as long as its job', [
+    'libs/jobs/src/handles.ts',
+    "if (typeof value === 'number' && value < limit) handles.push(value);",
+    'void value;',
+  ]),
+  mutant('the job store repeats output', 'a worker repeats a call whose response was lost', [
+    'libs/jobs/src/lease-writes.ts',
+    'last?.token === token ? last.indexInLease + 1 : 0',
+    '0',
+  ]),
   {
     ...mutant('the job store opens the key of a disconnected worker', 'a worker that is cut off still runs its jobs', [
       'libs/broker/src/job-requests/workers.ts',

@@ -93,6 +93,15 @@ describe('tenants, sets, checkpoints and output', () => {
     await finish(queue, filled);
   });
 
+  it('are not rewritten at every retention check of an idle queue', async () => {
+    const { queue, filled } = await start();
+    await queue.run((jobs) => jobs.checkpoint(filled.token, '1'.repeat(60_000)));
+    await copyForward(queue);
+    const { endOffset } = queue.partition.log;
+    await queue.applyRetention(Date.now() + 2 * YEAR_MS);
+    expect(queue.partition.log.endOffset).toBe(endOffset);
+  });
+
   it('keep DeleteRecords from deleting output until its job is cleaned', async () => {
     const { queue, filled } = await start();
     await finish(queue, filled);

@@ -28,6 +28,8 @@ export class JobJournal {
   #replayFrom: number | undefined;
   /** The work of a replay beyond the snapshot, in bytes of journal. */
   #replayBytes: number;
+  /** The size of the latest snapshot, for each byte of the machine's memory at that time. */
+  #snapshotShare = 0;
   #snapshot: Promise<void> | undefined;
   #commit: { readonly end: number; readonly done: Promise<void> } | undefined;
 
@@ -48,6 +50,11 @@ export class JobJournal {
   get isSnapshotDue(): boolean {
     if (this.#snapshot !== undefined || this.#replayBytes < REPLAY_BYTES_MIN) return false;
     return this.#replayBytes >= this.options.machine.sizeBytes / 2;
+  }
+
+  /** The likely size of the next snapshot, or 0 until this leader has written one. */
+  get snapshotBytes(): number {
+    return this.#snapshotShare * this.options.machine.sizeBytes;
   }
 
   /** Counts records that a replay would have to skip. */
@@ -99,6 +106,7 @@ export class JobJournal {
     partition.mustHaveMinIsr();
     const entries = machine.snapshot();
     let start: number | undefined;
+    let bytes = 0;
     for (let count = 1; ; count++) {
       await nextSlice();
       this.flush();
@@ -106,11 +114,13 @@ export class JobJournal {
       if (entry === undefined) break;
       const offset = this.#appendEntry(entry);
       start ??= offset;
+      bytes += entry.length;
       if (count % SNAPSHOT_WINDOW === 0) await this.committed();
     }
     this.#replayFrom = start;
     this.#appendEntry(EMPTY_BYTES);
     this.#replayBytes = 0;
+    this.#snapshotShare = bytes / Math.max(1, machine.sizeBytes);
   }
 
   #appendEntry(entry: Uint8Array): number {

@@ -97,7 +97,8 @@ export class QueueRetention {
     averageBytes: number,
   ): { readonly endOffset: number; readonly copyCount: number; readonly freedBytes: number } | undefined {
     const { machine, journal, partition } = this.options;
-    const snapshotBytes = SNAPSHOT_BYTES.fixed + SNAPSHOT_BYTES.perJob * machine.size;
+    // Tenants, sets, checkpoints and output can make a snapshot much larger than its jobs.
+    const snapshotBytes = Math.max(SNAPSHOT_BYTES.fixed + SNAPSHOT_BYTES.perJob * machine.size, journal.snapshotBytes);
     let [copyCount, freedBytes] = [0, 0];
     let plan;
     for (const { endOffset, sizeBytes } of segments) {
