@@ -61,8 +61,8 @@ describe('a claim that waits for a limited tenant', () => {
     expect(await values()).toEqual(['second']);
   });
 
-  it('wakes when another call sees the end of a hold before the timer does', async () => {
-    const { values } = await park({}, { holdMs: { value: 1_000 } });
+  it('wakes when another call sees the end of a rate interval before the timer does', async () => {
+    const { values } = await park({ rate: { count: 1, perMs: 1_050 } });
     const nowMs = clock.nowMs.bind(clock);
     clock.nowMs = () => nowMs() + 1_000;
     await session.counts();

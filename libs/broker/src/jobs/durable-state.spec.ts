@@ -130,6 +130,9 @@ describe('tenants, sets, checkpoints and output', () => {
     await until('node 2 serves', () => serves(2));
     const filled = await fill(queueAt(2));
     await copyForward(queueAt(2));
+    await until('the followers have deleted the originals', () =>
+      [1, 3].every((id) => queueAt(id).partition.log.startOffset > 0),
+    );
 
     const jobs = await queueAt(2).jobs();
     for (const other of [1, 3]) cluster.partition(2, other);

@@ -113,7 +113,7 @@ export class JobLeader implements JobPartition {
     const until = log.transactions?.oldestOpen()?.firstOffset ?? log.endOffset;
     if (this.#pending.length === 0 && !this.#isDisowning) {
       const now = this.#now();
-      // The end of a tenant's hold or rate interval is not journaled, and would leave no timer to wake a claim.
+      // The end of a tenant's rate interval is not journaled, and would leave no timer to wake a claim.
       const isDue = this.#timer !== undefined && this.#machine.nextDeadlineInMs(now) <= 0;
       this.#guarded(() => this.#catchUp(now));
       this.#check();
