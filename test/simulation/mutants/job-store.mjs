@@ -1,6 +1,7 @@
 // Bugs in the broker's job store. See ./index.d.mts for the format.
 
 const TRANSITIONS = 'libs/jobs/src/transitions.ts';
+const HANDLES = 'libs/jobs/src/handles.ts';
 const LOADER = 'libs/jobs/src/journal/table-loader.ts';
 const JOURNAL = 'libs/broker/src/jobs/job-journal.ts';
 
@@ -25,9 +26,9 @@ export const JOB_STORE = [
     ['libs/jobs/src/journal/journal-writer.ts', 'const ENTRY_BYTES = 256 * 1_024;', 'const ENTRY_BYTES = 128;'],
   ),
   mutant("the job store's retention passes a live job", 'an unfinished job is never deleted', [
-    'libs/jobs/src/job-machine.ts',
+    HANDLES,
     'rows.payloadOf(slot) !== NONE && rows.payloadOf(slot) < limit',
-    'rows.payloadOf(slot) !== NONE && rows.payloadOf(slot) < limit && rows.state[slot] !== DELAYED',
+    'rows.payloadOf(slot) !== NONE && rows.payloadOf(slot) < limit && rows.dueAtMs[slot] === 0',
   ]),
   mutant('the job store deletes its journal without a snapshot', 'a new leader needs the state of every job', [
     'libs/broker/src/jobs/queue-retention.ts',
@@ -57,13 +58,18 @@ export const JOB_STORE = [
   ),
   mutant('the job store starts a delayed job early', 'no job starts before its time', [
     TRANSITIONS,
-    'rows.rank[slot] = dueAtMs;',
-    'rows.rank[slot] = dueAtMs - 200;',
+    'rows.rank[slot] = rows.dueAtMs[slot]!;',
+    'rows.rank[slot] = rows.dueAtMs[slot]! - 200;',
   ]),
   mutant("the job store's retention passes a job's output", 'output is kept as long as its job', [
-    'libs/jobs/src/handles.ts',
+    HANDLES,
     "if (typeof value === 'number' && value < limit) handles.push(value);",
     'void value;',
+  ]),
+  mutant('the job store ends a set twice', 'a sender repeats a seal', [
+    'libs/jobs/src/admission.ts',
+    "if (isSeal && (table.sets.byName.get(job.set)?.state ?? 'open') !== 'open') return 'taken';",
+    "if (isSeal && table.sets.byName.get(job.set)?.state === 'ended') table.sets.byName.get(job.set).state = 'open';",
   ]),
   mutant('the job store repeats output', 'a worker repeats a call whose response was lost', [
     'libs/jobs/src/lease-writes.ts',
