@@ -1,11 +1,13 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { LimitOptions } from '../queues/limits.js';
-import { duration, integer, lazyAction } from './run.js';
+import { contractsOption, duration, integer, lazyAction } from './run.js';
 
 const load = () => import('../queues/paused.js');
 
 export function addQueues(program: Command): void {
-  const queues = program.command('queues').description('list, pause, resume, drain, limit, purge and migrate queues');
+  const queues = program
+    .command('queues')
+    .description('list, pause, resume, drain, limit, purge, migrate and import queues');
   queues
     .command('list', { isDefault: true })
     .description('list the queues with their pending, delayed and dead-lettered jobs and their workers')
@@ -32,8 +34,15 @@ export function addQueues(program: Command): void {
     .option('--concurrency <count>', 'jobs that run at once in each process', orNone(integer(1, 10_000)))
     .option('--global-concurrency <count>', 'jobs that run at once in all processes', orNone(integer(1, 100_000)))
     .option('--rate <count/time>', 'jobs that start in any window, such as 100/1m', orNone(rate))
-    .addOption(new Option('--rate-scope <scope>', "where the rate applies; default: as in the worker's option, or process").choices(['process', 'global']))
-    .addOption(new Option('--clear', 'remove all stored limits').conflicts(['concurrency', 'globalConcurrency', 'rate']))
+    .addOption(
+      new Option(
+        '--rate-scope <scope>',
+        "where the rate applies; default: as in the worker's option, or process",
+      ).choices(['process', 'global']),
+    )
+    .addOption(
+      new Option('--clear', 'remove all stored limits').conflicts(['concurrency', 'globalConcurrency', 'rate']),
+    )
     .addOption(prefixOption())
     .action(lazyAction(async () => (await import('../queues/limits.js')).limits));
   queues
@@ -45,10 +54,33 @@ export function addQueues(program: Command): void {
     .description('change how the workers of a queue divide its jobs; they must be stopped')
     .addOption(new Option('--to <sharing>', 'the new mode').choices(['leases', 'partitions']).default('leases'))
     .action(lazyAction(async () => (await import('../queues/migrate.js')).migrate));
+  addImport(queues);
   program
     .command('schedules')
     .description('list the schedules with their last and next run')
     .action(lazyAction(async () => (await import('../queues/schedules.js')).schedules));
+}
+
+function addImport(queues: Command): void {
+  queues
+    .command('import-bullmq <queue>')
+    .description('copy the waiting and delayed jobs of a BullMQ queue into a tracked queue; repeating it adds nothing')
+    .option('--from <url,...>', "BullMQ's Redis, or the nodes of its cluster (default: TRUNKLINE_BULLMQ_URL)")
+    .option('--from-queue <name>', "the queue's name in BullMQ (default: the same name)")
+    .option('--from-prefix <prefix>', "BullMQ's key prefix", 'bull')
+    .option('--id-prefix <text>', 'put this before each id')
+    .option('--no-kinds', 'do not turn job names into kinds')
+    .option('--priority <priority=level>', 'the level for a priority of BullMQ, where 0 is none; repeatable', levels)
+    .option('--again', 'also copy the jobs of earlier imports that the queue no longer has')
+    .option('--dry-run', 'only report what would be copied')
+    .addOption(contractsOption())
+    .action(lazyAction(async () => (await import('../bullmq/import.js')).importBullMq));
+}
+
+function levels(text: string, previous: ReadonlyMap<number, number> = new Map()): ReadonlyMap<number, number> {
+  const [priority, level, further] = text.split('=');
+  if (level === undefined || further !== undefined) throw new InvalidArgumentError('Expected a pair such as 10=2.');
+  return new Map(previous).set(integer(0)(priority!), integer(1, 16)(level));
 }
 
 function orNone<T>(parse: (text: string) => T): (text: string) => T | 'none' {

@@ -1,9 +1,8 @@
 import { type JobHandle, type JobState, type JobStatus, type QueueJobs, bytes, queue } from '@trunkline/bus';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
-import { requireTopic } from '../records/require-topic.js';
 import { formatJob, jobsTable } from './format.js';
-import { isTracked } from './tracked.js';
+import { requireTracked } from './tracked.js';
 
 export interface ListOptions {
   readonly state?: JobState;
@@ -57,13 +56,6 @@ async function jobsOf(session: Session, name: string): Promise<QueueJobs> {
 async function jobOf(session: Session, name: string, id: string): Promise<JobHandle> {
   await requireTracked(session, name);
   return (await session.bus()).job(queue(name, bytes(), { tracked: true }), id);
-}
-
-/** The bus would create the state log of any queue that it is asked about. */
-async function requireTracked(session: Session, name: string): Promise<void> {
-  await requireTopic(session, name);
-  if ((await isTracked(session, name)) === false)
-    throw new CliError(`${name} is not a tracked queue; define it with tracked: true`);
 }
 
 async function requireStatus(job: JobHandle, name: string): Promise<JobStatus> {

@@ -1,6 +1,7 @@
 import { readHistory, sharedChannels } from '@trunkline/bus/engine';
 import { fromUtf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
+import { type ContractsOption, findContract } from '../contracts/payloads.js';
 import { isRecord } from '../core/json.js';
 import type { Session } from '../core/session.js';
 
@@ -11,7 +12,20 @@ const ANNOUNCEMENTS_READ = 1_000;
 export interface QueueSettings {
   readonly tracked: boolean;
   readonly priorities: boolean;
+  /** The number of priorities, which is 1 without the option. */
+  readonly levels: number;
   readonly partitions: number | undefined;
+  readonly maxWaiting: number | undefined;
+}
+
+/** From `--contracts` if that is given, and otherwise from the announcements. */
+export async function queueSettings(
+  session: Session,
+  name: string,
+  options: ContractsOption,
+): Promise<QueueSettings | undefined> {
+  const contract = await findContract(name, options);
+  return contract?.kind === 'queue' ? settingsOf({ ...contract }) : await announcedQueue(session, name);
 }
 
 /** What a process has last announced about a queue. Undefined if none has, or the announcements cannot be read. */
@@ -51,11 +65,18 @@ function settingsIn(value: Uint8Array | null, name: string): QueueSettings | und
   const settings = contracts.filter(isRecord).find((each) => each['name'] === name && each['kind'] === 'queue')?.[
     'settings'
   ];
-  if (!isRecord(settings)) return undefined;
-  const { tracked, priorities, partitions } = settings;
+  return isRecord(settings) ? settingsOf(settings) : undefined;
+}
+
+function settingsOf(settings: Readonly<Record<string, unknown>>): QueueSettings {
+  const number = (name: string): number | undefined =>
+    typeof settings[name] === 'number' ? settings[name] : undefined;
+  const priorities = settings['priorities'] === true;
   return {
-    tracked: tracked === true,
-    priorities: priorities === true,
-    partitions: typeof partitions === 'number' ? partitions : undefined,
+    tracked: settings['tracked'] === true,
+    priorities,
+    levels: priorities ? (number('priorityLevels') ?? 2) : 1,
+    partitions: number('partitions'),
+    maxWaiting: number('maxWaiting'),
   };
 }

@@ -6,7 +6,9 @@ import {
   summarizeSchedules,
 } from '@trunkline/bus/engine';
 import { hasJobStore, jobStoreTopics } from '@trunkline/client';
+import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
+import { requireTopic } from '../records/require-topic.js';
 
 export const SCHEDULE_SUFFIX = '.schedule';
 
@@ -21,6 +23,16 @@ export interface StoredSchedule extends ScheduleSummary {
 /** Undefined unless the job store owns this channel. */
 export async function findStored(session: Session, channel: string): Promise<StoredQueue | undefined> {
   return (await storedQueues(session, (name) => name === channel)).get(channel);
+}
+
+/** Throws CliError unless `name` is a queue of the job store. */
+export async function requireStored(session: Session, name: string, feature: string): Promise<StoredQueue> {
+  if (holdsSchedules(name)) throw new CliError(`${name} is a schedule, not a queue`);
+  const stored = await findStored(session, name);
+  if (stored !== undefined) return stored;
+  await requireTopic(session, name);
+  const cases = 'it is on Apache Kafka or an older broker, its workers own partitions, or it has not moved yet';
+  throw new CliError(`${feature} needs a queue of the job store, and ${name} is not one: ${cases} (UNSUPPORTED)`);
 }
 
 /** The channels of the job store that `isWanted` accepts, including those that hold schedules. */

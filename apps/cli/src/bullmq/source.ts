@@ -1,0 +1,204 @@
+import { asError } from '@trunkline/kernel';
+import type { Redis } from 'ioredis';
+import { CliError } from '../core/errors.js';
+import { isRecord } from '../core/json.js';
+import type { SourceClient } from './connection.js';
+
+/** A delayed job's score is its due time times this, plus a counter. */
+const DELAY_SCORE_FACTOR = 2 ** 12;
+/** A prioritized job's score is its priority times this, plus a counter. */
+const PRIORITY_SCORE_FACTOR = 2 ** 32;
+/** BullMQ 4 puts wake-up markers among the ids of waiting jobs. */
+const MARKER_PREFIX = '0:';
+const CONCURRENT_READS = 500;
+
+/** A waiting or delayed job, without its data. */
+export interface SourceJob {
+  readonly id: string;
+  readonly name: string;
+  readonly createdAtMs: number;
+  /** 0 is for a job without a priority, which BullMQ runs first. */
+  readonly priority: number;
+  readonly dueAtMs: number | undefined;
+  readonly dataBytes: number;
+  readonly attemptsMade: number;
+  readonly attempts: unknown;
+  readonly backoff: unknown;
+}
+
+/** How many jobs, or schedulers, an import does not copy. */
+export interface LeftCounts {
+  readonly active: number;
+  readonly failed: number;
+  readonly completed: number;
+  /** Parents and children. */
+  readonly flowJobs: number;
+  readonly repeatableJobs: number;
+  readonly schedulers: number;
+}
+
+export interface SourceSnapshot {
+  /** The available jobs in the order in which BullMQ would start them, and then the others by due time. */
+  readonly jobs: readonly SourceJob[];
+  readonly left: LeftCounts;
+  readonly isPaused: boolean;
+}
+
+interface Entry {
+  readonly id: string;
+  readonly priority?: number;
+  readonly dueAtMs?: number;
+}
+
+/** Reads a queue of BullMQ from its Redis keys. It sends no command that writes. */
+export class BullMqSource {
+  /** `<prefix>:<name>`, which starts each of the queue's keys. */
+  readonly label: string;
+
+  constructor(
+    private readonly client: SourceClient,
+    private readonly prefix: string,
+    private readonly name: string,
+  ) {
+    this.label = `${prefix}:${name}`;
+  }
+
+  async snapshot(nowMs: number): Promise<SourceSnapshot> {
+    const { entries, counts, isPaused } = await this.#read(() => this.#index());
+    const jobs: SourceJob[] = [];
+    const left = { ...counts, repeatableJobs: 0 };
+    for (let at = 0; at < entries.length; at += CONCURRENT_READS) {
+      const step = entries.slice(at, at + CONCURRENT_READS);
+      for (const job of await this.#read(() => Promise.all(step.map((entry) => this.#job(entry))))) {
+        if (typeof job === 'string') left[job] += 1;
+        else if (job !== undefined) jobs.push(job);
+      }
+    }
+    const isLater = ({ dueAtMs = 0 }: SourceJob): boolean => dueAtMs > nowMs;
+    const available = jobs.filter((job) => !isLater(job)).sort((a, b) => a.priority - b.priority);
+    return { jobs: [...available, ...jobs.filter(isLater)], left, isPaused };
+  }
+
+  /** The JSON of each job, or null for one that was removed meanwhile. */
+  data(jobs: readonly SourceJob[]): Promise<(Uint8Array | null)[]> {
+    return this.#read(() => Promise.all(jobs.map(({ id }) => this.client.hgetBuffer(this.#key(id), 'data'))));
+  }
+
+  /** The number of connected workers, by the names of their connections. Undefined if the server does not list them. */
+  async workers(): Promise<number | undefined> {
+    const { client } = this;
+    const name = `${this.prefix}:${Buffer.from(this.name).toString('base64')}`;
+    const count = async (server: Redis): Promise<number> => {
+      const lines = String(await server.client('LIST')).split('\n');
+      const local = lines.filter((line) => line.includes(` db=${server.options.db ?? 0} `));
+      return local.filter((line) => line.includes(` name=${name} `) || line.includes(` name=${name}:w:`)).length;
+    };
+    const counts = await Promise.all(('nodes' in client ? client.nodes('master') : [client]).map(count)).catch(
+      () => undefined, // Managed servers and ACLs often deny the command.
+    );
+    return counts?.reduce((total, each) => total + each, 0);
+  }
+
+  /** One transaction, so that a job that changes its state is seen exactly once. */
+  async #index(): Promise<{ entries: Entry[]; counts: Omit<LeftCounts, 'repeatableJobs'>; isPaused: boolean }> {
+    const key = (suffix: string): string => this.#key(suffix);
+    const replies = await this.client
+      .multi()
+      .exists(key('meta'), key('id'))
+      .hexists(key('meta'), 'paused')
+      .lrange(key('paused'), 0, -1)
+      .lrange(key('wait'), 0, -1)
+      .zrange(key('prioritized'), '0', '-1', 'WITHSCORES')
+      .zrange(key('delayed'), '0', '-1', 'WITHSCORES')
+      .llen(key('active'))
+      .zcard(key('failed'))
+      .zcard(key('completed'))
+      .zcard(key('waiting-children'))
+      .zcard(key('repeat'))
+      .exec();
+    const values = replies!.map(([error, value]) => {
+      if (error !== null) throw error;
+      return value;
+    });
+    const [paused, wait, prioritized, delayed] = values.slice(2, 6) as [string[], string[], unknown[], unknown[]];
+    const [active, failed, completed, flowJobs, schedulers] = values.slice(6) as [
+      number,
+      number,
+      number,
+      number,
+      number,
+    ];
+    if (values[0] === 0)
+      throw new CliError(`there is no BullMQ queue ${this.label}; check --from, --from-queue and --from-prefix`);
+    // Workers take jobs from the end of a list.
+    const waiting = [...wait, ...paused].reverse().filter((id) => !id.startsWith(MARKER_PREFIX));
+    const entries = [
+      ...waiting.map((id) => ({ id, priority: 0 })),
+      ...scored(prioritized).map(({ id, score }) => ({ id, priority: Math.floor(score / PRIORITY_SCORE_FACTOR) })),
+      ...scored(delayed).map(({ id, score }) => ({ id, dueAtMs: Math.floor(score / DELAY_SCORE_FACTOR) })),
+    ];
+    return { entries, counts: { active, failed, completed, flowJobs, schedulers }, isPaused: values[1] === 1 };
+  }
+
+  /** Undefined for an id whose job was removed. */
+  async #job({ id, priority, dueAtMs }: Entry): Promise<SourceJob | 'flowJobs' | 'repeatableJobs' | undefined> {
+    const key = this.#key(id);
+    const [fields, dataBytes, childKeys] = await Promise.all([
+      this.client.hmget(key, 'name', 'timestamp', 'priority', 'opts', 'parentKey', 'rjk', 'atm', 'attemptsMade'),
+      this.client.hstrlen(key, 'data'),
+      this.client.exists(['dependencies', 'processed', 'failed', 'unsuccessful'].map((each) => `${key}:${each}`)),
+    ]);
+    const [name, timestamp, ownPriority, opts, parentKey, scheduler, made, madeBefore5] = fields;
+    if (dataBytes === 0) return undefined;
+    const { repeat, attempts, backoff } = parseOptions(opts);
+    if (parentKey || childKeys > 0) return 'flowJobs';
+    if (scheduler || repeat) return 'repeatableJobs';
+    return {
+      id,
+      name: name ?? '',
+      createdAtMs: count(timestamp),
+      priority: priority ?? count(ownPriority),
+      dueAtMs,
+      dataBytes,
+      attemptsMade: count(made ?? madeBefore5),
+      attempts,
+      backoff,
+    };
+  }
+
+  #key(suffix: string): string {
+    return `${this.label}:${suffix}`;
+  }
+
+  async #read<T>(commands: () => Promise<T>): Promise<T> {
+    try {
+      return await commands();
+    } catch (cause) {
+      if (cause instanceof CliError) throw cause;
+      throw new CliError(`cannot read the BullMQ queue ${this.label}: ${asError(cause).message}`, { cause });
+    }
+  }
+}
+
+/** RESP2 returns members and scores in one flat array, and RESP3 returns pairs. */
+function scored(reply: readonly unknown[]): { id: string; score: number }[] {
+  const flat = reply.flat();
+  return Array.from({ length: flat.length / 2 }, (_, at) => ({
+    id: String(flat[2 * at]),
+    score: Number(flat[2 * at + 1]),
+  }));
+}
+
+function count(field: string | null | undefined): number {
+  const value = Math.floor(Number(field));
+  return Number.isSafeInteger(value) && value > 0 ? value : 0;
+}
+
+function parseOptions(text: string | null | undefined): Readonly<Record<string, unknown>> {
+  try {
+    const options: unknown = JSON.parse(text ?? '{}');
+    return isRecord(options) ? options : {};
+  } catch {
+    return {};
+  }
+}
