@@ -1,10 +1,9 @@
 import type { OutgoingMessage } from '@trunkline/bus/engine';
-import { INTERNAL_ID_PREFIX, JOB_HEADER, type JobAdmission } from '@trunkline/jobs';
+import { JOB_HEADER, type JobAdmission } from '@trunkline/jobs';
 import type { RedisContext } from '../context.js';
 import { type PartitionKeys, jobKeys } from '../keys.js';
-import { APPEND_JOBS } from './scripts.js';
+import { APPEND_JOBS, INTERNAL_FIRST_BYTE } from './scripts.js';
 
-const INTERNAL_FIRST_BYTE = Buffer.from(INTERNAL_ID_PREFIX)[0];
 const AFTER_FIRST_BYTE = 'after'.charCodeAt(0);
 const ADMISSIONS: Readonly<Record<string, JobAdmission>> = { a: 'added', t: 'taken', f: 'full', u: 'unknown' };
 

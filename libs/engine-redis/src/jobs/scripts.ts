@@ -13,6 +13,8 @@ export interface JobScript {
   readonly full: () => Script;
 }
 
+export const INTERNAL_FIRST_BYTE = Buffer.from(INTERNAL_ID_PREFIX)[0]!;
+
 /** The Lua files use these names, which are replaced by their values. */
 const CONSTANTS: Readonly<Record<string, string | number>> = {
   STORE_OWNER,
@@ -27,6 +29,7 @@ const CONSTANTS: Readonly<Record<string, string | number>> = {
   SET_HEADER: JOB_HEADER.set,
   MAX_WAITING_HEADER: JOB_HEADER.maxWaiting,
   INTERNAL_PREFIX: INTERNAL_ID_PREFIX,
+  INTERNAL_FIRST_BYTE,
   PRIORITY_LEVELS: JOB_LIMITS.priorityLevels,
   LOWER_PRIORITY_EVERY: JOB_LIMITS.lowerPriorityEvery,
   MAX_ID_BYTES: JOB_LIMITS.idBytesMax,

@@ -1,24 +1,17 @@
 -- Decides what becomes of a record, with all options. It follows `JobMachine.add`.
 -- `extra`: tenant, set.
 
-admitting.OPTIONS = {
-  [TENANT_HEADER] = 'tenant', [SET_HEADER] = 'set', [MAX_WAITING_HEADER] = 'max_waiting', [HISTORY_HEADER] = 'history',
-}
-
-local function valid_name(value, most) return value and value ~= '' and #value <= most and value or nil end
-
--- Takes the values of OPTIONS, if any. Returns the valid options, and the lane and key that follow from them.
-function admitting.read_options(options, id, lane, key, redrives, fields)
-  local is_internal = string.byte(id) == 244 and sub(id, 1, #INTERNAL_PREFIX) == INTERNAL_PREFIX
-  if not options and not is_internal then return nil, lane, key end
-  options = options or {}
-  options.set = valid_name(options.set, MAX_SET_BYTES)
-  options.max_waiting = not redrives and decimal(options.max_waiting)
+-- Checks `read_options`. Returns them, and the lane and key that follow from them.
+function admitting.check_options(id, lane, key, redrives, fields)
+  local options, set = read_options, read_options.set
+  local is_internal = string.byte(id) == INTERNAL_FIRST_BYTE and sub(id, 1, #INTERNAL_PREFIX) == INTERNAL_PREFIX
+  options.set, options.is_plain = set and set ~= '' and #set <= MAX_SET_BYTES and set, false
+  options.max_waiting = options.max_waiting and not redrives and decimal(options.max_waiting)
   if is_internal then
-    options.tenant, options.history = nil, nil
+    options.tenant, options.history = false, false
     return options, INTERNAL_LANE, ''
   end
-  local tenant = valid_name(options.tenant, MAX_TENANT_BYTES)
+  local tenant = options.tenant and options.tenant ~= '' and #options.tenant <= MAX_TENANT_BYTES and options.tenant
   local history = options.history and id ~= '' and not redrives and parse_history(options.history)
   if history then history.value = fields[2] end
   if tenant then new_fields[#new_fields + 1] = 'T' .. tenant end
@@ -30,7 +23,7 @@ end
 function admitting.set_options(job, options)
   if options.tenant then job.extra = features.with(job.extra, 'tenant', options.tenant) end
   if options.set then job.extra = features.with(job.extra, 'set', options.set) end
-  job.history, job.max_waiting = options.history, options.max_waiting
+  if options.history or options.max_waiting then job.history, job.max_waiting = options.history, options.max_waiting end
 end
 
 -- `holder` is the unfinished job with its id, if any.

@@ -6,6 +6,12 @@ local keeping, watching, job_output = {}, {}, {}
 -- The lane of internal jobs has the priority 0, and a kind that only notifications show.
 local INTERNAL_LANE = pack('>BHc0', 0, #INTERNAL_PREFIX, INTERNAL_PREFIX)
 
+-- The headers of the features, and their values in the record that is being read.
+local OPTION_NAMES = {
+  [TENANT_HEADER] = 'tenant', [SET_HEADER] = 'set', [MAX_WAITING_HEADER] = 'max_waiting', [HISTORY_HEADER] = 'history',
+}
+local read_options = {}
+
 -- The counters of the features, which are stored as `state.extension` once one is used. Each file lists its own.
 local ext
 

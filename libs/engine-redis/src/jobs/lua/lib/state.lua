@@ -1,28 +1,32 @@
--- The counters of a partition, which `state` holds as a MessagePack array of STATE_FIELDS. New fields go to the end.
-local STATE_FIELDS = {
-  'cursor', -- The last seq that was indexed.
-  'counts', -- The number of jobs in each state.
-  'sequence', -- The last turn.
-  'token', -- The last token.
-  'priorities', -- A bit for each priority that a job has had.
-  'contested', -- The picks since the last one that went to a lower priority.
-  'lower', -- The priority of that pick.
-  'wake_at', -- No job is due and no lease ends before this time.
-  'forget_at', -- No finished job reaches its age limit before this time.
-  'keep_ms',
-  'keep_count',
-  'freed', -- The highest seq whose job no longer needs its record.
-  'swept', -- Up to this seq, the log holds only records that jobs need.
-  'is_touched', -- The records no longer tell the whole state.
-  'purged_token', -- The last token at the latest purge. Absent before one.
-  'recent', -- The directory of the cached batches, if any.
-  'extension', -- See features/extension.lua. Absent until the partition has used a feature.
-}
+-- The counters of a partition, which `state` holds as a MessagePack array. New fields go to the end.
 local NEVER = 2 ^ 53 - 1
 -- The value of `state` after the queue has become a plain channel.
 local DISOWNED = 'disowned'
 
 local state, stored_state, last_seq
+
+local function decode_state(stored)
+  local values = cmsgpack.unpack(stored)
+  return {
+    cursor = values[1], -- The last seq that was indexed.
+    counts = values[2], -- The number of jobs in each state.
+    sequence = values[3], -- The last turn.
+    token = values[4], -- The last token.
+    priorities = values[5], -- A bit for each priority that a job has had.
+    contested = values[6], -- The picks since the last one that went to a lower priority.
+    lower = values[7], -- The priority of that pick.
+    wake_at = values[8], -- No job is due and no lease ends before this time.
+    forget_at = values[9], -- No finished job reaches its age limit before this time.
+    keep_ms = values[10],
+    keep_count = values[11],
+    freed = values[12], -- The highest seq whose job no longer needs its record.
+    swept = values[13], -- Up to this seq, the log holds only records that jobs need.
+    is_touched = values[14], -- The records no longer tell the whole state.
+    purged_token = values[15], -- The last token at the latest purge. Absent before one.
+    recent = values[16], -- The directory of the cached batches, if any.
+    extension = values[17], -- See features/extension.lua. Absent until the partition has used a feature.
+  }
+end
 
 local function workers_group() return string.match(lock_key, '}:lease:(.*)$') end
 
@@ -56,19 +60,17 @@ local function load_state()
   local stored = redis.call('MGET', state_key, end_key)
   stored_state, last_seq = stored[1], tonumber(stored[2]) or 0
   if stored_state == DISOWNED then return false end
-  if stored_state then
-    local values = cmsgpack.unpack(stored_state)
-    state = {}
-    for at = 1, #STATE_FIELDS do state[STATE_FIELDS[at]] = values[at] end
-  end
+  state = stored_state and decode_state(stored_state)
   if IS_LEAN then return state and not state.extension and state.cursor == last_seq end
   if IS_FULL then return (state and state.cursor <= last_seq or create_state()) and features.open(state) end
 end
 
 local function write_state()
-  local values = {}
-  for at = 1, #STATE_FIELDS do values[at] = state[STATE_FIELDS[at]] end
-  local packed = cmsgpack.pack(values)
+  local packed = cmsgpack.pack({
+    state.cursor, state.counts, state.sequence, state.token, state.priorities, state.contested, state.lower, state.wake_at,
+    state.forget_at, state.keep_ms, state.keep_count, state.freed, state.swept, state.is_touched,
+    state.purged_token or false, state.recent or false, state.extension,
+  })
   if packed ~= stored_state then write('SET', state_key, packed) end
   stored_state = packed
 end
