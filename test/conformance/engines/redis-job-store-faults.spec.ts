@@ -1,55 +1,15 @@
-import { type Socket, connect, createServer } from 'node:net';
 import { expect, it } from '@jest/globals';
-import type { ClaimedJob, Deliver, JobWorker, JobWorkerOptions } from '@trunkline/bus/engine';
+import type { Deliver } from '@trunkline/bus/engine';
 import type { RedisOptions } from '@trunkline/engine-redis';
-import { JOB_HEADER } from '@trunkline/jobs';
-import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { type RedisServer, describeUnless, freePort, startValkey, until, whyLeftOut } from '@trunkline/testing';
-import { RedisFixture, numbered, publish } from './redis-fixture.js';
+import { fromUtf8 } from '@trunkline/kernel';
+import { type RedisServer, describeUnless, startValkey, until, whyLeftOut } from '@trunkline/testing';
+import { numbered, publish } from './redis-fixture.js';
+import { CHANNEL, FAST, claim, complete, drain, fixture, job, keyOf, leaseOf, openQueue, startRelay, valuesOf } from './redis-job-store-fixture.js';
 
-const fixture = new RedisFixture();
-const CHANNEL = 'mail';
 const GROUP = 'mail.workers';
 const MODE = { kind: 'group', group: GROUP, leases: true } as const;
 const LEASING = { channels: [CHANNEL], mode: MODE, order: 'key', concurrency: 1, from: 'earliest' } as const;
 const YEAR_MS = 365 * 86_400_000;
-const NOW = AbortSignal.abort();
-const FAST = { requestTimeoutMs: 1_500, deliveryTimeoutMs: 3_000 };
-
-type Headers = { readonly [Name in keyof typeof JOB_HEADER]?: string | number };
-
-const keyOf = (name: string) => `tl:{${CHANNEL}/0}:${name}`;
-const valuesOf = (jobs: readonly ClaimedJob[]) => jobs.map(({ record }) => fromUtf8(record.value!));
-const leaseOf = ({ token }: ClaimedJob) => ({ partition: 0, token });
-const complete = (worker: JobWorker, jobs: readonly ClaimedJob[]) =>
-  worker.settle(jobs.map((job) => ({ kind: 'complete', result: utf8('done'), ...leaseOf(job) })));
-
-async function claim(worker: JobWorker, count = 1_000, signal = AbortSignal.timeout(30_000)) {
-  return (await worker.claim({ count, bytes: 1 << 24, perKeyMax: 1 }, signal)).jobs;
-}
-
-/** Completes all jobs that are ready, and returns their values. */
-async function drain(worker: JobWorker) {
-  const values: string[] = [];
-  for (let jobs; (jobs = await claim(worker, 1_000, NOW)).length > 0;) {
-    values.push(...valuesOf(jobs));
-    await complete(worker, jobs);
-  }
-  return values;
-}
-
-function job(value: string, headers: Headers = {}, key?: string) {
-  const named = Object.entries(headers).map(([name, text]) => [Reflect.get(JOB_HEADER, name), utf8(String(text))]);
-  const map = new Map(named as [string, Uint8Array][]);
-  return { channel: CHANNEL, value: utf8(value), headers: map, ...(key !== undefined && { key: utf8(key) }) };
-}
-
-async function openQueue({ url }: { url: string }, options: RedisOptions = {}) {
-  const engine = await fixture.engine({ url, jobStore: true, ...options });
-  const queue = (await engine.capabilities.jobs!.open({ channel: CHANNEL, isWork: true }))!;
-  const join = (more: Partial<JobWorkerOptions> = {}) => queue.join({ onRevoked: () => {}, ...more });
-  return { engine, queue, join };
-}
 
 /** A worker that does not know that the queue belongs to the store, and so runs the scripts of an earlier release. */
 async function earlierRelease(server: RedisServer, options: RedisOptions, deliver: Deliver) {
@@ -59,34 +19,6 @@ async function earlierRelease(server: RedisServer, options: RedisOptions, delive
   await engine.subscribe(LEASING, deliver);
   server.cli('hset', `tl:{${CHANNEL}}:about`, 'store', '1');
   return engine;
-}
-
-/** Forwards to a server, and closes a connection instead of forwarding the next response that contains `lose`. */
-async function startRelay(server: RedisServer) {
-  const port = await freePort();
-  const close = () => {
-    for (const socket of sockets) socket.destroy();
-    listener.close();
-  };
-  const relay = { url: `redis://127.0.0.1:${port}`, lose: undefined as string | undefined, close };
-  const sockets = new Set<Socket>();
-  const listener = createServer((client) => {
-    const upstream = connect(server.port, '127.0.0.1');
-    for (const [from, to] of [
-      [client, upstream],
-      [upstream, client],
-    ] as const) {
-      sockets.add(from.on('error', () => {}).on('close', () => to.destroy()));
-    }
-    client.pipe(upstream).on('data', (data: Buffer) => {
-      if (relay.lose === undefined || !data.includes(relay.lose)) return void client.write(data);
-      relay.lose = undefined;
-      client.destroy();
-    });
-  });
-  await new Promise<void>((resolve) => listener.listen(port, '127.0.0.1', resolve));
-  fixture.defer(close);
-  return relay;
 }
 
 describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
