@@ -4,7 +4,20 @@ import type { RedisOptions } from '@trunkline/engine-redis';
 import { fromUtf8 } from '@trunkline/kernel';
 import { type RedisServer, describeUnless, startValkey, until, whyLeftOut } from '@trunkline/testing';
 import { numbered, publish } from './redis-fixture.js';
-import { CHANNEL, FAST, claim, complete, drain, fixture, job, keyOf, leaseOf, openQueue, startRelay, valuesOf } from './redis-job-store-fixture.js';
+import {
+  CHANNEL,
+  FAST,
+  claim,
+  complete,
+  drain,
+  fixture,
+  job,
+  keyOf,
+  leaseOf,
+  openQueue,
+  startRelay,
+  valuesOf,
+} from './redis-job-store-fixture.js';
 
 const GROUP = 'mail.workers';
 const MODE = { kind: 'group', group: GROUP, leases: true } as const;

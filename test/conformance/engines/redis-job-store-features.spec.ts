@@ -4,7 +4,20 @@ import { INTERNAL_ID_PREFIX } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
 import { type RedisServer, describeUnless, whyLeftOut } from '@trunkline/testing';
 import { numbered } from './redis-fixture.js';
-import { CHANNEL, NOW, claim, complete, drain, fixture, job, keyOf, leaseOf, openQueue, startRelay, valuesOf } from './redis-job-store-fixture.js';
+import {
+  CHANNEL,
+  NOW,
+  claim,
+  complete,
+  drain,
+  fixture,
+  job,
+  keyOf,
+  leaseOf,
+  openQueue,
+  startRelay,
+  valuesOf,
+} from './redis-job-store-fixture.js';
 
 const KEEP_ALL = { keepFinishedMs: 1e9, keepFinishedCount: 1e6 };
 const ERROR = { code: 'REJECTED', text: '' };
@@ -69,7 +82,10 @@ describeUnless(whyLeftOut('redis-server'), 'the features of the job store on Red
       redis.call('XADD', KEYS[1], seq .. '-1', 'value', 'bulk', 'no-key', '', 'tl-job-id', seq, 'tl-tenant', 'bulk')
     end redis.call('SET', KEYS[2], 3500)`;
     server.cli('eval', entries, '2', keyOf('log'), keyOf('end'));
-    expect(await admit(engine, [job('', { id: 3_500 }), job('small', { tenant: 'small' })])).toEqual(['taken', 'added']);
+    expect(await admit(engine, [job('', { id: 3_500 }), job('small', { tenant: 'small' })])).toEqual([
+      'taken',
+      'added',
+    ]);
     expect(valuesOf(await claim(await join(), 3))).toEqual(['bulk', 'small', 'bulk']);
   });
 
@@ -87,7 +103,11 @@ describeUnless(whyLeftOut('redis-server'), 'the features of the job store on Red
     const second = await claimAll();
     await worker.settle(first.map((each) => ({ kind: 'fail', error: ERROR, ...leaseOf(each) })));
     const cancelled = await queue.sets.cancel('all');
-    expect({ first: first.length, second: second.length, cancelled }).toEqual({ first: 1_200, second: 1_200, cancelled: 2_400 });
+    expect({ first: first.length, second: second.length, cancelled }).toEqual({
+      first: 1_200,
+      second: 1_200,
+      cancelled: 2_400,
+    });
 
     await join({ retention: { ...KEEP_ALL, keepFinishedCount: 5, failed: { keepMs: 1e9, keepCount: 1_100 } } });
     expect((await queue.stats()).counts).toMatchObject({ failed: 1_100, cancelled: 5 });
@@ -118,6 +138,12 @@ describeUnless(whyLeftOut('redis-server'), 'the features of the job store on Red
     expect(await drain(worker)).toHaveLength(99);
     const seal = await worker.claim({ count: 1, bytes: 1, perKeyMax: 1, takesInternal: true }, signal);
     expect({ seal: valuesOf(seal.jobs), warnings: fixture.warnings }).toEqual({ seal: ['seal'], warnings: '' });
-    expect(server.cli('keys', '*jobs:*').trim().split('\n').filter((key) => !key.startsWith(`tl:{${CHANNEL}/0}`))).toEqual([]);
+    expect(
+      server
+        .cli('keys', '*jobs:*')
+        .trim()
+        .split('\n')
+        .filter((key) => !key.startsWith(`tl:{${CHANNEL}/0}`)),
+    ).toEqual([]);
   });
 });

@@ -26,7 +26,8 @@ describe('linkLua', () => {
   });
 
   it('leaves no call of a feature in a lean script', () => {
-    const call = /\b(features|admitting|successors|internal_jobs|job_sets|tenancy|fairness|keeping|watching|job_output|ext)\./;
+    const call =
+      /\b(features|admitting|successors|internal_jobs|job_sets|tenancy|fairness|keeping|watching|job_output|ext)\./;
     const lean = Object.values(scripts).flatMap((each) => (typeof each === 'object' && each.lean?.().lua) || []);
     expect(lean.length).toBeGreaterThan(20);
     expect(lean.flatMap((lua) => lua.split('\n')).filter((line) => call.test(line))).toEqual([]);

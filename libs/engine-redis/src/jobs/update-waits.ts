@@ -88,10 +88,11 @@ export class UpdateWaits {
     this.#unlisten ??= await this.context.notifications.listen(this.partition.jobKeys.updates, listener);
     const reads = new Map<string | undefined, Promise<JobUpdates>>();
     await Promise.all(
-      batch.map(async ({ after, resolve }) => {
+      batch.map(async (wait) => {
+        const { after } = wait;
         if (!reads.has(after)) reads.set(after, this.#read(after));
         const found = await reads.get(after)!;
-        if (after === undefined || found.hasGap || found.updates.length > 0) resolve(found);
+        if (after === undefined || found.hasGap || found.updates.length > 0) wait.resolve(found);
       }),
     );
   }

@@ -1,7 +1,7 @@
 -- Decides what becomes of a record, with all options. It follows `JobMachine.add`.
 -- `extra`: tenant, set.
 
--- Checks `read_options`. Returns them, and the lane and key that follow from them.
+-- Checks `read_options`. Returns the lane and key that follow from them.
 function admitting.check_options(id, lane, key, redrives, fields)
   local options, set = read_options, read_options.set
   local is_internal = string.byte(id) == INTERNAL_FIRST_BYTE and sub(id, 1, #INTERNAL_PREFIX) == INTERNAL_PREFIX
@@ -9,7 +9,7 @@ function admitting.check_options(id, lane, key, redrives, fields)
   options.max_waiting = options.max_waiting and not redrives and decimal(options.max_waiting)
   if is_internal then
     options.tenant, options.history = false, false
-    return options, INTERNAL_LANE, ''
+    return INTERNAL_LANE, ''
   end
   local tenant = options.tenant and options.tenant ~= '' and #options.tenant <= MAX_TENANT_BYTES and options.tenant
   local history = options.history and id ~= '' and not redrives and parse_history(options.history)
@@ -17,7 +17,7 @@ function admitting.check_options(id, lane, key, redrives, fields)
   if tenant then new_fields[#new_fields + 1] = 'T' .. tenant end
   if tenant and key ~= '' then key = 'K' .. sub(key_name(lane, pack('>Hc0', #tenant, tenant) .. fields[4]), 2) end
   options.tenant, options.history, options.is_plain = tenant, history, not (tenant or history or options.max_waiting)
-  return options, lane, key
+  return lane, key
 end
 
 function admitting.set_options(job, options)

@@ -5,7 +5,8 @@ local ready_internal
 
 function internal_jobs.count(job, sign)
   local slot = floor(job.seq / BLOCK) * 8
-  ext.internal_jobs, block_changes[slot], changed_jobs[job.seq] = ext.internal_jobs + sign, (block_changes[slot] or 0) + sign, true
+  block_changes[slot], changed_jobs[job.seq] = (block_changes[slot] or 0) + sign, true
+  ext.internal_jobs = ext.internal_jobs + sign
 end
 
 function internal_jobs.insert(job)

@@ -38,7 +38,8 @@ function job_output.append(job, index, items)
   -- The key may be left from before Redis lost the partition's state.
   if output.count == 0 then write('UNLINK', output_key(job)) end
   write_all('RPUSH', output_key(job), added)
-  set_extra(job, 'output', { count = output.count + #added, bytes = bytes, largest = largest, token = job.token, before = before })
+  output = { count = output.count + #added, bytes = bytes, largest = largest, token = job.token, before = before }
+  set_extra(job, 'output', output)
   watching.notify(job)
   return true
 end

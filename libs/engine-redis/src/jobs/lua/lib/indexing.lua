@@ -30,7 +30,8 @@ end
 -- Reads the first `count` fields of an entry: value, key, then the headers. A lean script gets no entry with a feature.
 local function read_job(seq, time, fields, count)
   local id, if_exists, due_at, priority, kind, redrives, options = ''
-  if IS_FULL then read_options.tenant, read_options.set, read_options.max_waiting, read_options.history = false, false, false, false end
+  if IS_FULL then read_options.tenant, read_options.set = false, false end
+  if IS_FULL then read_options.max_waiting, read_options.history = false, false end
   for at = 5, count - 1, 2 do
     local name = fields[at]
     if name == ID_HEADER then id = #fields[at + 1] <= MAX_ID_BYTES and fields[at + 1] or ''
@@ -45,9 +46,10 @@ local function read_job(seq, time, fields, count)
   if if_exists and not redrives then policies[seq] = if_exists end
   local lane, span, is_plain = lane_of(priority, kind), open_span, not due_at
   local key = fields[3] == 'key' and key_name(lane, fields[4]) or ''
-  if IS_FULL and (options or string.byte(id) == INTERNAL_FIRST_BYTE) then options, lane, key = admitting.check_options(id, lane, key, redrives, fields) end
+  if IS_FULL and string.byte(id) == INTERNAL_FIRST_BYTE then options = read_options end
+  if IS_FULL and options then lane, key = admitting.check_options(id, lane, key, redrives, fields) end
   if IS_FULL and options and not options.is_plain then is_plain = false end
-  if IS_FULL and span_end and (options and options.set or false) ~= (span.extra and span.extra.set or false) then span_end = nil end
+  if IS_FULL and span_end and read_options.set ~= (span.extra and span.extra.set or false) then span_end = nil end
   local bytes = #fields[2] + #(fields[4] or '')
   if key ~= '' then new_fields[#new_fields + 1] = key end
   if is_plain and seq == span_end and seq % BLOCK > 0 and lane == span.lane and time == span.written_at

@@ -1,7 +1,9 @@
 -- Chooses the next job of a claim. A lane holds the ready jobs of one priority and kind, by turn.
 
 -- Returns a cursor over the members with a prefix, which reads them in growing pages.
-local function open_cursor(prefix, page) return { prefix = prefix, members = {}, at = 1, page = page, has_more = true, added = {} } end
+local function open_cursor(prefix, page)
+  return { prefix = prefix, members = {}, at = 1, page = page, has_more = true, added = {} }
+end
 
 -- Returns the lanes of some kinds, as a list of levels from the highest priority down, and by name.
 local function open_lanes(kinds, page)

@@ -13,7 +13,8 @@ end
 return respond(function()
   local result, bytes, items = {}, 0, 0
   for at = 1, #args / VALUES_PER_JOB do
-    local id, known_seq, seq, outputs, job_state, starts, progress = unpack(args, (at - 1) * VALUES_PER_JOB + 1, at * VALUES_PER_JOB)
+    local last = at * VALUES_PER_JOB
+    local id, known_seq, seq, outputs, job_state, starts, progress = unpack(args, last - VALUES_PER_JOB + 1, last)
     -- The seen job comes last: it may have ended between two waits, and its watcher still needs the rest of its output.
     local job = awaited_job(id, known_seq) or job_with_id(id) or awaited_job(id, seq)
     if not job then result[at] = 0
