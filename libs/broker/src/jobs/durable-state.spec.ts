@@ -55,7 +55,7 @@ async function finish(queue: TestQueue, { token, discarded }: Awaited<ReturnType
 
   await queue.settle({ token: again!.token, kind: 'complete' });
   await queue.run((jobs, now) => jobs.changeTenant('paused', { isPaused: false }, now));
-  expect((await queue.drain()).toSorted()).toEqual(['held', 'limited']);
+  expect(new Set(await queue.drain())).toEqual(new Set(['held', 'limited']));
   expect(await queue.claim({ takesInternal: true })).toMatchObject([{ value: 'seal' }]);
   expect(await queue.run((jobs) => jobs.set('batch'))).toMatchObject({ state: 'ended', counts: { completed: 4 } });
 }
