@@ -112,8 +112,8 @@ export class BrokerLeases implements LeaseMember<BrokerLease> {
         // The broker resets its own count of lost leases, and would not count one that expired only here.
         const { attempt, failures } = settlement.kind === 'retry' ? settlement : delivery;
         const isExpired = settlement.kind === 'expire';
-        const deaths = settlement.kind === 'retry' ? 0 : (delivery.crashes ?? 0) + Number(isExpired);
-        const state = encodeJobState({ attempt, failures, deaths });
+        const crashes = settlement.kind === 'retry' ? 0 : (delivery.crashes ?? 0) + Number(isExpired);
+        const state = encodeJobState({ attempt, failures, crashes });
         this.#consumer.release(record, { delayMs: isExpired ? 0 : Math.ceil(settlement.delayMs ?? 0), state });
       }
     }
@@ -192,5 +192,5 @@ function leaseOf(record: LeasedRecord): BrokerLease {
   if (record.fencingToken !== undefined) delivery.fencingToken = record.fencingToken;
   if (record.state === null && record.lostCount === 0) return { record, delivery };
   const state = decodeJobState(record.state);
-  return { record, delivery: withJobState(delivery, state, state.deaths + record.lostCount) };
+  return { record, delivery: withJobState(delivery, state, state.crashes + record.lostCount) };
 }

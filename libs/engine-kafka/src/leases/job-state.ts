@@ -5,31 +5,33 @@ import { fromUtf8, utf8 } from '@trunkline/kernel';
 export interface JobState {
   readonly attempt: number;
   readonly failures?: Failures | undefined;
-  /** The crash count when the state was written. Leases that are lost later add to it. The name is stored. */
-  readonly deaths: number;
+  /** The crash count when the state was written. Leases that are lost later add to it. */
+  readonly crashes: number;
   /** For a copy: when it may start, in milliseconds since the epoch. */
   readonly dueMs?: number;
   /** For a copy: the timestamp of the original. */
   readonly timestampMs?: number;
 }
 
-export const NEW_JOB: JobState = Object.freeze({ attempt: 1, deaths: 0 });
+/** The JSON of a state. All releases share it, so its names cannot change. */
+type StoredState = Omit<JobState, 'crashes'> & { readonly deaths: number };
 
-/** The state is JSON with the names of {@link JobState}. */
-export function encodeJobState(state: JobState): Uint8Array {
-  return utf8(JSON.stringify(state));
+export const NEW_JOB: JobState = Object.freeze({ attempt: 1, crashes: 0 });
+
+export function encodeJobState({ crashes, ...others }: JobState): Uint8Array {
+  return utf8(JSON.stringify({ ...others, deaths: crashes } satisfies StoredState));
 }
 
 /** Missing, foreign or malformed state is that of a new job. */
 export function decodeJobState(bytes: Uint8Array | null | undefined): JobState {
   if (bytes === null || bytes === undefined) return NEW_JOB;
   try {
-    const state = JSON.parse(fromUtf8(bytes)) as JobState;
-    const { attempt, deaths, failures, dueMs = 0, timestampMs = 0 } = state;
-    const counts = [attempt - 1, deaths, failures === undefined ? 0 : failures.count];
+    const { deaths: crashes, ...others } = JSON.parse(fromUtf8(bytes)) as StoredState;
+    const { attempt, failures, dueMs = 0, timestampMs = 0 } = others;
+    const counts = [attempt - 1, crashes, failures === undefined ? 0 : failures.count];
     const times = [dueMs, timestampMs, failures === undefined ? 0 : failures.firstMs];
     const isValid = counts.every((count) => Number.isSafeInteger(count) && count >= 0) && times.every(Number.isFinite);
-    return isValid && typeof attempt === 'number' ? state : NEW_JOB;
+    return isValid && typeof attempt === 'number' ? { ...others, crashes } : NEW_JOB;
   } catch {
     return NEW_JOB;
   }

@@ -65,7 +65,7 @@ export function leaseStartOf(partition: number, offset: number, metadata: string
     finished: finished.filter(({ from, until }) => from < until).map(({ from, until }) => [from, until - 1]),
     pending: open.map((at) => {
       const { attempt = 1, failures, dueMs = 0 } = retryAt.get(at) ?? {};
-      return { offset: at, dueMs, state: encodeJobState({ attempt, failures, deaths: crashes.get(at) ?? 0 }) };
+      return { offset: at, dueMs, state: encodeJobState({ attempt, failures, crashes: crashes.get(at) ?? 0 }) };
     }),
   };
 }

@@ -22,11 +22,11 @@ export function shareJobOf(record: ShareRecord): ShareJob {
   const stored = decodeJobState(headers.get(STATE_HEADER));
   const isCopy = headers.delete(STATE_HEADER);
   // Kafka counts releases and lost locks alike. Only the first delivery of an original may have been released.
-  const deaths = stored.deaths + Math.max(0, deliveryCount - (isCopy ? 1 : 2));
+  const crashes = stored.crashes + Math.max(0, deliveryCount - (isCopy ? 1 : 2));
   const { timestampMs = record.timestampMs } = stored;
   const delivery = { channel, partition, offset, timestampMs, key, value, headers, attempt: 1 };
-  const state = { ...stored, deaths, timestampMs };
-  return { record, state, isCopy, delivery: withJobState(delivery, state, deaths) };
+  const state = { ...stored, crashes, timestampMs };
+  return { record, state, isCopy, delivery: withJobState(delivery, state, crashes) };
 }
 
 /** Whether a release would not be mistaken for a crash. Other jobs are given back as a copy. */

@@ -148,7 +148,7 @@ export class ShareLeases implements LeaseMember<ShareJob> {
       } else if (kind === 'accept' || (kind === 'release' && canRelease(job))) this.#acknowledge(job.record, kind);
       else if (settlement.kind === 'retry') {
         const { attempt, failures, delayMs } = settlement;
-        copies.push(this.#parked.replace(job, { ...job.state, attempt, failures, deaths: 0, dueMs: nowMs + delayMs }));
+        copies.push(this.#parked.replace(job, { ...job.state, attempt, failures, crashes: 0, dueMs: nowMs + delayMs }));
       } else copies.push(this.#parked.replace(job, job.state));
     }
     await Promise.all([...copies, this.#consumer.commit()]);
