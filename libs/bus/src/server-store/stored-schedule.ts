@@ -25,8 +25,6 @@ export class StoredSchedule implements ScheduleRunner {
   readonly source: DeliverySource;
   readonly #ticks: StoredTicks;
   readonly #watchdog: ScheduleWatchdog;
-  /** The time of the newest tick that this process has added or found. */
-  #addedMs = 0;
   #overlaps: OverlapTimer | undefined;
 
   constructor(
@@ -39,7 +37,8 @@ export class StoredSchedule implements ScheduleRunner {
       {
         next: (afterMs) => recurrence.next(afterMs),
         isConsuming: () => consumer.isConsuming,
-        wasSent: (atMs) => atMs <= this.#addedMs,
+        // The server may have lost the tick. Adding one starts with a lookup, so a tick that exists is not repeated.
+        wasSent: () => false,
         send: (atMs) => this.#add(atMs),
         failed: (reason) => this.#reportBlocked(reason),
       },
@@ -131,7 +130,7 @@ export class StoredSchedule implements ScheduleRunner {
   }
 
   async #add(atMs: number): Promise<void> {
-    if (await this.#ticks.add(atMs)) this.#addedMs = Math.max(this.#addedMs, atMs);
+    await this.#ticks.add(atMs);
     this.schedule.consumer.blockers.clear(BLOCKER_ID);
   }
 
@@ -139,7 +138,6 @@ export class StoredSchedule implements ScheduleRunner {
   #reportBlocked(error: unknown): void {
     const { consumer } = this.schedule;
     const reason = `its next tick cannot be sent: ${errorMessage(error)}`;
-    this.#addedMs = 0;
     consumer.blockers.set(BLOCKER_ID, reason, { channel: this.deps.channel, partition: 0 });
     this.deps.logger.error(`${consumer.name}: ${reason}`);
   }

@@ -45,19 +45,16 @@ export class StoredTicks {
     private readonly schedule: Pick<ScheduleDefinition, 'name' | 'ticks'>,
   ) {}
 
-  /** Resolves with false if the time is too far away, or a send interceptor has dropped the tick. */
-  async add(atMs: number): Promise<boolean> {
+  /** Does nothing if the tick exists, or if its time is too far away. */
+  async add(atMs: number): Promise<void> {
     const { clock, stored, sender } = this.deps;
     const id = this.#idOf(atMs);
-    if (atMs - clock.nowMs() > DELAY_MS_MAX) return false;
+    if (atMs - clock.nowMs() > DELAY_MS_MAX) return;
     // The store skips the id of an unfinished job only. A process whose clock is behind must not repeat a run.
-    if ((await stored.lookup(id).catch(ignoreRefusal)) !== undefined) return true;
-    let isSent = false;
+    if ((await stored.lookup(id).catch(ignoreRefusal)) !== undefined) return;
     await sender.build(this.schedule.ticks, { atMs }, { at: new Date(atMs), newFlow: true }, async ({ message }) => {
       await this.#send(message.value, new Map(message.headers).set(JOB_HEADER.id, utf8(id)), atMs);
-      isSent = true;
     });
-    return isSent;
   }
 
   /** Whether the tick of this time has started before. */
