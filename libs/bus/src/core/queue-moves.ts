@@ -1,3 +1,4 @@
+import type { PartitionRange } from './port/channels.js';
 import type { OutgoingMessage } from './port/messages.js';
 
 /**
@@ -30,6 +31,10 @@ export interface QueueMoves {
    * before the server had a job store. It rejects if part of the server cannot be asked.
    */
   earlierClients(): Promise<readonly string[]>;
+  /** What must happen before the server has room for the copies of a queue's jobs; undefined if it has. */
+  obstacle?(channel: string): Promise<string | undefined>;
+  /** Rejects if the server is too full for the queue's jobs now. An engine needs it if `publish` waits for space. */
+  checkSpace?(channel: string): Promise<void>;
   /**
    * Makes the stage `held` for `ms`, or extends that. Resolves with false if another holder has it, or if it is beyond
    * that stage. The server may forget a hold early, and `take` then fails.
@@ -50,6 +55,10 @@ export interface QueueMoves {
    * key. Once a channel belongs to the store, the engine no longer delivers these, and only `remove` deletes them.
    */
   delayed?(channel: string, count: number): Promise<DelayedMessages>;
+  /** Without `nativeDelay`: the offsets of a delay log that its group has not finished. A partition may have several ranges. */
+  unfinished?(log: string, group: string): Promise<readonly PartitionRange[]>;
+  /** Deletes the state log and snapshots of a queue that has moved, unless they were written in the last `quietMs`. */
+  discardState?(channel: string, quietMs: number): Promise<void>;
 }
 
 export interface DelayedMessages {

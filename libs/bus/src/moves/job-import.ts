@@ -22,6 +22,8 @@ import { MOVING_POLL_MS, type StageGate } from './stage-gate.js';
 const PATIENCE_MS = 3_000;
 /** The jobs that are read and sent together. */
 const BATCH_JOBS = 200;
+/** How often an import whose sends are pending asks whether the server is full. */
+const SPACE_CHECK_MS = 250;
 
 export interface ImportDependencies extends Pick<BusContext, 'engine' | 'clock' | 'random' | 'logger' | 'limits'> {
   readonly moves: QueueMoves;
@@ -43,6 +45,7 @@ export async function finishMove(deps: ImportDependencies, { queue, store, gate,
   const untilMs = clock.monotonicMs() + PATIENCE_MS + random.below(PATIENCE_MS);
   const isDone = async (): Promise<boolean> => (await gate.ask()) === 'stored';
   while (!(await isDone())) {
+    await checkSpace(deps, queue.name);
     if (!isMover() && clock.monotonicMs() < untilMs) {
       await sleep(clock, MOVING_POLL_MS);
       continue;
@@ -77,7 +80,28 @@ async function importJobs(
       if (!isFinished(entry)) return await sendOnce(deps, store, queue, withHistory(message, id, entry), entry.dueAtMs);
       await sendFinished(store, queue, message, id, entry);
     });
-    await Promise.all(sent);
+    await unlessFull(deps, queue.name, Promise.all(sent));
+  }
+}
+
+/** An engine retries its sends while the server is full, and every call of the queue would wait for that. */
+async function unlessFull(deps: ImportDependencies, channel: string, sending: Promise<unknown>): Promise<void> {
+  const settled = new AbortController();
+  const sent = sending.finally(() => settled.abort());
+  sent.catch(() => {}); // The sends outlive a failed check. The next import repeats them.
+  for (;;) {
+    await sleep(deps.clock, SPACE_CHECK_MS, settled.signal);
+    if (settled.signal.aborted) return void (await sent);
+    await checkSpace(deps, channel);
+  }
+}
+
+async function checkSpace({ moves }: ImportDependencies, channel: string): Promise<void> {
+  try {
+    await moves.checkSpace?.(channel);
+  } catch (reason) {
+    const { code, message } = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+    throw new TrunklineError(code, `${channel}: its jobs cannot be imported into the job store: ${message}`);
   }
 }
 

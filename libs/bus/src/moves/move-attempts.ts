@@ -16,6 +16,8 @@ const HOLD_MS = 6_000;
 const DRAINABLE_AGE_MS = 2_000;
 const BACKOFF_FIRST_MS = 10_000;
 const BACKOFF_MAX_MS = 3_600_000;
+/** Measuring a queue takes the server some work. */
+const SPACE_CHECK_MS = 10_000;
 const NOT_DRAINED = 'its waiting, running and retrying jobs must finish';
 
 export interface AttemptDependencies extends Pick<BusContext, 'clock' | 'random' | 'logger' | 'uniqueId'> {
@@ -43,7 +45,10 @@ export class MoveAttempts {
     if (clock.monotonicMs() < this.#notBeforeMs) return false;
     try {
       this.obstacle =
-        (await earlierClients.obstacle()) ?? (await this.#whyBusy()) ?? (await earlierClients.obstacle(true));
+        (await earlierClients.obstacle()) ??
+        (await this.#whyBusy()) ??
+        (await this.#whyNoSpace()) ??
+        (await earlierClients.obstacle(true));
       if (this.obstacle !== undefined || this.signal.aborted) return false;
       const holder = uniqueId();
       if (!(await moves.hold(this.channel, holder, HOLD_MS))) return false;
@@ -71,6 +76,13 @@ export class MoveAttempts {
   async #whyBusy(): Promise<string | undefined> {
     const { jobs, oldestWaitingMs = Infinity } = await this.backlog();
     return jobs === 0 || oldestWaitingMs < DRAINABLE_AGE_MS ? undefined : NOT_DRAINED;
+  }
+
+  async #whyNoSpace(): Promise<string | undefined> {
+    const { clock, moves } = this.deps;
+    const obstacle = await moves.obstacle?.(this.channel);
+    if (obstacle !== undefined) this.#notBeforeMs = clock.monotonicMs() + SPACE_CHECK_MS;
+    return obstacle;
   }
 
   async #take(holder: string): Promise<boolean> {

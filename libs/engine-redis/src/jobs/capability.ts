@@ -12,11 +12,14 @@ export function jobStoreCapability({ jobStore }: RedisSettings, store: () => Red
       takesQueues: jobStore,
       stageOf: async (channel) => await store().moves.stageOf(channel),
       earlierClients: async () => await store().moves.earlierClients(),
+      obstacle: async (channel) => await store().moves.obstacle(channel),
+      checkSpace: async (channel) => await store().moves.checkSpace(channel),
       hold: async (channel, holder, ms) => await store().moves.hold(channel, holder, ms),
       release: async (channel, holder) => await store().moves.release(channel, holder),
       take: async (channel, holder) => await store().moves.take(channel, holder),
       finish: async (channel) => await store().moves.finish(channel),
       delayed: async (channel, count) => await store().moves.delayed(channel, count),
+      discardState: async (channel, quietMs) => await store().moves.discardState(channel, quietMs),
     },
   };
 }

@@ -8,6 +8,7 @@ import { gatherDedupeIds } from './dedupe-ids.js';
 import { readDelayed } from './delayed.js';
 import { findEarlierClients } from './earlier-clients.js';
 import { FINISH_MOVE, HOLD, RELEASE_HOLD, TAKE_CHANNEL, TAKE_PARTITION } from './scripts.js';
+import { checkSpace, discardState, missingSpace } from './space.js';
 import { StageReader } from './stages.js';
 
 /** Moves plain channels into the job store. See docs/internals/job-store-redis.md. */
@@ -39,6 +40,14 @@ export class RedisQueueMoves implements QueueMoves {
     return this.#earlierClients;
   }
 
+  obstacle(channel: string): Promise<string | undefined> {
+    return missingSpace(this.context, channel);
+  }
+
+  checkSpace(channel: string): Promise<void> {
+    return checkSpace(this.context, channel);
+  }
+
   async hold(channel: string, holder: string, ms: number): Promise<boolean> {
     const { keys, reads } = this.context;
     const args = [holder, Math.max(1, integerOf(ms))];
@@ -67,6 +76,10 @@ export class RedisQueueMoves implements QueueMoves {
 
   delayed(channel: string, count: number): Promise<DelayedMessages> {
     return readDelayed(this.context, channel, count);
+  }
+
+  discardState(channel: string, quietMs: number): Promise<void> {
+    return discardState(this.context, channel, quietMs);
   }
 
   /** Completes a `take`. Partitions that the store has already are left unchanged. */

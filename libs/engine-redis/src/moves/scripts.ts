@@ -74,6 +74,34 @@ export const FINISH_MOVE = workerScript(`
 if redis.call('HEXISTS', KEYS[1], 'move') == 1 then redis.call('HSET', KEYS[1], 'move', 'done') end
 return 1`);
 
+/** Keys: any of one slot. Returns their estimated bytes. Some managed services have no `MEMORY USAGE`, and give 0. */
+export const KEY_BYTES = script(`
+local total = 0
+for _, key in ipairs(KEYS) do
+  local bytes = redis.pcall('MEMORY', 'USAGE', key, 'SAMPLES', 1000)
+  if type(bytes) == 'number' then total = total + bytes end
+end
+return total`);
+
+/** Keys: any key on the node in question. Returns the bytes below `maxmemory`, or nil if it is unset or unknown. */
+export const FREE_BYTES = script(`
+local is_known, is_allowed = pcall(redis.acl_check_cmd, 'INFO', 'memory')
+local info = is_known and is_allowed and redis.pcall('INFO', 'memory')
+if type(info) ~= 'string' then return false end
+local function field(name) return tonumber(string.match(info, '%s' .. name .. ':(%d+)') or 0) end
+if field('maxmemory') == 0 then return false end
+return math.max(0, field('maxmemory') - field('used_memory') + field('mem_not_counted_for_evict'))`);
+
+/**
+ * Returns 1 if a log is empty or was last written `quiet ms` ago or earlier, and then deletes the keys if asked to.
+ * Keys: log, and others of its partition. Arguments: quiet ms, 1 to delete.
+ */
+export const DISCARD_IF_QUIET = workerScript(`
+local last = redis.call('XREVRANGE', KEYS[1], '+', '-', 'COUNT', 1)[1]
+if last and time_of(last[1]) > now_ms() - tonumber(ARGV[1]) then return 0 end
+if ARGV[2] == '1' then redis.call('UNLINK', unpack(KEYS)) end
+return 1`);
+
 /**
  * Keys: end, due, the store's state. Returns `stored` if the store has the partition, `plain` if anything else was sent to
  * it, or `new`.
