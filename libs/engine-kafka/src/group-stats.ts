@@ -1,3 +1,4 @@
+import type { PartitionRange, Progress } from '@trunkline/bus/engine';
 import {
   type Admin,
   type Cluster,
@@ -21,6 +22,8 @@ interface PartitionLag extends TopicPartition {
   readonly position: number;
   readonly end: number;
   readonly lag: number;
+  /** The finished offsets after `position`, in order. Share groups do not report them. */
+  readonly finished?: Progress['finished'];
 }
 
 /** The number of members of a classic or share group; 0 if the group does not exist. */
@@ -37,6 +40,21 @@ export async function countMembers(cluster: Cluster, admin: Admin, group: string
  */
 export async function countLag(cluster: Cluster, admin: Admin, channel: string, groupId: string): Promise<number> {
   return (await partitionLags(cluster, admin, channel, groupId)).reduce((sum, { lag }) => sum + Math.max(0, lag), 0);
+}
+
+/** The retained offsets that a classic group has not finished. */
+export async function unfinishedRanges(
+  cluster: Cluster,
+  admin: Admin,
+  channel: string,
+  groupId: string,
+): Promise<PartitionRange[]> {
+  const lags = await partitionLags(cluster, admin, channel, groupId);
+  return lags.flatMap(({ partition, position, end, finished = [] }) => {
+    const starts = [position, ...finished.map(({ until }) => Math.max(position, until))];
+    const ranges = starts.map((start, index) => ({ partition, start, end: finished[index]?.from ?? end }));
+    return ranges.filter((range) => range.start < range.end);
+  });
 }
 
 /** Reads the record at the group's position in each partition that has unfinished ones, and returns the earliest time. */
@@ -95,7 +113,7 @@ async function partitionLags(
     const { finished } = decodeProgress(offset, metadata);
     const done = finished.reduce((sum, { from, until }) => sum + Math.max(0, until - Math.max(start, from)), 0);
     const position = Math.max(start, offset);
-    return { ...partition, position, end, lag: end - position - done };
+    return { ...partition, position, end, lag: end - position - done, finished };
   });
 }
 

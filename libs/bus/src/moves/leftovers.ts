@@ -4,21 +4,24 @@ import type { BusContext } from '../core/context.js';
 import { WORKERS, groupName, isTracked } from '../core/contract.js';
 import type { Delivery, GroupSubscription, OutgoingMessage, SubscriptionStatus } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
-import { HEADER, headerNumber } from '../core/headers.js';
+import { HEADER } from '../core/headers.js';
 import { headerText } from '../core/message.js';
 import { delayLogOf, forwarderSubscription } from '../log-store/delays/delay-log.js';
 import type { Delays } from '../log-store/delays/delays.js';
 import type { LogStore } from '../log-store/log-store.js';
 import { contractNameOf } from '../queues/queue-router.js';
 import type { AnyQueue, ServerQueueStore } from '../queues/queue-store.js';
+import { DUE_SOON_MS, dueAtMsOf, readDueJobs } from './due-jobs.js';
 import { withHistory } from './job-import.js';
-import { sendOnce } from './send-once.js';
+import { sendIfDeduplicated, sendOnce } from './send-once.js';
 
 /** How often a worker looks for what a process of an earlier release has sent after the move. */
 const CHECK_MS = 30_000;
 const RETRY_MS = 3_000;
 const DRAIN_POLL_MS = 500;
 const BATCH_JOBS = 200;
+/** A sender of an earlier release writes to the state log before it sends its job. This is longer than that send takes. */
+const STATE_QUIET_MS = 120_000;
 
 interface LeftoverDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger' | 'shared'> {
   readonly logStore: LogStore;
@@ -111,7 +114,9 @@ export class Leftovers {
     const steps = channels.map(async (channel) => {
       if (existing === undefined) return await this.#drainNativeDelays(worked, channel);
       const log = delayLogOf(channel);
-      if (existing.has(log)) await this.#drainLog(worked, channel, forwarderSubscription(log));
+      if (!existing.has(log)) return;
+      await this.#copyDueJobs(worked, channel, log);
+      await this.#drainLog(worked, channel, forwarderSubscription(log));
     });
     const drainHigh = async (): Promise<void> => {
       const exists = existing?.has(high) ?? (await this.deps.engine.capabilities.hasChannel?.(high));
@@ -121,7 +126,11 @@ export class Leftovers {
     const failed = (await Promise.allSettled(steps)).find((result) => result.status === 'rejected');
     if (failed === undefined) this.#failures.delete(queue.name);
     else this.#fail(queue.name, failed.reason);
-    if (isTracked(queue)) await this.deps.logStore.tracked.forget(queue.name);
+    if (!isTracked(queue)) return;
+    await this.deps.logStore.tracked.forget(queue.name);
+    if (failed !== undefined || this.#closing.signal.aborted) return;
+    const moves = this.deps.engine.capabilities.jobs?.moves;
+    await moves?.discardState?.(queue.name, STATE_QUIET_MS).catch(() => {}); // The next check repeats it.
   }
 
   #fail(queue: string, reason: unknown): void {
@@ -142,6 +151,22 @@ export class Leftovers {
     }
   }
 
+  /**
+   * The store starts an overdue job when it arrives, and the group delivers a delay log in no particular order. So every
+   * worker first copies these jobs by their times, and the group's copies of them are dropped as duplicates.
+   */
+  async #copyDueJobs(worked: WorkedQueue, channel: string, log: string): Promise<void> {
+    const { signal } = this.#closing;
+    if ((worked.queue.retentionMs ?? Infinity) < DUE_SOON_MS) return; // Its dedupe window could end between the copies.
+    const jobs = await readDueJobs(this.deps, log, signal);
+    for (let at = 0; at < jobs.length && !signal.aborted; at += BATCH_JOBS) {
+      const batch = jobs.slice(at, at + BATCH_JOBS);
+      await Promise.all(
+        batch.map((job) => this.#copy(worked, jobOf(channel, job), dueAtMsOf(job), sendIfDeduplicated)),
+      );
+    }
+  }
+
   /** Reads a log as a member of its usual group, until that has finished it. Its jobs are those of `channel`. */
   async #drainLog(worked: WorkedQueue, channel: string, source: GroupSubscription): Promise<void> {
     const { engine, clock } = this.deps;
@@ -151,9 +176,8 @@ export class Leftovers {
     if (await isEmpty()) return;
     let failure: unknown;
     const options = { ...source, concurrency: BATCH_JOBS, from: 'earliest', skipsInheritedDelays: true } as const;
-    const subscription = await engine.subscribe(options, ({ key, value, headers }: Delivery) => {
-      const job = { channel, value, headers, ...(key !== null && { key }) };
-      return this.#copy(worked, job, headerNumber(headers, HEADER.notBefore) ?? 0).catch((reason: unknown) => {
+    const subscription = await engine.subscribe(options, (job: Delivery) => {
+      return this.#copy(worked, jobOf(channel, job), dueAtMsOf(job)).catch((reason: unknown) => {
         failure = reason;
         throw reason;
       });
@@ -170,7 +194,12 @@ export class Leftovers {
     }
   }
 
-  async #copy({ queue, store }: WorkedQueue, job: OutgoingMessage, dueAtMs: number): Promise<void> {
+  async #copy(
+    { queue, store }: WorkedQueue,
+    job: OutgoingMessage,
+    dueAtMs: number,
+    send: typeof sendOnce | typeof sendIfDeduplicated = sendOnce,
+  ): Promise<void> {
     const headers = new Map(job.headers);
     for (const name of [HEADER.delayFor, HEADER.delayReady, HEADER.delaySlack]) headers.delete(name);
     let message: OutgoingMessage = { ...job, headers, isCopy: true };
@@ -184,6 +213,10 @@ export class Leftovers {
       const entry = table.unfinished.get(id);
       if (entry?.run === enqueueId) message = withHistory(message, id, entry);
     }
-    await sendOnce(this.deps, store, queue, message, dueAtMs);
+    await send(this.deps, store, queue, message, dueAtMs);
   }
+}
+
+function jobOf(channel: string, { key, value, headers }: Delivery): OutgoingMessage {
+  return { channel, value, headers, ...(key !== null && { key }) };
 }

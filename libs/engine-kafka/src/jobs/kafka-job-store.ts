@@ -28,8 +28,8 @@ export class KafkaJobStore implements JobStore {
   ) {
     const { sessionTimeoutMs, requestTimeoutMs, jobStore } = settings;
     this.#client = new JobClient(cluster, { leaseMs: sessionTimeoutMs, timeoutMs: requestTimeoutMs });
-    this.moves = new KafkaQueueMoves(this.#client, jobStore);
     publisher.admissions = new AdmissionReader(this.#client);
+    this.moves = new KafkaQueueMoves(this.#client, channels.admin, jobStore);
   }
 
   async open(spec: ChannelSpec): Promise<StoredQueue | undefined> {

@@ -1,5 +1,6 @@
-import type { MoveStage, QueueMoves } from '@trunkline/bus/engine';
-import { type JobClient, JobPartitionClient, KafkaError, earlierClients } from '@trunkline/client';
+import type { MoveStage, PartitionRange, QueueMoves } from '@trunkline/bus/engine';
+import { type Admin, type JobClient, JobPartitionClient, KafkaError, earlierClients } from '@trunkline/client';
+import { unfinishedRanges } from '../group-stats.js';
 import { rethrow } from './store-errors.js';
 
 /** Moves plain topics into the job store of Trunkline's broker. See docs/internals/job-store-broker.md#moves. */
@@ -9,6 +10,7 @@ export class KafkaQueueMoves implements QueueMoves {
 
   constructor(
     private readonly client: JobClient,
+    private readonly admin: Admin,
     readonly takesQueues: boolean,
   ) {}
 
@@ -37,6 +39,10 @@ export class KafkaQueueMoves implements QueueMoves {
 
   finish(channel: string): Promise<void> {
     return this.#call(channel, undefined, (partition) => partition.finish());
+  }
+
+  unfinished(log: string, group: string): Promise<readonly PartitionRange[]> {
+    return unfinishedRanges(this.client.cluster, this.admin, log, group).catch(rethrow);
   }
 
   async #call<T>(channel: string, ifMissing: T, call: (partition: JobPartitionClient) => Promise<T>): Promise<T> {
