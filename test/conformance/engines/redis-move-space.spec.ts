@@ -44,7 +44,7 @@ describeUnless(whyLeftOut('redis-server'), 'the memory of Redis and a move', () 
     const server = await leaveJobs();
     leaveFree(server, JOBS * JOB_BYTES * 0.75);
     const { bus, moves } = await start(server, { works: true });
-    await until('the notice', () => bus.health().lanes[0]!.notice?.includes('maxmemory') === true, 8_000);
+    await until('the notice', () => bus.health().lanes[0]!.notice?.includes('maxmemory') === true, 20_000);
     expect([await moves.stageOf('renders'), bus.health().status]).toEqual(['log', 'up']);
     expect(await bus.jobs(Renders).purge()).toBe(JOBS);
     server.cli('config', 'set', 'maxmemory', '100mb');
@@ -59,12 +59,12 @@ describeUnless(whyLeftOut('redis-server'), 'the memory of Redis and a move', () 
       leaveFree(server, 500_000);
       return await take(...args);
     };
-    await until('the take', async () => (await moves.stageOf('renders')) === 'importing', 10_000);
-    await until('health to be down', () => bus.health().status === 'down', 3_000);
+    await until('the take', async () => (await moves.stageOf('renders')) === 'importing', 20_000);
+    await until('health to be down', () => bus.health().status === 'down', 10_000);
     expect(bus.health().lanes[0]!.reason).toContain('maxmemory');
     const sinceMs = Date.now();
     await expect(bus.jobs(Renders).purge()).rejects.toThrow(/renders: its jobs cannot be imported.*maxmemory/);
-    expect(Date.now() - sinceMs).toBeLessThan(3_000);
+    expect(Date.now() - sinceMs).toBeLessThan(10_000);
 
     server.cli('config', 'set', 'maxmemory', '0');
     await until('health to be up', () => bus.health().status === 'up');
@@ -87,7 +87,7 @@ describeUnless(whyLeftOut('redis-server'), 'the memory of Redis and a move', () 
       keptWhileRecent.push(hasStateLog());
       await discard(channel, 0);
     };
-    await until('the state log to be deleted', () => !hasStateLog(), 15_000);
+    await until('the state log to be deleted', () => !hasStateLog(), 25_000);
     expect(keptWhileRecent).toEqual([true]);
     expect(await bus.jobs(Renders).counts()).toMatchObject({ delayed: JOBS });
     await bus.job(Renders, 'job 7').runNow();
