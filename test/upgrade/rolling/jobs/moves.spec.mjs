@@ -86,8 +86,13 @@ describeUnless(whyUnavailable(SECOND_RELEASE), 'the queues of the second release
     const ids = [...completed];
     try {
       await oldWorker.stop();
-      await fixture.deployment.waitFor('health to name the earlier release', async () =>
-        (await workers[0].run('health')).lanes.every(({ notice }) => notice?.includes('must disconnect')),
+      let others;
+      await fixture.deployment.waitFor(
+        () => `health to name the earlier release, not ${JSON.stringify(others)}`,
+        async () => {
+          const { lanes } = await workers[0].run('health');
+          return (others = lanes.filter(({ notice }) => !notice?.includes('must disconnect'))).length === 0;
+        },
       );
       expect(await sender.run('stage', 'tracked-idle')).toBe('log');
       await oldSender.stop();
