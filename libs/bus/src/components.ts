@@ -7,6 +7,7 @@ import { LogStore } from './log-store/log-store.js';
 import { Leftovers } from './moves/leftovers.js';
 import { QueueMover } from './moves/queue-mover.js';
 import { QueueRouter } from './queues/queue-router.js';
+import type { MovingStore } from './queues/queue-store.js';
 import { StoreSelector } from './queues/store-selector.js';
 import { CodecPreparer } from './send/codec-preparer.js';
 import { Delays } from './log-store/delays/delays.js';
@@ -66,9 +67,10 @@ export function createComponents(options: BusOptions): Components {
   const sender = new Sender({ channels, sendPipeline, builder, batcher, delays, flowIds });
   const sending = { ...context, channels, batcher, encoder, sender };
   const logStore = new LogStore({ ...sending, delays });
-  const leftovers: Leftovers = new Leftovers({ ...context, logStore, delays });
+  const movingStore = (name: string): MovingStore | undefined => stores.movingStoreOf(name);
+  const leftovers: Leftovers = new Leftovers({ ...context, logStore, delays, movingStore });
   const onWorker = leftovers.watch.bind(leftovers);
-  const stores = new StoreSelector({
+  const stores: StoreSelector = new StoreSelector({
     ...context,
     logStore,
     movingStores: new QueueMover({ ...context, logStore, delays }),

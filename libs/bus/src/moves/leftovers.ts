@@ -6,11 +6,12 @@ import type { Delivery, GroupSubscription, OutgoingMessage, SubscriptionStatus }
 import { TrunklineError } from '../core/error.js';
 import { HEADER } from '../core/headers.js';
 import { headerText } from '../core/message.js';
+import type { StoreCopy } from '../log-store/delays/delay-forwarder.js';
 import { delayLogOf, forwarderSubscription } from '../log-store/delays/delay-log.js';
 import type { Delays } from '../log-store/delays/delays.js';
 import type { LogStore } from '../log-store/log-store.js';
 import { contractNameOf } from '../queues/queue-router.js';
-import type { AnyQueue, ServerQueueStore } from '../queues/queue-store.js';
+import type { AnyQueue, MovingStore, ServerQueueStore } from '../queues/queue-store.js';
 import { DUE_SOON_MS, dueAtMsOf, readDueJobs } from './due-jobs.js';
 import { withHistory } from './job-import.js';
 import { sendIfDeduplicated, sendOnce } from './send-once.js';
@@ -26,6 +27,7 @@ const STATE_QUIET_MS = 120_000;
 interface LeftoverDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger' | 'shared'> {
   readonly logStore: LogStore;
   readonly delays: Delays;
+  readonly movingStore: (queue: string) => MovingStore | undefined;
 }
 
 interface WorkedQueue {
@@ -53,10 +55,19 @@ export class Leftovers {
     if (!this.#isRunning) void this.#run();
   }
 
-  /** Copies a job of a delay log. Returns undefined unless this process has a worker for its queue on the job store. */
-  copy(job: OutgoingMessage, dueAtMs: number): Promise<void> | undefined {
-    const worked = this.#queues.get(contractNameOf(job));
-    return worked && this.#copy(worked, job, dueAtMs);
+  /** Copies a job of a delay log, if this process uses its queue and that has moved. */
+  async copy(job: OutgoingMessage, dueAtMs: number): Promise<StoreCopy> {
+    const name = contractNameOf(job);
+    let worked = this.#queues.get(name);
+    const moving = worked === undefined ? this.deps.movingStore(name) : undefined;
+    if (moving !== undefined) {
+      if (await moving.isHeld()) return 'held';
+      const store = await moving.settled();
+      worked = store && { queue: moving.queue, store };
+    }
+    if (worked === undefined) return 'unmoved';
+    await this.#copy(worked, job, dueAtMs);
+    return 'copied';
   }
 
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {

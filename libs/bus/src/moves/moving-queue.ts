@@ -46,7 +46,7 @@ export class MovingQueue implements MovingStore {
   /** `open` gives the queue's place in the job store once it has moved. */
   constructor(
     private readonly deps: MoveDependencies,
-    private readonly queue: AnyQueue,
+    readonly queue: AnyQueue,
     readonly open: () => Promise<ServerQueueStore>,
   ) {
     this.gate = new StageGate(deps.clock, deps.moves, queue.name);
@@ -103,6 +103,10 @@ export class MovingQueue implements MovingStore {
 
   schedule(schedule: ScheduleDefinition): ScheduleRunner {
     return movingSchedule(this.deps, this, schedule);
+  }
+
+  async isHeld(): Promise<boolean> {
+    return this.#moved === undefined && !this.gate.isOpen && (await this.gate.ask()) === 'held';
   }
 
   /** Resolves with the job store if the queue has moved, after any move that is in progress. */

@@ -49,8 +49,9 @@ export class MovingSubscription implements Subscription {
   status(): SubscriptionStatus {
     const status = this.inner?.status() ?? this.#statusBetweenStores();
     const { obstacle } = this.#attempts;
-    if (this.#isStored || status.notice !== undefined || obstacle === undefined) return status;
-    return { ...status, notice: `the queue is on the log-based store; before it moves to the job store, ${obstacle}` };
+    if (this.#isStored || obstacle === undefined || this.inner === undefined) return status;
+    const notice = `the queue is on the log-based store; before it moves to the job store, ${obstacle}`;
+    return { ...status, notice: status.notice === undefined ? notice : `${status.notice}; ${notice}` };
   }
 
   pause(): void {

@@ -57,8 +57,11 @@ export interface ServerQueueStore extends QueueStore {
 
 /** A queue of the log-based store that follows its move to the server-side store. */
 export interface MovingStore extends QueueStore {
+  readonly queue: AnyQueue;
   /** Defined once this process has seen the move. */
   readonly moved: ServerQueueStore | undefined;
+  /** Whether an attempt to move it is in progress. */
+  isHeld(): Promise<boolean>;
   /** Like `moved`, but up to date, and after a move that is in progress. */
   settled(): Promise<ServerQueueStore | undefined>;
   /** Resolves when no call waits for a move. */

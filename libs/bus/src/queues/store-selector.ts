@@ -85,6 +85,11 @@ export class StoreSelector {
     return undefined;
   }
 
+  /** Undefined unless this process has used the queue on the log-based store. A schedule's ticks are not a queue. */
+  movingStoreOf(name: string): MovingStore | undefined {
+    return this.#chosen.has(name) ? this.#moving.get(name) : undefined;
+  }
+
   /** Whether a plain channel without a known contract has become a queue of the server-side store. */
   async hasMoved(channel: string): Promise<boolean> {
     const moves = this.#jobs?.moves;

@@ -5,19 +5,24 @@ import { TrunklineError } from '../../core/error.js';
 import { HEADER, headerNumber } from '../../core/headers.js';
 import { headerText } from '../../core/message.js';
 import type { SendBatcher } from '../../send/send-batcher.js';
+import { copyDedupe } from './copy-dedupe.js';
 import { delayLogOf, inNextTier, waitingIn } from './delay-log.js';
 import { TIERS } from './delay-tiers.js';
 
 /** The bounds of the backoff of a message that is passed on to other processes. */
 const PASS_FIRST_MS = 100;
 const PASS_MAX_MS = 30_000;
+const HELD_MS = 200;
 /** Channel names come from headers, so the number that are remembered is limited. */
 const WARNED_MAX = 1_000;
 
-export interface ForwarderDependencies extends Pick<BusContext, 'clock' | 'random' | 'logger' | 'shared'> {
+/** `held`: the queue may be about to move. `unmoved`: the job is the forwarder's to send. */
+export type StoreCopy = 'copied' | 'held' | 'unmoved';
+
+export interface ForwarderDependencies extends Pick<BusContext, 'engine' | 'clock' | 'random' | 'logger' | 'shared'> {
   readonly batcher: SendBatcher;
-  /** Sends a job whose queue this process knows to be in the job store. Returns undefined for any other job. */
-  readonly toJobStore: (message: OutgoingMessage, dueAtMs: number) => Promise<void> | undefined;
+  /** Sends a job if this process uses its queue and that has moved to the job store. */
+  readonly toJobStore: (message: OutgoingMessage, dueAtMs: number) => Promise<StoreCopy>;
 }
 
 /**
@@ -54,6 +59,7 @@ export class DelayForwarder {
     try {
       await this.#forward({ channel, value, headers, ...(key !== null && { key }) }, dueAtMs, delivery.timestampMs);
     } catch (reason) {
+      if (reason instanceof RedeliverAfter) throw reason;
       const failure = `a delayed job for ${channel} cannot be forwarded: ${TrunklineError.from(reason).message}`;
       if (this.#held.size === 0) logger.error(`${failure}; it stays in ${this.log} and is retried`);
       this.#held.set(name, (this.#held.get(name) ?? new Map<number, string>()).set(offset, failure));
@@ -65,8 +71,9 @@ export class DelayForwarder {
 
   async #forward(message: OutgoingMessage, dueAtMs: number, writtenAtMs: number): Promise<void> {
     const { clock, batcher } = this.deps;
-    const storing = this.deps.toJobStore(message, dueAtMs);
-    if (storing !== undefined) return await storing;
+    const copy = await this.deps.toJobStore(message, dueAtMs);
+    if (copy === 'copied') return;
+    if (copy === 'held') throw new RedeliverAfter(HELD_MS);
     const nowMs = clock.nowMs();
     if (dueAtMs > nowMs) {
       const slackMs = headerNumber(message.headers, HEADER.delaySlack) ?? 0;
@@ -75,12 +82,24 @@ export class DelayForwarder {
     const headers = new Map(message.headers);
     for (const name of [HEADER.delayFor, HEADER.delayReady, HEADER.delaySlack]) headers.delete(name);
     try {
-      await batcher.send({ ...message, headers });
+      await this.#sendDue({ ...message, headers });
     } catch (reason) {
       const error = TrunklineError.from(reason);
       if (this.log !== this.deps.shared.delays || error.retriable) throw error;
       await this.#passOn(message, dueAtMs, writtenAtMs, error);
     }
+  }
+
+  /** A move stops the forwarders, which may be unable to commit then, and copies what their logs still hold. */
+  async #sendDue(message: OutgoingMessage): Promise<void> {
+    const { engine, batcher } = this.deps;
+    const { dedupes, jobs } = engine.capabilities;
+    const dedupe = dedupes && jobs?.moves?.takesQueues === true ? copyDedupe(message.headers) : undefined;
+    if (dedupe === undefined) return await batcher.send(message);
+    await batcher.send({ ...message, dedupe }).catch(async (reason: unknown) => {
+      if (TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').retriable) throw reason;
+      await batcher.send(message); // The server limits windows and ids.
+    });
   }
 
   /**

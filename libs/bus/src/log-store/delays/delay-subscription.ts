@@ -1,6 +1,5 @@
 import type { Timer } from '@trunkline/kernel';
 import type { Channels } from '../../core/channels.js';
-import type { BusContext } from '../../core/context.js';
 import type { Subscription } from '../../core/engine.js';
 import { TrunklineError } from '../../core/error.js';
 import { type ForwarderDependencies, DelayForwarder } from './delay-forwarder.js';
@@ -14,7 +13,7 @@ export const POLL_MS = 3_000;
 const REJECTED_MS = 30_000;
 const OPTIONS = { concurrency: 1_000, from: 'earliest' } as const;
 
-export interface DelayDependencies extends ForwarderDependencies, Pick<BusContext, 'engine'> {
+export interface DelayDependencies extends ForwarderDependencies {
   readonly channels: Channels;
 }
 
