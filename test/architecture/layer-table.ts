@@ -18,7 +18,6 @@ const NEST = [
   'reflect-metadata',
   'rxjs',
   '@bufbuild/protobuf',
-  'croner',
   'class-validator-jsonschema',
   // Optional peers for tracing and metrics, loaded when the application starts.
   '@opentelemetry/api',
@@ -44,7 +43,7 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
 
   // The single-voter metadata log is a file of record batches. It needs `records`, and `log` for atomic file writes.
   metadata: { imports: ['kernel', 'records', 'protocol', 'raft', 'log'], pure: PURE },
-  bus: { imports: ['kernel', 'jobs'], pure: PURE, thirdParty: ['@standard-schema/spec'] },
+  bus: { imports: ['kernel', 'jobs'], pure: PURE, thirdParty: ['@standard-schema/spec', 'croner'] },
 
   broker: {
     imports: ['kernel', 'records', 'protocol', 'raft', 'jobs', 'log', 'metadata', 'coordinator'],

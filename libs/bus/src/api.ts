@@ -97,6 +97,7 @@ export {
   Reject,
   RemoteError,
   RetryLater,
+  SlowTenant,
   TrunklineError,
 } from './core/error.js';
 export type {
@@ -194,7 +195,24 @@ export {
   type UntrackedQueue,
   JOB_STATES,
 } from './queues/job-types.js';
-export { type Recurrence, every } from './queues/recurrence.js';
+export { type CronOptions, cron } from './queues/cron.js';
+export type {
+  FinalJob,
+  JobSet,
+  JobSetStatus,
+  NamePage,
+  NamePageOptions,
+  QueueSchedules,
+  RecurringJob,
+  ScheduleStatus,
+  TenantHandle,
+  TenantLimitChanges,
+  TenantLimits,
+  TenantStatus,
+} from './queues/feature-types.js';
+export { type Recurrence, type RecurrenceDefinition, every } from './queues/recurrence.js';
+export type { JobChangeEvent, JobEvent, JobWatchOptions, QueueEvent, WatchOptions } from './queues/watch-types.js';
+export type { TenantLimitOptions, TenantRate } from './core/tenant-limits.js';
 export type { PreparedMessage } from './send/message-builder.js';
 export type { PreparedMessages } from './send/prepared.js';
 export { type TableOptions, Table } from './topics/table.js';

@@ -5,6 +5,7 @@ import { HandlerGroup } from './admin/handler-group.js';
 import { type ClassOf, nativeOf } from './admin/native.js';
 import { Announcer } from './announcements/announcer.js';
 import type { BusApi } from './bus-api.js';
+import { BusStatus } from './bus-status.js';
 import { gather } from './calls/gather.js';
 import { Requests } from './calls/requests.js';
 import { Responder } from './calls/responder.js';
@@ -54,6 +55,8 @@ import type {
   StreamOptions,
   TrackedEnqueueOptions,
 } from './core/send-options.js';
+import { JobFeatures } from './job-features/job-features.js';
+import type { JobSet, QueueSchedules, TenantHandle } from './queues/feature-types.js';
 import { JobAccess } from './queues/job-access.js';
 import type { JobFailureHandler, JobFailureOptions } from './queues/job-failure.js';
 import type {
@@ -64,7 +67,6 @@ import type {
   QueueJobs,
   UntrackedQueue,
 } from './queues/job-types.js';
-import { healthOf, withCodecProblem } from './lifecycle/health.js';
 import { type HandlerControl, Lifecycle } from './lifecycle/lifecycle.js';
 import { Declarations } from './plan/declarations.js';
 import { planResources } from './plan/plan.js';
@@ -72,7 +74,7 @@ import { type UseSources, channelsAtStart, queuesAtStart, useSources } from './p
 import type { Recurrence } from './queues/recurrence.js';
 import { createSchedule } from './queues/schedule.js';
 import { Workers } from './queues/workers.js';
-import { PreparedMessages } from './send/prepared.js';
+import type { PreparedMessages } from './send/prepared.js';
 import { checkRequestOptions } from './send/send-checks.js';
 import { deferStreamErrors } from './streams/sources.js';
 import { createStreamConsumer, createUploadConsumer } from './streams/stream-responder.js';
@@ -98,9 +100,11 @@ export class Bus implements BusApi {
   readonly #streams: Streams;
   readonly #pauses: GroupPauses;
   readonly #jobs: JobAccess;
+  readonly #features: JobFeatures;
   readonly #workers: Workers;
   readonly #subscriptions: Subscriptions;
   readonly #lifecycle: Lifecycle;
+  readonly #status: BusStatus;
   readonly #handlers: HandlerRegistry;
   readonly #declarations: Declarations;
 
@@ -112,13 +116,14 @@ export class Bus implements BusApi {
     this.#sharedTopicPrefix = options.sharedTopicPrefix ?? '';
     this.service = components.service;
     this.logger = components.logger;
-    this.prepared = new PreparedMessages(components);
+    this.prepared = components.prepared;
     this.#handlers = new HandlerRegistry(this.service, () => this.#lifecycle);
     this.#pauses = new GroupPauses(components, () => this.#handlers.consumers.values());
     this.#declarations = new Declarations(components);
     this.#requests = new Requests(components);
     this.#streams = new Streams(components);
-    this.#jobs = new JobAccess(components, (queue) => this.#beforeSend(queue));
+    this.#features = new JobFeatures(components, (queue) => this.#beforeSend(queue));
+    this.#jobs = new JobAccess(components, (queue) => this.#beforeSend(queue), this.#features);
     this.#workers = new Workers(components, (name, advice, create) => this.#handlers.register(name, advice, create));
     this.#subscriptions = new Subscriptions(components, this.#handlers);
     const managed = {
@@ -134,10 +139,13 @@ export class Bus implements BusApi {
       discovery: this.#subscriptions.discovery,
       announcer: new Announcer(components, this, this.#handlers.consumers),
     };
-    this.#lifecycle = new Lifecycle(
+    const inBackground = booleanOption('connectInBackground', options.connectInBackground);
+    this.#lifecycle = new Lifecycle(components, managed, inBackground);
+    const parts = { requests: this.#requests, streams: this.#streams, subscriptions: this.#subscriptions };
+    this.#status = new BusStatus(
       components,
-      managed,
-      booleanOption('connectInBackground', options.connectInBackground),
+      { ...managed, ...parts, declarations: this.#declarations },
+      this.#lifecycle,
     );
   }
 
@@ -184,13 +192,47 @@ export class Bus implements BusApi {
    * @example
    * const report = await bus.job(Reports, id).result({ timeoutMs: 60_000 });
    */
-  job<Result, T = unknown>(queue: TrackedQueue<T, never, Result, never>, id: string): JobHandle<Result, T> {
-    return this.#jobs.job(queue, id) as JobHandle<Result, T>;
+  job<Result, T = unknown, Output = unknown>(
+    queue: TrackedQueue<T, never, Result, never, Output>,
+    id: string,
+  ): JobHandle<Result, T, Output> {
+    return this.#jobs.job(queue, id) as JobHandle<Result, T, Output>;
   }
 
   /** Counts, lists and purges the jobs of a queue. Throws `MISUSE` for an untracked queue or a kind. */
   jobs<T = unknown>(queue: TrackedQueue<T, never, unknown, never>): QueueJobs<T> {
     return this.#jobs.jobs(queue) as QueueJobs<T>;
+  }
+
+  /**
+   * The jobs of a tracked queue, of all its kinds, that have this `set`. It needs the job store.
+   *
+   * @example
+   * await bus.jobSet(SendEmail, 'issue-12').seal({ queue: NewsletterDone, payload: { issue: 12 } });
+   */
+  jobSet(queue: TrackedQueue<unknown, never, unknown, never>, name: string): JobSet {
+    return this.#features.jobSet(queue, name);
+  }
+
+  /**
+   * Controls the jobs of a queue, of all its kinds, that have this `tenant`. It needs the job store.
+   *
+   * @example
+   * await bus.tenant(SendEmail, shopId).setLimits({ weight: 3 });
+   */
+  tenant(queue: Queue<unknown, never>, name: string): TenantHandle {
+    return this.#features.tenant(queue, name);
+  }
+
+  /**
+   * Schedules that the engine stores. Any process can set them, and the queue's workers enqueue their runs. They need the
+   * job store.
+   *
+   * @example
+   * await bus.schedules(Runs).set('flow-7', { recurrence: cron('0 3 * * *'), payload: { flow: 7 } });
+   */
+  schedules<T, In>(queue: Queue<T, In>): QueueSchedules<T, In> {
+    return this.#features.schedules(queue) as QueueSchedules<T, In>;
   }
 
   /**
@@ -328,14 +370,14 @@ export class Bus implements BusApi {
    * Registers a worker for a queue, or for one of its kinds. With the `batch` option, it receives arrays of jobs and
    * messages. The kinds of a queue may differ only in `retry`, `timeoutMs`, `interceptors` and `idempotent`.
    */
-  work<T, In, Result, ResultIn>(
-    queue: TrackedQueue<T, In, Result, ResultIn>,
-    handler: JobBatchHandler<NoInfer<T>, NoInfer<ResultIn>>,
+  work<T, In, Result, ResultIn, Output = never, Checkpoint = unknown>(
+    queue: TrackedQueue<T, In, Result, ResultIn, unknown, Output>,
+    handler: JobBatchHandler<NoInfer<T>, NoInfer<ResultIn>, NoInfer<Output>, Checkpoint>,
     options: WorkOptions & Batched,
   ): RegisteredHandler;
-  work<T, In, Result, ResultIn>(
-    queue: TrackedQueue<T, In, Result, ResultIn>,
-    handler: JobHandler<NoInfer<T>, NoInfer<ResultIn>>,
+  work<T, In, Result, ResultIn, Output = never, Checkpoint = unknown>(
+    queue: TrackedQueue<T, In, Result, ResultIn, unknown, Output>,
+    handler: JobHandler<NoInfer<T>, NoInfer<ResultIn>, NoInfer<Output>, Checkpoint>,
     options?: WorkOptions,
   ): RegisteredHandler;
   work<T, In>(
@@ -490,37 +532,17 @@ export class Bus implements BusApi {
   }
 
   health(): BusHealth {
-    const openStreams = this.#streams.open + this.#components.streamSlots.inUse;
-    const counts = { pendingRequests: this.#requests.pending, openStreams, lateReplies: this.#components.inbox.late };
-    const { state, reason } = this.#lifecycle;
-    const { cancellations, delays, logStore, leftovers } = this.#components;
-    const internal = [cancellations, this.#pauses, delays, logStore.tracked, leftovers];
-    const health = healthOf(
-      state,
-      [...this.#handlers.consumers.values()],
-      [...internal, this.#subscriptions.discovery],
-      this.#components.inbox,
-      counts,
-      this.prepared.stalled,
-    );
-    return reason === undefined ? withCodecProblem(health, this.contracts) : { ...health, reason };
+    return this.#status.health();
   }
 
   /** The contracts that this process handles, has declared or has sent to, including the queues of its schedules. */
   get contracts(): readonly Contract[] {
-    return [...this.#components.channels.contracts, ...this.#subscriptions.matchedTopics];
+    return this.#status.contracts;
   }
 
   /** Counts and durations since this process started, for export as metrics. */
   metrics(): BusMetrics {
-    return {
-      service: this.service,
-      engine: this.#components.engine.name,
-      health: this.health(),
-      sends: this.#components.sendPipeline.metrics,
-      handlers: [...this.#handlers.consumers.values()].map((consumer) => consumer.metrics()),
-      queues: this.#jobs.metrics.of(this.#handlers.consumers.values(), this.#declarations, this.#lifecycle),
-    };
+    return this.#status.metrics();
   }
 
   /** @deprecated Use {@link handler}. */

@@ -13,6 +13,7 @@ import { CodecPreparer } from './send/codec-preparer.js';
 import { Delays } from './log-store/delays/delays.js';
 import { MessageBuilder } from './send/message-builder.js';
 import { PayloadEncoder } from './send/payload-encoder.js';
+import { PreparedMessages, sendOrThrow } from './send/prepared.js';
 import { SendBatcher } from './send/send-batcher.js';
 import { SendPipeline } from './send/send-pipeline.js';
 import { SendValidator } from './send/send-validator.js';
@@ -38,6 +39,7 @@ export interface Components extends BusContext {
   readonly leftovers: Leftovers;
   readonly stores: StoreSelector;
   readonly router: QueueRouter;
+  readonly prepared: PreparedMessages;
   readonly inbox: Inbox;
   readonly cancellations: CancellationListener;
   /** Limits the streams and uploads that this process responds to. */
@@ -74,8 +76,11 @@ export function createComponents(options: BusOptions): Components {
     ...context,
     logStore,
     movingStores: new QueueMover({ ...context, logStore, delays }),
-    serverStore: (channel, stored) => new ServerQueue({ ...sending, onWorker }, channel, stored),
+    serverStore: (channel, stored) =>
+      new ServerQueue({ ...sending, onWorker, sendFinal: (job) => sendOrThrow(prepared, job) }, channel, stored),
   });
+  const router = new QueueRouter(channels, stores);
+  const prepared = new PreparedMessages({ ...sending, delays, router });
   return {
     ...context,
     channels,
@@ -89,7 +94,8 @@ export function createComponents(options: BusOptions): Components {
     logStore,
     leftovers,
     stores,
-    router: new QueueRouter(channels, stores),
+    router,
+    prepared,
     inbox: new Inbox({ ...context, channels }),
     cancellations: new CancellationListener(context),
     streamSlots: new Semaphore(limits.maxOpenStreams),

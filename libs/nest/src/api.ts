@@ -1,7 +1,6 @@
 // The names that this library adds to those of the bus. The `trunkline` package re-exports exactly this list.
 export { type HealthOptions, type HealthResult, type HealthSource, TrunklineHealthIndicator } from './health.js';
 export { CONTEXT_TYPE, type TrunklineRequest } from './pipeline/handler-runner.js';
-export { type CronOptions, cron } from './decorators/cron.js';
 export {
   type HandlerResult,
   OnJobFailed,

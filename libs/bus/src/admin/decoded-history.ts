@@ -7,6 +7,7 @@ import type { HistoryPoint } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { typeName } from '../core/input-types.js';
 import { isJobKind, kindInHeaders, payloadCodec } from '../core/job-kinds.js';
+import { isInternalRecord } from '../core/job-names.js';
 import { type Message, DeliveredMessage } from '../core/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import { type StoreSelector, schedulesChannel } from '../queues/store-selector.js';
@@ -57,6 +58,7 @@ export async function* decodedHistory<T, In>(
   const hasKinds = contract.kind === 'queue' && !contract.name.endsWith(schedulesChannel(''));
   for (const { channel } of specs) {
     for await (const delivery of readHistory(deps, channel, mode)) {
+      if (contract.kind === 'queue' && isInternalRecord(delivery.headers)) continue;
       const isTombstone = delivery.value === null && contract.kind === 'topic' && contract.tombstones;
       const kind = hasKinds ? kindInHeaders(delivery.headers) : '';
       if (isJobKind(contract) && kind !== contract.kindName) continue;

@@ -13,9 +13,18 @@ import {
   isCall,
 } from '../core/contract.js';
 import { TrunklineError, unsupportedFeature } from '../core/error.js';
-import { type GroupLimitChanges, type GroupLimits, LIMIT_NAMES, decodeLimitRecord, encodeLimitChanges, withLimit } from '../core/group-limits.js';
+import {
+  type GroupLimitChanges,
+  type GroupLimits,
+  LIMIT_NAMES,
+  decodeLimitRecord,
+  encodeLimitChanges,
+  withLimit,
+} from '../core/group-limits.js';
 import { HEADER, headerNumber } from '../core/headers.js';
+import { needsJobStore } from '../core/job-kinds.js';
 import { equalsAscii } from '../core/message.js';
+import { TENANT_LIMIT_NAMES } from '../core/tenant-limits.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { StoreSelector } from '../queues/store-selector.js';
 import type { SendBatcher } from '../send/send-batcher.js';
@@ -92,6 +101,8 @@ export class HandlerGroup {
       const detail = 'only workers and subscribers have stored limits; set concurrency on the responder instead';
       throw new TrunklineError('UNSUPPORTED', `${this.name}: ${detail}`);
     }
+    const tenantLimit = TENANT_LIMIT_NAMES.find((name) => (changes[name] ?? null) !== null);
+    if (tenantLimit !== undefined) await this.#requireTenants(tenantLimit);
     await channels.create([shared.pauses]);
     if (typeof changes.globalConcurrency === 'number' && engine.capabilities.permits === undefined)
       throw unsupportedFeature(engine, this.name, 'the limit globalConcurrency', 'globalConcurrency');
@@ -167,6 +178,12 @@ export class HandlerGroup {
     const { kind, name } = this.contract;
     const store = kind === 'queue' ? await stores.find(sharedQueue ?? name) : undefined;
     return await (store?.workers() ?? engine.capabilities.members!.count(name, this.name));
+  }
+
+  async #requireTenants(limit: string): Promise<void> {
+    const { contract } = this;
+    if (contract.kind !== 'queue') throw new TrunklineError('MISUSE', `${this.name}: ${limit} needs a queue`);
+    if ((await this.deps.stores.find(contract.name, contract)) === undefined) throw needsJobStore(this.name, limit);
   }
 
   async #writeState(value: Uint8Array | null, headers: readonly (readonly [string, Uint8Array])[] = []): Promise<void> {

@@ -121,7 +121,8 @@ export class GroupPauses {
     if (!this.#limits.add(record, position)) return DONE;
     for (const consumer of this.consumers()) {
       if (groupOf(consumer) !== record.group) continue;
-      if (record.isInvalid) this.deps.logger.warn(`${consumer.name}: the group's stored ${record.name} is invalid, and is ignored`);
+      if (record.isInvalid)
+        this.deps.logger.warn(`${consumer.name}: the group's stored ${record.name} is invalid, and is ignored`);
       consumer.setGroupLimits(this.#limits.of(record.group));
     }
     return DONE;

@@ -412,7 +412,8 @@ export class HandlerConsumer implements RegisteredHandler {
       const { channels, finishing } = this.spec;
       await this.deps.channels.create(channels);
       const paused = this.#mustPause();
-      const { concurrency, waitingMax } = this.#capacity;
+      const capacity = this.#capacity;
+      const { concurrency, waitingMax, tenants } = capacity;
       this.#concurrency = concurrency;
       const { engine } = this.deps;
       this.checkTransactions();
@@ -427,6 +428,7 @@ export class HandlerConsumer implements RegisteredHandler {
         ...redelivery,
         ...(isWork && { leaseLost: this.#onLeaseLost }),
         ...('leases' in mode && waitingMax !== undefined && { waitingMax }),
+        ...(tenants !== undefined && { tenants }),
         ...(finishing !== undefined && { finishing }),
         ...(this.spec.recreated !== undefined && { recreated: this.spec.recreated }),
         ...(this.spec.resumed !== undefined && { resumed: this.spec.resumed }),
@@ -438,7 +440,7 @@ export class HandlerConsumer implements RegisteredHandler {
       );
       if (this.#retries?.signal.aborted === true) return await this.#subscription.close(0); // `close` did not wait for it.
       this.#failure = undefined;
-      if (this.#capacity.concurrency !== concurrency || this.#capacity.waitingMax !== waitingMax) this.#resize();
+      if (JSON.stringify(this.#capacity) !== JSON.stringify(capacity)) this.#resize();
       if (this.#mustPause()) this.#subscription.pause();
       else if (paused) this.#subscription.resume();
     } catch (reason) {

@@ -1,8 +1,15 @@
 import type { BusContext } from '../core/context.js';
 import type { RatePermit, SubscriptionCapacity } from '../core/engine.js';
 import { TrunklineError, unsupportedFeature } from '../core/error.js';
-import { CONCURRENCY_MAX, GLOBAL_CONCURRENCY_MAX, type GroupLimits, LIMIT_NAMES } from '../core/group-limits.js';
+import {
+  CONCURRENCY_MAX,
+  GLOBAL_CONCURRENCY_MAX,
+  type GroupLimits,
+  LIMIT_NAMES,
+  limitProblem,
+} from '../core/group-limits.js';
 import type { Batched, RateLimit, WorkOptions } from '../core/handler-options.js';
+import { TENANT_LIMIT_NAMES, type TenantLimitOptions } from '../core/tenant-limits.js';
 import { SlidingWindowRates } from '../engine-kit/sliding-window-rates.js';
 import { ConcurrencyLimiter, type RunningMessages } from './concurrency-limiter.js';
 import { RateLimiter } from './rate-limiter.js';
@@ -45,6 +52,7 @@ export class HandlerLimits {
     this.#shared = handler.shared ?? { group: handler.group, windows: new SlidingWindowRates() };
     if (deps.engine.capabilities.negotiates !== true) this.checkFeatures();
     checkGlobalConcurrency(handler);
+    checkTenantLimits(handler);
     this.#updateRate();
     this.#updatePermits();
   }
@@ -61,7 +69,8 @@ export class HandlerLimits {
     const given = this.stored.concurrency ?? own;
     const concurrency = batch === undefined ? (given ?? this.deps.limits.concurrency) : (given ?? 1) * batch.size;
     const waitingMax = waitingLimit(this.rate?.limit, this.#globalConcurrency, concurrency);
-    return { concurrency, ...(waitingMax !== undefined && { waitingMax }) };
+    const tenants = tenantDefaults({ ...this.handler.options, ...this.stored });
+    return { concurrency, ...(waitingMax !== undefined && { waitingMax }), ...(tenants && { tenants }) };
   }
 
   /** For health: why the waiting messages cannot get permits. */
@@ -88,7 +97,9 @@ export class HandlerLimits {
     if (notice !== undefined && notice !== this.notice) this.deps.logger.warn(`${this.handler.name}: ${notice}`);
     this.notice = notice;
     const previous = this.stored;
-    this.stored = Object.fromEntries(given.flatMap((name) => (obstacles[name] === false ? [[name, limits[name]]] : [])));
+    this.stored = Object.fromEntries(
+      given.flatMap((name) => (obstacles[name] === false ? [[name, limits[name]]] : [])),
+    );
     if (JSON.stringify(previous.rate) !== JSON.stringify(this.stored.rate)) this.#updateRate();
     this.#updatePermits();
     this.permits?.refresh();
@@ -112,6 +123,8 @@ export class HandlerLimits {
         concurrency * (batch?.size ?? 1) > CONCURRENCY_MAX && `its batches would exceed ${CONCURRENCY_MAX} messages`,
       globalConcurrency: batch === undefined ? permits === undefined && unsupported : 'the handler takes batches',
       rate: rate?.global === true && rates === undefined && unsupported,
+      tenantConcurrency: false,
+      tenantRate: false,
     };
   }
 
@@ -170,6 +183,20 @@ function waitingLimit(
   const byRate = rate === undefined ? Infinity : Math.min(1_000, Math.ceil((rate.count * 1_000) / rate.perMs));
   if (globalConcurrency === undefined) return rate && byRate;
   return Math.min(byRate, globalConcurrency, concurrency);
+}
+
+function tenantDefaults({
+  tenantConcurrency: concurrency,
+  tenantRate: rate,
+}: TenantLimitOptions): SubscriptionCapacity['tenants'] {
+  return concurrency === undefined && rate === undefined ? undefined : { concurrency, rate };
+}
+
+function checkTenantLimits({ name, options }: LimitedHandler): void {
+  for (const limit of TENANT_LIMIT_NAMES) {
+    const problem = options[limit] === undefined ? undefined : limitProblem(limit, options[limit]);
+    if (problem !== undefined) throw new TrunklineError('MISUSE', `${name}: ${limit}${problem}`);
+  }
 }
 
 function checkGlobalConcurrency({ name, options: { globalConcurrency: limit, batch } }: LimitedHandler): void {

@@ -58,7 +58,8 @@ export class RateLimiter {
   ) {
     const { count, perMs } = limit;
     this.#postponed = new PostponedBacklog(dependencies.clock, perMs / count);
-    if (Number.isInteger(count) && count >= 1 && count <= RATE_MAX.count && perMs >= 1 && perMs <= RATE_MAX.perMs) return;
+    if (Number.isInteger(count) && count >= 1 && count <= RATE_MAX.count && perMs >= 1 && perMs <= RATE_MAX.perMs)
+      return;
     const given = `got count ${count} and perMs ${perMs}`;
     throw new TrunklineError(
       'MISUSE',

@@ -14,7 +14,7 @@ export function senderCodecs(contract: Contract): readonly AnyCodec[] {
 export function handlerCodecs(contract: Contract): readonly AnyCodec[] {
   if (contract.kind === 'stream') return [contract.item];
   if ('reply' in contract) return [contract.reply];
-  return isTracked(contract) && contract.result !== undefined ? [contract.result] : [];
+  return isTracked(contract) ? [contract.result, contract.output].filter((codec) => codec !== undefined) : [];
 }
 
 /** The first problem that a codec of these contracts reports. */

@@ -139,11 +139,18 @@ export interface QueueOptions extends ChannelOptions {
 }
 
 /** The options of a queue whose jobs can be looked up, awaited and cancelled. */
-export interface TrackedQueueOptions<Result = void, ResultIn = Result> extends QueueOptions {
+export interface TrackedQueueOptions<
+  Result = void,
+  ResultIn = Result,
+  Output = unknown,
+  OutputIn = never,
+> extends QueueOptions {
   /** Stores the state of each job. Every worker of the queue must set it. */
   readonly tracked: true;
   /** Encodes the handler's return value. Default: no result is stored. */
   readonly result?: Codec<Result, ResultIn>;
+  /** Encodes the items of `message.emit`, which `watch` yields. It needs the job store. Default: no output. */
+  readonly output?: Codec<Output, OutputIn>;
   /** How long a finished job is kept: 0 to 366 days. The workers' value applies. Default: one day. */
   readonly keepFinishedMs?: number;
   /** How many finished jobs are kept: 0 to 1,000,000. The workers' value applies. Default: 10,000. */
@@ -155,9 +162,17 @@ export interface TrackedQueueOptions<Result = void, ResultIn = Result> extends Q
 }
 
 /** A queue defined with `tracked: true`. */
-export interface TrackedQueue<T, In = T, Result = void, ResultIn = Result> extends Queue<T, In> {
+export interface TrackedQueue<
+  T,
+  In = T,
+  Result = void,
+  ResultIn = Result,
+  Output = unknown,
+  OutputIn = never,
+> extends Queue<T, In> {
   readonly tracked: true;
   readonly result?: Codec<Result, ResultIn>;
+  readonly output?: Codec<Output, OutputIn>;
   readonly keepFinishedMs: number;
   readonly keepFinishedCount: number;
   /** Both are present if failed jobs have limits of their own. */

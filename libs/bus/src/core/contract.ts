@@ -73,11 +73,11 @@ export function topic<T, In>(name: string, codec: Codec<T, In>, options: TopicOp
  * @example
  * export const SendEmail = queue('email.send', json<{ to: string }>(), { retry: { attempts: 8 } });
  */
-export function queue<T, In = T, Result = void, ResultIn = Result>(
+export function queue<T, In = T, Result = void, ResultIn = Result, Output = unknown, OutputIn = never>(
   name: string,
   codec: Codec<T, In>,
-  options: TrackedQueueOptions<Result, ResultIn>,
-): TrackedQueueWithKinds<T, In, Result, ResultIn>;
+  options: TrackedQueueOptions<Result, ResultIn, Output, OutputIn>,
+): TrackedQueueWithKinds<T, In, Result, ResultIn, Output, OutputIn>;
 export function queue<T, In = T>(name: string, codec: Codec<T, In>, options?: QueueOptions): QueueWithKinds<T, In>;
 export function queue<T, In>(name: string, codec: Codec<T, In>, options: QueueOptions = {}): Queue<T, In> {
   const { timeoutMs, concurrency, maxWaiting } = options;

@@ -172,6 +172,17 @@ export class RetryLater extends Error {
   }
 }
 
+/**
+ * A {@link RetryLater} that also makes the other jobs of the job's tenant wait for `delayMs`, in all processes. Throw it
+ * after a response such as HTTP 429.
+ */
+export class SlowTenant extends RetryLater {
+  constructor(delayMs: number, reason = `its tenant is slowed for ${delayMs} ms`, options?: ErrorOptions) {
+    super(delayMs, reason, options);
+    this.name = 'SlowTenant';
+  }
+}
+
 /** The error for an option that needs a feature which the engine lacks. */
 export function unsupportedFeature(
   engine: { readonly name: string },

@@ -2,9 +2,10 @@ import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { TrunklineError } from './error.js';
 import type { RateLimit } from './rate-limit.js';
 import { typeName, wrongType } from './input-types.js';
+import type { TenantLimitOptions } from './tenant-limits.js';
 
 /** The stored limits of a group. Each one replaces the handlers' option of the same name. */
-export interface GroupLimits {
+export interface GroupLimits extends TenantLimitOptions {
   /** For each process: 1 to 10,000. It counts batches for a batch handler. */
   readonly concurrency?: number;
   /** For all processes together: 1 to 100,000. */
@@ -31,12 +32,18 @@ export const CONCURRENCY_MAX = 10_000;
 export const GLOBAL_CONCURRENCY_MAX = 100_000;
 export const RATE_MAX = { count: 100_000, perMs: 86_400_000 };
 
-/** Each returns what is wrong with a value, as the text that follows the limit's name. */
 const CHECKS: Readonly<Record<LimitName, (value: unknown) => string | undefined>> = {
   concurrency: (value) => integerProblem('', value, CONCURRENCY_MAX),
   globalConcurrency: (value) => integerProblem('', value, GLOBAL_CONCURRENCY_MAX),
-  rate: rateProblem,
+  rate: (value) => rateProblem(value, true),
+  tenantConcurrency: (value) => integerProblem('', value, GLOBAL_CONCURRENCY_MAX),
+  tenantRate: (value) => rateProblem(value, false),
 };
+
+/** What is wrong with a value, as the text that follows the limit's name. */
+export function limitProblem(name: LimitName, value: unknown): string | undefined {
+  return CHECKS[name](value);
+}
 
 export const LIMIT_NAMES = Object.keys(CHECKS) as readonly LimitName[];
 
@@ -99,10 +106,11 @@ function integerProblem(path: string, value: unknown, max: number): string | und
   return `${path} must be an integer from 1 to ${max}, got ${typeof value === 'number' ? value : typeName(value)}`;
 }
 
-function rateProblem(rate: unknown): string | undefined {
+function rateProblem(rate: unknown, allowsGlobal: boolean): string | undefined {
   if (typeName(rate) !== 'Object') return ` must be an object with count and perMs, got ${typeName(rate)}`;
   const { count, perMs, global = false, ...others } = rate as Readonly<Record<string, unknown>>;
   const [unknown] = Object.keys(others);
+  if (!allowsGlobal && (unknown !== undefined || global !== false)) return ' takes only count and perMs';
   if (unknown !== undefined) return `.${unknown} cannot be stored; use count, perMs and global`;
   if (typeof global !== 'boolean') return `.global must be a boolean, got ${typeName(global)}`;
   return integerProblem('.count', count, RATE_MAX.count) ?? integerProblem('.perMs', perMs, RATE_MAX.perMs);

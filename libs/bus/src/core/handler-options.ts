@@ -5,6 +5,7 @@ import type { Interceptor } from './interceptor.js';
 import type { Message, UploadMessage } from './message.js';
 import type { RateLimit } from './rate-limit.js';
 import type { Backoff, HandlerRetry } from './retry.js';
+import type { TenantLimitOptions } from './tenant-limits.js';
 
 /** Handles only one of several messages with the same key, for as long as the store remembers that key. */
 export interface IdempotentOptions {
@@ -88,7 +89,8 @@ export interface SubscribeOptions extends ConsumingOptions {
   readonly broadcast?: boolean;
 }
 
-export type WorkOptions = ConsumingOptions;
+export interface WorkOptions extends ConsumingOptions, TenantLimitOptions {}
+
 /**
  * Turns a handler into a batch handler. In the order `key` a batch holds at most one message per key, and in
  * `partition` one per partition; use `none` for full batches. `concurrency` counts batches.

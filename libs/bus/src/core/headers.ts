@@ -145,6 +145,8 @@ const UNCOUNTED_HEADERS = [
   JOB_HEADER.ifExists,
   JOB_HEADER.priority,
   JOB_HEADER.kind,
+  JOB_HEADER.tenant,
+  JOB_HEADER.set,
   JOB_HEADER.maxWaiting,
   JOB_HEADER.history,
 ];

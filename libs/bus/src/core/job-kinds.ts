@@ -1,10 +1,8 @@
-import { JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
-import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { type Codec, bindCodec } from './codec.js';
 import type { Contract, Queue, TrackedQueue } from './contract-types.js';
 import type { MessageHeaders } from './port/messages.js';
 import { TrunklineError } from './error.js';
-import { wrongType } from './input-types.js';
+import { checkJobName, nameInHeaders } from './job-names.js';
 import { type RetryPolicy, retryPolicy } from './retry.js';
 import { checkedTimeout } from './timeouts.js';
 import { trackingOptions } from './tracking-options.js';
@@ -19,9 +17,16 @@ export interface JobKindOptions {
   readonly timeoutMs?: number;
 }
 
-export interface TrackedJobKindOptions<Result = void, ResultIn = Result> extends JobKindOptions {
+export interface TrackedJobKindOptions<
+  Result = void,
+  ResultIn = Result,
+  Output = unknown,
+  OutputIn = never,
+> extends JobKindOptions {
   /** Encodes the handler's return value. Default: no result is stored, whatever the queue's own jobs have. */
   readonly result?: Codec<Result, ResultIn>;
+  /** Encodes the items of `message.emit`. Default: no output, whatever the queue's own jobs have. */
+  readonly output?: Codec<Output, OutputIn>;
 }
 
 /** One type of job in a queue. Use it like a queue; its `name` is the queue's. */
@@ -31,8 +36,8 @@ export interface JobKind<T, In = T> extends Queue<T, In> {
 }
 
 /** A kind of a queue defined with `tracked: true`. */
-export interface TrackedJobKind<T, In = T, Result = void, ResultIn = Result>
-  extends TrackedQueue<T, In, Result, ResultIn>, JobKind<T, In> {}
+export interface TrackedJobKind<T, In = T, Result = void, ResultIn = Result, Output = unknown, OutputIn = never>
+  extends TrackedQueue<T, In, Result, ResultIn, Output, OutputIn>, JobKind<T, In> {}
 
 /** A queue as `queue` returns it. */
 export interface QueueWithKinds<T, In = T> extends Queue<T, In> {
@@ -48,18 +53,20 @@ export interface QueueWithKinds<T, In = T> extends Queue<T, In> {
 }
 
 /** A tracked queue as `queue` returns it. */
-export interface TrackedQueueWithKinds<T, In = T, Result = void, ResultIn = Result> extends TrackedQueue<
+export interface TrackedQueueWithKinds<
   T,
-  In,
-  Result,
-  ResultIn
-> {
+  In = T,
+  Result = void,
+  ResultIn = Result,
+  Output = unknown,
+  OutputIn = never,
+> extends TrackedQueue<T, In, Result, ResultIn, Output, OutputIn> {
   /** See {@link QueueWithKinds.jobKind}. */
-  jobKind<K, KIn = K, KResult = void, KResultIn = KResult>(
+  jobKind<K, KIn = K, KResult = void, KResultIn = KResult, KOutput = unknown, KOutputIn = never>(
     name: string,
     codec: Codec<K, KIn>,
-    options?: TrackedJobKindOptions<KResult, KResultIn>,
-  ): TrackedJobKind<K, KIn, KResult, KResultIn>;
+    options?: TrackedJobKindOptions<KResult, KResultIn, KOutput, KOutputIn>,
+  ): TrackedJobKind<K, KIn, KResult, KResultIn, KOutput, KOutputIn>;
 }
 
 /** Registered globally, because the CLI reads contracts that another copy of the library has created. */
@@ -83,12 +90,16 @@ function defineKind(
   queue: AnyQueue,
   kindName: string,
   codec: Codec<unknown>,
-  { retry, timeoutMs, result }: TrackedJobKindOptions<unknown>,
+  { retry, timeoutMs, result, output }: TrackedJobKindOptions<unknown>,
 ): JobKind<unknown, never> {
-  const { result: _ofQueue, ...shared }: AnyQueue & { readonly result?: unknown } = queue;
+  const {
+    result: _result,
+    output: _output,
+    ...shared
+  }: AnyQueue & { readonly result?: unknown; readonly output?: unknown } = queue;
   const subject = `queue ${queue.name}, kind ${JSON.stringify(kindName)}`;
   return Object.freeze({
-    ...trackingOptions(queue.name, { tracked: 'tracked' in queue, result }),
+    ...trackingOptions(queue.name, { tracked: 'tracked' in queue, result, output }),
     ...shared,
     kindName,
     queue,
@@ -98,12 +109,9 @@ function defineKind(
   });
 }
 
-/** A lone surrogate or a leading byte order mark is rejected, because it would change on its way through a header. */
+/** Throws `MISUSE` for an invalid name. */
 export function checkKindName(queue: string, name: unknown): void {
-  if (typeof name !== 'string') throw wrongType(`${queue}: a kind`, 'a string', name);
-  const { kindBytesMax } = JOB_LIMITS;
-  if (name !== '' && utf8(name).length <= kindBytesMax && !/\p{Surrogate}|^\uFEFF/u.test(name)) return;
-  throw new TrunklineError('MISUSE', `${queue}: a kind must be valid text of 1 to ${kindBytesMax} bytes as UTF-8`);
+  checkJobName(queue, 'kind', name);
 }
 
 /** Whether a contract was defined with `jobKind`. */
@@ -128,8 +136,7 @@ export function kindsOf(contract: Contract): ReadonlyMap<string, JobKind<unknown
 
 /** The kind of a job's record. Like the job store, it ignores a header that is too long. */
 export function kindInHeaders(headers: MessageHeaders): string {
-  const kind = headers.get(JOB_HEADER.kind);
-  return kind === undefined || kind.length > JOB_LIMITS.kindBytesMax ? '' : fromUtf8(kind);
+  return nameInHeaders(headers, 'kind') ?? '';
 }
 
 /** The codec for the payload of a job of this kind. Throws `DECODE_FAILED` if `contract` does not cover that kind. */

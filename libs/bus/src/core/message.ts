@@ -1,8 +1,11 @@
 import { type Placed, fromUtf8 } from '@trunkline/kernel';
 import type { Delivery, MessageHeaders } from './engine.js';
-import { TrunklineError } from './error.js';
+import type { TrunklineError } from './error.js';
 import { HEADER, idHeader } from './headers.js';
+import { needsJobStore } from './job-kinds.js';
+import { nameInHeaders } from './job-names.js';
 import { rootIdOf } from './message-ids.js';
+import { notTracked } from './tracking-options.js';
 
 /** The metadata that a handler receives with a payload. */
 export interface Message {
@@ -28,6 +31,10 @@ export interface Message {
    * database, and reject writes with a lower one. Undefined where the engine cannot issue one.
    */
   readonly fencingToken?: number | undefined;
+  /** The `tenant` of a job, if it has one. */
+  readonly tenant?: string | undefined;
+  /** The `set` of a job, if it has one. */
+  readonly set?: string | undefined;
   /** When the message was written, in milliseconds since the epoch. */
   readonly timestampMs: number;
   /** The raw headers. They are untrusted, and bounded in number and size. */
@@ -77,6 +84,10 @@ export interface RunningJob {
   /** The handler's return value. */
   result: unknown;
   progress(value: unknown): Promise<void>;
+  /** The rest is absent on the log-based store. */
+  readonly checkpoint?: unknown;
+  saveCheckpoint?(checkpoint: unknown): Promise<void>;
+  emit?(item: unknown): Promise<void>;
 }
 
 /** A delivery as its handler sees it. The key string and the signal are created lazily. */
@@ -136,6 +147,14 @@ export class DeliveredMessage implements Message, Placed {
     return this.delivery.fencingToken;
   }
 
+  get tenant(): string | undefined {
+    return nameInHeaders(this.delivery.headers, 'tenant');
+  }
+
+  get set(): string | undefined {
+    return nameInHeaders(this.delivery.headers, 'set');
+  }
+
   get timestampMs(): number {
     return this.delivery.timestampMs;
   }
@@ -180,8 +199,20 @@ export class DeliveredMessage implements Message, Placed {
   get progress(): RunningJob['progress'] {
     return async (value) => {
       if (this.#job !== undefined) return await this.#job.progress(value);
-      throw new TrunklineError('MISUSE', `${this.channel}: message.progress needs a queue defined with tracked: true`);
+      throw notTracked(this.channel, 'message.progress');
     };
+  }
+
+  get checkpoint(): unknown {
+    return this.#job?.checkpoint;
+  }
+
+  get saveCheckpoint(): (checkpoint: unknown) => Promise<void> {
+    return (checkpoint) => this.#job?.saveCheckpoint?.(checkpoint) ?? this.#unavailable('message.saveCheckpoint');
+  }
+
+  get emit(): (item: unknown) => Promise<void> {
+    return (item) => this.#job?.emit?.(item) ?? this.#unavailable('message.emit');
   }
 
   /** Why `abort` was called; undefined while it was not. */
@@ -206,5 +237,9 @@ export class DeliveredMessage implements Message, Placed {
     copy.parts = this.parts;
     copy.#job = this.#job;
     return copy;
+  }
+
+  #unavailable(feature: string): Promise<never> {
+    return Promise.reject((this.#job === undefined ? notTracked : needsJobStore)(this.channel, feature));
   }
 }

@@ -44,6 +44,11 @@ export interface EnqueueOptions extends SendOptions {
   readonly priority?: 'high' | 'normal' | number;
   /** Overrides the attempts or the backoff of the queue, the kind and the worker, for this job. */
   readonly retry?: JobRetry;
+  /**
+   * Tenants take turns, whatever their backlog, and each has keys of its own. 1 to 256 bytes as UTF-8. It needs the job
+   * store.
+   */
+  readonly tenant?: string;
 }
 
 export interface TrackedEnqueueOptions extends Omit<EnqueueOptions, 'dedupeMs'> {
@@ -55,6 +60,8 @@ export interface TrackedEnqueueOptions extends Omit<EnqueueOptions, 'dedupeMs'> 
    * new one runs after it, and replaces any other that waits to. `after` needs the job store. Default: `skip`.
    */
   readonly ifExists?: 'skip' | 'replace' | 'after';
+  /** Makes the job a member of this set; see `bus.jobSet`. 1 to 256 bytes as UTF-8. It needs the job store. */
+  readonly set?: string;
 }
 
 export interface RequestOptions extends SendOptions {

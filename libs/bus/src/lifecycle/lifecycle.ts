@@ -52,7 +52,7 @@ export interface ManagedComponents {
   readonly inbox: Inbox;
   readonly discovery: TopicDiscovery;
   readonly announcer: Announcer;
-  readonly jobs: { close(): void };
+  readonly jobs: { close(): void; endWatches(): void };
   /** The caller's side of requests and streams. */
   readonly callers: readonly { idle(): Promise<void>; close(): void }[];
 }
@@ -72,7 +72,7 @@ export interface HandlerControl {
   activate(): Promise<void>;
   /** @deprecated Use {@link activate}. */
   release(): Promise<void>;
-  /** Closes every handler, waiting at most `deadlineMs` for running ones. Sending and tables keep working. */
+  /** Closes every handler, waiting at most `deadlineMs` for running ones, and ends the watches. Sending and tables keep working. */
   stop(deadlineMs: number): Promise<void>;
 }
 
@@ -135,6 +135,8 @@ export class Lifecycle implements HandlerControl {
     const handlers = [...this.#components.consumers.values()].filter(({ spec }) => spec.isTable !== true);
     const { discovery } = this.#components;
     await Promise.allSettled([...handlers, ...discovery.subscribers].map((each) => each.close(deadlineMs)));
+    // An HTTP server closes only after its streams of events have ended.
+    this.#components.jobs.endWatches();
   }
 
   /** Adds a handler, and starts it if `start` has already been called. */

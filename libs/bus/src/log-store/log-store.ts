@@ -5,11 +5,19 @@ import { isTracked } from '../core/contract.js';
 import { RedeliverAfter } from '../core/engine-errors.js';
 import type { ChannelSpec, Delivery } from '../core/engine.js';
 import { isJobKind, kindInHeaders, labelOf, needsJobStore } from '../core/job-kinds.js';
+import { isInternalRecord } from '../core/job-names.js';
 import { positionOf } from '../core/log-position.js';
 import type { Backlog } from '../core/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
-import type { AnyTrackedQueue, EnqueuedJob, QueueJobs } from '../queues/job-types.js';
-import type { AnyQueue, JobOperations, QueueStore, ScheduleDefinition, ScheduleRunner } from '../queues/queue-store.js';
+import type { AnyTrackedQueue, EnqueuedJob } from '../queues/job-types.js';
+import type {
+  AnyQueue,
+  JobOperations,
+  JobsOperations,
+  QueueStore,
+  ScheduleDefinition,
+  ScheduleRunner,
+} from '../queues/queue-store.js';
 import { middlePriority } from '../send/job-options.js';
 import { readBacklog } from './backlog.js';
 import type { Delays } from './delays/delays.js';
@@ -49,7 +57,7 @@ export class LogStore implements QueueStore {
     return this.tracked.job(queue, id);
   }
 
-  jobs(queue: AnyTrackedQueue): QueueJobs {
+  jobs(queue: AnyTrackedQueue): JobsOperations {
     return this.tracked.jobs(queue);
   }
 
@@ -65,7 +73,7 @@ export class LogStore implements QueueStore {
       channels,
       tracker,
       // Also with native delays: a sender that used the engine's job store has left its delayed jobs in the queue.
-      divert: (delivery, consumer) => delayIfEarly(deps, delivery, consumer) ?? holdIfOfKind(delivery, consumer),
+      divert: (delivery, consumer) => delayIfEarly(deps, delivery, consumer) ?? holdIfMisread(delivery, consumer),
       prepare: () => {
         deps.delays.forward(channels.map(({ channel }) => channel));
         return tracker?.prepare();
@@ -85,22 +93,27 @@ export class LogStore implements QueueStore {
   }
 }
 
-function checkSupported(queue: AnyQueue, options: EnqueueOptions): void {
+function checkSupported(queue: AnyQueue, options: TrackedEnqueueOptions): void {
   if (isJobKind(queue)) throw needsJobStore(labelOf(queue), 'a job with a kind');
   if (queue.maxWaiting !== undefined) throw needsJobStore(queue.name, 'maxWaiting');
+  if (options.tenant !== undefined) throw needsJobStore(queue.name, 'a job with a tenant');
+  if (options.set !== undefined) throw needsJobStore(queue.name, 'a job in a set');
   const priority = middlePriority(queue, options);
   if (priority !== undefined) throw needsJobStore(queue.name, `priority ${priority} of ${queue.priorityLevels}`);
 }
 
 /**
- * A worker that owns partitions may have taken the queue from the job store after a job with a kind was sent. Its
- * handler would misread that job, so the job waits, and health reports it.
+ * A worker that owns partitions may have taken the queue from the job store after a job with a kind, a stored schedule
+ * or a seal was sent. Its handler would misread that job, so the job waits, and health reports it.
  */
-function holdIfOfKind(delivery: Delivery, { blockers }: { readonly blockers: Blockers }): Promise<void> | undefined {
+function holdIfMisread(delivery: Delivery, { blockers }: { readonly blockers: Blockers }): Promise<void> | undefined {
   const kind = kindInHeaders(delivery.headers);
-  if (kind === '') return undefined;
+  if (kind === '' && !isInternalRecord(delivery.headers)) return undefined;
   const position = positionOf(delivery);
-  const cause = needsJobStore(`job ${position}`, `its kind ${JSON.stringify(kind)}`);
+  const cause = needsJobStore(
+    `job ${position}`,
+    kind === '' ? 'a stored schedule or a seal' : `its kind ${JSON.stringify(kind)}`,
+  );
   blockers.set(position, cause.message, delivery);
   return Promise.reject(new RedeliverAfter(HELD_JOB_RETRY_MS, { cause }));
 }

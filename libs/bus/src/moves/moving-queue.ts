@@ -5,11 +5,12 @@ import { TrunklineError } from '../core/error.js';
 import type { Backlog } from '../core/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import { IdleWaiter } from '../core/waiting.js';
-import type { AnyTrackedQueue, EnqueuedJob, QueueJobs } from '../queues/job-types.js';
+import type { AnyTrackedQueue, EnqueuedJob } from '../queues/job-types.js';
 import type {
   AnyQueue,
   HandledKinds,
   JobOperations,
+  JobsOperations,
   MovingStore,
   QueueStore,
   ScheduleDefinition,
@@ -79,7 +80,7 @@ export class MovingQueue implements MovingStore {
     };
   }
 
-  jobs(queue: AnyTrackedQueue): QueueJobs {
+  jobs(queue: AnyTrackedQueue): JobsOperations {
     return {
       counts: () => this.#run((store) => store.jobs(queue).counts()),
       list: (options) => this.#run((store) => store.jobs(queue).list(options)),

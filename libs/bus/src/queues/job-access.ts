@@ -6,16 +6,31 @@ import { type Contract, isTracked } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import { wrongType } from '../core/input-types.js';
 import { checkKindName, isJobKind, labelOf } from '../core/job-kinds.js';
+import { checkJobName } from '../core/job-names.js';
 import type { Backlog } from '../core/metrics.js';
 import { checkInteger, checkJobId, notTracked } from '../core/tracking-options.js';
 import { BacklogMetrics } from './backlog-metrics.js';
 import { TrackedJob } from './job-handle.js';
-import { JOB_STATES, type JobCleanOptions, type JobHandle, type JobListOptions, type QueueJobs } from './job-types.js';
+import {
+  type AnyTrackedQueue,
+  JOB_STATES,
+  type JobCleanOptions,
+  type JobHandle,
+  type JobListOptions,
+  type QueueJobs,
+} from './job-types.js';
 import type { AnyQueue, QueueStore } from './queue-store.js';
 import type { StoreSelector } from './store-selector.js';
 
 const ORDERS = ['id', 'oldest', 'newest'];
 const FINISHED_STATES = ['completed', 'failed', 'cancelled'];
+
+/** The parts of `bus.job` and `bus.jobs` that only the job store has. */
+export interface StoredJobAccess {
+  watcherOf(queue: AnyTrackedQueue, id: string): JobHandle['watch'];
+  listsOf(queue: AnyTrackedQueue): Pick<QueueJobs, 'sets' | 'tenants' | 'watch'>;
+  endWatches(): void;
+}
 
 /** Implements `bus.job`, `bus.jobs` and `bus.backlog` on whichever store a queue has. */
 export class JobAccess {
@@ -26,6 +41,7 @@ export class JobAccess {
   constructor(
     private readonly deps: { readonly clock: Clock; readonly channels: Channels; readonly stores: StoreSelector },
     private readonly beforeSend: (contract: Contract) => Promise<void> | undefined,
+    private readonly stored: StoredJobAccess,
   ) {
     this.metrics = new BacklogMetrics(deps, (queue) => this.backlog(queue));
   }
@@ -38,6 +54,7 @@ export class JobAccess {
         clock: this.deps.clock,
         queue: queue.name,
         use: (operation) => this.#use(queue, (store) => operation(store.job(queue, id))),
+        watch: this.stored.watcherOf(queue, id),
         waits: this.#waits,
       },
       id,
@@ -51,6 +68,7 @@ export class JobAccess {
       throw new TrunklineError('MISUSE', `${labelOf(queue)}: bus.jobs covers all kinds of a queue; ${advice}`);
     }
     return {
+      ...this.stored.listsOf(queue),
       counts: () => this.#use(queue, (store) => store.jobs(queue).counts()),
       list: async (options = {}) => {
         checkListOptions(queue.name, options);
@@ -70,8 +88,13 @@ export class JobAccess {
     return await this.#use(queue, (store) => store.backlog(queue));
   }
 
-  /** Ends the waits for results. */
+  endWatches(): void {
+    this.stored.endWatches();
+  }
+
+  /** Ends the waits for results, and the watches. */
   close(): void {
+    this.endWatches();
     for (const end of this.#waits) end();
   }
 
@@ -108,6 +131,8 @@ export function checkListOptions(queue: string, options: JobListOptions): void {
   if (typeof kind === 'object' && kind !== null && isJobKind(kind)) {
     if (kind.name !== queue) throw new TrunklineError('MISUSE', `${queue}: ${labelOf(kind)} belongs to another queue`);
   } else if (kind !== undefined) checkKindName(queue, kind);
+  for (const type of ['tenant', 'set'] as const)
+    if (options[type] !== undefined) checkJobName(queue, type, options[type]);
   checkInteger(`${queue}: limit`, limit, JOB_LIMITS.pageSizeMax);
   if (typeof cursor !== 'string') throw wrongType(`${queue}: cursor`, 'a string', cursor);
   if (state === undefined || JOB_STATES.includes(state)) return;

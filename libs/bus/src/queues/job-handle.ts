@@ -7,6 +7,7 @@ import { checkRequestOptions } from '../send/send-checks.js';
 import { jobName } from './job-errors.js';
 import type { JobHandle, JobResultOptions, JobStatus, JobStatusOptions } from './job-types.js';
 import type { JobOperations } from './queue-store.js';
+import type { JobEvent, JobWatchOptions } from './watch-types.js';
 
 const RESULT_TIMEOUT_MS = 30_000;
 
@@ -15,6 +16,7 @@ export interface JobHandleDependencies {
   readonly queue: string;
   /** Runs an operation once the bus is connected and the queue's store is known. */
   readonly use: <T>(operation: (job: JobOperations) => Promise<T>) => Promise<T>;
+  readonly watch: JobHandle['watch'];
   /** The pending waits for results, each as a function that ends it because the bus closes. */
   readonly waits: Set<() => void>;
 }
@@ -65,6 +67,10 @@ export class TrackedJob implements JobHandle<unknown> {
       signal?.removeEventListener('abort', onAbort);
       waits.delete(onClose);
     }
+  }
+
+  watch(options?: JobWatchOptions): AsyncIterableIterator<JobEvent> {
+    return this.#deps.watch(options);
   }
 
   cancel(): Promise<boolean> {

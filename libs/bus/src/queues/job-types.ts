@@ -2,6 +2,8 @@ import type { JobError, JobState } from '@trunkline/jobs';
 import type { Queue, TrackedQueue } from '../core/contract.js';
 import type { JobKind } from '../core/job-kinds.js';
 import type { Message } from '../core/message.js';
+import type { JobSetStatus, NamePage, NamePageOptions, TenantStatus } from './feature-types.js';
+import type { JobEvent, JobProgress, JobWatchOptions, QueueEvent, WatchOptions } from './watch-types.js';
 
 export { JOB_STATES, type JobError, type JobState } from '@trunkline/jobs';
 
@@ -21,8 +23,7 @@ export interface EnqueuedJob {
   readonly created?: boolean | undefined;
 }
 
-/** A number, a string, or an object or array. At most 1,024 characters as JSON. */
-export type JobProgress = number | string | object;
+export type { JobProgress };
 
 /** In milliseconds since the epoch, each by the clock of the process that caused it. */
 export interface JobTimes {
@@ -38,6 +39,8 @@ export interface JobStatus<T = unknown> {
   readonly id: string;
   /** Absent for a job without a kind. */
   readonly kind?: string;
+  readonly tenant?: string;
+  readonly set?: string;
   /** Absent at the lowest level, and on the log-based store. */
   readonly priority?: number;
   readonly state: JobState;
@@ -67,7 +70,7 @@ export interface JobResultOptions {
 }
 
 /** Refers to whichever job has an id. Each operation sees all that completed before it, in any process. */
-export interface JobHandle<Result = void, T = unknown> {
+export interface JobHandle<Result = void, T = unknown, Output = unknown> {
   readonly id: string;
   /** Undefined if the id is unknown, or its job finished and is no longer kept. */
   status(options?: JobStatusOptions): Promise<JobStatus<T> | undefined>;
@@ -83,6 +86,13 @@ export interface JobHandle<Result = void, T = unknown> {
   runNow(): Promise<boolean>;
   /** Enqueues a `failed` job again with all its attempts, after the waiting jobs with its key. False in any other state. */
   retry(): Promise<boolean>;
+  /**
+   * Yields all the job's output, and its latest state and progress, and ends with its final state. Leaving early does not
+   * cancel the job. It needs the job store.
+   *
+   * @throws {TrunklineError} `JOB_NOT_FOUND`, `ABORTED`, `CLOSED`, or `MISUSE` for an invalid cursor.
+   */
+  watch(options?: JobWatchOptions): AsyncIterableIterator<JobEvent<Output>>;
 }
 
 export interface JobListOptions extends JobStatusOptions {
@@ -90,6 +100,10 @@ export interface JobListOptions extends JobStatusOptions {
   readonly state?: JobState;
   /** A kind, or its name. It needs the job store. Default: all jobs. */
   readonly kind?: JobKind<unknown, never> | string | undefined;
+  /** It needs the job store. Default: all jobs. */
+  readonly tenant?: string | undefined;
+  /** It needs the job store. Default: all jobs. */
+  readonly set?: string | undefined;
   /** `oldest` and `newest` follow the order of enqueueing. Default: `id`. */
   readonly order?: 'id' | 'oldest' | 'newest';
   /** 1 to 1,000. Default: 100. */
@@ -119,10 +133,16 @@ export interface QueueJobs<T = unknown> {
   purge(): Promise<number>;
   /** Removes finished jobs, and resolves with their number. Their dead letters stay. It needs the job store. */
   clean(options: JobCleanOptions): Promise<number>;
+  /** It needs the job store. */
+  sets(options?: NamePageOptions): Promise<NamePage<JobSetStatus>>;
+  /** The tenants that have unfinished jobs or settings. It needs the job store. */
+  tenants(options?: NamePageOptions): Promise<NamePage<TenantStatus>>;
+  /** Yields the states and progress of all jobs, from the start of the iteration on. It needs the job store. */
+  watch(options?: WatchOptions): AsyncIterableIterator<QueueEvent>;
 }
 
 /** The message of a tracked job. */
-export interface JobMessage extends Message {
+export interface JobMessage<Output = never, Checkpoint = unknown> extends Message {
   readonly jobId: string;
   /**
    * Reports progress, and resolves once it is stored. It never rejects for an outage, because the job can continue.
@@ -130,14 +150,32 @@ export interface JobMessage extends Message {
    * @throws {TrunklineError} `MISUSE` for a value that is not JSON or is too long.
    */
   readonly progress: (value: JobProgress) => Promise<void>;
+  /** What the earlier attempts saved last. */
+  readonly checkpoint: Checkpoint | undefined;
+  /**
+   * Stores up to 64 KiB of JSON for later attempts, after the earlier items of `emit`. It needs the job store.
+   *
+   * @throws {TrunklineError} As `emit` does.
+   */
+  saveCheckpoint(this: void, checkpoint: Checkpoint): Promise<void>;
+  /**
+   * Appends an item to the job's output, and resolves once it is stored. Calls keep their order, and the job completes
+   * only after all of them. If one fails, the later ones and the attempt fail too.
+   *
+   * @throws {TrunklineError} `ABORTED` or `JOB_CANCELLED` once the lease is lost; `MESSAGE_TOO_LARGE` over a limit.
+   */
+  readonly emit: (item: Output) => Promise<void>;
 }
 
-export type JobHandler<T, Result = void> = (payload: T, message: JobMessage) => Promise<Result> | Result;
+export type JobHandler<T, Result = void, Output = never, Checkpoint = unknown> = (
+  payload: T,
+  message: JobMessage<Output, Checkpoint>,
+) => Promise<Result> | Result;
 
 /** What a batch handler returns: one result for each job, in order, if the queue has `result`. */
 export type BatchResults<Result> = [Result] extends [void] ? void : readonly Result[];
 
-export type JobBatchHandler<T, Result = void> = (
+export type JobBatchHandler<T, Result = void, Output = never, Checkpoint = unknown> = (
   payloads: T[],
-  messages: JobMessage[],
+  messages: JobMessage<Output, Checkpoint>[],
 ) => Promise<BatchResults<Result>> | BatchResults<Result>;

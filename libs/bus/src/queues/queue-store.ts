@@ -4,12 +4,15 @@ import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { Queue } from '../core/contract.js';
 import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
 import type { ScheduleHandler, ScheduledRun } from '../core/handler-options.js';
+import type { StoredQueue } from '../core/job-store.js';
 import type { Message } from '../core/message.js';
 import type { Backlog } from '../core/metrics.js';
 import type { QueueMoves } from '../core/queue-moves.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import type { PreparedMessage } from '../send/message-builder.js';
+import type { CallOrder } from './call-order.js';
 import type { AnyTrackedQueue, EnqueuedJob, JobStatus, JobStatusOptions, QueueJobs } from './job-types.js';
+import type { PendingMembers } from './pending-members.js';
 import type { Recurrence } from './recurrence.js';
 
 export type AnyQueue = Queue<unknown, never>;
@@ -25,7 +28,7 @@ export interface QueueStore {
   enqueue(queue: AnyQueue, payload: unknown, options: EnqueueOptions): Promise<unknown>;
   enqueueTracked(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob>;
   job(queue: AnyTrackedQueue, id: string): JobOperations;
-  jobs(queue: AnyTrackedQueue): QueueJobs;
+  jobs(queue: AnyTrackedQueue): JobsOperations;
   backlog(queue: AnyQueue): Promise<Backlog>;
   sourceOf(queue: AnyQueue, kinds?: HandledKinds): DeliverySource;
   schedule(schedule: ScheduleDefinition): ScheduleRunner;
@@ -41,6 +44,7 @@ export interface HandledKinds {
 
 /** A queue of the server-side store. */
 export interface ServerQueueStore extends QueueStore {
+  readonly open: OpenQueue;
   /** Sends a job that was built earlier, perhaps for the log-based store. `queue` is its contract, if that is known. */
   send(prepared: PreparedMessage, queue: AnyQueue | undefined): Promise<void>;
   /** Sends a tick that was built for the channel of the schedule `name`. This is the queue of its service's schedules. */
@@ -74,6 +78,16 @@ export interface MovingStores {
   /** For a plain channel without a known contract. It waits for a move that is in progress. */
   hasMoved(moves: QueueMoves, channel: string): Promise<boolean>;
 }
+
+/** What sets, tenants, stored schedules and watches need of a queue of the server-side store. */
+export interface OpenQueue {
+  readonly stored: StoredQueue;
+  readonly order: CallOrder;
+  readonly members: PendingMembers;
+}
+
+/** The operations of `QueueJobs` that every store has. */
+export type JobsOperations = Pick<QueueJobs, 'counts' | 'list' | 'purge' | 'clean'>;
 
 /** The operations behind a `JobHandle`. */
 export interface JobOperations {

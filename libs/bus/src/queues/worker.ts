@@ -12,6 +12,7 @@ import { TrunklineError } from '../core/error.js';
 import type { Batched, WorkOptions } from '../core/handler-options.js';
 import { labelOf, needsJobStore, withoutKind } from '../core/job-kinds.js';
 import { handlerRetryPolicy } from '../core/retry.js';
+import { TENANT_LIMIT_NAMES } from '../core/tenant-limits.js';
 import { capturingResult, capturingResults } from './job-results.js';
 import type { KindRouter } from './kind-router.js';
 import type { AnyQueue, QueueStore } from './queue-store.js';
@@ -39,7 +40,7 @@ export function createWorker(
     if (prefersLog && !(await stores.moveToLog(queue)) && ownership !== undefined) throw leased(queue.name, ownership);
     const store = await stores.storeOf(queue);
     if (kinds.names.some((name) => name !== '')) await requireJobStore(stores, queue);
-    const option = jobStoreOption(queue);
+    const option = TENANT_LIMIT_NAMES.find((name) => options[name] !== undefined) ?? jobStoreOption(queue);
     if (option !== undefined) await requireJobStore(stores, queue, option);
     return store;
   };
@@ -91,6 +92,7 @@ export async function requireJobStore(
 function jobStoreOption(queue: AnyQueue): string | undefined {
   if (queue.maxWaiting !== undefined) return 'maxWaiting';
   if (!isTracked(queue)) return undefined;
+  if (queue.output !== undefined) return 'output';
   if (queue.keepFailedMs !== undefined) return 'a separate retention for failed jobs';
   return queue.keepFinishedMs === 0 || queue.keepFinishedCount === 0 ? 'a retention of 0' : undefined;
 }

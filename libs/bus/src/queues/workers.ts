@@ -1,6 +1,7 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { Handle, Handler } from '../consume/intercepted-handler.js';
+import { handlerCodecs } from '../core/contract-codecs.js';
 import { type Contract, isTracked } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import type { RegisteredHandler } from '../core/handler-options.js';
@@ -95,9 +96,9 @@ export class Workers {
     kinds.add(contract, jobHandler(contract, prepared, options));
   }
 
-  /** The bus prepares only the result codec of a worker's first handler at start-up. */
+  /** The bus prepares only the result and output codecs of a worker's first handler at start-up. */
   #afterPreparing(contract: AnyQueue, handler: Handler): Handler {
-    if (!isTracked(contract) || contract.result?.prepare === undefined) return handler;
+    if (!isTracked(contract) || handlerCodecs(contract).every((codec) => codec.prepare === undefined)) return handler;
     return async (payload: unknown, message: Message) => {
       await this.deps.codecs.prepareResults(contract);
       return await (handler as Handle)(payload, message);

@@ -7,6 +7,7 @@ import { TrunklineError } from '../core/error.js';
 import { HEADER } from '../core/headers.js';
 import { typeName, wrongType } from '../core/input-types.js';
 import { isJobKind } from '../core/job-kinds.js';
+import { checkJobName } from '../core/job-names.js';
 import { jobRetryHeader } from '../core/job-retry.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import { checkJobId, notTracked } from '../core/tracking-options.js';
@@ -24,7 +25,10 @@ export function checkJobOptions(contract: Queue<unknown, never>, options: JobOpt
   else if (options.id !== undefined || options.ifExists !== undefined) {
     throw notTracked(queue, options.id === undefined ? 'ifExists' : 'the id option');
   }
-  const { dedupeId, delayMs, at, expiresAt } = options;
+  const { dedupeId, delayMs, at, expiresAt, tenant, set } = options;
+  if (tenant !== undefined) checkJobName(queue, 'tenant', tenant);
+  if (set !== undefined && !isTracked(contract)) throw notTracked(queue, 'the set option');
+  if (set !== undefined) checkJobName(queue, 'set', set);
   if (dedupeId !== undefined && typeof dedupeId !== 'string')
     throw wrongType(`${queue}: dedupeId`, 'a string', dedupeId);
   if (typeof (delayMs ?? 0) !== 'number') throw wrongType(`${queue}: delayMs`, 'a number', delayMs);
@@ -82,6 +86,8 @@ export function middlePriority(
 /** The feature of a built job that only the job store has, if any. */
 export function jobStoreFeature({ headers }: OutgoingMessage): string | undefined {
   if (headers.has(JOB_HEADER.kind)) return 'a job with a kind';
+  if (headers.has(JOB_HEADER.tenant)) return 'a job with a tenant';
+  if (headers.has(JOB_HEADER.set)) return 'a job in a set';
   return headers.has(JOB_HEADER.priority) ? 'a priority between the highest and the lowest' : undefined;
 }
 
@@ -108,10 +114,12 @@ export function addJobHeaders(
   options: JobOptions,
 ): void {
   const { name } = contract;
-  const { id, dedupeId, expiresAt, retry } = options;
+  const { id, dedupeId, expiresAt, retry, tenant, set } = options;
   const priority = middlePriority(contract, options);
   if (priority !== undefined) headers.set(JOB_HEADER.priority, utf8(String(priority)));
   if (isJobKind(contract)) headers.set(JOB_HEADER.kind, utf8(contract.kindName));
+  if (tenant !== undefined) headers.set(JOB_HEADER.tenant, utf8(tenant));
+  if (set !== undefined) headers.set(JOB_HEADER.set, utf8(set));
   if (retry !== undefined) headers.set(HEADER.jobRetry, jobRetryHeader(name, retry));
   if (id !== undefined) headers.set(HEADER.jobId, utf8(id));
   if (dedupeId !== undefined) {

@@ -97,6 +97,12 @@ export class PreparedMessages {
   }
 }
 
+/** Sends one message, and rejects with its error. */
+export async function sendOrThrow(messages: PreparedMessages, message: PreparedMessage): Promise<void> {
+  const [error] = await messages.send([message]);
+  if (error !== undefined) throw error;
+}
+
 function pinned(prepared: PreparedMessage): PreparedMessage {
   const { message } = prepared;
   if (message.key === undefined || message.headers.has(HEADER.jobId)) return prepared;

@@ -3,6 +3,7 @@ import { type Clock, NumberMap } from '@trunkline/kernel';
 import type { JobWorker, LeaseReference, StoredQueue } from '../core/job-store.js';
 import type { ClaimRequest, LeaseSource, Settlement } from '../engine-kit/leases/lease-source.js';
 import type { BacklogProbe } from './backlog-probe.js';
+import type { InternalJobs } from './internal-jobs.js';
 import { LeasedJob, jobSettlement } from './leased-job.js';
 import { PermitWait } from './permit-wait.js';
 
@@ -12,6 +13,9 @@ const RECOVERY_CLAIM_MS = 500;
 const TRUSTED_LEASE_SHARE = 0.97;
 /** One `settle` request carries results of about this size. */
 const SETTLE_BYTES_MAX = 4_194_304;
+/** How long a claim waits for further internal jobs. */
+const INTERNAL_CLAIM_MS = 5;
+const ONLY_INTERNAL = { kinds: [], takesInternal: true, bytes: 8_388_608, perKeyMax: 1 };
 
 export interface JobLeasesDependencies {
   readonly clock: Clock;
@@ -19,6 +23,8 @@ export interface JobLeasesDependencies {
   readonly worker: JobWorker;
   readonly demand: Pick<JobDemand, 'kinds' | 'ignoresKeys'>;
   readonly backlog: BacklogProbe;
+  /** Absent if it claims no internal jobs. */
+  readonly internal?: InternalJobs | undefined;
   /** Makes the dispatcher claim again. */
   readonly wake: () => void;
 }
@@ -35,6 +41,7 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   #revokedEarly: LeaseReference[] = [];
   #claiming: AbortController | undefined;
   #hasFailed = false;
+  #settling: Promise<void> | undefined;
 
   constructor(private readonly deps: JobLeasesDependencies) {}
 
@@ -48,14 +55,17 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   }
 
   async claim({ count, bytes, runMax: perKeyMax }: ClaimRequest): Promise<readonly LeasedJob[]> {
-    const { clock, stored, worker, demand, wake } = this.deps;
+    const { clock, stored, worker, demand, internal, wake } = this.deps;
     const claiming = (this.#claiming = new AbortController());
     const calledMs = clock.monotonicMs();
     // The dispatcher reports a failure until a claim resolves, which on an idle queue would be never.
     const recovery = this.#hasFailed ? clock.after(RECOVERY_CLAIM_MS, () => claiming.abort()) : undefined;
     try {
-      const request = { ...demand, count: Math.min(count, JOB_LIMITS.batchSizeMax), bytes, perKeyMax };
-      const { jobs, sinceMs } = await worker.claim(request, claiming.signal);
+      const takesInternal = internal !== undefined && internal.capacity > 0;
+      const request = { ...demand, count: Math.min(count, JOB_LIMITS.batchSizeMax), bytes, perKeyMax, takesInternal };
+      const { jobs: claimed, sinceMs } = await worker.claim(request, claiming.signal);
+      const jobs = internal?.take(claimed) ?? claimed;
+      if (jobs.length === 0 && claimed.length === request.count) await this.#claimInternal(claiming);
       if (this.#hasFailed && jobs.length === 0) await stored.stats();
       this.#hasFailed = false;
       if (jobs.length === 0) wake();
@@ -79,9 +89,18 @@ export class JobLeases implements LeaseSource<LeasedJob> {
       const endMax = Math.min(settlements.length, start + JOB_LIMITS.batchSizeMax);
       for (let bytes = 0; end < endMax && bytes < SETTLE_BYTES_MAX; end++)
         bytes += settlements[end]!.lease.result?.length ?? 0;
-      await this.deps.worker.settle(settlements.slice(start, end).map(jobSettlement));
+      await this.sendSettlements(settlements.slice(start, end).map(jobSettlement));
     }
     for (const { lease } of settlements) this.#drop(lease);
+  }
+
+  /** The dispatcher and the internal jobs share the one request that may be in flight. */
+  sendSettlements(settlements: Parameters<JobWorker['settle']>[0]): Promise<void> {
+    const send = (): Promise<void> => this.deps.worker.settle(settlements);
+    const settling = (this.#settling = this.#settling?.then(send, send) ?? send());
+    const done = (): void => void (this.#settling === settling && (this.#settling = undefined));
+    settling.then(done, done);
+    return settling;
   }
 
   async renew(leases: readonly LeasedJob[]): Promise<readonly LeasedJob[]> {
@@ -118,6 +137,18 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   /** Ends the claim that is in flight. */
   interrupt(): void {
     this.#claiming?.abort();
+  }
+
+  /** Many schedules fall due together, and a claim for the free slots takes only a few. */
+  async #claimInternal(claiming: AbortController): Promise<void> {
+    const { clock, worker, internal } = this.deps;
+    if (internal === undefined || internal.capacity === 0 || worker.isLocal === true || claiming.signal.aborted) return;
+    const timer = clock.after(INTERNAL_CLAIM_MS, () => claiming.abort());
+    try {
+      internal.take((await worker.claim({ ...ONLY_INTERNAL, count: internal.capacity }, claiming.signal)).jobs);
+    } finally {
+      timer.cancel();
+    }
   }
 
   #hold(lease: LeasedJob): LeasedJob {

@@ -11,13 +11,21 @@ const CONCURRENT_READS = 20;
 export async function listStoredJobs(
   deps: DecoderSettings & { readonly stored: StoredQueue },
   queue: AnyTrackedQueue,
-  { state, kind, order = 'id', payload = false, limit = PAGE_SIZE, cursor = '' }: JobListOptions,
+  { state, kind, tenant, set, order = 'id', payload = false, limit = PAGE_SIZE, cursor = '' }: JobListOptions,
 ): Promise<JobPage> {
   const { stored } = deps;
   if (order !== 'id' && !/^\d{0,15}$/.test(cursor))
     throw new TrunklineError('MISUSE', `${queue.name}: cursor must be that of a previous page in the same order`);
   const after = cursor === '' ? undefined : order === 'id' ? cursor : Number(cursor);
-  const page = await stored.list({ order, state, kind: typeof kind === 'object' ? kind.kindName : kind, limit, after });
+  const page = await stored.list({
+    order,
+    state,
+    kind: typeof kind === 'object' ? kind.kindName : kind,
+    tenant,
+    set,
+    limit,
+    after,
+  });
   // A job of an untracked sender has no id until a worker receives it.
   const unread = page.jobs.filter(({ id }) => id !== undefined);
   const jobs: JobStatus[] = [];

@@ -53,6 +53,7 @@ export function jobRecord(
  * the partition that it came from.
  */
 function belongsInFirstPartition({ key, partition, headers }: OutgoingMessage, queue: AnyQueue | undefined): boolean {
+  if (headers.has(JOB_HEADER.tenant) || headers.has(JOB_HEADER.set)) return true;
   if (queue !== undefined) return needsOnePartition(queue) || (key === undefined && (queue.partitions ?? 1) <= 1);
   if (headers.has(HEADER.jobId) || headers.has(HEADER.firstPartition)) return true;
   return key === undefined && partition === undefined;

@@ -12,8 +12,10 @@ import { waitAtMost } from '../core/waiting.js';
 import { LeaseDispatcher } from '../engine-kit/leases/lease-dispatcher.js';
 import type { HandledKinds } from '../queues/queue-store.js';
 import { BacklogProbe } from './backlog-probe.js';
+import { type InternalJobDependencies, InternalJobs } from './internal-jobs.js';
 import { JobLeases } from './job-leases.js';
 import type { LeasedJob } from './leased-job.js';
+import { TenantDefaultsWriter } from './tenant-defaults.js';
 import { UnhandledKinds } from './unhandled-kinds.js';
 
 /** How long the calls to a remote store wait for each other while jobs arrive fast. */
@@ -21,7 +23,7 @@ const BATCH_MS = 8;
 /** Leases expire on their own, so an unreachable store does not hold up a shutdown for longer. */
 const LEAVE_MS = 1_000;
 
-export interface JobSubscriptionDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger'> {
+export interface JobSubscriptionDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger' | 'limits'> {
   readonly channel: string;
   readonly stored: StoredQueue;
 }
@@ -34,6 +36,8 @@ export interface JobSelection {
   readonly kinds?: readonly string[];
   /** For a queue's worker, whose kinds may change. It replaces `kinds`. */
   readonly handled?: HandledKinds | undefined;
+  /** For a queue's worker, which also runs its stored schedules and seals, and stores the limits of its tenants. */
+  readonly runInternal?: InternalJobDependencies['run'];
   /** Default: true. */
   readonly prefetches?: boolean;
 }
@@ -48,11 +52,14 @@ export function subscribeToJobs(
   const { jobs, runtime } = deps.engine.capabilities;
   const subscribe = async (given: SubscriptionOptions, run: Deliver): Promise<Subscription> => {
     let subscription: JobSubscription | undefined;
+    const tenants = selection.runInternal && new TenantDefaultsWriter(deps.clock, deps.stored);
+    if (given.tenants !== undefined) await tenants?.start(given.tenants);
     const worker = await deps.stored.join({
       retention: selection.retention,
       onRevoked: (partition, token) => subscription?.leases.revoke(partition, token),
     });
-    subscription = new JobSubscription(deps, worker, selection, given, runtime?.isolated?.(run) ?? run);
+    subscription = new JobSubscription({ ...deps, tenants }, worker, selection, given, runtime?.isolated?.(run) ?? run);
+    tenants?.update(given.tenants);
     return subscription;
   };
   const own = { ...options, channels: [deps.channel], preferred: [] };
@@ -72,14 +79,15 @@ class JobSubscription implements Subscription {
   readonly leases: JobLeases;
   readonly #dispatcher: LeaseDispatcher<LeasedJob>;
   readonly #unhandled: UnhandledKinds | undefined;
+  readonly #internal: InternalJobs | undefined;
   #closed: Promise<void> | undefined;
   #end: () => void = () => {};
   readonly ended = new Promise<void>((resolve) => (this.#end = resolve));
 
   constructor(
-    private readonly deps: JobSubscriptionDependencies,
+    private readonly deps: JobSubscriptionDependencies & { readonly tenants: TenantDefaultsWriter | undefined },
     private readonly worker: JobWorker,
-    { kinds, handled, prefetches = true, partitions = 1 }: JobSelection,
+    { kinds, handled, runInternal, prefetches = true, partitions = 1 }: JobSelection,
     subscription: SubscriptionOptions,
     deliver: Deliver,
   ) {
@@ -88,7 +96,24 @@ class JobSubscription implements Subscription {
     const isLocal = worker.isLocal === true;
     let lastError: string | undefined;
     const backlog = new BacklogProbe(clock, stored);
-    this.leases = new JobLeases({ clock, stored, worker, demand, backlog, wake: () => this.#dispatcher.wake() });
+    this.#internal =
+      runInternal &&
+      new InternalJobs({
+        ...deps,
+        run: runInternal,
+        settle: (settlements) => this.leases.sendSettlements(settlements),
+        onCapacity: () => this.leases.interrupt(),
+      });
+    const internal = this.#internal;
+    this.leases = new JobLeases({
+      clock,
+      stored,
+      worker,
+      demand,
+      backlog,
+      internal,
+      wake: () => this.#dispatcher.wake(),
+    });
     if (handled !== undefined) {
       this.#unhandled = new UnhandledKinds(clock, stored, handled);
       handled.onChange = () => {
@@ -114,6 +139,8 @@ class JobSubscription implements Subscription {
 
   status(): SubscriptionStatus {
     const status = this.#dispatcher.status([...this.leases.partitions].map((each) => `${this.deps.channel}/${each}`));
+    const reason = this.#internal?.problem ?? this.deps.tenants?.problem;
+    if (reason !== undefined && status.state === 'running') return { ...status, state: 'failed', reason };
     const notice = this.#closed === undefined ? this.#unhandled?.notice(status) : undefined;
     if (notice === undefined) return status;
     return { ...status, notice: status.notice === undefined ? notice : `${status.notice}; ${notice}` };
@@ -130,6 +157,7 @@ class JobSubscription implements Subscription {
 
   resize(capacity: SubscriptionCapacity): void {
     this.#dispatcher.resize(capacity);
+    this.deps.tenants?.update(capacity.tenants);
   }
 
   close(deadlineMs: number): Promise<void> {
@@ -140,7 +168,10 @@ class JobSubscription implements Subscription {
   async #close(deadlineMs: number): Promise<void> {
     const closing = this.#dispatcher.close(deadlineMs);
     this.leases.interrupt();
+    this.deps.tenants?.stop();
     await closing;
+    if (this.#internal !== undefined) await waitAtMost(this.deps.clock, LEAVE_MS, this.#internal.idle());
+    this.#internal?.stop();
     await waitAtMost(this.deps.clock, LEAVE_MS, this.worker.close());
     this.#end();
   }

@@ -1,21 +1,31 @@
 import type { DeliveryTracker } from '../consume/delivery-tracker.js';
 import { isPromise } from '../core/codec.js';
+import type { BusContext } from '../core/context.js';
 import { isTracked } from '../core/contract.js';
 import type { Delivery } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
+import { SlowTenant, TrunklineError } from '../core/error.js';
 import { HEADER } from '../core/headers.js';
+import type { StoredQueue } from '../core/job-store.js';
 import { positionOf } from '../core/log-position.js';
 import { type DeliveredMessage, headerText } from '../core/message.js';
+import { errorMessage } from '../core/thrown-value.js';
 import { JOB_ID_LENGTH_MAX } from '../core/tracking-options.js';
 import { EXPIRED, jobError, stateOutage, unstorableResult } from '../queues/job-errors.js';
 import type { AnyTrackedQueue } from '../queues/job-types.js';
 import type { AnyQueue, HandledKinds } from '../queues/queue-store.js';
+import { DELAY_MS_MAX } from '../send/job-options.js';
 import type { PayloadEncoder } from '../send/payload-encoder.js';
 import { LeasedAttempt } from './leased-attempt.js';
 import { LeasedJob } from './leased-job.js';
 import { encodeResult } from './stored-result.js';
 
 const DONE = Promise.resolve();
+
+/** Absent for the ticks of a schedule, which are not tracked and have neither kinds nor tenants. */
+export interface QueueWorker extends Pick<BusContext, 'clock' | 'logger'> {
+  readonly kinds: HandledKinds | undefined;
+  readonly stored: StoredQueue;
+}
 
 /** Notes the outcome of each delivery on its lease. The settlement stores it, so tracking needs no write of its own. */
 export class LeaseTracker implements DeliveryTracker {
@@ -26,7 +36,7 @@ export class LeaseTracker implements DeliveryTracker {
   constructor(
     private readonly queue: AnyQueue,
     private readonly encoder: PayloadEncoder,
-    private readonly kinds?: HandledKinds,
+    private readonly worker?: QueueWorker,
   ) {
     this.#tracked = isTracked(queue) ? queue : undefined;
   }
@@ -49,8 +59,8 @@ export class LeaseTracker implements DeliveryTracker {
       if (message.aborted !== undefined) throw message.aborted;
     }
     if (job.isRevoked) return false;
-    const attempt = this.#tracked && new LeasedAttempt(name, job);
-    const contract = this.kinds?.contractOf(job.kind) ?? this.queue;
+    const contract = this.worker?.kinds?.contractOf(job.kind) ?? this.queue;
+    const attempt = this.#tracked && this.worker && new LeasedAttempt(this.worker.clock, contract, job, message);
     message.job = attempt;
     job.hasStarted = true;
     job.onRevoked = () => {
@@ -59,7 +69,13 @@ export class LeaseTracker implements DeliveryTracker {
     try {
       const running = handle();
       if (isPromise(running)) await running;
+      if (attempt !== undefined) attempt.hasEnded = true;
+      if (attempt?.writer !== undefined) await attempt.writer.stored();
     } catch (reason) {
+      if (attempt !== undefined) attempt.hasEnded = true;
+      if (reason instanceof SlowTenant) await this.#slow(message.tenant, reason.delayMs);
+      // The next attempt continues from the last checkpoint.
+      if (attempt?.writer !== undefined) await attempt.writer.stored().catch(() => {});
       if (!job.isRevoked) throw reason;
     } finally {
       job.onRevoked = undefined;
@@ -86,6 +102,17 @@ export class LeaseTracker implements DeliveryTracker {
   failed(delivery: Delivery, reason: unknown): Promise<void> {
     Object.assign(LeasedJob.of(delivery), { outcome: 'fail', error: jobError(reason) });
     return DONE;
+  }
+
+  /** If it fails, the job itself still waits. */
+  async #slow(tenant: string | undefined, delayMs: number): Promise<void> {
+    if (tenant === undefined || this.worker === undefined) return;
+    const { stored, logger } = this.worker;
+    const holdMs = Math.min(Math.ceil(delayMs), DELAY_MS_MAX);
+    const error = await stored.tenants
+      .change(tenant, { holdMs })
+      .then((isChanged) => (isChanged ? undefined : 'too many tenants have settings'), errorMessage);
+    if (error !== undefined) logger.warn(`${this.queue.name}: cannot slow a tenant`, { tenant, error });
   }
 
   /** Gives an id to the job of an untracked sender or an outbox. Resolves with false if the id is taken. */

@@ -29,10 +29,14 @@ export class LeasedJob implements Lease, LeaseReference {
   result: Uint8Array | undefined;
   /** Why its latest attempt failed. */
   error: JobError | undefined;
+  /** The JSON that was saved last. */
+  checkpoint: string | undefined;
+  /** The number of items that this lease has stored. */
+  emitted = 0;
 
   constructor(
     readonly worker: JobWorker,
-    { record, token, id, kind, attempt, failures, crashes, isRestarted }: ClaimedJob,
+    { record, token, id, kind, attempt, failures, crashes, isRestarted, checkpoint }: ClaimedJob,
     readonly sinceMs: number,
   ) {
     const { channel, partition, offset, key, value, timestampMs } = record;
@@ -40,6 +44,7 @@ export class LeasedJob implements Lease, LeaseReference {
     this.token = token;
     this.id = id;
     this.kind = kind;
+    this.checkpoint = checkpoint;
     this.delivery = {
       channel,
       partition,

@@ -1,18 +1,21 @@
-import type { JobRetention } from '@trunkline/jobs';
+import type { JobRetention, JobSettlement } from '@trunkline/jobs';
 import type { DeliverySource } from '../consume/delivery-source.js';
 import type { BusContext } from '../core/context.js';
 import { isTracked } from '../core/contract.js';
 import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
-import type { StoredQueue } from '../core/job-store.js';
+import type { ClaimedJob, StoredQueue } from '../core/job-store.js';
 import type { Backlog } from '../core/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import { CallOrder } from '../queues/call-order.js';
-import type { AnyTrackedQueue, EnqueuedJob, QueueJobs } from '../queues/job-types.js';
+import type { AnyTrackedQueue, EnqueuedJob } from '../queues/job-types.js';
+import { PendingMembers } from '../queues/pending-members.js';
 import type {
   AnyQueue,
   HandledKinds,
   JobOperations,
+  JobsOperations,
+  OpenQueue,
   ScheduleDefinition,
   ScheduleRunner,
   ServerQueueStore,
@@ -22,6 +25,7 @@ import type { PayloadEncoder } from '../send/payload-encoder.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { type Sender, checkTransactional, transactionOf } from '../send/sender.js';
 import { sendAndCheck } from './admission.js';
+import { runInternalJob } from './internal-actions.js';
 import { listStoredJobs } from './job-list.js';
 import { jobRecord } from './job-record.js';
 import { subscribeToJobs } from './job-subscription.js';
@@ -39,10 +43,13 @@ export interface ServerQueueDependencies extends Pick<
   readonly encoder: PayloadEncoder;
   /** Called when a worker of the queue is about to subscribe. */
   readonly onWorker: (queue: AnyQueue, store: ServerQueueStore) => void;
+  /** Sends the final job of a set to the queue that it was built for. */
+  readonly sendFinal: (job: PreparedMessage) => Promise<void>;
 }
 
 /** A queue whose jobs belong to the engine's job store. This process keeps no state of them. */
 export class ServerQueue implements ServerQueueStore {
+  readonly open: OpenQueue;
   readonly #deps: ServerQueueDependencies & {
     readonly channel: string;
     readonly stored: StoredQueue;
@@ -51,6 +58,7 @@ export class ServerQueue implements ServerQueueStore {
 
   constructor(deps: ServerQueueDependencies, channel: string, stored: StoredQueue) {
     this.#deps = { ...deps, channel, stored, order: new CallOrder(deps, channel) };
+    this.open = { stored, order: this.#deps.order, members: new PendingMembers() };
   }
 
   channelsOf(): readonly ChannelSpec[] {
@@ -63,11 +71,13 @@ export class ServerQueue implements ServerQueueStore {
 
   enqueueTracked(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
     const { sender, order, uniqueId } = this.#deps;
-    return order.enqueue(options, uniqueId, (withId, inOrder) =>
+    const sending = order.enqueue(options, uniqueId, (withId, inOrder) =>
       sender.build(queue, payload, withId, (job) =>
         inOrder(async () => await this.#enqueue(job, queue, options), job.message.value?.byteLength),
       ),
     );
+    if (options.set !== undefined) this.open.members.add(options.set, sending);
+    return sending;
   }
 
   /** `maxWaiting` does not apply, because the job's sender has already received its response. */
@@ -84,7 +94,7 @@ export class ServerQueue implements ServerQueueStore {
     return new StoredJobOperations(this.#deps, queue, id);
   }
 
-  jobs(queue: AnyTrackedQueue): QueueJobs {
+  jobs(queue: AnyTrackedQueue): JobsOperations {
     const { stored } = this.#deps;
     return {
       counts: async () => ({ ...(await stored.stats()).counts }),
@@ -100,14 +110,20 @@ export class ServerQueue implements ServerQueueStore {
   }
 
   sourceOf(queue: AnyQueue, handled?: HandledKinds): DeliverySource {
-    const { encoder } = this.#deps;
+    const actions = { ...this.#deps, queue, sendRun: (job: PreparedMessage) => this.send(job, queue) };
+    const runInternal = (job: ClaimedJob): Promise<JobSettlement> => runInternalJob(actions, job);
     const retention = isTracked(queue) ? retentionOf(queue) : undefined;
     return {
       channels: [],
-      tracker: new LeaseTracker(queue, encoder, handled),
+      tracker: new LeaseTracker(queue, this.#deps.encoder, { ...this.#deps, kinds: handled }),
       prepare: () => this.#deps.onWorker(queue, this),
       subscribe: (options, deliver) =>
-        subscribeToJobs(this.#deps, { retention, handled, partitions: queue.partitions }, options, deliver),
+        subscribeToJobs(
+          this.#deps,
+          { retention, handled, runInternal, partitions: queue.partitions },
+          options,
+          deliver,
+        ),
       lag: async () => (await this.backlog()).jobs,
     };
   }

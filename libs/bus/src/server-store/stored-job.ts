@@ -7,7 +7,7 @@ import type { JobRecord, StoredQueue } from '../core/job-store.js';
 import type { CallOrder } from '../queues/call-order.js';
 import { jobCancelled, jobError, jobFailed, jobNotFound } from '../queues/job-errors.js';
 import type { AnyTrackedQueue, JobProgress, JobStatus, JobStatusOptions } from '../queues/job-types.js';
-import type { JobOperations } from '../queues/queue-store.js';
+import type { AnyQueue, JobOperations } from '../queues/queue-store.js';
 import { decodeResult } from './stored-result.js';
 
 interface StoredJobDependencies extends Pick<BusContext, 'limits' | 'claims'> {
@@ -54,7 +54,7 @@ export class StoredJobOperations implements JobOperations {
 /** A payload that cannot be decoded must not hide its job, or the rest of a page. */
 export async function payloadOf(
   settings: DecoderSettings,
-  queue: AnyTrackedQueue,
+  queue: AnyQueue,
   kind: string,
   record: JobRecord,
 ): Promise<Pick<JobStatus, 'payload' | 'payloadError'>> {
@@ -72,6 +72,8 @@ export function statusOf(job: JobInfo): JobStatus {
   return {
     id,
     ...(kind !== '' && { kind }),
+    ...(job.tenant !== undefined && { tenant: job.tenant }),
+    ...(job.set !== undefined && { set: job.set }),
     ...(priority < JOB_LIMITS.priorityLevels && { priority }),
     state,
     attempt: starts,
@@ -87,7 +89,7 @@ export function statusOf(job: JobInfo): JobStatus {
 }
 
 /** The store does not check the text, and another client may have written it. */
-function parsedProgress(text: string | undefined): JobProgress | undefined {
+export function parsedProgress(text: string | undefined): JobProgress | undefined {
   try {
     return text === undefined ? undefined : ((JSON.parse(text) as JobProgress | null) ?? undefined);
   } catch {

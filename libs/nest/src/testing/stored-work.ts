@@ -1,4 +1,4 @@
-import type { StartingWorker } from '@trunkline/bus/engine';
+import { INTERNAL_ID_PREFIX, type StartingWorker } from '@trunkline/bus/engine';
 
 /** The jobs that a worker takes from the engine's job store. */
 export type StoredWork = Pick<StartingWorker, 'queue' | 'kinds'>;
@@ -10,6 +10,9 @@ const UNFINISHED = ['retrying', 'waiting', 'running'] as const;
  * store delays, skips and cancels jobs without delivering them.
  */
 export async function hasUnfinishedJobs({ queue, kinds }: StoredWork): Promise<boolean> {
+  // A seal or a stored schedule adds its job before it finishes, so it is checked first.
+  for (const state of UNFINISHED)
+    if ((await queue.list({ order: 'id', prefix: INTERNAL_ID_PREFIX, state, limit: 1 })).jobs.length > 0) return true;
   const { counts } = await queue.stats();
   if (UNFINISHED.every((state) => counts[state] === 0)) return false;
   // The queue may have jobs of a kind without a handler, or for a paused schedule.

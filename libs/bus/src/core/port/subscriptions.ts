@@ -1,3 +1,4 @@
+import type { TenantDefaults } from '@trunkline/jobs';
 import type { Delivery } from './messages.js';
 
 export type SubscriptionMode =
@@ -66,6 +67,8 @@ export interface SubscriptionOptions {
   readonly leaseLost?: (channel: string, partition: number, offset: number) => void;
   /** With leases: how many messages may wait in this member for a `RedeliverOptions.until`. Default: 1,000. */
   readonly waitingMax?: number;
+  /** For the workers of a job store, which the bus runs itself: the limits of each tenant. An engine ignores it. */
+  readonly tenants?: TenantDefaults;
   /** With leases: up to `concurrency` of these deliveries do not count against `concurrency`. An engine may ignore it. */
   readonly finishing?: FinishingDeliveries;
   /** Called when a channel was deleted and created again, before its first delivery. Its offsets restart at 0. */
@@ -126,7 +129,7 @@ export interface SubscriptionStatus {
 }
 
 /** The options of a subscription that can change while it runs. */
-export type SubscriptionCapacity = Pick<SubscriptionOptions, 'concurrency' | 'waitingMax'>;
+export type SubscriptionCapacity = Pick<SubscriptionOptions, 'concurrency' | 'waitingMax' | 'tenants'>;
 
 /** An active subscription. */
 export interface Subscription {

@@ -1,7 +1,13 @@
 import { type Clock, type Timer, InFlightMap, backoffDelayMs, invariant, soon } from '@trunkline/kernel';
 import { countsCrashes, crashFields, crashesOf, localStateFields } from '../../core/deprecated-port/renamed-fields.js';
 import { RedeliverAfter } from '../../core/engine-errors.js';
-import type { Deliver, Delivery, SubscriptionCapacity, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
+import type {
+  Deliver,
+  Delivery,
+  SubscriptionCapacity,
+  SubscriptionOptions,
+  SubscriptionStatus,
+} from '../../core/engine.js';
 import type { TrunklineError } from '../../core/error.js';
 import { IdleWaiter, waitAtMost } from '../../core/waiting.js';
 import { type HeldLease, HeldLeases } from './held-leases.js';

@@ -5,7 +5,7 @@ import type { SubscriptionStatus } from '../../core/engine.js';
 import { unsupportedFeature } from '../../core/error.js';
 import { needsJobStore } from '../../core/job-kinds.js';
 import type { TrackedEnqueueOptions } from '../../core/send-options.js';
-import type { JobOperations } from '../../queues/queue-store.js';
+import type { JobOperations, JobsOperations } from '../../queues/queue-store.js';
 import type { PayloadEncoder } from '../../send/payload-encoder.js';
 import { type Sender, transactionOf } from '../../send/sender.js';
 import { CallOrder } from '../../queues/call-order.js';
@@ -15,7 +15,7 @@ import { JobSender, type JobSenderDependencies } from './job-sender.js';
 import { JobTracker } from './job-tracker.js';
 import { StateReader } from './state-reader.js';
 import { StateWriter } from './state-writer.js';
-import type { AnyTrackedQueue, EnqueuedJob, QueueJobs } from '../../queues/job-types.js';
+import type { AnyTrackedQueue, EnqueuedJob } from '../../queues/job-types.js';
 
 export interface TrackingDependencies
   extends JobSenderDependencies, Pick<BusContext, 'engine' | 'clock' | 'random' | 'claims' | 'uniqueId'> {
@@ -59,7 +59,7 @@ export class TrackedQueues {
     return new LoggedJob({ clock, limits, claims, queue, ...this.#stateOf(queue) }, id);
   }
 
-  jobs(queue: AnyTrackedQueue): QueueJobs {
+  jobs(queue: AnyTrackedQueue): JobsOperations {
     const { clock } = this.deps;
     const { reader } = this.#stateOf(queue);
     return {
@@ -71,6 +71,8 @@ export class TrackedQueues {
         const { kind, payload, order = 'id' } = options;
         if (kind !== undefined || payload === true)
           throw needsJobStore(queue.name, `list with ${kind === undefined ? 'payload' : 'kind'}`);
+        if (options.tenant !== undefined || options.set !== undefined)
+          throw needsJobStore(queue.name, `list with ${options.set === undefined ? 'tenant' : 'set'}`);
         await reader.commit();
         return (order === 'id' ? listJobs : listJobsByAge)(reader.table, options, clock.nowMs());
       },

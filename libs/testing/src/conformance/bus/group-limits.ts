@@ -27,7 +27,8 @@ class Runs {
 }
 
 async function applied(handlers: readonly RegisteredHandler[], limits: GroupLimits | undefined): Promise<void> {
-  const has = (handler: RegisteredHandler): boolean => JSON.stringify(handler.health().limits) === JSON.stringify(limits);
+  const has = (handler: RegisteredHandler): boolean =>
+    JSON.stringify(handler.health().limits) === JSON.stringify(limits);
   await until('the limits are applied', () => handlers.every(has), WAIT_MS);
 }
 
@@ -48,7 +49,8 @@ export function describeGroupLimits(kit: Kit): void {
       const group = admin.group(kind === 'worker' ? jobs : events);
       await group.setLimits({ concurrency: 2 });
       const options = { concurrency: 4, order: 'none' } as const;
-      const handler = kind === 'worker' ? bus.work(jobs, runs.handle, options) : bus.subscribe(events, runs.handle, options);
+      const handler =
+        kind === 'worker' ? bus.work(jobs, runs.handle, options) : bus.subscribe(events, runs.handle, options);
       await bus.start();
       await times(20, (each) => (kind === 'worker' ? bus.enqueue(jobs, each) : bus.publish(events, each)));
       await atLeast(2, runs.starts);

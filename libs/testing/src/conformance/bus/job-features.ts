@@ -4,6 +4,10 @@ import { describeJobAdmission } from './job-admission.js';
 import { describeJobKinds } from './job-kinds.js';
 import { describeJobOptions } from './job-options.js';
 import { describeJobReads } from './job-reads.js';
+import { describeJobSets } from './job-sets.js';
+import { describeLongJobs } from './long-jobs.js';
+import { describeStoredSchedules } from './stored-schedules.js';
+import { describeTenants } from './tenants.js';
 
 /** The features of queues that need the job store. */
 export function describeJobFeatures(kit: Kit): void {
@@ -12,5 +16,9 @@ export function describeJobFeatures(kit: Kit): void {
     describeJobOptions(kit);
     describeJobReads(kit);
     describeJobAdmission(kit);
+    describeJobSets(kit);
+    describeLongJobs(kit);
+    describeTenants(kit);
+    describeStoredSchedules(kit);
   });
 }

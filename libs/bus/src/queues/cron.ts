@@ -1,6 +1,6 @@
-import type { Recurrence } from '@trunkline/bus';
 import { Cron } from 'croner';
-import { misuse } from '../errors.js';
+import { TrunklineError } from '../core/error.js';
+import type { Recurrence } from './recurrence.js';
 
 /** Options for {@link cron}. */
 export interface CronOptions {
@@ -27,6 +27,7 @@ export function cron(expression: string, { timeZone = 'UTC' }: CronOptions = {})
   let latest = { afterMs: 0, nextMs: 0 };
   return {
     text: timeZone === 'UTC' ? expression : `${expression} ${timeZone}`,
+    definition: { expression, timeZone },
     next(afterMs) {
       if (afterMs >= latest.afterMs && afterMs < latest.nextMs) return latest.nextMs;
       const nextMs = pattern.nextRun(new Date(afterMs))?.getTime();
@@ -43,6 +44,9 @@ function parseCron(expression: string, timeZone: string): Cron {
     return pattern;
   } catch (reason) {
     const detail = reason instanceof Error ? reason.message : String(reason);
-    throw misuse(`cron("${expression}", "${timeZone}"): ${detail}; use five or six fields and an IANA time zone`);
+    throw new TrunklineError(
+      'MISUSE',
+      `cron("${expression}", "${timeZone}"): ${detail}; use five or six fields and an IANA time zone`,
+    );
   }
 }

@@ -1,0 +1,60 @@
+import type { Requests } from './calls/requests.js';
+import type { Components } from './components.js';
+import type { GroupPauses } from './consume/group-pauses.js';
+import type { HandlerRegistry } from './consume/handler-registry.js';
+import type { Contract } from './core/contract.js';
+import type { BusHealth } from './core/health.js';
+import type { BusMetrics } from './core/metrics.js';
+import { healthOf, withCodecProblem } from './lifecycle/health.js';
+import type { Lifecycle } from './lifecycle/lifecycle.js';
+import type { Declarations } from './plan/declarations.js';
+import type { JobAccess } from './queues/job-access.js';
+import type { Streams } from './streams/streams.js';
+import type { Subscriptions } from './topics/subscriptions.js';
+
+interface StatusSources {
+  readonly consumers: HandlerRegistry['consumers'];
+  readonly requests: Requests;
+  readonly streams: Streams;
+  readonly pauses: GroupPauses;
+  readonly jobs: JobAccess;
+  readonly subscriptions: Subscriptions;
+  readonly declarations: Declarations;
+}
+
+/** Collects the health, metrics and contracts of a bus. */
+export class BusStatus {
+  constructor(
+    private readonly components: Components,
+    private readonly sources: StatusSources,
+    private readonly lifecycle: Lifecycle,
+  ) {}
+
+  get contracts(): readonly Contract[] {
+    return [...this.components.channels.contracts, ...this.sources.subscriptions.matchedTopics];
+  }
+
+  health(): BusHealth {
+    const { cancellations, delays, logStore, leftovers, inbox, streamSlots, prepared } = this.components;
+    const { consumers, requests, streams, pauses, subscriptions } = this.sources;
+    const { state, reason } = this.lifecycle;
+    const openStreams = streams.open + streamSlots.inUse;
+    const counts = { pendingRequests: requests.pending, openStreams, lateReplies: inbox.late };
+    const internal = [cancellations, pauses, delays, logStore.tracked, leftovers, subscriptions.discovery];
+    const health = healthOf(state, [...consumers.values()], internal, inbox, counts, prepared.stalled);
+    return reason === undefined ? withCodecProblem(health, this.contracts) : { ...health, reason };
+  }
+
+  metrics(): BusMetrics {
+    const { service, engine, sendPipeline } = this.components;
+    const { consumers, jobs, declarations } = this.sources;
+    return {
+      service,
+      engine: engine.name,
+      health: this.health(),
+      sends: sendPipeline.metrics,
+      handlers: [...consumers.values()].map((consumer) => consumer.metrics()),
+      queues: jobs.metrics.of(consumers.values(), declarations, this.lifecycle),
+    };
+  }
+}

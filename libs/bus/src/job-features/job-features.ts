@@ -1,0 +1,106 @@
+import type { Channels } from '../core/channels.js';
+import type { BusContext } from '../core/context.js';
+import { type Contract, isTracked } from '../core/contract.js';
+import { TrunklineError } from '../core/error.js';
+import { needsJobStore } from '../core/job-kinds.js';
+import { checkJobName } from '../core/job-names.js';
+import { notTracked } from '../core/tracking-options.js';
+import type { JobSet, QueueSchedules, TenantHandle } from '../queues/feature-types.js';
+import type { StoredJobAccess } from '../queues/job-access.js';
+import { jobName } from '../queues/job-errors.js';
+import type { AnyTrackedQueue, JobHandle, QueueJobs } from '../queues/job-types.js';
+import type { AnyQueue } from '../queues/queue-store.js';
+import type { StoreSelector } from '../queues/store-selector.js';
+import { jobStoreFeature } from '../send/job-options.js';
+import type { PreparedMessage } from '../send/message-builder.js';
+import { type UseQueue, nameQuery } from './feature-access.js';
+import { jobEvents, parseCursor, queueEvents } from './job-events.js';
+import { StoredJobSet } from './job-set.js';
+import { type ScheduleDependencies, StoredQueueSchedules } from './queue-schedules.js';
+import { StoredTenant, tenantStatus } from './tenant.js';
+import { Watches } from './watches.js';
+
+export interface FeatureDependencies extends ScheduleDependencies, Pick<BusContext, 'engine'> {
+  readonly channels: Channels;
+  readonly stores: StoreSelector;
+}
+
+/** Creates the handles for sets, tenants, stored schedules and watches, which only the job store has. */
+export class JobFeatures implements StoredJobAccess {
+  readonly #watches = new Watches();
+
+  /** `beforeSend` returns what an operation must wait for, and throws if the bus is not running. */
+  constructor(
+    private readonly deps: FeatureDependencies,
+    private readonly beforeSend: (contract: Contract) => Promise<void> | undefined,
+  ) {}
+
+  jobSet(queue: Contract, name: string): JobSet {
+    if (!isTracked(queue)) throw notTracked(queue.name, 'bus.jobSet');
+    checkJobName(queue.name, 'set', name);
+    const { batcher, engine } = this.deps;
+    const canDedupe = (): boolean => engine.capabilities.dedupes === true;
+    const use = this.#use(queue, 'a set');
+    return new StoredJobSet({ queue: queue.name, use, batcher, canDedupe, prepare: this.#prepareFinalJob }, name);
+  }
+
+  tenant(contract: Contract, name: string): TenantHandle {
+    const queue = requireQueue(contract, 'bus.tenant');
+    checkJobName(queue.name, 'tenant', name);
+    return new StoredTenant(queue.name, this.#use(queue, 'a tenant'), name);
+  }
+
+  schedules(contract: Contract): QueueSchedules {
+    const queue = requireQueue(contract, 'bus.schedules');
+    return new StoredQueueSchedules(this.deps, queue, this.#use(queue, 'a stored schedule'));
+  }
+
+  watcherOf(queue: AnyTrackedQueue, id: string): JobHandle['watch'] {
+    return (options = {}) => {
+      const watched = { settings: this.deps, use: this.#use(queue, 'watch'), queue, id };
+      const from = parseCursor(watched, options.after);
+      return this.#watches.open(jobName(queue.name, id), options, (signal) => jobEvents(watched, from, signal));
+    };
+  }
+
+  listsOf(queue: AnyTrackedQueue): Pick<QueueJobs, 'sets' | 'tenants' | 'watch'> {
+    const { name } = queue;
+    return {
+      sets: (options = {}) => this.#use(queue, 'a set')(({ stored }) => stored.sets.list(nameQuery(name, options))),
+      tenants: async (options = {}) => {
+        const page = await this.#use(queue, 'a tenant')(({ stored }) => stored.tenants.list(nameQuery(name, options)));
+        return { items: page.items.map(tenantStatus), hasMore: page.hasMore };
+      },
+      watch: (options = {}) =>
+        this.#watches.open(name, options, (signal) => queueEvents(this.#use(queue, 'watch'), signal)),
+    };
+  }
+
+  endWatches(): void {
+    this.#watches.endAll();
+  }
+
+  #use(queue: AnyQueue, feature: string): UseQueue {
+    return async (operation) => {
+      await this.beforeSend(queue);
+      const store = await this.deps.stores.find(queue.name, queue);
+      if (store === undefined) throw needsJobStore(queue.name, feature);
+      return await operation(store.open);
+    };
+  }
+
+  readonly #prepareFinalJob = async (queue: AnyQueue, payload: unknown, options: object): Promise<PreparedMessage> => {
+    const { prepared, stores, channels } = this.deps;
+    const job = await prepared.create(queue, payload as never, options);
+    if ((await stores.find(queue.name, queue)) !== undefined) return job;
+    const feature = jobStoreFeature(job.message);
+    if (feature !== undefined) throw needsJobStore(queue.name, feature);
+    await channels.ready(queue);
+    return job;
+  };
+}
+
+function requireQueue(contract: Contract, operation: string): AnyQueue {
+  if (contract.kind === 'queue') return contract;
+  throw new TrunklineError('MISUSE', `${contract.name}: ${operation} needs a queue, got a ${contract.kind}`);
+}

@@ -1,0 +1,72 @@
+import { JOB_HEADER, JOB_STATES, type JobState } from '@trunkline/jobs';
+import { TrunklineError } from '../core/error.js';
+import { HEADER } from '../core/headers.js';
+import { typeName, wrongType } from '../core/input-types.js';
+import { headerText } from '../core/message.js';
+import type { FinalJob, JobSet, JobSetStatus } from '../queues/feature-types.js';
+import type { AnyQueue } from '../queues/queue-store.js';
+import type { PreparedMessage } from '../send/message-builder.js';
+import type { SendBatcher } from '../send/send-batcher.js';
+import { transactionOf } from '../send/sender.js';
+import type { UseQueue } from './feature-access.js';
+import { SEAL_PREFIX, internalRecord, sendInternal } from '../server-store/internal-record.js';
+
+/** For this long, the engine drops a final job that is sent again after a crash. */
+const FINAL_JOB_DEDUPE_MS = 3_600_000;
+
+export interface JobSetDependencies {
+  readonly queue: string;
+  readonly use: UseQueue;
+  readonly batcher: SendBatcher;
+  readonly canDedupe: () => boolean;
+  /** Builds a job, and creates its queue, whose contract the set's workers may not know. */
+  readonly prepare: (queue: AnyQueue, payload: unknown, options: object) => Promise<PreparedMessage>;
+}
+
+/** See {@link JobSet}. */
+export class StoredJobSet implements JobSet {
+  readonly #deps: JobSetDependencies;
+
+  constructor(
+    deps: JobSetDependencies,
+    readonly name: string,
+  ) {
+    this.#deps = deps;
+  }
+
+  async seal<In>(job: FinalJob<In>): Promise<boolean> {
+    const { queue: own, use, batcher, prepare } = this.#deps;
+    if (typeName(job) !== 'Object') throw wrongType(`${own}: the final job`, 'an object with queue and payload', job);
+    const { queue, payload, ...options } = job;
+    if (Reflect.get(Object(queue), 'kind') !== 'queue')
+      throw new TrunklineError('MISUSE', `${own}: seal needs the queue of the final job, as in { queue, payload }`);
+    return await use(async ({ members }) => {
+      const earlier = members.sent(this.name);
+      const { message, dueAtMs } = await prepare(queue, payload, options);
+      const { delayMs } = options;
+      const id = `${queue.name} ${headerText(message.headers, HEADER.ceId)}`;
+      const dedupe = message.dedupe ?? (this.#deps.canDedupe() ? { id, windowMs: FINAL_JOB_DEDUPE_MS } : undefined);
+      const carried = {
+        message: { ...message, ...(dedupe && { dedupe }) },
+        ...(delayMs === undefined ? { dueAtMs } : { delayMs }),
+      };
+      const record = internalRecord(own, SEAL_PREFIX + this.name, carried, { [JOB_HEADER.set]: this.name });
+      await earlier;
+      const transaction = transactionOf(options);
+      return await (transaction?.publish([record]).then(() => true) ?? sendInternal(batcher, record));
+    });
+  }
+
+  async counts(): Promise<JobSetStatus['counts']> {
+    const none = Object.fromEntries(JOB_STATES.map((state) => [state, 0])) as Record<JobState, number>;
+    return (await this.status())?.counts ?? none;
+  }
+
+  status(): Promise<JobSetStatus | undefined> {
+    return this.#deps.use(({ stored }) => stored.sets.get(this.name));
+  }
+
+  cancel(): Promise<number> {
+    return this.#deps.use(({ stored }) => stored.sets.cancel(this.name));
+  }
+}

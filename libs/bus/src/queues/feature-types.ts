@@ -1,0 +1,118 @@
+import type { JobError, JobState } from '@trunkline/jobs';
+import type { Queue } from '../core/contract.js';
+import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
+import type { TenantRate } from '../core/tenant-limits.js';
+import type { Recurrence } from './recurrence.js';
+
+/** Selects a page of sets, tenants or schedules, which are ordered by the UTF-8 bytes of their names. */
+export interface NamePageOptions {
+  /** 1 to 1,000. Default: 100. */
+  readonly limit?: number | undefined;
+  /** The last name or id of the previous page. */
+  readonly after?: string | undefined;
+}
+
+export interface NamePage<Item> {
+  readonly items: readonly Item[];
+  readonly hasMore: boolean;
+}
+
+export interface JobSetStatus {
+  readonly name: string;
+  /** A sealed set has `ended` once it has had no unfinished member. */
+  readonly state: 'open' | 'sealed' | 'ended';
+  readonly isCancelled: boolean;
+  /** Finished members count even if they are no longer kept. */
+  readonly counts: Readonly<Record<JobState, number>>;
+}
+
+/** The job that is enqueued when a set ends. `delayMs` counts from then. */
+export interface FinalJob<In> extends EnqueueOptions, Pick<TrackedEnqueueOptions, 'id' | 'set'> {
+  readonly queue: Queue<unknown, In>;
+  readonly payload: NoInfer<In>;
+}
+
+/** The jobs of a tracked queue that were enqueued with the same `set`. */
+export interface JobSet {
+  readonly name: string;
+  /**
+   * Enqueues one job as soon as no member is unfinished. Members may still add members. Resolves with false, and changes
+   * nothing, if the set was sealed before.
+   */
+  seal<In>(job: FinalJob<In>): Promise<boolean>;
+  /** All are 0 for an unknown set. */
+  counts(): Promise<Readonly<Record<JobState, number>>>;
+  /** Undefined if the set is unknown. */
+  status(): Promise<JobSetStatus | undefined>;
+  /** Cancels the unfinished members, and resolves with their number. Later ones are cancelled too. The final job runs. */
+  cancel(): Promise<number>;
+}
+
+/** The limits of one tenant. They replace the queue's `tenantConcurrency` and `tenantRate`. */
+export interface TenantLimits {
+  /** Its share of the workers while other tenants have jobs too: 1 to 1,000. Default: 1. */
+  readonly weight?: number;
+  /** For all processes together: 1 to 100,000. */
+  readonly concurrency?: number;
+  readonly rate?: TenantRate;
+}
+
+/** `null` removes a limit. One that is omitted or undefined stays as it is. */
+export type TenantLimitChanges = { readonly [Name in keyof TenantLimits]?: TenantLimits[Name] | null | undefined };
+
+export interface TenantStatus {
+  readonly name: string;
+  /** Its unfinished jobs. */
+  readonly counts: Readonly<Record<'delayed' | 'waiting' | 'running' | 'retrying', number>>;
+  readonly limits: TenantLimits;
+  readonly isPaused: boolean;
+  /** Present while it is slowed. In milliseconds since the epoch. */
+  readonly slowedUntilMs?: number;
+}
+
+/** Controls one tenant of a queue, in all processes. Its settings are stored, and apply to jobs that already wait. */
+export interface TenantHandle {
+  readonly name: string;
+  setLimits(changes: TenantLimitChanges): Promise<void>;
+  /** Its jobs wait until `resume`. Running ones finish. */
+  pause(): Promise<void>;
+  /** Ends a pause, and the wait after `slow`. */
+  resume(): Promise<void>;
+  /** Its jobs wait for this long, up to 366 days. It never shortens an earlier wait. */
+  slow(forMs: number): Promise<void>;
+  /** Cancels its `delayed`, `waiting` and `retrying` jobs, and resolves with their number. */
+  purge(): Promise<number>;
+  /** Undefined if it has neither unfinished jobs nor settings. */
+  status(): Promise<TenantStatus | undefined>;
+}
+
+/** A job that is enqueued at each time of a recurrence. */
+export interface RecurringJob<In> extends Pick<EnqueueOptions, 'key' | 'headers' | 'priority' | 'retry' | 'tenant'> {
+  /** From `every` or `cron`. */
+  readonly recurrence: Recurrence;
+  readonly payload: In;
+}
+
+export interface ScheduleStatus<T = unknown> {
+  readonly id: string;
+  /** The `text` of its recurrence. */
+  readonly recurrence: string;
+  /** In milliseconds since the epoch. It is in the past while no worker takes jobs. */
+  readonly nextRunAtMs: number;
+  readonly kind?: string;
+  readonly tenant?: string;
+  readonly key?: string;
+  readonly payload?: T;
+  /** Why the payload could not be decoded. */
+  readonly payloadError?: JobError;
+}
+
+/** The stored schedules of a queue. Its kinds share their ids, which have 1 to 200 characters. */
+export interface QueueSchedules<T = unknown, In = T> {
+  /** Creates or replaces a schedule. Setting an identical one changes nothing. */
+  set(id: string, job: RecurringJob<In>): Promise<void>;
+  get(id: string): Promise<ScheduleStatus<T> | undefined>;
+  list(options?: NamePageOptions): Promise<NamePage<ScheduleStatus<T>>>;
+  /** Runs that were already enqueued stay. Resolves with false if the id is unknown. */
+  delete(id: string): Promise<boolean>;
+}

@@ -1,0 +1,156 @@
+import { JOB_LIMITS } from '@trunkline/jobs';
+import { type Clock, sleep, utf8 } from '@trunkline/kernel';
+import { isTracked } from '../core/contract.js';
+import { UNDEFINED_PAYLOAD, encodePayload } from '../core/encoding.js';
+import { TrunklineError } from '../core/error.js';
+import { labelOf } from '../core/job-kinds.js';
+import type { DeliveredMessage } from '../core/message.js';
+import { jobName } from '../queues/job-errors.js';
+import type { AnyQueue } from '../queues/queue-store.js';
+import type { LeasedJob } from './leased-job.js';
+
+const RETRY_MS = 250;
+const PERMANENT_CODES = ['UNSUPPORTED', 'ENGINE_REFUSED', 'MISUSE', 'MESSAGE_TOO_LARGE', 'CLOSED'];
+
+/** One request: a checkpoint, or consecutive items of output. */
+interface Write {
+  readonly checkpoint: string | undefined;
+  readonly items: Uint8Array[];
+  bytes: number;
+  readonly stored: Promise<void>;
+}
+
+/**
+ * Stores the output and checkpoints of one attempt in call order, and outlasts outages. After one has failed, all later
+ * ones fail too, so that a checkpoint never passes missing output.
+ */
+export class AttemptWriter {
+  /** The write that further items may join, because it has not started. */
+  #open: Write | undefined;
+  #last: Promise<void> = Promise.resolve();
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly contract: AnyQueue,
+    private readonly job: LeasedJob,
+    private readonly message: DeliveredMessage,
+    private readonly hasEnded: () => boolean,
+  ) {}
+
+  emit(item: unknown): Promise<void> {
+    return this.#add(() => {
+      const bytes = this.#encode(item);
+      const open = this.#open;
+      const fits =
+        open !== undefined &&
+        open.items.length < JOB_LIMITS.pageSizeMax &&
+        open.bytes + bytes.length <= 2 * JOB_LIMITS.outputItemBytesMax;
+      const write = fits ? open : (this.#open = this.#append(undefined));
+      write.items.push(bytes);
+      write.bytes += bytes.length;
+      return write.stored;
+    });
+  }
+
+  saveCheckpoint(checkpoint: unknown): Promise<void> {
+    return this.#add(() => {
+      this.#open = undefined;
+      return this.#append(checkpointText(this.#subject, checkpoint)).stored;
+    });
+  }
+
+  /** Resolves when everything is stored, or rejects with the first failure. */
+  stored(): Promise<void> {
+    return this.#last;
+  }
+
+  get #subject(): string {
+    return jobName(this.contract.name, this.job.id ?? '');
+  }
+
+  /** A handler need not await the result, because `stored` reports a failure. */
+  #add(add: () => Promise<void>): Promise<void> {
+    if (this.hasEnded()) {
+      const late = Promise.reject(new TrunklineError('ABORTED', `${this.#subject}: this attempt has ended`));
+      late.catch(() => {});
+      return late;
+    }
+    try {
+      return add();
+    } catch (reason) {
+      this.#open = undefined;
+      return this.#after(() => Promise.reject(reason));
+    }
+  }
+
+  #after(action: () => Promise<void>): Promise<void> {
+    this.#last = this.#last.then(action);
+    this.#last.catch(() => {});
+    return this.#last;
+  }
+
+  #append(checkpoint: string | undefined): Write {
+    const write: Write = { checkpoint, items: [], bytes: 0, stored: this.#after(() => this.#store(write)) };
+    return write;
+  }
+
+  async #store(write: Write): Promise<void> {
+    const { job } = this;
+    const { checkpoint, items } = write;
+    if (this.#open === write) this.#open = undefined;
+    if (checkpoint !== undefined) {
+      if (!(await this.#repeat(() => job.worker.checkpoint(job, checkpoint)))) throw this.#lost();
+      job.checkpoint = checkpoint;
+      return;
+    }
+    const admission = await this.#repeat(() => job.worker.emit(job, job.emitted, items));
+    if (admission === 'stored') return void (job.emitted += items.length);
+    if (admission !== 'full') throw this.#lost();
+    const limit = `${JOB_LIMITS.outputItemsMax} items and ${JOB_LIMITS.outputBytesMax} bytes`;
+    throw new TrunklineError('MESSAGE_TOO_LARGE', `${this.#subject}: its output would exceed the limit of ${limit}`);
+  }
+
+  async #repeat<T>(request: () => Promise<T>): Promise<T> {
+    for (;;) {
+      if (this.message.aborted !== undefined) throw this.message.aborted;
+      try {
+        return await request();
+      } catch (reason) {
+        if (PERMANENT_CODES.includes(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').code)) throw reason;
+      }
+      await sleep(this.clock, RETRY_MS, this.message.signal);
+    }
+  }
+
+  /** The store knows it before the next renewal would report it. The abort keeps the failure from using an attempt. */
+  #lost(): TrunklineError {
+    const error = new TrunklineError('ABORTED', `${this.#subject} was cancelled or replaced, or its lease was lost`);
+    this.message.abort(error);
+    return this.message.aborted ?? error;
+  }
+
+  #encode(item: unknown): Uint8Array {
+    const { contract } = this;
+    const codec = isTracked(contract) ? contract.output : undefined;
+    if (codec === undefined)
+      throw new TrunklineError('MISUSE', `${labelOf(contract)}: message.emit needs a contract defined with output`);
+    const bytes = encodePayload(codec, contract.name, item as never);
+    if (bytes === UNDEFINED_PAYLOAD)
+      throw new TrunklineError('ENCODE_FAILED', `${this.#subject}: an item of output must not be undefined`);
+    if (bytes.length <= JOB_LIMITS.outputItemBytesMax) return bytes === item ? Uint8Array.from(bytes) : bytes;
+    const detail = `an item of output has ${bytes.length} bytes, over the limit of ${JOB_LIMITS.outputItemBytesMax}`;
+    throw new TrunklineError('MESSAGE_TOO_LARGE', `${this.#subject}: ${detail}`);
+  }
+}
+
+function checkpointText(subject: string, checkpoint: unknown): string {
+  let text: string | undefined;
+  try {
+    text = JSON.stringify(checkpoint);
+  } catch {
+    // Reported below.
+  }
+  const { checkpointBytesMax } = JOB_LIMITS;
+  if (text !== undefined && utf8(text).length <= checkpointBytesMax) return text;
+  throw new TrunklineError('MISUSE', `${subject}: a checkpoint must be JSON of at most ${checkpointBytesMax} bytes`);
+}
