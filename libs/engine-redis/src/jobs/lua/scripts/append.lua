@@ -9,7 +9,7 @@ local is_indexing, outcome = false, ''
 local dedupe_ids, skipped = {}, {}
 
 local function note_entry(seq, dedupe_id, fields, count)
-  dedupe_ids[seq] = dedupe_id
+  if dedupe_id then dedupe_ids[seq] = dedupe_id end
   read_job(seq, now, fields, count)
 end
 
