@@ -119,6 +119,7 @@ export const BUS_FOLDERS = [
   'log-store',
   'server-store',
   'moves',
+  'job-features',
   'calls',
   'streams',
   'admin',

@@ -34,7 +34,7 @@ export const ERROR_CODES = {
   JOB_FAILED: { retriable: false },
   /** A tracked job was cancelled. It is also the reason of the signal of a cancelled or replaced job. */
   JOB_CANCELLED: { retriable: false },
-  /** The queue has `maxWaiting` waiting jobs, so the job was not added. */
+  /** The queue has `maxWaiting` waiting jobs, or its maximum of schedules, seals or tenants with settings. */
   QUEUE_FULL: { retriable: true },
   /** A limit of this process was reached: pending requests, open streams or pending sends. */
   OVERLOADED: { retriable: true },

@@ -14,6 +14,6 @@ export class PendingMembers {
 
   /** Resolves when those that are in flight now have settled. */
   async sent(set: string): Promise<void> {
-    await Promise.allSettled(this.#bySet.get(set) ?? []);
+    await Promise.allSettled(Array.from(this.#bySet.get(set) ?? []));
   }
 }

@@ -98,8 +98,10 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   sendSettlements(settlements: Parameters<JobWorker['settle']>[0]): Promise<void> {
     const send = (): Promise<void> => this.deps.worker.settle(settlements);
     const settling = (this.#settling = this.#settling?.then(send, send) ?? send());
-    const done = (): void => void (this.#settling === settling && (this.#settling = undefined));
-    settling.then(done, done);
+    const clear = (): void => {
+      if (this.#settling === settling) this.#settling = undefined;
+    };
+    settling.then(clear, clear);
     return settling;
   }
 

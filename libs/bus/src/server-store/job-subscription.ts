@@ -23,7 +23,7 @@ const BATCH_MS = 8;
 /** Leases expire on their own, so an unreachable store does not hold up a shutdown for longer. */
 const LEAVE_MS = 1_000;
 
-export interface JobSubscriptionDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger' | 'limits'> {
+export interface JobSubscriptionDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger'> {
   readonly channel: string;
   readonly stored: StoredQueue;
 }
@@ -37,7 +37,7 @@ export interface JobSelection {
   /** For a queue's worker, whose kinds may change. It replaces `kinds`. */
   readonly handled?: HandledKinds | undefined;
   /** For a queue's worker, which also runs its stored schedules and seals, and stores the limits of its tenants. */
-  readonly runInternal?: InternalJobDependencies['run'];
+  readonly internal?: Pick<InternalJobDependencies, 'run' | 'limits'>;
   /** Default: true. */
   readonly prefetches?: boolean;
 }
@@ -52,7 +52,7 @@ export function subscribeToJobs(
   const { jobs, runtime } = deps.engine.capabilities;
   const subscribe = async (given: SubscriptionOptions, run: Deliver): Promise<Subscription> => {
     let subscription: JobSubscription | undefined;
-    const tenants = selection.runInternal && new TenantDefaultsWriter(deps.clock, deps.stored);
+    const tenants = selection.internal && new TenantDefaultsWriter(deps.clock, deps.stored);
     if (given.tenants !== undefined) await tenants?.start(given.tenants);
     const worker = await deps.stored.join({
       retention: selection.retention,
@@ -87,7 +87,7 @@ class JobSubscription implements Subscription {
   constructor(
     private readonly deps: JobSubscriptionDependencies & { readonly tenants: TenantDefaultsWriter | undefined },
     private readonly worker: JobWorker,
-    { kinds, handled, runInternal, prefetches = true, partitions = 1 }: JobSelection,
+    { kinds, handled, internal: internalWork, prefetches = true, partitions = 1 }: JobSelection,
     subscription: SubscriptionOptions,
     deliver: Deliver,
   ) {
@@ -97,10 +97,10 @@ class JobSubscription implements Subscription {
     let lastError: string | undefined;
     const backlog = new BacklogProbe(clock, stored);
     this.#internal =
-      runInternal &&
+      internalWork &&
       new InternalJobs({
         ...deps,
-        run: runInternal,
+        ...internalWork,
         settle: (settlements) => this.leases.sendSettlements(settlements),
         onCapacity: () => this.leases.interrupt(),
       });

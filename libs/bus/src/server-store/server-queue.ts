@@ -1,10 +1,10 @@
-import type { JobRetention, JobSettlement } from '@trunkline/jobs';
+import type { JobRetention } from '@trunkline/jobs';
 import type { DeliverySource } from '../consume/delivery-source.js';
 import type { BusContext } from '../core/context.js';
 import { isTracked } from '../core/contract.js';
 import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
-import type { ClaimedJob, StoredQueue } from '../core/job-store.js';
+import type { StoredQueue } from '../core/job-store.js';
 import type { Backlog } from '../core/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import { CallOrder } from '../queues/call-order.js';
@@ -111,19 +111,14 @@ export class ServerQueue implements ServerQueueStore {
 
   sourceOf(queue: AnyQueue, handled?: HandledKinds): DeliverySource {
     const actions = { ...this.#deps, queue, sendRun: (job: PreparedMessage) => this.send(job, queue) };
-    const runInternal = (job: ClaimedJob): Promise<JobSettlement> => runInternalJob(actions, job);
+    const internal = { limits: this.#deps.limits, run: runInternalJob.bind(undefined, actions) };
     const retention = isTracked(queue) ? retentionOf(queue) : undefined;
     return {
       channels: [],
       tracker: new LeaseTracker(queue, this.#deps.encoder, { ...this.#deps, kinds: handled }),
       prepare: () => this.#deps.onWorker(queue, this),
       subscribe: (options, deliver) =>
-        subscribeToJobs(
-          this.#deps,
-          { retention, handled, runInternal, partitions: queue.partitions },
-          options,
-          deliver,
-        ),
+        subscribeToJobs(this.#deps, { retention, handled, internal, partitions: queue.partitions }, options, deliver),
       lag: async () => (await this.backlog()).jobs,
     };
   }

@@ -1,0 +1,83 @@
+// The examples of docs/job-sets.md, docs/tenants.md and docs/stored-schedules.md.
+import { Injectable } from '@nestjs/common';
+import { Bus, type Message, SlowTenant, Work, cron, json, queue } from 'trunkline';
+
+export const SendEmail = queue('email.send', json<{ to: string }>(), { tracked: true });
+export const NewsletterDone = queue('newsletter.done', json<{ issue: string }>());
+export const Sync = queue('shops.sync', json<{ order: number }>());
+export const Runs = queue('flows.run', json<{ flow: number }>(), { tracked: true });
+
+@Injectable()
+export class Newsletters {
+  readonly sent: string[] = [];
+  readonly reports: string[] = [];
+
+  constructor(private readonly bus: Bus) {}
+
+  async send(issue: string, readers: string[]) {
+    for (const to of readers) await this.bus.enqueue(SendEmail, { to }, { set: issue });
+    await this.bus.jobSet(SendEmail, issue).seal({ queue: NewsletterDone, payload: { issue } });
+  }
+
+  @Work(NewsletterDone)
+  async report({ issue }: { issue: string }) {
+    const { completed, failed } = await this.bus.jobSet(SendEmail, issue).counts();
+    this.reports.push(`${issue}: ${completed} sent, ${failed} failed`);
+  }
+
+  @Work(SendEmail)
+  deliver({ to }: { to: string }) {
+    if (!to.includes('@')) throw new Error(`${to} is not an address`);
+    this.sent.push(to);
+  }
+}
+
+@Injectable()
+export class ShopApi {
+  readonly pushed: string[] = [];
+  readonly statuses: number[] = [];
+
+  push(shop: string | undefined, order: number): Promise<{ status: number }> {
+    const status = this.statuses.shift() ?? 200;
+    if (status === 200) this.pushed.push(`${shop} ${order}`);
+    return Promise.resolve({ status });
+  }
+}
+
+@Injectable()
+export class Shops {
+  constructor(
+    private readonly bus: Bus,
+    private readonly api: ShopApi,
+  ) {}
+
+  async add(shopId: string, order: number) {
+    await this.bus.enqueue(Sync, { order }, { tenant: shopId });
+  }
+
+  @Work(Sync, { tenantConcurrency: 3, tenantRate: { count: 10, perMs: 1_000 } })
+  async sync({ order }: { order: number }, message: Message) {
+    const response = await this.api.push(message.tenant, order);
+    if (response.status === 429) throw new SlowTenant(30_000);
+  }
+
+  async upgrade(shopId: string) {
+    await this.bus.tenant(Sync, shopId).setLimits({ weight: 5, concurrency: 10, rate: null });
+  }
+}
+
+@Injectable()
+export class Flows {
+  readonly runs: number[] = [];
+
+  constructor(private readonly bus: Bus) {}
+
+  async enable() {
+    await this.bus.schedules(Runs).set('flow-7', { recurrence: cron('0 3 * * *'), payload: { flow: 7 } });
+  }
+
+  @Work(Runs)
+  run({ flow }: { flow: number }) {
+    this.runs.push(flow);
+  }
+}
