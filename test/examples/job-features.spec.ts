@@ -90,11 +90,11 @@ it('streams a report to a browser that reconnects with Last-Event-ID', async () 
   expect(second.at(-1)).toMatchObject({ type: 'state', data: '"completed"' });
 });
 
-it('closes the application while a browser is watching', async () => {
+it('closes the application while a browser is watching, which keeps its cursor', async () => {
   const { bus } = await start();
   await app.listen(0, '127.0.0.1');
   const { id } = await bus.enqueue(Reports, { rows: 1 });
   const response = await fetch(`${await app.getUrl()}/reports/${id}/events`, { headers: { connection: 'close' } });
   const [text] = await Promise.all([response.text(), app.close()]);
-  expect(text).toContain('the bus is closing');
+  expect(text.match(/^id: .*/gm)).toEqual(['id: 0-0']);
 });

@@ -1,7 +1,7 @@
 // The examples of docs/long-jobs.md.
 import { Controller, Headers, Injectable, Param, Sse } from '@nestjs/common';
-import { finalize, from, map } from 'rxjs';
-import { Bus, type JobMessage, Work, json, queue } from 'trunkline';
+import { EMPTY, catchError, finalize, from, map } from 'rxjs';
+import { Bus, type JobMessage, type TrunklineError, Work, json, queue } from 'trunkline';
 
 export interface Row {
   readonly line: number;
@@ -38,6 +38,10 @@ export class ReportController {
     const stop = new AbortController();
     return from(this.bus.job(Reports, id).watch({ after, signal: stop.signal })).pipe(
       map(({ type, value, cursor }) => ({ type, id: cursor, data: JSON.stringify(value) })),
+      catchError((error: TrunklineError) => {
+        if (error.code === 'CLOSED' || error.retriable) return EMPTY;
+        throw error;
+      }),
       finalize(() => stop.abort()),
     );
   }

@@ -146,7 +146,10 @@ describe('stored limits', () => {
     [{ rate: { count: 5 } }, 'rate.perMs must be an integer from 1 to 86400000, got undefined'],
     [{ rate: { count: 5, perMs: 1, by: () => '' } }, 'rate.by cannot be stored; use count, perMs and global'],
     [{ rate: { count: 5, perMs: 1, global: 'yes' } }, 'rate.global must be a boolean, got string'],
-    [{ constructor: 1 }, 'there is no limit "constructor"; use concurrency, globalConcurrency, rate'],
+    [
+      { constructor: 1 },
+      'there is no limit "constructor"; use concurrency, globalConcurrency, rate, tenantConcurrency, tenantRate',
+    ],
   ])('reject %j, and store nothing', async (limits, detail) => {
     const { group } = await setUp();
     await expect(group.setLimits(limits as GroupLimitChanges)).rejects.toMatchObject({

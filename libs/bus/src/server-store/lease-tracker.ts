@@ -8,7 +8,7 @@ import { HEADER } from '../core/headers.js';
 import type { StoredQueue } from '../core/job-store.js';
 import { positionOf } from '../core/log-position.js';
 import { type DeliveredMessage, headerText } from '../core/message.js';
-import { errorMessage } from '../core/thrown-value.js';
+import { caught, errorMessage } from '../core/thrown-value.js';
 import { JOB_ID_LENGTH_MAX } from '../core/tracking-options.js';
 import { EXPIRED, jobError, stateOutage, unstorableResult } from '../queues/job-errors.js';
 import type { AnyTrackedQueue } from '../queues/job-types.js';
@@ -71,7 +71,8 @@ export class LeaseTracker implements DeliveryTracker {
       if (isPromise(running)) await running;
       if (attempt !== undefined) attempt.hasEnded = true;
       if (attempt?.writer !== undefined) await attempt.writer.stored();
-    } catch (reason) {
+    } catch (thrown) {
+      const reason = caught(thrown);
       if (attempt !== undefined) attempt.hasEnded = true;
       if (reason instanceof SlowTenant) await this.#slow(message.tenant, reason.delayMs);
       // The next attempt continues from the last checkpoint.
