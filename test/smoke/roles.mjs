@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { countConnections } from '../bench/lib/connections.mjs';
 import { createTopic } from '../bench/lib/kafka-wire.mjs';
 import { Role } from '../bench/lib/measure.mjs';
 import { hasRedis, startBroker, startRedis, tempDirectory } from '../bench/lib/servers.mjs';
@@ -127,6 +128,36 @@ async function jobs(fixture) {
   assertPositive(await worker.request({ action: 'measure', killedAtMs: Date.now() }), 'seconds');
 }
 
+async function tenantsAndSets(fixture) {
+  const { port } = await fixture.broker();
+  const tenants = { port, tenants: 2, hasLimits: true, jobs: 200, warm: 5 };
+  await fixture.measure('tenant-jobs.mjs', { ...tenants, role: 'producer' }, 'perSecond');
+  await fixture.measure('tenant-jobs.mjs', { ...tenants, role: 'worker' }, 'perSecond');
+  await fixture.measure('tenant-jobs.mjs', { port, role: 'producer', tenants: 1, jobs: 2_000, warm: 0 }, 'perSecond');
+  await fixture.measure('tenant-probe.mjs', { port, backlog: 2_000, probes: 1 }, 'slowestMs');
+  const set = { port, set: 'smoke', jobs: 20 };
+  const { role: worker } = await fixture.start('job-set.mjs', { ...set, role: 'worker' });
+  await fixture.measure('job-set.mjs', { ...set, role: 'producer' }, 'lastMb');
+  assertPositive(await worker.next(), 'perSecond');
+}
+
+async function schedulesAndWatchers(fixture) {
+  const { port } = await fixture.broker();
+  const schedules = { port, schedules: 4, duePerSecond: 2, dueSeconds: 1 };
+  const { role: worker } = await fixture.start('stored-schedules.mjs', { ...schedules, role: 'worker' });
+  const { role: setter } = await fixture.start('stored-schedules.mjs', { ...schedules, role: 'setter' });
+  await setter.request('make due');
+  const watched = { port, jobs: 2, rows: 2, intervalMs: 1 };
+  const { role: emitter } = await fixture.start('watched-jobs.mjs', { ...watched, role: 'worker' });
+  const gateway = await fixture.start('watched-jobs.mjs', { ...watched, role: 'gateway' });
+  const { role: browsers } = await fixture.start('browsers.mjs', { ...watched, ...gateway.message });
+  assert.ok(countConnections(gateway.role.pid, port) > 0, 'the gateway has no connection to the broker');
+  assert.equal(countConnections(browsers.pid, gateway.message.httpPort), watched.jobs);
+  await emitter.request('emit');
+  assertPositive(await browsers.next(), 'p99');
+  assert.ok(Number.isFinite((await worker.next()).latestMs));
+}
+
 async function transactionsAndTables(fixture) {
   const { port } = await fixture.broker();
   const window = { warmMs: 0, measureMs: 100 };
@@ -182,6 +213,8 @@ export const roleChecks = [
   ['the client roles report results', withFixture(clients)],
   ['the library roles report results', withFixture(library)],
   ['the job roles report results', withFixture(jobs)],
+  ['the tenant and set roles report results', withFixture(tenantsAndSets)],
+  ['the schedule and watcher roles report results', withFixture(schedulesAndWatchers)],
   ['the transaction, table and telemetry roles report results', withFixture(transactionsAndTables)],
   ['the Redis, Nest transport and BullMQ roles report results', withFixture(redisPeers)],
   ['every role has been run', checkCoverage],

@@ -16,6 +16,8 @@ export const againstLimit = (limit, aim) => ({
 });
 /** Another value of the same result. */
 export const againstField = (name, field, goal) => ({ name, of: (result) => result[field], goal });
+/** The same value under another load, which the result holds in `baseline`. */
+export const againstBaseline = (name, goal) => ({ name, of: ({ baseline }, field) => baseline[field], goal });
 /** The same value at a tenth of the load, which the result holds in `tenth`. */
 export const againstTenth = (goal = LINEAR_GOAL) => ({ name: 'a tenth', of: ({ tenth }, field) => tenth[field], goal });
 
@@ -37,7 +39,7 @@ export async function compareJobs(report, runs, options, comparison) {
     engines: engines.filter((engine) => engine === (options.engine ?? engine)),
     jobStores: options.jobStores,
     peers: options.allPeers ? peers : named,
-    isBundled: named.includes(SECOND_RELEASE),
+    isBundled: named.some((peer) => peer !== BULLMQ),
   });
   const results = new Map(systems.map((system) => [system, []]));
   const measureOne = async (system) => results.get(system).push(await measure(system));

@@ -1,12 +1,14 @@
-// The systems that the job suites measure: the working tree, the second release and BullMQ, each with its server.
+// The systems that the job suites measure: the working tree, earlier commits and BullMQ, each with its server.
 import { fileURLToPath } from 'node:url';
-import { SECOND_RELEASE, SourceTree, whyUnavailable } from '../../upgrade/release.mjs';
+import { SourceTree, whyUnavailable } from '../../upgrade/release.mjs';
 import { Role } from './measure.mjs';
 import { isAvailable } from './report.mjs';
 import { startBroker, startRedis, whyNoRedis } from './servers.mjs';
 import { trunklineNodes, withNodes } from './three-nodes.mjs';
 
 export const BULLMQ = 'BullMQ';
+/** The commit that completed the job store, before kinds, tenants, sets, output and stored schedules. */
+export const JOB_STORE_COMMIT = 'dfcc4353';
 
 /** Filling or working a large queue on a busy machine takes longer than a role usually may. */
 export const RUN_TIMEOUT_MS = 600_000;
@@ -107,18 +109,17 @@ class JobSystem {
 }
 
 /**
- * The working tree on each of `engines` with each of `jobStores`, followed by those of `peers` that can run. The release
- * is always bundled, and with `isBundled` the working tree is bundled the same way.
+ * The working tree on each of `engines` with each of `jobStores`, followed by those of `peers` that can run. A peer is
+ * BullMQ or a commit. A commit is always bundled, and with `isBundled` the working tree is bundled the same way.
  */
 export function jobSystems({ engines, jobStores, peers, isBundled }) {
   const usable = engines.filter((engine) => engine !== 'redis' || isAvailable('Redis', whyNoRedis()));
   const programs = isBundled ? bundledPrograms() : BUILT;
   const systems = usable.flatMap((engine) => jobStores.map((jobStore) => ({ engine, jobStore, programs })));
   if (systems.length === 0) return [];
-  if (peers.includes(SECOND_RELEASE) && isAvailable(SECOND_RELEASE, whyUnavailable(SECOND_RELEASE))) {
-    systems.push(
-      ...usable.map((engine) => ({ engine, peer: SECOND_RELEASE, programs: bundledPrograms(SECOND_RELEASE) })),
-    );
+  for (const peer of new Set(peers)) {
+    if (peer !== BULLMQ && isAvailable(peer, whyUnavailable(peer)))
+      systems.push(...usable.map((engine) => ({ engine, peer, programs: bundledPrograms(peer) })));
   }
   if (peers.includes(BULLMQ) && isAvailable(BULLMQ, whyNoRedis())) systems.push({ engine: 'bullmq', peer: BULLMQ });
   return systems.map((system) => new JobSystem(system));

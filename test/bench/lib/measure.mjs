@@ -84,6 +84,8 @@ export const args = () => JSON.parse(process.argv[2] ?? '{}');
 export const sendToParent = (message) => process.send(message);
 
 export const nowMs = () => performance.now();
+/** A time that the processes of one machine can compare. */
+export const sharedNowMs = () => Number(process.hrtime.bigint()) / 1e6;
 
 export function median(values) {
   const sorted = [...values].sort((a, b) => a - b);

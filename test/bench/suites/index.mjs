@@ -14,7 +14,9 @@ import { developerSuite } from './developer.mjs';
 import { footprintSuite } from './footprint.mjs';
 import { appGrowthSuite, idleAppSuite, jobAppSuite } from './job-app.mjs';
 import { backlogSuite, delayedGrowthSuite } from './job-backlog.mjs';
-import { emptyJobsSuite, killedWorkerSuite } from './job-queues.mjs';
+import { emptyJobsSuite, killedWorkerSuite, unusedFeaturesSuite } from './job-queues.mjs';
+import { jobSetSuite } from './job-set.mjs';
+import { jobWatchersSuite } from './job-watchers.mjs';
 import { kafkaSuite } from './kafka.mjs';
 import { librarySteadySuite, librarySuite } from './library.mjs';
 import { librdkafkaFailoverSuite } from './librdkafka-failover.mjs';
@@ -27,8 +29,10 @@ import { releaseSuite } from './release.mjs';
 import { rollsSuite } from './rolls.mjs';
 import { aclsSuite, tlsSuite } from './security.mjs';
 import { startSuite } from './start.mjs';
+import { storedSchedulesSuite } from './stored-schedules.mjs';
 import { tablesSuite } from './tables.mjs';
 import { telemetrySuite } from './telemetry.mjs';
+import { tenantLatencySuite, tenantThroughputSuite } from './tenants.mjs';
 import { transactionsSuite } from './transactions.mjs';
 import { timedJobsSuite } from './timed-jobs.mjs';
 
@@ -47,6 +51,12 @@ export const JOBS = [
   'delayed-growth',
   'app-growth',
   'killed-worker',
+  'tenant-latency',
+  'tenant-throughput',
+  'stored-schedules',
+  'job-set',
+  'job-watchers',
+  'unused-features',
 ];
 
 /** The suites behind docs/performance.md, with the number of runs of each. Slow suites whose results vary little run once. */
@@ -92,6 +102,12 @@ export const suites = {
   'idle-app': idleAppSuite,
   'app-growth': appGrowthSuite,
   'delayed-growth': delayedGrowthSuite,
+  'tenant-latency': tenantLatencySuite,
+  'tenant-throughput': tenantThroughputSuite,
+  'stored-schedules': storedSchedulesSuite,
+  'job-set': jobSetSuite,
+  'job-watchers': jobWatchersSuite,
+  'unused-features': unusedFeaturesSuite,
   overhead: overheadSuite,
   telemetry: telemetrySuite,
   'console-search': consoleSearchSuite,

@@ -1,15 +1,11 @@
 // What an app with dozens of queues and schedules costs before it does any work, and how that grows with their number.
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Metadata } from '@trunkline/protocol';
 import { addedMb, againstBullMq, againstLimit, againstTenth, compareJobs, scaled } from '../lib/compare-jobs.mjs';
+import { idleCpuPercent } from '../lib/idle-cpu.mjs';
 import { request } from '../lib/kafka-wire.mjs';
-import { cpuUs, nowMs, residentMb } from '../lib/measure.mjs';
+import { residentMb } from '../lib/measure.mjs';
 
 const APP = { queues: 25, schedules: 20 };
-/** V8 shrinks its heap about 8 s after a process becomes idle, which is not a cost of idling. */
-const SETTLE_MS = 12_000;
-/** The kernel counts CPU time in steps of 10 ms, which is 0.1 % of this. */
-const IDLE_MS = 10_000;
 
 const sizeOf = (options, factor = 1) => ({
   queues: factor * scaled(APP.queues, options),
@@ -25,11 +21,7 @@ async function countPartitions(port) {
 function idle(system, size, options) {
   return system.withServer(async (site, server) => {
     const { role } = await site.start('job-app.mjs', { ...size, isFirstStart: true });
-    const usedUs = () => cpuUs(server.pid) + cpuUs(role.pid);
-    await sleep(scaled(SETTLE_MS, options));
-    const [startedMs, beforeUs] = [nowMs(), usedUs()];
-    await sleep(scaled(IDLE_MS, options));
-    return { cpuPercent: (usedUs() - beforeUs) / 10 / (nowMs() - startedMs) };
+    return { cpuPercent: await idleCpuPercent([server, role], options) };
   });
 }
 

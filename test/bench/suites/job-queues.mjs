@@ -1,8 +1,8 @@
-// Queues with default settings on the broker and on Redis: empty jobs, and a killed worker.
+// Queues with default settings on the broker and on Redis: empty jobs, the cost of unused features, and a killed worker.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { againstBullMq, againstRelease, compareJobs, scaled } from '../lib/compare-jobs.mjs';
 import { EMPTY_JOBS_GOAL } from '../lib/goals.mjs';
-import { RUN_TIMEOUT_MS } from '../lib/job-systems.mjs';
+import { JOB_STORE_COMMIT, RUN_TIMEOUT_MS } from '../lib/job-systems.mjs';
 import { nowMs } from '../lib/measure.mjs';
 
 const EMPTY_JOBS = 100_000;
@@ -22,6 +22,8 @@ const EMPTY_LOADS = [
 ];
 const HEADLINE_LOAD = { ...EMPTY_LOADS[0], rows: [{ name: 'empty jobs', against: [againstBullMq(EMPTY_JOBS_GOAL)] }] };
 
+const sizeOf = (options) => ({ jobs: scaled(EMPTY_JOBS, options, 10), warm: scaled(EMPTY_JOBS, options) });
+
 function jobsPerSecond(system, load) {
   const file = system.engine === 'bullmq' ? 'bullmq.mjs' : 'job-queue.mjs';
   const args = { ...load, name: 'bench', concurrency: 50, inFlight: 64 };
@@ -34,7 +36,7 @@ function jobsPerSecond(system, load) {
 
 /** The headline set measures only the first load, on the broker and against BullMQ. */
 export async function emptyJobsSuite(report, runs, options) {
-  const size = { jobs: scaled(EMPTY_JOBS, options, 10), warm: scaled(EMPTY_JOBS, options) };
+  const size = sizeOf(options);
   const loads = options.headline ? [HEADLINE_LOAD] : EMPTY_LOADS;
   // BullMQ has no keys and always tracks its jobs, so its results serve every load.
   const bullMqResults = [];
@@ -47,6 +49,17 @@ export async function emptyJobsSuite(report, runs, options) {
         if (system.engine !== 'bullmq') return jobsPerSecond(system, { ...size, ...args });
         return (bullMqResults[run++] ??= await jobsPerSecond(system, size));
       },
+    });
+  }
+}
+
+export async function unusedFeaturesSuite(report, runs, options) {
+  const against = [{ peer: JOB_STORE_COMMIT, goal: { atLeast: 0.95 } }];
+  for (const { args, rows } of EMPTY_LOADS.filter(({ name }) => name !== 'keys' && options.isLoadSelected(name))) {
+    await compareJobs(report, runs, options, {
+      rows: [{ name: rows[0].name, unit: 'jobs/s', field: 'perSecond', against }],
+      peers: [JOB_STORE_COMMIT],
+      measure: (system) => jobsPerSecond(system, { ...sizeOf(options), ...args }),
     });
   }
 }
