@@ -2,7 +2,7 @@
 // from its parent, it changes some so that `duePerSecond` fall due on each of `dueSeconds` seconds. The worker reports
 // how late they ran.
 import assert from 'node:assert/strict';
-import { cron, json, queue } from '@trunkline/nest';
+import { cron, json, queue } from '@trunkline/bus';
 import { createBus } from '../lib/create-bus.mjs';
 import { args, median, sendToParent, timeOperations } from '../lib/measure.mjs';
 

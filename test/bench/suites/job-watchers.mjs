@@ -1,4 +1,5 @@
 // 1,000 browsers watch 1,000 jobs through one process, against a tenth as many.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { againstTenth, compareJobs, scaled } from '../lib/compare-jobs.mjs';
 import { countConnections } from '../lib/connections.mjs';
 
@@ -11,19 +12,13 @@ function watch(system, load) {
   return system.withServer(async (site, server) => {
     const { role: worker } = await site.start('watched-jobs.mjs', { ...load, role: 'worker' });
     const { role: gateway, message: address } = await site.start('watched-jobs.mjs', { ...load, role: 'gateway' });
+    const { role: browsers } = await site.start('browsers.mjs', { ...load, ...address });
+    const watched = Promise.all([browsers.next(), worker.request('emit')]);
     let connections = 0;
-    const sample = () => {
-      if (gateway.child.connected) connections = Math.max(connections, countConnections(gateway.pid, server.port));
-    };
-    const timer = setInterval(sample, SAMPLE_INTERVAL_MS);
-    try {
-      const { role: browsers } = await site.start('browsers.mjs', { ...load, ...address });
-      sample();
-      const [delays] = await Promise.all([browsers.next(), worker.request('emit')]);
-      return { ...delays, connections };
-    } finally {
-      clearInterval(timer);
-    }
+    do connections = Math.max(connections, countConnections(gateway.pid, server.port));
+    while (await Promise.race([watched.then(() => false), sleep(SAMPLE_INTERVAL_MS, true)]));
+    const [delays] = await watched;
+    return { ...delays, connections };
   });
 }
 
