@@ -130,11 +130,11 @@ async function jobs(fixture) {
 
 async function tenantsAndSets(fixture) {
   const { port } = await fixture.broker();
-  const tenants = { port, tenants: 2, hasLimits: true, jobs: 200, warm: 5 };
+  const tenants = { port, tenants: 10, hasLimits: true, jobs: 200, warm: 5 };
   await fixture.measure('tenant-jobs.mjs', { ...tenants, role: 'producer' }, 'perSecond');
   await fixture.measure('tenant-jobs.mjs', { ...tenants, role: 'worker' }, 'perSecond');
-  await fixture.measure('tenant-jobs.mjs', { port, role: 'producer', tenants: 1, jobs: 2_000, warm: 0 }, 'perSecond');
-  await fixture.measure('tenant-probe.mjs', { port, backlog: 2_000, probes: 1 }, 'slowestMs');
+  await fixture.measure('tenant-jobs.mjs', { port, role: 'producer', tenants: 1, jobs: 5_000, warm: 0 }, 'perSecond');
+  await fixture.measure('tenant-probe.mjs', { port, backlog: 5_000, probes: 1 }, 'slowestMs');
   const set = { port, set: 'smoke', jobs: 20 };
   const { role: worker } = await fixture.start('job-set.mjs', { ...set, role: 'worker' });
   await fixture.measure('job-set.mjs', { ...set, role: 'producer' }, 'lastMb');

@@ -37,8 +37,8 @@ const store = (index, recurrence, dueMs) =>
   bus.schedules(Runs).set(`schedule-${index}`, { recurrence, payload: { index, dueMs } });
 
 async function makeDue(setsPerSecond) {
-  // Twice the time that the changes should take, and a second more.
-  const firstMs = 1_000 * Math.ceil(Date.now() / 1_000 + (2 * dueCount) / setsPerSecond + 1);
+  // Twice the time that the changes should take, and 3 s more.
+  const firstMs = 1_000 * Math.ceil(Date.now() / 1_000 + (2 * dueCount) / setsPerSecond + 3);
   const recurrences = dailyFrom(firstMs, 1_000, dueSeconds);
   await timeOperations(dueCount, IN_FLIGHT, (index) => {
     const second = index % dueSeconds;

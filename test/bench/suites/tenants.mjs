@@ -6,6 +6,8 @@ const BACKLOG = 1_000_000;
 const BACKLOG_MIN = 10_000;
 const PROBES = 20;
 const TENANTS = 10_000;
+/** The rate of each of fewer tenants would exceed the highest valid one. */
+const TENANTS_MIN = 10;
 const LOAD = { jobs: 150_000, warm: 50_000 };
 
 export function tenantLatencySuite(report, runs, options) {
@@ -32,7 +34,7 @@ function throughput(system, load) {
 }
 
 export function tenantThroughputSuite(report, runs, options) {
-  const tenants = scaled(TENANTS, options, 2);
+  const tenants = scaled(TENANTS, options, TENANTS_MIN);
   const load = { jobs: scaled(LOAD.jobs, options, 10), warm: scaled(LOAD.warm, options) };
   const against = [againstBaseline('one tenant', { atLeast: 0.7, aim: 0.9 })];
   const rows = ['enqueued', 'worked'].map((field) => {
