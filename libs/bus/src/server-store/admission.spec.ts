@@ -5,6 +5,7 @@ import { BusWorld } from '@trunkline/testing';
 import { text } from '../core/codec.js';
 import { queue } from '../core/contract.js';
 import type { OutgoingMessage } from '../core/engine.js';
+import { every } from '../queues/recurrence.js';
 
 const Reports = queue('reports', text(), { tracked: true });
 const Bounded = queue('bounded', text(), { maxWaiting: 5 });
@@ -43,4 +44,15 @@ it('asks only if the record could be discarded, and sets maxWaiting only then', 
   await bus.prepared.send([await bus.prepared.create(Bounded, 'outbox')]);
   expect(sent.map(({ onAdmission }) => onAdmission !== undefined)).toEqual([false, false, true, true, false]);
   expect(sent.map(({ headers }) => headers.has('tl-max-waiting'))).toEqual([false, false, false, true, false]);
+});
+
+it('names the limit when a queue has too many schedules and seals', async () => {
+  const { bus, sent } = await start('full');
+  const full = { code: 'QUEUE_FULL', detail: expect.stringContaining('at most 1000000 schedules and sealed sets') };
+  await expect(bus.schedules(Reports).set('a', { recurrence: every(1_000), payload: '' })).rejects.toMatchObject(full);
+  await expect(bus.jobSet(Reports, 'a').seal({ queue: Bounded, payload: '' })).rejects.toMatchObject(full);
+  expect(sent.map(({ headers }) => new TextDecoder().decode(headers.get('tl-max-waiting')))).toEqual([
+    '1000000',
+    '1000000',
+  ]);
 });

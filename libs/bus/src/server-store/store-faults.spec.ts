@@ -1,62 +1,21 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { BusWorld } from '@trunkline/testing';
+import { type Faults, LEASE_MS, createRemoteBus, unavailable } from '../../test/remote-bus.js';
 import { json } from '../core/codec.js';
 import { queue } from '../core/contract.js';
 import { wrapEngine } from '../core/deprecated-port/adapter.js';
-import { TrunklineError } from '../core/error.js';
-import type { JobStore, JobWorker, JobWorkerOptions, StoredQueue } from '../core/job-store.js';
 import { fixed } from '../core/retry.js';
 import { every } from '../queues/recurrence.js';
 
 const Reports = queue('reports', json<string>(), { tracked: true, result: json<string>() });
 const MINUTE_MS = 60_000;
-const LEASE_MS = 3_000;
 
 let world: BusWorld;
 beforeEach(() => void (world = new BusWorld({ jobStore: true })));
 afterEach(() => world.close());
 
-const unavailable = () => Promise.reject(new TrunklineError('ENGINE_UNAVAILABLE', 'no connection'));
-
-/** A view of an object in which some members are replaced. */
-function patched<T extends object>(target: T, members: Partial<Record<keyof T, unknown>>): T {
-  return new Proxy(target, {
-    get(_, name) {
-      const member = name in members ? members[name as keyof T] : Reflect.get(target, name);
-      return typeof member === 'function' ? member.bind(target) : member;
-    },
-  });
-}
-
-interface Faults {
-  readonly worker?: (inner: JobWorker, options: JobWorkerOptions) => Partial<JobWorker>;
-  readonly open?: () => Promise<void>;
-  readonly beforePublish?: () => Promise<void> | undefined;
-}
-
-/** A bus whose workers behave like those of a remote store. */
-function remoteBus({ worker, open, beforePublish }: Faults = {}) {
-  const inner = new MemoryEngine({ store: world.store, clock: world.clock, jobStore: true });
-  const store = inner.capabilities.jobs!;
-  const remote = { leaseMs: LEASE_MS, isLocal: false, hasAvailable: undefined, hasSuccessor: undefined };
-  const queueOf = (stored: StoredQueue | undefined) =>
-    stored &&
-    patched(stored, {
-      async join(options: JobWorkerOptions) {
-        const joined = await stored.join(options);
-        return patched(joined, { ...remote, ...worker?.(joined, options) });
-      },
-    });
-  const jobs: JobStore = {
-    open: async (spec) => (await open?.(), queueOf(await store.open(spec))),
-    find: async (channel) => queueOf(await store.find(channel)),
-    disown: (channel) => store.disown(channel),
-  };
-  const publish: typeof inner.publish = async (...args) => (await beforePublish?.(), inner.publish(...args));
-  const overrides = { capabilities: { ...inner.capabilities, jobs }, ...(beforePublish && { publish }) };
-  return world.bus('app', { engine: wrapEngine(inner, overrides) });
-}
+const remoteBus = (faults?: Faults) => createRemoteBus(world, faults);
 
 describe('a worker of a job store', () => {
   it('gives up a job with a key before its lease ends, because the clock of the server may run faster', async () => {
