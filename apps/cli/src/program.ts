@@ -14,6 +14,9 @@ import { addPlan } from './commands/plan.js';
 import { addQueues } from './commands/queues.js';
 import { addRecords } from './commands/records.js';
 import { addAcls, addQuotas, addUsers } from './commands/security.js';
+import { addSchedules } from './commands/schedules.js';
+import { addSets } from './commands/sets.js';
+import { addTenants } from './commands/tenants.js';
 import { addTopics } from './commands/topics.js';
 import { addTransactions } from './commands/transactions.js';
 import { attachHost, duration } from './commands/run.js';
@@ -33,6 +36,9 @@ const COMMANDS = [
   addCalls,
   addQueues,
   addJobs,
+  addTenants,
+  addSets,
+  addSchedules,
   addDead,
   addUsers,
   addAcls,

@@ -1,8 +1,8 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { LimitOptions } from '../queues/limits.js';
-import { contractsOption, duration, integer, lazyAction } from './run.js';
+import { contractsOption, integer, lazyAction, orNone, rate } from './run.js';
 
 const load = () => import('../queues/paused.js');
+const LIMITS = ['concurrency', 'globalConcurrency', 'rate', 'tenantConcurrency', 'tenantRate'];
 
 export function addQueues(program: Command): void {
   const queues = program
@@ -40,9 +40,9 @@ export function addQueues(program: Command): void {
         "where the rate applies; default: as in the worker's option, or process",
       ).choices(['process', 'global']),
     )
-    .addOption(
-      new Option('--clear', 'remove all stored limits').conflicts(['concurrency', 'globalConcurrency', 'rate']),
-    )
+    .option('--tenant-concurrency <count>', 'jobs of each tenant that run at once', orNone(integer(1, 100_000)))
+    .option('--tenant-rate <count/time>', 'how often the jobs of each tenant start', orNone(rate))
+    .addOption(new Option('--clear', 'remove all stored limits').conflicts(LIMITS))
     .addOption(prefixOption())
     .action(lazyAction(async () => (await import('../queues/limits.js')).limits));
   queues
@@ -55,10 +55,6 @@ export function addQueues(program: Command): void {
     .addOption(new Option('--to <sharing>', 'the new mode').choices(['leases', 'partitions']).default('leases'))
     .action(lazyAction(async () => (await import('../queues/migrate.js')).migrate));
   addImport(queues);
-  program
-    .command('schedules')
-    .description('list the schedules with their last and next run')
-    .action(lazyAction(async () => (await import('../queues/schedules.js')).schedules));
 }
 
 function addImport(queues: Command): void {
@@ -81,16 +77,6 @@ function levels(text: string, previous: ReadonlyMap<number, number> = new Map())
   const [priority, level, further] = text.split('=');
   if (level === undefined || further !== undefined) throw new InvalidArgumentError('Expected a pair such as 10=2.');
   return new Map(previous).set(integer(0)(priority!), integer(1, 16)(level));
-}
-
-function orNone<T>(parse: (text: string) => T): (text: string) => T | 'none' {
-  return (text) => (text === 'none' ? text : parse(text));
-}
-
-function rate(text: string): NonNullable<LimitOptions['rate']> {
-  const [count, time, further] = text.split('/');
-  if (time === undefined || further !== undefined) throw new InvalidArgumentError('Expected a rate such as 100/1m.');
-  return { count: integer(1, 100_000)(count!), perMs: duration(time) };
 }
 
 function prefixOption(): Option {

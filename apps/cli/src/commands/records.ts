@@ -35,6 +35,12 @@ export function addRecords(program: Command): void {
         .argParser(duration)
         .conflicts('partition'),
     )
+    .option('--kind <name>', 'for queues: the kind of the jobs')
+    .addOption(
+      new Option('--priority <level>', 'for queues: 1 is the highest').argParser(integer(1, 16)).conflicts('partition'),
+    )
+    .addOption(new Option('--tenant <name>', 'for queues: the tenant of the jobs').conflicts('partition'))
+    .addOption(new Option('--set <name>', 'for tracked queues: add the jobs to this set').conflicts('partition'))
     .option('--content-type <type>', 'set the content-type header (default: none; application/json with --delay)')
     .addOption(contractsOption().conflicts('contentType'))
     .addHelpText('after', INPUT_HELP)

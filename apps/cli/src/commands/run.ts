@@ -95,3 +95,22 @@ export function pairList(
 export function collect(text: string, previous: readonly string[] = []): string[] {
   return [...previous, text];
 }
+
+/** Parses `100/1m`. */
+export function rate(text: string): { readonly count: number; readonly perMs: number } {
+  const [count, time, further] = text.split('/');
+  if (time === undefined || further !== undefined) throw new InvalidArgumentError('Expected a rate such as 100/1m.');
+  return { count: integer(1, 100_000)(count!), perMs: duration(time) };
+}
+
+/** Makes a parser also accept `none`. */
+export function orNone<T>(parse: (text: string) => T): (text: string) => T | 'none' {
+  return (text) => (text === 'none' ? text : parse(text));
+}
+
+/** Adds the options of a list that is ordered by `key`. */
+export function withPageOptions(command: Command, key: 'id' | 'name'): Command {
+  return command
+    .option('-n, --limit <number>', 'maximum number of rows', integer(1, 1_000), 100)
+    .option(`--after <${key}>`, `start after this ${key}`);
+}

@@ -2,8 +2,8 @@ import type { Codec, Contract } from '@trunkline/bus';
 import { asError, utf8 } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import { textOf } from '../core/payload.js';
-import { escapeControls } from '../core/table.js';
-import { topicOfGroup } from '@trunkline/bus/engine';
+import { escapeControls, quoted } from '../core/table.js';
+import { kindsOf, topicOfGroup, withoutKind } from '@trunkline/bus/engine';
 import { loadContracts } from './load.js';
 
 export interface ContractsOption {
@@ -68,9 +68,15 @@ export class PayloadConverter {
 }
 
 /** The converter for the messages of a topic; for a call, its requests. Undefined without `--contracts`. */
-export async function messageConverter(topic: string, options: ContractsOption): Promise<PayloadConverter | undefined> {
-  const contract = await findContract(topic, options);
-  return contract && new PayloadConverter(contract.name, 'codec' in contract ? contract.codec : contract.request);
+export async function messageConverter(
+  topic: string,
+  options: ContractsOption & { readonly kind?: string | undefined },
+): Promise<PayloadConverter | undefined> {
+  const found = await findContract(topic, options);
+  if (found === undefined) return undefined;
+  const contract = options.kind === undefined ? withoutKind(found) : kindsOf(found).get(options.kind);
+  if (contract === undefined) throw new CliError(`the contract ${found.name} has no kind ${quoted(options.kind!)}`);
+  return new PayloadConverter(contract.name, 'codec' in contract ? contract.codec : contract.request);
 }
 
 /** The contract of a topic, of a queue's high-priority topic, or of a dead-letter topic. Undefined without `--contracts`. */

@@ -38,3 +38,16 @@ export function escapeControls(text: string, keepLines = false): string {
     return `\\u${found.codePointAt(0)!.toString(16).padStart(4, '0')}`;
   });
 }
+
+/** A user's name or id in a sentence. */
+export function quoted(text: string): string {
+  return escapeControls(JSON.stringify(text));
+}
+
+/** One line for each field that has a value. */
+export function formatFields(fields: Readonly<Record<string, string | number | undefined>>): string {
+  const width = Math.max(...Object.keys(fields).map((name) => name.length)) + COLUMN_GAP.length;
+  return Object.entries(fields)
+    .flatMap(([name, value]) => (value === undefined ? [] : [name.padEnd(width) + escapeControls(String(value))]))
+    .join('\n');
+}

@@ -3,6 +3,7 @@ import { Bus, Reject, json, queue } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { until } from '@trunkline/testing';
 import { TestCli } from '../in-process.js';
 
 const Reports = queue('reports', json<string>(), { tracked: true, result: json<string>(), partitions: 1 });
@@ -52,5 +53,7 @@ it.each([
   [['jobs', 'retry', 'reports', 'unknown'], 'reports has no job unknown'],
   [['queues', 'purge', 'reports'], 'pass --yes'],
 ])('%j fails', async (args, error) => {
+  // An empty queue is known to be untracked only after the first announcement.
+  await until('it fails', async () => (await cli.run(args)).code !== 0, 10_000);
   expect(await cli.run(args)).toMatchObject({ code: 1, stderr: expect.stringContaining(error) });
 });

@@ -1,19 +1,29 @@
-import { type JobHandle, type JobState, type JobStatus, type QueueJobs, bytes, queue } from '@trunkline/bus';
+import type { JobCleanOptions, JobHandle, JobState, JobStatus, QueueJobs } from '@trunkline/bus';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
+import { escapeControls } from '../core/table.js';
+import { formatDuration } from '../core/time.js';
 import { formatJob, jobsTable } from './format.js';
-import { requireTracked } from './tracked.js';
+import { type PageOptions, printPage } from './pages.js';
+import { rawQueue } from './raw-queue.js';
+import { requireTracked, requireTrackedStore } from './tracked.js';
 
-export interface ListOptions {
+export interface ListOptions extends PageOptions {
   readonly state?: JobState;
-  readonly limit: number;
-  readonly after?: string;
+  readonly kind?: string;
+  readonly tenant?: string;
+  readonly set?: string;
 }
 
-export async function list(session: Session, name: string, { state, limit, after }: ListOptions): Promise<void> {
-  const { jobs, cursor } = await (await jobsOf(session, name)).list({ limit, cursor: after, ...(state && { state }) });
-  session.print.result(jobs, () => jobsTable(jobs));
-  if (cursor !== undefined) session.print.note('there are more jobs; pass the last id as --after');
+export interface CleanOptions {
+  readonly state: JobCleanOptions['state'];
+  /** Milliseconds. */
+  readonly olderThan?: number;
+}
+
+export async function list(session: Session, name: string, { after, ...filters }: ListOptions): Promise<void> {
+  const { jobs, cursor } = await (await jobsOf(session, name)).list({ ...filters, cursor: after });
+  printPage(session, { items: jobs, hasMore: cursor !== undefined }, jobsTable);
 }
 
 export async function show(session: Session, name: string, id: string): Promise<void> {
@@ -44,24 +54,41 @@ export async function runNow(session: Session, name: string, id: string): Promis
 export async function purge(session: Session, name: string): Promise<void> {
   const jobs = await jobsOf(session, name);
   await session.confirm(`cancel every delayed, waiting and retrying job of ${name}`);
-  const cancelled = await jobs.purge();
-  session.print.result({ queue: name, cancelled }, () => `cancelled ${cancelled} ${cancelled === 1 ? 'job' : 'jobs'}`);
+  printCancelled(session, name, await jobs.purge());
+}
+
+export async function clean(session: Session, name: string, { state, olderThan = 0 }: CleanOptions): Promise<void> {
+  const stored = await requireTrackedStore(session, name, 'clean');
+  const age = olderThan === 0 ? '' : ` that finished at least ${formatDuration(olderThan)} ago`;
+  await session.confirm(`remove the ${state} jobs of ${name}${age}`);
+  const removed = await stored.clean({ state, olderThanMs: olderThan });
+  session.print.result({ queue: name, removed }, () => `removed ${removed} ${removed === 1 ? 'job' : 'jobs'}`);
+}
+
+export function printCancelled({ print }: Session, queue: string, cancelled: number): void {
+  print.result({ queue, cancelled }, () => `cancelled ${cancelled} ${cancelled === 1 ? 'job' : 'jobs'}`);
+}
+
+export function unknownJob(name: string, id: string): CliError {
+  return new CliError(
+    `${name} has no job ${escapeControls(id)}: it was never enqueued, or it finished and is no longer kept`,
+  );
 }
 
 async function jobsOf(session: Session, name: string): Promise<QueueJobs> {
   await requireTracked(session, name);
-  return (await session.bus()).jobs(queue(name, bytes(), { tracked: true }));
+  return (await session.bus()).jobs(rawQueue(name));
 }
 
 async function jobOf(session: Session, name: string, id: string): Promise<JobHandle> {
   await requireTracked(session, name);
-  return (await session.bus()).job(queue(name, bytes(), { tracked: true }), id);
+  return (await session.bus()).job(rawQueue(name), id);
 }
 
 async function requireStatus(job: JobHandle, name: string): Promise<JobStatus> {
   const status = await job.status();
   if (status !== undefined) return status;
-  throw new CliError(`${name} has no job ${job.id}: it was never enqueued, or it finished and is no longer kept`);
+  throw unknownJob(name, job.id);
 }
 
 async function wrongState(job: JobHandle, name: string, rule: string): Promise<CliError> {

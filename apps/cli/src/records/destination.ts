@@ -4,8 +4,6 @@ import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { formatDuration } from '../core/time.js';
 import type { ImportedRecord } from './export-format.js';
-import type { JobRoute } from './job-route.js';
-import { requireTopic } from './require-topic.js';
 
 /** What `produce` prints for a message that was stored. */
 export interface Receipt {
@@ -54,23 +52,18 @@ export function redisDestination(redis: RedisEngine, topic: string): Destination
   };
 }
 
-/** Delayed jobs go through the bus, which sets their content-type header itself. */
+/** On the log-based store, delayed jobs go through the bus, which sets their content-type header itself. */
 export async function delayDestination(
   session: Session,
   topic: string,
   delayMs: number,
   contentType: string,
-  route: JobRoute | undefined,
 ): Promise<Destination> {
   const [known] = (await (await session.redis())?.overview((channel) => channel === topic)) ?? [];
   if (known?.isWork === false) throw new UsageError(`${topic} is not a queue; --delay is for jobs`);
   const { bytes, queue } = await import('@trunkline/bus');
   const bus = await session.bus();
-  const isHigh = route?.isHigh === true;
-  const isByKey = route !== undefined && route.partition === undefined;
-  // A queue with priorities sends all its jobs to partition 0.
-  const settings = isByKey ? { partitions: await requireTopic(session, topic) } : { priorities: route !== undefined };
-  const jobs = queue(topic, { ...bytes(), contentType }, settings);
+  const jobs = queue(topic, { ...bytes(), contentType });
   const dueAt = new Date(Date.now() + delayMs);
   return {
     check: () => {},
@@ -78,11 +71,14 @@ export async function delayDestination(
       const own = headers.filter((header) => header.key !== 'content-type');
       await bus.enqueue(jobs, value!, {
         at: dueAt,
-        ...(isHigh && { priority: 'high' as const }),
         headers: Object.fromEntries(own.map((header) => [header.key, header.value!])),
         ...(key !== null && { key: fromUtf8(key) }),
       });
-      return { json: { topic, dueAt }, text: `due in ${formatDuration(delayMs)}, at ${dueAt.toISOString()}` };
+      return delayReceipt(topic, delayMs, dueAt);
     },
   };
+}
+
+export function delayReceipt(topic: string, delayMs: number, dueAt: Date): Receipt {
+  return { json: { topic, dueAt }, text: `due in ${formatDuration(delayMs)}, at ${dueAt.toISOString()}` };
 }

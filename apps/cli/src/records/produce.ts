@@ -1,22 +1,20 @@
 import { stat } from 'node:fs/promises';
-import { JOB_HEADER } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
-import { type ContractsOption, isTextType, messageConverter } from '../contracts/payloads.js';
+import { isTextType, messageConverter } from '../contracts/payloads.js';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { type Destination, delayDestination, kafkaDestination, redisDestination } from './destination.js';
 import { type InputMessage, type InputOptions, readMessages, withOrigin } from './input.js';
-import { type JobRoute, jobRoute } from './job-route.js';
+import { jobDestination } from './job-destination.js';
+import { type JobOptions, type JobRoute, jobRoute } from './job-route.js';
 import { failure, sendAll } from './send-all.js';
 import { requireTopic } from './require-topic.js';
 
-export interface ProduceOptions extends InputOptions, ContractsOption {
+export interface ProduceOptions extends InputOptions, JobOptions {
   readonly header?: readonly (readonly [name: string, value: string])[];
   readonly partition?: number;
   readonly keepPartitions?: boolean;
   readonly keepTimestamps?: boolean;
-  /** Milliseconds. */
-  readonly delay?: number;
   readonly contentType?: string;
 }
 
@@ -39,8 +37,6 @@ export async function produce(
   if (typeHeader === undefined && contentType !== undefined)
     headers.push({ key: 'content-type', value: utf8(contentType) });
   const route = await jobRoute(session, topic, options);
-  if (route?.isHigh === true && options.delay === undefined)
-    headers.push({ key: JOB_HEADER.priority, value: utf8('1') });
   const given = new Set(headers.map(({ key }) => key));
   const partitions = await requireTopic(session, route?.queue ?? topic, options.partition);
   const destination = await destinationOf(session, route?.queue ?? topic, { ...options, route }, contentType);
@@ -107,14 +103,16 @@ function checkOptions(values: readonly string[], options: ProduceOptions): void 
 async function destinationOf(
   session: Session,
   topic: string,
-  { delay, keepTimestamps, route }: ProduceOptions & { readonly route: JobRoute | undefined },
+  options: ProduceOptions & { readonly route: JobRoute | undefined },
   contentType = 'application/json',
 ): Promise<Destination> {
-  if (delay !== undefined) return await delayDestination(session, topic, delay, contentType, route);
+  const { delay, keepTimestamps, route } = options;
+  if (delay !== undefined && route === undefined) return await delayDestination(session, topic, delay, contentType);
   const redis = await session.redis();
-  if (redis === undefined) return await kafkaDestination(session, topic);
-  if (keepTimestamps === true) throw new UsageError('--keep-timestamps is not supported on Redis');
-  return redisDestination(redis, topic);
+  if (redis !== undefined && keepTimestamps === true)
+    throw new UsageError('--keep-timestamps is not supported on Redis');
+  const records = redis === undefined ? await kafkaDestination(session, topic) : redisDestination(redis, topic);
+  return route === undefined ? records : await jobDestination(session, records, route, options);
 }
 
 async function isRegularFile(path: string): Promise<boolean> {
