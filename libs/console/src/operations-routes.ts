@@ -6,6 +6,7 @@ import { DeadLetterReader } from './dead-letters/reader.js';
 import { deadLetterRoutes } from './dead-letters/routes.js';
 import type { Inventory } from './inventory/inventory.js';
 import { PayloadDecoder } from './payloads/decoder.js';
+import { featureRoutes } from './queues/feature-routes.js';
 import { QueueActions } from './queues/queue-actions.js';
 import { QueueDirectory } from './queues/queue-directory.js';
 import { queueActionRoutes, queueQueryRoutes } from './queues/routes.js';
@@ -20,6 +21,7 @@ export function operationsRoutes(context: ConsoleContext, directory: ServiceDire
   return [
     ...queueQueryRoutes({ queues, decoder, directory }),
     ...queueActionRoutes(new QueueActions(context, { inventory, queues, deadLetters })),
+    ...featureRoutes({ queues, inventory, decoder }),
     ...deadLetterRoutes(inventory, reader, deadLetters),
     ...clusterRoutes(inventory),
   ];

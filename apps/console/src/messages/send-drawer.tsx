@@ -3,6 +3,7 @@ import { type ReactNode, useState } from 'react';
 import type { SendRequest, SendResponse, SendableContract } from '../../../../libs/console/src/send/api-types.js';
 import { useAction, useApi } from '../api/index.js';
 import { Button, Checkbox, Drawer, EmptyState, Field, Loaded, Notice } from '../ui/index.js';
+import { BLANK_JOB, type JobDraft, JobFields, jobOptionsOf } from './job-fields.js';
 import { SendResult } from './send-result.js';
 
 const CONTRACTS_REFRESH_MS = 10_000;
@@ -14,13 +15,11 @@ const GROUPS = [
 const VERBS = { topic: 'Publish', queue: 'Enqueue', call: 'Call', stream: 'Call', upload: 'Call' } as const;
 const INPUT_NAMES = { json: 'JSON', text: 'text', base64: 'base64' } as const;
 
-interface Draft {
+interface Draft extends JobDraft {
   readonly payload: string;
   readonly key: string;
   /** One `name: value` on each line. */
   readonly headers: string;
-  readonly delaySeconds: string;
-  readonly isHighPriority: boolean;
   readonly isTombstone: boolean;
 }
 
@@ -80,7 +79,7 @@ export function SendDrawer({
 
 function SendForm({ contract }: { readonly contract: SendableContract }): ReactNode {
   const { kind, input, contentType, example } = contract;
-  const blank = { key: '', headers: '', delaySeconds: '', isHighPriority: false, isTombstone: false };
+  const blank = { key: '', headers: '', isTombstone: false, ...BLANK_JOB };
   const [draft, setDraft] = useState<Draft>({ ...blank, payload: example });
   const send = useAction<SendRequest, SendResponse>('/messages/send', { inlineError: true });
   const edit = (changes: Partial<Draft>): void => setDraft({ ...draft, ...changes });
@@ -93,7 +92,14 @@ function SendForm({ contract }: { readonly contract: SendableContract }): ReactN
         if (headers !== undefined) void send.run(toRequest(contract, draft, headers));
       }}
     >
-      <Field label="Payload" hint={`Written as ${INPUT_NAMES[input]}, sent as ${contentType}`}>
+      <Field
+        label="Payload"
+        hint={
+          draft.kind === ''
+            ? `Written as ${INPUT_NAMES[input]}, sent as ${contentType}`
+            : 'Sent as JSON, without validation'
+        }
+      >
         <textarea
           rows={Math.min(16, Math.max(6, example.split('\n').length + 1))}
           spellCheck={false}
@@ -106,8 +112,11 @@ function SendForm({ contract }: { readonly contract: SendableContract }): ReactN
         <Field label="Key" grow>
           <input placeholder="Optional" value={draft.key} onChange={({ target }) => edit({ key: target.value })} />
         </Field>
-        <ContractOptions contract={contract} draft={draft} onEdit={edit} />
+        {contract.hasTombstones && (
+          <Checkbox label="Tombstone" value={draft.isTombstone} onChange={(isTombstone) => edit({ isTombstone })} />
+        )}
       </div>
+      {kind === 'queue' && <JobFields contract={contract} draft={draft} onEdit={edit} />}
       <Field label="Headers" error={headers ? undefined : 'Write each header on its own line, as name: value.'}>
         <textarea
           rows={2}
@@ -143,41 +152,6 @@ function scrollIntoView(element: HTMLElement | null): void {
   element?.scrollIntoView({ block: 'nearest' });
 }
 
-interface OptionsProps {
-  readonly contract: SendableContract;
-  readonly draft: Draft;
-  readonly onEdit: (changes: Partial<Draft>) => void;
-}
-
-function ContractOptions({ contract, draft, onEdit }: OptionsProps): ReactNode {
-  return (
-    <>
-      {contract.kind === 'queue' && (
-        <Field label="Delay in seconds">
-          <input
-            type="number"
-            min={0}
-            step="any"
-            placeholder="0"
-            value={draft.delaySeconds}
-            onChange={({ target }) => onEdit({ delaySeconds: target.value })}
-          />
-        </Field>
-      )}
-      {contract.hasPriorities && (
-        <Checkbox
-          label="High priority"
-          value={draft.isHighPriority}
-          onChange={(isHighPriority) => onEdit({ isHighPriority })}
-        />
-      )}
-      {contract.hasTombstones && (
-        <Checkbox label="Tombstone" value={draft.isTombstone} onChange={(isTombstone) => onEdit({ isTombstone })} />
-      )}
-    </>
-  );
-}
-
 /** Undefined if a line has no name. */
 function parseHeaders(text: string): Readonly<Record<string, string>> | undefined {
   const lines = text.split('\n').filter((line) => line.trim() !== '');
@@ -187,13 +161,12 @@ function parseHeaders(text: string): Readonly<Record<string, string>> | undefine
 }
 
 function toRequest({ name }: SendableContract, draft: Draft, headers: Readonly<Record<string, string>>): SendRequest {
-  const { payload, key, delaySeconds, isHighPriority, isTombstone } = draft;
+  const { payload, key, isTombstone } = draft;
   return {
     contract: name,
     payload: isTombstone ? null : payload,
     headers,
     ...(key !== '' && { key }),
-    ...(Number(delaySeconds) > 0 && { delayMs: Math.round(Number(delaySeconds) * 1_000) }),
-    ...(isHighPriority && { priority: 'high' }),
+    ...jobOptionsOf(draft),
   };
 }

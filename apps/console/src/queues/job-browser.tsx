@@ -1,10 +1,8 @@
-import { ChevronRight, ChevronsLeft } from 'lucide-react';
 import { type ReactNode, useMemo, useState } from 'react';
 import { Link, useLocation } from 'wouter';
 import type { JobList, JobStateName, JobView } from '../../../../libs/console/src/queues/api-types.js';
 import { path, useApi } from '../api/index.js';
 import {
-  Button,
   Card,
   type Column,
   DataTable,
@@ -16,10 +14,31 @@ import {
   formatDuration,
   useFilters,
 } from '../ui/index.js';
-import { JOB_STATES, JobActions, JobState, durationOf } from './job-controls.js';
+import { CleanButton, JOB_STATES, JobActions, JobState, durationOf } from './job-controls.js';
+import { JobFilters, JobNameLink, NAME_FIELDS, NAME_LABELS } from './job-filters.js';
 import { jobHref } from './links.js';
+import { Pager } from './pager.js';
 
-function columnsOf(queue: string): Column<JobView>[] {
+/** The names share one column, so that the actions stay visible. */
+function namesOf(queue: string, job: JobView): ReactNode {
+  return NAME_FIELDS.map((field) => {
+    const name = job[field];
+    if (name === undefined) return undefined;
+    return (
+      <div key={field} className="job-name-line small">
+        <span className="muted">{NAME_LABELS[field]}</span> <JobNameLink queue={queue} field={field} name={name} />
+      </div>
+    );
+  });
+}
+
+/** Names and priorities get a column if one of `jobs` has them. */
+function columnsOf(queue: string, jobs: readonly JobView[] = []): Column<JobView>[] {
+  const optional: Column<JobView>[] = [];
+  if (jobs.some((job) => NAME_FIELDS.some((field) => job[field] !== undefined)))
+    optional.push({ id: 'names', header: 'Belongs to', truncate: true, cell: (job) => namesOf(queue, job) });
+  if (jobs.some(({ priority }) => priority !== undefined))
+    optional.push({ id: 'priority', header: 'Priority', numeric: true, value: ({ priority }) => priority });
   return [
     {
       id: 'id',
@@ -33,6 +52,7 @@ function columnsOf(queue: string): Column<JobView>[] {
       ),
     },
     { id: 'state', header: 'State', value: ({ state }) => state, cell: ({ state }) => <JobState state={state} /> },
+    ...optional,
     { id: 'details', header: 'Details', truncate: true, cell: detailsOf },
     { id: 'attempt', header: 'Attempts', numeric: true, value: ({ attempt }) => attempt },
     {
@@ -71,17 +91,34 @@ function detailsOf({ state, error, progress, times }: JobView): ReactNode {
 }
 
 /** The jobs of a tracked queue, by state. */
-export function JobBrowser({ queue }: { readonly queue: string }): ReactNode {
-  const [{ state, cursor }, setFilters] = useFilters({ state: '', cursor: '' });
-  const query = useApi<JobList>(path`/queues/${queue}/jobs`, { params: { state, cursor }, keepPrevious: true });
-  const columns = useMemo(() => columnsOf(queue), [queue]);
-  const counts = query.data?.counts;
+export function JobBrowser({ queue, isStored }: { readonly queue: string; readonly isStored: boolean }): ReactNode {
+  const [filters, setFilters] = useFilters({ state: '', cursor: '', kind: '', tenant: '', set: '' });
+  const { state, cursor, ...names } = filters;
+  const query = useApi<JobList>(path`/queues/${queue}/jobs`, { params: filters, keepPrevious: true });
+  const jobs = query.data?.jobs;
+  const columns = useMemo(() => columnsOf(queue, jobs), [queue, jobs]);
+  const isFiltered = Object.values(names).some((name) => name !== '');
+  // Counts and cleaning cover the whole queue.
+  const counts = isFiltered ? undefined : query.data?.counts;
+  const actions = (
+    <>
+      {isStored && !isFiltered && <CleanButton queue={queue} state={state} />}
+      <JobLookup queue={queue} />
+    </>
+  );
   const tabs = [
     { id: '', label: 'All', count: counts && Object.values(counts).reduce((sum, count) => sum + count, 0) },
     ...Object.entries(JOB_STATES).map(([id, { label }]) => ({ id, label, count: counts?.[id as JobStateName] })),
   ];
   return (
-    <Card title="Jobs" actions={<JobLookup queue={queue} />} flush>
+    <Card title="Jobs" actions={actions} flush>
+      {isStored && (
+        <JobFilters
+          key={JSON.stringify(names)}
+          names={names}
+          onChange={(next) => setFilters({ ...next, cursor: '' })}
+        />
+      )}
       <div className="card-tabs">
         <Tabs label="Job state" tabs={tabs} value={state} onChange={(id) => setFilters({ state: id, cursor: '' })} />
       </div>
@@ -96,23 +133,18 @@ export function JobBrowser({ queue }: { readonly queue: string }): ReactNode {
               rowHref={({ id }) => jobHref(queue, id)}
               pageSize={Math.max(1, page.jobs.length)}
               initialSort={{ id: 'enqueued', desc: true }}
-              empty={<EmptyState title={state === '' ? 'No jobs' : `No ${state} jobs`} />}
+              empty={
+                <EmptyState title={state === '' ? 'No jobs' : `No ${state} jobs`}>
+                  {isFiltered && 'Filters match whole names.'}
+                </EmptyState>
+              }
             />
-            {(cursor !== '' || page.cursor !== undefined) && (
-              <div className="pager">
-                <Button small icon={ChevronsLeft} disabled={cursor === ''} onClick={() => setFilters({ cursor: '' })}>
-                  Newest
-                </Button>
-                <Button
-                  small
-                  icon={ChevronRight}
-                  disabled={page.cursor === undefined}
-                  onClick={() => setFilters({ cursor: page.cursor }, { push: true })}
-                >
-                  Older
-                </Button>
-              </div>
-            )}
+            <Pager
+              labels={['Newest', 'Older']}
+              cursor={cursor}
+              next={page.cursor}
+              onChange={(next) => setFilters({ cursor: next }, { push: next !== '' })}
+            />
           </>
         )}
       </Loaded>

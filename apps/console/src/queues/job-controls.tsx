@@ -1,8 +1,8 @@
-import { Ban, RotateCw, Zap } from 'lucide-react';
+import { Ban, RotateCw, Trash2, Zap } from 'lucide-react';
 import type { ReactNode } from 'react';
 import type { JobStateName, JobView } from '../../../../libs/console/src/queues/api-types.js';
 import { path } from '../api/index.js';
-import { ActionButton, Badge, type Tone } from '../ui/index.js';
+import { ActionButton, Badge, type Tone, plural } from '../ui/index.js';
 
 export const JOB_STATES: Readonly<Record<JobStateName, { readonly label: string; readonly tone: Tone }>> = {
   running: { label: 'Running', tone: 'info' },
@@ -83,5 +83,26 @@ export function JobActions({ queue, job: { id, state }, small }: JobActionsProps
         </ActionButton>
       )}
     </div>
+  );
+}
+
+/** Removes all jobs in a finished state. It is absent for any other state. */
+export function CleanButton({ queue, state }: { readonly queue: string; readonly state: string }): ReactNode {
+  if (state !== 'completed' && state !== 'failed' && state !== 'cancelled') return undefined;
+  return (
+    <ActionButton<{ readonly removed: number }>
+      variant="danger"
+      icon={Trash2}
+      path={path`/queues/${queue}/clean`}
+      body={{ state }}
+      confirm={{
+        title: `Remove all ${state} jobs of ${queue}?`,
+        text: 'Their results and output are removed with them. Dead letters stay.',
+        label: 'Remove jobs',
+      }}
+      success={({ removed }) => `Removed ${plural(removed, 'job')}`}
+    >
+      Clean
+    </ActionButton>
   );
 }

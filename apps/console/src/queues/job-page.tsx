@@ -33,6 +33,8 @@ import {
   usePathParams,
 } from '../ui/index.js';
 import { JobActions, JobState, durationOf } from './job-controls.js';
+import { JobNameLink } from './job-filters.js';
+import { JobOutput } from './job-output.js';
 import { QUEUES_LINK, queueHref } from './links.js';
 import './queues.css';
 
@@ -104,18 +106,37 @@ export function JobPage(): ReactNode {
                 <span className="wrap">{details.job.error.text}</span>
               </Notice>
             )}
+            <Names queue={name} job={details.job} />
             <Times job={details.job} />
             <div className="columns">
               <Card title="Payload">
                 <Loaded query={lookup}>{(found) => <JobMessage {...found} />}</Loaded>
               </Card>
-              <Output {...details} />
+              <Outcome {...details} />
             </div>
+            {details.isStored && <JobOutput key={id} queue={name} job={details.job} />}
             <Attempts {...details} />
           </>
         )}
       </Loaded>
     </Page>
+  );
+}
+
+function Names({ queue, job }: { readonly queue: string; readonly job: JobView }): ReactNode {
+  const { kind, priority, tenant, set } = job;
+  if ((kind ?? priority ?? tenant ?? set) === undefined) return undefined;
+  return (
+    <Card>
+      <Facts
+        items={[
+          ['Kind', kind && <JobNameLink key="kind" queue={queue} field="kind" name={kind} />],
+          ['Priority', priority],
+          ['Tenant', tenant && <JobNameLink key="tenant" queue={queue} field="tenant" name={tenant} />],
+          ['Set', set && <JobNameLink key="set" queue={queue} field="set" name={set} />],
+        ]}
+      />
+    </Card>
   );
 }
 
@@ -162,7 +183,7 @@ function JobMessage({ message, isInQueue }: JobMessageLookup): ReactNode {
   );
 }
 
-function Output({ job: { state, progress }, result }: JobDetails): ReactNode {
+function Outcome({ job: { state, progress }, result }: JobDetails): ReactNode {
   const noResult = state === 'completed' ? 'The job returned no result.' : 'Only a completed job has a result.';
   return (
     <div className="stack">

@@ -6,12 +6,14 @@ import { ActionButton, Notice, formatDuration } from '../ui/index.js';
 /** The limits that were stored for a queue's workers, if there are any. */
 export function LimitsNotice({ stats: { name, limits } }: { readonly stats: QueueStats }): ReactNode {
   if (limits === undefined) return undefined;
-  const { concurrency, globalConcurrency, rate } = limits;
+  const { concurrency, globalConcurrency, rate, tenantConcurrency, tenantRate } = limits;
   const scope = rate?.global === undefined ? '' : rate.global ? ' in all processes' : ' in each process';
   const sentences = [
     concurrency !== undefined && `Concurrency: ${concurrency} in each process.`,
     globalConcurrency !== undefined && `Global concurrency: ${globalConcurrency}.`,
     rate !== undefined && `Rate: ${rate.count} per ${formatDuration(rate.perMs)}${scope}.`,
+    tenantConcurrency !== undefined && `Concurrency of each tenant: ${tenantConcurrency}.`,
+    tenantRate !== undefined && `Rate of each tenant: ${tenantRate.count} per ${formatDuration(tenantRate.perMs)}.`,
   ];
   const remove = (
     <ActionButton

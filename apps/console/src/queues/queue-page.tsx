@@ -40,6 +40,10 @@ import {
   recurrenceOf,
   titleOf,
 } from './queue-controls.js';
+import { Sets } from './sets.js';
+import { StoredSchedules } from './stored-schedules.js';
+import { Tenants } from './tenants.js';
+import { WorkerNotices } from './worker-notices.js';
 import './queues.css';
 
 const WORKER_COLUMNS: readonly Column<WorkerView>[] = [
@@ -54,6 +58,7 @@ const WORKER_COLUMNS: readonly Column<WorkerView>[] = [
   {
     id: 'state',
     header: 'State',
+    width: '30%',
     cell: ({ state, reason }) => (
       <>
         <Badge dot tone={state === 'running' ? 'success' : state === 'failed' ? 'danger' : 'warning'}>
@@ -134,11 +139,19 @@ function Details({ stats, workers }: QueueDetails): ReactNode {
           Redrive them once the cause is fixed, or discard them.
         </Notice>
       )}
+      <WorkerNotices workers={workers} />
       <LimitsNotice stats={stats} />
       {isSchedule(stats) ? <ScheduleFigures stats={stats} /> : <QueueFigures stats={stats} />}
-      {stats.isTracked && <JobBrowser queue={stats.name} />}
+      {stats.isTracked && <JobBrowser queue={stats.name} isStored={stats.isStored === true} />}
       {!stats.isTracked && !isSchedule(stats) && stats.groupError === undefined && (
         <Backlog queue={stats.name} isStored={stats.isStored === true} />
+      )}
+      {stats.isStored && !isSchedule(stats) && stats.groupError === undefined && (
+        <>
+          <Tenants queue={stats.name} isTracked={stats.isTracked} />
+          {stats.isTracked && <Sets queue={stats.name} />}
+          <StoredSchedules queue={stats.name} />
+        </>
       )}
       <Card title="Workers" flush>
         <DataTable

@@ -4,6 +4,8 @@ export interface QueueLimits {
   readonly concurrency?: number;
   readonly globalConcurrency?: number;
   readonly rate?: { readonly count: number; readonly perMs: number; readonly global?: boolean };
+  readonly tenantConcurrency?: number;
+  readonly tenantRate?: { readonly count: number; readonly perMs: number };
 }
 
 export interface QueueStats {
@@ -59,6 +61,9 @@ export interface WorkerView {
   readonly host?: string | undefined;
   readonly state: string;
   readonly reason?: string | undefined;
+  /** Such as the kinds that wait for a handler. */
+  readonly notice?: string | undefined;
+  readonly breaker?: 'closed' | 'open' | 'half-open' | undefined;
   readonly running: number;
   readonly concurrency?: number | undefined;
   readonly perSecond?: number | undefined;
@@ -79,6 +84,11 @@ export interface JobErrorView {
 
 export interface JobView {
   readonly id: string;
+  readonly kind?: string;
+  /** Absent at the lowest level. */
+  readonly priority?: number;
+  readonly tenant?: string;
+  readonly set?: string;
   readonly state: JobStateName;
   readonly attempt: number;
   readonly progress?: unknown;
@@ -92,6 +102,7 @@ export interface JobView {
 }
 
 export interface JobList {
+  /** Of the whole queue, whatever the filters. */
   readonly counts: Readonly<Record<JobStateName, number>>;
   /** The most recently enqueued first. */
   readonly jobs: readonly JobView[];
@@ -101,6 +112,8 @@ export interface JobList {
 
 export interface JobDetails {
   readonly job: JobView;
+  /** Only a job of the job store can have output. */
+  readonly isStored: boolean;
   /** The attempts that were followed by a retry, as far as the state log still has them. */
   readonly failedAttempts: readonly {
     readonly attempt: number;
@@ -123,4 +136,50 @@ export interface JobMessageLookup {
 export interface QueuedMessages {
   readonly messages: readonly MessageSummary[];
   readonly hasMore: boolean;
+}
+
+/** A page of tenants, sets or stored schedules, by name. */
+export interface NamedPage<Item> {
+  readonly items: readonly Item[];
+  readonly hasMore: boolean;
+}
+
+export interface TenantView {
+  readonly name: string;
+  readonly counts: Readonly<Record<'delayed' | 'waiting' | 'running' | 'retrying', number>>;
+  readonly settings: {
+    readonly weight?: number | undefined;
+    readonly concurrency?: number | undefined;
+    readonly rate?: { readonly count: number; readonly perMs: number } | undefined;
+    readonly isPaused?: boolean | undefined;
+    /** Present while it is slowed. */
+    readonly heldUntilMs?: number | undefined;
+  };
+}
+
+export interface SetView {
+  readonly name: string;
+  readonly state: 'open' | 'sealed' | 'ended';
+  readonly isCancelled: boolean;
+  readonly counts: Readonly<Record<JobStateName, number>>;
+}
+
+export interface StoredScheduleView {
+  /** Its id. */
+  readonly name: string;
+  /** Absent if its record cannot be read. */
+  readonly recurrence?: string | undefined;
+  readonly nextRunAtMs: number;
+  readonly kind?: string | undefined;
+  readonly tenant?: string | undefined;
+  /** Only in the response for one schedule. */
+  readonly payload?: PayloadView | undefined;
+}
+
+/** Consecutive items of a job's output. */
+export interface JobOutputPage {
+  /** The index of the first item. */
+  readonly from: number;
+  readonly total: number;
+  readonly items: readonly { readonly attempt: number; readonly payload: PayloadView }[];
 }

@@ -2,6 +2,7 @@ import type { JobListOptions } from '@trunkline/bus';
 import { type JobChange, JobOperator, type OutgoingMessage } from '@trunkline/bus/engine';
 import { nodeRandom } from '@trunkline/platform';
 import type { ConsoleContext } from '../core/context.js';
+import { HttpError } from '../core/route.js';
 import type { JobList, JobMessageLookup, QueuedMessages } from './api-types.js';
 import type { JobInspectors } from './job-inspectors.js';
 import type { FoundJob, QueueBackend } from './queue-backend.js';
@@ -21,6 +22,7 @@ export class LogBackend implements QueueBackend {
   }
 
   async list(options: JobListOptions): Promise<JobList> {
+    if ((options.kind ?? options.tenant ?? options.set) !== undefined) throw needsJobStore(this.name);
     const inspector = await this.inspectors.of(this.name);
     return { counts: inspector.counts(), ...inspector.list(options) };
   }
@@ -46,4 +48,9 @@ export class LogBackend implements QueueBackend {
   routeTick(tick: OutgoingMessage): OutgoingMessage {
     return tick;
   }
+}
+
+export function needsJobStore(queue: string): HttpError {
+  const cases = 'it is on Apache Kafka or an older broker, its workers own partitions, or it has not moved yet';
+  return new HttpError(501, `This is unsupported, because ${queue} is not in the job store: ${cases}.`);
 }

@@ -1,3 +1,4 @@
+import type { StoredQueue } from '@trunkline/bus/engine';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
@@ -6,7 +7,7 @@ import type { ServiceDirectory } from '../services/directory.js';
 import type { QueueDetails, QueueList, QueueStats, ScheduleStats, WorkerView } from './api-types.js';
 import { allWithTrackedDelays, withTrackedDelays } from './delayed-counts.js';
 import { JobInspectors } from './job-inspectors.js';
-import { LogBackend } from './log-backend.js';
+import { LogBackend, needsJobStore } from './log-backend.js';
 import type { QueueBackend } from './queue-backend.js';
 import { QueueMessages } from './queue-messages.js';
 import { StoredBackend } from './stored-backend.js';
@@ -46,10 +47,21 @@ export class QueueDirectory {
     const stats = await withTrackedDelays(this.#inspectors, await this.inventory.cluster(), await this.stats(name));
     const hosts = new Map(this.services.processes().map(({ announcement: { instance, host } }) => [instance, host]));
     const workers = this.services.handlers(name).map(({ service, instance, handler, rate }): WorkerView => {
-      const { state, reason, inFlight: running, settings } = handler;
+      const { state, reason, notice, breaker, inFlight: running, settings } = handler;
       const concurrency = typeof settings['concurrency'] === 'number' ? settings['concurrency'] : undefined;
       const host = hosts.get(instance);
-      return { service, instance, host, state, reason, running, concurrency, perSecond: rate?.perSecond };
+      return {
+        service,
+        instance,
+        host,
+        state,
+        reason,
+        notice,
+        breaker,
+        running,
+        concurrency,
+        perSecond: rate?.perSecond,
+      };
     });
     return { stats, workers };
   }
@@ -66,6 +78,14 @@ export class QueueDirectory {
     if (!(await this.stats(name)).isTracked) this.inventory.invalidate(); // Its first job may be new.
     if ((await this.stats(name)).isTracked) return await this.backend(name);
     throw new HttpError(409, `${name} is not a tracked queue. Define it with tracked: true to address its jobs by id.`);
+  }
+
+  /** Responds with 501 for a queue of the log-based store. */
+  async stored(name: string): Promise<StoredQueue> {
+    if ('title' in (await this.stats(name))) throw new HttpError(409, `${name} is a schedule, not a queue.`);
+    const entry = await this.inventory.storedQueue(name);
+    if (entry === undefined) throw needsJobStore(name);
+    return entry.stored;
   }
 
   async #measured(): Promise<QueueList> {

@@ -4,6 +4,7 @@ import { Inputs } from '../inventory/inputs.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { ServiceDirectory } from '../services/directory.js';
 import type { JobDetails, JobList } from './api-types.js';
+import { jobNameIn } from './job-names.js';
 import { type JobAction, type QueueActions, unknownJob } from './queue-actions.js';
 import type { QueueDirectory } from './queue-directory.js';
 
@@ -30,7 +31,9 @@ export function queueQueryRoutes({ queues, decoder, directory }: QueryDependenci
     query('/queues/:name/messages', async (name, _, signal) => await (await queues.backend(name)).backlog(signal)),
     query('/queues/:name/jobs', async (name, inputs): Promise<JobList> => {
       const [state, cursor] = [inputs.optionalChoice('state', JOB_STATES), inputs.optionalText('cursor')];
-      return await (await queues.trackedBackend(name)).list({ limit: PAGE_SIZE, cursor, ...(state && { state }) });
+      const [kind, tenant, set] = ['kind', 'tenant', 'set'].map((field) => jobNameIn(inputs, field));
+      const filter = { limit: PAGE_SIZE, cursor, kind, tenant, set, ...(state && { state }) };
+      return await (await queues.trackedBackend(name)).list(filter);
     }),
     query('/queues/:name/job', async (name, inputs, signal): Promise<JobDetails> => {
       const id = inputs.text('id');
@@ -39,7 +42,8 @@ export function queueQueryRoutes({ queues, decoder, directory }: QueryDependenci
       if (found === undefined) throw unknownJob(name, id);
       const stored = found.job.state === 'completed' ? await backend.result(id, signal) : undefined;
       const result = stored && decoder.payload(stored, directory.contract(name)?.reply);
-      return { job: found.job, failedAttempts: found.failedAttempts, result };
+      const isStored = (await queues.stats(name)).isStored === true;
+      return { job: found.job, isStored, failedAttempts: found.failedAttempts, result };
     }),
     query(
       '/queues/:name/job-message',

@@ -1,4 +1,3 @@
-import type { JobListOptions } from '@trunkline/bus';
 import {
   type JobChange,
   type JobRecord,
@@ -13,7 +12,7 @@ import type { MessageSummary } from '../payloads/api-types.js';
 import { messageBytes } from '../payloads/bytes-view.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { JobList, JobMessageLookup, QueuedMessages } from './api-types.js';
-import type { FoundJob, QueueBackend } from './queue-backend.js';
+import type { FoundJob, JobFilter, QueueBackend } from './queue-backend.js';
 import { BYTES_MAX, LISTED_MAX, type QueueMessages, jobIdOf } from './queue-messages.js';
 
 const RECORDS_PER_STEP = 10;
@@ -53,14 +52,14 @@ export class StoredBackend implements QueueBackend {
   }
 
   /** A job of another producer has no id until a worker starts it, and is only counted. */
-  async list({ state, cursor, limit }: JobListOptions & { readonly limit: number }): Promise<JobList> {
+  async list({ state, kind, tenant, set, cursor, limit }: JobFilter): Promise<JobList> {
     const { stored } = this.entry;
     if (cursor !== undefined && !/^\d{1,16}$/.test(cursor))
       throw new HttpError(400, 'cursor must be that of the previous page.');
     const after = cursor === undefined ? undefined : Number(cursor);
     const [{ counts }, page] = await Promise.all([
       stored.stats(),
-      stored.list({ order: 'newest', state, limit, after }),
+      stored.list({ order: 'newest', state, kind, tenant, set, limit, after }),
     ]);
     const jobs = page.jobs.filter(({ id }) => id !== undefined).map(storedJobStatus);
     const last = page.jobs.at(-1);

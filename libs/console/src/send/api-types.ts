@@ -11,7 +11,8 @@ export interface SendableContract {
   /** Why the console cannot send to it. */
   readonly unsupported?: string;
   readonly isTracked: boolean;
-  readonly hasPriorities: boolean;
+  /** 1 without priorities. */
+  readonly priorityLevels: number;
   readonly hasTombstones: boolean;
 }
 
@@ -24,7 +25,11 @@ export interface SendRequest {
   readonly headers?: Readonly<Record<string, string>>;
   /** For a queue. */
   readonly delayMs?: number;
-  readonly priority?: 'high' | 'normal';
+  readonly priority?: 'high' | 'normal' | number;
+  /** The payload of a kind is sent as JSON, without validation. */
+  readonly kind?: string;
+  readonly tenant?: string;
+  readonly set?: string;
 }
 
 export interface SendResponse {

@@ -18,8 +18,8 @@ export function describeContract({ name, kind, payload, settings }: AnnouncedCon
     input,
     example: input === 'json' ? exampleText(payload) : '',
     ...(unsupported !== undefined && { unsupported }),
+    priorityLevels: priorityLevels(settings),
     isTracked: settings['tracked'] === true,
-    hasPriorities: settings['priorities'] === true,
     hasTombstones: settings['tombstones'] === true,
   };
 }
@@ -56,6 +56,10 @@ export async function encodeInput(
   // Joining the tokens removes the indentation, and keeps large integers as they were typed.
   const bytes = utf8([...jsonTokens(text)].join(''));
   return { bytes, notes: 'skipped' in check ? [`The payload was not validated: ${check.skipped}`] : [] };
+}
+
+export function priorityLevels({ priorities, priorityLevels: levels = 2 }: AnnouncedContract['settings']): number {
+  return priorities === true ? Number(levels) : 1;
 }
 
 function inputOf({ contentType, protobuf }: AnnouncedCodec): SendableContract['input'] {

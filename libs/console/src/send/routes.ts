@@ -8,6 +8,8 @@ import { describeContract, encodeInput, whyUnsupported } from './payload-input.j
 import { sendMessage } from './send-message.js';
 
 const MAX_PENDING_SENDS = 8;
+/** Kinds are not announced, and the schema of their queue does not apply to them. */
+const KIND_CODEC = { contentType: 'application/json' };
 
 export function sendRoutes(context: ConsoleContext, directory: ServiceDirectory, decoder: PayloadDecoder): Route[] {
   let pending = 0;
@@ -21,15 +23,20 @@ export function sendRoutes(context: ConsoleContext, directory: ServiceDirectory,
   async function send({ body, signal }: RouteRequest): Promise<SendResponse> {
     const { contract: name, payload, ...options } = parseSendRequest(body);
     await directory.ready();
-    const contract = isSchedule(name) ? undefined : directory.contract(name);
-    if (contract === undefined) throw new HttpError(404, `No service announces a contract named ${name}.`);
+    const announced = isSchedule(name) ? undefined : directory.contract(name);
+    if (announced === undefined) throw new HttpError(404, `No service announces a contract named ${name}.`);
+    const contract = options.kind === undefined ? announced : { ...announced, payload: KIND_CODEC };
     const unsupported = whyUnsupported(contract.kind, contract.payload);
     if (unsupported !== undefined) throw new HttpError(400, `${name}: ${unsupported}`);
     if (payload === null && (contract.kind !== 'topic' || contract.settings['tombstones'] !== true)) {
       throw new HttpError(400, `${name} does not allow tombstones.`);
     }
-    if (contract.kind !== 'queue' && (options.delayMs ?? options.priority) !== undefined) {
-      throw new HttpError(400, `delayMs and priority apply only to queues, and ${name} is a ${contract.kind}.`);
+    const { delayMs, priority, kind, tenant, set } = options;
+    if (contract.kind !== 'queue' && (delayMs ?? priority ?? kind ?? tenant ?? set) !== undefined) {
+      throw new HttpError(
+        400,
+        `delayMs, priority, kind, tenant and set apply only to queues, and ${name} is a ${contract.kind}.`,
+      );
     }
     const { bytes: value, notes } =
       payload === null ? { bytes: null, notes: [] } : await encodeInput(contract, payload);
@@ -37,7 +44,8 @@ export function sendRoutes(context: ConsoleContext, directory: ServiceDirectory,
     pending += 1;
     try {
       const response = await sendMessage(context, decoder, { ...options, contract, value, signal });
-      return { ...response, notes: [...notes, ...response.notes] };
+      const unchecked = kind === undefined ? [] : ['The payload of a kind is not validated.'];
+      return { ...response, notes: [...notes, ...unchecked, ...response.notes] };
     } finally {
       pending -= 1;
     }
@@ -56,13 +64,14 @@ function isSchedule(name: string): boolean {
 
 function parseSendRequest(body: unknown): SendRequest {
   if (!isRecord(body)) throw new HttpError(400, 'The body must be a JSON object.');
-  const { contract, payload, key, headers, delayMs, priority } = body;
+  const { contract, payload, key, headers, delayMs, priority, kind, tenant, set } = body;
   const check = (isValid: boolean, rule: string): void => {
     if (!isValid) throw new HttpError(400, rule);
   };
   check(typeof contract === 'string' && contract.length <= 249, 'contract must be the name of a contract.');
   check(typeof payload === 'string' || payload === null, 'payload must be a string, or null for a tombstone.');
-  check(key === undefined || typeof key === 'string', 'key must be a string.');
+  for (const [name, value] of Object.entries({ key, kind, tenant, set }))
+    check(value === undefined || typeof value === 'string', `${name} must be a string.`);
   check(
     headers === undefined || (isRecord(headers) && Object.values(headers).every((each) => typeof each === 'string')),
     'headers must be an object of strings.',
@@ -71,6 +80,9 @@ function parseSendRequest(body: unknown): SendRequest {
     delayMs === undefined || (typeof delayMs === 'number' && Number.isSafeInteger(delayMs) && delayMs >= 0),
     'delayMs must be a non-negative integer.',
   );
-  check(priority === undefined || priority === 'high' || priority === 'normal', 'priority must be high or normal.');
-  return { contract, payload, key, headers, delayMs, priority } as SendRequest;
+  check(
+    priority === undefined || priority === 'high' || priority === 'normal' || typeof priority === 'number',
+    'priority must be high, normal or a number.',
+  );
+  return { contract, payload, key, headers, delayMs, priority, kind, tenant, set } as SendRequest;
 }

@@ -17,6 +17,7 @@ import type { PayloadView } from '../payloads/api-types.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import { messageId } from '../payloads/message-identity.js';
 import type { SendRequest, SendResponse } from './api-types.js';
+import { priorityLevels } from './payload-input.js';
 import { withSendingBus } from './sending-bus.js';
 
 const MAX_CALL_MS = 20_000;
@@ -53,7 +54,7 @@ export async function sendMessage(
     const outcome = await (kind === 'topic' || kind === 'queue' ? sendOneWay(bus, send) : sendCall(bus, decoder, send));
     const durationMs = Math.round(clock.monotonicMs() - startedMs);
     // The job store keeps all priorities in one channel. The job was sent, so a failed lookup must not be reported.
-    const stored = send.priority === 'high' ? context.engine.capabilities.jobs?.find(name) : undefined;
+    const stored = outcome.channel === `${name}.high` ? context.engine.capabilities.jobs?.find(name) : undefined;
     const isStored = (await stored?.catch(() => undefined)) !== undefined;
     return {
       id: messageId(headers) ?? '',
@@ -68,7 +69,7 @@ export async function sendMessage(
 }
 
 async function sendOneWay(bus: Bus, send: PreparedSend): Promise<Outcome> {
-  const { contract, value, delayMs, priority } = send;
+  const { contract, value, delayMs, priority, kind, tenant, set } = send;
   const { name, settings } = contract;
   const codec = requestCodec(contract);
   if (contract.kind === 'topic' || value === null) {
@@ -76,18 +77,23 @@ async function sendOneWay(bus: Bus, send: PreparedSend): Promise<Outcome> {
     await bus.publish(topic(name, codec, options), value, sendOptions(send));
     return {};
   }
-  const queueOptions = { ...channelOptions(contract), priorities: settings['priorities'] === true };
+  const levels = priorityLevels(settings);
+  const queueOptions = { ...channelOptions(contract), priorities: levels > 1 && levels };
   const options = {
     ...sendOptions(send),
     ...(delayMs !== undefined && { delayMs }),
     ...(priority !== undefined && { priority }),
+    ...(tenant !== undefined && { tenant }),
+    ...(set !== undefined && { set }),
   };
-  const channel = priority === 'high' ? `${name}.high` : name;
+  const channel = priority === 'high' || priority === 1 ? `${name}.high` : name;
   if (settings['tracked'] === true) {
-    const job = await bus.enqueue(queue(name, codec, { ...queueOptions, tracked: true }), value, options);
+    const tracked = queue(name, codec, { ...queueOptions, tracked: true });
+    const job = await bus.enqueue(kind === undefined ? tracked : tracked.jobKind(kind, codec), value, options);
     return { channel, jobId: job.id };
   }
-  await bus.enqueue(queue(name, codec, queueOptions), value, options);
+  const untracked = queue(name, codec, queueOptions);
+  await bus.enqueue(kind === undefined ? untracked : untracked.jobKind(kind, codec), value, options);
   return { channel };
 }
 

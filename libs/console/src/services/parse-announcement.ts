@@ -113,6 +113,7 @@ function handler(value: unknown): AnnouncedHandler {
     state: oneOf(fields['state'], 'state', HANDLER_STATES),
     ...optional(fields, 'reason', text),
     ...optional(fields, 'notice', text),
+    ...optional(fields, 'breaker', (state, field) => oneOf(state, field, ['closed', 'open', 'half-open'] as const)),
     ...optional(fields, 'sharing', (sharing, field) => oneOf(sharing, field, ['leases', 'partitions'] as const)),
     inFlight: number(fields['inFlight'], 'inFlight'),
     stalledMs: number(fields['stalledMs'], 'stalledMs'),

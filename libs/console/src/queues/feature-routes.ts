@@ -1,0 +1,105 @@
+import { JOB_LIMITS, type StoredQueue } from '@trunkline/bus/engine';
+import { HttpError, type Route, type RouteRequest } from '../core/route.js';
+import { Inputs } from '../inventory/inputs.js';
+import type { Inventory } from '../inventory/inventory.js';
+import type { PayloadDecoder } from '../payloads/decoder.js';
+import { readOutput } from './job-output.js';
+import { jobNameIn, requireJobName } from './job-names.js';
+import { unknownJob } from './queue-actions.js';
+import type { QueueDirectory } from './queue-directory.js';
+import { StoredSchedules } from './stored-schedules.js';
+
+const PAGE_SIZE = 25;
+const COUNT_MAX = 100_000;
+const RATE_MS_MAX = 86_400_000;
+
+interface FeatureDependencies {
+  readonly queues: QueueDirectory;
+  readonly inventory: Inventory;
+  readonly decoder: PayloadDecoder;
+}
+
+interface QueueRequest {
+  readonly name: string;
+  readonly stored: StoredQueue;
+  readonly inputs: Inputs;
+  readonly signal: AbortSignal;
+}
+
+type Handle = (request: QueueRequest) => Promise<unknown>;
+
+/** Tenants, sets, stored schedules, output and cleaning, which only the job store has. */
+export function featureRoutes({ queues, inventory, decoder }: FeatureDependencies): Route[] {
+  const run = async ({ params, signal }: RouteRequest, values: unknown, handle: Handle): Promise<unknown> => {
+    const name = params['name'] ?? '';
+    return await handle({ name, stored: await queues.stored(name), inputs: new Inputs(values), signal });
+  };
+  const query = (path: string, handle: Handle): Route => {
+    return { kind: 'query', path: `/queues/:name/${path}`, handle: (request) => run(request, request.query, handle) };
+  };
+  const action = (path: string, isDestructive: boolean, handle: Handle): Route => ({
+    kind: 'action',
+    path: `/queues/:name/${path}`,
+    isDestructive,
+    handle: async (request) => (await run(request, request.body, handle).finally(() => inventory.invalidate())) ?? {},
+  });
+  const schedules = ({ name, stored }: QueueRequest): StoredSchedules => new StoredSchedules(decoder, name, stored);
+  return [
+    query('tenants', ({ stored, inputs }) =>
+      stored.tenants.list({ limit: PAGE_SIZE, after: jobNameIn(inputs, 'after') }),
+    ),
+    action('tenant/pause', true, (request) => changeTenant(request, { isPaused: true })),
+    action('tenant/resume', false, (request) => changeTenant(request, { isPaused: false, holdMs: null })),
+    action('tenant/limits', true, (request) => changeTenant(request, limitsIn(request.inputs))),
+    action('tenant/purge', true, async ({ stored, inputs }) => {
+      return { cancelled: await stored.purge({ includesDelayed: true, tenant: requireJobName(inputs, 'tenant') }) };
+    }),
+    query('sets', ({ stored, inputs }) => stored.sets.list({ limit: PAGE_SIZE, after: jobNameIn(inputs, 'after') })),
+    action('set/cancel', true, cancelSet),
+    query('schedules', (request) => schedules(request).list(PAGE_SIZE, request.inputs.optionalText('after'))),
+    query('schedule', (request) => schedules(request).get(request.inputs.text('id'))),
+    action('schedule/delete', true, (request) => schedules(request).delete(request.inputs.text('id'))),
+    query('job-output', async ({ name, stored, inputs, signal }) => {
+      const page = await readOutput(stored, inputs.text('id'), inputs.optionalInteger('from'), signal);
+      if (page === undefined) throw unknownJob(name, inputs.text('id'));
+      return page;
+    }),
+    action('clean', true, async ({ stored, inputs }) => {
+      const state = inputs.choice('state', ['completed', 'failed', 'cancelled'] as const);
+      return { removed: await stored.clean({ state, olderThanMs: inputs.optionalInteger('olderThanMs') ?? 0 }) };
+    }),
+  ];
+}
+
+type TenantChange = Parameters<StoredQueue['tenants']['change']>[1];
+
+async function changeTenant({ stored, inputs }: QueueRequest, change: TenantChange): Promise<void> {
+  if (await stored.tenants.change(requireJobName(inputs, 'tenant'), change)) return;
+  throw new HttpError(
+    409,
+    `At most ${JOB_LIMITS.tenantSettingsMax} tenants of a queue can have settings of their own.`,
+  );
+}
+
+/** The body replaces all three limits, so an absent one is removed. */
+function limitsIn(inputs: Inputs): TenantChange {
+  const positive = (name: string, max: number): number | null => {
+    const value = inputs.optionalInteger(name) ?? null;
+    if (value === null || (value >= 1 && value <= max)) return value;
+    throw new HttpError(400, `${name} must be an integer from 1 to ${max}.`);
+  };
+  const [count, perMs] = [positive('rateCount', COUNT_MAX), positive('ratePerMs', RATE_MS_MAX)];
+  if ((count === null) !== (perMs === null)) throw new HttpError(400, 'A rate needs both rateCount and ratePerMs.');
+  return {
+    weight: positive('weight', JOB_LIMITS.tenantWeightMax),
+    concurrency: positive('concurrency', COUNT_MAX),
+    rate: count === null || perMs === null ? null : { count, perMs },
+  };
+}
+
+/** Cancelling an unknown set would create it. */
+async function cancelSet({ name, stored, inputs }: QueueRequest): Promise<unknown> {
+  const set = requireJobName(inputs, 'set');
+  if ((await stored.sets.get(set)) === undefined) throw new HttpError(404, `${name} has no set ${set}.`);
+  return { cancelled: await stored.sets.cancel(set) };
+}
