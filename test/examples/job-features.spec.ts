@@ -78,7 +78,7 @@ async function readEvents(id: string, headers: Record<string, string>, last = '\
 it('streams a report to a browser that reconnects with Last-Event-ID', async () => {
   let resume!: () => void;
   const resumed = new Promise<void>((resolve) => (resume = resolve));
-  const database = { read: async (line: number) => (line === 1 && (await resumed), { line }) };
+  const database = { read: (line: number) => (line === 1 ? resumed.then(() => ({ line })) : { line }) };
   const { bus } = await start(ReportWorker, { provide: Database, useValue: database });
   await app.listen(0, '127.0.0.1');
   const { id } = await bus.enqueue(Reports, { rows: 3 });

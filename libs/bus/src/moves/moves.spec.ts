@@ -218,7 +218,7 @@ it.each(REDRIVERS)('runs a dead letter of a schedule that %s redrives after the 
 it('keeps a stored concurrency that a worker received before its queue moved', async () => {
   await leave((bus) => bus.enqueue(Mails, 'old'));
   let started = 0;
-  const handle = async () => void (started++, await sleep(clock, 1_000));
+  const handle = () => (started++, sleep(clock, 1_000));
   const worker = await start((bus) => bus.work(Mails, handle));
   await worker.group(Mails).setLimits({ concurrency: 2 });
   await clock.pass(2 * UNTIL_MOVED_MS);
