@@ -55,7 +55,7 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
   postgres: { imports: ['kernel', 'bus', 'platform'], pure: false },
   'engine-memory': { imports: ['kernel', 'jobs', 'bus', 'platform'], pure: false },
   'engine-redis': { imports: ['kernel', 'jobs', 'bus', 'platform'], pure: false, thirdParty: ['ioredis'] },
-  'engine-kafka': { imports: ['kernel', 'bus', 'client', 'platform'], pure: false },
+  'engine-kafka': { imports: ['kernel', 'jobs', 'bus', 'client', 'platform'], pure: false },
   streams: { imports: ['kernel', 'bus'], pure: false, thirdParty: ['lmdb'] },
 
   // `platform` supplies Node's clock and random source to the bus. The `testing` entry uses the memory engine.

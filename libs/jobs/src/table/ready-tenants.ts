@@ -1,15 +1,7 @@
-import { type HeapItem, ObjectHeap } from './object-heap.js';
+import { ObjectHeap } from './object-heap.js';
 import { NONE, type Rows } from './rows.js';
 import { SlotHeap } from './slot-heap.js';
-import { type Tenant, goesBefore } from './tenant.js';
-
-/** The ready jobs of one named tenant, kind and priority. */
-export interface TenantJobs extends HeapItem {
-  readonly tenant: Tenant;
-  readonly kind: number;
-  readonly priority: number;
-  readonly slots: SlotHeap;
-}
+import { type Tenant, type TenantJobs, goesBefore } from './tenant.js';
 
 interface EligibleKind {
   /** Bit `p` is set if priority `p` has an eligible tenant with a job. */
