@@ -6,7 +6,6 @@ import { ATTEMPTS, PlainJobs, type Result, SCHEDULE, type StoreLedger, type Stor
 
 /** The broker keeps a result of this size in a record of its own. */
 const LARGE_RESULT = 'r'.repeat(300);
-const CLOCK_DRIFT = 0.02;
 
 /** A process that works on both queues and the schedule, and records every run. */
 export class StoreWorker extends BusProcess {
@@ -93,8 +92,6 @@ export class StoreWorker extends BusProcess {
     signal.addEventListener('abort', () => {
       if (run.endMs < Infinity) return;
       run.endMs = sim.nowMs;
-      // A worker gives up only its keyed leases early enough for a node whose clock runs faster.
-      if (key === null) run.endMs = Math.max(startMs, run.endMs - CLOCK_DRIFT * LEASE_MS);
       const isRevoked = Reflect.get(signal.reason as Error, 'code') === 'JOB_CANCELLED';
       sim.recordFault(isRevoked ? 'running job revoked' : 'running job aborted', `${value} on ${worker}`);
     });

@@ -9,7 +9,7 @@ import { PermitWait } from './permit-wait.js';
 
 /** After a failure, a claim that has waited this long without another one shows that the store is back. */
 const RECOVERY_CLAIM_MS = 500;
-/** A worker gives up its keys a little early, because its timers may be late and the server's clock may run faster. */
+/** A worker gives up its leases a little early, because its timers may be late and the server's clock may run faster. */
 const TRUSTED_LEASE_SHARE = 0.97;
 /** One `settle` request carries results of about this size. */
 const SETTLE_BYTES_MAX = 4_194_304;
@@ -46,7 +46,8 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   constructor(private readonly deps: JobLeasesDependencies) {}
 
   get leaseMs(): number {
-    return this.deps.worker.leaseMs;
+    const { isLocal, leaseMs } = this.deps.worker;
+    return isLocal === true ? leaseMs : leaseMs * TRUSTED_LEASE_SHARE;
   }
 
   get keyedLeaseMs(): number {
