@@ -47,7 +47,7 @@ const publish = (issue: number): Promise<unknown> =>
 
 interface HandlerStatus {
   readonly name: string;
-  readonly state: string;
+  readonly breaker: string;
   readonly retried: number;
   readonly deadLettered: number;
 }
@@ -63,7 +63,7 @@ it(
     await until('some are sent', () => server.count > 500, TIMEOUT_MS);
     await server.close();
     const before = server.count;
-    await until('sending is paused', async () => (await worker()).state === 'paused', TIMEOUT_MS);
+    await until('the breaker is open', async () => (await worker()).breaker === 'open', TIMEOUT_MS);
     for (let issue = 3; issue < ISSUES; issue++) await publish(issue);
     expect(server.count).toBe(before);
     const { retried, deadLettered } = await worker();

@@ -34,14 +34,14 @@ if (!existsSync('dist') || !isBuilt || !isConfigured || !hasSameManifests) build
 function build() {
   for (const app of ['email', 'query']) {
     const out = `apps/${app}/src/gen`;
-    if (lastModifiedMs(out) > lastModifiedMs(`proto/trunkline/${app}`)) continue;
+    if (lastModifiedMs(out) > lastModifiedMs('proto')) continue;
     const plugin = {
       local: ['node', 'node_modules/@bufbuild/protoc-gen-es/bin/protoc-gen-es'],
       out,
       opt: ['target=ts', 'import_extension=js'],
     };
     const template = JSON.stringify({ version: 'v2', clean: true, plugins: [plugin] });
-    run(buf, ['generate', 'proto', '--path', `proto/trunkline/${app}`, '--template', template]);
+    run(buf, ['generate', 'proto', '--template', template]);
   }
   const compiledAt = new Date(); // A file modified after this time may be missing from this build.
   run('node_modules/typescript-native/bin/tsc', ['-b']);

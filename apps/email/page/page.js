@@ -1,6 +1,6 @@
 // Shows the status that the service pushes over /live. The two lists are fetched again when they change.
 const byId = (id) => document.getElementById(id);
-const LABELS = { QUEUED: 'queued', RETRIED: 'retrying', SENT: 'sent', DIED: 'failed', LEFT_OUT: 'suppressed' };
+const LABELS = { RETRIED: 'retrying', SENT: 'sent', DIED: 'failed', LEFT_OUT: 'suppressed' };
 let lastStatus = {};
 
 function element(name, text, className = '') {

@@ -1,10 +1,10 @@
 import { type DynamicModule, Inject, Module, type NestModule } from '@nestjs/common';
 import { APP_INTERCEPTOR, HttpAdapterHost } from '@nestjs/core';
 import type { FastifyAdapter } from '@nestjs/platform-fastify';
-import { claimCheck } from '@trunkline/claims';
-import { embedded } from '@trunkline/engine-embedded';
-import { kafka } from '@trunkline/engine-kafka';
-import { TrunklineModule } from '@trunkline/nest';
+import { claimCheck } from 'trunkline/claims';
+import { embedded } from 'trunkline/embedded';
+import { kafka } from 'trunkline/kafka';
+import { TrunklineModule } from 'trunkline';
 import { EMAIL_CONFIG } from './config.js';
 import type { EmailConfig } from './config.js';
 import { BouncesController } from './http/bounces.controller.js';
@@ -22,7 +22,9 @@ import { UnsubscribeController } from './http/unsubscribe.controller.js';
 import { Attachments } from './mail/attachments.js';
 import { EmailWorker } from './mail/email.worker.js';
 import { EmailComposer } from './mail/email-composer.js';
-import { ProgressTracker } from './mail/progress.js';
+import { LiveStatusReader } from './mail/live-status.js';
+import { Newsletters } from './mail/newsletters.js';
+import { Notifications } from './mail/notifications.js';
 import { Smtp } from './mail/smtp.js';
 import { Templates } from './mail/templates.js';
 import { SuppressionList } from './recipients/suppressions.js';
@@ -63,7 +65,9 @@ export class AppModule implements NestModule {
         { provide: Attachments, useFactory: () => new Attachments(claimCheck({ store: config.attachmentStore })) },
         SuppressionList,
         EmailWorker,
-        ProgressTracker,
+        Notifications,
+        Newsletters,
+        LiveStatusReader,
       ],
     };
   }

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { PayloadStore } from '@trunkline/claims';
-import { EnvironmentFault, envNumber } from '@trunkline/platform';
+import type { PayloadStore } from 'trunkline/claims';
+import { ConfigError, envNumber } from './environment.js';
 import { attachmentStore } from './mail/attachment-store.js';
 
 /** The settings of the email service. They are read from the environment once, at startup. */
@@ -20,7 +20,7 @@ export interface EmailConfig {
   readonly from: string;
   /** The number of e-mails that one process sends concurrently. Each needs an SMTP connection. */
   readonly concurrency: number;
-  /** The maximum number of e-mails per second that one process sends to one domain. */
+  /** The maximum number of e-mails per second that one process sends to one domain. Newsletters count separately. */
   readonly domainPerSecond: number;
   /** Holds attachments until they are sent. All processes must use the same store. */
   readonly attachmentStore: PayloadStore;
@@ -46,13 +46,13 @@ export const EMAIL_CONFIG = Symbol('EmailConfig');
 export function emailConfig(environment: Readonly<Record<string, string | undefined>>): EmailConfig {
   const smtpUrl = environment['SMTP_URL'] ?? 'smtp://127.0.0.1:1025';
   if (!/^smtps?:\/\/[^/]+$/.test(smtpUrl)) {
-    throw new EnvironmentFault(`SMTP_URL=${smtpUrl}: expected smtp://host:port or smtps://user:password@host:port`);
+    throw new ConfigError(`SMTP_URL=${smtpUrl}: expected smtp://host:port or smtps://user:password@host:port`);
   }
   const host = environment['EMAIL_HOST'] ?? '127.0.0.1';
   const port = envNumber(environment, 'EMAIL_PORT', 3001, 0, 65_535);
   const publicUrl = environment['EMAIL_PUBLIC_URL'] ?? `http://${host}:${port}`;
   if (!URL.canParse(publicUrl)) {
-    throw new EnvironmentFault(`EMAIL_PUBLIC_URL=${publicUrl}: expected a URL such as https://mail.example.com`);
+    throw new ConfigError(`EMAIL_PUBLIC_URL=${publicUrl}: expected a URL such as https://mail.example.com`);
   }
   const dataDir = environment['EMAIL_DATA_DIR'] ?? '.trunkline/email';
   return {

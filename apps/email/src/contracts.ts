@@ -1,23 +1,36 @@
-import { dto, exponential, proto, queue, topic } from '@trunkline/nest';
+import { dto, exponential, proto, queue, topic } from 'trunkline';
 import {
-  EmailProgressSchema,
   EmailSentSchema,
+  NewsletterFinishedSchema,
   SendEmailSchema,
   SuppressionSchema,
 } from './gen/trunkline/email/v1/email_pb.js';
+import { QueryFinishedSchema } from './gen/trunkline/query/v1/query_pb.js';
 import { OrderPlacedEvent } from './order.js';
 
 /** An order was placed. The key is the customer's address. */
 export const OrderPlaced = topic('orders.placed', dto(OrderPlacedEvent));
 
+/** The query service has finished a query whose caller gave an address. */
+export const QueryFinished = topic('query.finished', proto(QueryFinishedSchema));
+
 /**
- * One e-mail to send. The key is the recipient's address, so each recipient's e-mails stay in order. The partition
- * count is the maximum number of processes that can share the work.
+ * One e-mail to send. Newsletters have the lower priority. The key is the recipient's address, so each recipient's
+ * e-mails of one priority stay in order. The partition count matters only on Apache Kafka, where it limits the workers.
  */
 export const SendEmail = queue('email.send', proto(SendEmailSchema), {
   partitions: 4,
+  tracked: true,
+  priorities: true,
+  keepFinishedCount: 100_000,
   retry: { attempts: 8, backoff: exponential(1_000, 60_000) },
 });
+
+/** The header that marks the e-mails of a newsletter. */
+export const BULK_HEADER = 'bulk';
+
+/** The job that follows the last e-mail of a newsletter. */
+export const ReportNewsletter = queue('email.newsletter-reports', proto(NewsletterFinishedSchema));
 
 /** An SMTP server accepted an e-mail. The key is the recipient's address. */
 export const EmailSent = topic('email.sent', proto(EmailSentSchema));
@@ -28,6 +41,3 @@ export const Suppressions = topic('email.suppressions', proto(SuppressionSchema)
   compact: true,
   tombstones: true,
 });
-
-/** Status changes of e-mails, for the live page. */
-export const EmailProgressed = topic('email.progress', proto(EmailProgressSchema), { retentionMs: 3_600_000 });

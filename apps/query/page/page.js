@@ -140,7 +140,8 @@ for (const [index, example] of document.querySelectorAll('[data-sql]').entries()
 }
 byId('own').addEventListener('submit', (event) => {
   event.preventDefault();
-  void attempt(() => request('/queries', 'POST', { sql: byId('sql').value, caller: 'you' }));
+  const body = { sql: byId('sql').value, caller: 'you', email: byId('email').value || undefined };
+  void attempt(() => request('/queries', 'POST', body));
 });
 void refresh();
 setInterval(() => document.hidden || void refresh(), POLL_INTERVAL_MS);

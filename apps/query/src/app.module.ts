@@ -1,8 +1,8 @@
 import { join } from 'node:path';
 import { type DynamicModule, Module } from '@nestjs/common';
-import { embedded } from '@trunkline/engine-embedded';
-import { kafka } from '@trunkline/engine-kafka';
-import { TrunklineModule } from '@trunkline/nest';
+import { embedded } from 'trunkline/embedded';
+import { kafka } from 'trunkline/kafka';
+import { TrunklineModule } from 'trunkline';
 import { QUERY_CONFIG, type QueryConfig } from './config.js';
 import { QueryDatabase } from './data/database.js';
 import { ordersTable } from './data/orders-table.js';
@@ -12,6 +12,9 @@ import { PageController } from './http/page.controller.js';
 import { QueriesController } from './http/queries.controller.js';
 import { QueryController } from './http/query.controller.js';
 import { QueryJobStore } from './jobs/query-job-store.js';
+import { QueryNotifier } from './jobs/query-notifier.js';
+import { QueryResults } from './jobs/query-results.js';
+import { QueryRunner } from './jobs/query-runner.js';
 import { QueryWorker } from './jobs/query.worker.js';
 import { QueryResponder } from './query.responder.js';
 
@@ -35,6 +38,9 @@ export class AppModule {
         },
         QueryResponder,
         QueryJobStore,
+        QueryRunner,
+        QueryResults,
+        QueryNotifier,
         QueryWorker,
       ],
     };

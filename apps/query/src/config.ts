@@ -1,10 +1,12 @@
-import { envNumber } from '@trunkline/platform';
+import { ConfigError, envNumber } from './environment.js';
 
 /** The settings of the query service. They are read from the environment once, at startup. */
 export interface QueryConfig {
   /** The address of the HTTP server. */
   readonly host: string;
   readonly port: number;
+  /** The base URL of links in e-mails, without a trailing slash. */
+  readonly publicUrl: string;
   /** Bootstrap brokers as `host:port`. If empty, the service uses an embedded broker. */
   readonly brokers: readonly string[];
   /** The directory for the Parquet files and for the embedded broker's logs. */
@@ -30,7 +32,7 @@ export interface QueryLimits {
   readonly maxStreamBytes: number;
   /** The time limit of a query that runs as a job. */
   readonly jobTimeoutMs: number;
-  /** The JSON size of a job's result, which stays in the log until it expires. */
+  /** The JSON size of a job's result, which is stored until it expires. */
   readonly maxJobBytes: number;
   /** DuckDB's memory limit. */
   readonly maxMemoryBytes: number;
@@ -50,9 +52,16 @@ export const DEFAULT_LIMITS: QueryLimits = {
 
 /** Reads the settings from the environment. An invalid value throws an error that names the variable and its range. */
 export function queryConfig(environment: Readonly<Record<string, string | undefined>>): QueryConfig {
+  const host = environment['QUERY_HOST'] ?? '127.0.0.1';
+  const port = envNumber(environment, 'QUERY_PORT', 3002, 0, 65_535);
+  const publicUrl = environment['QUERY_PUBLIC_URL'] ?? `http://${host.includes(':') ? `[${host}]` : host}:${port}`;
+  if (!/^https?:\/\//.test(publicUrl) || !URL.canParse(publicUrl)) {
+    throw new ConfigError(`QUERY_PUBLIC_URL=${publicUrl}: expected a URL such as https://queries.example.com`);
+  }
   return {
-    host: environment['QUERY_HOST'] ?? '127.0.0.1',
-    port: envNumber(environment, 'QUERY_PORT', 3002, 0, 65_535),
+    host,
+    port,
+    publicUrl: publicUrl.replace(/\/$/, ''),
     brokers: (environment['TRUNKLINE_BROKERS'] ?? '').split(',').filter((broker) => broker !== ''),
     dataDir: environment['QUERY_DATA_DIR'] ?? '.trunkline/query',
     rows: envNumber(environment, 'QUERY_ROWS', 2_000_000, 1, 100_000_000),

@@ -1,15 +1,18 @@
-import { call, proto, queue, topic } from '@trunkline/nest';
+import { type TrackedQueue, call, proto, queue, topic } from 'trunkline';
 import {
+  QueryFinishedSchema,
+  type QueryJob,
   QueryJobSchema,
   QueryPageSchema,
   QueryResultSchema,
+  type QueryState,
   QueryStateSchema,
   RowChunkSchema,
   RunQuerySchema,
 } from './gen/trunkline/query/v1/query_pb.js';
 
 /** How long a finished job remains available. */
-export const JOB_RETENTION_MS = 3_600_000;
+const JOB_RETENTION_MS = 3_600_000;
 
 /** The maximum number of processes that can share the work, because each partition is assigned to one process. */
 const PARTITIONS = 4;
@@ -30,21 +33,21 @@ export const StreamRows = call.stream('query.rows', {
   timeoutMs: 30_000,
 });
 
-/** Long-running queries. The key is the caller, so each caller runs one query at a time and cannot delay the others. */
-export const QueryJobs = queue('query.jobs', proto(QueryJobSchema), {
+const JOB_OPTIONS = {
   partitions: PARTITIONS,
   retry: { attempts: 3 },
   tracked: true,
   result: proto(QueryStateSchema),
   keepFinishedMs: JOB_RETENTION_MS,
-});
+} as const;
 
-/** The SQL and the caller of each job, which its handle does not keep. Version 0.1.0 stored whole states here. */
-export const QueryStates = topic('query.states', proto(QueryStateSchema), {
-  partitions: 1,
-  compact: true,
-  tombstones: true,
-});
+/** Long-running queries. The key is the caller, so each caller runs one query at a time and cannot delay the others. */
+export const QueryJobs = queue('query.jobs', proto(QueryJobSchema), { ...JOB_OPTIONS, output: proto(QueryPageSchema) });
 
-/** The result rows of jobs. They are retained at least as long as the job states. */
-export const QueryPages = topic('query.pages', proto(QueryPageSchema), { retentionMs: 2 * JOB_RETENTION_MS });
+/** The same queue for a worker on the log-based store, which does not start if its contract has `output`. */
+export function queryJobsWithoutOutput(): TrackedQueue<QueryJob, QueryJob, QueryState> {
+  return queue(QueryJobs.name, proto(QueryJobSchema), JOB_OPTIONS);
+}
+
+/** A query whose caller gave an address has finished. The email service subscribes to it. */
+export const QueryFinished = topic('query.finished', proto(QueryFinishedSchema));

@@ -3,15 +3,12 @@ import { UnsupportedMediaTypeException, ValidationPipe } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
 import { DocumentBuilder, SwaggerModule } from '@nestjs/swagger';
-import { endWithParent, startFailure } from '@trunkline/platform';
 import { AppModule } from './app.module.js';
 import { queryConfig } from './config.js';
 import { ORDERS_COLUMNS } from './data/orders-table.js';
+import { describeStartupError, exitWithParent } from './lifecycle.js';
 
-/** The time limit for shutdown after the parent process has exited. */
-const ORPHAN_SHUTDOWN_MS = 10_000;
-
-if (process.env['TRUNKLINE_ENDS_WITH_PARENT'] === 'true') endWithParent(ORPHAN_SHUTDOWN_MS);
+if (process.env['TRUNKLINE_ENDS_WITH_PARENT'] === 'true') exitWithParent();
 
 async function start(): Promise<void> {
   const config = queryConfig(process.env);
@@ -33,6 +30,6 @@ async function start(): Promise<void> {
 }
 
 start().catch((reason: unknown) => {
-  process.stderr.write(`query service: ${startFailure(reason, 'QUERY_PORT')}\n`);
+  process.stderr.write(`query service: ${describeStartupError(reason)}\n`);
   process.exit(1);
 });

@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import { Inject, Injectable } from '@nestjs/common';
-import { CallFailed, type Message, Respond } from '@trunkline/nest';
+import { CallFailed, type Message, Respond } from 'trunkline';
 import { QUERY_CONFIG } from './config.js';
 import type { QueryConfig } from './config.js';
 import { RunQuery, StreamRows } from './contracts.js';

@@ -1,6 +1,6 @@
 import { Controller, Get, HttpCode, Post } from '@nestjs/common';
 import { ApiOkResponse, ApiOperation, ApiProperty, ApiTags } from '@nestjs/swagger';
-import { Bus, type DeadLetterBox } from '@trunkline/nest';
+import { Bus, type DeadLetterBox } from 'trunkline';
 import { SendEmail } from '../contracts.js';
 import { throwUnavailable } from './unavailable.js';
 

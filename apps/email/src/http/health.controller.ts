@@ -1,16 +1,12 @@
 import { Controller, Get, HttpCode, ServiceUnavailableException } from '@nestjs/common';
 import { ApiExcludeController } from '@nestjs/swagger';
-import { Bus } from '@trunkline/nest';
-import { EmailWorker } from '../mail/email.worker.js';
+import { Bus } from 'trunkline';
 
 /** Liveness and readiness probes. The service is ready while its handlers are consuming. */
 @ApiExcludeController()
 @Controller('health')
 export class HealthController {
-  constructor(
-    private readonly bus: Bus,
-    private readonly worker: EmailWorker,
-  ) {}
+  constructor(private readonly bus: Bus) {}
 
   @Get('live')
   @HttpCode(200)
@@ -21,9 +17,12 @@ export class HealthController {
   @Get('ready')
   ready(): unknown {
     const health = this.bus.health();
-    if (health.status !== 'up') throw new ServiceUnavailableException(health);
+    if (health.status === 'up') return health;
+    const [problem, ...others] = health.lanes.filter(({ state }) => state !== 'running' && state !== 'paused');
+    const isOnlyProblem = others.length === 0 && health.state === 'running' && health.reason === undefined;
+    const isSmtpOutage = problem?.breaker !== undefined && problem.breaker !== 'closed';
+    if (!isOnlyProblem || !isSmtpOutage) throw new ServiceUnavailableException(health);
     // The service still accepts e-mails during an SMTP outage, so the status code stays 200.
-    const { reason } = this.worker.outage;
-    return reason === undefined ? health : { ...health, status: 'degraded', reason: `SMTP outage: ${reason}` };
+    return { ...health, status: 'degraded', reason: `SMTP outage: ${problem.reason}` };
   }
 }

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { Controller, Get, Header, type MessageEvent, Sse } from '@nestjs/common';
 import { ApiExcludeController } from '@nestjs/swagger';
 import { type Observable, map } from 'rxjs';
-import { ProgressTracker } from '../mail/progress.js';
+import { LiveStatusReader } from '../mail/live-status.js';
 
 const file = (name: string): string => readFileSync(new URL(`../../page/${name}`, import.meta.url), 'utf8');
 
@@ -13,7 +13,7 @@ export class LiveController {
   readonly #page = file('index.html');
   readonly #script = file('page.js');
 
-  constructor(private readonly progress: ProgressTracker) {}
+  constructor(private readonly status: LiveStatusReader) {}
 
   @Get()
   @Header('content-type', 'text/html; charset=utf-8')
@@ -33,6 +33,6 @@ export class LiveController {
 
   @Sse('live')
   live(): Observable<MessageEvent> {
-    return this.progress.watch().pipe(map((data) => ({ data })));
+    return this.status.updates.pipe(map((data) => ({ data })));
   }
 }

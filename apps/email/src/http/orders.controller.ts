@@ -8,7 +8,7 @@ import {
   ApiServiceUnavailableResponse,
   ApiTags,
 } from '@nestjs/swagger';
-import { Bus } from '@trunkline/nest';
+import { Bus } from 'trunkline';
 import { OrderPlaced } from '../contracts.js';
 import { OrderPlacedEvent, PlaceOrder } from '../order.js';
 import { throwUnavailable } from './unavailable.js';

@@ -1,4 +1,5 @@
 import { type CallHandler, type ExecutionContext, Injectable, type NestInterceptor } from '@nestjs/common';
+import { SSE_METADATA } from '@nestjs/common/constants.js';
 import { SpanKind, context, propagation, trace } from '@opentelemetry/api';
 import { type Observable, from, lastValueFrom } from 'rxjs';
 import { inSpan } from '../traces.js';
@@ -19,7 +20,7 @@ export class TracedRequests implements NestInterceptor {
   intercept(host: ExecutionContext, next: CallHandler): Observable<unknown> {
     if (host.getType() !== 'http' || trace.getActiveSpan() !== undefined) return next.handle();
     const { method, headers, routeOptions } = host.switchToHttp().getRequest<HttpRequest>();
-    if (headers['accept'] === 'text/event-stream') return next.handle(); // An event stream has no last value to wait for.
+    if (Reflect.getMetadata(SSE_METADATA, host.getHandler()) === true) return next.handle(); // An event stream has no last value to wait for.
     const route = routeOptions.url ?? '';
     const attributes = { 'http.request.method': method, 'http.route': route };
     const parent = propagation.extract(context.active(), headers);

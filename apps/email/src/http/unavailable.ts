@@ -1,5 +1,5 @@
 import { ServiceUnavailableException } from '@nestjs/common';
-import { TrunklineError } from '@trunkline/nest';
+import { TrunklineError } from 'trunkline';
 
 /** Turns a bus error into a 503 response. The message may have been stored despite the error. */
 export function throwUnavailable(reason: unknown): never {

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { claimCheck } from '@trunkline/claims';
+import { claimCheck } from 'trunkline/claims';
 import { S3Server, freePort } from '@trunkline/testing';
 import { attachmentStore } from './attachment-store.js';
 

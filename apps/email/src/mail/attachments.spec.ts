@@ -7,7 +7,7 @@ import { ValidationPipe } from '@nestjs/common';
 import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
 import { Test } from '@nestjs/testing';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { type TestBus, createTestBus } from '@trunkline/nest/testing';
+import { type TestBus, createTestBus } from 'trunkline/testing';
 import { MailServer } from '../../test/mail-server.js';
 import { AppModule } from '../app.module.js';
 import { emailConfig } from '../config.js';

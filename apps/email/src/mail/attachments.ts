@@ -1,5 +1,5 @@
 import { create } from '@bufbuild/protobuf';
-import type { StoredClaims } from '@trunkline/claims';
+import type { StoredClaims } from 'trunkline/claims';
 import { type Attachment, AttachmentSchema } from '../gen/trunkline/email/v1/email_pb.js';
 
 /** An attachment with its content. */

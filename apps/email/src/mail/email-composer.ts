@@ -1,5 +1,11 @@
 import { create } from '@bufbuild/protobuf';
-import { type Attachment, type SendEmail, SendEmailSchema } from '../gen/trunkline/email/v1/email_pb.js';
+import {
+  type Attachment,
+  type NewsletterFinished,
+  type SendEmail,
+  SendEmailSchema,
+} from '../gen/trunkline/email/v1/email_pb.js';
+import type { QueryFinished } from '../gen/trunkline/query/v1/query_pb.js';
 import type { OrderPlacedEvent } from '../order.js';
 import type { UnsubscribeLinks } from '../recipients/unsubscribe-links.js';
 import type { Templates } from './templates.js';
@@ -10,6 +16,13 @@ export interface Newsletter {
   readonly subject: string;
   readonly text: string;
   readonly attachments?: Attachment[];
+}
+
+/** How the e-mails of a newsletter have ended. */
+export interface NewsletterCounts {
+  readonly sent: number;
+  readonly failed: number;
+  readonly suppressed: number;
 }
 
 /** The variables of the `order-confirmation` templates. */
@@ -26,6 +39,14 @@ interface NewsletterData {
   readonly text: string;
   readonly unsubscribeUrl: string;
 }
+
+/** The variables of the `newsletter-report` templates. */
+interface ReportData extends NewsletterCounts {
+  readonly subject: string;
+}
+
+/** The variables of the `query-result` templates. */
+type QueryData = Pick<QueryFinished, 'id' | 'sql' | 'error' | 'rowCount' | 'preview' | 'rowsUrl'>;
 
 /**
  * Renders the shop's e-mails as jobs for the queue `email.send`. They are rendered before they are queued, so a retry or
@@ -44,6 +65,9 @@ export class EmailComposer {
       text: 'Text',
       unsubscribeUrl: links.create('ada@example.com'),
     } satisfies NewsletterData);
+    templates.check('newsletter-report', { subject: 'News', sent: 1, failed: 0, suppressed: 0 } satisfies ReportData);
+    const query = { id: 'q-1', sql: 'SELECT 1', error: '', rowCount: 1, preview: ['[1]'], rowsUrl: '' };
+    templates.check('query-result', query satisfies QueryData);
   }
 
   confirmation(order: OrderPlacedEvent): SendEmail {
@@ -67,5 +91,16 @@ export class EmailComposer {
     const rendered = this.templates.render('newsletter', { subject, text, unsubscribeUrl } satisfies NewsletterData);
     const envelope = { id: `newsletter-${id}-${to.toLowerCase()}`, to, unsubscribeUrl, attachments };
     return create(SendEmailSchema, { ...envelope, ...rendered });
+  }
+
+  newsletterReport({ id, subject, reportTo }: NewsletterFinished, counts: NewsletterCounts): SendEmail {
+    const rendered = this.templates.render('newsletter-report', { subject, ...counts } satisfies ReportData);
+    return create(SendEmailSchema, { id: `report-${id}`, to: reportTo, ...rendered });
+  }
+
+  queryResult({ id, email, sql, error, rowCount, preview, rowsUrl }: QueryFinished): SendEmail {
+    const link = /^https?:\/\//.test(rowsUrl) ? rowsUrl : '';
+    const data: QueryData = { id, sql, error, rowCount, preview, rowsUrl: link };
+    return create(SendEmailSchema, { id: `query-${id}`, to: email, ...this.templates.render('query-result', data) });
   }
 }

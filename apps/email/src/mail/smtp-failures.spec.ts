@@ -2,12 +2,13 @@ import 'reflect-metadata';
 import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
 import { Test } from '@nestjs/testing';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { type TestBus, createTestBus } from '@trunkline/nest/testing';
+import { type TestBus, createTestBus } from 'trunkline/testing';
 import { until } from '@trunkline/testing';
 import { MailServer } from '../../test/mail-server.js';
 import { AppModule } from '../app.module.js';
 import { emailConfig } from '../config.js';
 import { SendEmail } from '../contracts.js';
+import { LiveStatusReader } from './live-status.js';
 
 const ADDRESS = 'sender.relay@a.example';
 type Command = Parameters<MailServer['failures']['set']>[0] | 'RCPT TO';
@@ -53,9 +54,12 @@ it.each<[Command, string]>([
   reply(command, text);
   await send('first');
   await send('second');
-  const hasFailed = async () => (await health()).status !== 'up' || (await bus.deadLetters(SendEmail)).length > 0;
-  await until('the failure is noticed', hasFailed, 5_000);
+  await until('the breaker is open', async () => {
+    await bus.time.advance(1_000);
+    return (await health()).status !== 'up' || (await bus.deadLetters(SendEmail)).length > 0;
+  });
   expect(await health()).toMatchObject({ status: 'degraded', reason: expect.stringContaining(text) });
+  expect((await app.get(LiveStatusReader).read()).awaySinceMs).not.toBeNull();
   server.rejections.clear();
   server.failures.clear();
   await until('both are sent', async () => {

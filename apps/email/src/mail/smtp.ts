@@ -58,14 +58,6 @@ export class Smtp {
     return inSpan('smtp send', { kind: SpanKind.CLIENT }, () => this.#send(email, files));
   }
 
-  /** Whether the server accepts a connection and the login. */
-  async isReachable(): Promise<boolean> {
-    return this.#transport.verify().then(
-      () => true,
-      () => false,
-    );
-  }
-
   async #send(email: SendEmail, files: readonly AttachedFile[]): Promise<string> {
     try {
       const sent = await this.#transport.sendMail({

@@ -1,8 +1,9 @@
-import { EnvironmentFault, TextFileError, readTextFileSync } from '@trunkline/platform';
 import { Eta, type EtaConfig } from 'eta';
+import { ConfigError } from '../environment.js';
+import { readTextFile } from './text-file.js';
 
 /** A template cannot be read, compiled or rendered. The message names the file and the cause. */
-export class TemplateError extends EnvironmentFault {
+export class TemplateError extends ConfigError {
   constructor(
     path: string,
     reason: string,
@@ -41,10 +42,9 @@ export function templateEngine(folder: string, autoEscape: boolean, plugins: rea
 
 function readTemplate(path: string): string {
   try {
-    return readTextFileSync(path);
+    return readTextFile(path);
   } catch (error) {
-    if (!(error instanceof TextFileError)) throw error;
-    throw new TemplateError(path, error.line === undefined ? error.reason : `line ${error.line}: ${error.reason}`);
+    throw new TemplateError(path, (error as Error).message);
   }
 }
 

@@ -36,7 +36,7 @@ describe('template files', () => {
 
   it('are rejected with the line and the encoding when saved as ANSI', () => {
     expect(() => templates({ 'a.txt': Buffer.from('Subject: Hi\r\n\r\nGrüße', 'latin1') })).toThrow(
-      /a\.txt is invalid: line 3: not valid UTF-8; the file is probably windows-1252/,
+      /a\.txt is invalid: line 3: not valid UTF-8; save the file as UTF-8/,
     );
   });
 

@@ -3,7 +3,7 @@ import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fa
 import { Test } from '@nestjs/testing';
 import { ValidationPipe } from '@nestjs/common';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { type TestBus, createTestBus } from '@trunkline/nest/testing';
+import { type TestBus, createTestBus } from 'trunkline/testing';
 import { MailServer } from '../../test/mail-server.js';
 import { AppModule } from '../app.module.js';
 import { emailConfig } from '../config.js';

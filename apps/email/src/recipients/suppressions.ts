@@ -1,6 +1,6 @@
 import { create } from '@bufbuild/protobuf';
 import { Injectable } from '@nestjs/common';
-import { Bus, type Table } from '@trunkline/nest';
+import { Bus, type Table } from 'trunkline';
 import { Suppressions } from '../contracts.js';
 import { type Suppression, SuppressionReason, SuppressionSchema } from '../gen/trunkline/email/v1/email_pb.js';
 

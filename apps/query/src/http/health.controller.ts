@@ -1,6 +1,6 @@
 import { Controller, Get, HttpCode, ServiceUnavailableException } from '@nestjs/common';
 import { ApiExcludeController } from '@nestjs/swagger';
-import { Bus } from '@trunkline/nest';
+import { Bus } from 'trunkline';
 
 /** Liveness and readiness probes. The service is ready while its handlers are consuming. */
 @ApiExcludeController()

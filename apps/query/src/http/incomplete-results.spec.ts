@@ -6,16 +6,15 @@ import { create } from '@bufbuild/protobuf';
 import { ValidationPipe } from '@nestjs/common';
 import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
 import { Test } from '@nestjs/testing';
-import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { embedded } from '@trunkline/engine-embedded';
-import { Bus, proto, queue } from '@trunkline/nest';
-import { createTestBus } from '@trunkline/nest/testing';
+import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
+import { embedded } from 'trunkline/embedded';
+import { Bus, proto, queue } from 'trunkline';
+import { createTestBus } from 'trunkline/testing';
 import { until } from '@trunkline/testing';
 import { AppModule } from '../app.module.js';
 import { queryConfig } from '../config.js';
-import { QueryStates } from '../contracts.js';
-import { QueryJobSchema, QueryStateSchema, QueryStep } from '../gen/trunkline/query/v1/query_pb.js';
-import { QueryJobStore } from '../jobs/query-job-store.js';
+import { QueryJobSchema } from '../gen/trunkline/query/v1/query_pb.js';
+import { QueryResults } from '../jobs/query-results.js';
 import type { QueryJobDto } from './queries.controller.js';
 
 const MAX_ROWS = 100_000;
@@ -71,36 +70,45 @@ it('a stream may end at exactly QUERY_ROWS_MAX, or at the number of rows that wa
   expect(await query(`FROM range(${MAX_ROWS + 1})`, '&rows=3')).toMatchObject({ isComplete: true, rowCount: 3 });
 });
 
-it('reading a job whose rows are not all in the log is an error', async () => {
-  const { id } = await job('FROM range(5)');
-  const store = app.get(QueryJobStore);
-  await app.get(Bus).publish(QueryStates, { ...(await store.find(id))!, rowCount: 9 }, { key: id });
-  await until('the state has changed', async () => (await store.find(id))?.rowCount === 9);
-  expect(await stream(`/queries/${id}/rows`)).toMatchObject({
-    isComplete: false,
-    last: expect.stringContaining('5 of 9 rows'),
+it('a job keeps a row that is larger than an item of output, and every read returns the same rows', async () => {
+  const { id } = await job(`SELECT random(), repeat('é,', if(i = 1, 300000, 1)) FROM range(3) AS t(i)`);
+  const read = async () => (await fetch(`${await app.getUrl()}/queries/${id}/rows`)).text();
+  const text = await read();
+  const [, ...rows] = text.trimEnd().split('\n');
+  expect(rows.map((row) => JSON.parse(row)[1])).toEqual(['é,', 'é,'.repeat(300_000), 'é,']);
+  expect(await read()).toBe(text);
+});
+
+it('a job without rows has only its columns', async () => {
+  const { id } = await job('FROM range(0)');
+  expect(await stream(`/queries/${id}/rows`)).toEqual({
+    isComplete: true,
+    rowCount: 0,
+    last: '[{"name":"range","type":"BIGINT"}]',
   });
 });
 
-it('shows, cancels and runs the jobs that version 0.1.0 stored', async () => {
-  const bus = app.get(Bus);
-  const get = async (id: string): Promise<QueryJobDto> => (await app.inject(`/queries/${id}`)).json();
-  const job = (id: string) => ({ id, caller: 'old', sql: 'FROM range(3)' });
-  for (const [id, step] of [
-    ['failed', QueryStep.FAILED],
-    ['unwanted', QueryStep.QUEUED],
-    ['queued', QueryStep.QUEUED],
-  ] as const) {
-    await bus.publish(QueryStates, create(QueryStateSchema, { ...job(id), step }), { key: id });
-  }
-  await until('the last one is known', async () => (await get('queued')).step === 'QUEUED');
-  expect(await get('failed')).toMatchObject({ ...job('failed'), step: 'FAILED' });
-  await app.inject({ method: 'DELETE', url: '/queries/unwanted' });
-  await until('it is cancelled', async () => (await get('unwanted')).step === 'CANCELLED');
-  const untracked = queue('query.jobs', proto(QueryJobSchema));
-  for (const id of ['unwanted', 'queued'])
-    await bus.enqueue(untracked, create(QueryJobSchema, job(id)), { key: 'old' });
-  await until('it is done', async () => (await get('queued')).step === 'DONE');
-  expect(await stream('/queries/queued/rows')).toMatchObject({ isComplete: true, rowCount: 3 });
-  expect(await get('unwanted')).toMatchObject({ step: 'CANCELLED', worker: '' });
+it.each([
+  ['ends with its last row', `FROM range(${MAX_ROWS})`, { isComplete: true, rowCount: MAX_ROWS }],
+  ['reports a late failure', FAILS_LATE, { isComplete: false, last: expect.stringContaining('QUERY_REFUSED') }],
+])('following a job that has not started %s', async (_, sql, expected) => {
+  const worker = app.get(Bus).handler('work query.jobs')!;
+  worker.pause();
+  const { id } = (await app.inject({ method: 'POST', url: '/queries', payload: { sql } })).json();
+  expect((await app.inject(`/queries/${id}/rows`)).statusCode).toBe(409);
+  const read = jest.spyOn(app.get(QueryResults), 'read');
+  const followed = stream(`/queries/${id}/rows?follow=true`);
+  await until('the reader is waiting', () => read.mock.calls.length > 0);
+  read.mockRestore();
+  worker.resume();
+  expect(await followed).toMatchObject(expected);
+});
+
+it('runs a job whose sender set no job id, and lists it once', async () => {
+  const job = { id: 'plain', caller: 'old', sql: 'FROM range(3)' };
+  await app.get(Bus).enqueue(queue('query.jobs', proto(QueryJobSchema)), create(QueryJobSchema, job), { key: 'old' });
+  await until('it is done', async () => (await app.inject('/queries/plain')).json().step === 'DONE');
+  expect(await stream('/queries/plain/rows')).toMatchObject({ isComplete: true, rowCount: 3 });
+  const listed: QueryJobDto[] = (await app.inject('/queries')).json();
+  expect(listed.filter(({ caller }) => caller === 'old' || caller === '')).toMatchObject([job]);
 });

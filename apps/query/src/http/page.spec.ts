@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
 import { Test } from '@nestjs/testing';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { embedded } from '@trunkline/engine-embedded';
-import { createTestBus } from '@trunkline/nest/testing';
+import { embedded } from 'trunkline/embedded';
+import { createTestBus } from 'trunkline/testing';
 import { until } from '@trunkline/testing';
 import { AppModule } from '../app.module.js';
 import { queryConfig } from '../config.js';
@@ -16,7 +16,7 @@ const dir = mkdtempSync(join(tmpdir(), 'trunkline-query-page-'));
 let app: NestFastifyApplication;
 
 beforeAll(async () => {
-  const bus = await createTestBus({ engine: embedded({ memory: true }) }); // Needs real time, because result rows are found by timestamp.
+  const bus = await createTestBus({ engine: embedded({ memory: true }) });
   const config = queryConfig({ QUERY_DATA_DIR: dir, QUERY_ROWS: '1000' });
   const module = await bus.override(Test.createTestingModule({ imports: [AppModule.with(config)] })).compile();
   app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());

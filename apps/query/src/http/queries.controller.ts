@@ -7,7 +7,9 @@ import {
   HttpCode,
   NotFoundException,
   Param,
+  ParseBoolPipe,
   Post,
+  Query,
   Res,
 } from '@nestjs/common';
 import {
@@ -16,12 +18,14 @@ import {
   ApiOperation,
   ApiProperty,
   ApiPropertyOptional,
+  ApiQuery,
   ApiTags,
 } from '@nestjs/swagger';
-import { IsOptional, IsString, Matches, MaxLength, MinLength } from 'class-validator';
+import { IsEmail, IsOptional, IsString, Matches, MaxLength, MinLength } from 'class-validator';
 import type { FastifyReply } from 'fastify';
 import { type QueryState, QueryStep } from '../gen/trunkline/query/v1/query_pb.js';
 import { QueryJobStore } from '../jobs/query-job-store.js';
+import { IncompleteResult, QueryResults } from '../jobs/query-results.js';
 import { toHttpError, streamRows } from './stream-rows.js';
 
 const MAX_LISTED = 50;
@@ -43,6 +47,12 @@ export class StartQuery {
     message: 'caller must be 1 to 100 letters, digits, dots, dashes or underscores',
   })
   caller?: string;
+
+  @ApiPropertyOptional({ example: 'ada@example.com', description: 'Receives the outcome and the first rows' })
+  @IsOptional()
+  @IsEmail()
+  @MaxLength(254)
+  email?: string;
 }
 
 /** The state of a query job. */
@@ -75,14 +85,17 @@ export class QueryJobDto {
 @ApiTags('queries')
 @Controller('queries')
 export class QueriesController {
-  constructor(private readonly store: QueryJobStore) {}
+  constructor(
+    private readonly store: QueryJobStore,
+    private readonly results: QueryResults,
+  ) {}
 
   @Post()
   @HttpCode(202)
   @ApiOperation({ summary: 'Starts a long-running query as a job' })
   @ApiAcceptedResponse({ description: 'The job ID. Poll /queries/ID, then read /queries/ID/rows' })
-  async start(@Body() { sql, caller = 'anybody' }: StartQuery): Promise<{ id: string }> {
-    return { id: await this.store.add(sql, caller).catch(throwHttpError) };
+  async start(@Body() { sql, caller, email }: StartQuery): Promise<{ id: string }> {
+    return { id: await this.store.add(sql, caller ?? 'anybody', email ?? '').catch(throwHttpError) };
   }
 
   @Get()
@@ -101,22 +114,24 @@ export class QueriesController {
   @HttpCode(202)
   @ApiOperation({ summary: 'Cancels a query, on whichever worker runs it' })
   async cancel(@Param('id') id: string): Promise<void> {
-    await this.store.cancel(await this.#find(id)).catch(throwHttpError);
+    await this.#find(id);
+    await this.store.cancel(id).catch(throwHttpError);
   }
 
   @Get(':id/rows')
   @ApiOperation({ summary: 'Streams the result of a finished query as JSON lines, starting with the columns' })
-  async rows(@Param('id') id: string, @Res() reply: FastifyReply): Promise<void> {
+  @ApiQuery({ name: 'follow', required: false, description: 'Streams an unfinished query as it produces its rows' })
+  async rows(
+    @Param('id') id: string,
+    @Res() reply: FastifyReply,
+    @Query('follow', new ParseBoolPipe({ optional: true })) follow?: boolean,
+  ): Promise<void> {
     const state = await this.#find(id);
-    if (state.step !== QueryStep.DONE) {
-      const errorSuffix = state.error === '' ? '' : `: ${state.error}`;
-      throw new ConflictException(
-        `the query is ${QueryStep[state.step]}${errorSuffix}; rows are available only when it is DONE`,
-      );
-    }
+    const canFollow = follow === true && (state.step === QueryStep.QUEUED || state.step === QueryStep.RUNNING);
+    if (state.step !== QueryStep.DONE && !canFollow) throwHttpError(IncompleteResult.of(state));
     const disconnected = new AbortController();
     reply.raw.once('close', () => disconnected.abort());
-    await streamRows(this.store.rows(state), reply, disconnected.signal);
+    await streamRows(this.results.read(state, disconnected.signal), reply, disconnected.signal).catch(throwHttpError);
   }
 
   async #find(id: string): Promise<QueryState> {
@@ -128,7 +143,7 @@ export class QueriesController {
 }
 
 function throwHttpError(reason: unknown): never {
-  throw toHttpError(reason);
+  throw reason instanceof IncompleteResult ? new ConflictException(reason.message) : toHttpError(reason);
 }
 
 function toDto({ id, step, caller, sql, rowCount, worker, error, startedAtMs, endedAtMs }: QueryState): QueryJobDto {

@@ -1,7 +1,7 @@
 import { create } from '@bufbuild/protobuf';
 import { Controller, Get, Query, Res } from '@nestjs/common';
 import { ApiOkResponse, ApiOperation, ApiTags } from '@nestjs/swagger';
-import { Bus } from '@trunkline/nest';
+import { Bus } from 'trunkline';
 import type { FastifyReply } from 'fastify';
 import { RunQuery, StreamRows } from '../contracts.js';
 import { RunQuerySchema } from '../gen/trunkline/query/v1/query_pb.js';

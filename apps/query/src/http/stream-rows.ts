@@ -1,18 +1,17 @@
 import { once } from 'node:events';
 import { HttpException } from '@nestjs/common';
-import { RemoteError, TrunklineError } from '@trunkline/nest';
+import { RemoteError, TrunklineError } from 'trunkline';
 import type { FastifyReply } from 'fastify';
 import type { RowChunk } from '../gen/trunkline/query/v1/query_pb.js';
+
+/** A chunk of a streamed call, or a page of a job's output. */
+type Rows = Pick<RowChunk, 'columns' | 'rowsJson' | 'rowCount'>;
 
 /**
  * Streams rows as JSON lines, starting with the columns. Nothing is written before the first chunk arrives, so that a
  * rejected query still gets an HTTP error status.
  */
-export async function streamRows(
-  chunks: AsyncIterable<RowChunk>,
-  reply: FastifyReply,
-  signal: AbortSignal,
-): Promise<void> {
+export async function streamRows(chunks: AsyncIterable<Rows>, reply: FastifyReply, signal: AbortSignal): Promise<void> {
   const iterator = chunks[Symbol.asyncIterator]();
   const first = await iterator.next();
   reply.hijack();
@@ -31,7 +30,7 @@ export async function streamRows(
 }
 
 /** Each row is already on its own line, so a large result is converted without parsing it. */
-async function* lines(first: IteratorResult<RowChunk>, iterator: AsyncIterator<RowChunk>): AsyncGenerator<string> {
+async function* lines(first: IteratorResult<Rows>, iterator: AsyncIterator<Rows>): AsyncGenerator<string> {
   for (let next = first; next.done !== true; next = await iterator.next()) {
     const { columns, rowsJson, rowCount } = next.value;
     if (columns.length > 0) yield `${JSON.stringify(columns.map(({ name, type }) => ({ name, type })))}\n`;

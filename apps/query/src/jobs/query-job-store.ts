@@ -1,123 +1,22 @@
 import { randomUUID } from 'node:crypto';
 import { create } from '@bufbuild/protobuf';
 import { Injectable } from '@nestjs/common';
-import { Bus, type JobState, type JobStatus, Schedule, type Table, TrunklineError, every } from '@trunkline/nest';
-import { JOB_RETENTION_MS, QueryJobs, QueryPages, QueryStates } from '../contracts.js';
+import { Bus, type ErrorCode, type JobState, type JobStatus, TrunklineError } from 'trunkline';
+import { QueryJobs } from '../contracts.js';
 import {
   type QueryJob,
   QueryJobSchema,
   type QueryState,
   QueryStateSchema,
   QueryStep,
-  type RowChunk,
-  RowChunkSchema,
 } from '../gen/trunkline/query/v1/query_pb.js';
 
-const CLEANUP_INTERVAL_MS = 600_000;
-
-/** Creates query jobs, and reads their states and results from any process. */
-@Injectable()
-export class QueryJobStore {
-  readonly #states: Table<QueryState>;
-
-  constructor(private readonly bus: Bus) {
-    this.#states = bus.table(QueryStates);
-  }
-
-  /** Resolves with the id once the job is in the queue. */
-  async add(sql: string, caller: string): Promise<string> {
-    const id = randomUUID();
-    const description = create(QueryStateSchema, { id, caller, sql, queuedAtMs: BigInt(Date.now()) });
-    await this.bus.publish(QueryStates, description, { key: id });
-    await this.enqueue(create(QueryJobSchema, { id, caller, sql }));
-    return id;
-  }
-
-  async enqueue(job: QueryJob): Promise<void> {
-    await this.bus.enqueue(QueryJobs, job, { id: job.id, key: job.caller });
-  }
-
-  async cancel(state: QueryState): Promise<void> {
-    if (await this.bus.job(QueryJobs, state.id).cancel()) return;
-    const current = await this.find(state.id);
-    if (current === undefined || isFinished(current)) return;
-    // Version 0.1.0 queued it, so it has no handle until a worker receives it.
-    const cancelled = { ...current, step: QueryStep.CANCELLED, endedAtMs: BigInt(Date.now()) };
-    await this.bus.publish(QueryStates, cancelled, { key: state.id });
-  }
-
-  /** Whether the stored entry alone says that the job is over. */
-  async isStoredAsFinished(id: string): Promise<boolean> {
-    await this.#states.ready();
-    const stored = this.#states.get(id);
-    return stored !== undefined && isFinished(stored);
-  }
-
-  async find(id: string): Promise<QueryState | undefined> {
-    await this.#states.ready();
-    const stored = this.#states.get(id);
-    return stored && (await this.#current(stored));
-  }
-
-  /** Returns the latest jobs, newest first. */
-  async latest(count: number): Promise<readonly QueryState[]> {
-    const newest = (await this.#stored()).toSorted((a, b) => Number(b.queuedAtMs - a.queuedAtMs)).slice(0, count);
-    const states = await Promise.all(newest.map((stored) => this.#current(stored)));
-    return states.filter((state) => state !== undefined);
-  }
-
-  /**
-   * Yields the rows of a finished job, in the same order on every read. Throws if the log does not return all of them.
-   */
-  async *rows(state: QueryState): AsyncGenerator<RowChunk, void, undefined> {
-    const { id, run, columns, startedAtMs, endedAtMs } = state;
-    yield create(RowChunkSchema, { columns });
-    const time = { since: new Date(Number(startedAtMs)), until: new Date(Number(endedAtMs) + 1) };
-    let found = 0;
-    for await (const { payload, message } of this.bus.history(QueryPages, time)) {
-      if (message.key !== id || payload.run !== run) continue;
-      const { rowsJson, rowCount } = payload;
-      found += rowCount;
-      yield create(RowChunkSchema, { rowsJson, rowCount });
-    }
-    if (found !== state.rowCount) {
-      throw new Error(`${QueryPages.name} holds ${found} of ${state.rowCount} rows of query ${id}; run it again`);
-    }
-  }
-
-  /** Deletes the entries of expired jobs. A compacted topic would otherwise keep them indefinitely. */
-  @Schedule('forget-jobs', every(CLEANUP_INTERVAL_MS))
-  async deleteExpired(): Promise<void> {
-    const beforeMs = Date.now() - JOB_RETENTION_MS;
-    const old = (await this.#stored()).filter(
-      ({ endedAtMs, queuedAtMs }) => Number(endedAtMs || queuedAtMs) < beforeMs,
-    );
-    const deleteIfExpired = async (stored: QueryState): Promise<void> => {
-      if (!isFinished(stored) && (await this.bus.job(QueryJobs, stored.id).status()) !== undefined) return;
-      await this.bus.publish(QueryStates, null, { key: stored.id });
-    };
-    await Promise.all(old.map(deleteIfExpired));
-  }
-
-  async #stored(): Promise<readonly QueryState[]> {
-    await this.#states.ready();
-    return Array.from(this.#states, ([, state]) => state);
-  }
-
-  /** Combines a stored entry with its job's status. Only the entries of version 0.1.0 have a step of their own. */
-  async #current(stored: QueryState): Promise<QueryState | undefined> {
-    if (isFinished(stored)) return stored;
-    const job = this.bus.job(QueryJobs, stored.id);
-    const status = await job.status();
-    if (status === undefined) return stored.step === QueryStep.UNSPECIFIED ? undefined : stored;
-    const { id, caller, sql, queuedAtMs } = stored;
-    const state = status.state === 'completed' ? await job.result().catch(undefinedIfExpired) : stateOf(status);
-    return state && { ...state, id, caller, sql, queuedAtMs };
-  }
-}
+/** How far a record's timestamp may be from the time at which its job was enqueued. */
+const HISTORY_MARGIN_MS = 1_000;
 
 /** What a running job reports. */
 export interface QueryProgress {
+  readonly run: string;
   readonly worker: string;
   readonly rowCount: number;
 }
@@ -132,21 +31,114 @@ const STEPS: Readonly<Record<JobState, QueryStep>> = {
   cancelled: QueryStep.CANCELLED,
 };
 
-function stateOf({ state, progress, error, times }: JobStatus): QueryState {
-  return create(QueryStateSchema, {
-    ...(progress as QueryProgress | undefined),
-    step: STEPS[state],
-    error: state === 'failed' && error !== undefined ? `${error.code}: ${error.text}` : '',
-    startedAtMs: BigInt(times.startedAtMs ?? 0),
-    endedAtMs: BigInt(times.finishedAtMs ?? 0),
-  });
+/** Creates query jobs, and reads their states from any process. */
+@Injectable()
+export class QueryJobStore {
+  constructor(private readonly bus: Bus) {}
+
+  /** Resolves with the id once the job is in the queue. */
+  async add(sql: string, caller: string, email: string): Promise<string> {
+    const id = randomUUID();
+    await this.enqueue(create(QueryJobSchema, { id, caller, sql, email }));
+    return id;
+  }
+
+  async enqueue(job: QueryJob): Promise<void> {
+    await this.bus.enqueue(QueryJobs, job, { id: job.id, key: job.caller });
+  }
+
+  async cancel(id: string): Promise<void> {
+    await this.bus.job(QueryJobs, id).cancel();
+  }
+
+  /**
+   * The log-based store has no output and cannot read payloads. It serves Apache Kafka, and the queue of an earlier
+   * release until that has moved.
+   */
+  async isLogBased(): Promise<boolean> {
+    return await withPayloads(async (payload) => {
+      await this.bus.jobs(QueryJobs).list({ limit: 1, payload });
+      return !payload;
+    });
+  }
+
+  /** Undefined if the id is unknown, expired or invalid. */
+  async find(id: string): Promise<QueryState | undefined> {
+    const status = await withPayloads((payload) => this.bus.job(QueryJobs, id).status({ payload })).catch(
+      undefinedOn('MISUSE'),
+    );
+    return status && (await this.#statesOf([status]))[0];
+  }
+
+  /** Returns the latest jobs, newest first. */
+  async latest(limit: number): Promise<readonly QueryState[]> {
+    const { jobs } = await withPayloads((payload) =>
+      this.bus.jobs(QueryJobs).list({ order: 'newest', limit, payload }),
+    );
+    return await this.#statesOf(jobs);
+  }
+
+  async #statesOf(statuses: readonly JobStatus<QueryJob>[]): Promise<QueryState[]> {
+    const found = await Promise.all(statuses.map((status) => this.#stateOf(status)));
+    const states = found.filter((state) => state !== undefined).filter(({ step }) => step !== QueryStep.UNSPECIFIED);
+    await this.#describeFromHistory(states.filter(({ sql }) => sql === ''));
+    return states;
+  }
+
+  async #stateOf({ id, state, progress, error, times, payload }: JobStatus<QueryJob>): Promise<QueryState | undefined> {
+    const queuedAtMs = BigInt(times.enqueuedAtMs);
+    if (state === 'completed') {
+      const result = await this.bus.job(QueryJobs, id).result().catch(undefinedOn('JOB_NOT_FOUND'));
+      return result && { ...result, queuedAtMs };
+    }
+    return create(QueryStateSchema, {
+      ...(progress as QueryProgress | undefined),
+      id,
+      caller: payload?.caller ?? '',
+      sql: payload?.sql ?? '',
+      step: STEPS[state],
+      error: state === 'failed' && error !== undefined ? `${error.code}: ${error.text}` : '',
+      queuedAtMs,
+      startedAtMs: BigInt(times.startedAtMs ?? 0),
+      endedAtMs: BigInt(times.finishedAtMs ?? 0),
+    });
+  }
+
+  /** Sets the SQL and the caller from the queue's records, for jobs without a payload, such as cancelled ones. */
+  async #describeFromHistory(states: readonly QueryState[]): Promise<void> {
+    if (states.length === 0) return;
+    const missing = new Map(states.map((state) => [state.id, state]));
+    const times = states.map(({ queuedAtMs }) => Number(queuedAtMs));
+    const since = new Date(Math.min(...times) - HISTORY_MARGIN_MS);
+    const until = new Date(Math.max(...times) + HISTORY_MARGIN_MS);
+    for await (const { payload } of this.bus.history(QueryJobs, { since, until })) {
+      const { id, caller, sql } = payload;
+      const state = missing.get(id);
+      if (state === undefined || sql === '') continue;
+      Object.assign(state, { caller, sql });
+      missing.delete(id);
+      if (missing.size === 0) return;
+    }
+  }
 }
 
-function isFinished({ step }: QueryState): boolean {
-  return step > QueryStep.RUNNING;
+/** Reads with payloads, or without them on the log-based store. */
+async function withPayloads<T>(read: (payload: boolean) => Promise<T>): Promise<T> {
+  try {
+    return await read(true);
+  } catch (reason) {
+    if (hasCode(reason, 'UNSUPPORTED')) return await read(false);
+    throw reason;
+  }
 }
 
-function undefinedIfExpired(reason: unknown): undefined {
-  if (reason instanceof TrunklineError && reason.code === 'JOB_NOT_FOUND') return undefined;
-  throw reason;
+function undefinedOn(code: ErrorCode): (reason: unknown) => undefined {
+  return (reason) => {
+    if (hasCode(reason, code)) return undefined;
+    throw reason;
+  };
+}
+
+function hasCode(reason: unknown, code: ErrorCode): boolean {
+  return reason instanceof TrunklineError && reason.code === code;
 }

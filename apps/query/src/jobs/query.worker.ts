@@ -1,50 +1,66 @@
 import { randomUUID } from 'node:crypto';
 import { create } from '@bufbuild/protobuf';
-import { Inject, Injectable } from '@nestjs/common';
-import { Bus, type JobMessage, Work } from '@trunkline/nest';
-import { QUERY_CONFIG } from '../config.js';
-import type { QueryConfig } from '../config.js';
-import { QueryJobs, QueryPages } from '../contracts.js';
-import { QueryDatabase } from '../data/database.js';
+import { Injectable, type OnApplicationBootstrap } from '@nestjs/common';
+import { Bus, type JobMessage } from 'trunkline';
+import { QueryJobs, queryJobsWithoutOutput } from '../contracts.js';
 import { QueryError } from '../data/query-error.js';
-import { CHUNK_LIMITS, type ChunkLimits, limitRows, chunkRows } from '../data/row-chunks.js';
 import {
   type QueryJob,
-  QueryPageSchema,
+  type QueryPage,
   type QueryState,
   QueryStateSchema,
   QueryStep,
 } from '../gen/trunkline/query/v1/query_pb.js';
 import { QueryJobStore, type QueryProgress } from './query-job-store.js';
+import { QueryNotifier, extendPreview } from './query-notifier.js';
+import { QueryRunner } from './query-runner.js';
+import { splitPage } from './result-pages.js';
 
-/** Pages are larger than stream chunks, because each page is written to disk before the next is sent. */
-const PAGE_LIMITS: ChunkLimits = { ...CHUNK_LIMITS, maxChunkBytes: 256 * 1024, maxChunkRows: 8_192 };
-/** The interval at which a running job reports its progress. */
-const PROGRESS_INTERVAL_MS = 500;
+type Attempt = Pick<JobMessage, 'jobId' | 'signal' | 'progress'>;
 
-/** Runs query jobs. If a worker crashes, another worker restarts its query from the beginning. */
+/**
+ * Runs query jobs and emits their rows as output. If a worker crashes, another restarts the query instead of resuming
+ * from a checkpoint, because a second run may produce the rows in a different order.
+ */
 @Injectable()
-export class QueryWorker {
+export class QueryWorker implements OnApplicationBootstrap {
   constructor(
     private readonly bus: Bus,
     private readonly store: QueryJobStore,
-    private readonly database: QueryDatabase,
-    @Inject(QUERY_CONFIG) private readonly config: QueryConfig,
+    private readonly runner: QueryRunner,
+    private readonly notifier: QueryNotifier,
   ) {}
 
-  /** A query that DuckDB rejects is an outcome for its caller, so it completes the job and leaves no dead letter. */
-  @Work(QueryJobs, { order: 'key', concurrency: 2 })
-  async run(job: QueryJob, message: JobMessage): Promise<QueryState> {
-    const startedAtMs = BigInt(Date.now());
-    const state = create(QueryStateSchema, { id: job.id, run: randomUUID(), worker: String(process.pid), startedAtMs });
-    if (await this.store.isStoredAsFinished(job.id)) return state;
-    if (message.jobId !== job.id) {
-      // Its sender, such as version 0.1.0, set no job id. The HTTP routes need a handle with the query's id.
-      await this.store.enqueue(job);
-      return state;
+  /** Registered with `bus.work`, because the contract depends on the queue's store. */
+  async onApplicationBootstrap(): Promise<void> {
+    const options = { order: 'key', concurrency: 2 } as const;
+    if (await this.store.isLogBased()) {
+      this.bus.work(queryJobsWithoutOutput(), (job, message) => this.#run(job, message), options);
+    } else {
+      this.bus.work(QueryJobs, (job, message) => this.#run(job, message, message.emit), options);
     }
+  }
+
+  /** A query that DuckDB rejects is an outcome for its caller, so it completes the job and leaves no dead letter. */
+  async #run(job: QueryJob, message: Attempt, emit?: (page: QueryPage) => Promise<void>): Promise<QueryState> {
+    if (message.jobId !== job.id) {
+      // Its sender, such as version 0.1.0, set no job id. The HTTP routes need a job with the query's id.
+      await this.store.enqueue(job);
+      return create(QueryStateSchema);
+    }
+    const { id, caller, sql } = job;
+    const attempt = { run: randomUUID(), worker: String(process.pid), startedAtMs: BigInt(Date.now()) };
+    const state = create(QueryStateSchema, { id, caller, sql, ...attempt, hasOutput: emit !== undefined });
+    const preview: string[] = [];
     try {
-      await this.#run(job.sql, state, message);
+      await report(state, message);
+      for await (const page of this.runner.pages(sql, state.run, message.signal)) {
+        for (const part of splitPage(page)) await emit?.(part);
+        if (page.columns.length > 0) state.columns = page.columns;
+        state.rowCount += page.rowCount;
+        extendPreview(preview, page);
+        void report(state, message);
+      }
       state.step = QueryStep.DONE;
     } catch (reason) {
       if (message.signal.aborted || !(reason instanceof QueryError)) throw reason; // Cancelled, or to be retried.
@@ -52,29 +68,11 @@ export class QueryWorker {
       state.error = `${reason.code}: ${reason.message}`;
     }
     state.endedAtMs = BigInt(Date.now());
+    await this.notifier.notify(job, { error: state.error, rowCount: state.rowCount, preview });
     return state;
   }
+}
 
-  async #run(sql: string, state: QueryState, message: JobMessage): Promise<void> {
-    const { jobTimeoutMs, maxJobBytes, maxStreamRows } = this.config.limits;
-    const report = (): Promise<void> =>
-      message.progress({ worker: state.worker, rowCount: state.rowCount } satisfies QueryProgress);
-    await report();
-    const result = await this.database.query(sql, message.signal, jobTimeoutMs);
-    state.columns = result.columns.map(({ name, type }) => ({ $typeName: 'trunkline.query.v1.Column', name, type }));
-    let bytes = 0;
-    let reportedMs = performance.now();
-    for await (const { rowsJson, rowCount } of chunkRows(limitRows(maxStreamRows, result.rows), PAGE_LIMITS)) {
-      bytes += rowsJson.byteLength;
-      if (bytes > maxJobBytes) {
-        throw new QueryError('QUERY_TOO_LARGE', `the result exceeds ${maxJobBytes} bytes: add filters or a LIMIT`);
-      }
-      const page = create(QueryPageSchema, { run: state.run, rowsJson, rowCount });
-      await this.bus.publish(QueryPages, page, { key: state.id });
-      state.rowCount += rowCount;
-      if (performance.now() - reportedMs < PROGRESS_INTERVAL_MS) continue;
-      reportedMs = performance.now();
-      await report();
-    }
-  }
+function report({ run, worker, rowCount }: QueryState, message: Attempt): Promise<void> {
+  return message.progress({ run, worker, rowCount } satisfies QueryProgress);
 }

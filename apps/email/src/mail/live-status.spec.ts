@@ -2,11 +2,11 @@ import 'reflect-metadata';
 import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
 import { Test } from '@nestjs/testing';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { type TestBus, createTestBus } from '@trunkline/nest/testing';
+import { type TestBus, createTestBus } from 'trunkline/testing';
 import { MailServer } from '../../test/mail-server.js';
 import { AppModule } from '../app.module.js';
 import { emailConfig } from '../config.js';
-import type { LiveStatus } from './progress.js';
+import { type LiveStatus, LiveStatusReader } from './live-status.js';
 
 let server: MailServer;
 let bus: TestBus;
@@ -30,8 +30,7 @@ async function firstStatus(): Promise<LiveStatus> {
   const script = (await app.inject('/page.js')).body;
   const source = /new EventSource\('(.+?)'\)/.exec(script)?.[1];
   const controller = new AbortController();
-  const headers = { accept: 'text/event-stream' };
-  const { body } = await fetch(`${await app.getUrl()}${source}`, { headers, signal: controller.signal });
+  const { body } = await fetch(`${await app.getUrl()}${source}`, { signal: controller.signal });
   let text = '';
   for await (const bytes of body!) {
     text += Buffer.from(bytes).toString();
@@ -80,12 +79,11 @@ it('serves a page with every element that its script fills', async () => {
   expect(ids).toEqual(expect.arrayContaining([...shown, ...filled]));
 });
 
-it('groups the e-mails of a newsletter into one line per step', async () => {
+it('groups the e-mails of a newsletter into one line', async () => {
   const recipients = Array.from({ length: 12 }, (_, index) => `reader-${index}@a.example`);
   await app.inject({ method: 'POST', url: '/newsletters', payload: { subject: 'Bells', text: 'Ding.', recipients } });
   await bus.idle({ timeoutMs: 20_000 });
-  const { steps } = await firstStatus();
+  const { steps } = await app.get(LiveStatusReader).read();
   const ofBells = steps.filter(({ subject }) => subject === 'Bells').map(({ step, others }) => [step, others]);
-  expect(Object.fromEntries(ofBells)).toEqual({ QUEUED: 11, SENT: 11 });
-  expect(ofBells).toHaveLength(2);
+  expect(ofBells).toEqual([['SENT', 11]]);
 });

@@ -1,0 +1,116 @@
+import 'reflect-metadata';
+import { create } from '@bufbuild/protobuf';
+import { ValidationPipe } from '@nestjs/common';
+import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
+import { Test } from '@nestjs/testing';
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { Bus } from 'trunkline';
+import { embedded } from 'trunkline/embedded';
+import { createTestBus } from 'trunkline/testing';
+import { until } from '@trunkline/testing';
+import { MailServer } from '../../test/mail-server.js';
+import { AppModule } from '../app.module.js';
+import { emailConfig } from '../config.js';
+import { QueryFinished, SendEmail } from '../contracts.js';
+import { SuppressionReason } from '../gen/trunkline/email/v1/email_pb.js';
+import { QueryFinishedSchema } from '../gen/trunkline/query/v1/query_pb.js';
+import { SuppressionList } from '../recipients/suppressions.js';
+import { LiveStatusReader } from './live-status.js';
+
+let server: MailServer;
+let app: NestFastifyApplication;
+
+async function start(jobStore: boolean, environment = {}): Promise<void> {
+  server = await MailServer.start();
+  const bus = await createTestBus({ engine: embedded({ memory: true, client: { jobStore } }) });
+  const config = emailConfig({ SMTP_URL: server.url, EMAIL_CONCURRENCY: '1', ...environment });
+  const module = await bus.override(Test.createTestingModule({ imports: [AppModule.with(config)] })).compile();
+  app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
+  app.useGlobalPipes(new ValidationPipe({ transform: true, whitelist: true, forbidNonWhitelisted: true }));
+  await app.init();
+}
+afterEach(async () => {
+  await app.close();
+  await server.close();
+});
+
+const post = (url: string, payload: object) => app.inject({ method: 'POST', url, payload });
+const newsletter = (recipients: string[], more = {}) =>
+  post('/newsletters', { id: 'n-1', subject: 'Bells', text: 'Ding.', recipients, ...more });
+const live = () => app.get(LiveStatusReader).read();
+
+describe('on the job store', () => {
+  it('a confirmation overtakes a newsletter', async () => {
+    await start(true);
+    const workers = app.get(Bus).group(SendEmail);
+    await workers.drain();
+    await newsletter(Array.from({ length: 20 }, (_, index) => `reader-${index}@a.example`));
+    const items = [{ product: 'bell', quantity: 1, price: 2 }];
+    await post('/orders', { id: '1', email: 'ada@a.example', name: 'Ada', items });
+    await until('all are queued', async () => (await live()).waiting === 21);
+    await workers.resume();
+    await until('one is sent', () => server.mails.length > 0);
+    expect(server.mails[0]!.subject).toBe('Your order 1');
+  });
+
+  it('a confirmation overtakes a newsletter that is waiting for the rate limit of its domain', async () => {
+    await start(true, { EMAIL_CONCURRENCY: '10', EMAIL_DOMAIN_PER_SECOND: '5' });
+    await newsletter(Array.from({ length: 100 }, (_, index) => `reader-${index}@a.example`));
+    await until('the limit is reached', () => server.mails.length >= 5);
+    const items = [{ product: 'bell', quantity: 1, price: 2 }];
+    await post('/orders', { id: '1', email: 'ada@a.example', name: 'Ada', items });
+    await until('it is sent', () => server.subjects('ada@a.example').length > 0 || server.mails.length > 30);
+    expect(server.subjects('ada@a.example')).toEqual(['Your order 1']);
+  });
+
+  it('a newsletter is counted by outcome, and reported after its last e-mail', async () => {
+    await start(true);
+    server.rejections.set('gone@a.example', '550 5.1.1 no such mailbox');
+    const suppressions = app.get(SuppressionList);
+    await suppressions.add('left@a.example', SuppressionReason.UNSUBSCRIBED, '');
+    await until('it is suppressed', () => suppressions.find('left@a.example', false));
+    expect((await app.inject('/newsletters/n-1')).statusCode).toBe(404);
+    const recipients = ['ada', 'gone', 'left', 'bob', 'ada'].map((name) => `${name}@a.example`);
+    expect((await newsletter(recipients, { reportTo: 'editor@a.example' })).statusCode).toBe(202);
+    const report = await until('the report', () => server.mails.find(({ subject }) => subject === 'Report: Bells'));
+    expect(report.text).toContain('2 sent, 1 failed, 1 suppressed');
+    const status = (await app.inject('/newsletters/n-1')).json();
+    expect(status).toEqual({ isFinished: true, waiting: 0, sent: 2, failed: 1, suppressed: 1 });
+  });
+
+  it('a finished query is e-mailed once, and its text stays text', async () => {
+    await start(true);
+    const sql = `SELECT '<img src=x> <%= 1 + 1 %>'\nBcc: eve@a.example`;
+    const query = {
+      id: 'q-1',
+      email: 'ada@a.example',
+      sql,
+      rowCount: 1,
+      preview: ['["<b>"]'],
+      rowsUrl: 'javascript:1',
+    };
+    for (const change of [{}, {}, { email: 'eve@a.example, bob@a.example' }, { id: 'q-2', error: '<i>no</i>' }]) {
+      await app.get(Bus).publish(QueryFinished, create(QueryFinishedSchema, { ...query, ...change }), { key: 'all' });
+    }
+    await until('the last one is sent', () => server.mails.some(({ subject }) => subject?.includes('q-2')));
+    expect(server.mails.map(({ subject }) => subject)).toEqual([
+      'Your query q-1 has finished',
+      'Your query q-2 has failed',
+    ]);
+    const [finished, failed] = server.mails;
+    expect(finished!.text).toBe(`${sql}\n\nRows: 1\n\n["<b>"]\n`);
+    expect(finished!.html).toContain('&lt;img src=x&gt;');
+    expect(failed!.html).toContain('&lt;i&gt;no');
+    expect(`${finished!.html}${failed!.html}`).not.toMatch(/<img|<b>|<i>|javascript/);
+  });
+});
+
+it('on the log-based store, a newsletter is sent without a set, and a report is rejected before anything is queued', async () => {
+  await start(false);
+  const rejected = await newsletter(['bob@a.example'], { reportTo: 'editor@a.example' });
+  expect(rejected.json()).toMatchObject({ statusCode: 503, code: 'UNSUPPORTED' });
+  expect((await newsletter(['ada@a.example'])).statusCode).toBe(202);
+  await until('it is sent', async () => (await live()).sent === 1);
+  expect(await live()).toMatchObject({ waiting: 0, steps: [{ step: 'SENT', to: 'ada@a.example', subject: 'Bells' }] });
+  expect((await app.inject('/newsletters/n-1')).json()).toMatchObject({ statusCode: 503, code: 'UNSUPPORTED' });
+});
