@@ -58,7 +58,35 @@ describe('npm start', () => {
     expect(output).toMatch(/order tour-\w+ -> event orders.placed -> job email.send -> SMTP/);
     expect(output).toMatch(/query over 100,000 rows -> call query.run: 7 countries/);
     expect(output).toMatch(/large result -> streamed call query.rows: [\d,]+ rows/);
+    expect(output).toContain('job query.jobs -> event query.finished -> job email.send -> SMTP');
     expect(output).toContain('curl');
+  });
+
+  it('sends a confirmation before most of a newsletter, and then reports on the newsletter', async () => {
+    const recipients = Array.from({ length: 600 }, (_, index) => `reader-${index}@example.com`);
+    const newsletter = { id: 'e2e', subject: 'Bells', text: 'Ding.', recipients, reportTo: 'editor@example.com' };
+    expect((await post('/newsletters', newsletter)).status).toBe(202);
+    await until('the newsletter has started', async () => (await mails()).some(({ subject }) => subject === 'Bells'));
+    const sent = async (): Promise<number> => (await mails()).filter(({ subject }) => subject === 'Bells').length;
+    await order({ id: 'e2e-urgent', email: 'urgent@example.com', name: 'Urgent', items });
+    const sentBefore = await sent();
+    await until('the confirmation', async () => (await mails()).some(({ to }) => to === 'urgent@example.com'), 30_000);
+    expect((await sent()) - sentBefore).toBeLessThan(200);
+    await until('the report', async () => (await mails()).some(({ to }) => to === 'editor@example.com'), 60_000);
+    const status = await (await fetch(url('EMAIL', '/newsletters/e2e'))).json();
+    expect(status).toEqual({ isFinished: true, waiting: 0, sent: 600, failed: 0, suppressed: 0 });
+  });
+
+  it('shows the flow of a query job across both services in the console', async () => {
+    const login = new URL(/^console +(\S+)$/m.exec(demo.lines.join('\n'))![1]!);
+    const headers = { authorization: `Bearer ${login.searchParams.get('token')}` };
+    const api = async (path: string): Promise<string> =>
+      (await fetch(`${login.origin}/api${path}`, { headers })).text();
+    const found = await api('/messages/search?channel=query.jobs');
+    const id = /"id":"(.+?)"/.exec(found)![1]!;
+    const flow = await api(`/flow?id=${id}`);
+    const channels = new Set([...flow.matchAll(/"channel":"(.+?)"/g)].map(([, channel]) => channel));
+    expect([...channels]).toEqual(expect.arrayContaining(['query.jobs', 'query.finished', 'email.send', 'email.sent']));
   });
 
   it('turns an order into an e-mail', async () => {

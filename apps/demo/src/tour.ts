@@ -4,11 +4,12 @@ import type { Inbox } from './inbox.js';
 /** The time limit for one step of the tour. */
 const STEP_TIMEOUT_MS = 20_000;
 
-/** Sends an order, a query and a streamed query through the running services, and logs the result of each. */
+/** Sends an order, a query, a streamed query and a query job through the running services, and logs the result of each. */
 export async function tour(config: DemoConfig, inbox: Inbox, log: (line: string) => void): Promise<void> {
   await placeOrder(config, inbox, log);
   await runQuery(config, log);
   await streamQuery(config, log);
+  await mailQuery(config, inbox, log);
 }
 
 async function placeOrder(config: DemoConfig, inbox: Inbox, log: (line: string) => void): Promise<void> {
@@ -59,6 +60,23 @@ async function streamQuery(config: DemoConfig, log: (line: string) => void): Pro
   for await (const bytes of response.body) for (const byte of bytes) if (byte === 10) rows += 1;
   const tookMs = Math.round(performance.now() - startedMs);
   log(`large result -> streamed call query.rows: ${rows.toLocaleString('en')} rows (${tookMs} ms)`);
+}
+
+async function mailQuery(config: DemoConfig, inbox: Inbox, log: (line: string) => void): Promise<void> {
+  const startedMs = performance.now();
+  const sql = 'SELECT product, sum(quantity) AS sold FROM orders GROUP BY 1 ORDER BY 2 DESC';
+  const response = await fetch(`http://${config.host}:${config.queryPort}/queries`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ sql, caller: 'tour', email: 'ada@example.com' }),
+    signal: AbortSignal.timeout(STEP_TIMEOUT_MS),
+  });
+  if (response.status !== 202)
+    throw new Error(`starting the query job failed with status ${response.status}: ${await response.text()}`);
+  const { id } = (await response.json()) as { id: string };
+  const mail = await inbox.waitFor(({ subject }) => subject.includes(id), AbortSignal.timeout(STEP_TIMEOUT_MS));
+  const tookMs = Math.round(performance.now() - startedMs);
+  log(`job query.jobs -> event query.finished -> job email.send -> SMTP: result to ${mail.to} (${tookMs} ms)`);
 }
 
 function queryUrl(config: DemoConfig, sql: string): string {

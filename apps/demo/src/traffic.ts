@@ -33,7 +33,7 @@ export class Traffic {
     const sql = `SELECT country, count(*) FROM orders WHERE product = '${PRODUCTS[tick % PRODUCTS.length]}' GROUP BY 1`;
     if (tick % 2 === 0) this.#placeOrder(CUSTOMERS[tick % CUSTOMERS.length]!);
     if (tick % 3 === 0) this.#request(queryPort, `/query?sql=${encodeURIComponent(sql)}`);
-    if (tick % 15 === 1) this.#request(queryPort, '/queries', { sql, caller: 'reports' });
+    if (tick % 15 === 1) this.#request(queryPort, '/queries', { sql, caller: 'reports', email: 'reports@example.com' });
     if (tick % 40 === 5) this.#placeOrder(`busy-${this.#runId}-${tick}`); // Delivered on the third attempt.
   }
 
