@@ -75,7 +75,8 @@ export class QueryJobStore {
     const { jobs } = await withPayloads((payload) =>
       this.bus.jobs(QueryJobs).list({ order: 'newest', limit, payload }),
     );
-    return await this.#statesOf(jobs);
+    // Jobs that have moved from the log-based store are listed in the order of their import.
+    return (await this.#statesOf(jobs)).toSorted((a, b) => Number(b.queuedAtMs - a.queuedAtMs));
   }
 
   async #statesOf(statuses: readonly JobStatus<QueryJob>[]): Promise<QueryState[]> {
