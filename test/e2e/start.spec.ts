@@ -77,18 +77,6 @@ describe('npm start', () => {
     expect(status).toEqual({ isFinished: true, waiting: 0, sent: 600, failed: 0, suppressed: 0 });
   });
 
-  it('shows the flow of a query job across both services in the console', async () => {
-    const login = new URL(/^console +(\S+)$/m.exec(demo.lines.join('\n'))![1]!);
-    const headers = { authorization: `Bearer ${login.searchParams.get('token')}` };
-    const api = async (path: string): Promise<string> =>
-      (await fetch(`${login.origin}/api${path}`, { headers })).text();
-    const found = await api('/messages/search?channel=query.jobs');
-    const id = /"id":"(.+?)"/.exec(found)![1]!;
-    const flow = await api(`/flow?id=${id}`);
-    const channels = new Set([...flow.matchAll(/"channel":"(.+?)"/g)].map(([, channel]) => channel));
-    expect([...channels]).toEqual(expect.arrayContaining(['query.jobs', 'query.finished', 'email.send', 'email.sent']));
-  });
-
   it('turns an order into an e-mail', async () => {
     const response = await order({ id: 'e2e-1', email: 'bob@example.com', name: 'Bob', items });
     expect([response.status, await response.json()]).toEqual([202, { id: 'e2e-1' }]);
@@ -203,6 +191,19 @@ describe('npm start', () => {
     expect((await fetch(url(service, '/docs'))).status).toBe(200);
     const document = (await (await fetch(url(service, '/docs-json'))).json()) as { paths: Record<string, unknown> };
     expect(Object.keys(document.paths)).toContain(service === 'EMAIL' ? '/orders' : '/query');
+  });
+
+  // Opening the console adds dead letters, so this follows the test that counts them.
+  it('shows the flow of a query job across both services in the console', async () => {
+    const login = new URL(/^console +(\S+)$/m.exec(demo.lines.join('\n'))![1]!);
+    const headers = { authorization: `Bearer ${login.searchParams.get('token')}` };
+    const api = async (path: string): Promise<string> =>
+      (await fetch(`${login.origin}/api${path}`, { headers })).text();
+    const found = await api('/messages/search?channel=query.jobs');
+    const id = /"id":"(.+?)"/.exec(found)![1]!;
+    const flow = await api(`/flow?id=${id}`);
+    const channels = new Set([...flow.matchAll(/"channel":"(.+?)"/g)].map(([, channel]) => channel));
+    expect([...channels]).toEqual(expect.arrayContaining(['query.jobs', 'query.finished', 'email.send', 'email.sent']));
   });
 
   it('exits within three seconds, frees its ports, and restarts on the same data', async () => {
