@@ -5,7 +5,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
-import { TestCli } from '../../../apps/cli/src/in-process.js';
+import { type RunningCommand, TestCli } from '../../../apps/cli/src/in-process.js';
 import type { JobList, JobOutputPage, NamedPage, QueueDetails } from '../../../libs/console/src/queues/api-types.js';
 import { type TestConsole, startBus, startTestConsole } from '../../../libs/console/test/console-client.js';
 
@@ -33,6 +33,7 @@ function tools(startServer: typeof startBroker, isBroker: boolean) {
   let server: Awaited<ReturnType<typeof startServer>>;
   let app: Bus;
   let api: TestConsole;
+  let watch: RunningCommand | undefined;
   const cli = new TestCli(() => server.url);
   const one = async (...args: string[]) => (await cli.json(...args))[0];
   const failure = async (...args: string[]) => {
@@ -55,6 +56,7 @@ function tools(startServer: typeof startBroker, isBroker: boolean) {
   }, WAIT_MS);
 
   afterAll(async () => {
+    await watch?.interrupt(); // After a failed test, it would keep the process alive.
     await api?.close();
     await app?.close();
     await server?.close();
@@ -175,7 +177,7 @@ function tools(startServer: typeof startBroker, isBroker: boolean) {
       await emit('last');
     });
     await app.enqueue(Rows, 1_010, { id: ODD });
-    const watch = cli.start(['jobs', 'watch', 'reports', ODD, '-o', 'json']);
+    watch = cli.start(['jobs', 'watch', 'reports', ODD, '-o', 'json']);
     await until('it has printed the output so far', () => watch.stdout().includes('"1009"'), WAIT_MS);
     const values = Array.from({ length: 1_010 }, (_, at) => String(at));
     expect(await cli.output('jobs', 'output', 'reports', ODD)).toBe(`${values.join('\n')}\n`);
