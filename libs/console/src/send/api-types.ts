@@ -13,6 +13,7 @@ export interface SendableContract {
   readonly isTracked: boolean;
   /** 1 without priorities. */
   readonly priorityLevels: number;
+  readonly hasPriorities: boolean;
   readonly hasTombstones: boolean;
 }
 

@@ -19,6 +19,7 @@ export function describeContract({ name, kind, payload, settings }: AnnouncedCon
     example: input === 'json' ? exampleText(payload) : '',
     ...(unsupported !== undefined && { unsupported }),
     priorityLevels: priorityLevels(settings),
+    hasPriorities: settings['priorities'] === true,
     isTracked: settings['tracked'] === true,
     hasTombstones: settings['tombstones'] === true,
   };
