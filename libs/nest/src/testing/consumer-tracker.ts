@@ -16,7 +16,7 @@ export class ConsumerTracker {
   unacknowledged = 0;
   /** The number of subscriptions that are consuming. With none, no progress is expected. */
   consumers = 0;
-  /** Set for the workers of a job store, which knows better than this tracker which jobs are unfinished. */
+  /** The workers of a job store, which knows better than this tracker which jobs are unfinished. */
   readonly stored = new Set<StoredWork>();
   readonly #pending = new Map<string, PendingDelivery>();
   /** Acknowledged offsets, so that a duplicate delivery is not counted twice. */
@@ -66,7 +66,7 @@ export class ConsumerTracker {
       lines.push(`${this.name}: a handler is running ${positionOf(first)}, attempt ${first.attempt}${more}`);
     }
     if (this.consumers === 0 || this.channels.some((channel) => channel.endsWith(DELAY_CHANNEL))) return lines;
-    if (this.stored !== undefined) return lines;
+    if (this.stored.size > 0) return lines;
     const retryTimes = [...this.#pending.values()].flatMap(({ retryAtMs }) => retryAtMs ?? []);
     const waitMs = Math.max(0, Math.ceil(Math.min(...retryTimes) - nowMs));
     if (retryTimes.length > 0 && (!isVirtualTime || waitMs === 0)) {

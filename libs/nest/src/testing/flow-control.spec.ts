@@ -25,7 +25,7 @@ let app: TestingModule;
 afterEach(() => app.close());
 
 async function setUp(handlers = {}) {
-  const testBus = await createTestBus({ virtualTime: true });
+  const testBus = await createTestBus();
   const imports = [TrunklineModule.forRoot({ service: 'app', engine: memory(), handlers })];
   app = await testBus.override(Test.createTestingModule({ imports, providers: [Worker] })).compile();
   await app.init();
