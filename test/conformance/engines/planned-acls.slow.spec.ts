@@ -300,7 +300,13 @@ describe('the planned topics and rights on our broker', () => {
 
   it.each(cases)('are each needed for %s', async (_, feature, setup) => {
     const { plans } = new Trial(cluster(), feature, setup);
-    const pending = ROLES.flatMap((role) => plans[role].acls.map((_acl, at) => ({ role, at })));
+    // Every worker has the rights for these features, and one scenario uses them.
+    const isChecked = ({ neededBy }: PlannedAcl): boolean =>
+      feature === TRUNKLINE_FEATURES['a stored schedule, a set and a failure hook'] ||
+      neededBy.some((by) => !/^(stored schedules|failure hooks) of /.test(by));
+    const pending = ROLES.flatMap((role) =>
+      plans[role].acls.flatMap((acl, at) => (isChecked(acl) ? { role, at } : [])),
+    );
     const unneeded: string[] = [];
     const work = async (): Promise<void> => {
       for (let next = pending.pop(); next !== undefined; next = pending.pop()) {

@@ -163,6 +163,31 @@ const managedTrackedQueue: Feature = (prefix) => {
   };
 };
 
+const workForAnotherService: Feature = (prefix) => {
+  const jobs = queue(`${prefix}jobs`, json<number>(), { tracked: true });
+  const done = queue(`${prefix}done`, json<number>());
+  const [seen, failed] = [new Set<number>(), new Set<number>()];
+  return {
+    client(bus) {
+      bus.declare({ sends: [jobs, done], reads: [jobs] });
+      bus.onJobFailed(jobs, (job) => void failed.add(job));
+    },
+    server(bus) {
+      bus.declare([done]);
+      bus.work(jobs, recordIn(seen));
+    },
+    async run(client, probe) {
+      await client.enqueue(jobs, POISON, { set: 'all' });
+      await client.enqueue(jobs, 1, { expiresAt: new Date(1) });
+      await client.jobSet(jobs, 'all').seal({ queue: done, payload: 2 });
+      await client.schedules(jobs).set('often', { recurrence: every(1_000), payload: 3 });
+      await client.enqueue(done, 4);
+      await probe.written(done.name, 2);
+      await probe.until('the schedule and the hook have run', () => seen.has(3) && failed.size === 2);
+    },
+  };
+};
+
 const schedule: Feature = (prefix) => ({
   client: () => {},
   server: (bus) => void bus.schedule('tick', every(1_000), () => Promise.reject(new Reject('poison'))),
@@ -315,5 +340,6 @@ export const TRUNKLINE_FEATURES = {
   ...FEATURES,
   'a tracked queue that is read': readTrackedQueue,
   'a tracked queue that is managed': managedTrackedQueue,
+  'a stored schedule, a set and a failure hook': workForAnotherService,
   'global limits and a list of topics': globalLimits,
 };

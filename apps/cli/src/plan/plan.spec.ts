@@ -187,6 +187,7 @@ describe('plan', () => {
       'read topic reports',
       'write topic reports',
       'write topic reports.workers.dead',
+      'write topic reports.workers.expired',
       'describe_configs topic trunkline.pauses',
       'read topic trunkline.pauses',
       'write topic web.a.schedule.workers.dead',
@@ -194,6 +195,16 @@ describe('plan', () => {
       'read topic web.tl-schedules',
       'write topic web.tl-schedules',
     ]);
+  });
+
+  it('lets a worker serve the stored schedules and failure hooks of other services', () => {
+    const worker = createBus();
+    worker.work(Reports, () => {});
+    const plan = worker.plan({ brokerType: 'trunkline' });
+    expect(rightsOf(plan)).toEqual(
+      expect.arrayContaining(['write topic reports', 'write topic reports.workers.expired']),
+    );
+    expect(plan.topics.map(({ name }) => name)).not.toContain('reports.workers.expired');
   });
 
   it('keeps the log-based channels for jobStore: false, and for workers that own partitions', () => {

@@ -96,7 +96,7 @@ function handlerUses(sources: UseSources, consumer: ConsumerSpec): ResourceUse[]
   const contract = sources.channels.contractOf(channel);
   const uses = writes(by, consumer.deadLetters === undefined ? [] : [consumer.deadLetters]);
   if (contract?.kind === 'queue')
-    uses.push(...workerUses(sources, consumer, contract), ...expiryUses(sources, by, contract));
+    uses.push(...workerUses(sources, consumer, contract), ...usesForOthers(sources, contract));
   else {
     const own = consumer.channels.filter((spec) => spec.channel !== consumer.deadLetters?.channel);
     uses.push(...reads(by, own), ...groupUses(consumer));
@@ -132,10 +132,16 @@ function workerUses(sources: UseSources, consumer: ConsumerSpec, queue: Contract
   return [...own, ...ticks, { by, kind: 'join', subscription: { channels: [channel], mode, order } }];
 }
 
-/** A worker notifies failure hooks of expired jobs. The plan knows only the hooks of this process. */
-function expiryUses({ consumers }: UseSources, by: string, queue: Contract): ResourceUse[] {
-  const spec = expirySpec(groupName(queue, WORKERS));
-  return consumers.some(({ preferred }) => preferred?.includes(spec.channel) === true) ? writes(by, [spec]) : [];
+/**
+ * A worker notifies failure hooks of expired jobs, and enqueues the runs of stored schedules. Any service may add a hook
+ * or a schedule at any time, so every worker gets these rights.
+ */
+function usesForOthers(sources: UseSources, queue: Contract): ResourceUse[] {
+  if (sources.schedules.has(queue.name)) return [];
+  const { channel } = expirySpec(groupName(queue, WORKERS));
+  const notices: ResourceUse = { by: `failure hooks of ${queue.name}`, kind: 'reply', channel };
+  if (!sources.isStored(queue.name)) return [notices];
+  return [notices, ...contractUses(sources, `stored schedules of ${queue.name}`, 'write', queue)];
 }
 
 /** A worker moves delayed jobs through the tiers of their log, and then to the queue. */

@@ -39,7 +39,7 @@ export interface GroupSubscription extends Pick<
 /** One thing that a bus does with a channel or group. `by` names the handler or declaration that does it. */
 export type ResourceUse = { readonly by: string } & (
   | { readonly kind: 'read' | 'write'; readonly spec: ChannelSpec; readonly isStored?: boolean } // A queue of the job store.
-  | { readonly kind: 'reply'; readonly channel: string } // It writes to an inbox that another bus ensures.
+  | { readonly kind: 'reply'; readonly channel: string } // It writes to a channel that another bus ensures, such as an inbox.
   | { readonly kind: 'join'; readonly subscription: GroupSubscription }
   | { readonly kind: 'count'; readonly group: string } // It counts the members or the lag.
   | { readonly kind: 'purge'; readonly group: string } // It purges the queue of the job store that this group works on.
