@@ -1,6 +1,6 @@
 import { TrunklineError } from '../core/error.js';
 import type { BreakerOptions } from '../core/handler-options.js';
-import { wrongType } from '../core/input-types.js';
+import { checkOptionNames, wrongType } from '../core/input-types.js';
 import { type Backoff, exponential } from '../core/retry.js';
 
 export type BreakerPolicy = Required<BreakerOptions>;
@@ -14,8 +14,7 @@ export function breakerPolicy(name: string, given: boolean | BreakerOptions = fa
   if (typeof given === 'boolean') return given ? DEFAULT_POLICY : undefined;
   if (typeof given !== 'object' || given === null) throw wrongType(`${name}: breaker`, 'a boolean or an object', given);
   const invalid = (detail: string): TrunklineError => new TrunklineError('MISUSE', `${name}: breaker${detail}`);
-  const unknown = Object.keys(given).find((option) => !Object.hasOwn(DEFAULT_POLICY, option));
-  if (unknown !== undefined) throw invalid(` has no option "${unknown}"; use failures, backoff or maxOutageMs`);
+  checkOptionNames(`${name}: breaker`, given, Object.keys(DEFAULT_POLICY));
   const {
     failures = DEFAULT_POLICY.failures,
     backoff = DEFAULT_POLICY.backoff,

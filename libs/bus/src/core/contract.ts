@@ -19,6 +19,7 @@ import type {
 } from './contract-types.js';
 import { TrunklineError } from './error.js';
 import { type QueueWithKinds, type TrackedQueueWithKinds, withKinds } from './job-kinds.js';
+import { needsOnePartition } from './job-partitions.js';
 import { DEFAULT_RETRY, retryPolicy } from './retry.js';
 import { checkedTimeout } from './timeouts.js';
 
@@ -81,7 +82,7 @@ export function queue<T, In = T, Result = void, ResultIn = Result, Output = unkn
 export function queue<T, In = T>(name: string, codec: Codec<T, In>, options?: QueueOptions): QueueWithKinds<T, In>;
 export function queue<T, In>(name: string, codec: Codec<T, In>, options: QueueOptions = {}): Queue<T, In> {
   const { timeoutMs, concurrency, maxWaiting } = options;
-  if (maxWaiting !== undefined) checkInteger(`queue ${name}: maxWaiting`, maxWaiting, WAITING_MAX);
+  if (maxWaiting !== undefined) checkMaxWaiting(name, options);
   if (concurrency !== undefined) checkInteger(`queue ${name}: concurrency`, concurrency, CONCURRENCY_MAX);
   return withKinds({
     kind: 'queue',
@@ -96,6 +97,16 @@ export function queue<T, In>(name: string, codec: Codec<T, In>, options: QueueOp
     ...trackingOptions(name, options),
     ...channelOptions(name, options),
   });
+}
+
+/** A bounded queue uses only its first partition, so new jobs could overtake those of their key in the others. */
+function checkMaxWaiting(name: string, options: QueueOptions): void {
+  const { maxWaiting, partitions = 1, priorities } = options;
+  checkInteger(`queue ${name}: maxWaiting`, maxWaiting, WAITING_MAX);
+  const isTrackedQueue = Reflect.get(options, 'tracked') === true;
+  if (partitions === 1 || needsOnePartition({ priorities: Boolean(priorities), tracked: isTrackedQueue })) return;
+  const advice = 'omit partitions; if the queue has jobs with keys, first stop its senders until it is empty';
+  throw new TrunklineError('MISUSE', `queue ${name}: maxWaiting needs one partition, got ${partitions}; ${advice}`);
 }
 
 function callWithOneReply<Request, Reply, RequestIn = Request, ReplyIn = Reply>(

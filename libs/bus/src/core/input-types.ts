@@ -15,3 +15,11 @@ export function typeName(value: unknown): string {
 export function wrongType(subject: string, expected: string, value: unknown): TrunklineError {
   return new TrunklineError('MISUSE', `${subject} must be ${expected}, got ${typeName(value)}`);
 }
+
+/** Throws `MISUSE` for an option that would otherwise be ignored. `known` has at least two names. */
+export function checkOptionNames(subject: string, options: object, known: readonly string[]): void {
+  const [unknown] = Object.entries(options).find(([name, value]) => value !== undefined && !known.includes(name)) ?? [];
+  if (unknown === undefined) return;
+  const names = `${known.slice(0, -1).join(', ')} or ${known.at(-1)}`;
+  throw new TrunklineError('MISUSE', `${subject} has no option ${JSON.stringify(unknown)}; use ${names}`);
+}

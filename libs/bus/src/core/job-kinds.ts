@@ -2,6 +2,7 @@ import { type Codec, bindCodec } from './codec.js';
 import type { Contract, Queue, TrackedQueue } from './contract-types.js';
 import type { MessageHeaders } from './port/messages.js';
 import { TrunklineError } from './error.js';
+import { checkOptionNames, typeName, wrongType } from './input-types.js';
 import { checkJobName, nameInHeaders } from './job-names.js';
 import { type RetryPolicy, retryPolicy } from './retry.js';
 import { checkedTimeout } from './timeouts.js';
@@ -90,7 +91,7 @@ function defineKind(
   queue: AnyQueue,
   kindName: string,
   codec: Codec<unknown>,
-  { retry, timeoutMs, result, output }: TrackedJobKindOptions<unknown>,
+  options: TrackedJobKindOptions<unknown>,
 ): JobKind<unknown, never> {
   const {
     result: _result,
@@ -98,6 +99,11 @@ function defineKind(
     ...shared
   }: AnyQueue & { readonly result?: unknown; readonly output?: unknown } = queue;
   const subject = `queue ${queue.name}, kind ${JSON.stringify(kindName)}`;
+  if (typeof Reflect.get(Object(codec), 'encode') !== 'function')
+    throw wrongType(`${subject}: the second argument`, 'a codec', codec);
+  if (typeName(options) !== 'Object') throw wrongType(`${subject}: the options`, 'an object', options);
+  checkOptionNames(subject, options, ['retry', 'timeoutMs', 'result', 'output']);
+  const { retry, timeoutMs, result, output } = options;
   return Object.freeze({
     ...trackingOptions(queue.name, { tracked: 'tracked' in queue, result, output }),
     ...shared,
@@ -163,6 +169,7 @@ export function labelOf(contract: Contract): string {
 /** The error for a feature that the log-based store lacks. */
 export function needsJobStore(queue: string, feature: string): TrunklineError {
   const cases = 'it is on Apache Kafka or an older broker, its workers own partitions, or it has not moved yet';
-  const detail = `${feature} needs the job store, but this queue is log-based: ${cases}`;
+  const advice = 'a queue moves while its workers run without this feature and no earlier release is connected';
+  const detail = `${feature} needs the job store, but this queue is log-based: ${cases} (${advice})`;
   return new TrunklineError('UNSUPPORTED', `${queue}: ${detail}`);
 }

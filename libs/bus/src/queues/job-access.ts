@@ -4,7 +4,7 @@ import type { Channels } from '../core/channels.js';
 import { booleanOption } from '../core/context.js';
 import { type Contract, isTracked } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
-import { wrongType } from '../core/input-types.js';
+import { checkOptionNames, wrongType } from '../core/input-types.js';
 import { checkKindName, isJobKind, labelOf } from '../core/job-kinds.js';
 import { checkJobName } from '../core/job-names.js';
 import type { Backlog } from '../core/metrics.js';
@@ -120,6 +120,7 @@ function checkCleanOptions(queue: string, options: JobCleanOptions | undefined):
   const { state = 'undefined', olderThanMs = 0 } = options ?? {};
   if (!FINISHED_STATES.includes(state))
     throw new TrunklineError('MISUSE', `${queue}: clean needs a state of ${FINISHED_STATES.join(', ')}, got ${state}`);
+  checkOptionNames(`${queue}: clean`, options ?? {}, ['state', 'olderThanMs']);
   checkInteger(`${queue}: olderThanMs`, olderThanMs, Number.MAX_SAFE_INTEGER, 0);
 }
 

@@ -5,7 +5,7 @@ import { handlerCodecs } from '../core/contract-codecs.js';
 import { type Contract, isTracked } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import type { RegisteredHandler } from '../core/handler-options.js';
-import { typeName } from '../core/input-types.js';
+import { checkOptionNames, typeName, wrongType } from '../core/input-types.js';
 import { isJobKind, kindNameOf, labelOf } from '../core/job-kinds.js';
 import type { Message } from '../core/message.js';
 import { waitAtMost } from '../core/waiting.js';
@@ -60,8 +60,12 @@ export class Workers {
 
   /** Registers the failure hook of a queue, or of one of its kinds. */
   addHook(contract: AnyQueue, handler: Handler, options: JobFailureOptions): RegisteredHandler {
+    if (typeName(contract) !== 'Object')
+      throw wrongType('onJobFailed: the first argument', 'a queue or kind', contract);
     const { name, kind } = contract as Contract;
     if (kind !== 'queue') throw new TrunklineError('MISUSE', `${name}: onJobFailed needs a queue, got a ${kind}`);
+    if (typeof handler !== 'function') throw wrongType(`${hookName(contract)}: the handler`, 'a function', handler);
+    checkOptionNames(hookName(contract), options, ['concurrency', 'from']);
     this.deps.channels.claim(contract);
     const create = (): HandlerConsumer => new FailureHook(this.deps, contract, handler, options).consumer;
     return this.register(hookName(contract), 'call both functions from one hook', create);

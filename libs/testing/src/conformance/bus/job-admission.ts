@@ -57,8 +57,10 @@ function describeCreated(kit: Kit): void {
 
 function describeMaxWaiting(kit: Kit): void {
   it('accepts exactly maxWaiting jobs of concurrent senders, and more once those have run', async () => {
-    const jobs = queue(kit.name('jobs'), json<number>(), { maxWaiting: 10, partitions: 3 });
+    const jobs = queue(kit.name('jobs'), json<number>(), { maxWaiting: 10 });
     const buses = await Promise.all([started(kit, 'a'), started(kit, 'b')]);
+    // The bound also holds for a queue that was created with more partitions.
+    await (await started(kit, 'earlier')).backlog(queue(jobs.name, json<number>(), { partitions: 3 }));
     const sends = Array.from({ length: 30 }, (_, at) => buses[at % 2]!.enqueue(jobs, at, { key: `${at}` }));
     const results = await Promise.allSettled(sends);
     const accepted = results.flatMap(({ status }, at) => (status === 'fulfilled' ? [at] : []));
