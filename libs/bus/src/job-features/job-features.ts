@@ -1,5 +1,4 @@
 import type { Channels } from '../core/channels.js';
-import type { BusContext } from '../core/context.js';
 import { type Contract, isTracked } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import { needsJobStore } from '../core/job-kinds.js';
@@ -20,7 +19,7 @@ import { type ScheduleDependencies, StoredQueueSchedules } from './queue-schedul
 import { StoredTenant, tenantStatus } from './tenant.js';
 import { Watches } from './watches.js';
 
-export interface FeatureDependencies extends ScheduleDependencies, Pick<BusContext, 'engine'> {
+export interface FeatureDependencies extends ScheduleDependencies {
   readonly channels: Channels;
   readonly stores: StoreSelector;
 }
@@ -38,10 +37,9 @@ export class JobFeatures implements StoredJobAccess {
   jobSet(queue: Contract, name: string): JobSet {
     if (!isTracked(queue)) throw notTracked(queue.name, 'bus.jobSet');
     checkJobName(queue.name, 'set', name);
-    const { batcher, engine } = this.deps;
-    const canDedupe = (): boolean => engine.capabilities.dedupes === true;
+    const { batcher } = this.deps;
     const use = this.#use(queue, 'a set');
-    return new StoredJobSet({ queue: queue.name, use, batcher, canDedupe, prepare: this.#prepareFinalJob }, name);
+    return new StoredJobSet({ queue: queue.name, use, batcher, prepare: this.#prepareFinalJob }, name);
   }
 
   tenant(contract: Contract, name: string): TenantHandle {

@@ -1,8 +1,6 @@
 import { JOB_HEADER, JOB_STATES, type JobState } from '@trunkline/jobs';
 import { TrunklineError } from '../core/error.js';
-import { HEADER } from '../core/headers.js';
 import { typeName, wrongType } from '../core/input-types.js';
-import { headerText } from '../core/message.js';
 import type { FinalJob, JobSet, JobSetStatus } from '../queues/feature-types.js';
 import type { AnyQueue } from '../queues/queue-store.js';
 import type { PreparedMessage } from '../send/message-builder.js';
@@ -11,14 +9,10 @@ import { transactionOf } from '../send/sender.js';
 import type { UseQueue } from './feature-access.js';
 import { SEAL_PREFIX, internalRecord, sendInternal } from '../server-store/internal-record.js';
 
-/** For this long, the engine drops a final job that is sent again after a crash. */
-const FINAL_JOB_DEDUPE_MS = 3_600_000;
-
 export interface JobSetDependencies {
   readonly queue: string;
   readonly use: UseQueue;
   readonly batcher: SendBatcher;
-  readonly canDedupe: () => boolean;
   /** Builds a job, and creates its queue, whose contract the set's workers may not know. */
   readonly prepare: (queue: AnyQueue, payload: unknown, options: object) => Promise<PreparedMessage>;
 }
@@ -44,12 +38,7 @@ export class StoredJobSet implements JobSet {
       const earlier = members.sent(this.name);
       const { message, dueAtMs } = await prepare(queue, payload, options);
       const { delayMs } = options;
-      const id = `${queue.name} ${headerText(message.headers, HEADER.ceId)}`;
-      const dedupe = message.dedupe ?? (this.#deps.canDedupe() ? { id, windowMs: FINAL_JOB_DEDUPE_MS } : undefined);
-      const carried = {
-        message: { ...message, ...(dedupe && { dedupe }) },
-        ...(delayMs === undefined ? { dueAtMs } : { delayMs }),
-      };
+      const carried = { message, ...(delayMs === undefined ? { dueAtMs } : { delayMs }) };
       const record = internalRecord(own, SEAL_PREFIX + this.name, carried, { [JOB_HEADER.set]: this.name });
       await earlier;
       const transaction = transactionOf(options);

@@ -121,13 +121,23 @@ export class StoredQueueSchedules implements QueueSchedules {
     const hasSameTimes =
       current !== undefined && JSON.stringify(current.recurrence) === JSON.stringify(wanted.recurrence);
     if (hasSameTimes && isSameJob(current.message, wanted.message)) return true;
-    // A new payload must not skip a run that is overdue. A worker that holds the schedule sends that run itself.
-    const keptMs = hasSameTimes && existing?.state !== 'running' ? existing?.dueAtMs : undefined;
+    // A new payload must not skip a run that is due. With the same message id, that run is not repeated either.
+    const keptAtMs = hasSameTimes && existing?.dueAtMs ? this.#timeToKeep(wanted, existing.dueAtMs) : undefined;
+    const messageId = current?.message.headers.get(HEADER.ceId);
+    const headers = messageId && new Map(wanted.message.headers).set(HEADER.ceId, messageId);
+    const carried = { ...wanted, keptAtMs, ...(headers && { message: { ...wanted.message, headers } }) };
     const own = {
-      [JOB_HEADER.dueAt]: String(keptMs || firstMs),
+      [JOB_HEADER.dueAt]: String(keptAtMs ?? firstMs),
       ...(existing && { [JOB_HEADER.ifExists]: 'replace' }),
     };
-    return await sendInternal(this.#deps.batcher, internalRecord(this.#queue.name, id, wanted, own));
+    return await sendInternal(this.#deps.batcher, internalRecord(this.#queue.name, id, carried, own));
+  }
+
+  /** If the following time has passed too, it is kept instead. Frequent changes would otherwise hold a schedule back. */
+  #timeToKeep({ recurrence }: CarriedJob, dueAtMs: number): number {
+    const nowMs = this.#deps.clock.nowMs();
+    const followingMs = dueAtMs > nowMs ? undefined : storedRecurrence(recurrence).next(dueAtMs);
+    return followingMs !== undefined && followingMs <= nowMs ? followingMs : dueAtMs;
   }
 
   async #statusOf({ id = '', dueAtMs }: StoredJob, record: JobRecord): Promise<ScheduleStatus> {

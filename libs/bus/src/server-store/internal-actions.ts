@@ -1,5 +1,6 @@
 import { JOB_HEADER, type JobSettlement } from '@trunkline/jobs';
-import { type Clock, utf8 } from '@trunkline/kernel';
+import { utf8 } from '@trunkline/kernel';
+import type { BusContext } from '../core/context.js';
 import { isTracked } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import { HEADER } from '../core/headers.js';
@@ -10,8 +11,11 @@ import type { PreparedMessage } from '../send/message-builder.js';
 import { SCHEDULE_PREFIX, SEAL_PREFIX, carriedJob } from './internal-record.js';
 import { storedRecurrence } from './stored-recurrence.js';
 
-export interface InternalActionDependencies {
-  readonly clock: Clock;
+/** For this long, the engine drops a job that is sent again after a crash. Runs are frequent, so theirs is shorter. */
+const FINAL_JOB_DEDUPE_MS = 3_600_000;
+const RUN_DEDUPE_MS = 120_000;
+
+export interface InternalActionDependencies extends Pick<BusContext, 'clock' | 'engine'> {
   readonly queue: AnyQueue;
   readonly stored: StoredQueue;
   /** Sends a job to this queue. */
@@ -26,7 +30,7 @@ export async function runInternalJob(deps: InternalActionDependencies, job: Clai
   if (id.startsWith(SCHEDULE_PREFIX)) return await runSchedule(deps, job, id.slice(SCHEDULE_PREFIX.length));
   if (!id.startsWith(SEAL_PREFIX)) throw new TrunklineError('UNSUPPORTED', 'this release does not know its type');
   const { message, delayMs, dueAtMs = delayMs && Math.ceil(deps.clock.nowMs() + delayMs) } = carriedJob(record);
-  await deps.sendFinal(dueAtMs ? { message, dueAtMs } : { message });
+  await sendOnce(deps, deps.sendFinal, dueAtMs ? { message, dueAtMs } : { message }, FINAL_JOB_DEDUPE_MS);
   return { token, kind: 'complete' };
 }
 
@@ -38,19 +42,46 @@ export function internalJobName(id: string): string {
 }
 
 async function runSchedule(
-  { clock, queue, stored, sendRun }: InternalActionDependencies,
+  deps: InternalActionDependencies,
   { token, record, dueAtMs = 0, attempt, crashes }: ClaimedJob,
   scheduleId: string,
 ): Promise<JobSettlement> {
-  const { message, recurrence } = carriedJob(record);
+  const { clock, queue, stored, sendRun } = deps;
+  const { message, recurrence, keptAtMs } = carriedJob(record);
   const nextMs = storedRecurrence(recurrence).next(Math.max(dueAtMs, clock.nowMs()));
   const id = `${scheduleId}@${dueAtMs}`;
   const headers = new Map(message.headers)
     .set(HEADER.ceId, utf8(`${headerText(message.headers, HEADER.ceId)}@${dueAtMs}`))
     .set(HEADER.ceTime, utf8(new Date(dueAtMs).toISOString()));
   if (isTracked(queue)) headers.set(JOB_HEADER.id, utf8(id));
+  const run = { message: { ...message, headers } };
   // The store would accept the id again if the run has finished since an earlier lease sent it.
-  const wasSent = isTracked(queue) && attempt + crashes > 1 && (await stored.lookup(id)) !== undefined;
-  if (!wasSent) await sendRun({ message: { ...message, headers } });
+  const mayBeSent = attempt + crashes > 1 || keptAtMs === dueAtMs;
+  const wasSent = mayBeSent && isTracked(queue) && (await stored.lookup(id)) !== undefined;
+  if (!wasSent) await (mayBeSent || !keepsRuns(queue) ? sendOnce(deps, sendRun, run, RUN_DEDUPE_MS) : sendRun(run));
   return nextMs === undefined ? { token, kind: 'complete' } : { token, kind: 'repeat', dueAtMs: nextMs };
+}
+
+/** Whether a run can still be found by its id shortly after it has finished. */
+function keepsRuns(queue: AnyQueue): boolean {
+  return isTracked(queue) && queue.keepFinishedCount > 0 && queue.keepFinishedMs >= RUN_DEDUPE_MS;
+}
+
+/** Sends a job so that the engine drops a repetition, if it can. */
+async function sendOnce(
+  { engine }: InternalActionDependencies,
+  send: (job: PreparedMessage) => Promise<void>,
+  job: PreparedMessage,
+  windowMs: number,
+): Promise<void> {
+  const { message } = job;
+  if (message.dedupe !== undefined || engine.capabilities.dedupes !== true) return await send(job);
+  const dedupe = { id: `${message.channel} ${headerText(message.headers, HEADER.ceId)}`, windowMs };
+  try {
+    await send({ ...job, message: { ...message, dedupe } });
+  } catch (reason) {
+    // A broker refuses a window that exceeds the retention of the topic.
+    if (TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').retriable) throw reason;
+    await send(job);
+  }
 }

@@ -30,6 +30,8 @@ export interface CarriedJob {
   /** For a final job. At most one of the two is present. */
   readonly dueAtMs?: number | undefined;
   readonly delayMs?: number | undefined;
+  /** For a schedule: the time that it took over from the one that it replaced, whose worker may have sent that run. */
+  readonly keptAtMs?: number | undefined;
   /** For a schedule. */
   readonly recurrence?: RecurrenceDefinition | undefined;
 }

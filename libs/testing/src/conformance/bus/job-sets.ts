@@ -76,6 +76,16 @@ function describeSeals(kit: Kit): void {
     expect(await until('the final job has run', () => slow.job(summary, 'final').result())).toBe(1);
   });
 
+  it('sends the final job to a queue with a short retention', async () => {
+    const done = queue(kit.name('done'), json<string>(), { retentionMs: 60_000 });
+    const [{ jobs }, bus, finals] = [contracts(kit), await started(kit, 'shop'), [] as string[]];
+    bus.work(jobs, () => {});
+    bus.work(done, (text) => void finals.push(text));
+    await bus.jobSet(jobs, 'issue').seal({ queue: done, payload: 'end' });
+    await atLeast(1, finals);
+    expect(finals).toEqual(['end']);
+  });
+
   it('keeps a final job that cannot be sent, and reports it in health', async () => {
     const { jobs, done } = contracts(kit);
     const [sender, finals] = [await started(kit, 'a'), [] as string[]];
