@@ -13,6 +13,9 @@ const BACKOFF = { initialMs: 250, maxMs: 10_000 };
 const RESOLVED_AFTER_MS = 5_000;
 const SETTLE_RETRY_MS = 500;
 
+/** A demand for no other jobs. */
+export const ONLY_INTERNAL = { kinds: [], takesInternal: true, bytes: 8_388_608, perKeyMax: 1 };
+
 type Settlement = JobSettlement & LeaseReference;
 
 export interface InternalJobDependencies extends Pick<BusContext, 'clock' | 'logger' | 'limits'> {

@@ -3,9 +3,11 @@ import { type Clock, NumberMap } from '@trunkline/kernel';
 import type { JobWorker, LeaseReference, StoredQueue } from '../core/job-store.js';
 import type { ClaimRequest, LeaseSource, Settlement } from '../engine-kit/leases/lease-source.js';
 import type { BacklogProbe } from './backlog-probe.js';
-import type { InternalJobs } from './internal-jobs.js';
+import { type InternalJobs, ONLY_INTERNAL } from './internal-jobs.js';
 import { LeasedJob, jobSettlement } from './leased-job.js';
 import { PermitWait } from './permit-wait.js';
+import type { SlowedTenants } from './slowed-tenants.js';
+import type { SpareClaims } from './spare-claims.js';
 
 /** After a failure, a claim that has waited this long without another one shows that the store is back. */
 const RECOVERY_CLAIM_MS = 500;
@@ -15,7 +17,6 @@ const TRUSTED_LEASE_SHARE = 0.97;
 const SETTLE_BYTES_MAX = 4_194_304;
 /** How long a claim waits for further internal jobs. */
 const INTERNAL_CLAIM_MS = 5;
-const ONLY_INTERNAL = { kinds: [], takesInternal: true, bytes: 8_388_608, perKeyMax: 1 };
 
 export interface JobLeasesDependencies {
   readonly clock: Clock;
@@ -25,6 +26,8 @@ export interface JobLeasesDependencies {
   readonly backlog: BacklogProbe;
   /** Absent if it claims no internal jobs. */
   readonly internal?: InternalJobs | undefined;
+  readonly spare?: SpareClaims | undefined;
+  readonly slowed?: SlowedTenants | undefined;
   /** Makes the dispatcher claim again. */
   readonly wake: () => void;
 }
@@ -56,12 +59,14 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   }
 
   async claim({ count, bytes, runMax: perKeyMax }: ClaimRequest): Promise<readonly LeasedJob[]> {
-    const { clock, stored, worker, demand, internal, wake } = this.deps;
+    const { clock, stored, worker, demand, internal, spare, wake } = this.deps;
     const claiming = (this.#claiming = new AbortController());
     const calledMs = clock.monotonicMs();
     // The dispatcher reports a failure until a claim resolves, which on an idle queue would be never.
     const recovery = this.#hasFailed ? clock.after(RECOVERY_CLAIM_MS, () => claiming.abort()) : undefined;
     try {
+      const spareClaim = spare?.giveWay();
+      if (spareClaim !== undefined) await spareClaim;
       const takesInternal = internal !== undefined && internal.capacity > 0;
       const request = { ...demand, count: Math.min(count, JOB_LIMITS.batchSizeMax), bytes, perKeyMax, takesInternal };
       const { jobs: claimed, sinceMs } = await worker.claim(request, claiming.signal);
@@ -82,6 +87,7 @@ export class JobLeases implements LeaseSource<LeasedJob> {
       recovery?.cancel();
       this.#claiming = undefined;
       this.#revokedEarly = [];
+      spare?.takeOver();
     }
   }
 
@@ -112,6 +118,11 @@ export class JobLeases implements LeaseSource<LeasedJob> {
     const lost = renewal.lost.flatMap(({ partition, token }) => this.#find(partition, token) ?? []);
     for (const lease of lost) this.#drop(lease);
     return lost;
+  }
+
+  /** The dispatcher gives back a job for which this is false. */
+  holds(lease: LeasedJob): boolean {
+    return this.deps.slowed?.withholds(lease) !== true;
   }
 
   queued(lease: LeasedJob): void {

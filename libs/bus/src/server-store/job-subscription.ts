@@ -14,7 +14,9 @@ import type { HandledKinds } from '../queues/queue-store.js';
 import { BacklogProbe } from './backlog-probe.js';
 import { type InternalJobDependencies, InternalJobs } from './internal-jobs.js';
 import { JobLeases } from './job-leases.js';
-import type { LeasedJob } from './leased-job.js';
+import { type LeasedJob, withOwnKey } from './leased-job.js';
+import type { SlowedTenants } from './slowed-tenants.js';
+import { SpareClaims } from './spare-claims.js';
 import { TenantDefaultsWriter } from './tenant-defaults.js';
 import { UnhandledKinds } from './unhandled-kinds.js';
 
@@ -38,6 +40,7 @@ export interface JobSelection {
   readonly handled?: HandledKinds | undefined;
   /** For a queue's worker, which also runs its stored schedules and seals, and stores the limits of its tenants. */
   readonly internal?: Pick<InternalJobDependencies, 'run' | 'limits'>;
+  readonly slowed?: SlowedTenants;
   /** Default: true. */
   readonly prefetches?: boolean;
 }
@@ -80,6 +83,7 @@ class JobSubscription implements Subscription {
   readonly #dispatcher: LeaseDispatcher<LeasedJob>;
   readonly #unhandled: UnhandledKinds | undefined;
   readonly #internal: InternalJobs | undefined;
+  readonly #spare: SpareClaims | undefined;
   #closed: Promise<void> | undefined;
   #end: () => void = () => {};
   readonly ended = new Promise<void>((resolve) => (this.#end = resolve));
@@ -87,7 +91,7 @@ class JobSubscription implements Subscription {
   constructor(
     private readonly deps: JobSubscriptionDependencies & { readonly tenants: TenantDefaultsWriter | undefined },
     private readonly worker: JobWorker,
-    { kinds, handled, internal: internalWork, prefetches = true, partitions = 1 }: JobSelection,
+    { kinds, handled, internal: internalWork, slowed, prefetches = true, partitions = 1 }: JobSelection,
     subscription: SubscriptionOptions,
     deliver: Deliver,
   ) {
@@ -102,9 +106,13 @@ class JobSubscription implements Subscription {
         ...deps,
         ...internalWork,
         settle: (settlements) => this.leases.sendSettlements(settlements),
-        onCapacity: () => this.leases.interrupt(),
+        onCapacity: () => {
+          this.leases.interrupt();
+          this.#spare?.start();
+        },
       });
     const internal = this.#internal;
+    const spare = (this.#spare = internal && new SpareClaims({ clock, worker, internal }));
     this.leases = new JobLeases({
       clock,
       stored,
@@ -112,6 +120,8 @@ class JobSubscription implements Subscription {
       demand,
       backlog,
       internal,
+      spare,
+      slowed,
       wake: () => this.#dispatcher.wake(),
     });
     if (handled !== undefined) {
@@ -124,7 +134,7 @@ class JobSubscription implements Subscription {
     for (let partition = 0; partition < partitions; partition++) this.leases.partitions.add(partition);
     this.#dispatcher = new LeaseDispatcher({
       subscription,
-      deliver,
+      deliver: (delivery) => deliver(withOwnKey(delivery)),
       clock,
       source: this.leases,
       pollMs: Infinity,
@@ -148,11 +158,13 @@ class JobSubscription implements Subscription {
 
   pause(): void {
     this.#dispatcher.pause();
+    void this.#spare?.pause();
     this.leases.interrupt();
   }
 
   resume(): void {
     this.#dispatcher.resume();
+    if (this.#closed === undefined) this.#spare?.resume();
   }
 
   resize(capacity: SubscriptionCapacity): void {
@@ -169,8 +181,10 @@ class JobSubscription implements Subscription {
     const closing = this.#dispatcher.close(deadlineMs);
     this.leases.interrupt();
     this.deps.tenants?.stop();
+    const claimed = this.#spare?.pause();
     await closing;
-    if (this.#internal !== undefined) await waitAtMost(this.deps.clock, LEAVE_MS, this.#internal.idle());
+    const idle = claimed?.then(() => this.#internal?.idle());
+    if (idle !== undefined) await waitAtMost(this.deps.clock, LEAVE_MS, idle);
     this.#internal?.stop();
     await waitAtMost(this.deps.clock, LEAVE_MS, this.worker.close());
     this.#end();

@@ -17,6 +17,7 @@ import { DELAY_MS_MAX } from '../send/job-options.js';
 import type { PayloadEncoder } from '../send/payload-encoder.js';
 import { LeasedAttempt } from './leased-attempt.js';
 import { LeasedJob } from './leased-job.js';
+import type { SlowedTenants } from './slowed-tenants.js';
 import { encodeResult } from './stored-result.js';
 
 const DONE = Promise.resolve();
@@ -25,6 +26,7 @@ const DONE = Promise.resolve();
 export interface QueueWorker extends Pick<BusContext, 'clock' | 'logger'> {
   readonly kinds: HandledKinds | undefined;
   readonly stored: StoredQueue;
+  readonly slowed: SlowedTenants;
 }
 
 /** Notes the outcome of each delivery on its lease. The settlement stores it, so tracking needs no write of its own. */
@@ -108,10 +110,10 @@ export class LeaseTracker implements DeliveryTracker {
   /** If it fails, the job itself still waits. */
   async #slow(tenant: string | undefined, delayMs: number): Promise<void> {
     if (tenant === undefined || this.worker === undefined) return;
-    const { stored, logger } = this.worker;
+    const { stored, slowed, logger } = this.worker;
     const holdMs = Math.min(Math.ceil(delayMs), DELAY_MS_MAX);
-    const error = await stored.tenants
-      .change(tenant, { holdMs })
+    const error = await slowed
+      .slow(tenant, () => stored.tenants.change(tenant, { holdMs }))
       .then((isChanged) => (isChanged ? undefined : 'too many tenants have settings'), errorMessage);
     if (error !== undefined) logger.warn(`${this.queue.name}: cannot slow a tenant`, { tenant, error });
   }

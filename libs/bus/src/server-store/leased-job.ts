@@ -1,18 +1,22 @@
-import type { JobError, JobSettlement } from '@trunkline/jobs';
+import { JOB_HEADER, type JobError, type JobSettlement } from '@trunkline/jobs';
 import type { Delivery } from '../core/engine.js';
 import { HEADER } from '../core/headers.js';
-import type { ClaimedJob, JobWorker, LeaseReference } from '../core/job-store.js';
+import type { ClaimedJob, JobRecord, JobWorker, LeaseReference } from '../core/job-store.js';
 import type { Lease, Settlement } from '../engine-kit/leases/lease-source.js';
 import type { PermitWait } from './permit-wait.js';
 
 const JOB = Symbol('job');
+/** It never occurs in UTF-8. */
+const TENANT_END = 0xff;
 
 /** A symbol survives the copies that the dispatcher makes for redeliveries, and stays out of logs. */
 type JobDelivery = Delivery & { readonly [JOB]: LeasedJob };
 
 /** A lease of a job store, and what its deliveries have found out for its settlement. */
 export class LeasedJob implements Lease, LeaseReference {
+  /** For the dispatcher, which orders by key. Pass it through `withOwnKey` for a handler. */
   readonly delivery: JobDelivery;
+  readonly key: Uint8Array | null;
   readonly partition: number;
   readonly token: number;
   readonly kind: string;
@@ -41,6 +45,7 @@ export class LeasedJob implements Lease, LeaseReference {
   ) {
     const { channel, partition, offset, key, value, timestampMs } = record;
     this.partition = partition;
+    this.key = key;
     this.token = token;
     this.id = id;
     this.kind = kind;
@@ -49,7 +54,7 @@ export class LeasedJob implements Lease, LeaseReference {
       channel,
       partition,
       offset,
-      key,
+      key: keyWithinTenant(record),
       value,
       headers: isRestarted ? withoutExpiry(record.headers) : record.headers,
       timestampMs,
@@ -87,6 +92,23 @@ export function jobSettlement(settlement: Settlement<LeasedJob>): JobSettlement 
       return { partition, token, kind: 'retry', delayMs: Math.ceil(delayMs), attempt, failures, error };
     }
   }
+}
+
+/** A delivery of the dispatcher, with the key that its sender gave. */
+export function withOwnKey(delivery: Delivery): Delivery {
+  const { key } = LeasedJob.of(delivery);
+  return key === delivery.key ? delivery : { ...delivery, key };
+}
+
+/** Each tenant has keys of its own, so equal keys of two tenants must not wait for each other. */
+function keyWithinTenant({ key, headers }: JobRecord): Uint8Array | null {
+  const tenant = key === null ? undefined : headers.get(JOB_HEADER.tenant);
+  if (key === null || tenant === undefined) return key;
+  const scoped = new Uint8Array(tenant.length + 1 + key.length);
+  scoped.set(tenant);
+  scoped[tenant.length] = TENANT_END;
+  scoped.set(key, tenant.length + 1);
+  return scoped;
 }
 
 /** A job that is retried on request runs although its `expiresAt` has passed. */

@@ -30,6 +30,7 @@ import { listStoredJobs } from './job-list.js';
 import { jobRecord } from './job-record.js';
 import { subscribeToJobs } from './job-subscription.js';
 import { LeaseTracker } from './lease-tracker.js';
+import { SlowedTenants } from './slowed-tenants.js';
 import { StoredJobOperations } from './stored-job.js';
 import { StoredSchedule } from './stored-schedule.js';
 import { tickRecord } from './stored-ticks.js';
@@ -113,12 +114,13 @@ export class ServerQueue implements ServerQueueStore {
     const actions = { ...this.#deps, queue, sendRun: (job: PreparedMessage) => this.send(job, queue) };
     const internal = { limits: this.#deps.limits, run: runInternalJob.bind(undefined, actions) };
     const retention = isTracked(queue) ? retentionOf(queue) : undefined;
+    const slowed = new SlowedTenants(this.#deps.clock);
+    const selection = { retention, handled, internal, slowed, partitions: queue.partitions };
     return {
       channels: [],
-      tracker: new LeaseTracker(queue, this.#deps.encoder, { ...this.#deps, kinds: handled }),
+      tracker: new LeaseTracker(queue, this.#deps.encoder, { ...this.#deps, kinds: handled, slowed }),
       prepare: () => this.#deps.onWorker(queue, this),
-      subscribe: (options, deliver) =>
-        subscribeToJobs(this.#deps, { retention, handled, internal, partitions: queue.partitions }, options, deliver),
+      subscribe: (options, deliver) => subscribeToJobs(this.#deps, selection, options, deliver),
       lag: async () => (await this.backlog()).jobs,
     };
   }
