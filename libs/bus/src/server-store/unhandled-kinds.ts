@@ -29,13 +29,13 @@ export class UnhandledKinds {
   }
 
   /** For health. Undefined if no such job is known. */
-  notice({ state, inFlight }: SubscriptionStatus): string | undefined {
+  notice({ state, inFlight }: SubscriptionStatus, concurrency: number): string | undefined {
     const { names } = this.handled;
     const unhandled = this.#waiting.filter((kind) => !names.includes(kind));
     const expectsKinds = unhandled.length > 0 || names.some((name) => name !== '');
     const elapsedMs = this.clock.monotonicMs() - this.#checkedMs;
-    // A list costs the server a scan, which a busy queue without kinds must not pay for.
-    const isDue = expectsKinds ? elapsedMs >= CHECK_MS : elapsedMs >= RARE_CHECK_MS && inFlight === 0;
+    // A list costs the server a scan, which a saturated worker without kinds must not pay for.
+    const isDue = expectsKinds ? elapsedMs >= CHECK_MS : elapsedMs >= RARE_CHECK_MS && inFlight < concurrency;
     if (isDue && state === 'running') void this.#check();
     if (unhandled.length === 0) return undefined;
     const named = unhandled.slice(0, NAMED_KINDS_MAX).map((kind) => (kind === '' ? '(none)' : JSON.stringify(kind)));
