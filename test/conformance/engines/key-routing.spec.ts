@@ -26,7 +26,10 @@ async function start(queues: readonly Queue<number>[], jobStore = true) {
   const bus = new Bus({ service: 'shop', engine, limits, clock: nodeClock, random: nodeRandom });
   buses.push(bus);
   for (const each of queues)
-    bus.work(each, (_, { key, partition }) => void partitionsOf.set(key, [...(partitionsOf.get(key) ?? []), partition]));
+    bus.work(
+      each,
+      (_, { key, partition }) => void partitionsOf.set(key, [...(partitionsOf.get(key) ?? []), partition]),
+    );
   await bus.start();
   return { bus, engine };
 }

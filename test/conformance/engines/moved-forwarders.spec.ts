@@ -41,7 +41,10 @@ async function createOnLogStore(): Promise<void> {
 it('runs a job once although its forwarder repeats it, as one does that is stopped before its commit', async () => {
   await createOnLogStore();
   const handled: string[] = [];
-  const twice = (deliver: Deliver): Deliver => (delivery) => deliver(delivery).then(() => deliver(delivery));
+  const twice =
+    (deliver: Deliver): Deliver =>
+    (delivery) =>
+      deliver(delivery).then(() => deliver(delivery));
   const { bus, engine } = create((worker) => worker.work(Mails, (mail) => void handled.push(mail)), twice);
   await bus.start();
   await bus.enqueue(Mails, 'later', { delayMs: 50 });

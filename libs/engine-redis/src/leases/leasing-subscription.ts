@@ -2,7 +2,8 @@ import {
   type Deliver,
   LeaseDispatcher,
   type Subscription,
-  type SubscriptionCapacity, type SubscriptionOptions,
+  type SubscriptionCapacity,
+  type SubscriptionOptions,
   type SubscriptionStatus,
   TrunklineError,
 } from '@trunkline/bus/engine';
