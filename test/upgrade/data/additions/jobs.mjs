@@ -1,5 +1,6 @@
 // What the scenarios with jobs have in common.
 import { waitFor } from '../../wait.mjs';
+import { CENTURY_MS } from '../application.mjs';
 
 /** Delays and backoffs of up to twice this are pending when the writer stops, and overdue when the reader starts. */
 export const DELAY_MS = 30_000;
@@ -9,6 +10,9 @@ export const HOUR_MS = 3_600_000;
 
 /** A handler that returns this is still running when the writer stops. */
 export const forever = () => new Promise(() => {});
+
+/** Redis removes finished jobs by its own clock, and a contract cannot ask for more than a year. */
+export const keptForever = (contract) => ({ ...contract, retentionMs: CENTURY_MS, keepFinishedMs: CENTURY_MS });
 
 /** Works on a queue, and records each run as `[payload, attempt]` under its key, in order. */
 export function recordRuns(bus, contract, options, handle = () => {}) {

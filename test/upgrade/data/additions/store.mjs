@@ -57,5 +57,8 @@ function redisEngine(url) {
   const engine = redis({ url, compactionLagMs: 0 });
   const ensure = engine.ensure.bind(engine);
   engine.ensure = (specs) => ensure(specs.map((spec) => (spec.compact ? spec : { ...spec, retentionMs: CENTURY_MS })));
+  const jobs = engine.capabilities?.jobs;
+  const open = jobs?.open.bind(jobs);
+  if (jobs !== undefined) jobs.open = (spec) => open({ ...spec, retentionMs: CENTURY_MS });
   return engine;
 }

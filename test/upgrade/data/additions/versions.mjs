@@ -4,13 +4,16 @@ import * as compaction from './scenarios/compaction.mjs';
 import * as consumerGroups from './scenarios/consumer-groups.mjs';
 import * as flows from './scenarios/flows.mjs';
 import * as inbox from './scenarios/inbox.mjs';
+import * as jobFeatures from './scenarios/job-features.mjs';
 import * as leases from './scenarios/leases.mjs';
 import * as limits from './scenarios/limits.mjs';
 import * as migratedQueue from './scenarios/migrated-queue.mjs';
+import * as movedQueue from './scenarios/moved-queue.mjs';
 import * as partitionedQueue from './scenarios/partitioned-queue.mjs';
 import * as schedule from './scenarios/schedule.mjs';
 import * as security from './scenarios/security.mjs';
 import * as shareGroups from './scenarios/share-groups.mjs';
+import * as storedJobs from './scenarios/stored-jobs.mjs';
 import * as trackedJobs from './scenarios/tracked-jobs.mjs';
 import * as transactions from './scenarios/transactions.mjs';
 
@@ -32,4 +35,10 @@ export const VERSIONS = {
     },
   },
   v4: { stores: { 'single-node': { flows }, redis: { flows } } },
+  v5: {
+    stores: {
+      ...onBrokers({ storedJobs, jobFeatures, movedQueue, schedule }),
+      redis: { storedJobs, jobFeatures, movedQueue, schedule },
+    },
+  },
 };

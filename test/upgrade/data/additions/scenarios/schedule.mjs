@@ -1,4 +1,4 @@
-// A schedule whose next tick waits in its own delay log.
+// A schedule whose next tick waits in its own delay log, or from version 5 on in the job store.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { waitFor } from '../../../wait.mjs';
 import { recurrenceOf } from '../../application.mjs';
