@@ -1,6 +1,6 @@
 import { NONE } from './rows.js';
 
-export interface HeapItem {
+interface HeapItem {
   /** `NONE` while it is in no heap. */
   heapIndex: number;
 }

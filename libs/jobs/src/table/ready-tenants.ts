@@ -1,12 +1,12 @@
-import { ObjectHeap } from './object-heap.js';
 import { NONE, type Rows } from './rows.js';
 import { SlotHeap } from './slot-heap.js';
-import { type Tenant, type TenantJobs, goesBefore } from './tenant.js';
+import { TenantHeap } from './tenant-heap.js';
+import type { Tenant, TenantJobs } from './tenant.js';
 
 interface EligibleKind {
   /** Bit `p` is set if priority `p` has an eligible tenant with a job. */
   priorities: number;
-  readonly heaps: ObjectHeap<TenantJobs>[];
+  readonly heaps: TenantHeap[];
 }
 
 const PRIORITY_BITS = 32;
@@ -39,7 +39,7 @@ export class ReadyTenants {
     const priority = this.rows.priority[slot]!;
     let jobs = tenant.ready.get(kind * PRIORITY_BITS + priority);
     if (jobs === undefined) {
-      jobs = { tenant, kind, priority, slots: new SlotHeap(this.rows), heapIndex: NONE };
+      jobs = { tenant, kind, priority, slots: new SlotHeap(this.rows), handle: NONE };
       tenant.ready.set(kind * PRIORITY_BITS + priority, jobs);
       this.size += 1;
       if (tenant.isEligible) this.#put(jobs);
@@ -68,20 +68,16 @@ export class ReadyTenants {
   #put(jobs: TenantJobs): void {
     let kind = this.#kinds.get(jobs.kind);
     if (kind === undefined) this.#kinds.set(jobs.kind, (kind = { priorities: 0, heaps: [] }));
-    (kind.heaps[jobs.priority] ??= new ObjectHeap(precedes)).put(jobs);
+    (kind.heaps[jobs.priority] ??= new TenantHeap()).put(jobs);
     kind.priorities |= 1 << jobs.priority;
   }
 
   #withdraw(jobs: TenantJobs): void {
-    if (jobs.heapIndex === NONE) return;
+    if (jobs.handle === NONE) return;
     const kind = this.#kinds.get(jobs.kind)!;
     const heap = kind.heaps[jobs.priority]!;
     heap.remove(jobs);
     if (heap.size === 0) kind.priorities &= ~(1 << jobs.priority);
     if (kind.priorities === 0 && jobs.kind !== 0) this.#kinds.delete(jobs.kind);
   }
-}
-
-function precedes(a: TenantJobs, b: TenantJobs): boolean {
-  return goesBefore(a.tenant, b.tenant);
 }

@@ -2,16 +2,17 @@ import { utf8 } from '@trunkline/kernel';
 import type { TenantInfo, TenantSettings } from '../tenant-types.js';
 import { type KeySalt, saltOf } from './hashes.js';
 import { sortKeyOf } from './name-order.js';
-import type { HeapItem } from './object-heap.js';
 import { DELAYED, NONE, RETRYING, RUNNING, WAITING } from './rows.js';
 import type { SlotHeap } from './slot-heap.js';
 
 /** The ready jobs of one named tenant, kind and priority. */
-export interface TenantJobs extends HeapItem {
+export interface TenantJobs {
   readonly tenant: Tenant;
   readonly kind: number;
   readonly priority: number;
   readonly slots: SlotHeap;
+  /** Belongs to `TenantHeap`. `NONE` while it is in none. */
+  handle: number;
 }
 
 /** What the scheduler knows of a tenant. Only its settings are journaled. */
