@@ -8,14 +8,16 @@ import type { LogRecord } from './record.js';
 
 const crc32c = (): number => 0;
 
+function current(cursor: RecordCursor): LogRecord {
+  const { offset, timestampMs, key, value } = cursor;
+  return { offset, timestampMs, key, value, headers: headersAt(cursor.bytes, cursor.headersAt) };
+}
+
 function read(bytes: Uint8Array): LogRecord[] {
   const batch = RecordBatch.parse(bytes);
   const cursor = new RecordCursor(batch, batch.recordBytes(undefined));
   const records: LogRecord[] = [];
-  while (cursor.next()) {
-    const { offset, timestampMs, key, value } = cursor;
-    records.push({ offset, timestampMs, key, value, headers: headersAt(cursor.bytes, cursor.headersAt) });
-  }
+  while (cursor.next()) records.push(current(cursor));
   return records;
 }
 
@@ -35,6 +37,29 @@ describe('RecordCursor', () => {
         expect(read(bytes)).toEqual([...RecordBatch.parse(bytes).records()]);
       }),
     );
+  });
+
+  it('seeks to records in any order, and continues from there', () => {
+    const indexes = fc.array(fc.integer({ min: -1, max: 20 }));
+    fc.assert(
+      fc.property(fc.array(record, { minLength: 1, maxLength: 20 }), indexes, (records, order) => {
+        const batch = RecordBatch.parse(buildBatch(records, { crc32c, baseOffset: 70 }));
+        const expected = [...batch.records()];
+        const cursor = new RecordCursor(batch, batch.recordBytes(undefined));
+        for (const index of order) {
+          expect(cursor.seek(index) ? current(cursor) : undefined).toEqual(expected[index]);
+          if (index in expected) expect(cursor.next() ? current(cursor) : undefined).toEqual(expected[index + 1]);
+        }
+      }),
+    );
+  });
+
+  it('rejects a seek in a batch whose record sizes do not add up', () => {
+    const value = { key: null, value: utf8('value'), timestampMs: 1 };
+    const batch = RecordBatch.parse(buildBatch([value, value], { crc32c }));
+    const body = batch.recordBytes(undefined);
+    expect(() => new RecordCursor(batch, body.subarray(0, -1)).seek(0)).toThrow('is out of bounds');
+    expect(() => new RecordCursor(batch, Uint8Array.of(...body, 0)).seek(0)).toThrow('1 bytes follow the last record');
   });
 
   it('keeps the gaps that compaction leaves', () => {

@@ -28,6 +28,7 @@ export class RecordCursor {
   /** The number of records not yet visited. */
   left: number;
   readonly #reader: VarintReader;
+  readonly #count: number;
   readonly #baseOffset: number;
   readonly #lastDelta: number;
   readonly #baseTimestamp: number;
@@ -35,13 +36,14 @@ export class RecordCursor {
   readonly #isAppendTime: boolean;
   #delta = -1;
   #at = 0;
+  #starts: number[] | undefined;
 
   /** `bytes` is the result of {@link RecordBatch.recordBytes} for `batch`. */
   constructor(
     batch: RecordBatch,
     readonly bytes: Uint8Array,
   ) {
-    this.left = batch.recordCount;
+    this.left = this.#count = batch.recordCount;
     this.#reader = new VarintReader(bytes, 0, bytes.byteLength);
     this.#baseOffset = batch.baseOffset;
     this.#lastDelta = batch.lastOffsetDelta;
@@ -113,6 +115,19 @@ export class RecordCursor {
     return true;
   }
 
+  /**
+   * Like `next`, but moves to the record with this index, and returns false if there is none. Of the other records it
+   * reads only the sizes, once.
+   */
+  seek(index: number): boolean {
+    const start = (this.#starts ??= recordStarts(this.#reader, this.bytes.byteLength, this.#count))[index];
+    if (start === undefined) return false;
+    this.#at = start;
+    this.#delta = -1;
+    this.left = this.#count - index;
+    return this.next();
+  }
+
   /** The end position of the current record. */
   get end(): number {
     return this.#at;
@@ -144,6 +159,20 @@ export function headersAt(bytes: Uint8Array, at: number): readonly RecordHeader[
     reader.at += Math.max(0, valueBytes);
   }
   return headers;
+}
+
+/** Returns the position of each record. */
+function recordStarts(reader: VarintReader, end: number, count: number): number[] {
+  const starts: number[] = [];
+  let at = 0;
+  while (starts.length < count) {
+    starts.push(at);
+    const size = reader.varintAt(at);
+    at = reader.at + size;
+    if (!(size > 0 && at <= end)) throw corrupt(`record size ${size} is out of bounds`);
+  }
+  if (at !== end) throw corrupt(`${end - at} bytes follow the last record`);
+  return starts;
 }
 
 /** Returns the end position of the headers. */

@@ -3,18 +3,21 @@ import type { LogRead } from '@trunkline/log';
 import { batchesIn, isQueueBatch, type RecordBatch, RecordCursor } from '@trunkline/records';
 import { StoredRecord } from './stored-record.js';
 
-/** Estimates of the objects for a record and a batch. */
-const RECORD_OVERHEAD_BYTES = 130;
+/** Estimates for the position of a record, and for the objects of a batch. */
+const RECORD_OVERHEAD_BYTES = 12;
 const BATCH_OVERHEAD_BYTES = 200;
 
-/** Random access to the records of one read. A batch is decompressed when its first record is needed. */
+/**
+ * Random access to the records of one read. A batch is decompressed when its first record is needed. Only the needed
+ * records are decoded, because tenants, priorities and kinds make a claim skip the others.
+ */
 export class LogWindow {
   readonly from: number;
   readonly end: number;
   readonly #batches: readonly RecordBatch[];
   readonly #readBytes: number;
   /** The batch that was used last. */
-  #open: { readonly batch: RecordBatch; readonly body: Uint8Array; readonly records: StoredRecord[] } | undefined;
+  #open: { readonly batch: RecordBatch; readonly cursor: RecordCursor; readonly isWrapped: boolean } | undefined;
 
   constructor(
     { chunks, sizeBytes, nextOffset }: LogRead,
@@ -30,7 +33,7 @@ export class LogWindow {
   get sizeBytes(): number {
     const open = this.#open;
     const openBytes =
-      open && RECORD_OVERHEAD_BYTES * open.records.length + (open.batch.isCompressed ? open.body.length : 0);
+      open && RECORD_OVERHEAD_BYTES * open.batch.recordCount + (open.batch.isCompressed ? open.cursor.bytes.length : 0);
     return this.#readBytes + BATCH_OVERHEAD_BYTES * this.#batches.length + (openBytes ?? 0);
   }
 
@@ -44,9 +47,9 @@ export class LogWindow {
     if (found !== undefined && found !== this.#open?.batch) this.#openBatch(found);
     const open = this.#open;
     // A queue is never compacted, so the offsets of a batch are consecutive.
-    const record = open?.records[offset - open.batch.baseOffset];
-    if (record === undefined) throw new ApiError('CORRUPT_MESSAGE', `the log has no record at offset ${offset}`);
-    return record;
+    if (open?.cursor.seek(offset - open.batch.baseOffset) === true)
+      return new StoredRecord(open.cursor, open.isWrapped);
+    throw new ApiError('CORRUPT_MESSAGE', `the log has no record at offset ${offset}`);
   }
 
   #batchOf(offset: number): RecordBatch | undefined {
@@ -62,11 +65,7 @@ export class LogWindow {
   }
 
   #openBatch(batch: RecordBatch): void {
-    const body = batch.recordBytes(this.compression);
-    const isWrapped = isQueueBatch(batch);
-    const records: StoredRecord[] = [];
-    for (const cursor = new RecordCursor(batch, body); cursor.next();)
-      records.push(new StoredRecord(cursor, isWrapped));
-    this.#open = { batch, body, records };
+    const cursor = new RecordCursor(batch, batch.recordBytes(this.compression));
+    this.#open = { batch, cursor, isWrapped: isQueueBatch(batch) };
   }
 }
