@@ -2,11 +2,15 @@
 --
 -- A candidate is a tenant's `name`, `load` and `pass`, and the `level` in which it has jobs. The index does not show the
 -- changes of this claim, so a tenant that has had a pick is skipped there, and its candidates go to a heap in each level.
+-- They do so only once the tenant could go first again, which is rare while many tenants have no lease.
 
--- By tenant: its number of picks in this claim, and its cursors by lane.
+-- A claim that reads further tenants of a lane will probably pick them, so their records are prefetched.
+local FIRST_PAGE = 16
+
+-- By tenant, its number of picks in this claim. By prefix, the cursors over the tenants' jobs.
 local pick_counts, tenant_cursors = {}, {}
--- The tenant of the previous pick, whose job has been leased since.
-local last_picked
+-- The tenants whose latest pick the heaps do not show yet, and the lowest load among them.
+local picked, picked_load = {}, NEVER
 
 -- Lua's own order of strings depends on the server's locale.
 local function is_name_before(a, b)
@@ -40,84 +44,103 @@ local function heap_pop(heap)
   heap[at] = moved
 end
 
-local function open_level(level)
-  level.heap, level.names, level.queues = {}, {}, {}
+local function open_level(level, levels)
+  level.levels, level.heap, level.names, level.queues = levels, {}, {}, {}
   for at, lane in ipairs(level) do
     level.names[at] = sub(lane.prefix, 2)
-    level.queues[at] = open_cursor('q' .. level.names[at], 16)
+    level.queues[at] = open_cursor('q' .. level.names[at], FIRST_PAGE)
   end
-end
-
--- Returns the first tenant in the index of a lane that has had no pick.
-local function first_indexed(level, queue, wanted)
-  while not queue.first or pick_counts[queue.first.name] do
-    if queue.first then queue.at, queue.first = queue.at + 1, nil end
-    local member = peek(queue, wanted + 1)
-    if not member then return nil end
-    local load, pass, at = unpack_from('>dd', member, #queue.prefix + 1)
-    queue.first = { name = sub(member, at), load = load, pass = pass, level = level }
-  end
-  return queue.first
-end
-
-local function first_candidate(level, wanted)
-  local heap = level.heap
-  while heap[1] and heap[1].picks ~= pick_counts[heap[1].name] do heap_pop(heap) end
-  local best = heap[1]
-  for at = 1, #level.queues do
-    local first = first_indexed(level, level.queues[at], wanted)
-    if first and (not best or goes_before(first, best)) then best = first end
-  end
-  local lane = first_lane(level, wanted)
-  if not lane then return best end
-  local unnamed = { name = '', load = ext.unnamed_leases, pass = ext.unnamed_pass, lane = lane, is_alone = not best }
-  return best and goes_before(best, unnamed) and best or unnamed
 end
 
 local function requeue(tenant, levels)
   if not tenancy.is_eligible(tenant) then return end
-  local name, load = tenant.name, tenant.leases / tenancy.weight_of(tenant)
+  local name, load = tenant[NAME], tenant[LEASES] / tenancy.weight_of(tenant)
   for _, level in ipairs(levels) do
     for _, lane in ipairs(level.names) do
-      if (tenant.lanes[lane] or 0) > 0 then
-        heap_push(level.heap, { name = name, load = load, pass = tenant.pass, level = level, picks = pick_counts[name] })
+      if (tenant[LANES][lane] or 0) > 0 then
+        heap_push(level.heap, { name = name, load = load, pass = tenant[PASS], level = level, picks = pick_counts[name] })
         break
       end
     end
   end
 end
 
+-- Returns the first tenant in the index of a lane that has had no pick.
+local function first_indexed(level, queue, wanted)
+  local first = queue.first
+  while not first or pick_counts[first.name] do
+    if first then queue.at, queue.first = queue.at + 1, nil end
+    local member = peek(queue, wanted + 1)
+    if not member then return nil end
+    local load, pass, at = unpack_from('>dd', member, #queue.prefix + 1)
+    if queue.at == 1 and #queue.members > FIRST_PAGE then tenancy.prefetch(queue.members, at) end
+    first = { name = sub(member, at), load = load, pass = pass, level = level }
+    queue.first = first
+  end
+  return first
+end
+
+local function first_candidate(level, wanted)
+  local heap, queues, best = level.heap, level.queues, nil
+  for at = 1, #queues do
+    local first = first_indexed(level, queues[at], wanted)
+    if first and (not best or goes_before(first, best)) then best = first end
+  end
+  if picked[1] and (not best or best.load >= picked_load) then
+    for at = 1, #picked do
+      requeue(picked[at], level.levels)
+      picked[at] = nil
+    end
+    picked_load = NEVER
+  end
+  while heap[1] and heap[1].picks ~= pick_counts[heap[1].name] do heap_pop(heap) end
+  if heap[1] and (not best or goes_before(heap[1], best)) then best = heap[1] end
+  local lane = first_lane(level, wanted)
+  if not lane then return best end
+  local unnamed = { name = '', load = ext.unnamed_leases, pass = ext.unnamed_pass, lane = lane, is_alone = not best }
+  return best and goes_before(best, unnamed) and best or unnamed
+end
+
 local function cursor_of(name, lane)
   local prefix = tenancy.ready_prefix(name, lane)
-  tenant_cursors[prefix] = tenant_cursors[prefix] or open_cursor(prefix, 1)
-  return tenant_cursors[prefix]
+  local cursor = tenant_cursors[prefix] or open_cursor(prefix, 1)
+  tenant_cursors[prefix] = cursor
+  return cursor
 end
 
 -- Takes a job that has become ready during this claim.
 function fairness.add_ready(job)
-  local added = cursor_of(job.extra.tenant, job.lane).added
-  added[#added + 1] = tenancy.ready_member(job)
+  add_member(cursor_of(job.extra.tenant, job.lane), tenancy.ready_member(job))
+end
+
+-- Returns the cursor at the tenant's earliest turn in some lanes.
+local function first_cursor(tenant, lanes, wanted)
+  if #lanes == 1 then
+    local cursor = cursor_of(tenant[NAME], lanes[1])
+    return peek(cursor, wanted) and cursor
+  end
+  local cursors = {}
+  for _, lane in ipairs(lanes) do
+    if (tenant[LANES][lane] or 0) > 0 then cursors[#cursors + 1] = cursor_of(tenant[NAME], lane) end
+  end
+  return first_lane(cursors, wanted)
 end
 
 local function pick_named(candidate, wanted)
-  local name, cursors = candidate.name, {}
+  local name = candidate.name
   local tenant = tenancy.open(name)
-  for _, lane in ipairs(candidate.level.names) do
-    if (tenant.lanes[lane] or 0) > 0 then cursors[#cursors + 1] = cursor_of(name, lane) end
-  end
-  local rate = tenancy.rate_of(tenant)
-  if rate then tenant.next_at = max(tenant.next_at, now - RATE_SLACK_MS) + rate[2] / rate[1] end
-  ext.pass = max(ext.pass, tenant.pass)
-  tenant.pass, pick_counts[name], last_picked = ext.pass + 1 / tenancy.weight_of(tenant), (pick_counts[name] or 0) + 1, tenant
-  return take_first(first_lane(cursors, wanted), 1, 0)
+  local rate, weight = tenancy.rate_of(tenant), tenancy.weight_of(tenant)
+  if rate then tenant[NEXT_AT] = max(tenant[NEXT_AT], now - RATE_SLACK_MS) + rate[2] / rate[1] end
+  ext.pass = max(ext.pass, tenant[PASS])
+  tenant[PASS], pick_counts[name] = ext.pass + 1 / weight, (pick_counts[name] or 0) + 1
+  picked[#picked + 1], picked_load = tenant, min(picked_load, (tenant[LEASES] + 1) / weight)
+  return take_first(first_cursor(tenant, candidate.level.names, wanted), 1, 0)
 end
 
 function fairness.pick(levels, wanted, bytes)
   if levels[1] and not levels[1].heap then
-    for _, level in ipairs(levels) do open_level(level) end
+    for _, level in ipairs(levels) do open_level(level, levels) end
   end
-  if last_picked then requeue(last_picked, levels) end
-  last_picked = nil
   local candidate, is_contested = choose_level(levels, wanted, first_candidate)
   if not candidate then return nil end
   if candidate.name ~= '' then return pick_named(candidate, wanted) end

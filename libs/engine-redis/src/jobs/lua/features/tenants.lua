@@ -10,19 +10,28 @@
 --            q lane load pass name           an eligible tenant with such a job in that lane
 --            z time name                     a tenant that time changes then
 --
--- A tenant has the count of each unfinished state at that state's index, and these fields.
---   leases, pass, purged_token
---   next_at    the next time that its rate permits
---   timer      the time of its z member, or 0
---   is_known   1 if it has a T member
---   rank       the load and pass in its q members, or '' if it has none
---   lanes      the number of its ready jobs, by lane
---   settings   false, or concurrency, rate (count and ms), weight, is_paused and held_until
+-- A tenant is a list, which Lua creates faster than a table with named fields. It has the count of each unfinished state
+-- at that state's index, and then:
+--   LEASES, PASS, PURGED_TOKEN
+--   NEXT_AT          the next time that its rate permits
+--   TIMER            the time of its z member, or 0
+--   IS_KNOWN         1 if it has a T member
+--   RANK             the load and pass in its q members, or '' if it has none
+--   NAME
+--   LANES            the number of its ready jobs, by lane
+--   SETTINGS         false, or concurrency, rate (count and ms), weight, is_paused and held_until
+--   WAS_CONFIGURED   whether its record has settings
+--   NEW_LANES        false, or the set of the lanes that its record lacks
 local TENANT_FORMAT = '>I4I4I4I4I4dddddBBc0'
+local LEASES, PASS, PURGED_TOKEN, NEXT_AT, TIMER, IS_KNOWN, RANK = 5, 6, 7, 8, 9, 10, 11
+local NAME, LANES, SETTINGS, WAS_CONFIGURED, NEW_LANES = 12, 13, 14, 15, 16
 local NO_SETTINGS = {}
 
--- The tenants that this step has read. All of them are written.
-local open_tenants = {}
+-- The tenants that this step has read, by name and in order. All of them are written, and in that order Redis changes
+-- neighbouring members of the index.
+local open_tenants, open_order = {}, {}
+-- Many tenants have the same settings, so they share one table, which must not change.
+local settings_by_bytes, bytes_by_settings = {}, {}
 
 local function count_unnamed_leases()
   local count = 0
@@ -31,21 +40,32 @@ local function count_unnamed_leases()
   return count - ext.internal_leases
 end
 
+local function decode_settings(bytes)
+  local settings = settings_by_bytes[bytes]
+  if settings == nil then
+    settings = cmsgpack.unpack(bytes)
+    settings_by_bytes[bytes], bytes_by_settings[settings] = settings, bytes
+  end
+  return settings
+end
+
+-- Reads the tenants whose names start at a position in some members.
+function tenancy.prefetch(members, name_at)
+  local fields = {}
+  for at = 1, #members do fields[at] = 'T' .. sub(members[at], name_at) end
+  prefetch_fields(fields)
+end
+
 function tenancy.decode(name)
   local stored = get_field('T' .. name)
-  if not stored then
-    return {
-      0, 0, 0, 0, name = name, leases = 0, pass = 0, purged_token = 0, next_at = 0, timer = 0, is_known = 0, rank = '',
-      lanes = {}, settings = false,
-    }
-  end
+  if not stored then return { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, '', name, {}, false, false, false } end
   local delayed, waiting, running, retrying, leases, pass, purged_token, next_at, rate_epoch, timer, is_known, rank, at =
     unpack_from(TENANT_FORMAT, stored)
-  local lanes, settings = cmsgpack.unpack(sub(stored, at))
+  local offset, lanes = cmsgpack.unpack_one(stored, at - 1)
+  local settings = decode_settings(sub(stored, offset + 1))
   return {
-    delayed, waiting, running, retrying, name = name, leases = leases, pass = pass, purged_token = purged_token,
-    next_at = rate_epoch == ext.rate_epoch and next_at or 0, timer = timer, is_known = is_known, rank = rank,
-    lanes = lanes, settings = settings, was_configured = settings ~= false,
+    delayed, waiting, running, retrying, leases, pass, purged_token, rate_epoch == ext.rate_epoch and next_at or 0, timer,
+    is_known, rank, name, lanes, settings, settings ~= false, false,
   }
 end
 
@@ -56,27 +76,27 @@ function tenancy.open(name)
   if not ext.unnamed_leases then ext.unnamed_leases = count_unnamed_leases() end
   features.use()
   tenant = tenancy.decode(name)
-  open_tenants[name] = tenant
+  open_tenants[name], open_order[#open_order + 1] = tenant, tenant
   return tenant
 end
 
 local function unfinished_of(tenant) return tenant[DELAYED] + tenant[WAITING] + tenant[RUNNING] + tenant[RETRYING] end
 
-function tenancy.weight_of(tenant) return tenant.settings and tenant.settings.weight or 1 end
+function tenancy.weight_of(tenant) return tenant[SETTINGS] and tenant[SETTINGS].weight or 1 end
 
-function tenancy.rate_of(tenant) return tenant.settings and tenant.settings.rate or (ext.defaults or NO_SETTINGS).rate end
+function tenancy.rate_of(tenant) return tenant[SETTINGS] and tenant[SETTINGS].rate or (ext.defaults or NO_SETTINGS).rate end
 
 function tenancy.is_eligible(tenant)
-  local settings = tenant.settings or NO_SETTINGS
+  local settings = tenant[SETTINGS] or NO_SETTINGS
   local concurrency = settings.concurrency or (ext.defaults or NO_SETTINGS).concurrency
-  if settings.is_paused or (settings.held_until or 0) > now or concurrency and tenant.leases >= concurrency then return false end
-  return tenant.next_at <= now or not tenancy.rate_of(tenant)
+  if settings.is_paused or (settings.held_until or 0) > now or concurrency and tenant[LEASES] >= concurrency then return false end
+  return tenant[NEXT_AT] <= now or not tenancy.rate_of(tenant)
 end
 
 -- Call it before a job starts to count as unfinished.
 function tenancy.admit(job)
   local tenant = tenancy.open(job.extra.tenant)
-  if unfinished_of(tenant) == 0 then tenant.pass = ext.pass end
+  if unfinished_of(tenant) == 0 then tenant[PASS] = ext.pass end
 end
 
 function tenancy.count(job, change)
@@ -86,11 +106,11 @@ end
 
 function tenancy.count_leases(job, change)
   local tenant = extra_of(job).tenant and tenancy.open(job.extra.tenant)
-  if tenant then tenant.leases = tenant.leases + change
+  if tenant then tenant[LEASES] = tenant[LEASES] + change
   elseif ext.unnamed_leases then ext.unnamed_leases = ext.unnamed_leases + change end
 end
 
-function tenancy.ready_prefix(name, lane) return pack('>c1Hc0', 'u', #name, name) .. lane end
+function tenancy.ready_prefix(name, lane) return pack('>c1Hc0c0', 'u', #name, name, lane) end
 
 function tenancy.ready_member(job)
   local name = job.extra.tenant
@@ -100,14 +120,14 @@ end
 function tenancy.set_ready(job, is_ready)
   if (job.extra.is_ready or false) == is_ready then return end
   local tenant, lane = tenancy.open(job.extra.tenant), job.lane
-  if not tenant.lanes[lane] then tenant.new_lanes = features.with(tenant.new_lanes, lane, true) end
-  tenant.lanes[lane] = (tenant.lanes[lane] or 0) + (is_ready and 1 or -1)
+  if not tenant[LANES][lane] then tenant[NEW_LANES] = features.with(tenant[NEW_LANES], lane, true) end
+  tenant[LANES][lane] = (tenant[LANES][lane] or 0) + (is_ready and 1 or -1)
   member_changes[tenancy.ready_member(job)], job.extra.is_ready, changed_jobs[job.seq] = is_ready, is_ready or nil, true
 end
 
 function tenancy.purged_token(job)
   local name = extra_of(job).tenant
-  return name and tenancy.open(name).purged_token or ext.unnamed_purged_token or 0
+  return name and tenancy.open(name)[PURGED_TOKEN] or ext.unnamed_purged_token or 0
 end
 
 -- Returns false if the tenant has no job in one of the states.
@@ -120,7 +140,7 @@ function tenancy.start_purge(name, states)
   if not get_field('T' .. name) then return false end
   local tenant, count = tenancy.open(name), 0
   for _, job_state in ipairs(states) do count = count + tenant[job_state] end
-  tenant.purged_token = state.token
+  tenant[PURGED_TOKEN] = state.token
   return count > 0
 end
 
@@ -153,46 +173,60 @@ function tenancy.advance()
 end
 
 local function write_rank(tenant)
-  local name, lanes, new_lanes = tenant.name, tenant.lanes, tenant.new_lanes or NO_SETTINGS
-  local rank = tenancy.is_eligible(tenant) and pack('>dd', tenant.leases / tenancy.weight_of(tenant), tenant.pass) or ''
+  local name, lanes, new_lanes = tenant[NAME], tenant[LANES], tenant[NEW_LANES] or NO_SETTINGS
+  local rank = tenancy.is_eligible(tenant) and pack('>dd', tenant[LEASES] / tenancy.weight_of(tenant), tenant[PASS]) or ''
   for lane, count in pairs(lanes) do
-    local before, after = new_lanes[lane] and '' or tenant.rank, count > 0 and rank or ''
+    local before, after = new_lanes[lane] and '' or tenant[RANK], count > 0 and rank or ''
     if before ~= after then
-      if before ~= '' then member_changes['q' .. lane .. before .. name] = false else ready_lanes[lane] = true end
-      if after ~= '' then member_changes['q' .. lane .. after .. name] = true end
+      if before == '' then ready_lanes[lane] = true
+      else removed_members[#removed_members + 1] = 'q' .. lane .. before .. name end
+      if after ~= '' then
+        local size = #added_members
+        added_members[size + 1], added_members[size + 2] = '0', 'q' .. lane .. after .. name
+      end
     end
     if count == 0 then lanes[lane] = nil end
   end
-  tenant.rank = rank
+  tenant[RANK] = rank
 end
 
 -- A tenant that is no longer known is kept for as long as its rate could hold its next job back.
 local function timer_of(tenant, is_known)
-  if tenant.settings and tenant.settings.held_until then return math.ceil(tenant.settings.held_until) end
-  if not is_known then return tenant.next_at + RATE_SLACK_MS > now and math.ceil(tenant.next_at + RATE_SLACK_MS) or 0 end
-  return tenant.next_at > now and next(tenant.lanes) and math.ceil(tenant.next_at) or 0
+  if tenant[SETTINGS] and tenant[SETTINGS].held_until then return math.ceil(tenant[SETTINGS].held_until) end
+  if not is_known then return tenant[NEXT_AT] + RATE_SLACK_MS > now and math.ceil(tenant[NEXT_AT] + RATE_SLACK_MS) or 0 end
+  return tenant[NEXT_AT] > now and next(tenant[LANES]) and math.ceil(tenant[NEXT_AT]) or 0
 end
 
 local function write_tenant(tenant)
-  local name, settings = tenant.name, tenant.settings
-  if settings and (settings.held_until or NEVER) <= now then settings.held_until = nil end
-  if settings and not next(settings) then settings, tenant.settings = false, false end
-  ext.with_settings = ext.with_settings + (settings and 1 or 0) - (tenant.was_configured and 1 or 0)
+  local name, settings = tenant[NAME], tenant[SETTINGS]
+  if settings and (settings.held_until or NEVER) <= now then
+    local unheld = {}
+    for setting, value in pairs(settings) do unheld[setting] = setting ~= 'held_until' and value or nil end
+    settings, tenant[SETTINGS] = unheld, unheld
+  end
+  if settings and not next(settings) then settings, tenant[SETTINGS] = false, false end
+  ext.with_settings = ext.with_settings + (settings and 1 or 0) - (tenant[WAS_CONFIGURED] and 1 or 0)
   write_rank(tenant)
-  local is_known = (settings or tenant.leases > 0 or unfinished_of(tenant) > 0) and 1 or 0
-  if is_known ~= tenant.is_known then member_changes['T' .. name] = is_known == 1 end
+  local is_known = (settings or tenant[LEASES] > 0 or unfinished_of(tenant) > 0) and 1 or 0
+  if is_known ~= tenant[IS_KNOWN] then member_changes['T' .. name] = is_known == 1 end
   local timer = min(timer_of(tenant, is_known == 1), NEVER - 1)
-  if timer ~= tenant.timer and tenant.timer > 0 then member_changes[pack('>c1d', 'z', tenant.timer) .. name] = false end
-  if timer ~= tenant.timer and timer > 0 then
+  if timer ~= tenant[TIMER] and tenant[TIMER] > 0 then member_changes[pack('>c1d', 'z', tenant[TIMER]) .. name] = false end
+  if timer ~= tenant[TIMER] and timer > 0 then
     member_changes[pack('>c1d', 'z', timer) .. name] = true
     wake_at(timer)
   end
-  field_changes['T' .. name] = (is_known == 1 or timer > 0) and pack(TENANT_FORMAT, tenant[DELAYED], tenant[WAITING],
-    tenant[RUNNING], tenant[RETRYING], tenant.leases, tenant.pass, tenant.purged_token, tenant.next_at, ext.rate_epoch,
-    timer, is_known, #tenant.rank, tenant.rank) .. cmsgpack.pack(tenant.lanes, settings)
+  if is_known == 0 and timer == 0 then
+    field_changes['T' .. name] = false
+    return
+  end
+  local size = #set_fields
+  set_fields[size + 1], set_fields[size + 2] = 'T' .. name, pack(TENANT_FORMAT, tenant[DELAYED], tenant[WAITING],
+    tenant[RUNNING], tenant[RETRYING], tenant[LEASES], tenant[PASS], tenant[PURGED_TOKEN], tenant[NEXT_AT], ext.rate_epoch,
+    timer, is_known, #tenant[RANK], tenant[RANK]) .. cmsgpack.pack(tenant[LANES])
+    .. (bytes_by_settings[settings] or cmsgpack.pack(settings))
 end
 
 function tenancy.write()
-  for _, tenant in pairs(open_tenants) do write_tenant(tenant) end
-  open_tenants = {}
+  for at = 1, #open_order do write_tenant(open_order[at]) end
+  open_tenants, open_order = {}, {}
 end

@@ -1,8 +1,16 @@
 -- Chooses the next job of a claim. A lane holds the ready jobs of one priority and kind, by turn.
 
+local NO_MEMBERS = {}
+
 -- Returns a cursor over the members with a prefix, which reads them in growing pages.
 local function open_cursor(prefix, page)
-  return { prefix = prefix, members = {}, at = 1, page = page, has_more = true, added = {} }
+  return { prefix = prefix, members = NO_MEMBERS, at = 1, page = page, has_more = true }
+end
+
+-- Appends a member that has become ready during this claim.
+local function add_member(lane, member)
+  local added = lane.added or {}
+  lane.added, added[#added + 1] = added, member
 end
 
 -- Returns the lanes of some kinds, as a list of levels from the highest priority down, and by name.
@@ -32,8 +40,8 @@ local function peek(lane, wanted)
     lane.at, lane.page, lane.has_more = 1, 4 * page, #lane.members == page
     return peek(lane, wanted)
   end
-  if #lane.added == 0 then return nil end
-  lane.members, lane.at, lane.added = lane.added, 1, {}
+  if not lane.added then return nil end
+  lane.members, lane.at, lane.added = lane.added, 1, nil
   return lane.members[1]
 end
 

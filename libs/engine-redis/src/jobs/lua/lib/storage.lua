@@ -29,6 +29,8 @@ local MAX_ARGUMENTS = 2000
 
 -- In these tables, false stands for a field or member that is absent or to be removed.
 local known_fields, field_changes, member_changes = {}, {}, {}
+-- The arguments of HSET, ZADD and ZREM. A writer that changes each field or member once may append to them directly.
+local set_fields, added_members, removed_members = {}, {}, {}
 local commands = {}
 
 -- Reads fields of `records` with few commands, so that `get_field` needs none.
@@ -53,7 +55,7 @@ end
 -- No member continues a prefix with the byte 255.
 local function first_members(prefix, count, after)
   local from = after and '(' .. after or '[' .. prefix
-  return redis.call('ZRANGEBYLEX', index_key, from, '(' .. prefix .. '\255', 'LIMIT', '0', text(count))
+  return redis.call('ZRANGEBYLEX', index_key, from, '(' .. prefix .. '\255', 'LIMIT', '0', count == 1 and '1' or text(count))
 end
 
 -- The number in the last 8 bytes of a member.
@@ -67,18 +69,19 @@ local function write_all(name, key, words)
 end
 
 local function write_changes()
-  local added, removed, size = {}, {}, 0
+  local added, removed, size = set_fields, {}, #set_fields
   for field, value in pairs(field_changes) do
     if value then added[size + 1], added[size + 2], size = field, value, size + 2 else removed[#removed + 1] = field end
   end
   write_all('HSET', records_key, added)
   write_all('HDEL', records_key, removed)
-  added, removed, size = {}, {}, 0
+  added, removed, size = added_members, removed_members, #added_members
   for member, is_added in pairs(member_changes) do
     if is_added then added[size + 1], added[size + 2], size = '0', member, size + 2 else removed[#removed + 1] = member end
   end
   write_all('ZADD', index_key, added)
   write_all('ZREM', index_key, removed)
+  set_fields, added_members, removed_members = {}, {}, {}
 end
 
 -- Runs the buffered commands, or none if the user lacks the permission for one.

@@ -34,9 +34,9 @@ end
 return respond(function()
   if name == '' then return set_defaults() end
   local tenant = tenancy.open(name)
-  local settings = apply(tenant.settings or {})
-  if next(settings) and not tenant.settings and ext.with_settings >= MAX_TENANT_SETTINGS then return 0 end
-  if has_new_rate(tenant.settings or {}, settings) then tenant.next_at = 0 end
-  tenant.settings, state.is_touched = settings, true
+  local settings = apply(tenant[SETTINGS] or {})
+  if next(settings) and not tenant[SETTINGS] and ext.with_settings >= MAX_TENANT_SETTINGS then return 0 end
+  if has_new_rate(tenant[SETTINGS] or {}, settings) then tenant[NEXT_AT] = 0 end
+  tenant[SETTINGS], state.is_touched = settings, true
   return 1
 end)

@@ -42,7 +42,7 @@ local function lease_without_key(job, lanes)
   local following = open_key(name)
   if IS_FULL and following and extra_of(following).tenant then return fairness.add_ready(following) end
   local lane = following and lanes[following.lane]
-  if lane then lane.added[#lane.added + 1] = ready_member(following) end
+  if lane then add_member(lane, ready_member(following)) end
 end
 
 -- Returns the entries of jobs and spans, which are in the order of their seqs. Consecutive ones are read together.
@@ -52,7 +52,9 @@ local function read_entries_of(wanted)
     local from = wanted[at].seq
     local to = from - 1
     while wanted[at] and wanted[at].seq == to + 1 do to, at = to + size_of(wanted[at]), at + 1 end
-    local found = redis.call('XRANGE', log_key, text(from), text(to))
+    -- Scattered jobs need one read each, and this format is faster than that of `text`.
+    local first = string.format('%d', from)
+    local found = redis.call('XRANGE', log_key, first, to == from and first or text(to))
     local has_gaps = #found <= to - from
     for index = 1, #found do entries[has_gaps and seq_of(found[index][1]) or from + index - 1] = found[index] end
   end
@@ -71,7 +73,12 @@ end
 local function describe_leases()
   local sorted, is_sorted = { unpack(leased) }, true
   for at = 2, #sorted do is_sorted = is_sorted and sorted[at - 1].seq < sorted[at].seq end
-  if not is_sorted then table.sort(sorted, function(a, b) return a.seq < b.seq end) end
+  if not is_sorted then
+    -- Sorting numbers needs no call for each comparison.
+    for at = 1, #sorted do sorted[at] = sorted[at].seq end
+    table.sort(sorted)
+    for at = 1, #sorted do sorted[at] = jobs[sorted[at]] end
+  end
   local batches, others = find_batches(sorted)
   local entries, is_read, result, size = read_entries_of(others), {}, {}, 0
   for _, job in ipairs(others) do is_read[job] = true end

@@ -7,8 +7,8 @@ local function as_decimal(value) return value and string.format('%.17g', value) 
 
 local function describe_tenant(name)
   local tenant = tenancy.decode(name)
-  if tenant.is_known == 0 then return 0 end
-  local settings = tenant.settings or {}
+  if tenant[IS_KNOWN] == 0 then return 0 end
+  local settings = tenant[SETTINGS] or {}
   local rate = settings.rate or {}
   return {
     name, { unpack(tenant, DELAYED, RETRYING) }, settings.is_paused and 1 or 0, as_decimal(settings.concurrency),
