@@ -17,13 +17,14 @@ import {
   type JobUpdates,
 } from '@trunkline/jobs';
 import { integerOf, sightingArguments } from './arguments.js';
+import { JobLookups } from './job-lookups.js';
 import type { JobPartition } from './job-partition.js';
 import { JobWaits } from './job-waits.js';
 import { listJobs } from './listing.js';
 import { QueueMonitor } from './queue-monitor.js';
 import type { QueuePartitions } from './queue-partitions.js';
 import { readJob, readOptional, readRecord, readReport } from './replies.js';
-import { AWAIT, CHANGE, CLEAN, LOOKUP, PURGE, RECORD, WATCH, fullOnly } from './scripts.js';
+import { AWAIT, CHANGE, CLEAN, PURGE, RECORD, WATCH, fullOnly } from './scripts.js';
 import { RedisSets } from './sets.js';
 import { partitionStats, totalStats } from './stats.js';
 import { RedisTenants } from './tenants.js';
@@ -42,6 +43,7 @@ export class RedisStoredQueue implements StoredQueue {
   readonly #workers = new Set<RedisJobWorker>();
   readonly #monitor: QueueMonitor;
   readonly #waits: PartitionWaits[] = [];
+  readonly #lookups: JobLookups[] = [];
   readonly #updates: UpdateWaits;
 
   constructor(readonly partitions: QueuePartitions) {
@@ -151,13 +153,8 @@ export class RedisStoredQueue implements StoredQueue {
 
   /** A sender that does not know the store may have written a tracked job to any partition. */
   #lookupAll(id: string, withRecord: boolean): Promise<(StoredJob | undefined)[]> {
-    const { all, channel } = this.partitions;
-    return Promise.all(
-      all.map(async (partition, index) => {
-        const reader = await partition.request(LOOKUP, [id, withRecord ? 1 : 0]);
-        return readOptional(reader, () => readJob(reader, channel, index));
-      }),
-    );
+    const lookups = this.partitions.all.map((partition, at) => (this.#lookups[at] ??= new JobLookups(partition, at)));
+    return Promise.all(lookups.map((each) => each.find(id, withRecord)));
   }
 
   /** Resolves with the total of the counts, once the space of the removed jobs is free. */
