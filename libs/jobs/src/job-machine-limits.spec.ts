@@ -153,7 +153,7 @@ describe('updates', () => {
     expect([hasGap, updates[0]!.id, updates.length]).toEqual([true, 'j1', JOB_LIMITS.pageSizeMax]);
   });
 
-  it('records during a wait of any length, and stops when nobody requests updates', () => {
+  it('records during a wait of any length, and stops when updates are no longer requested', () => {
     const machine = new JobMachine();
     const { cursor } = machine.updates(undefined, at(0));
     let notified = 0;

@@ -24,7 +24,7 @@ export function allocateRow(table: JobTable, job: NewJob): number {
 }
 
 /**
- * Finishes an imported job, and returns whether it needs its record. The listener is not notified, because nobody can be
+ * Finishes an imported job, and returns whether it needs its record. The listener is not notified, because no caller can be
  * waiting for an id that had no unfinished job.
  */
 export function importOutcome(

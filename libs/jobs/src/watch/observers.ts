@@ -13,7 +13,7 @@ interface Watch {
   readonly notify: (report: MachineReport) => void;
 }
 
-/** The waits for changes of jobs. It does nothing while nobody watches, and none of it is journaled. */
+/** The waits for changes of jobs. It is idle without watchers, and none of it is journaled. */
 export class Observers {
   readonly #watches = new Map<string, Set<Watch>>();
   readonly #logWaits = new Set<{ readonly notify: () => void }>();
