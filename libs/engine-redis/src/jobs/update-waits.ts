@@ -1,11 +1,9 @@
 import { randomBytes } from 'node:crypto';
-import { TrunklineError } from '@trunkline/bus/engine';
 import { JOB_STATES, type JobUpdate, type JobUpdates } from '@trunkline/jobs';
-import { ExponentialBackoff, sleep } from '@trunkline/kernel';
-import { RETRY_BACKOFF } from '../connection/client.js';
 import type { RedisContext } from '../context.js';
 import { ValueReader } from '../value-reader.js';
 import { integerOf } from './arguments.js';
+import { CheckedWaits } from './checked-waits.js';
 import type { JobPartition } from './job-partition.js';
 import { readList, readOptional } from './replies.js';
 import { UPDATES } from './scripts.js';
@@ -18,73 +16,38 @@ interface Wait {
 
 /** The waits of a process for a partition's updates. They share one subscription, and one request for each cursor. */
 export class UpdateWaits {
-  readonly #waits = new Set<Wait>();
-  readonly #unchecked = new Set<Wait>();
-  readonly #closed = new AbortController();
+  readonly #checked: CheckedWaits<Wait>;
   #unlisten: (() => void) | undefined;
-  #isChecking = false;
 
   constructor(
     private readonly context: RedisContext,
     private readonly partition: JobPartition,
-  ) {}
+  ) {
+    this.#checked = new CheckedWaits(context.settings.clock, Infinity, (batch) =>
+      this.#checkBatch(batch).then(() => []),
+    );
+  }
 
   async wait(after: string | undefined, signal: AbortSignal): Promise<JobUpdates> {
-    signal.throwIfAborted();
-    this.#closed.signal.throwIfAborted();
     let wait!: Wait;
     const outcome = new Promise<JobUpdates>((resolve, reject) => (wait = { after, resolve, reject }));
-    const abort = (): void => wait.reject(signal.reason);
-    signal.addEventListener('abort', abort);
-    this.#waits.add(wait);
-    this.#check([wait]);
-    try {
-      return await outcome;
-    } finally {
-      signal.removeEventListener('abort', abort);
-      this.#waits.delete(wait);
-      this.#unchecked.delete(wait);
-    }
+    return await this.#checked.hold(wait, outcome, signal);
   }
 
   /** Covers lost notifications, keeps the recording on, and ends a subscription that is no longer needed. */
   checkAll(): void {
-    if (this.#waits.size > 0 || this.#isChecking) return this.#check(this.#waits);
+    this.#checked.check();
+    if (!this.#checked.isIdle) return;
     this.#unlisten?.();
     this.#unlisten = undefined;
   }
 
   close(): void {
-    this.#closed.abort(new TrunklineError('CLOSED', 'the engine is closed'));
-    for (const wait of this.#waits) wait.reject(this.#closed.signal.reason);
-  }
-
-  #check(waits: Iterable<Wait>): void {
-    for (const wait of waits) if (this.#waits.has(wait)) this.#unchecked.add(wait);
-    if (this.#isChecking) return;
-    this.#isChecking = true;
-    queueMicrotask(() => void this.#checkUnchecked());
-  }
-
-  async #checkUnchecked(): Promise<void> {
-    const backoff = new ExponentialBackoff(RETRY_BACKOFF);
-    while (this.#unchecked.size > 0 && !this.#closed.signal.aborted) {
-      const batch = [...this.#unchecked];
-      this.#unchecked.clear();
-      try {
-        await this.#checkBatch(batch);
-      } catch (reason) {
-        const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
-        if (!error.retriable) for (const wait of batch) wait.reject(error);
-        await sleep(this.context.settings.clock, backoff.next(), this.#closed.signal);
-        this.#check(batch);
-      }
-    }
-    this.#isChecking = false;
+    this.#checked.close();
   }
 
   async #checkBatch(batch: readonly Wait[]): Promise<void> {
-    const listener = (message: Buffer | undefined): void => message && this.#check(this.#waits);
+    const listener = (message: Buffer | undefined): void => message && this.#checked.check();
     this.#unlisten ??= await this.context.notifications.listen(this.partition.jobKeys.updates, listener);
     const reads = new Map<string | undefined, Promise<JobUpdates>>();
     await Promise.all(
