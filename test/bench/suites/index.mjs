@@ -64,7 +64,7 @@ export const JOBS = [
 
 /**
  * The suites behind docs/performance.md, with the number of runs of each. Slow suites whose results vary little run once.
- * Together they must fit in 20 minutes on two cores. With `options.documented`, a suite compares only with other products.
+ * Together they must fit in 25 minutes on two cores. With `options.documented`, a suite compares only with other products.
  */
 export const DOCUMENTED = {
   'tracked-jobs': 3,
