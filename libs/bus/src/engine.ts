@@ -91,6 +91,7 @@ export type { ListedChannel, PartitionRange, TimeRange } from './core/engine.js'
 export { fnv1a } from './engine-kit/partition-queue.js';
 export type { OffsetRange, PendingRetry, Progress } from './engine-kit/progress.js';
 export { type InboxPartitionOptions, InboxPartition } from './engine-kit/inbox-partition.js';
+export { locateJob, mergeJobPages, partitionQuery, positionedJob } from './engine-kit/job-positions.js';
 export { KeylessRotation } from './engine-kit/keyless-rotation.js';
 export { OutageLog } from './engine-kit/outage-log.js';
 export { PublishCall } from './engine-kit/publish-call.js';

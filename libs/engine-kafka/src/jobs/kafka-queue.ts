@@ -1,5 +1,4 @@
 import {
-  JOB_LIMITS,
   type JobChange,
   type JobQuery,
   type JobRecord,
@@ -11,10 +10,13 @@ import {
   type StoredQueue,
   type StoredSets,
   type StoredTenants,
+  locateJob,
+  mergeJobPages,
+  partitionQuery,
+  positionedJob,
 } from '@trunkline/bus/engine';
 import { type JobClient, JobPartitionClient, JobSetClient, JobTenantClient } from '@trunkline/client';
 import type { JobCleaning, JobPurge, JobSighting, JobUpdates } from '@trunkline/jobs';
-import { locate, positioned } from './job-positions.js';
 import { KafkaWorker } from './kafka-worker.js';
 import { updatesOfAll } from './partition-updates.js';
 import { isPlainTopic, rethrow } from './store-errors.js';
@@ -77,10 +79,10 @@ export class KafkaQueue implements StoredQueue {
 
   watch(id: string, seen: JobSighting | undefined, signal: AbortSignal): Promise<JobReport | undefined> {
     const watch = async (client: JobPartitionClient): Promise<JobReport | undefined> => {
-      const at = seen && locate(seen.offset);
+      const at = seen && locateJob(seen.offset);
       const own = at?.partition === client.partition ? { ...seen!, offset: at.offset } : undefined;
       const report = await client.watchJob(id, own, signal);
-      return report && { ...report, job: positioned(report.job, client.partition) };
+      return report && { ...report, job: positionedJob(report.job, client.partition) };
     };
     return abortable(this.#find(watch), signal);
   }
@@ -91,15 +93,11 @@ export class KafkaQueue implements StoredQueue {
   }
 
   async list(query: JobQuery): Promise<Page> {
-    const pages = await this.#onAll((partition) => pageOf(partition, query));
-    if (pages.length === 1) return pages[0]!;
-    const limit = Math.min(query.limit, JOB_LIMITS.pageSizeMax);
-    const jobs = pages.flatMap((page) => page.jobs).sort(ORDERS[query.order]);
-    return { jobs: jobs.slice(0, limit), hasMore: jobs.length > limit || pages.some(({ hasMore }) => hasMore) };
+    return mergeJobPages(query, await this.#onAll((partition) => pageOf(partition, query)));
   }
 
   async record(position: number): Promise<JobRecord | undefined> {
-    const { partition, offset } = locate(position);
+    const { partition, offset } = locateJob(position);
     if (partition > 0 && partition >= this.#knownPartitions()) return undefined;
     return await new JobPartitionClient(this.client, this.topic, partition).record(offset).catch(rethrow);
   }
@@ -132,7 +130,7 @@ export class KafkaQueue implements StoredQueue {
   #findJob(call: (partition: JobPartitionClient) => Promise<StoredJob | undefined>): Promise<StoredJob | undefined> {
     return this.#find(async (partition) => {
       const job = await call(partition);
-      return job && positioned(job, partition.partition);
+      return job && positionedJob(job, partition.partition);
     });
   }
 
@@ -170,22 +168,8 @@ function abortable<T>(wait: Promise<T>, signal: AbortSignal): Promise<T> {
   });
 }
 
-const ORDERS: Record<JobQuery['order'], (left: StoredJob, right: StoredJob) => number> = {
-  id: (left, right) => Buffer.compare(Buffer.from(left.id ?? ''), Buffer.from(right.id ?? '')),
-  oldest: (left, right) => left.offset - right.offset,
-  newest: (left, right) => right.offset - left.offset,
-};
-
 /** The part of a page that one partition may contribute. Partition 0 is always asked, because it counts the others. */
-async function pageOf(client: JobPartitionClient, query: JobQuery): Promise<Page> {
-  const { partition } = client;
-  let own = query;
-  if (typeof query.after === 'number') {
-    const cursor = locate(query.after);
-    const isPassed = query.order === 'newest' ? partition > cursor.partition : partition < cursor.partition;
-    if (isPassed) return await client.probe().then(() => ({ jobs: [], hasMore: false }));
-    own = { ...query, after: partition === cursor.partition ? cursor.offset : undefined };
-  }
-  const { jobs, hasMore } = await client.list(own);
-  return { jobs: jobs.map((job) => positioned(job, partition)), hasMore };
+async function pageOf(client: JobPartitionClient, query: JobQuery): Promise<Page | undefined> {
+  const own = partitionQuery(query, client.partition);
+  return own === undefined ? await client.probe().then(() => undefined) : await client.list(own);
 }

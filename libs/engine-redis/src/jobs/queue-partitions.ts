@@ -24,7 +24,7 @@ export class QueuePartitions {
     return this.#partitions;
   }
 
-  /** The partition that the bus sends to. Only its jobs are listed. */
+  /** The partition of ids, priorities, tenants and sets. */
   get first(): JobPartition {
     return this.#partitions[0] ?? this.all[0]!;
   }

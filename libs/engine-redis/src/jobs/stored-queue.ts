@@ -1,11 +1,14 @@
-import type {
-  JobRecord,
-  JobReport,
-  JobWorker,
-  JobWorkerOptions,
-  QueueStats,
-  StoredJob,
-  StoredQueue,
+import {
+  type JobRecord,
+  type JobReport,
+  type JobWorker,
+  type JobWorkerOptions,
+  type QueueStats,
+  type StoredJob,
+  type StoredQueue,
+  locateJob,
+  mergeJobPages,
+  partitionQuery,
 } from '@trunkline/bus/engine';
 import {
   JOB_STATES,
@@ -90,14 +93,19 @@ export class RedisStoredQueue implements StoredQueue {
     return this.#updates.wait(after, signal);
   }
 
-  list(query: JobQuery): ReturnType<StoredQueue['list']> {
-    return listJobs(this.partitions.first, query);
+  async list(query: JobQuery): ReturnType<StoredQueue['list']> {
+    const pages = this.partitions.all.map(async (partition, index) => {
+      const own = partitionQuery(query, index);
+      return own && (await listJobs(partition, own));
+    });
+    return mergeJobPages(query, await Promise.all(pages));
   }
 
-  async record(offset: number): Promise<JobRecord | undefined> {
-    const { first, channel } = this.partitions;
-    const reader = await first.request(RECORD, [integerOf(offset + 1)]);
-    return readOptional(reader, () => readRecord(reader, channel, 0));
+  async record(position: number): Promise<JobRecord | undefined> {
+    const { all, channel } = this.partitions;
+    const { partition, offset } = locateJob(position);
+    const reader = await all[partition]?.request(RECORD, [integerOf(offset + 1)]);
+    return reader && readOptional(reader, () => readRecord(reader, channel, partition));
   }
 
   async stats(): Promise<QueueStats> {

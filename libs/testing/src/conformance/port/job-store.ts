@@ -72,6 +72,23 @@ function describeOwnership(kit: Kit): void {
     expect((await queue.port.stats()).counts).toEqual(NO_JOBS);
   });
 
+  it('lists the jobs of all partitions in pages, and finds their records', async () => {
+    const queue = await TestQueue.open(kit, kit.name('jobs'), 3);
+    const sent = [0, 0, 1, 1, 1, 2].map((partition, index) => ({ partition, value: `job ${index}` }));
+    for (const { partition, value } of sent) await queue.send(value, {}, partition);
+    const listAll = async (order: 'oldest' | 'newest'): Promise<unknown[]> => {
+      const values: unknown[] = [];
+      for (let after: number | undefined, hasMore = true; hasMore;) {
+        const page = await queue.port.list({ order, limit: 2, after });
+        for (const { offset } of page.jobs) values.push(textOf((await queue.port.record(offset))!.value));
+        [after, hasMore] = [page.jobs.at(-1)?.offset, page.hasMore];
+      }
+      return values;
+    };
+    expect(await listAll('oldest')).toEqual(sent.map(({ value }) => value));
+    expect(await listAll('newest')).toEqual(sent.map(({ value }) => value).toReversed());
+  });
+
   it('keeps every state over a restart', async () => {
     const before = await TestQueue.open(kit);
     for (const id of ['completed', 'failed', 'retrying']) await before.send(id, { id });

@@ -1,0 +1,53 @@
+import { JOB_LIMITS, type JobQuery } from '@trunkline/jobs';
+import { utf8 } from '@trunkline/kernel';
+import type { StoredJob, StoredQueue } from '../core/job-store.js';
+
+// The port identifies a job by one number. That is its offset in partition 0. The jobs of further partitions get the
+// numbers above all of those, in the order of their partitions.
+
+const OTHERS_FROM = 2 ** 52;
+const OFFSETS_PER_PARTITION = 2 ** 38;
+
+type Page = Awaited<ReturnType<StoredQueue['list']>>;
+
+const ORDERS: Record<JobQuery['order'], (left: StoredJob, right: StoredJob) => number> = {
+  id: (left, right) => compareBytes(utf8(left.id ?? ''), utf8(right.id ?? '')),
+  oldest: (left, right) => left.offset - right.offset,
+  newest: (left, right) => right.offset - left.offset,
+};
+
+/** The job with the `offset` by which the port identifies it. */
+export function positionedJob(job: StoredJob, partition: number): StoredJob {
+  if (partition === 0) return job;
+  return { ...job, offset: OTHERS_FROM + (partition - 1) * OFFSETS_PER_PARTITION + job.offset };
+}
+
+/** The inverse of {@link positionedJob}. */
+export function locateJob(position: number): { readonly partition: number; readonly offset: number } {
+  if (!(position >= OTHERS_FROM)) return { partition: 0, offset: position };
+  const rest = position - OTHERS_FROM;
+  return { partition: 1 + Math.floor(rest / OFFSETS_PER_PARTITION), offset: rest % OFFSETS_PER_PARTITION };
+}
+
+/** The query for one partition's share of a page. Undefined if the cursor has passed that partition. */
+export function partitionQuery(query: JobQuery, partition: number): JobQuery | undefined {
+  if (typeof query.after !== 'number') return query;
+  const cursor = locateJob(query.after);
+  const isPassed = query.order === 'newest' ? partition > cursor.partition : partition < cursor.partition;
+  return isPassed ? undefined : { ...query, after: partition === cursor.partition ? cursor.offset : undefined };
+}
+
+/** Merges the pages of all partitions, which are given by partition. A passed partition has none. */
+export function mergeJobPages(query: JobQuery, pages: readonly (Page | undefined)[]): Page {
+  if (pages.length === 1 && pages[0] !== undefined) return pages[0];
+  const limit = Math.min(query.limit, JOB_LIMITS.pageSizeMax);
+  const jobs = pages
+    .flatMap((page, partition) => page?.jobs.map((job) => positionedJob(job, partition)) ?? [])
+    .sort(ORDERS[query.order]);
+  return { jobs: jobs.slice(0, limit), hasMore: jobs.length > limit || pages.some((page) => page?.hasMore === true) };
+}
+
+function compareBytes(left: Uint8Array, right: Uint8Array): number {
+  const at = left.findIndex((byte, index) => byte !== right[index]);
+  return at === -1 ? left.length - right.length : left[at]! - (right[at] ?? -1);
+}
