@@ -122,6 +122,7 @@ export const BUS_FOLDERS = [
   'server-store',
   'moves',
   'job-features',
+  'job-payloads',
   'calls',
   'streams',
   'admin',

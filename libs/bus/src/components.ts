@@ -2,13 +2,16 @@ import { CancellationListener } from './calls/cancellation-listener.js';
 import { Inbox } from './calls/inbox.js';
 import type { BusOptions } from './core/bus-options.js';
 import { Channels } from './core/channels.js';
+import { keepsJobPayloads } from './core/claims.js';
 import { type BusContext, booleanOption, createContext } from './core/context.js';
+import { cleanUpPayloads } from './job-payloads/payload-cleanup.js';
 import { LogStore } from './log-store/log-store.js';
 import { Leftovers } from './moves/leftovers.js';
 import { QueueMover } from './moves/queue-mover.js';
 import { QueueRouter } from './queues/queue-router.js';
 import type { MovingStore } from './queues/queue-store.js';
 import { StoreSelector } from './queues/store-selector.js';
+import type { WorkerDependencies } from './queues/worker.js';
 import { CodecPreparer } from './send/codec-preparer.js';
 import { Delays } from './log-store/delays/delays.js';
 import { MessageBuilder } from './send/message-builder.js';
@@ -40,6 +43,7 @@ export interface Components extends BusContext {
   readonly logStore: LogStore;
   readonly leftovers: Leftovers;
   readonly stores: StoreSelector;
+  readonly cleanUpPayloads: WorkerDependencies['cleanUpPayloads'];
   readonly router: QueueRouter;
   readonly prepared: PreparedMessages;
   readonly inbox: Inbox;
@@ -98,6 +102,9 @@ export function createComponents(options: BusOptions): Components {
     logStore,
     leftovers,
     stores,
+    cleanUpPayloads: keepsJobPayloads(context)
+      ? cleanUpPayloads.bind(undefined, { ...context, stores, delays })
+      : undefined,
     router,
     prepared,
     inbox: new Inbox({ ...context, channels }),

@@ -1,9 +1,17 @@
-import { webcrypto } from 'node:crypto';
-import { type ClaimCheck, type ClaimTicket, TrunklineError } from '@trunkline/bus';
+import {
+  type ClaimCheck,
+  type PayloadOwner,
+  type ClaimTicket,
+  type QueuePayloads,
+  TrunklineError,
+} from '@trunkline/bus';
 import { type Clock, type Logger, asError, bytesEqual, silentLogger, utf8 } from '@trunkline/kernel';
-import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { nodeClock } from '@trunkline/platform';
+import { sha256Of } from './checksum.js';
 import { type DeprecatedClaimOptions, nameInUse } from './deprecated.js';
+import { EXPIRY_MS_MAX, KEY, QueueKeys, expiringKey, expiryOf } from './keys.js';
 import type { PayloadStore } from './payload-store.js';
+import { QueueCleanup } from './queue-cleanup.js';
 
 /** Options for {@link claimCheck}. */
 export interface ClaimOptions extends DeprecatedClaimOptions {
@@ -13,8 +21,9 @@ export interface ClaimOptions extends DeprecatedClaimOptions {
   /** The largest payload that is sent or received. Each running handler holds one in memory. Default: 64 MiB. */
   readonly maxPayloadBytes?: number;
   /**
-   * How long a payload is kept after it was sent, or after its delayed job became due. Set it above the retention of
-   * the topics and their dead letters, and above the time that a job may spend waiting and retrying. Default: 14 days.
+   * How long a payload is kept after it was sent, or after its delayed job became due. A job's payload also stays
+   * while the job is unfinished or has a dead letter. Set it above the retention of the topics and their dead letters, and
+   * above the time for which results are kept. Default: 14 days.
    */
   readonly retentionMs?: number;
   /** Default: the system clock. */
@@ -24,17 +33,14 @@ export interface ClaimOptions extends DeprecatedClaimOptions {
 }
 
 const DAY_MS = 86_400_000;
-/** How often a sender checks for expired payloads. */
+/** How often a process checks for expired payloads. */
 const CLEANUP_INTERVAL_MS = 600_000;
 /** The most payloads that one `removeExpired` call removes. */
 const CLEANUP_BATCH_SIZE = 1_000;
-/** The latest expiry time that fits the 13 digits of a key. */
-const EXPIRY_MS_MAX = 9_999_999_999_999;
-const KEY = /^\d{13}-[A-Za-z0-9_-]{22}$/;
+/** A queue is scanned this often within `retentionMs`, but at most once a second and at least once a day. */
+const SCANS_PER_RETENTION = 14;
 /** The tombstone that replaces a payload that was removed before it expired. */
 const TOMBSTONE = utf8('removed');
-/** Also matches a temporary file that a crash left behind, whose name continues after the key. */
-const EXPIRES = /^(\d{13})-[A-Za-z0-9_-]{22}/;
 
 /** Stores large payloads and puts a ticket in the message. Pass it to a bus as `claims`, or call it directly. */
 export class StoredClaims implements ClaimCheck {
@@ -65,14 +71,16 @@ export class StoredClaims implements ClaimCheck {
    * Stores a payload and returns its ticket. Its retention starts now, or at `dueAtMs` (milliseconds since the epoch) if
    * that is later. Rejects with `MESSAGE_TOO_LARGE`, `STORE_UNAVAILABLE`, or `MISUSE` for an invalid `dueAtMs`.
    */
-  async put(payload: Uint8Array, options?: { readonly dueAtMs?: number }): Promise<ClaimTicket> {
+  async put(payload: Uint8Array, options?: PayloadOwner): Promise<ClaimTicket> {
     const bytes = payload.byteLength;
     if (bytes > this.#maxPayloadBytes) {
       const detail = `the payload has ${bytes} bytes, over the limit of ${this.#maxPayloadBytes} (the claim check's maxPayloadBytes)`;
       throw new TrunklineError('MESSAGE_TOO_LARGE', detail);
     }
     const nowMs = this.#clock.nowMs();
-    const key = `${String(this.#expiryOf(nowMs, options?.dueAtMs)).padStart(13, '0')}-${nodeRandom.uuid()}`;
+    const expiresAtMs = this.#expiryOf(nowMs, options?.dueAtMs);
+    const queue = options?.queue;
+    const key = queue === undefined ? expiringKey(expiresAtMs) : new QueueKeys(queue).create(expiresAtMs);
     const sha256 = await sha256Of(payload);
     await this.#storeCall(`payload ${key} cannot be stored`, this.#store.put(key, payload, sha256));
     if (nowMs >= this.#nextCleanupAtMs) void this.#removeAllExpired(nowMs);
@@ -118,13 +126,24 @@ export class StoredClaims implements ClaimCheck {
     );
   }
 
-  /** Removes up to 1,000 expired payloads and resolves with their number. `put` calls it every ten minutes. */
+  /**
+   * Removes up to 1,000 expired payloads and resolves with their number. `put` calls it every ten minutes. It leaves the
+   * payloads of jobs to their workers.
+   */
   async removeExpired(): Promise<number> {
     const keys = await this.#storeCall('payloads cannot be listed', this.#store.list(CLEANUP_BATCH_SIZE));
     const nowMs = this.#clock.nowMs();
-    const expired = keys.filter((key) => Number(EXPIRES.exec(key)?.[1] ?? Infinity) <= nowMs);
+    const expired = keys.filter((key) => expiryOf(key) <= nowMs);
     for (const key of expired) await this.#storeCall(`payload ${key} cannot be removed`, this.#store.delete(key));
     return expired.length;
+  }
+
+  /** Called by the workers of a queue. Removes its expired payloads, except those that a job or dead letter refers to. */
+  async cleanUpQueue(queue: QueuePayloads): Promise<number> {
+    const intervalMs = Math.min(DAY_MS, Math.max(1_000, Math.ceil(this.#retentionMs / SCANS_PER_RETENTION)));
+    const cleanup = new QueueCleanup(this.#store, queue).run(this.#clock.nowMs(), intervalMs);
+    await this.#storeCall(`the payloads of ${queue.name} cannot be cleaned up`, cleanup);
+    return Math.min(intervalMs, CLEANUP_INTERVAL_MS);
   }
 
   #expiryOf(nowMs: number, dueAtMs = nowMs): number {
@@ -184,13 +203,6 @@ export class StoredClaims implements ClaimCheck {
  */
 export function claimCheck(options: ClaimOptions): StoredClaims {
   return new StoredClaims(options);
-}
-
-/** Hashes off the event loop, because a large payload takes several milliseconds. */
-async function sha256Of(payload: Uint8Array): Promise<string> {
-  // Node also hashes a SharedArrayBuffer, although the type declaration excludes it.
-  const digest = await webcrypto.subtle.digest('SHA-256', payload as Uint8Array<ArrayBuffer>);
-  return Buffer.from(digest).toString('hex');
 }
 
 function checkInteger(name: string, value: number, min: number, max: number): number {

@@ -77,6 +77,6 @@ async function withFile<T>(path: string, flags: string, use: (file: FileHandle) 
   }
 }
 
-function isMissing(reason: unknown): boolean {
+export function isMissing(reason: unknown): boolean {
   return Reflect.get(asError(reason), 'code') === 'ENOENT';
 }

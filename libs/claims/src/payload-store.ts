@@ -2,8 +2,8 @@
  * Storage for large payloads: a folder, a bucket or your own implementation. Any rejection counts as a temporary
  * outage.
  *
- * A key consists of 36 characters from `[A-Za-z0-9_-]`. It starts with the payload's expiry time, so keys sort by
- * expiry. A key is written once, and overwritten only when its payload is removed early.
+ * A key consists of 36 characters from `[A-Za-z0-9_-]`. A payload's key is written once, and overwritten only
+ * when the payload is removed early. The cleanup also overwrites one key for each queue.
  */
 export interface PayloadStore {
   /** Resolves once the payload is durable. `sha256` is its checksum in hexadecimal. */
@@ -13,8 +13,8 @@ export interface PayloadStore {
   /** Deleting a key that does not exist is not an error. */
   delete(key: string): Promise<void>;
   /**
-   * Resolves with the first `limit` keys in ascending order. They may include names that are not payloads. Only backups
-   * pass `after`, to list the keys that follow it.
+   * Resolves with the first `limit` keys in ascending order. They may include names that are not payloads. With `after`,
+   * it lists only the keys that follow it.
    */
   list(limit: number, after?: string): Promise<readonly string[]>;
 }

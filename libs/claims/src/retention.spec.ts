@@ -1,16 +1,20 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Readable } from 'node:stream';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { type Bus, every, queue, text } from '@trunkline/bus';
+import { type Bus, every, queue, text, topic } from '@trunkline/bus';
 import { nodeClock } from '@trunkline/platform';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld, until } from '@trunkline/testing';
 import { claimCheck } from './claim-check.js';
 import { folder } from './folder.js';
+import { QueueKeys } from './keys.js';
 import type { PayloadStore } from './payload-store.js';
 
 const DAY_MS = 86_400_000;
 const Print = queue('print', text(), { tracked: true });
+const Scanned = topic('scanned', text());
+const SCAN_KEY = new QueueKeys(Print.name).scan;
 const large = 'x'.repeat(300_000);
 
 let path: string;
@@ -29,26 +33,64 @@ afterEach(async () => {
   rmSync(path, { recursive: true, force: true });
 });
 
-/** The number of payloads that remain after a cleanup that runs `ms` from now. */
+/** The number of payloads that remain after every cleanup has run twice, `ms` from now, with no job left. */
 async function remainingAfter(ms: number): Promise<number> {
-  const clock = { ...nodeClock, nowMs: () => harness.clock.nowMs() + ms };
-  await claimCheck({ store, clock }).removeExpired();
+  const claimsAt = (afterMs: number) =>
+    claimCheck({ store, clock: { ...nodeClock, nowMs: () => harness.clock.nowMs() + afterMs } });
+  await claimsAt(ms).removeExpired();
+  const drained = { name: Print.name, signal: new AbortController().signal, keysInUse: () => Readable.from([]) };
+  for (const afterMs of [ms, ms + DAY_MS]) await claimsAt(afterMs).cleanUpQueue(drained);
+  await store.delete(SCAN_KEY);
   return (await store.list(10)).length;
 }
 
 const inDays = (days: number): Date => new Date(harness.clock.nowMs() + days * DAY_MS);
 
 it.each<[name: string, keptDays: number, send: () => Promise<unknown>]>([
+  ['an event', 14, () => bus.publish(Scanned, large)],
   ['a job without a delay', 14, () => bus.enqueue(Print, large)],
   ['a job with delayMs', 380, () => bus.enqueue(Print, large, { delayMs: 366 * DAY_MS })],
   ['a job with at', 44, () => bus.enqueue(Print, large, { at: inDays(30) })],
   ['an overdue job', 14, () => bus.enqueue(Print, large, { at: inDays(-30) })],
   ['a delayed job in an outbox', 44, () => bus.prepared.create(Print, large, { delayMs: 30 * DAY_MS })],
-])('keeps the payload of %s for %d days', async (_, keptDays, send) => {
+])('keeps the payload of %s for at least %d days', async (_, keptDays, send) => {
   await send();
   expect(await store.list(10)).toEqual([expect.stringMatching(/^\d{13}-[\w-]{22}$/)]);
   expect(await remainingAfter(keptDays * DAY_MS - 1)).toBe(1);
   expect(await remainingAfter(keptDays * DAY_MS)).toBe(0);
+});
+
+it.each([true, false])('keeps the payload of a job that waits for a month (jobStore: %s)', async (jobStore) => {
+  const world = new BusWorld({ jobStore });
+  const claims = claimCheck({ store, clock: world.clock });
+  const shop = world.bus('shop', { claims });
+  const printed: number[] = [];
+  const worker = shop.work(Print, (page) => void printed.push(page.length));
+  await shop.start();
+  worker.pause();
+  await shop.enqueue(Print, large);
+  await shop.enqueue(Print, large, { id: 'cancelled' });
+  await shop.job(Print, 'cancelled').cancel();
+  const payloads = async () => (await store.list(10)).filter((key) => key !== SCAN_KEY).length;
+  const passDaysUntil = (what: string, condition: () => Promise<boolean>) =>
+    until(what, () => world.pass(DAY_MS).then(condition));
+  const endMs = world.clock.nowMs() + 30 * DAY_MS;
+  await passDaysUntil(
+    'a month has passed',
+    async () => world.clock.nowMs() > endMs && (await store.get(SCAN_KEY, 1)) !== undefined,
+  );
+  await claims.removeExpired();
+  worker.resume();
+  await passDaysUntil('no payload is left', async () => (await payloads()) === 0);
+  expect(printed).toEqual([large.length]);
+  await world.close();
+});
+
+it('lets the payloads of jobs expire if a wrapper hides cleanUpQueue', async () => {
+  const claims = claimCheck({ store, clock: harness.clock });
+  const wrapper = { overBytes: claims.overBytes, put: claims.put.bind(claims), get: claims.get.bind(claims) };
+  await harness.bus('shop', { claims: wrapper }).prepared.create(Print, large);
+  expect(await store.list(10)).toEqual([expect.stringMatching(`^${harness.clock.nowMs() + 14 * DAY_MS}-`)]);
 });
 
 it.each([NaN, Infinity, 1e13, '1' as never])('rejects the due time %p, which no key can hold', async (dueAtMs) => {

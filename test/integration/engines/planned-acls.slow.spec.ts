@@ -12,6 +12,7 @@ import {
   QUEUE_FEATURES,
   type Scenario,
   TRUNKLINE_FEATURES,
+  largePayloads,
 } from './planned-features.js';
 
 const ROLES = ['client', 'server'] as const;
@@ -109,7 +110,8 @@ class Trial {
     const options = { logger, limits, clock: nodeClock, random: nodeRandom, sharedTopicPrefix: prefix, journal: true };
     const busOf = (role: Role): Bus => {
       const engine = cluster.engine(prefix + role, setup !== 'log-store');
-      const bus = new Bus({ ...options, service: prefix + role, engine });
+      const { claims } = this.#scenario;
+      const bus = new Bus({ ...options, service: prefix + role, engine, ...(claims && { claims }) });
       this.#scenario[role](bus);
       return bus;
     };
@@ -225,6 +227,10 @@ describeUnless(ownKafkaSkipReason, 'the planned topics and rights on Apache Kafk
     await expectToWork(new Trial(cluster(), feature));
   });
 
+  it('suffice to clean up large payloads', async () => {
+    await expectToWork(new Trial(cluster(), largePayloads));
+  });
+
   it('let workers lease jobs, once they may check that fewer than three brokers can host share groups', async () => {
     const trial = new Trial(cluster(), FEATURES['an unordered queue']);
     const right = {
@@ -258,6 +264,19 @@ describe('the planned topics and rights on our broker', () => {
       await expectToWork(new Trial(cluster(), feature, 'kafka-plan'));
     },
   );
+
+  it.each(['default', 'log-store'] as const)('suffice to clean up large payloads (%s)', async (setup) => {
+    await expectToWork(new Trial(cluster(), largePayloads, setup));
+  });
+
+  it('include Read on the dead letters, without which a worker warns that it cannot clean up large payloads', async () => {
+    const trial = new Trial(cluster(), largePayloads);
+    const right = trial.plans.server.acls.find(
+      ({ operation, neededBy }) => operation === 'read' && neededBy.some((by) => by.startsWith('large payloads')),
+    );
+    expect(right).toMatchObject({ operation: 'read', resourceName: expect.stringMatching(/\.workers\.dead$/) });
+    expect(await failureWithout(trial, right!)).toMatch(/workers\.dead.*AUTHORIZATION_FAILED/);
+  });
 
   it('keep work running that is on the log-based store, and let it move once the new plan is applied', async () => {
     const prefix = cluster().nextPrefix();

@@ -1,5 +1,16 @@
 import { expect } from '@jest/globals';
-import { type Bus, type RegisteredHandler, Reject, call, every, json, queue, topic } from '@trunkline/bus';
+import {
+  type Bus,
+  type ClaimCheck,
+  type RegisteredHandler,
+  Reject,
+  call,
+  every,
+  json,
+  queue,
+  topic,
+} from '@trunkline/bus';
+import { type PayloadStore, claimCheck } from '@trunkline/claims';
 
 /** What a scenario can observe with an operator's rights. */
 export interface Probe {
@@ -13,6 +24,7 @@ export interface Probe {
 export interface Scenario {
   /** The services that name the other one as a peer. */
   readonly withPeer?: readonly ('client' | 'server')[];
+  readonly claims?: ClaimCheck;
   client(bus: Bus): void;
   server(bus: Bus): void;
   /** Runs when only the client has started. */
@@ -318,6 +330,31 @@ const upload: Feature = (prefix) => {
 };
 
 /** The features whose plan depends on the store. */
+export const largePayloads: Feature = (prefix) => {
+  const jobs = queue(`${prefix}jobs`, json<number>(), { priorities: true });
+  const objects = new Map<string, Uint8Array>();
+  const store: PayloadStore = {
+    put: async (key, payload) => void objects.set(key, payload),
+    get: async (key) => objects.get(key),
+    delete: async (key) => void objects.delete(key),
+    list: async (limit) => [...objects.keys()].toSorted().slice(0, limit),
+  };
+  const has = (job: number): boolean =>
+    [...objects.values()].some((bytes) => Buffer.from(bytes).toString() === `${job}`);
+  return {
+    claims: claimCheck({ store, thresholdBytes: 0, retentionMs: 1_000 }),
+    client: (bus) => bus.declare([jobs]),
+    server: (bus) => void bus.work(jobs, recordIn(new Set())),
+    async run(client, probe) {
+      await client.enqueue(jobs, POISON);
+      await probe.written(`${jobs.name}.workers.dead`);
+      await client.enqueue(jobs, 1);
+      await probe.until('the payload of the finished job is removed', () => !has(1));
+      expect(has(POISON)).toBe(true);
+    },
+  };
+};
+
 export const QUEUE_FEATURES = {
   'a queue with priorities and delays': delayedQueue(true, 'key'),
   'an unordered queue': delayedQueue(false, 'none'),

@@ -1,6 +1,6 @@
 import type { Channels } from '../core/channels.js';
 import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
-import { addTicket } from '../core/claims.js';
+import { addTicket, storePayload } from '../core/claims.js';
 import type { BusContext } from '../core/context.js';
 import type { ChannelSpec, Delivery, MessageHeaders } from '../core/engine.js';
 import { errorStack } from '../core/error-text.js';
@@ -50,6 +50,8 @@ export class DeadLetterWriter {
     private readonly deps: DeadLetterDependencies,
     readonly group: string,
     private readonly spec = deadLetterSpec(group),
+    /** The queue whose workers remove the payloads that it stores. */
+    private readonly queue?: string,
   ) {
     this.channel = spec.channel;
   }
@@ -68,7 +70,7 @@ export class DeadLetterWriter {
     if (await fits({ key, value, headers })) return;
     if (claims !== undefined && value !== null && value.byteLength > 0) {
       const withTicket = new Map(headers);
-      addTicket(withTicket, await claims.put(value));
+      addTicket(withTicket, await storePayload(claims, value, { queue: this.queue }));
       if (await fits({ key, value: EMPTY_BYTES, headers: withTicket })) return;
     }
     await this.#send(delivery, failure, truncated(delivery, limits));

@@ -62,6 +62,7 @@ export class HandlerConsumer implements RegisteredHandler {
   readonly blockers: Blockers;
   readonly #running = new AbortableMessages();
   readonly #closeListeners: (() => void)[] = [];
+  #subscribedListener: (() => void) | undefined;
   #subscription: Subscription | undefined;
   /** The concurrency that the subscription has been given. */
   #concurrency: number;
@@ -194,6 +195,11 @@ export class HandlerConsumer implements RegisteredHandler {
   /** Whether its latest attempt to subscribe has failed. */
   get hasFailedToStart(): boolean {
     return this.#failure !== undefined && this.#subscription === undefined;
+  }
+
+  /** Sets the function that is called once it has subscribed. */
+  onSubscribed(listener: () => void): void {
+    this.#subscribedListener = listener;
   }
 
   /** Calls `listener` when closing starts. */
@@ -369,6 +375,7 @@ export class HandlerConsumer implements RegisteredHandler {
       if (JSON.stringify(this.#capacity) !== JSON.stringify(capacity)) this.#resize();
       if (this.#mustPause()) this.#subscription.pause();
       else if (paused) this.#subscription.resume();
+      this.#subscribedListener?.();
     } catch (reason) {
       this.#failure = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
       throw this.#failure;

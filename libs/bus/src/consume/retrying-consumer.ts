@@ -49,6 +49,8 @@ export interface ConsumerDefinition extends HandlerDefinition {
     | undefined;
   /** For a worker. Default: the engine's `subscribe`. */
   readonly source?: SourceChoice;
+  /** Set if this consumer removes the large payloads of a queue, including those that it stores for dead letters. */
+  readonly payloadQueue?: string | undefined;
   /** Default: limits of its own. */
   readonly limits?: SharedLimits | undefined;
 }
@@ -67,7 +69,8 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const limits = new HandlerLimits(deps, { name, group, options, shared: spec.limits, running });
   const breaker = createBreaker(deps, name, options, (isPaused) => consumer.setBreakerPaused(isPaused));
   const expiries = kind === 'work' ? new ExpiryNotices(deps, group) : undefined;
-  const shared = { by, tombstones, limits, expiries, deadLetters: new DeadLetterWriter(deps, group) };
+  const deadLetters = new DeadLetterWriter(deps, group, deadLetterSpec(group), spec.payloadQueue);
+  const shared = { by, tombstones, limits, expiries, deadLetters };
   const pipelineOf = (prepared: PreparedHandler): DeliveryPipeline =>
     createPipeline(deps, shared, prepared, breaker, source);
   const addHandler = (definition: HandlerDefinition): DeliveryPipeline => {

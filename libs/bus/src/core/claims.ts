@@ -1,5 +1,6 @@
 import { utf8 } from '@trunkline/kernel';
-import type { MessageHeaders } from './engine.js';
+import { lacksFeature } from './deprecated-port/missing-features.js';
+import type { BusEngine, MessageHeaders } from './engine.js';
 import { TrunklineError } from './error.js';
 import { HEADER, headerNumber } from './headers.js';
 import { headerText } from './message.js';
@@ -13,23 +14,56 @@ export interface ClaimTicket {
   readonly sha256: string;
 }
 
+/** Describes the job that a payload belongs to. */
+export interface PayloadOwner {
+  /** When a delayed job becomes due, in milliseconds since the epoch. The payload's retention counts from then. */
+  readonly dueAtMs?: number | undefined;
+  /** Set by the bus if the claim check has `cleanUpQueue`. Only that method may remove the payload. */
+  readonly queue?: string | undefined;
+}
+
+/** The payloads of a queue, as one of its workers sees them. */
+export interface QueuePayloads {
+  /** The `queue` that they were stored with. */
+  readonly name: string;
+  /** Aborted when the worker closes. */
+  readonly signal: AbortSignal;
+  /**
+   * The keys that unfinished jobs, failed jobs and dead letters refer to. This reads all of them, so call it rarely. It
+   * can miss a job that is sent or redriven meanwhile, and throws if it cannot read to the end.
+   */
+  keysInUse(): AsyncIterable<string>;
+}
+
 /**
- * Stores payloads that are too large for a log; `claimCheck` from `trunkline/claims` creates one. Both methods reject
+ * Stores payloads that are too large for a log; `claimCheck` from `trunkline/claims` creates one. Its methods reject
  * with `STORE_UNAVAILABLE` if the store is unreachable, in which case a retry may succeed.
  */
 export interface ClaimCheck {
   /** Payloads larger than this go to the store. */
   readonly overBytes: number;
-  /**
-   * Resolves once the payload is stored durably. For a delayed job, `dueAtMs` is the time at which it becomes due, in
-   * milliseconds since the epoch. An implementation that removes payloads should count their retention from then.
-   */
-  put(payload: Uint8Array, options?: { readonly dueAtMs?: number }): Promise<ClaimTicket>;
+  /** Resolves once the payload is stored durably. */
+  put(payload: Uint8Array, options?: PayloadOwner): Promise<ClaimTicket>;
   /**
    * Returns the stored payload. Rejects with `PAYLOAD_LOST` if it is missing or damaged, and with `PAYLOAD_REMOVED` if
    * it was removed deliberately.
    */
   get(ticket: ClaimTicket): Promise<Uint8Array>;
+  /**
+   * Removes payloads that the queue no longer needs. Each of its workers calls this when it has started, and again after
+   * the resolved number of milliseconds.
+   */
+  cleanUpQueue?(queue: QueuePayloads): Promise<number>;
+}
+
+/** Whether the payloads of jobs stay until a worker removes them. That needs an engine whose messages can be read again. */
+export function keepsJobPayloads({ claims, engine }: { claims: ClaimCheck | undefined; engine: BusEngine }): boolean {
+  return claims?.cleanUpQueue !== undefined && !lacksFeature(engine, 'replay');
+}
+
+/** Passes no options if none is set, because an earlier `put` may have a second parameter of its own. */
+export function storePayload(claims: ClaimCheck, payload: Uint8Array, options: PayloadOwner): Promise<ClaimTicket> {
+  return (options.dueAtMs ?? options.queue) === undefined ? claims.put(payload) : claims.put(payload, options);
 }
 
 /** Adds a payload's ticket to the headers of its message. */

@@ -3,6 +3,7 @@ import { expirySpec } from '../consume/expiry-notices.js';
 import type { ConsumerSpec } from '../consume/consumer-spec.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import { type Channels, channelsOf } from '../core/channels.js';
+import { keepsJobPayloads } from '../core/claims.js';
 import type { BusContext } from '../core/context.js';
 import { type Contract, RESPONDERS, WORKERS, groupName, isBroadcastCall, isCall, isTracked } from '../core/contract.js';
 import type { ChannelSpec, ResourceUse } from '../core/engine.js';
@@ -15,7 +16,7 @@ import type { TelemetrySettings } from '../telemetry/telemetry-options.js';
 import type { Declarations } from './declarations.js';
 
 /** The parts of a bus that decide which channels and groups it uses. */
-export interface UseSources extends Pick<BusContext, 'service' | 'engine' | 'shared'> {
+export interface UseSources extends Pick<BusContext, 'service' | 'engine' | 'shared' | 'claims'> {
   readonly channels: Channels;
   readonly delays: Pick<Delays, 'logOf'>;
   /** Whether a queue, or the schedule with these ticks, is in the job store. */
@@ -97,7 +98,11 @@ function handlerUses(sources: UseSources, consumer: ConsumerSpec): ResourceUse[]
   const contract = sources.channels.contractOf(channel);
   const uses = writes(by, consumer.deadLetters === undefined ? [] : [consumer.deadLetters]);
   if (contract?.kind === 'queue')
-    uses.push(...workerUses(sources, consumer, contract), ...usesForOthers(sources, contract));
+    uses.push(
+      ...workerUses(sources, consumer, contract),
+      ...usesForOthers(sources, contract),
+      ...cleanupUses(sources, consumer),
+    );
   else {
     const own = consumer.channels.filter((spec) => spec.channel !== consumer.deadLetters?.channel);
     uses.push(...reads(by, own), ...groupUses(consumer));
@@ -143,6 +148,12 @@ function usesForOthers(sources: UseSources, queue: Contract): ResourceUse[] {
   const notices: ResourceUse = { by: `failure hooks of ${queue.name}`, kind: 'reply', channel };
   if (!sources.isStored(queue.name)) return [notices];
   return [notices, ...contractUses(sources, `stored schedules of ${queue.name}`, 'write', queue)];
+}
+
+/** A worker keeps the large payloads that its dead letters refer to. */
+function cleanupUses(sources: UseSources, { channel, deadLetters }: ConsumerSpec): ResourceUse[] {
+  if (!keepsJobPayloads(sources) || sources.schedules.has(channel) || deadLetters === undefined) return [];
+  return reads(`large payloads of ${channel}`, [deadLetters]);
 }
 
 /** A worker moves delayed jobs through the tiers of their log, and then to the queue. */

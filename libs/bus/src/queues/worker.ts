@@ -22,6 +22,8 @@ const KIND_HANDLER = 'a handler for a kind';
 
 export interface WorkerDependencies extends RetryingConsumerDependencies {
   readonly stores: StoreSelector;
+  /** Makes a worker remove the large payloads that its queue no longer needs. Undefined if they expire by themselves. */
+  readonly cleanUpPayloads: ((queue: AnyQueue, worker: HandlerConsumer) => void) | undefined;
 }
 
 export type WorkerOptions = WorkOptions & Partial<Batched>;
@@ -47,9 +49,11 @@ export function createWorker(
     return store;
   };
   const source = sourceChoice(storeOf, (store) => store.sourceOf(withoutKind(queue), kinds, features));
-  const consumer = createJobConsumer(deps, queue, withResults(queue, handler, options), options, source, (first, add) =>
-    kinds.connect(queue, first, add),
-  );
+  const consumer = createJobConsumer(deps, queue, withResults(queue, handler, options), options, source, {
+    route: (first, add) => kinds.connect(queue, first, add),
+    payloadQueue: deps.cleanUpPayloads && queue.name,
+  });
+  deps.cleanUpPayloads?.(withoutKind(queue), consumer);
   if (prefersLog) stores.expectLog(queue.name, ownership !== undefined);
   return consumer;
 }
@@ -61,7 +65,7 @@ export function createJobConsumer(
   handler: Handler,
   options: WorkerOptions,
   source: SourceChoice,
-  route?: ConsumerDefinition['route'],
+  extras: Pick<ConsumerDefinition, 'route' | 'payloadQueue'> = {},
 ): HandlerConsumer {
   const group = groupName(queue, WORKERS);
   const usesLeases = partitionOption(queue, options) === undefined;
@@ -72,7 +76,7 @@ export function createJobConsumer(
     mode: usesLeases ? { kind: 'group', group, leases: true } : { kind: 'group', group },
     group,
     source,
-    route,
+    ...extras,
   });
 }
 

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
+import { keepsJobPayloads } from '../core/claims.js';
 import { isPromise } from '../core/codec.js';
 import type { BusContext } from '../core/context.js';
 import type { Queue, Topic } from '../core/contract.js';
@@ -23,7 +24,10 @@ export interface PreparedMessage {
   readonly dueAtMs?: number;
 }
 
-interface BuilderDependencies extends Pick<BusContext, 'service' | 'engine' | 'clock' | 'limits' | 'uniqueId'> {
+interface BuilderDependencies extends Pick<
+  BusContext,
+  'service' | 'engine' | 'clock' | 'limits' | 'claims' | 'uniqueId'
+> {
   readonly encoder: PayloadEncoder;
 }
 
@@ -57,17 +61,19 @@ export class MessageBuilder {
     const message: Draft = { channel: name, value: null, headers };
     if (key !== undefined) message.key = key;
     let dueAtMs: number | undefined;
+    let queue: string | undefined;
     if (contract.kind === 'queue') {
       addJobHeaders(headers, contract, options);
       message.channel = channelFor(contract, options);
       const dedupe = dedupeOf(name, options, engine);
       if (dedupe !== undefined) message.dedupe = dedupe;
       dueAtMs = dueAt(name, options, clock);
+      if (keepsJobPayloads(this.deps)) queue = name;
     } else if (key === undefined) {
       checkKeyless(contract, payload);
     }
     const isTombstone = payload === null && contract.kind === 'topic' && contract.tombstones;
-    const packed = isTombstone ? null : encoder.pack(codec, name, payload as never, headers, dueAtMs);
+    const packed = isTombstone ? null : encoder.pack(codec, name, payload as never, headers, dueAtMs, queue);
     if (!isPromise(packed)) return this.#complete(name, message, packed, dueAtMs, needsCheck);
     return packed.then((value) => this.#complete(name, message, value, dueAtMs, true));
   }

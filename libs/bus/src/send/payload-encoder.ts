@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
-import { addTicket } from '../core/claims.js';
+import { addTicket, storePayload } from '../core/claims.js';
 import type { Codec } from '../core/codec.js';
 import type { BusContext } from '../core/context.js';
 import { EncodedPayload, UNDEFINED_PAYLOAD, encodePayload } from '../core/encoding.js';
@@ -16,7 +16,8 @@ export class PayloadEncoder {
 
   /**
    * Returns the message value for a payload. A large payload goes to the claim store first, if the bus has one: the value is
-   * then empty and the headers hold the ticket. `dueAtMs` is the time of a delayed job. Throws `ENCODE_FAILED` or `MESSAGE_TOO_LARGE`.
+   * then empty and the headers hold the ticket. `dueAtMs` is the time of a delayed job, and `queue` the queue whose workers
+   * remove the payload. Throws `ENCODE_FAILED` or `MESSAGE_TOO_LARGE`.
    */
   pack<In>(
     codec: Codec<unknown, In>,
@@ -24,14 +25,14 @@ export class PayloadEncoder {
     payload: In | EncodedPayload,
     headers: Map<string, Uint8Array>,
     dueAtMs?: number,
+    queue?: string,
   ): Uint8Array | Promise<Uint8Array> {
     const { claims, limits } = this.settings;
     if (claims === undefined) return this.encode(codec, channel, payload, headers);
     const value = this.#encode(codec, channel, payload, headers);
     const isSmall = value.byteLength <= Math.min(claims.overBytes, limits.maxMessageBytes);
     if (isSmall || value === UNDEFINED_PAYLOAD) return value;
-    const storing = dueAtMs === undefined ? claims.put(value) : claims.put(value, { dueAtMs });
-    return storing.then((ticket) => {
+    return storePayload(claims, value, { dueAtMs, queue }).then((ticket) => {
       addTicket(headers, ticket);
       return EMPTY_BYTES;
     });
