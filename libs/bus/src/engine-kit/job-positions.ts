@@ -5,7 +5,8 @@ import type { StoredJob, StoredQueue } from '../core/job-store.js';
 // The port identifies a job by one number. That is its offset in partition 0. The jobs of further partitions get the
 // numbers above all of those, in the order of their partitions.
 
-const OTHERS_FROM = 2 ** 52;
+/** The first number of the jobs outside partition 0. */
+export const OTHERS_FROM = 2 ** 52;
 const OFFSETS_PER_PARTITION = 2 ** 38;
 
 type Page = Awaited<ReturnType<StoredQueue['list']>>;

@@ -14,7 +14,7 @@ export async function listStoredJobs(
   { state, kind, tenant, set, order = 'id', payload = false, limit = PAGE_SIZE, cursor = '' }: JobListOptions,
 ): Promise<JobPage> {
   const { stored } = deps;
-  if (order !== 'id' && !/^\d{0,15}$/.test(cursor))
+  if (order !== 'id' && !(/^\d*$/.test(cursor) && Number.isSafeInteger(Number(cursor))))
     throw new TrunklineError('MISUSE', `${queue.name}: cursor must be that of a previous page in the same order`);
   const after = cursor === '' ? undefined : order === 'id' ? cursor : Number(cursor);
   const page = await stored.list({

@@ -1,5 +1,6 @@
 import { JOB_LIMITS, type JobState } from '@trunkline/jobs';
 import type { StoredJob, StoredQueue } from '../core/job-store.js';
+import { OTHERS_FROM } from '../engine-kit/job-positions.js';
 import { schedulesChannel } from '../queues/store-selector.js';
 
 const AVAILABLE_STATES = ['waiting', 'running', 'retrying'] as const;
@@ -17,7 +18,7 @@ export interface QueueSummary {
   /** Undefined also if more jobs are delayed than one page lists. */
   readonly nextDueAtMs: number | undefined;
   readonly workers: number;
-  /** Whether its newest job has an id. The store does not know the queue's contract. */
+  /** Whether the newest job of partition 0, where the bus sends tracked jobs, has an id. The store does not know the queue's contract. */
   readonly isTracked: boolean;
   /** The jobs in all states, including the finished ones that are kept. */
   readonly jobs: number;
@@ -37,7 +38,7 @@ export async function summarizeQueue(stored: StoredQueue): Promise<QueueSummary>
   const [available, delayed, newest] = await Promise.all([
     Promise.all(AVAILABLE_STATES.map((state) => oldestOf(state, 1))),
     counts.delayed > JOB_LIMITS.pageSizeMax ? [] : oldestOf('delayed', JOB_LIMITS.pageSizeMax),
-    stored.list({ order: 'newest', limit: 1 }),
+    stored.list({ order: 'newest', limit: 1, after: OTHERS_FROM }),
   ]);
   return {
     unfinished: counts.waiting + counts.running + counts.retrying,

@@ -1,7 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { type JobListOptions, type QueueJobs, Reject, json, queue, text } from '@trunkline/bus';
+import { summarizeQueue } from '@trunkline/bus/engine';
 import type { Kit } from '../kit.js';
+import { TestQueue } from '../port/test-queue.js';
 import { logBasedBus } from './job-kinds.js';
 import { started } from './tracked-jobs.js';
 
@@ -25,6 +27,18 @@ export function describeJobReads(kit: Kit): void {
 }
 
 function describeLists(kit: Kit): void {
+  it('page by age through the jobs that other senders wrote to further partitions', async () => {
+    const reports = queue(kit.name('reports'), text(), { tracked: true });
+    const stored = await TestQueue.open(kit, reports.name, 3);
+    for (const [id, partition] of Object.entries({ a: 0, b: 1, c: 1, d: 2, e: 2 }))
+      await stored.send(id, { id }, partition);
+    const bus = kit.bus('shop');
+    await bus.start();
+    expect(await pagesOf(bus.jobs(reports), { order: 'oldest' })).toEqual(['ab', 'cd', 'e']);
+    expect(await pagesOf(bus.jobs(reports), { order: 'newest' })).toEqual(['ed', 'cb', 'a']);
+    expect(await summarizeQueue(stored.port)).toMatchObject({ isTracked: true, jobs: 5 });
+  });
+
   for (const store of ['job', 'log-based']) {
     it(`list the oldest or newest jobs first, on the ${store} store`, async () => {
       const reports = queue(kit.name('reports'), json<string>(), { tracked: true });
