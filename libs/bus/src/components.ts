@@ -103,7 +103,7 @@ export function createComponents(options: BusOptions): Components {
     leftovers,
     stores,
     cleanUpPayloads: keepsJobPayloads(context)
-      ? cleanUpPayloads.bind(undefined, { ...context, stores, delays })
+      ? cleanUpPayloads.bind(undefined, { ...context, stores, logStore, delays })
       : undefined,
     router,
     prepared,

@@ -33,7 +33,7 @@ export interface ClaimOptions extends DeprecatedClaimOptions {
 }
 
 const DAY_MS = 86_400_000;
-/** How often a process checks for expired payloads. */
+/** How often a sender checks for expired payloads. */
 const CLEANUP_INTERVAL_MS = 600_000;
 /** The most payloads that one `removeExpired` call removes. */
 const CLEANUP_BATCH_SIZE = 1_000;
@@ -141,9 +141,8 @@ export class StoredClaims implements ClaimCheck {
   /** Called by the workers of a queue. Removes its expired payloads, except those that a job or dead letter refers to. */
   async cleanUpQueue(queue: QueuePayloads): Promise<number> {
     const intervalMs = Math.min(DAY_MS, Math.max(1_000, Math.ceil(this.#retentionMs / SCANS_PER_RETENTION)));
-    const cleanup = new QueueCleanup(this.#store, queue).run(this.#clock.nowMs(), intervalMs);
-    await this.#storeCall(`the payloads of ${queue.name} cannot be cleaned up`, cleanup);
-    return Math.min(intervalMs, CLEANUP_INTERVAL_MS);
+    const cleanup = new QueueCleanup(this.#store, queue, intervalMs).run(this.#clock.nowMs());
+    return await this.#storeCall(`the payloads of ${queue.name} cannot be cleaned up`, cleanup);
   }
 
   #expiryOf(nowMs: number, dueAtMs = nowMs): number {

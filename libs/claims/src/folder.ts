@@ -14,6 +14,8 @@ export function folder(path: string): PayloadStore {
 
 class FolderStore implements PayloadStore {
   #created: Promise<unknown> | undefined;
+  #reading: Promise<unknown> = Promise.resolve();
+  #nextRead: Promise<readonly string[]> | undefined;
 
   constructor(private readonly path: string) {}
 
@@ -63,8 +65,22 @@ class FolderStore implements PayloadStore {
   }
 
   async list(limit: number, after = ''): Promise<readonly string[]> {
-    const keys = (await readdir(this.path)).filter((key) => key > after);
-    return keys.toSorted().slice(0, limit);
+    const keys = await this.#sortedKeys();
+    const start = keys.findIndex((key) => key > after);
+    return start === -1 ? [] : keys.slice(start, start + limit);
+  }
+
+  /** The workers of all queues list at start-up. Callers share the next read: the current one may miss their writes. */
+  #sortedKeys(): Promise<readonly string[]> {
+    this.#nextRead ??= this.#reading.then(async () => {
+      this.#nextRead = undefined;
+      return (await readdir(this.path)).toSorted();
+    });
+    this.#reading = this.#nextRead.then(
+      () => {},
+      () => {},
+    );
+    return this.#nextRead;
   }
 }
 

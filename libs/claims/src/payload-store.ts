@@ -1,20 +1,20 @@
 /**
  * Storage for large payloads: a folder, a bucket or your own implementation. Any rejection counts as a temporary
- * outage.
+ * outage. `signal` is aborted when the caller no longer needs the result; a store may ignore it.
  *
  * A key consists of 36 characters from `[A-Za-z0-9_-]`. A payload's key is written once, and overwritten only
  * when the payload is removed early. The cleanup also overwrites one key for each queue.
  */
 export interface PayloadStore {
   /** Resolves once the payload is durable. `sha256` is its checksum in hexadecimal. */
-  put(key: string, payload: Uint8Array, sha256: string): Promise<void>;
+  put(key: string, payload: Uint8Array, sha256: string, signal?: AbortSignal): Promise<void>;
   /** Resolves with the first `maxBytes` bytes of the payload, or with undefined if the key does not exist. */
-  get(key: string, maxBytes: number): Promise<Uint8Array | undefined>;
+  get(key: string, maxBytes: number, signal?: AbortSignal): Promise<Uint8Array | undefined>;
   /** Deleting a key that does not exist is not an error. */
-  delete(key: string): Promise<void>;
+  delete(key: string, signal?: AbortSignal): Promise<void>;
   /**
    * Resolves with the first `limit` keys in ascending order. They may include names that are not payloads. With `after`,
    * it lists only the keys that follow it.
    */
-  list(limit: number, after?: string): Promise<readonly string[]>;
+  list(limit: number, after?: string, signal?: AbortSignal): Promise<readonly string[]>;
 }

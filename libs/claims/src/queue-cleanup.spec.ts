@@ -77,12 +77,20 @@ it('needs two scans also for a payload that expired after the previous one', asy
   expect(payloads()).toEqual([later]);
 });
 
-it('scans once a day for all workers, which check every ten minutes', async () => {
+it('scans once a day for all workers, which return when the next scan is due', async () => {
   await put();
-  expect(await cleanUpOn(14)).toBe(600_000);
-  claims = claimsOn(store);
-  await cleanUpOn(14.99);
+  const delaysInDays = [await cleanUpOn(14), await cleanUpOn(14.75)].map((delayMs) => delayMs / DAY_MS - 0.05);
+  expect(delaysInDays).toEqual([expect.closeTo(1, 0.9), expect.closeTo(0.25, 0.9)]);
   expect({ scans, payloads: payloads().length }).toEqual({ scans: 1, payloads: 1 });
+});
+
+it('leaves a scan to the worker that has started it, for an hour', async () => {
+  await put();
+  await expect(cleanUpOn(14, new Error('stopped'))).rejects.toThrow('stopped');
+  await cleanUpOn(14 + 0.9 / 24);
+  expect(scans).toBe(1);
+  await cleanUpOn(14 + 1.1 / 24);
+  expect(scans).toBe(2);
 });
 
 it('leaves the payloads of other queues and of events alone', async () => {
@@ -128,6 +136,12 @@ it.each<[string, PayloadStore]>([
   expect(new Set(payloads())).toEqual(new Set([...waiting, ...events]));
 });
 
+it('reports a store that ignores after and has a maximum page size', async () => {
+  claims = claimsOn({ ...store, list: (limit) => store.list(Math.min(limit, 1_000)) });
+  await Promise.all([put(), ...Array.from({ length: 1_500 }, () => claims.put(utf8('event')))]);
+  await expect(cleanUpOn(14)).rejects.toThrow('must implement the argument `after`');
+});
+
 it('removes the temporary file of a sender that crashed', async () => {
   const key = await put();
   objects.set(`${key}.Zm9vYmFyZm9vYmFyZm9vYm.new`, utf8('pa'));
@@ -138,5 +152,5 @@ it('removes the temporary file of a sender that crashed', async () => {
 
 it('has nothing to do in a folder that no sender has created yet', async () => {
   claims = claimsOn(folder(new URL('missing', import.meta.url).pathname));
-  expect(await cleanUpOn(0)).toBe(600_000);
+  expect(await cleanUpOn(0)).toBeGreaterThanOrEqual(DAY_MS);
 });

@@ -1,5 +1,6 @@
 import type { QueuePayloads } from '@trunkline/bus';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { nodeRandom } from '@trunkline/platform';
 import { sha256Of } from './checksum.js';
 import { isMissing } from './folder.js';
 import { QueueKeys } from './keys.js';
@@ -9,11 +10,21 @@ const PAGE_SIZE = 1_000;
 /** About seven million keys. */
 const SCAN_BYTES_MAX = 268_435_456;
 
-/** What a scan of a queue found. The latest one is stored as JSON, so that all workers share the work. */
+/** After this time, a worker that has started a scan is assumed to have stopped. */
+const SCAN_MS_MAX = 3_600_000;
+
+/** What a scan of a queue found. */
 interface Scan {
   readonly atMs: number;
   /** The payloads that had expired at that time, but still belonged to a job or dead letter. */
   readonly used: readonly string[];
+}
+
+/** Stored as JSON, so that all workers share the work. */
+interface ScanState {
+  readonly latest: Scan | undefined;
+  /** Set while a worker scans. It is not a lock: concurrent scans are only wasteful. */
+  readonly startedAtMs?: number | undefined;
 }
 
 /**
@@ -28,38 +39,54 @@ export class QueueCleanup {
   constructor(
     private readonly store: PayloadStore,
     private readonly queue: QueuePayloads,
+    private readonly intervalMs: number,
   ) {
     this.#keys = new QueueKeys(queue.name);
   }
 
-  /** Scans the queue, unless none of its payloads has expired or any process has scanned it within `intervalMs`. */
-  async run(nowMs: number, intervalMs: number): Promise<void> {
-    if (!(await this.#hasExpired(nowMs))) return;
-    const previous = await this.#readScan();
-    // A scan from the distant future was made with a wrong clock, and must not stop the cleanup until then.
-    if (previous !== undefined && Math.abs(nowMs - previous.atMs) < intervalMs) return;
+  /**
+   * Scans the queue, unless none of its payloads has expired or another scan is recent. Resolves with the delay until the
+   * next run, which is randomized so that workers that started together do not scan together.
+   */
+  async run(nowMs: number): Promise<number> {
+    const { intervalMs } = this;
+    const jitterMs = nodeRandom.below(Math.ceil(intervalMs / 10));
+    if (!(await this.#hasExpired(nowMs))) return intervalMs + jitterMs;
+    const { latest, startedAtMs } = await this.#readState();
+    const waitMs = Math.max(
+      remainingMs(latest?.atMs, intervalMs, nowMs),
+      remainingMs(startedAtMs, Math.min(intervalMs, SCAN_MS_MAX), nowMs),
+    );
+    if (waitMs > 0) return waitMs + jitterMs;
+    await this.#writeState({ latest, startedAtMs: nowMs });
+    await this.#scan(nowMs, latest);
+    return intervalMs + jitterMs;
+  }
+
+  async #scan(nowMs: number, previous: Scan | undefined): Promise<void> {
+    const { signal } = this.queue;
     const used = new Set<string>();
     for await (const key of this.queue.keysInUse()) if (this.#keys.expiryOf(key) <= nowMs) used.add(key);
-    await this.#writeScan({ atMs: nowMs, used: [...used] });
+    await this.#writeState({ latest: { atMs: nowMs, used: [...used] } });
     if (previous === undefined || previous.atMs > nowMs) return;
     for (const key of previous.used) used.add(key);
     for await (const key of this.#expired(previous.atMs)) {
-      this.queue.signal.throwIfAborted();
-      if (!used.has(key)) await this.store.delete(key);
+      signal.throwIfAborted();
+      if (!used.has(key)) await this.store.delete(key, signal);
     }
   }
 
   async #hasExpired(nowMs: number): Promise<boolean> {
     try {
-      return (await this.#expired(nowMs, 1).next()).done !== true;
+      return (await this.#expired(nowMs).next()).done !== true;
     } catch (reason) {
       if (isMissing(reason)) return false; // A folder is created with its first payload.
       throw reason;
     }
   }
 
-  async *#expired(byMs: number, pageSize = PAGE_SIZE): AsyncGenerator<string, void, undefined> {
-    for await (const key of keysAfter(this.store, this.#keys.scan, pageSize)) {
+  async *#expired(byMs: number): AsyncGenerator<string, void, undefined> {
+    for await (const key of keysAfter(this.store, this.#keys.scan, this.queue.signal)) {
       if (!this.#keys.has(key)) return;
       const expiresAtMs = this.#keys.expiryOf(key);
       if (expiresAtMs <= byMs) yield key;
@@ -67,32 +94,43 @@ export class QueueCleanup {
     }
   }
 
-  /** A damaged scan counts as none, which only postpones the removal. */
-  async #readScan(): Promise<Scan | undefined> {
-    const bytes = await this.store.get(this.#keys.scan, SCAN_BYTES_MAX);
-    if (bytes === undefined) return undefined;
+  /** A damaged state counts as none, which only postpones the removal. */
+  async #readState(): Promise<ScanState> {
+    const bytes = await this.store.get(this.#keys.scan, SCAN_BYTES_MAX, this.queue.signal);
+    if (bytes === undefined) return { latest: undefined };
     try {
-      const { atMs, used } = JSON.parse(fromUtf8(bytes)) as Record<keyof Scan, unknown>;
+      const { atMs, used, startedAtMs } = JSON.parse(fromUtf8(bytes)) as Record<string, unknown>;
       const isValid = typeof atMs === 'number' && Array.isArray(used) && used.every((key) => typeof key === 'string');
-      return isValid ? { atMs, used } : undefined;
+      return {
+        latest: isValid ? { atMs, used } : undefined,
+        startedAtMs: typeof startedAtMs === 'number' ? startedAtMs : undefined,
+      };
     } catch {
-      return undefined;
+      return { latest: undefined };
     }
   }
 
   /** The queue's name is for operators, who cannot tell it from the hash in the key. */
-  async #writeScan(scan: Scan): Promise<void> {
-    const bytes = utf8(JSON.stringify({ queue: this.queue.name, ...scan }));
-    await this.store.put(this.#keys.scan, bytes, await sha256Of(bytes));
+  async #writeState({ latest, startedAtMs }: ScanState): Promise<void> {
+    const { name, signal } = this.queue;
+    const bytes = utf8(JSON.stringify({ queue: name, startedAtMs, ...latest }));
+    await this.store.put(this.#keys.scan, bytes, await sha256Of(bytes), signal);
   }
 }
 
+/** The rest of a period. One that starts in the distant future comes from a wrong clock, and must not stop the cleanup. */
+function remainingMs(startMs: number | undefined, durationMs: number, nowMs: number): number {
+  return startMs === undefined || Math.abs(nowMs - startMs) >= durationMs ? 0 : startMs + durationMs - nowMs;
+}
+
 /** A store that was written for an earlier release ignores `after`. It gets a larger limit until its page reaches further. */
-async function* keysAfter(store: PayloadStore, start: string, pageSize: number): AsyncGenerator<string> {
-  for (let after = start, limit = pageSize; ;) {
-    const page = await store.list(limit, after);
+async function* keysAfter(store: PayloadStore, start: string, signal: AbortSignal): AsyncGenerator<string> {
+  for (let after = start, limit = PAGE_SIZE; ;) {
+    const page = await store.list(limit, after, signal);
     const keys = page.filter((key) => key > after);
     yield* keys;
+    const mayBeCapped = after === start && keys.length === 0 && page.length >= PAGE_SIZE;
+    if (page.length < limit && mayBeCapped) throw new Error('the store must implement the argument `after` of `list`');
     if (page.length < limit) return;
     if (keys.length < page.length) limit *= 2;
     after = keys.at(-1) ?? after;

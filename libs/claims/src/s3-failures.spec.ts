@@ -1,3 +1,6 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { Readable } from 'node:stream';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import type { ClaimTicket } from '@trunkline/bus';
 import { silentLogger, utf8 } from '@trunkline/kernel';
@@ -81,4 +84,17 @@ it('logs a failing store once per outage', async () => {
     await claims.get(ticket);
   }
   expect(errors[0]).toEqual({ error: expect.stringContaining('s3:GetObject') });
+});
+
+it('ends the request of a cleanup when its worker closes', async () => {
+  const port = await freePort();
+  const silent = createServer().listen(port, '127.0.0.1');
+  const closing = new AbortController();
+  const hanging = claimCheck({ store: s3({ endpoint: `http://127.0.0.1:${port}`, bucket: 'payloads', credentials }) });
+  const cleanup = hanging.cleanUpQueue({ name: 'print', signal: closing.signal, keysInUse: () => Readable.from([]) });
+  await once(silent, 'request');
+  closing.abort();
+  await expect(cleanup).rejects.toThrow('This operation was aborted');
+  silent.close();
+  silent.closeAllConnections();
 });

@@ -69,16 +69,16 @@ class S3Store implements PayloadStore {
     this.#prefix = prefix;
   }
 
-  async put(key: string, payload: Uint8Array, sha256: string): Promise<void> {
+  async put(key: string, payload: Uint8Array, sha256: string, signal?: AbortSignal): Promise<void> {
     // Node also sends a SharedArrayBuffer, although the type declaration excludes it.
     const body = payload as Uint8Array<ArrayBuffer>;
     const init = { method: 'PUT', body, headers: { 'x-amz-content-sha256': sha256 } };
-    const response = await this.#request(this.#path(key), init);
+    const response = await this.#request(this.#path(key), init, signal);
     if (!response.ok) throw responseError(response, `s3:PutObject on ${this.#objects}`);
   }
 
-  async get(key: string, maxBytes: number): Promise<Uint8Array | undefined> {
-    const response = await this.#request(this.#path(key), { method: 'GET' }, maxBytes);
+  async get(key: string, maxBytes: number, signal?: AbortSignal): Promise<Uint8Array | undefined> {
+    const response = await this.#request(this.#path(key), { method: 'GET' }, signal, maxBytes);
     if (response.ok) return response.body;
     // A missing bucket is a 404 too, but does not mean that the payload is lost.
     if (response.status === 404 && response.code === 'NoSuchKey') return undefined;
@@ -86,7 +86,7 @@ class S3Store implements PayloadStore {
     if (response.code !== 'AccessDenied') throw responseError(response, permission);
     // S3 responds with 403 to a missing key unless the caller may list the bucket. A listing distinguishes the two
     // cases.
-    const listing = await this.#list(key, 1);
+    const listing = await this.#list(key, 1, undefined, signal);
     if (listing.code === 'AccessDenied') {
       const why = 'without it, S3 responds with 403 to a missing key';
       throw responseError(response, `${this.#listPermission} (${why}) and ${permission}`);
@@ -95,13 +95,13 @@ class S3Store implements PayloadStore {
     throw responseError(response, permission);
   }
 
-  async delete(key: string): Promise<void> {
-    const response = await this.#request(this.#path(key), { method: 'DELETE' });
+  async delete(key: string, signal?: AbortSignal): Promise<void> {
+    const response = await this.#request(this.#path(key), { method: 'DELETE' }, signal);
     if (!response.ok) throw responseError(response, `s3:DeleteObject on ${this.#objects}`);
   }
 
-  async list(limit: number, after?: string): Promise<readonly string[]> {
-    return this.#keysOf(await this.#list('', limit, after));
+  async list(limit: number, after?: string, signal?: AbortSignal): Promise<readonly string[]> {
+    return this.#keysOf(await this.#list('', limit, after, signal));
   }
 
   get #objects(): string {
@@ -116,11 +116,11 @@ class S3Store implements PayloadStore {
     return `/${this.#prefix}${key}`;
   }
 
-  #list(keyPrefix: string, limit: number, after?: string): Promise<S3Response> {
+  #list(keyPrefix: string, limit: number, after?: string, signal?: AbortSignal): Promise<S3Response> {
     const prefix = this.#prefix + keyPrefix;
     const query = new URLSearchParams({ 'list-type': '2', 'max-keys': String(limit), prefix });
     if (after !== undefined) query.set('start-after', this.#prefix + after);
-    return this.#request(`?${query.toString()}`, { method: 'GET' }, LISTING_BYTES_MAX);
+    return this.#request(`?${query.toString()}`, { method: 'GET' }, signal, LISTING_BYTES_MAX);
   }
 
   #keysOf(listing: S3Response): readonly string[] {
@@ -130,10 +130,29 @@ class S3Store implements PayloadStore {
     return Array.from(xml.matchAll(/<Key>([^<]*)<\/Key>/g), ([, key = '']) => key.slice(this.#prefix.length));
   }
 
-  /** The body is read inside the retry loop, because a connection can also be reset after the headers. */
-  async #request(path: string, init: RequestInit, maxBytes?: number): Promise<S3Response> {
+  async #request(path: string, init: RequestInit, signal?: AbortSignal, maxBytes?: number): Promise<S3Response> {
     const client = await this.#client();
-    const signal = AbortSignal.timeout(this.options.timeoutMs ?? 30_000);
+    signal?.throwIfAborted();
+    // In Node 20, `AbortSignal.any` leaks on a long-lived signal, and can let a timeout be garbage-collected.
+    const request = new AbortController();
+    const sources = [AbortSignal.timeout(this.options.timeoutMs ?? 30_000), signal];
+    const abort = (): void => request.abort(sources.find((source) => source?.aborted)?.reason);
+    for (const source of sources) source?.addEventListener('abort', abort);
+    try {
+      return await this.#withRetries(client, path, init, request.signal, maxBytes);
+    } finally {
+      for (const source of sources) source?.removeEventListener('abort', abort);
+    }
+  }
+
+  /** The body is read inside the retry loop, because a connection can also be reset after the headers. */
+  async #withRetries(
+    client: AwsClient,
+    path: string,
+    init: RequestInit,
+    signal: AbortSignal,
+    maxBytes?: number,
+  ): Promise<S3Response> {
     for (let attempt = 1; ; attempt++) {
       try {
         const response = await readResponse(await client.fetch(`${this.#url}${path}`, { ...init, signal }), maxBytes);

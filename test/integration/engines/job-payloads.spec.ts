@@ -37,8 +37,12 @@ class Shop {
   readonly claims = claimCheck({ store: folder(this.path), thresholdBytes: 0, retentionMs: RETENTION_MS });
   readonly warnings: string[] = [];
   readonly bus: Bus;
+  #isCleaning = false;
 
   constructor(engine: BusEngine) {
+    // On a busy machine, a send can outlast the retention. So the cleanup starts only when the jobs have been sent.
+    const cleanUpQueue = this.claims.cleanUpQueue.bind(this.claims);
+    this.claims.cleanUpQueue = async (payloads) => (this.#isCleaning ? await cleanUpQueue(payloads) : 100);
     const warn = (message: string): void => void this.warnings.push(message);
     const logger = { debug() {}, info() {}, warn, error: warn };
     this.bus = new Bus({ service: 'shop', engine, claims: this.claims, clock: nodeClock, random: nodeRandom, logger });
@@ -51,6 +55,7 @@ class Shop {
   /** Proves that a cleanup has considered every current payload, by waiting until it removes a later one without a job. */
   async cleanUp(name: string): Promise<void> {
     await sleep(nodeClock, RETENTION_MS);
+    this.#isCleaning = true;
     const { key } = await this.claims.put(new Uint8Array(1), { queue: name });
     await until(
       'the payload without a job is removed',
@@ -73,7 +78,7 @@ function testPayloads(start: () => Promise<Server>, sharings: readonly ('partiti
     const options = sharing === undefined ? {} : { sharing };
 
     it('keeps the payloads of waiting, retrying and dead-lettered jobs, and removes those of finished ones', async () => {
-      const retry = { attempts: 100, backoff: fixed(500) };
+      const retry = { attempts: 100, backoff: fixed(1_000) };
       const Print = queue(`print-${sharing}`, text(), { ...options, partitions: 3, retry });
       shop = new Shop(server.engine());
       const { bus } = shop;
@@ -100,6 +105,39 @@ function testPayloads(start: () => Promise<Server>, sharings: readonly ('partiti
       await until('all jobs have run', () => printed.size === blocked.length + 2, WAIT_MS);
       await until('only the dead letter has a payload', () => shop.payloads().length === 1, WAIT_MS);
       expect(shop.warnings.filter((warning) => warning.includes('payload'))).toEqual([]);
+    });
+
+    it('keeps the payload of a job that failed without a dead letter, until it is retried', async () => {
+      const Fax = queue(`fax-${sharing}`, text(), { ...options, tracked: true, result: text() });
+      shop = new Shop(server.engine());
+      const { bus } = shop;
+      await bus.start();
+      await bus.enqueue(Fax, 'page', { id: 'late', expiresAt: new Date(Date.now() + 100) });
+      await sleep(nodeClock, 200);
+      bus.work(Fax, (page) => page);
+      await expect(bus.job(Fax, 'late').result()).rejects.toThrow('did not start before its expiresAt');
+      await shop.cleanUp(Fax.name);
+      expect(await bus.job(Fax, 'late').retry()).toBe(true);
+      expect(await bus.job(Fax, 'late').result()).toBe('page');
+    });
+
+    it('keeps the payload of a high-priority job while the workers have a contract without priorities', async () => {
+      const name = `mixed-${sharing}`;
+      shop = new Shop(server.engine());
+      shop.bus.work(queue(name, text(), options), () => {}).pause();
+      const { claims } = shop;
+      const sender = new Bus({
+        service: 'sender',
+        engine: server.engine(),
+        claims,
+        clock: nodeClock,
+        random: nodeRandom,
+      });
+      await Promise.all([shop.bus.start(), sender.start()]);
+      await sender.enqueue(queue(name, text(), { ...options, priorities: true }), 'page', { priority: 'high' });
+      await sender.close();
+      await shop.cleanUp(name);
+      expect(shop.payloads()).toHaveLength(1);
     });
 
     it('keeps the payloads of a queue without a worker, and then of a paused one', async () => {

@@ -278,6 +278,20 @@ describe('the planned topics and rights on our broker', () => {
     expect(await failureWithout(trial, right!)).toMatch(/workers\.dead.*AUTHORIZATION_FAILED/);
   });
 
+  it('include the delay log, without which a worker of a log-based queue removes no large payload', async () => {
+    const trial = new Trial(cluster(), largePayloads, 'log-store');
+    try {
+      await trial.provision();
+      await trial.run(WAIT_MS);
+      const { service, topics } = trial.plans.server;
+      const { name } = topics.find((topic) => topic.name.endsWith('jobs.tl-delays'))!;
+      await cluster().admin.acls.delete([{ principal: `User:${service}`, resourceName: name }]);
+      await until('the warning', () => trial.logged.some((line) => /could not be removed.*tl-delays/.test(line)));
+    } finally {
+      await trial.close();
+    }
+  });
+
   it('keep work running that is on the log-based store, and let it move once the new plan is applied', async () => {
     const prefix = cluster().nextPrefix();
     const service = `${prefix}server`;

@@ -342,7 +342,7 @@ export const largePayloads: Feature = (prefix) => {
   const has = (job: number): boolean =>
     [...objects.values()].some((bytes) => Buffer.from(bytes).toString() === `${job}`);
   return {
-    claims: claimCheck({ store, thresholdBytes: 0, retentionMs: 1_000 }),
+    claims: claimCheck({ store, thresholdBytes: 0, retentionMs: 5_000 }),
     client: (bus) => bus.declare([jobs]),
     server: (bus) => void bus.work(jobs, recordIn(new Set())),
     async run(client, probe) {

@@ -1,8 +1,8 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
 import { deadLetterSpec } from '../consume/dead-letter-writer.js';
-import { channelsOf } from '../core/channels.js';
+import { channelsOf, highChannel } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import { WORKERS, groupName } from '../core/contract.js';
+import { WORKERS, groupName, isTracked } from '../core/contract.js';
 import type { HistoryMode } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { HEADER } from '../core/headers.js';
@@ -11,6 +11,9 @@ import { headerText } from '../core/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import { forwarderSubscription } from '../log-store/delays/delay-log.js';
 import type { Delays } from '../log-store/delays/delays.js';
+import { MESSAGE_ATTACHMENT, attachmentKey } from '../log-store/jobs/operations.js';
+import type { StateReader } from '../log-store/jobs/state-reader.js';
+import type { LogStore } from '../log-store/log-store.js';
 import type { AnyQueue } from '../queues/queue-store.js';
 import type { StoreSelector } from '../queues/store-selector.js';
 
@@ -19,6 +22,7 @@ const READ_AHEAD = 16;
 
 export interface PayloadScanDependencies extends Pick<BusContext, 'engine' | 'clock' | 'shared'> {
   readonly stores: StoreSelector;
+  readonly logStore: LogStore;
   readonly delays: Pick<Delays, 'logOf'>;
 }
 
@@ -42,20 +46,22 @@ export async function* payloadKeysInUse(
 
 /** Reads the places in the order in which a job passes them. */
 async function* recordsInUse(deps: PayloadScanDependencies, queue: AnyQueue, signal: AbortSignal): Records {
-  const { engine, stores, delays, shared } = deps;
+  const { engine, stores, delays, shared, logStore } = deps;
   const group = groupName(queue, WORKERS);
-  const channels = channelsOf(queue).map(({ channel }) => channel);
-  const delayLogs = engine.capabilities.nativeDelay
-    ? []
-    : [...channels.map((name) => delays.logOf(name)), shared.delays];
-  for (const log of new Set(delayLogs)) yield* ifUsed(deps, log, forwarderSubscription(log).mode.group, signal);
   const store = await stores.find(queue.name, queue);
-  if (store === undefined) for (const channel of channels) yield* unfinishedIn(deps, channel, group, signal);
-  else {
-    // A queue that has moved may still have jobs in `<queue>.high`.
-    for (const channel of channels.slice(1)) yield* ifUsed(deps, channel, group, signal);
-    yield* storedRecords(store.open.stored, signal);
+  // The other logs may have jobs too: a sender's contract can have priorities, and a move leaves jobs behind.
+  const high = highChannel(queue.name);
+  const worked = store === undefined ? channelsOf(queue).map(({ channel }) => channel) : [];
+  const required = new Set([...worked, ...worked.map((channel) => delays.logOf(channel))]);
+  const read = (log: string, by: string): Records =>
+    (required.has(log) ? ofRequired : ofOptional)(deps, log, by, signal);
+  if (!engine.capabilities.nativeDelay) {
+    const logs = new Set([delays.logOf(queue.name), delays.logOf(high), shared.delays]);
+    for (const log of logs) yield* read(log, forwarderSubscription(log).mode.group);
   }
+  yield* read(high, group);
+  yield* store === undefined ? read(queue.name, group) : storedRecords(store.open.stored, signal);
+  if (store === undefined && isTracked(queue)) yield* failedMessages(logStore.tracked.readerOf(queue), signal);
   const { channel: dead } = deadLetterSpec(group);
   if (await exists(deps, dead)) yield* readHistory(deps, dead, {}, signal);
 }
@@ -65,13 +71,28 @@ async function* storedRecords(stored: StoredQueue, signal: AbortSignal): Records
   for (let after: number | undefined, hasMore = true; hasMore;) {
     const page = await stored.list({ order: 'oldest', limit: JOB_LIMITS.pageSizeMax, after });
     const jobs = page.jobs.filter(({ state }) => state !== 'completed' && state !== 'cancelled');
-    for (let at = 0; at < jobs.length; at += READ_AHEAD) {
-      signal.throwIfAborted();
-      const records = await Promise.all(jobs.slice(at, at + READ_AHEAD).map(({ offset }) => stored.record(offset)));
-      yield* records.filter((record) => record !== undefined);
-    }
+    yield* recordsOf(jobs, ({ offset }) => stored.record(offset), signal);
     after = page.jobs.at(-1)?.offset ?? after;
     hasMore = page.hasMore;
+  }
+}
+
+/** The messages that `retry` would send. A failed job may have no dead letter, or outlive it. */
+async function* failedMessages(reader: StateReader, signal: AbortSignal): Records {
+  await reader.commit();
+  const failed = [...reader.table.finished].filter(([, { state }]) => state === 'failed');
+  yield* recordsOf(failed, ([id, { run }]) => reader.attachment(attachmentKey(MESSAGE_ATTACHMENT, run, id)), signal);
+}
+
+async function* recordsOf<Job>(
+  jobs: readonly Job[],
+  read: (job: Job) => Promise<JobRecord | undefined>,
+  signal: AbortSignal,
+): Records {
+  for (let at = 0; at < jobs.length; at += READ_AHEAD) {
+    signal.throwIfAborted();
+    const records = await Promise.all(jobs.slice(at, at + READ_AHEAD).map(read));
+    yield* records.filter((record) => record !== undefined);
   }
 }
 
@@ -84,8 +105,14 @@ async function* unfinishedIn(deps: PayloadScanDependencies, log: string, group: 
   yield* readHistory(deps, log, range, signal);
 }
 
-/** For a log that the queue may not use: it need not exist, and the worker need not have rights on it. */
-async function* ifUsed(deps: PayloadScanDependencies, log: string, group: string, signal: AbortSignal): Records {
+/** Unlike `hasChannel`, `partitionCount` rejects for a topic that the worker may not see, in which jobs may be waiting. */
+async function* ofRequired(deps: PayloadScanDependencies, log: string, group: string, signal: AbortSignal): Records {
+  const count = await deps.engine.capabilities.partitionCount?.(log);
+  if (count === undefined ? await exists(deps, log) : count > 0) yield* unfinishedIn(deps, log, group, signal);
+}
+
+/** For a log that need not exist, and on which `plan` gives the worker no rights. */
+async function* ofOptional(deps: PayloadScanDependencies, log: string, group: string, signal: AbortSignal): Records {
   try {
     if (await exists(deps, log)) yield* unfinishedIn(deps, log, group, signal);
   } catch (reason) {
