@@ -11,6 +11,7 @@ import * as flows from './scenarios/flows.mjs';
 import * as inbox from './scenarios/inbox.mjs';
 import * as initialCopy from './scenarios/initial-copy.mjs';
 import * as jobFeatures from './scenarios/job-features.mjs';
+import * as jobPayloads from './scenarios/job-payloads.mjs';
 import * as leases from './scenarios/leases.mjs';
 import * as limits from './scenarios/limits.mjs';
 import * as migratedQueue from './scenarios/migrated-queue.mjs';
@@ -70,4 +71,5 @@ export const VERSIONS = {
       redis: { paddedIndex, namedBroadcast },
     },
   },
+  v8: { stores: { 'single-node': { jobPayloads } } },
 };
