@@ -87,8 +87,9 @@ describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbo
     outbox.start();
     await drained();
     expect(await sent(Orders)).toEqual(values);
-    const expiries = (await readdir(path)).map((key) => Number.parseInt(key, 10));
-    expect(Math.max(...expiries)).toBe(at.getTime() + 3_600_000);
+    const jobKeys = (await readdir(path)).filter((key) => key.startsWith('9'));
+    const expiries = jobKeys.map((key) => Number.parseInt(key.slice(14, 23), 36));
+    expect(expiries).toEqual([at.getTime() + 3_600_000]);
   });
 
   it("stores the ids of the handler that wrote a message, and not those of the relay's starter", async () => {
