@@ -26,7 +26,7 @@ export { idempotent } from './consume/idempotent.js';
 export { MemoryDedupeStore } from './consume/memory-dedupe-store.js';
 export type { AnnouncementOptions, BusOptions, JournalOptions } from './core/bus-options.js';
 export { type CallError, callError } from './core/call-error.js';
-export type { ClaimCheck, PayloadOwner, ClaimTicket, QueuePayloads } from './core/claims.js';
+export type { ClaimCheck, ClaimTicket, PayloadOwner, QueuePayloads } from './core/claims.js';
 export {
   type Codec,
   type CodecContext,

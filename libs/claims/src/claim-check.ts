@@ -1,7 +1,7 @@
 import {
   type ClaimCheck,
-  type PayloadOwner,
   type ClaimTicket,
+  type PayloadOwner,
   type QueuePayloads,
   TrunklineError,
 } from '@trunkline/bus';

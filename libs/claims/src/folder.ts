@@ -1,6 +1,6 @@
 import { type FileHandle, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { asError } from '@trunkline/kernel';
+import { SerialQueue, asError } from '@trunkline/kernel';
 import { nodeRandom } from '@trunkline/platform';
 import type { PayloadStore } from './payload-store.js';
 
@@ -13,8 +13,9 @@ export function folder(path: string): PayloadStore {
 }
 
 class FolderStore implements PayloadStore {
+  /** Holds the running read and the next one. */
+  readonly #reads = new SerialQueue('folder listing', 2);
   #created: Promise<unknown> | undefined;
-  #reading: Promise<unknown> = Promise.resolve();
   #nextRead: Promise<readonly string[]> | undefined;
 
   constructor(private readonly path: string) {}
@@ -72,15 +73,10 @@ class FolderStore implements PayloadStore {
 
   /** The workers of all queues list at start-up. Callers share the next read: the current one may miss their writes. */
   #sortedKeys(): Promise<readonly string[]> {
-    this.#nextRead ??= this.#reading.then(async () => {
+    return (this.#nextRead ??= this.#reads.run(async () => {
       this.#nextRead = undefined;
       return (await readdir(this.path)).toSorted();
-    });
-    this.#reading = this.#nextRead.then(
-      () => {},
-      () => {},
-    );
-    return this.#nextRead;
+    }));
   }
 }
 

@@ -7,7 +7,6 @@ import { claimCheck, folder } from '@trunkline/claims';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
-import { sleep } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import {
   apacheKafkaVersion,
@@ -54,14 +53,15 @@ class Shop {
 
   /** Proves that a cleanup has considered every current payload, by waiting until it removes a later one without a job. */
   async cleanUp(name: string): Promise<void> {
-    await sleep(nodeClock, RETENTION_MS);
     this.#isCleaning = true;
     const { key } = await this.claims.put(new Uint8Array(1), { queue: name });
-    await until(
-      'the payload without a job is removed',
-      () => this.claims.removeExpired().then(() => !this.payloads().includes(key)),
-      WAIT_MS,
-    );
+    await this.removed(key);
+  }
+
+  /** Runs the senders' cleanup until a payload is gone. */
+  async removed(key: string): Promise<void> {
+    const isRemoved = () => this.claims.removeExpired().then(() => !this.payloads().includes(key));
+    await until('the payload without a job is removed', isRemoved, WAIT_MS);
   }
 }
 
@@ -112,8 +112,9 @@ function testPayloads(start: () => Promise<Server>, sharings: readonly ('partiti
       shop = new Shop(server.engine());
       const { bus } = shop;
       await bus.start();
-      await bus.enqueue(Fax, 'page', { id: 'late', expiresAt: new Date(Date.now() + 100) });
-      await sleep(nodeClock, 200);
+      const expiresAt = new Date(Date.now() + 100);
+      await bus.enqueue(Fax, 'page', { id: 'late', expiresAt });
+      await until('the job has expired', () => Date.now() > expiresAt.getTime());
       bus.work(Fax, (page) => page);
       await expect(bus.job(Fax, 'late').result()).rejects.toThrow('did not start before its expiresAt');
       await shop.cleanUp(Fax.name);
@@ -148,8 +149,8 @@ function testPayloads(start: () => Promise<Server>, sharings: readonly ('partiti
       await bus.enqueue(Scan, 'normal', { id: 'normal' });
       await bus.enqueue(Scan, 'high', { id: 'high', priority: 'high' });
       await bus.enqueue(Scan, 'overdue', { id: 'overdue', delayMs: 100 });
-      await sleep(nodeClock, 100 + 2 * RETENTION_MS);
-      await shop.claims.removeExpired();
+      const later = await shop.claims.put(new Uint8Array(1), { dueAtMs: Date.now() + 100 });
+      await shop.removed(later.key);
       expect(shop.payloads()).toHaveLength(3);
 
       const scanned: string[] = [];

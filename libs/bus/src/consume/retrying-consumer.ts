@@ -1,4 +1,5 @@
 import { channelsOf, highChannel } from '../core/channels.js';
+import { keepsJobPayloads } from '../core/claims.js';
 import type { Codec } from '../core/codec.js';
 import { type Contract, isTracked } from '../core/contract.js';
 import { lacksFeature } from '../core/deprecated-port/missing-features.js';
@@ -49,8 +50,6 @@ export interface ConsumerDefinition extends HandlerDefinition {
     | undefined;
   /** For a worker. Default: the engine's `subscribe`. */
   readonly source?: SourceChoice;
-  /** Set if this consumer removes the large payloads of a queue, including those that it stores for dead letters. */
-  readonly payloadQueue?: string | undefined;
   /** Default: limits of its own. */
   readonly limits?: SharedLimits | undefined;
 }
@@ -69,7 +68,8 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const limits = new HandlerLimits(deps, { name, group, options, shared: spec.limits, running });
   const breaker = createBreaker(deps, name, options, (isPaused) => consumer.setBreakerPaused(isPaused));
   const expiries = kind === 'work' ? new ExpiryNotices(deps, group) : undefined;
-  const deadLetters = new DeadLetterWriter(deps, group, deadLetterSpec(group), spec.payloadQueue);
+  const payloadQueue = kind === 'work' && keepsJobPayloads(deps) ? contract.name : undefined;
+  const deadLetters = new DeadLetterWriter(deps, group, deadLetterSpec(group), payloadQueue);
   const shared = { by, tombstones, limits, expiries, deadLetters };
   const pipelineOf = (prepared: PreparedHandler): DeliveryPipeline =>
     createPipeline(deps, shared, prepared, breaker, source);

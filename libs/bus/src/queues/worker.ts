@@ -49,10 +49,9 @@ export function createWorker(
     return store;
   };
   const source = sourceChoice(storeOf, (store) => store.sourceOf(withoutKind(queue), kinds, features));
-  const consumer = createJobConsumer(deps, queue, withResults(queue, handler, options), options, source, {
-    route: (first, add) => kinds.connect(queue, first, add),
-    payloadQueue: deps.cleanUpPayloads && queue.name,
-  });
+  const consumer = createJobConsumer(deps, queue, withResults(queue, handler, options), options, source, (first, add) =>
+    kinds.connect(queue, first, add),
+  );
   deps.cleanUpPayloads?.(withoutKind(queue), consumer);
   if (prefersLog) stores.expectLog(queue.name, ownership !== undefined);
   return consumer;
@@ -65,7 +64,7 @@ export function createJobConsumer(
   handler: Handler,
   options: WorkerOptions,
   source: SourceChoice,
-  extras: Pick<ConsumerDefinition, 'route' | 'payloadQueue'> = {},
+  route?: ConsumerDefinition['route'],
 ): HandlerConsumer {
   const group = groupName(queue, WORKERS);
   const usesLeases = partitionOption(queue, options) === undefined;
@@ -76,7 +75,7 @@ export function createJobConsumer(
     mode: usesLeases ? { kind: 'group', group, leases: true } : { kind: 'group', group },
     group,
     source,
-    ...extras,
+    route,
   });
 }
 

@@ -40,11 +40,13 @@ const OWN_HEADER_BYTES_MAX = 2_048;
 export class MessageBuilder {
   readonly #eventTypes = new Map<string, Uint8Array>();
   readonly #source: Uint8Array;
+  readonly #keepsJobPayloads: boolean;
   #timeMs = -1;
   #time: Uint8Array = EMPTY_BYTES;
 
   constructor(private readonly deps: BuilderDependencies) {
     this.#source = utf8(`/${deps.service}`);
+    this.#keepsJobPayloads = keepsJobPayloads(deps);
   }
 
   /** Returns a promise only if the payload goes to the claim store. Throws or rejects for invalid input. */
@@ -68,7 +70,7 @@ export class MessageBuilder {
       const dedupe = dedupeOf(name, options, engine);
       if (dedupe !== undefined) message.dedupe = dedupe;
       dueAtMs = dueAt(name, options, clock);
-      if (keepsJobPayloads(this.deps)) queue = name;
+      if (this.#keepsJobPayloads) queue = name;
     } else if (key === undefined) {
       checkKeyless(contract, payload);
     }
