@@ -17,3 +17,4 @@ export type { JobListener, MachineSettlement } from './transitions.js';
 export type * from './types.js';
 export type * from './watch-types.js';
 export { type MachineOutput, type MachineReport, differsFrom } from './watch/reports.js';
+export { DEFAULT_LEASE_MS, type LeaseTimes, leaseTimes } from './lease-times.js';

@@ -146,6 +146,8 @@ export interface JobLease {
   readonly failures: JobFailures | undefined;
   /** How many of its leases have expired since then. */
   readonly crashes: number;
+  /** How often the job has started, including this lease. Absent if the store does not report it. */
+  readonly starts?: number | undefined;
   /** It had failed, and was enqueued again on request. */
   readonly isRestarted: boolean;
   /** The JSON that an earlier lease saved last. */

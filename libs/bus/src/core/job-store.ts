@@ -161,6 +161,8 @@ export interface StoredSets {
 }
 
 export interface JobWorkerOptions {
+  /** How long the worker's process may block and keep its jobs. Default: the engine's. */
+  readonly leaseMs?: number | undefined;
   /** Replaces the queue's. */
   readonly retention?: JobRetention | undefined;
   /** The job of this lease was cancelled or replaced. The worker must still settle it. It may be reported again. */
@@ -184,7 +186,12 @@ export interface LeaseReference {
 export interface JobWorker {
   /** How long a claim or a renewal lasts. */
   readonly leaseMs: number;
-  /** How long it lasts for a job with a key while the worker is disconnected. Default: `leaseMs`. */
+  /**
+   * How long the store keeps the leases of a worker that has disconnected. The caller aborts a job's signal if it cannot
+   * renew the lease within this time. Default: `leaseMs`.
+   */
+  readonly graceMs?: number;
+  /** @deprecated Use {@link graceMs}, which also covers jobs without a key. */
   readonly keyedLeaseMs?: number;
   /** Its calls need no I/O, so the caller neither prefetches jobs nor batches calls. Default: false. */
   readonly isLocal?: boolean;

@@ -75,6 +75,11 @@ export interface Delivery {
   /** How many processes crashed while handling it, if the engine knows. Rejections do not count. See `countsCrashes`. */
   readonly crashes?: number;
   /**
+   * Set if the engine knows that an earlier run ended without an outcome: its worker exited, was cut off or blocked for
+   * too long (`lease-expired`), or gave it back after aborting its signal (`interrupted`).
+   */
+  readonly repeatReason?: 'lease-expired' | 'interrupted' | undefined;
+  /**
    * The `localState` of the last `RedeliverAfter`. Absent on the first delivery, and discarded when the partition is
    * revoked.
    */

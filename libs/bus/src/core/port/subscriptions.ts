@@ -65,6 +65,8 @@ export interface SubscriptionOptions {
   /** Called when this member loses the lease of a message that is running, or that waits here for a retry. Its result is
    * ignored, and any member may receive it again. */
   readonly leaseLost?: (channel: string, partition: number, offset: number) => void;
+  /** How long the process may block before another member gets its messages. An engine may ignore it. Default: the engine's. */
+  readonly leaseMs?: number;
   /** With leases: how many messages may wait in this member for a `RedeliverOptions.until`. Default: 1,000. */
   readonly waitingMax?: number;
   /** For the workers of a job store, which the bus runs itself: the limits of each tenant. An engine ignores it. */
