@@ -1,3 +1,4 @@
+import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
 import { TrunklineError } from '@trunkline/bus/engine';
 import { PRODUCER_DEFAULTS, type SaslOptions } from '@trunkline/client';
 import { COMPRESSION_TYPES, type CompressionType, type Logger } from '@trunkline/kernel';
@@ -78,7 +79,8 @@ export interface KafkaOptions extends DeprecatedKafkaOptions {
   /** The limit on unacknowledged bytes. Further sends fail with `OVERLOADED` [buffer.memory]. Default: 256 MiB. */
   readonly maxBufferBytes?: number;
   /**
-   * A member without a heartbeat for this long loses its partitions or leases [session.timeout.ms]. Default: 10,000.
+   * A member that is disconnected for this long loses its partitions or jobs [session.timeout.ms]. If it is set, it is
+   * also the default `leaseMs` of handlers. Default: 10,000.
    */
   readonly sessionTimeoutMs?: number;
   /**
@@ -140,6 +142,8 @@ export type KafkaSettings = Readonly<
     readonly keepAliveMs?: number | undefined;
     /** The `revokeDeadlineMs` for queues. */
     readonly jobDeadlineMs: number;
+    /** The default `leaseMs` of handlers: `sessionTimeoutMs` if that was given. */
+    readonly leaseMs?: number | undefined;
   }
 >;
 
@@ -202,6 +206,7 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
     ...KAFKA_DEFAULTS,
     ...withoutUndefined(given),
     jobDeadlineMs: given.revokeDeadlineMs ?? KAFKA_DEFAULTS.jobDeadlineMs,
+    leaseMs: given.sessionTimeoutMs ?? DEFAULT_LEASE_MS,
     tls: tls === true ? {} : tls,
     sasl,
     bootstrap: brokers.map(addressOf),

@@ -38,6 +38,10 @@ export class MachineView {
     return this.table.counters.touched === 0;
   }
 
+  get hasLeases(): boolean {
+    return this.table.leases.size > 0;
+  }
+
   get hasChanges(): boolean {
     return this.table.changes.hasChanges;
   }

@@ -1,4 +1,4 @@
-import { type Address, type Link, type Timer, asError } from '@trunkline/kernel';
+import { type Address, type Link, type Timer, afterPendingIo, asError } from '@trunkline/kernel';
 import {
   type AnyApi,
   ApiVersions,
@@ -213,7 +213,7 @@ export class BrokerConnection {
     if (wakeAtMs >= this.#timerDueMs) return;
     this.#timer?.cancel();
     this.#timerDueMs = wakeAtMs;
-    this.#timer = this.ports.clock.after(Math.max(0, wakeAtMs - nowMs), () => {
+    this.#timer = afterPendingIo(this.ports.clock, Math.max(0, wakeAtMs - nowMs), () => {
       this.#timerDueMs = Infinity;
       const now = this.ports.clock.monotonicMs();
       this.#connection.wake(now);

@@ -1,4 +1,4 @@
-import type { Timer } from '@trunkline/kernel';
+import { type Timer, afterPendingIo } from '@trunkline/kernel';
 import type { ClientSettings } from '../config.js';
 import { KafkaError } from '../error.js';
 import type { ClientPorts } from '../ports.js';
@@ -74,7 +74,7 @@ export class SilenceMonitor {
     if (this.#isClosed || dueMs >= this.#dueMs) return;
     this.#timer?.cancel();
     this.#dueMs = dueMs;
-    this.#timer = this.owner.ports.clock.after(delayMs, () => {
+    this.#timer = afterPendingIo(this.owner.ports.clock, delayMs, () => {
       this.#timer = undefined;
       this.#dueMs = Infinity;
       const nowMs = this.#nowMs();
