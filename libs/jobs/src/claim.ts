@@ -53,7 +53,7 @@ function lease(transitions: Transitions, slot: number, { worker, number, leaseMs
   const { rows, counters } = table;
   // The clock keeps tokens rising after a queue has been recreated or has lost data.
   const token = (counters.lastToken = Math.max(counters.lastToken + 1, Math.floor(now.wallMs) * 1_000));
-  const expiresAtMs = now.monotonicMs + leaseMs;
+  const expiresAtMs = now.monotonicMs + Math.max(leaseMs, rows.detailsOf(slot).minLeaseMs);
   const held = { slot, token, worker, claim: number, leaseMs, expiresAtMs, isPurged: false };
   const details = transitions.start(held, now.wallMs);
   counters.touched = 1;
@@ -68,6 +68,7 @@ function lease(transitions: Transitions, slot: number, { worker, number, leaseMs
         ? undefined
         : { count: details.failureCount, firstMs: details.firstFailedMs },
     crashes: details.crashes,
+    starts: details.starts,
     isRestarted: details.isRestarted,
     offset: rows.offset[slot]!,
     payload: rows.payloadOf(slot),

@@ -28,6 +28,7 @@ class Run {
   nowMs = 1_800_000_000_000;
   offset = 0;
   claims = 0;
+  lastToken = 1;
 
   readonly admissions = new Map<number, JobAdmission>();
   readonly ids: string[];
@@ -97,7 +98,7 @@ class Run {
       count: this.pick(1, 2, 6),
       bytes: this.pick(60, 1_000),
       perKeyMax: this.pick(1, 3),
-      leaseMs: this.pick(100, 400),
+      leaseMs: this.pick(10, 100, 400),
       kinds: this.pick(undefined, ['x'], ['', 'x', 'y'], ['', 'x', 'y']),
       ignoresKeys: this.random.below(10) === 0,
       takesInternal: this.pick(true, false),
@@ -106,7 +107,8 @@ class Run {
     const leases = this.machine.claim(claim, this.now);
     same(isAvailable, leases.length > 0);
     same(
-      leases.map(({ offset, id, attempt, crashes, checkpoint, token }) => ({
+      leases.map(({ offset, id, attempt, crashes, starts, checkpoint, token }) => ({
+        starts,
         offset,
         id,
         attempt,
@@ -119,7 +121,9 @@ class Run {
   }
 
   token() {
-    return this.pick(1, ...this.model.leased.map(({ lease }) => lease!.token));
+    const leases = this.model.jobs.flatMap(({ lease, expired }) => (lease ? [lease, ...expired] : expired));
+    this.lastToken = this.pick(this.lastToken, ...leases.map(({ token }) => token));
+    return this.lastToken;
   }
 
   settle() {
@@ -138,6 +142,7 @@ class Run {
       { kind: 'repeat', token, dueAtMs: this.nowMs + this.pick(-5, 20) },
     );
     const isApplied = this.model.settle(settlement, this.nowMs);
+    if (settlement.kind !== 'expire') same(this.machine.acceptsOutcome(token), isApplied);
     if (isApplied && 'result' in settlement && settlement.result === handle) this.handles.add(handle);
     same(this.machine.settle(settlement, this.now), isApplied);
   }
@@ -159,8 +164,8 @@ class Run {
 
   renew() {
     const token = this.token();
-    const job = this.model.leased.find(({ lease }) => lease!.token === token);
-    if (job !== undefined) job.lease!.untilMs = this.nowMs + job.lease!.leaseMs;
+    const job = this.model.holderOf(token, this.nowMs);
+    if (job !== undefined) job.lease!.untilMs = Math.max(job.lease!.untilMs, this.nowMs + job.lease!.leaseMs);
     const expected = { lost: job === undefined ? [token] : [], revoked: job?.state === 'cancelled' ? [token] : [] };
     same(this.machine.renew([token], this.now), expected);
     this.machine.progress(token, '{"rows":7}');
@@ -170,10 +175,11 @@ class Run {
 
   write() {
     const token = this.token();
-    const job = this.model.leased.find((each) => each.lease!.token === token && !isFinished(each));
-    const checkpoint = String(this.random.below(100));
+    const holder = this.model.holderOf(token, this.nowMs);
+    const job = holder && !isFinished(holder) ? holder : undefined;
+    const checkpoint = String(this.random.below(3));
     same(this.machine.checkpoint(token, checkpoint), job !== undefined);
-    if (job !== undefined) job.checkpoint = checkpoint;
+    if (job !== undefined && job.checkpoint !== checkpoint) Object.assign(job, { checkpoint, crashes: 0 });
     const repeated = Math.min(this.pick(0, 0, 1, 2), job?.lease!.emitted ?? 0);
     const items = [1, 2].map((bytes) => ({
       bytes,
@@ -219,8 +225,8 @@ class Run {
     const operation = this.pick(
       () => same(machine.clean(cleaning, now), model.clean(cleaning, nowMs)),
       () => same(machine.cancelSet(set, now), model.cancelSet(set, nowMs)),
-      () => same(machine.adopt(token, id), model.adopt(token, id)),
-      () => same(machine.adopt(token, id), model.adopt(token, id)),
+      () => same(machine.adopt(token, id), model.adopt(token, id, nowMs)),
+      () => same(machine.adopt(token, id), model.adopt(token, id, nowMs)),
       () => same(machine.purge(purge, now), model.purge(purge, nowMs)),
       () => {
         const failed = this.pick(undefined, { keepCount: this.pick(0, 2, Infinity), keepMs: this.pick(20, Infinity) });
@@ -266,7 +272,8 @@ class Run {
     for (const entry of this.journal) replay.apply(entry);
     this.machine = replay.finish(this.now);
     this.snapshot = undefined;
-    for (const { lease } of this.model.leased) lease!.untilMs = this.nowMs + lease!.leaseMs;
+    for (const { lease, minLeaseMs } of this.model.leased)
+      lease!.untilMs = this.nowMs + Math.max(lease!.leaseMs, minLeaseMs);
     this.model.tenants.restart();
     same(this.describe(), before);
     for (const [offset, admission] of this.admissions) same(this.machine.admission(offset), admission);

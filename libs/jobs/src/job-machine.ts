@@ -5,6 +5,7 @@ import { type MachineLease, claimJobs } from './claim.js';
 import { handlesBefore, relocate } from './handles.js';
 import { changeEntries, snapshotEntries } from './journal/journal-writer.js';
 import { TableLoader } from './journal/table-loader.js';
+import { admitLateSettlement, extend, leaseToContinue, revivable } from './late-leases.js';
 import { type Emission, adoptId, emitOutput, planOutput, saveCheckpoint, saveProgress } from './lease-writes.js';
 import { STEPS_MAX } from './limits.js';
 import { MachineView } from './machine-view.js';
@@ -36,6 +37,9 @@ const SHRINK_FACTOR = 8;
  *
  * The host adds the records of the queue's log, calls {@link advance} before each request and at
  * {@link nextDeadlineInMs}, and stores {@link takeChanges} before it responds.
+ *
+ * Every call with a token, except {@link progress}, first revives its lease if that has expired and no other claim has
+ * taken its place.
  */
 export class JobMachine extends MachineView {
   #transitions: Transitions;
@@ -105,7 +109,7 @@ export class JobMachine extends MachineView {
 
   /** Returns false if the lease has ended or was revoked. The machine then keeps nothing of the settlement. */
   settle(settlement: MachineSettlement, now: Now): boolean {
-    const lease = this.table.leases.get(settlement.token);
+    const lease = this.table.leases.get(settlement.token) ?? admitLateSettlement(this.#transitions, settlement, now);
     if (lease === undefined) return false;
     const isRevoked = this.#isRevoked(lease);
     this.#transitions.settle(lease, settlement, now.wallMs);
@@ -113,9 +117,15 @@ export class JobMachine extends MachineView {
     return !isRevoked;
   }
 
+  /** What {@link settle} would return for an outcome, so that a caller stores only a result that will be kept. */
+  acceptsOutcome(token: number): boolean {
+    const lease = this.table.leases.get(token) ?? revivable(this.table, token);
+    return lease !== undefined && !this.#isRevoked(lease);
+  }
+
   /** Sets the state of a leased job, which keeps its lease. Returns false if the lease has ended or is revoked. */
   mark(token: number, state: LeasedState, now: Now): boolean {
-    const lease = this.table.leases.get(token);
+    const lease = leaseToContinue(this.#transitions, token);
     const isMarked = lease !== undefined && this.#transitions.mark(lease, state, now.wallMs);
     this.#applyRetention(now);
     return isMarked;
@@ -125,10 +135,10 @@ export class JobMachine extends MachineView {
     const lost: number[] = [];
     const revoked: number[] = [];
     for (const token of tokens) {
-      const lease = this.table.leases.get(token);
+      const lease = leaseToContinue(this.#transitions, token);
       if (lease === undefined) lost.push(token);
       else {
-        lease.expiresAtMs = now.monotonicMs + lease.leaseMs;
+        extend(lease, now.monotonicMs + lease.leaseMs);
         if (this.#isRevoked(lease)) revoked.push(token);
       }
     }
@@ -142,7 +152,7 @@ export class JobMachine extends MachineView {
     }
   }
 
-  /** Ends leases before their time. For a job with a key, that is safe only if the worker's process has ended. */
+  /** Ends leases before their time. That is safe only once their worker has aborted their signals, or has exited. */
   expireLeases(matches: (worker: string, isKeyed: boolean) => boolean, now: Now): void {
     const { leases, rows } = this.table;
     for (const lease of leases.select(({ worker, slot }) => matches(worker, rows.key[slot] !== 0))) {
@@ -157,21 +167,25 @@ export class JobMachine extends MachineView {
 
   /** Returns false if the lease has ended or is revoked, or if the JSON exceeds its limit. */
   checkpoint(token: number, json: string): boolean {
+    leaseToContinue(this.#transitions, token);
     return saveCheckpoint(this.table, token, json);
   }
 
   /** `index` is the number of items that this lease has stored before. The machine does not copy their bytes. */
   emit(token: number, index: number, items: readonly NewOutput[]): Emission {
+    leaseToContinue(this.#transitions, token);
     return emitOutput(this.#transitions, token, index, items);
   }
 
   /** What {@link emit} would return, so that a caller stores only the values that will be kept. */
   planOutput(token: number, index: number, items: readonly Pick<NewOutput, 'bytes'>[]): Emission {
+    leaseToContinue(this.#transitions, token);
     return planOutput(this.table, token, index, items);
   }
 
   /** Gives an id to a running job. Returns whether the job now has it. */
   adopt(token: number, id: string): boolean {
+    leaseToContinue(this.#transitions, token);
     return adoptId(this.#transitions, token, id);
   }
 
@@ -291,6 +305,7 @@ export class JobMachine extends MachineView {
   }
 
   #expire(lease: Lease, now: Now): void {
+    if (!this.#isRevoked(lease)) this.table.expired.add(this.table.rows.detailsOf(lease.slot), lease);
     this.#transitions.settle(lease, { kind: 'expire', token: lease.token }, now.wallMs);
   }
 

@@ -29,7 +29,14 @@ export function saveProgress({ table, observers }: Transitions, token: number, j
 export function saveCheckpoint(table: JobTable, token: number, json: string): boolean {
   const slot = leasedSlot(table, token);
   if (slot === NONE || utf8(json).length > JOB_LIMITS.checkpointBytesMax) return false;
-  table.checkpoints.set(table.rows.offset[slot]!, json);
+  const offset = table.rows.offset[slot]!;
+  const details = table.rows.detailsOf(slot);
+  // A job that advances between crashes is not a poison message.
+  if (details.crashes > 0 && json !== table.checkpoints.get(offset)) {
+    details.crashes = 0;
+    table.changes.changed(slot);
+  }
+  table.checkpoints.set(offset, json);
   return true;
 }
 

@@ -12,6 +12,8 @@ export const JOB_LIMITS = {
   errorCodeLengthMax: 64,
   errorLengthMax: 500,
   failedAttemptsMax: 10,
+  /** The expired leases that an unfinished job remembers. */
+  expiredLeasesMax: 8,
   /** The header `tl-job-history`. It fits the longest progress and errors, even if JSON escapes every character. */
   historyBytesMax: 65_536,
   pageSizeMax: 1_000,

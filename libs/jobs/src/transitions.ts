@@ -109,6 +109,7 @@ export class Transitions {
   start(lease: Lease, nowMs: number): Details {
     this.table.addLease(lease);
     const details = countStart(this.table, lease.slot, nowMs);
+    if (details.expired !== undefined) details.expired.at(-1)!.isSuperseded = true;
     this.observers.updated(this.table, lease.slot);
     return details;
   }
@@ -143,11 +144,13 @@ export class Transitions {
   finish(slot: number, state: number, nowMs: number, replacingSet?: string): void {
     const { table } = this;
     const { rows, successors } = table;
-    const lease = rows.details.get(slot)?.lease;
+    const details = rows.details.get(slot);
+    const lease = details?.lease;
     const set = rows.set[slot] === 0 ? undefined : table.sets.at(rows.set[slot]!);
     const isInternal = rows.isInternal(slot);
     const successor = successors.size === 0 ? undefined : successors.get(rows.offset[slot]!);
     if (rows.state[slot] === PARKED && !isInternal) successors.delete(rows.rank[slot]!);
+    table.expired.clear(details);
     table.leave(slot);
     table.countUnfinished(slot, -1);
     rows.rank[slot] = ++table.counters.sequence;

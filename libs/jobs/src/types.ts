@@ -144,7 +144,7 @@ export interface JobLease {
   /** The `attempt` and `failures` of its last `retry` settlement. Before one, `attempt` is 1. */
   readonly attempt: number;
   readonly failures: JobFailures | undefined;
-  /** How many of its leases have expired since then. */
+  /** How many of its leases have expired since then, since a late call of one of them, or since a new checkpoint. */
   readonly crashes: number;
   /** How often the job has started, including this lease. Absent if the store does not report it. */
   readonly starts?: number | undefined;
@@ -187,7 +187,7 @@ export type LeasedState = 'waiting' | 'running';
 
 /** The leases that a renewal could not simply extend. */
 export interface JobRenewal {
-  /** They have ended. */
+  /** They have ended, and could not be revived. */
   readonly lost: readonly number[];
   /** Their jobs were cancelled or replaced. They were extended, and keep their keys closed until they are settled. */
   readonly revoked: readonly number[];

@@ -35,6 +35,9 @@ export interface ModelJob {
   checkpoint: string | undefined;
   readonly outputs: { attempt: number; bytes: number }[];
   lease: ModelLease | undefined;
+  expired: ModelLease[];
+  lastToken: number;
+  minLeaseMs: number;
 }
 
 export function modelJobOf(given: NewJob, nowMs: number): ModelJob {
@@ -67,11 +70,19 @@ export function modelJobOf(given: NewJob, nowMs: number): ModelJob {
     follows: undefined,
     checkpoint: undefined,
     lease: undefined,
+    expired: [],
+    lastToken: 0,
+    minLeaseMs: 0,
   };
 }
 
 export function isFinished({ state }: ModelJob): boolean {
   return state === 'completed' || state === 'failed' || state === 'cancelled';
+}
+
+/** Its latest lease, unless that was settled. */
+export function latestLease({ lease, expired, lastToken }: ModelJob): ModelLease | undefined {
+  return lease ?? expired.find(({ token }) => token === lastToken);
 }
 
 export function stateOf({ state }: ModelJob): JobState {

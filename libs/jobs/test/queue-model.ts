@@ -1,7 +1,7 @@
 import { DEFAULT_JOB_RETENTION, INTERNAL_ID_PREFIX, JOB_STATES } from '../src/index.js';
 import type { JobAdmission, JobChange, JobClaim, JobCleaning, JobPurge, JobRetention, JobState } from '../src/index.js';
 import type { MachineSettlement, NewJob } from '../src/index.js';
-import { type ModelJob, countIn, isFinished, modelJobOf, stateOf } from './model-job.js';
+import { type ModelJob, countIn, isFinished, latestLease, modelJobOf, stateOf } from './model-job.js';
 import { SetModel } from './set-model.js';
 import { TenantModel } from './tenant-model.js';
 
@@ -65,7 +65,23 @@ export class QueueModel {
   }
 
   expire(matches: (job: ModelJob) => boolean, nowMs: number): void {
-    for (const { lease } of this.leased.filter(matches)) this.#end({ kind: 'expire', token: lease!.token }, nowMs);
+    for (const job of this.leased.filter(matches)) {
+      if (!isFinished(job)) job.expired = [...job.expired, job.lease!].slice(-8);
+      this.#end({ kind: 'expire', token: job.lease!.token }, nowMs);
+    }
+  }
+
+  /** The job that has this lease, after reviving it if the rules allow that. */
+  holderOf(token: number, nowMs: number, isSettling = false): ModelJob | undefined {
+    const job = this.jobs.find((each) => latestLease(each)?.token === token);
+    if (job === undefined || job.lease !== undefined) return job;
+    const lease = latestLease(job)!;
+    const queue = job.key === undefined ? [job] : this.#inKey(job.key);
+    if (queue.some((each) => each.lease !== undefined && each.lease.claim !== lease.claim)) return undefined;
+    if (!isSettling && latestLease(queue[0]!)?.claim !== lease.claim) return undefined;
+    job.expired.pop();
+    lease.untilMs = nowMs + lease.leaseMs;
+    return Object.assign(job, { lease, state: 'running', crashes: 0 });
   }
 
   claim({ kinds = [''], worker, number, leaseMs, ...demand }: JobClaim, nowMs: number) {
@@ -85,17 +101,19 @@ export class QueueModel {
           worker,
           claim: number,
           leaseMs,
-          untilMs: nowMs + leaseMs,
+          untilMs: nowMs + Math.max(leaseMs, job.minLeaseMs),
           isPurged: false,
           emitted: 0,
         };
+        job.lastToken = this.#token;
         job.state = 'running';
         job.starts += 1;
         taken.push(job);
       }
       this.#settleDown();
     }
-    return taken.map(({ offset, id, attempt, crashes, checkpoint, lease }) => ({
+    return taken.map(({ offset, id, attempt, crashes, starts, checkpoint, lease }) => ({
+      starts,
       offset,
       id,
       attempt,
@@ -106,6 +124,8 @@ export class QueueModel {
   }
 
   settle(settlement: MachineSettlement, nowMs: number): boolean {
+    if (settlement.kind !== 'expire' && !this.holderOf(settlement.token, nowMs, true))
+      this.#noteLate(settlement, nowMs);
     const job = this.jobs.find(({ lease }) => lease?.token === settlement.token);
     if (job === undefined) return false;
     const isRevoked = isFinished(job);
@@ -115,7 +135,7 @@ export class QueueModel {
   }
 
   mark(token: number, state: 'waiting' | 'running', nowMs: number): boolean {
-    const job = this.jobs.find(({ lease }) => lease?.token === token);
+    const job = this.holderOf(token, nowMs);
     if (job !== undefined && !isFinished(job) && job.state !== state) {
       Object.assign(job, { state, starts: job.starts + (state === 'running' ? 1 : -1) });
       if (state === 'waiting') this.#cancelIfPurged(job, job.lease!.isPurged, nowMs);
@@ -124,7 +144,8 @@ export class QueueModel {
     return job !== undefined && !isFinished(job);
   }
 
-  adopt(token: number, id: string): boolean {
+  adopt(token: number, id: string, nowMs: number): boolean {
+    this.holderOf(token, nowMs);
     const job = this.jobs.find(({ lease, state }) => lease?.token === token && state === 'running');
     const existing = this.find(id);
     if (id.startsWith(INTERNAL_ID_PREFIX)) return false;
@@ -148,7 +169,7 @@ export class QueueModel {
       if (job.set !== undefined) this.sets.open(job.set);
       this.tenants.arrive(job.tenant);
       Object.assign(job, { state: 'waiting', order: ++this.#sequence, turn: 0, enqueuedMs: nowMs });
-      if (change === 'retry') Object.assign(job, { starts: 0, attempt: 1, crashes: 0 });
+      if (change === 'retry') Object.assign(job, { starts: 0, attempt: 1, crashes: 0, minLeaseMs: 0 });
       this.#settleDown();
     }
     return true;
@@ -246,7 +267,7 @@ export class QueueModel {
       if (job.state === 'waiting') job.starts += 1;
       if (settlement.kind === 'repeat' && job.isInternal) {
         Object.assign(job, { state: 'delayed', dueMs: settlement.dueAtMs, order: ++this.#sequence, turn: 0 });
-        Object.assign(job, { starts: 0, attempt: 1, crashes: 0, checkpoint: undefined });
+        Object.assign(job, { starts: 0, attempt: 1, crashes: 0, checkpoint: undefined, expired: [], minLeaseMs: 0 });
       } else if (settlement.kind === 'complete' || settlement.kind === 'repeat') this.#finish(job, 'completed', nowMs);
       else if (settlement.kind === 'fail') this.#finish(job, 'failed', nowMs);
       else if (settlement.kind === 'retry') {
@@ -266,12 +287,21 @@ export class QueueModel {
     this.#settleDown();
   }
 
+  #noteLate({ kind, token }: MachineSettlement, nowMs: number): void {
+    const job = this.jobs.find(({ expired }) => expired.some((lease) => lease.token === token));
+    if (job === undefined) return;
+    Object.assign(job, { crashes: 0, expired: job.expired.filter((lease) => lease.token !== token) });
+    if (kind === 'release') return;
+    job.minLeaseMs = Math.max(job.minLeaseMs, 2 * (nowMs - Math.floor(token / 1_000)));
+    if (job.lease !== undefined) job.lease.untilMs = Math.max(job.lease.untilMs, nowMs + job.minLeaseMs);
+  }
+
   #cancelIfPurged(job: ModelJob, isPurged: boolean, nowMs: number): void {
     if (isPurged && job.id !== undefined) this.#finish(job, 'cancelled', nowMs);
   }
 
   #finish(job: ModelJob, state: JobState, nowMs: number, replacingSet?: string): void {
-    Object.assign(job, { state, finishedMs: nowMs, turn: ++this.#sequence });
+    Object.assign(job, { state, finishedMs: nowMs, turn: ++this.#sequence, expired: [] });
     if (job.isInternal) job.id = undefined;
     this.#settleDown();
     if (job.set !== undefined && job.set !== replacingSet) {

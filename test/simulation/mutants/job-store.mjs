@@ -42,7 +42,7 @@ export const JOB_STORE = [
   ]),
   mutant("the job store's new leader ends the leases", 'a lease must outlast its leader', [
     LOADER,
-    'expiresAtMs: monotonicMs + lease.leaseMs',
+    'expiresAtMs: monotonicMs + Math.max(lease.leaseMs, details!.minLeaseMs)',
     'expiresAtMs: monotonicMs',
   ]),
   mutant("the job store's new leader reverses the jobs of a key", 'the order of a key must outlast its leader', [

@@ -19,7 +19,7 @@ export function jobOperations(
     // Values are exempt from the disk reserve, so none is appended unless the machine will keep it.
     settle: (settlement, now) => {
       if (settlement.kind !== 'complete' || settlement.result === undefined) return machine.settle(settlement, now);
-      const isLost = machine.planOutput(settlement.token, 0, []).admission === 'lost';
+      const isLost = !machine.acceptsOutcome(settlement.token);
       return machine.settle(
         { ...settlement, result: isLost ? undefined : storeValue(journal, settlement.result) },
         now,

@@ -120,7 +120,8 @@ export class MemoryWorker implements JobWorker {
     this.#endClaim?.();
     this.onClosed();
     this.queue.members.delete(this.#name);
-    this.#change((machine, now) => machine.expireLeases((worker) => worker === this.#name, now));
+    // A settled lease cannot be revived. Nothing would end it a second time.
+    await this.settle(Array.from(this.#partitions.keys(), (token) => ({ kind: 'expire', token })));
   }
 
   #lease(machine: JobMachine, demand: JobDemand, now: Now): ClaimedJob[] {

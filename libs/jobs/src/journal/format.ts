@@ -49,7 +49,8 @@ export const COUNTER_NAMES = [
   'purgedToken',
 ] as const satisfies readonly (keyof Counters)[];
 
-type Notes = Pick<Details, 'progress' | 'error' | 'failedAttempts'>;
+/** JSON, so a broker of an earlier version skips the fields that it does not know. */
+type Notes = Pick<Details, 'progress' | 'error' | 'failedAttempts' | 'expired'> & { minLeaseMs: number | undefined };
 
 /** Writes everything but the offset. */
 export function writeImage(writer: EntryWriter, { rows, ids, kinds, tenants, sets }: JobTable, slot: number): void {
@@ -106,8 +107,9 @@ export function readImage(reader: EntryReader, table: JobTable, slot: number): v
 }
 
 function writeDetails(writer: EntryWriter, details: Details, owners: number): void {
-  const { lease, progress, error, failedAttempts, result } = details;
-  const hasNotes = (progress ?? error ?? failedAttempts) !== undefined;
+  const { lease, progress, error, failedAttempts, result, expired } = details;
+  const minLeaseMs = details.minLeaseMs || undefined;
+  const hasNotes = (progress ?? error ?? failedAttempts ?? expired ?? minLeaseMs) !== undefined;
   const resultPart = result === undefined ? 0 : typeof result === 'number' ? PART.resultHandle : PART.resultBytes;
   const parts = (details.isRestarted ? PART.restarted : 0) | (lease ? PART.lease : 0) | (hasNotes ? PART.notes : 0);
   writer.number(PART.details | parts | resultPart | owners | (lease?.isPurged === true ? PART.purged : 0));
@@ -125,7 +127,7 @@ function writeDetails(writer: EntryWriter, details: Details, owners: number): vo
     writer.number(lease.claim);
     writer.number(lease.leaseMs);
   }
-  if (hasNotes) writer.text(JSON.stringify({ progress, error, failedAttempts } satisfies Notes));
+  if (hasNotes) writer.text(JSON.stringify({ progress, error, failedAttempts, expired, minLeaseMs } satisfies Notes));
   if (typeof result === 'number') writer.number(result);
   else if (result !== undefined) writer.bytes(result);
 }
@@ -145,7 +147,11 @@ function readDetails(reader: EntryReader, parts: number, details: Details, slot:
     details.lease = { slot, token, worker, claim, leaseMs, expiresAtMs: 0, isPurged: (parts & PART.purged) !== 0 };
   }
   if ((parts & PART.notes) !== 0) {
-    ({ progress: details.progress, error: details.error, failedAttempts: details.failedAttempts } = readNotes(reader));
+    const notes = readNotes(reader);
+    ({ progress: details.progress, error: details.error, failedAttempts: details.failedAttempts } = notes);
+    details.minLeaseMs = notes.minLeaseMs ?? 0;
+    // JSON has `null` for a lease without a limit.
+    details.expired = notes.expired?.map((lease) => ({ ...lease, leaseMs: lease.leaseMs ?? Infinity }));
   }
   if ((parts & PART.resultHandle) !== 0) details.result = reader.number();
   if ((parts & PART.resultBytes) !== 0) details.result = Uint8Array.from(reader.bytes());

@@ -48,14 +48,18 @@ export class TableLoader {
     const keyed = new Int32Array(rows.size);
     let keyedCount = 0;
     table.ids.buildIndex();
+    table.leases.nowMs = monotonicMs;
     for (let slot = 0; slot < rows.end; slot++) {
       const state = rows.state[slot]!;
       if (state === FREE) continue;
-      const lease = rows.details.get(slot)?.lease;
+      const details = rows.details.get(slot);
+      const lease = details?.lease;
+      if (details !== undefined) table.expired.restore(details, slot);
       if (!isFinished(state)) table.countUnfinished(slot, 1);
       if (state === PARKED && !rows.isInternal(slot)) table.successors.set(rows.rank[slot]!, slot);
       table.enter(slot, state);
-      if (lease !== undefined) table.addLease({ ...lease, expiresAtMs: monotonicMs + lease.leaseMs });
+      if (lease !== undefined)
+        table.addLease({ ...lease, expiresAtMs: monotonicMs + Math.max(lease.leaseMs, details!.minLeaseMs) });
       if (rows.key[slot] === 0) {
         if (lease === undefined) table.offer(slot);
       } else if (lease !== undefined || (reportedState(state) !== DELAYED && !isFinished(state)))

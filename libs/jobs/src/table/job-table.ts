@@ -3,6 +3,7 @@ import { DEFAULT_JOB_RETENTION } from '../limits.js';
 import type { JobRetention } from '../types.js';
 import { ChangeTracker } from './change-tracker.js';
 import { Discards } from './discards.js';
+import { ExpiredLeases } from './expired-leases.js';
 import { IdIndex } from './id-index.js';
 import { JobSets } from './job-sets.js';
 import { JournaledMap } from './journaled-map.js';
@@ -44,6 +45,7 @@ const ROW_BYTES = 100;
 const DETAILS_BYTES = 300;
 const KIND_BYTES = 1_000;
 const ERROR_BYTES = 150;
+const EXPIRED_LEASE_BYTES = 200;
 const CHECKPOINT_BYTES = 100;
 
 /**
@@ -67,6 +69,7 @@ export class JobTable {
   /** By the offset of the job that they follow. */
   readonly successors = new Map<number, number>();
   readonly leases = new LeaseTable();
+  readonly expired = new ExpiredLeases();
   readonly ids: IdIndex;
   readonly changes: ChangeTracker;
   readonly tenants: Tenants;
@@ -97,7 +100,8 @@ export class JobTable {
 
   get sizeBytes(): number {
     const { rows, ids, kinds, tenants, sets, discards, outputs, checkpoints } = this;
-    const objectBytes = rows.details.size * DETAILS_BYTES + kinds.size * KIND_BYTES;
+    const objectBytes =
+      rows.details.size * DETAILS_BYTES + kinds.size * KIND_BYTES + this.expired.size * EXPIRED_LEASE_BYTES;
     const sideBytes =
       tenants.sizeBytes + sets.sizeBytes + discards.sizeBytes + outputs.sizeBytes + checkpoints.sizeBytes;
     return rows.size * ROW_BYTES + ids.liveBytes + objectBytes + sideBytes + this.#chargedBytes;
@@ -147,6 +151,13 @@ export class JobTable {
     if (first !== NONE) this.#makeReady(first);
   }
 
+  /** Undoes `offerKey` for the key of this job. The first job keeps its turn. */
+  withdrawKey(slot: number): void {
+    const { key, state, heapIndex } = this.rows;
+    const first = key[slot] === 0 ? NONE : this.keys.first(key[slot]!);
+    if (first !== NONE && state[first] === WAITING && heapIndex[first] !== NONE) this.ready.remove(first);
+  }
+
   /** Builds the lists of the keys from their jobs, and overwrites `slots`. The leases must have been added. */
   restoreKeys(slots: Int32Array): void {
     const { rows, keys } = this;
@@ -169,7 +180,7 @@ export class JobTable {
     this.rows.detailsOf(lease.slot).lease = lease;
     this.leases.add(lease);
     if (!this.rows.isInternal(lease.slot)) this.tenants.countLease(this.rows.tenant[lease.slot]!, 1);
-    if (key !== 0) this.keys.countLease(key, 1);
+    if (key !== 0) this.keys.countLease(lease, 1);
   }
 
   deleteLease(lease: Lease): void {
@@ -177,7 +188,7 @@ export class JobTable {
     this.rows.detailsOf(lease.slot).lease = undefined;
     this.leases.delete(lease);
     if (!this.rows.isInternal(lease.slot)) this.tenants.countLease(this.rows.tenant[lease.slot]!, -1);
-    if (key !== 0) this.keys.countLease(key, -1);
+    if (key !== 0) this.keys.countLease(lease, -1);
     this.changes.changed(lease.slot);
   }
 
@@ -193,7 +204,9 @@ export class JobTable {
   }
 
   dropDetails(slot: number): void {
-    this.#chargedBytes -= this.rows.details.get(slot)?.chargedBytes ?? 0;
+    const details = this.rows.details.get(slot);
+    this.#chargedBytes -= details?.chargedBytes ?? 0;
+    this.expired.clear(details);
     this.rows.details.delete(slot);
   }
 

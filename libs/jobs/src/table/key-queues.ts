@@ -1,11 +1,11 @@
 import { NumberMap } from '@trunkline/kernel';
-import { NONE, type Rows } from './rows.js';
+import { type Lease, NONE, type Rows } from './rows.js';
 import { SlotIndex } from './slot-index.js';
 
 /** The available and leased jobs of each key, in order, as circular lists through the rows. */
 export class KeyQueues {
   readonly #firsts = new SlotIndex((slot) => this.rows.key[slot]!);
-  readonly #leased = new NumberMap<{ count: number }>();
+  readonly #leased = new NumberMap<{ count: number; readonly holder: Lease }>();
   readonly #matches = (slot: number, key: number): boolean => this.rows.key[slot] === key;
 
   constructor(private readonly rows: Rows) {}
@@ -20,9 +20,15 @@ export class KeyQueues {
     return this.#leased.get(key) !== undefined;
   }
 
-  countLease(key: number, change: 1 | -1): void {
+  /** A lease of the claim that has closed the job's key. That lease itself may have ended. */
+  holderOf(slot: number): Lease | undefined {
+    return this.#leased.get(this.rows.key[slot]!)?.holder;
+  }
+
+  countLease(lease: Lease, change: 1 | -1): void {
+    const key = this.rows.key[lease.slot]!;
     const leased = this.#leased.get(key);
-    if (leased === undefined) this.#leased.set(key, { count: 1 });
+    if (leased === undefined) this.#leased.set(key, { count: 1, holder: lease });
     else if ((leased.count += change) === 0) this.#leased.delete(key);
   }
 

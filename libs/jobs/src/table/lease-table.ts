@@ -3,6 +3,8 @@ import type { Lease } from './rows.js';
 
 /** The leases of a queue, by token. */
 export class LeaseTable {
+  /** The monotonic time of the latest check for expired leases, or of the replay. */
+  nowMs = 0;
   readonly #leases = new NumberMap<Lease>();
   /** No lease expires before this. Renewals and settlements leave it, so the leases are scanned once per lease time. */
   #checkAtMs = Infinity;
@@ -37,6 +39,7 @@ export class LeaseTable {
 
   /** The caller must delete them. */
   expired(monotonicMs: number): Lease[] {
+    this.nowMs = monotonicMs;
     if (monotonicMs < this.checkAtMs) return [];
     this.#checkAtMs = Infinity;
     return this.select(({ expiresAtMs }) => {

@@ -38,6 +38,12 @@ export interface Lease {
   isPurged: boolean;
 }
 
+/** A lease that the store has ended, and whose worker may still be running the job. */
+export interface ExpiredLease extends Omit<Lease, 'slot' | 'expiresAtMs'> {
+  /** The job has been leased again. */
+  isSuperseded: boolean;
+}
+
 /** What only a job that has started or finished needs. Absent numbers are 0. */
 export class Details {
   starts = 0;
@@ -52,6 +58,10 @@ export class Details {
   availableAtMs = 0;
   isRestarted = false;
   lease: Lease | undefined;
+  /** Oldest first. Belongs to `ExpiredLeases`. */
+  expired: ExpiredLease[] | undefined;
+  /** Its leases last at least this long, because an earlier run has outlasted its own. */
+  minLeaseMs = 0;
   progress: string | undefined;
   error: JobError | undefined;
   failedAttempts: readonly FailedAttempt[] | undefined;
