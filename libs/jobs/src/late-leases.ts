@@ -19,10 +19,11 @@ export function leaseToContinue(transitions: Transitions, token: number): Lease 
 /** Returns the revived lease that the settlement applies to. Without one, only records that the run did not crash. */
 export function admitLateSettlement(
   transitions: Transitions,
-  { kind, token }: MachineSettlement,
+  settlement: MachineSettlement,
   now: Now,
 ): Lease | undefined {
   const { table } = transitions;
+  const { kind, token } = settlement;
   const slot = table.expired.slotOf(token);
   if (slot === undefined || kind === 'expire') return undefined;
   const lease = revivable(table, token);
@@ -31,7 +32,7 @@ export function admitLateSettlement(
   table.expired.delete(details, token);
   details.crashes = 0;
   table.changes.changed(slot);
-  if (kind === 'release') return undefined;
+  if (settlement.kind === 'release' && !settlement.hasStarted) return undefined;
   // A job that always blocks for longer than its lease would otherwise pass between two workers indefinitely.
   const runMs = Math.floor(now.wallMs) - Math.floor(token / 1_000);
   details.minLeaseMs = Math.max(details.minLeaseMs, 2 * runMs);

@@ -287,11 +287,12 @@ export class QueueModel {
     this.#settleDown();
   }
 
-  #noteLate({ kind, token }: MachineSettlement, nowMs: number): void {
+  #noteLate(settlement: MachineSettlement, nowMs: number): void {
+    const { token } = settlement;
     const job = this.jobs.find(({ expired }) => expired.some((lease) => lease.token === token));
     if (job === undefined) return;
     Object.assign(job, { crashes: 0, expired: job.expired.filter((lease) => lease.token !== token) });
-    if (kind === 'release') return;
+    if (settlement.kind === 'release' && !settlement.hasStarted) return;
     job.minLeaseMs = Math.max(job.minLeaseMs, 2 * (nowMs - Math.floor(token / 1_000)));
     if (job.lease !== undefined) job.lease.untilMs = Math.max(job.lease.untilMs, nowMs + job.minLeaseMs);
   }
