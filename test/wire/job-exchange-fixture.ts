@@ -47,6 +47,7 @@ export const join = (fields = {}): Operation => ({
     epoch: 1,
     leaseMs: 10_000,
     disconnectGraceMs: 500,
+    abortsWithinGrace: true,
     lostClaims: [],
     retention: null,
     ...fields,

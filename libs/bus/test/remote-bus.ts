@@ -29,7 +29,13 @@ export interface Faults {
 export function createRemoteBus(world: BusWorld, { queue, worker, open, beforePublish }: Faults = {}) {
   const inner = new MemoryEngine({ store: world.store, clock: world.clock, jobStore: true });
   const store = inner.capabilities.jobs!;
-  const remote = { leaseMs: LEASE_MS, isLocal: false, hasAvailable: undefined, hasSuccessor: undefined };
+  const remote = {
+    leaseMs: 6 * LEASE_MS,
+    graceMs: LEASE_MS,
+    isLocal: false,
+    hasAvailable: undefined,
+    hasSuccessor: undefined,
+  };
   const queueOf = (stored: StoredQueue | undefined) =>
     stored &&
     patched(stored, {

@@ -187,7 +187,11 @@ class FuzzedSession {
       this.#epochs.set(workerId, ++known.epoch);
       const failed = round.chance(50) ? { keepMs: 500, keepCount: round.below(2) } : null;
       const retention = round.chance(30) ? { keepFinishedMs: 500, keepFinishedCount: round.below(3), failed } : null;
-      const times = { leaseMs: round.pick([100, 3_000]), disconnectGraceMs: round.pick([0, 500]) };
+      const times = {
+        leaseMs: round.pick([100, 3_000]),
+        disconnectGraceMs: round.pick([0, 500]),
+        abortsWithinGrace: true,
+      };
       return { join: { workerId, epoch: known.epoch, ...times, lostClaims: [round.below(4)], retention } };
     }
     if (roll < 35) {

@@ -32,14 +32,15 @@ export function batchOf(
 
 export function leaseOf(lease: LeasedJob, { timestampMs }: LogRecord): WireLease {
   const { token, offset, id = null, kind, attempt, failures = null, crashes, isRestarted, checkpoint, dueAtMs } = lease;
-  const isFirst = attempt === 1 && failures === null && crashes === 0 && !isRestarted;
+  const { starts = 1 } = lease;
+  const isFirst = starts === 1 && attempt === 1 && failures === null && crashes === 0 && !isRestarted;
   return {
     token,
     offset,
     timestampMs,
     id,
     kind,
-    history: isFirst ? null : { attempt, failures, crashes, isRestarted },
+    history: isFirst ? null : { attempt, failures, crashes, isRestarted, starts },
     resume:
       checkpoint === undefined && dueAtMs === undefined
         ? null

@@ -16,6 +16,8 @@ export interface CallSession {
   readonly budgets: { readonly claims: ResultBudget; readonly lookups: ResultBudget };
   /** Whether the client has disconnected, or has started another session. */
   readonly isEnded: boolean;
+  /** Whether the client has stopped collecting results, as a blocked process does. */
+  readonly isSilent: boolean;
   sendPartial(call: JobCall, result: CallResult): void;
 }
 

@@ -59,6 +59,10 @@ export class JobSession implements CallSession {
     return this.#ended !== undefined;
   }
 
+  get isSilent(): boolean {
+    return this.#responses.isSilent;
+  }
+
   /** Starts the calls of a request, and resolves with the results for its response. */
   exchange(request: JobExchangeRequest, context: RequestContext): HeldRequest['results'] {
     const held = this.#responses.request(context, request.maxWaitMs);
@@ -69,7 +73,7 @@ export class JobSession implements CallSession {
     for (const body of request.calls) this.#admit(body, context);
     for (const callId of request.cancels) this.#calls.get(callId)?.cancel();
     // Until its calls have started, the request counts against the limits on requests in flight.
-    this.#steps.push(() => this.#responses.hold(held));
+    this.#steps.push(() => this.#hold(held));
     this.#work();
     return held.results;
   }
@@ -85,6 +89,12 @@ export class JobSession implements CallSession {
     this.#ended = reason;
     for (const call of this.#calls.values()) call.cancel();
     this.#responses.end(reason);
+  }
+
+  #hold(request: HeldRequest): void {
+    const wasSilent = this.isSilent;
+    this.#responses.hold(request);
+    if (wasSilent) for (const queue of this.#queues.keys()) queue.claims.serve();
   }
 
   #admit(body: DecodedJobCall, context: RequestContext): void {

@@ -69,6 +69,7 @@ export class ParkedClaims {
       this.#isServing = false;
       const exhausted = new Set<string>();
       for (const parked of this.#parked) {
+        if (parked.call.session.isSilent) continue; // It would keep its jobs for a whole lease without starting them.
         if (!exhausted.has(parked.kindsKey) && !this.#offer(parked, jobs, now)) exhausted.add(parked.kindsKey);
       }
     });
@@ -113,7 +114,7 @@ export class ParkedClaims {
         budget,
         leases.reduce((sum, lease) => sum + LEASE_BYTES + lease.bytes, 0),
       );
-      parked.resolve({ leases, isAvailable: true, atMs: now.monotonicMs });
+      parked.resolve({ leases, isAvailable: true, atMs: clock.monotonicMs() });
     }
     return true;
   }

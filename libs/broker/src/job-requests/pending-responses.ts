@@ -9,6 +9,8 @@ const WAIT_MS_MAX = 30_000;
 /** A response takes no further result once it has this many bytes, or results. */
 const RESPONSE_BYTES = 4 * 1024 * 1024;
 const RESULTS_MAX = 1_000;
+/** A client with a call sends its next request as soon as it has a response. */
+const SILENT_AFTER_MS = 1_000;
 
 /** A result that waits for a response. */
 export interface ReadyResult {
@@ -57,6 +59,7 @@ export class PendingResponses {
   readonly #requests: HeldRequest[] = [];
   #ready: ReadyResult[] = [];
   #isScheduled = false;
+  #activeMs = Infinity;
   #ended: ApiError | undefined;
 
   /** `onStop` is called when the broker cannot hold requests. A client that got empty responses would spin. */
@@ -65,6 +68,10 @@ export class PendingResponses {
     private readonly delayed: Purgatory,
     private readonly onStop: (reason: ApiError) => void,
   ) {}
+
+  get isSilent(): boolean {
+    return this.#requests.length === 0 && this.clock.monotonicMs() - this.#activeMs > SILENT_AFTER_MS;
+  }
 
   /** Creates a request, which gets no response before {@link hold}. */
   request(context: RequestContext, maxWaitMs: number): HeldRequest {
@@ -94,6 +101,7 @@ export class PendingResponses {
       (requests.length > 0 && (this.#ready.length > 0 || requests.some(({ isDue }) => isDue)))
     ) {
       const request = takeFirst(requests)!;
+      if (requests.length === 0) this.#activeMs = this.clock.monotonicMs();
       request.leave();
       request.resolve(this.#take(request));
     }

@@ -126,7 +126,7 @@ function validateMove({ partition, hold, release, take }: DecodedJobCall): void 
 
 function validateJoin({ epoch, leaseMs, disconnectGraceMs, lostClaims, retention }: Body<'join'>): void {
   requireInteger('epoch', epoch);
-  requireRange('leaseMs', leaseMs, LEASE_LIMITS.leaseMsMin, LEASE_LIMITS.leaseMsMax);
+  requireRange('leaseMs', leaseMs, LEASE_LIMITS.leaseMsMin, JOB_EXCHANGE_LIMITS.leaseMsMax);
   requireRange('disconnectGraceMs', disconnectGraceMs, 0, LEASE_LIMITS.leaseMsMax);
   requireRange('the number of lost claims', lostClaims.length, 0, LOST_CLAIMS_MAX);
   if (retention === null) return;

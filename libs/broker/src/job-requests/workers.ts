@@ -1,7 +1,8 @@
-import { ApiError, type Timer } from '@trunkline/kernel';
+import { ApiError, type Timer, afterPendingIo } from '@trunkline/kernel';
 import type { DecodedJobCall } from '@trunkline/protocol';
 import type { JobComponents, JobHost } from './dependencies.js';
-import type { JobOperations, JobPartition } from '../jobs/job-partition.js';
+import type { JobPartition } from '../jobs/job-partition.js';
+import { wasClosedForSilence } from '../server/request-context.js';
 import type { CallResult, JobCall } from './job-call.js';
 
 type Join = NonNullable<DecodedJobCall['join']>;
@@ -119,28 +120,28 @@ export class Workers {
     if (this.#formerEpochs.size > FORMER_WORKERS_MAX)
       this.#formerEpochs.delete(this.#formerEpochs.keys().next().value!);
     worker.claim?.cancel();
-    if (call.session.isEnded && !this.host.isDraining) this.#startGracePeriod(worker);
+    const hasDisconnected = call.session.isEnded && !this.host.isDraining && !wasClosedForSilence(call.context);
+    if (hasDisconnected && join.abortsWithinGrace) this.#startGracePeriod(worker);
   }
 
   #startGracePeriod({ name, call: { session }, join: { disconnectGraceMs: graceMs } }: Worker): void {
     let disconnection = this.#latest;
     if (disconnection?.session !== session || disconnection.graceMs !== graceMs) {
       const names = new Set<string>();
-      const timer = this.components.clock.after(graceMs, () => void this.#expire(names));
+      const timer = afterPendingIo(this.components.clock, graceMs, () => void this.#expire(names));
       disconnection = this.#latest = { session, graceMs, names, timer };
     }
     disconnection.names.add(name);
     this.#disconnected.set(name, disconnection);
   }
 
-  /** A worker that is only cut off still runs its jobs, so a lease that closes a key lasts until its end. */
+  /** A worker that is only cut off has aborted its jobs by now. */
   async #expire(names: ReadonlySet<string>): Promise<void> {
     if (this.#latest?.names === names) this.#latest = undefined;
     for (const name of names) this.#disconnected.delete(name);
     if (names.size === 0 || this.host.isDraining) return;
-    const matches: Parameters<JobOperations['expireLeases']>[0] = (name, isKeyed) => !isKeyed && names.has(name);
     try {
-      await this.jobs.run((jobs, now) => jobs.expireLeases(matches, now));
+      await this.jobs.run((jobs, now) => jobs.expireLeases((name) => names.has(name), now));
     } catch (reason) {
       this.host.errorOf(reason); // The leases then expire at their end.
     }

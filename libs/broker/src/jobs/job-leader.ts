@@ -8,6 +8,7 @@ import { JobJournal } from './job-journal.js';
 import { jobOperations } from './job-operations.js';
 import type { JobOperations, JobPartition, JobWatcher } from './job-partition.js';
 import type { JobServices } from './job-services.js';
+import { LeaseClock } from './lease-clock.js';
 import type { JournalExtent } from './load-journal.js';
 import { decodeCopy } from './queue-records.js';
 import { QueueRetention } from './queue-retention.js';
@@ -39,6 +40,10 @@ const SLICE_JOBS = 8_192;
 const PENDING_OPERATIONS_MAX = 10_000;
 /** Due times follow the wall clock, whose steps a timer does not notice. */
 const TIMER_MS_MAX = 60_000;
+/** The timer's interval while there are leases. About this much of an outage counts against them. */
+const LEASE_TICK_MS = 500;
+/** A timer may be this late on a broker that still serves. */
+const TIMER_SLACK_MS = 50;
 /** The memory that is set aside for a record that is not indexed yet. */
 const UNINDEXED_BYTES = 100;
 
@@ -53,6 +58,9 @@ export class JobLeader implements JobPartition {
   readonly #reader: RecordReader;
   readonly #retention: QueueRetention;
   readonly #operations: JobOperations;
+  readonly #leaseClock: LeaseClock;
+  /** Whether the latest timer found leases that could not be renewed. */
+  #isUnavailable = false;
   #pending: PendingOperation[] = [];
   #isCatchingUp = false;
   #isDisowning = false;
@@ -67,6 +75,7 @@ export class JobLeader implements JobPartition {
     this.partition = partition;
     this.#services = services;
     this.#events = options.events;
+    this.#leaseClock = new LeaseClock(services.clock);
     const machine = (this.#machine = loaded.replay.finish(this.#now()));
     this.#flushedOffset = machine.nextOffset;
     const checkLeadership = (): void => this.#check();
@@ -109,6 +118,7 @@ export class JobLeader implements JobPartition {
 
   run<T>(operation: (jobs: JobOperations, now: Now) => T): T | Promise<T> {
     this.#checkServing();
+    this.#isUnavailable = false;
     const { log } = this.partition;
     const until = log.transactions?.oldestOpen()?.firstOffset ?? log.endOffset;
     if (this.#pending.length === 0 && !this.#isDisowning) {
@@ -294,13 +304,16 @@ export class JobLeader implements JobPartition {
   /** A timer that is too early is kept, because deadlines move with every lease. */
   #schedule(now: Now): void {
     const inMs = this.#machine.nextDeadlineInMs(now);
-    const delayMs = Math.min(Math.ceil(inMs), TIMER_MS_MAX);
+    const delayMsMax = this.#machine.hasLeases ? LEASE_TICK_MS : TIMER_MS_MAX;
+    const delayMs = this.#isUnavailable ? LEASE_TICK_MS : Math.min(Math.ceil(inMs), delayMsMax);
     const atMs = now.monotonicMs + delayMs;
     if (inMs !== Infinity && (this.#timer?.atMs ?? Infinity) <= atMs) return;
     this.#timer?.handle.cancel();
     this.#timer = undefined;
     if (inMs === Infinity) return;
     const handle = this.#services.clock.after(delayMs, () => {
+      this.#isUnavailable = this.#machine.hasLeases && !this.#isServing();
+      this.#now(); // Leaves out the time by which the timer is late.
       this.#timer = undefined;
       this.update();
       this.#guarded(() => this.#flush());
@@ -349,8 +362,18 @@ export class JobLeader implements JobPartition {
     );
   }
 
+  #isServing(): boolean {
+    try {
+      this.#checkServing();
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** Leases do not age while the leader rejects renewals, or while its timer is overdue because its process is blocked. */
   #now(): Now {
-    const { clock } = this.#services;
-    return { wallMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };
+    const limitMs = this.#isUnavailable ? -Infinity : (this.#timer?.atMs ?? Infinity) + TIMER_SLACK_MS;
+    return { wallMs: this.#services.clock.nowMs(), monotonicMs: this.#leaseClock.read(limitMs) };
   }
 }

@@ -96,6 +96,7 @@ export class Connection {
   /** Starts no more requests, and closes when those in flight have their responses. */
   #draining = false;
   /** When closing started. Nothing is written or read after that. */
+  #dropReason: CloseReason | undefined;
   #endedMs: number | undefined;
   /** Set while the client is over a quota. No request starts until the timer fires. */
   #mute: { readonly untilMs: number; readonly timer: Timer } | undefined;
@@ -448,6 +449,7 @@ export class Connection {
 
   /** Closes the connection immediately, and logs why. */
   drop(reason: CloseReason, why: string): void {
+    this.#dropReason = reason;
     this.#host.closing(this, reason, why);
     this.#endedMs = this.#host.clock.monotonicMs();
     this.#link.destroy();
@@ -470,7 +472,7 @@ export class Connection {
     budget.endOverdraft(this.#retry);
     this.#held = undefined;
     this.#mute?.timer.cancel();
-    this.#abort.abort();
+    this.#abort.abort(this.#dropReason);
     this.#host.closed(this);
   }
 }

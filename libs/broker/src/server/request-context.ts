@@ -1,5 +1,6 @@
 import type { RelayLink } from '../peers/relay-link.js';
 import type { Access } from '../authorization/access.js';
+import type { CloseReason } from './metrics.js';
 
 /** The push mode of a connection, as the handlers of OpenPush and PushControl see it. */
 export interface PushControls {
@@ -59,7 +60,7 @@ export interface RequestContext {
   access?: Access | undefined;
   /** A counter that identifies the connection within this broker. */
   readonly connectionId: number;
-  /** Aborted when the connection has closed, so that a parked request can be dropped. */
+  /** Aborted when the connection has closed, so that a parked request can be dropped. Its reason may be a `CloseReason`. */
   readonly closed: AbortSignal;
   /** The estimated heap that the request holds until its response. Absent if it did not come over a connection. */
   readonly heapBytes?: number;
@@ -69,4 +70,11 @@ export interface RequestContext {
   readonly relay?: RelayControls | undefined;
   /** Set if this is a run of a subscription. `connectionId` and `closed` then belong to the subscription. */
   readonly subscription?: SubscriptionContext | undefined;
+}
+
+const SILENCE: readonly unknown[] = ['idle', 'stalled', 'slow-frame'] satisfies CloseReason[];
+
+/** Whether the broker has closed the connection of a client that may only be blocked. */
+export function wasClosedForSilence({ closed }: Pick<RequestContext, 'closed'>): boolean {
+  return SILENCE.includes(closed.reason);
 }

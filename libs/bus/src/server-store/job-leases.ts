@@ -1,8 +1,9 @@
 import { type JobDemand, JOB_LIMITS } from '@trunkline/jobs';
-import { type Clock, NumberMap } from '@trunkline/kernel';
+import type { Clock } from '@trunkline/kernel';
 import type { JobWorker, LeaseReference, StoredQueue } from '../core/job-store.js';
 import type { ClaimRequest, LeaseSource, Settlement } from '../engine-kit/leases/lease-source.js';
 import type { BacklogProbe } from './backlog-probe.js';
+import { HeldJobs } from './held-jobs.js';
 import { type InternalJobs, ONLY_INTERNAL } from './internal-jobs.js';
 import { LeasedJob, jobSettlement } from './leased-job.js';
 import { PermitWait } from './permit-wait.js';
@@ -36,26 +37,31 @@ export interface JobLeasesDependencies {
 export class JobLeases implements LeaseSource<LeasedJob> {
   readonly delaysReleases = true;
   readonly looksPastReleases = true;
+  readonly renewsLate = true;
   /** The queue's partitions, as far as they are known. */
   readonly partitions = new Set<number>();
-  /** By token, the unsettled leases. Two partitions rarely issue the same token. */
-  readonly #held = new NumberMap<readonly LeasedJob[]>();
+  readonly #held = new HeldJobs();
   /** A revocation may overtake the response to the claim that is in flight. */
   #revokedEarly: LeaseReference[] = [];
   #claiming: AbortController | undefined;
+  readonly #claimWaiters: (() => void)[] = [];
   #hasFailed = false;
   #settling: Promise<void> | undefined;
 
   constructor(private readonly deps: JobLeasesDependencies) {}
 
   get leaseMs(): number {
-    const { isLocal, leaseMs } = this.deps.worker;
-    return isLocal === true ? leaseMs : leaseMs * TRUSTED_LEASE_SHARE;
+    const { isLocal, leaseMs, graceMs = leaseMs } = this.deps.worker;
+    return isLocal === true ? graceMs : graceMs * TRUSTED_LEASE_SHARE;
   }
 
   get keyedLeaseMs(): number {
-    const { isLocal, leaseMs, keyedLeaseMs = leaseMs } = this.deps.worker;
+    const { isLocal, leaseMs, graceMs = leaseMs, keyedLeaseMs = graceMs } = this.deps.worker;
     return isLocal === true ? keyedLeaseMs : keyedLeaseMs * TRUSTED_LEASE_SHARE;
+  }
+
+  get settlesLate(): boolean {
+    return this.deps.worker.graceMs !== undefined;
   }
 
   async claim({ count, bytes, runMax: perKeyMax }: ClaimRequest): Promise<readonly LeasedJob[]> {
@@ -74,11 +80,13 @@ export class JobLeases implements LeaseSource<LeasedJob> {
       if (jobs.length === 0 && claimed.length === request.count) await this.#claimInternal(claiming);
       if (this.#hasFailed && jobs.length === 0) await stored.stats();
       this.#hasFailed = false;
-      if (jobs.length === 0) wake();
       // The bus and its engine may have different clocks.
       const grantedMs = sinceMs >= calledMs && sinceMs <= clock.monotonicMs() ? sinceMs : calledMs;
-      const leases = jobs.map((job) => this.#hold(new LeasedJob(worker, job, grantedMs)));
-      for (const { partition, token } of this.#revokedEarly) this.#find(partition, token)?.revoke();
+      const granted = jobs.map((job) => new LeasedJob(worker, job, grantedMs));
+      const leases = this.settlesLate ? this.#held.resumeRuns(granted) : granted;
+      for (const lease of leases) this.#hold(lease);
+      if (leases.length === 0) wake();
+      for (const { partition, token } of this.#revokedEarly) this.#held.find(partition, token)?.revoke();
       return leases;
     } catch (reason) {
       this.#hasFailed = true;
@@ -87,17 +95,24 @@ export class JobLeases implements LeaseSource<LeasedJob> {
       recovery?.cancel();
       this.#claiming = undefined;
       this.#revokedEarly = [];
+      while (this.#claimWaiters.length > 0) this.#claimWaiters.pop()!();
       spare?.takeOver();
     }
   }
 
   async settle(settlements: readonly Settlement<LeasedJob>[]): Promise<void> {
+    const tokens = settlements.map(({ lease }) => lease.token);
+    for (const { lease } of settlements) lease.isSettling = true;
     for (let start = 0, end = 0; start < settlements.length; start = end) {
       const endMax = Math.min(settlements.length, start + JOB_LIMITS.batchSizeMax);
       for (let bytes = 0; end < endMax && bytes < SETTLE_BYTES_MAX; end++)
         bytes += settlements[end]!.lease.result?.length ?? 0;
       await this.sendSettlements(settlements.slice(start, end).map(jobSettlement));
     }
+    const expiredMs = this.deps.clock.monotonicMs() - this.leaseMs;
+    if (settlements.some(({ lease }) => lease.renewedMs < expiredMs)) await this.#finishClaim();
+    const leasedAgain = settlements.filter(({ lease }, at) => lease.token !== tokens[at]);
+    if (leasedAgain.length > 0) await this.settle(leasedAgain);
     for (const { lease } of settlements) this.#drop(lease);
   }
 
@@ -113,16 +128,22 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   }
 
   async renew(leases: readonly LeasedJob[]): Promise<readonly LeasedJob[]> {
+    const sentMs = this.deps.clock.monotonicMs();
     const renewal = await this.deps.worker.renew(leases.map(({ partition, token }) => ({ partition, token })));
-    for (const { partition, token } of renewal.revoked) this.#find(partition, token)?.revoke();
-    const lost = renewal.lost.flatMap(({ partition, token }) => this.#find(partition, token) ?? []);
-    for (const lease of lost) this.#drop(lease);
+    for (const { partition, token } of renewal.revoked) this.#held.find(partition, token)?.revoke();
+    if (renewal.lost.length > 0) await this.#finishClaim();
+    const lost = renewal.lost.flatMap(({ partition, token }) => this.#held.find(partition, token) ?? []);
+    for (const lease of leases) lease.renewedMs = sentMs;
+    for (const lease of lost) {
+      lease.renewedMs = -Infinity;
+      if (!this.settlesLate) this.#drop(lease);
+    }
     return lost;
   }
 
   /** The dispatcher gives back a job for which this is false. */
   holds(lease: LeasedJob): boolean {
-    return this.deps.slowed?.withholds(lease) !== true;
+    return !lease.isWithheld && this.deps.slowed?.withholds(lease) !== true;
   }
 
   queued(lease: LeasedJob): void {
@@ -142,7 +163,7 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   }
 
   revoke(partition: number, token: number): void {
-    const lease = this.#find(partition, token);
+    const lease = this.#held.find(partition, token);
     if (lease !== undefined) lease.revoke();
     else if (this.#claiming !== undefined && this.#revokedEarly.push({ partition, token }) > JOB_LIMITS.batchSizeMax)
       this.#revokedEarly = []; // The next renewal reports them again.
@@ -165,21 +186,20 @@ export class JobLeases implements LeaseSource<LeasedJob> {
     }
   }
 
-  #hold(lease: LeasedJob): LeasedJob {
-    this.partitions.add(lease.partition);
-    const others = this.#held.get(lease.token);
-    this.#held.set(lease.token, others === undefined ? [lease] : [...others, lease]);
-    return lease;
+  /** The claim in flight may have leased a job again whose earlier lease has expired here. */
+  async #finishClaim(): Promise<void> {
+    if (this.#claiming === undefined || !this.settlesLate) return;
+    this.interrupt();
+    await new Promise<void>((resolve) => this.#claimWaiters.push(resolve));
   }
 
-  #find(partition: number, token: number): LeasedJob | undefined {
-    return this.#held.get(token)?.find((lease) => lease.partition === partition);
+  #hold(lease: LeasedJob): void {
+    this.partitions.add(lease.partition);
+    this.#held.add(lease);
   }
 
   #drop(lease: LeasedJob): void {
     lease.permitWait?.cancel();
-    const others = this.#held.get(lease.token)?.filter((each) => each !== lease) ?? [];
-    if (others.length === 0) this.#held.delete(lease.token);
-    else this.#held.set(lease.token, others);
+    this.#held.delete(lease);
   }
 }

@@ -18,7 +18,13 @@ export class LeasedJob implements Lease, LeaseReference {
   readonly delivery: JobDelivery;
   readonly key: Uint8Array | null;
   readonly partition: number;
-  readonly token: number;
+  /** It changes if the store leases the job to this worker again during its run. */
+  token: number;
+  /** When its claim or its latest confirmed renewal was sent, on the monotonic clock. */
+  renewedMs: number;
+  isSettling = false;
+  /** It must go back to the store without starting. */
+  isWithheld = false;
   readonly kind: string;
   id: string | undefined;
   hasStarted = false;
@@ -40,13 +46,14 @@ export class LeasedJob implements Lease, LeaseReference {
 
   constructor(
     readonly worker: JobWorker,
-    { record, token, id, kind, attempt, failures, crashes, isRestarted, checkpoint }: ClaimedJob,
+    { record, token, id, kind, attempt, starts = attempt, failures, crashes, isRestarted, checkpoint }: ClaimedJob,
     readonly sinceMs: number,
   ) {
     const { channel, partition, offset, key, value, timestampMs } = record;
     this.partition = partition;
     this.key = key;
     this.token = token;
+    this.renewedMs = sinceMs;
     this.id = id;
     this.kind = kind;
     this.checkpoint = checkpoint;
@@ -58,9 +65,10 @@ export class LeasedJob implements Lease, LeaseReference {
       value,
       headers: isRestarted ? withoutExpiry(record.headers) : record.headers,
       timestampMs,
-      attempt,
+      attempt: Math.max(attempt, starts),
       ...(failures !== undefined && { failures }),
       crashes,
+      repeatReason: crashes > 0 ? 'lease-expired' : starts > attempt ? 'interrupted' : undefined,
       fencingToken: token,
       [JOB]: this,
     };

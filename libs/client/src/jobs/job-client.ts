@@ -1,4 +1,4 @@
-import { type Timer, backoffDelayMs, soon } from '@trunkline/kernel';
+import { type Timer, afterPendingIo, backoffDelayMs, soon } from '@trunkline/kernel';
 import type { DecodedJobResult } from '@trunkline/protocol';
 import type { Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
@@ -12,7 +12,7 @@ import {
 } from './job-session.js';
 
 export interface JobClientOptions {
-  /** How long a claim or a renewal lasts. */
+  /** How long a worker relies on a claim or a renewal. The timeouts of sessions and renewals are parts of it. */
   readonly leaseMs: number;
   /** How long a call is retried. */
   readonly timeoutMs: number;
@@ -165,7 +165,9 @@ export class JobClient {
       };
       const call = this.start({ topic, partition, operation, sizeBytes, onResult, onError });
       const timer: Timer | undefined =
-        timeoutMs === Infinity ? undefined : this.cluster.after(Math.max(1, timeoutMs), onTimeout);
+        timeoutMs === Infinity
+          ? undefined
+          : afterPendingIo(this.cluster.ports.clock, Math.max(1, timeoutMs), onTimeout);
       signal?.addEventListener('abort', onAbort);
     });
   }

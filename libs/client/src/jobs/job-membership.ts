@@ -1,4 +1,4 @@
-import { JOB_LIMITS, type JobDemand, type JobRetention } from '@trunkline/jobs';
+import { JOB_LIMITS, type JobDemand, type JobRetention, type LeaseTimes } from '@trunkline/jobs';
 import type { Timer, Uuid } from '@trunkline/kernel';
 import type { DecodedJobResult } from '@trunkline/protocol';
 import { KafkaError } from '../error.js';
@@ -11,6 +11,8 @@ import { requireFit } from './job-text.js';
 
 /** @internal */
 export interface JobMembershipOptions extends TopicPartition {
+  /** Default: the client's `leaseMs` for both. */
+  readonly times?: LeaseTimes | undefined;
   readonly retention?: JobRetention | undefined;
   readonly onRevoked: (token: number) => void;
 }
@@ -24,8 +26,8 @@ export interface ClaimOutcome {
   readonly isAvailable: boolean;
 }
 
-/** How long leases of jobs without a key outlast a closed connection. */
-const DISCONNECT_GRACE_MS = 500;
+/** The broker waits longer than the worker, whose timers may be late. */
+const GRACE_MARGIN = 1.05;
 /** A claim rejects once the partition has been unavailable for this long, so that health can report it. */
 const UNAVAILABLE_MS = 2_000;
 const LEAVE_TIMEOUT_MS = 1_000;
@@ -161,13 +163,15 @@ export class JobMembership {
 
   /** Resolves when the membership has ended. */
   #joinOnce(): Promise<KafkaError | undefined> {
-    const { topic, partition, retention, onRevoked } = this.options;
+    const { topic, partition, retention, times, onRevoked } = this.options;
+    const leaseMs = times?.leaseMs ?? this.client.options.leaseMs;
     const lostClaims = this.#lostClaims;
     const join = {
       workerId: this.#workerId,
       epoch: ++this.#epoch,
-      leaseMs: this.client.options.leaseMs,
-      disconnectGraceMs: DISCONNECT_GRACE_MS,
+      leaseMs,
+      disconnectGraceMs: times === undefined ? leaseMs : Math.ceil(times.graceMs * GRACE_MARGIN),
+      abortsWithinGrace: true,
       lostClaims,
       retention: retention ?? null,
     };

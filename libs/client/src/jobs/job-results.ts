@@ -68,6 +68,7 @@ export function leasesOf(result: DecodedJobResult, at: TopicPartition, crc32c: C
     attempt: history?.attempt ?? 1,
     failures: history?.failures ?? undefined,
     crashes: history?.crashes ?? 0,
+    starts: history === null ? 1 : history.starts || undefined,
     isRestarted: history?.isRestarted ?? false,
     checkpoint: resume?.checkpoint ? fromUtf8(resume.checkpoint) : undefined,
     dueAtMs: resume?.dueAtMs?.value,

@@ -53,6 +53,7 @@ export class JobSession {
   #lastId = 0;
   #sequence = 0;
   #inFlight = 0;
+  #sentMs = Infinity;
   #isScheduled = false;
   #isEnded = false;
 
@@ -72,6 +73,7 @@ export class JobSession {
     const id = this.#lastId;
     this.#calls.set(id, call);
     this.#enqueue(id);
+    if (this.#isUrgent(call.operation)) soon(this.#flush);
     return {
       cancel: () => {
         if (this.#calls.has(id)) this.#enqueue(-id);
@@ -97,6 +99,12 @@ export class JobSession {
       this.#calls.delete(id);
       call.onError(error);
     }
+  }
+
+  /** A handler may block the event loop before the end of the tick, and a lease may not outlast a second block. */
+  #isUrgent({ renew, settle }: JobOperation): boolean {
+    if (renew !== undefined) return true;
+    return settle !== undefined && this.cluster.ports.clock.monotonicMs() - this.#sentMs > this.times.maxWaitMs;
   }
 
   #abandon(id: number): void {
@@ -137,7 +145,7 @@ export class JobSession {
     }
     const { maxWaitMs, timeoutMs } = this.times;
     const request = { sequence: this.#sequence, maxWaitMs, calls, cancels };
-    const sentMs = this.cluster.ports.clock.monotonicMs();
+    const sentMs = (this.#sentMs = this.cluster.ports.clock.monotonicMs());
     this.#sequence = (this.#sequence % (ID_LIMIT - 1)) + 1;
     this.#inFlight += 1;
     this.cluster.send(this.nodeId, JobExchange, request, { connectionName: 'jobs', timeoutMs }, (error, response) => {

@@ -131,6 +131,6 @@ export class KafkaJobStore implements JobStore {
     }
     this.publisher.markQueue(channel);
     this.channels.markVerified(channel);
-    return new KafkaQueue(this.#client, channel, this.#workers);
+    return new KafkaQueue(this.#client, channel, this.#workers, this.settings.leaseMs);
   }
 }

@@ -33,6 +33,7 @@ export class KafkaQueue implements StoredQueue {
     private readonly client: JobClient,
     private readonly topic: string,
     private readonly workers: Set<KafkaWorker>,
+    private readonly defaultLeaseMs: number | undefined,
   ) {
     this.#first = new JobPartitionClient(client, topic, 0);
     const [tenants, sets] = [new JobTenantClient(client, this.#first), new JobSetClient(client, this.#first)];
@@ -49,7 +50,8 @@ export class KafkaQueue implements StoredQueue {
     };
   }
 
-  async join(options: JobWorkerOptions): Promise<JobWorker> {
+  async join(given: JobWorkerOptions): Promise<JobWorker> {
+    const options = { ...given, leaseMs: given.leaseMs ?? this.defaultLeaseMs };
     const worker: KafkaWorker = new KafkaWorker(this.client, this.topic, options, () => this.workers.delete(worker));
     this.workers.add(worker);
     try {

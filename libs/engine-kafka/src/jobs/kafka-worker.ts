@@ -7,6 +7,7 @@ import {
   TrunklineError,
 } from '@trunkline/bus/engine';
 import { type ClaimOutcome, type JobClient, JobMembership, JobPartitionClient, KafkaError } from '@trunkline/client';
+import { DEFAULT_LEASE_MS, leaseTimes } from '@trunkline/jobs';
 import { isCutOff } from '../unreachable-leaders.js';
 import { OtherPartitions } from './other-partitions.js';
 import { rethrow } from './store-errors.js';
@@ -17,6 +18,7 @@ const INTERRUPTED = 'the claim was interrupted';
 /** A worker of the broker's job store. Its claims wait in partition 0, and take turns with the others that have jobs. */
 export class KafkaWorker implements JobWorker {
   readonly leaseMs: number;
+  readonly graceMs: number;
   readonly #first: JobMembership;
   readonly #others: OtherPartitions;
   /** Ends the claim that waits in partition 0. */
@@ -29,12 +31,20 @@ export class KafkaWorker implements JobWorker {
   constructor(
     private readonly client: JobClient,
     private readonly topic: string,
-    { retention, onRevoked }: JobWorkerOptions,
+    { leaseMs = DEFAULT_LEASE_MS, retention, onRevoked }: JobWorkerOptions,
     private readonly onClosed: () => void,
   ) {
+    const times = leaseTimes(leaseMs, client.options.leaseMs);
     const join = (partition: number): JobMembership =>
-      new JobMembership(client, { topic, partition, retention, onRevoked: (token) => onRevoked(partition, token) });
-    this.leaseMs = client.options.leaseMs;
+      new JobMembership(client, {
+        topic,
+        partition,
+        times,
+        retention,
+        onRevoked: (token) => onRevoked(partition, token),
+      });
+    this.leaseMs = times.leaseMs;
+    this.graceMs = times.graceMs;
     this.#first = join(0);
     this.#others = new OtherPartitions(client.cluster, topic, join, this.#interrupt);
   }
@@ -136,22 +146,26 @@ export class KafkaWorker implements JobWorker {
   }
 
   /**
-   * The bus sends one batch of settlements at a time, so a partition that stays cut off must not hold it. After a lease
-   * time without contact its leases have ended, and its jobs run again whether or not the settlements arrive.
+   * The bus sends one batch of settlements at a time, so a partition that stays cut off must not hold it. After the grace
+   * period, its settlements are retried in the background. They are bounded, because it grants no further leases.
    */
   async #settleUnlessCutOff(client: JobPartitionClient, settlements: readonly JobSettlement[]): Promise<void> {
     const { cluster } = this.client;
     const { partition } = client;
     const startedMs = cluster.ports.clock.monotonicMs();
     const sinceMs = this.#unsettledSinceMs.get(partition) ?? startedMs;
-    const timeoutMs = this.#isCutOff(partition) ? sinceMs + this.leaseMs - startedMs : this.leaseMs;
+    const timeoutMs = this.#isCutOff(partition) ? sinceMs + this.graceMs - startedMs : this.graceMs;
     try {
-      if (timeoutMs > 0) await client.settle(settlements, timeoutMs);
-      if (timeoutMs > 0) this.#unsettledSinceMs.delete(partition);
+      if (timeoutMs > 0) {
+        await client.settle(settlements, timeoutMs);
+        this.#unsettledSinceMs.delete(partition);
+        return;
+      }
     } catch (reason) {
       this.#unsettledSinceMs.set(partition, sinceMs);
       if (!this.#isCutOff(partition) || !(reason instanceof KafkaError && reason.retriable)) throw reason;
     }
+    client.settle(settlements, Infinity).catch(() => {}); // The jobs then run again, which is logged.
   }
 
   readonly #interrupt = (): void => this.#waiting?.abort(INTERRUPTED);

@@ -15,6 +15,7 @@ import {
   nullable,
   string,
   struct,
+  tagged,
   uuid,
   withDefault,
 } from '../schema.js';
@@ -26,6 +27,7 @@ export const JOB_EXCHANGE_LIMITS = {
   errorCodeLengthMax: 100,
   delayMsMax: 1e15,
   holderLengthMax: 256,
+  leaseMsMax: 172_800_000,
   holdMsMax: 3_600_000,
   cursorLengthMax: 256,
 } as const;
@@ -70,8 +72,10 @@ const operations = {
       /** Rises with each join of this worker. The calls of earlier epochs are fenced. */
       epoch: int32,
       leaseMs: int32,
-      /** How long its leases of jobs without a key outlast the connection. */
+      /** How long its leases outlast the connection. */
       disconnectGraceMs: int32,
+      /** Whether it aborts its jobs within that time. Otherwise its leases run to their end. */
+      abortsWithinGrace: tagged(0, bool),
       /** The numbers of the claims whose results it did not get. Their leases are given back. */
       lostClaims: array(int32),
       retention: nullable(
@@ -213,7 +217,16 @@ const lease = struct({
   id: nullable(string),
   kind: string,
   /** Null for a job's first delivery. */
-  history: nullable(struct({ attempt: int32, failures: nullable(failures), crashes: int32, isRestarted: bool })),
+  history: nullable(
+    struct({
+      attempt: int32,
+      failures: nullable(failures),
+      crashes: int32,
+      isRestarted: bool,
+      /** 0 from a broker that does not report it. */
+      starts: tagged(0, float64),
+    }),
+  ),
   /** Null unless the job has a checkpoint or is internal. */
   resume: optional(struct({ checkpoint: nullable(bytes), dueAtMs: optionalNumber })),
 });

@@ -26,6 +26,8 @@ export interface HeldLease<L extends Lease> {
   /** When it arrived, was woken or started. Like the other times, it is on the monotonic clock. */
   sinceMs: number;
   validUntilMs: number;
+  /** With `settlesLate`: it was reported as lost while it ran. */
+  hasLapsed: boolean;
   /** When a `delayed` message is due. */
   dueMs: number;
   timer: Timer | undefined;
@@ -136,6 +138,7 @@ export class HeldLeases<L extends Lease> {
       state: 'behind',
       sinceMs: nowMs,
       validUntilMs,
+      hasLapsed: false,
       dueMs: 0,
       timer: undefined,
       isSelective: false,

@@ -8,7 +8,7 @@ import type {
   SubscriptionOptions,
   SubscriptionStatus,
 } from '../../core/engine.js';
-import type { TrunklineError } from '../../core/error.js';
+import { TrunklineError } from '../../core/error.js';
 import { IdleWaiter, waitAtMost } from '../../core/waiting.js';
 import { type HeldLease, HeldLeases } from './held-leases.js';
 import { LeaseClaimer } from './lease-claimer.js';
@@ -41,6 +41,7 @@ export interface LeaseDispatcherOptions<L extends Lease> {
 }
 
 const WAITING_MAX = 1_000;
+const AFTER_OUTCOME = { ...crashFields(0), repeatReason: undefined };
 /** The backoff for a rejection that does not specify a delay. */
 const REDELIVERY_BACKOFF = { initialMs: 100, maxMs: 10_000 };
 /** How long `close` waits for the store to confirm the last settlements. */
@@ -55,7 +56,8 @@ const LINGER_BATCHES = 4;
  * - The messages of a run start in order, each after the previous one was accepted. Otherwise the rest is released.
  * - A failed message goes back to the store with its attempt. One that waits for an event, or carries `localState`,
  *   keeps its lease. Neither counts against `concurrency`.
- * - The result of a delivery whose lease was lost is ignored, and a message never starts on an expired lease.
+ * - A message never starts on an expired lease. The result of a delivery whose lease was lost is ignored, unless the
+ *   source `settlesLate`.
  * - A message waits for a delivery with its key that is still running here after its lease was lost.
  * - A message that was present at two crashes is isolated: see {@link SuspectIsolation}.
  */
@@ -109,8 +111,8 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     this.#renewer = new LeaseRenewer({
       ...deps,
       held: this.#held,
-      lost: (leases) => this.#abandon(leases, undefined),
-      expired: (leases) => this.#abandon(leases, 'expire'),
+      lost: (leases) => this.#lapse(leases, undefined),
+      expired: (leases) => this.#lapse(leases, 'expire'),
     });
     this.#isolation = new SuspectIsolation({ ...deps, release: (held) => this.#release(held) });
     subscription.finishing?.onIncrease(() => this.#pump());
@@ -241,7 +243,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
 
   /** Handles a message that waits for no other message and no event. */
   #admit(held: HeldLease<L>): void {
-    const isStopped = this.#isClosing || (this.#isPaused && !isRetriedHere(held));
+    const isStopped = this.#isClosing || held.hasLapsed || (this.#isPaused && !isRetriedHere(held));
     if (isStopped || this.#isolation.isActive) return this.#release(held);
     if (!countsCrashes(this.#options.subscription) || crashesOf(held.delivery) < SUSPECT_CRASHES)
       return this.#held.move(held, 'ready');
@@ -339,6 +341,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     if (held.orderKey !== undefined) this.#runningKeys.delete(held.orderKey);
     if (held.state === 'ended') this.#abandoned.delete(held);
     else if (isAccepted) this.#accepted(held);
+    else if (isInterruption(reason)) this.#release(held);
     else this.#rejected(held, reason instanceof RedeliverAfter ? reason : undefined);
     if (this.#held.counts.blocked > 0) {
       const unblocked = this.#held.select(({ state, orderKey }) => state === 'blocked' && orderKey === held.orderKey);
@@ -362,7 +365,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     if (requested === undefined && this.#isClosing) return this.#release(held);
     const { attempt } = held.delivery;
     const delayMs = requested?.delayMs ?? backoffDelayMs(REDELIVERY_BACKOFF, attempt);
-    held.delivery = { ...redeliveryOf(held.delivery, requested), attempt: attempt + 1, ...crashFields(0) };
+    held.delivery = { ...redeliveryOf(held.delivery, requested), attempt: attempt + 1, ...AFTER_OUTCOME };
     const staysHere = held.delivery.localState !== undefined || source.storesRetries === false;
     if (!staysHere || this.#isClosing || this.#isolation.isActive) return this.#release(held, delayMs);
     this.#retryHere(held, delayMs);
@@ -445,6 +448,20 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     }
   }
 
+  /** Handles leases that have ended, or may have. */
+  #lapse(leases: readonly HeldLease<L>[], kind: 'expire' | undefined): void {
+    if (this.#options.source.settlesLate !== true) return this.#abandon(leases, kind);
+    for (const held of leases) {
+      if (held.state !== 'running') this.#release(held);
+      else if (!held.hasLapsed) {
+        held.hasLapsed = true;
+        this.#release(held.nextInRun);
+        this.#reportLost(held);
+      }
+    }
+    if (leases.length > 0) this.#pump();
+  }
+
   /** Ends leases without waiting for their deliveries. `kind` is undefined if the store has already ended them. */
   #abandon(leases: readonly HeldLease<L>[], kind: 'expire' | 'release' | undefined): void {
     const live = leases.filter(({ state }) => state !== 'ended');
@@ -467,10 +484,17 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     this.#isolation.stopped(held);
     this.#held.move(held, 'ended');
     if (settlement !== undefined) this.#settlements.add(settlement);
-    if (!isLost) return;
-    const { channel, partition, offset } = held.delivery;
+    if (isLost) this.#reportLost(held);
+  }
+
+  #reportLost({ delivery: { channel, partition, offset } }: HeldLease<L>): void {
     this.#options.subscription.leaseLost?.(channel, partition, offset);
   }
+}
+
+/** Whether a delivery ended because its signal was aborted, which uses no attempt. */
+function isInterruption(reason: unknown): boolean {
+  return reason instanceof TrunklineError && (reason.code === 'ABORTED' || reason.code === 'CLOSED');
 }
 
 /** Whether it has used attempts that the store does not know. */

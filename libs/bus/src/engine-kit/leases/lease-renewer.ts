@@ -44,14 +44,20 @@ export class LeaseRenewer<L extends Lease> {
   #check(): void {
     const { clock, source, held } = this.deps;
     const nowMs = clock.monotonicMs();
-    if (nowMs - this.#checkDueMs > this.#intervalMs()) this.#afterStall(nowMs);
+    const hasStalled = nowMs - this.#checkDueMs > this.#intervalMs();
+    if (hasStalled) this.#afterStall(nowMs);
     this.deps.expired(held.select(({ validUntilMs }) => validUntilMs <= nowMs));
     if (held.size === 0) return this.stop();
     const due = held.select(({ validUntilMs, lease }) => validUntilMs - nowMs <= (leaseMsOf(source, lease) * 2) / 3);
     if (due.length === 0) this.#call.reset();
     else if (this.#call.canStart) this.#renew(due, nowMs);
+    // The next stall may start before the pending response is read. The regular renewals report failures.
+    else if (hasStalled && source.settlesLate === true) this.#send(due, nowMs).catch(() => {});
     const checkMs = nowMs + this.#intervalMs();
-    const nextMs = due.reduce((earliest, { validUntilMs }) => Math.min(earliest, validUntilMs), checkMs);
+    const nextMs = due.reduce(
+      (earliest, one) => (one.hasLapsed ? earliest : Math.min(earliest, one.validUntilMs)),
+      checkMs,
+    );
     this.#checkAt(nextMs);
   }
 
@@ -70,22 +76,27 @@ export class LeaseRenewer<L extends Lease> {
   #afterStall(nowMs: number): void {
     const { source, held } = this.deps;
     if (source.renewsLate !== true || this.#call.failure !== undefined) return;
-    for (const running of held.select(({ state }) => state === 'running'))
-      running.validUntilMs = Math.max(running.validUntilMs, nowMs + leaseMsOf(source, running.lease) / 3);
+    const stallMs = nowMs - this.#checkDueMs + this.#intervalMs();
+    for (const running of held.select(({ state }) => state === 'running')) {
+      const extendedMs = Math.min(running.validUntilMs + stallMs, nowMs + leaseMsOf(source, running.lease) / 3);
+      running.validUntilMs = Math.max(running.validUntilMs, extendedMs);
+    }
   }
 
   #renew(due: readonly HeldLease<L>[], sentMs: number): void {
-    const { source } = this.deps;
     void this.#call.run(
-      () => source.renew(due.map(({ lease }) => lease)),
-      (leases) => {
-        const lost = new Set(leases);
-        for (const held of due) held.validUntilMs = Math.max(held.validUntilMs, sentMs + leaseMsOf(source, held.lease));
-        this.deps.lost(due.filter(({ lease }) => lost.has(lease)));
-      },
+      () => this.#send(due, sentMs),
+      () => {},
       () => {
         if (this.#timer === undefined) this.#call.reset(); // No lease is left, so no later renewal would clear the failure.
       },
     );
+  }
+
+  async #send(due: readonly HeldLease<L>[], sentMs: number): Promise<void> {
+    const { source } = this.deps;
+    const lost = new Set(await source.renew(due.map(({ lease }) => lease)));
+    for (const held of due) held.validUntilMs = Math.max(held.validUntilMs, sentMs + leaseMsOf(source, held.lease));
+    this.deps.lost(due.filter(({ lease }) => lost.has(lease)));
   }
 }

@@ -83,6 +83,12 @@ export interface LeaseSource<L extends Lease = Lease> {
    */
   readonly renewsLate?: boolean;
   /**
+   * True if the store decides whether a late settlement counts. A running message whose lease may have ended is then
+   * reported as lost, but is still renewed and settled. After a stall, a renewal does not wait for the one in flight.
+   * Default: false.
+   */
+  readonly settlesLate?: boolean;
+  /**
    * How long an accepted message without a key may wait for more settlements, because no claim is about to carry it. It
    * is read before each use. Default: 0.
    */
