@@ -3,6 +3,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { embedLua } from './embed-lua.mjs';
 
 const run = (file, args) => {
   const { status } = spawnSync(process.execPath, [file, ...args], { stdio: 'inherit' });
@@ -21,6 +22,8 @@ const lastModifiedMs = (folder) =>
         }),
       )
     : 0;
+
+embedLua();
 
 /** Written after each successful build. Sources older than this file need no rebuild. */
 const stamp = 'node_modules/.cache/trunkline-build';

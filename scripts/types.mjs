@@ -3,6 +3,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { embedLua } from './embed-lua.mjs';
 
 /** The console's page runs in a browser, so it has compiler options of its own. */
 const PAGE = 'apps/console';
@@ -21,6 +22,7 @@ if (folders.length > 0) {
   projects.push(project);
 }
 if (requested.length === 0 || folders.length < requested.length) projects.push(PAGE);
+embedLua();
 for (const project of projects) {
   const argv = ['node_modules/typescript-native/bin/tsc', '-p', project, '--pretty', 'false'];
   if (spawnSync(process.execPath, argv, { stdio: 'inherit' }).status !== 0) process.exitCode = 1;

@@ -6,6 +6,7 @@ const rootDir = fileURLToPath(new URL('../..', import.meta.url));
 export const base = {
   rootDir,
   reporters: ['default', '<rootDir>/test/jest/summary-reporter.mjs'],
+  globalSetup: '<rootDir>/test/jest/global-setup.mjs',
   testEnvironment: '<rootDir>/test/jest/environment.mjs',
   testEnvironmentOptions: { customExportConditions: ['trunkline-source', 'node', 'node-addons'] },
   // A stopped cluster's last timers take up to 2 s to expire. After Jest's default of 500 ms it would report a leak.

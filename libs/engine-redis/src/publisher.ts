@@ -4,7 +4,6 @@ import { JOB_HEADER } from '@trunkline/jobs';
 import type { ChannelConfig } from './channels.js';
 import { CURRENT_MARK } from './connection/release-mark.js';
 import { FIXED_FIELDS, fieldsOf } from './delivery.js';
-import { usesFeature } from './jobs/job-appender.js';
 import { PartitionWriter, type PendingMessage } from './partition-writer.js';
 import type { RedisContext } from './context.js';
 
@@ -92,7 +91,6 @@ export class Publisher {
       fields,
       notBeforeMs: message.notBeforeMs ?? 0,
       dedupe: message.dedupe,
-      usesFeature: config.isStored && usesFeature(message.headers),
       onAdmission: message.onAdmission,
       bytes,
       lastTryMs: clock.monotonicMs() + deliveryTimeoutMs - requestTimeoutMs,

@@ -12,6 +12,42 @@ export const LEASED = 'leases';
 /** The owner of every partition of the job store. It never expires, so workers of every release wait for it. */
 export const STORE_OWNER = 'job-store';
 
+/** The part of {@link PRELUDE} that an append needs. */
+export const APPEND_PRELUDE = `
+local function text(number) return string.format('%.0f', number) end
+local function corrupt(key, field)
+  local place = field and 'the field ' .. string.gsub(field, '[^ -~]', '?') .. ' of ' .. key or key
+  error(redis.error_reply('ERR ' .. place .. ' is corrupt'))
+end
+local function end_of(key) return tonumber(redis.call('GET', key) or 0) or corrupt(key) end
+local function up_to(seq) return text(seq) .. '-18446744073709551615' end
+local function set_position(log, group, seq)
+  local set = redis.pcall('XGROUP', 'SETID', log, group, up_to(seq), 'ENTRIESREAD', text(seq))
+  if set.err then
+    redis.call('XGROUP', 'CREATE', log, group, up_to(seq), 'MKSTREAM', 'ENTRIESREAD', text(seq))
+  end
+end
+-- A stream that expires takes its consumer groups with it, so a set keeps their names. A script that re-creates it puts
+-- them back at its end: every earlier message has expired.
+local function restore_groups(log, names, seq)
+  if redis.call('EXISTS', log) == 1 then return end
+  for _, name in ipairs(redis.call('SMEMBERS', names)) do set_position(log, name, seq) end
+end
+-- Records a dedupe ID, and returns whether it is new within its window.
+local function is_first(ids, now, id, window)
+  redis.call('ZREMRANGEBYSCORE', ids, '-inf', text(now))
+  if redis.call('ZADD', ids, 'NX', text(now + window), id) == 0 then return false end
+  if redis.call('PTTL', ids) < tonumber(window) then redis.call('PEXPIRE', ids, window) end
+  return true
+end
+-- An idle stream expires with its last message, unless it has delayed messages. Retention '0' is for jobs, which stay
+-- until they are done.
+local function expire(log, due, retention)
+  if retention == '0' or redis.call('EXISTS', due) == 1 then redis.call('PERSIST', log)
+  else redis.call('PEXPIRE', log, retention) end
+end
+`;
+
 /**
  * Lua functions shared by all scripts. An entry's id is `<offset + 1>-<ms since 1970>`, which gives consecutive offsets and
  * a timestamp; its first part is called `seq`. A group's position is stored as the `seq` of its last finished entry,
@@ -20,20 +56,13 @@ export const STORE_OWNER = 'job-store';
  * Every word of a command must be a string, so numbers go through `text`: Redis 7.2.0 to 7.2.4 turn the Lua number
  * 100000000 into `1e+8`.
  */
-const PRELUDE = `
+export const PRELUDE = `${APPEND_PRELUDE}
 local function now_ms()
   local time = redis.call('TIME')
   return time[1] * 1000 + math.floor(time[2] / 1000)
 end
-local function text(number) return string.format('%.0f', number) end
 local function seq_of(id) return tonumber(string.match(id, '^%d+')) end
 local function time_of(id) return tonumber(string.match(id, '%d+$')) end
-local function corrupt(key, field)
-  local place = field and 'the field ' .. string.gsub(field, '[^ -~]', '?') .. ' of ' .. key or key
-  error(redis.error_reply('ERR ' .. place .. ' is corrupt'))
-end
-local function end_of(key) return tonumber(redis.call('GET', key) or 0) or corrupt(key) end
-local function up_to(seq) return text(seq) .. '-18446744073709551615' end
 local function first_from(log, seq)
   local found = redis.call('XRANGE', log, text(seq), '+', 'COUNT', '1')[1]
   return found and found[1]
@@ -95,18 +124,6 @@ local function unfinished(lease, position, first, last)
   if cursor then return math.max(0, open + lag_after(tonumber(cursor), first, last) - skipped) end
   return math.max(0, lag_after(position, first, last) - finished_after(lease, position))
 end
-local function set_position(log, group, seq)
-  local set = redis.pcall('XGROUP', 'SETID', log, group, up_to(seq), 'ENTRIESREAD', text(seq))
-  if set.err then
-    redis.call('XGROUP', 'CREATE', log, group, up_to(seq), 'MKSTREAM', 'ENTRIESREAD', text(seq))
-  end
-end
--- A stream that expires takes its consumer groups with it, so a set keeps their names. A script that re-creates it puts
--- them back at its end: every earlier message has expired.
-local function restore_groups(log, names, seq)
-  if redis.call('EXISTS', log) == 1 then return end
-  for _, name in ipairs(redis.call('SMEMBERS', names)) do set_position(log, name, seq) end
-end
 -- Copies the stream's groups to that set: an operator may have destroyed one, or an older release created one.
 local function record_groups(log, names, groups)
   if redis.call('EXISTS', log) == 0 then return end
@@ -117,19 +134,6 @@ local function record_groups(log, names, groups)
   end
   for name in pairs(unrecorded) do redis.call('SADD', names, name) end
 end
--- Records a dedupe ID, and returns whether it is new within its window.
-local function is_first(ids, now, id, window)
-  redis.call('ZREMRANGEBYSCORE', ids, '-inf', text(now))
-  if redis.call('ZADD', ids, 'NX', text(now + window), id) == 0 then return false end
-  if redis.call('PTTL', ids) < tonumber(window) then redis.call('PEXPIRE', ids, window) end
-  return true
-end
--- An idle stream expires with its last message, unless it has delayed messages. Retention '0' is for jobs, which stay
--- until they are done.
-local function expire(log, due, retention)
-  if retention == '0' or redis.call('EXISTS', due) == 1 then redis.call('PERSIST', log)
-  else redis.call('PEXPIRE', log, retention) end
-end
 `;
 
 /** Builds a script that only reads, from its body and the shared Lua functions. */
@@ -138,13 +142,13 @@ export function script(body: string): Script {
 }
 
 /** Builds a script that may write at `maxmemory`: workers need it to drain their queues. */
-export function workerScript(body: string, link = (lua: string): string => lua): Script {
-  return withHash(`#!lua flags=allow-oom\n${link(PRELUDE + body)}`);
+export function workerScript(body: string, prelude = PRELUDE): Script {
+  return withHash(`#!lua flags=allow-oom\n${prelude}${body}`);
 }
 
 /** Builds a script that Redis rejects at `maxmemory`. Without the shebang, Redis would check only its first write. */
-export function senderScript(body: string, link = (lua: string): string => lua): Script {
-  return withHash(`#!lua\n${link(PRELUDE + body)}`);
+export function senderScript(body: string, prelude = PRELUDE): Script {
+  return withHash(`#!lua\n${prelude}${body}`);
 }
 
 /** The variant of a script that takes one more key after its own, and ignores it. */

@@ -5,7 +5,6 @@ import { Compactor } from './compactor.js';
 import type { Connection } from './connection/connection.js';
 import { isOutOfMemory } from './errors.js';
 import { JobPartition } from './jobs/job-partition.js';
-import { SWEEP } from './jobs/scripts.js';
 import type { PartitionKeys } from './keys.js';
 import type { RedisSettings } from './options.js';
 import { CHECK_MEMORY, TRIM } from './scripts.js';
@@ -106,7 +105,7 @@ export class Trimmer {
   async #sweep(keys: PartitionKeys, args: readonly number[]): Promise<boolean> {
     const partition = new JobPartition(this.connection, this.settings, keys);
     for (;;) {
-      const hasMore = (await partition.requestIfOwned(SWEEP, args))?.integer();
+      const hasMore = (await partition.requestIfOwned('sweep', args))?.integer();
       if (hasMore !== 1) return hasMore !== undefined;
     }
   }

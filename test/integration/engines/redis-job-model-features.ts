@@ -2,7 +2,7 @@ import type { JobWorker, LeaseReference, StoredJob, StoredQueue } from '@trunkli
 import type { JobMachine, JobRetention, JobSighting, MachineJob, Now } from '@trunkline/jobs';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 
-// The operations of redis-job-store-model.spec.ts that need the full scripts.
+// The operations of redis-job-store-model.spec.ts that use lua/features.
 
 export const TENANTS = ['a', 'B', 'a\0', '{é}', '😀', 't'.repeat(256)];
 export const SETS = ['import', 'a', '{é}', 's'.repeat(256), 'x', 'y', 'z'];

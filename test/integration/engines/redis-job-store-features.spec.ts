@@ -1,8 +1,9 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import type { Engine, OutgoingMessage } from '@trunkline/bus/engine';
 import { INTERNAL_ID_PREFIX } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
 import { type RedisServer, describeUnless, whyLeftOut } from '@trunkline/testing';
+import { Connection } from '../../../libs/engine-redis/src/connection/connection.js';
 import { numbered } from './redis-fixture.js';
 import {
   CHANNEL,
@@ -28,18 +29,19 @@ async function admit(engine: Engine, messages: readonly OutgoingMessage[]) {
   return admissions;
 }
 
-/** The approximate sizes of the job store's scripts that `run` needs. */
-async function scriptsOf(server: RedisServer, run: () => Promise<unknown>) {
-  server.cli('config', 'set', 'slowlog-log-slower-than', '0', 'slowlog-max-len', '10000');
-  server.cli('script', 'flush');
-  server.cli('slowlog', 'reset');
-  await run();
-  const sizes = server.cli('slowlog', 'get', '-1').matchAll(/\.\.\. \((\d+) more bytes\)\n1[02]\n/g);
-  return [...sizes].map(([, size]) => Number(size));
+/** The Lua modules of features that `run` loads. */
+async function featuresLoadedBy(server: RedisServer, run: () => Promise<unknown>) {
+  const spy = jest.spyOn(Connection.prototype, 'run');
+  spy.mockImplementation(function (this: Connection, { lua }, keys, args, asBytes) {
+    const traced = lua.replace('exports = run_module(name)', "redis.call('SADD', 'modules', name) $&");
+    return this.command('eval', [traced, keys.length, ...keys, ...args], asBytes);
+  });
+  await run().finally(() => spy.mockRestore());
+  return server.cli('spop', 'modules', '100').match(/(?<=^features\.).+/gm) ?? [];
 }
 
 describeUnless(whyLeftOut('redis-server'), 'the features of the job store on Redis', () => {
-  it('runs small scripts until any process uses a feature', async () => {
+  it('loads no feature until a process uses it', async () => {
     const server = await fixture.server();
     const [{ engine, queue, join }, other] = [await openQueue(server), await openQueue(server)];
     const worker = await join({ retention: KEEP_ALL });
@@ -49,11 +51,11 @@ describeUnless(whyLeftOut('redis-server'), 'the features of the job store on Red
       await complete(worker, (await worker.claim(demand, NOW)).jobs);
     };
     await Promise.all([other.queue.tenants.list({ limit: 1 }), other.queue.sets.get('unknown')]);
-    const lean = Math.max(...(await scriptsOf(server, runJob)));
+    expect(await featuresLoadedBy(server, runJob)).toEqual([]);
     await other.queue.tenants.change('ada', { weight: 2 });
-    const full = Math.max(...(await scriptsOf(server, runJob)));
-    expect(lean).toBeGreaterThan(0);
-    expect(lean).toBeLessThan(0.7 * full);
+    const loaded = await featuresLoadedBy(server, runJob);
+    expect(loaded).toContain('tenants');
+    expect(loaded).not.toContain('output');
     expect(await queue.tenants.get('ada')).toMatchObject({ settings: { weight: 2 } });
   });
 
@@ -61,7 +63,7 @@ describeUnless(whyLeftOut('redis-server'), 'the features of the job store on Red
     const server = await fixture.server();
     const relay = await startRelay(server);
     const { engine, queue } = await openQueue(relay);
-    relay.lose = '-atf';
+    relay.lose = '\natf\r';
     const admissions = await admit(engine, [job('', { id: 'a' }), job('', { id: 'a' }), job('', { maxWaiting: 1 })]);
     expect({ admissions, lose: relay.lose }).toEqual({ admissions: ['added', 'taken', 'full'], lose: undefined });
     expect((await queue.stats()).counts.waiting).toBe(1);

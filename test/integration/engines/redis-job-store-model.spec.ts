@@ -17,7 +17,7 @@ import { SETS, TENANTS, featureOperations, removeSettings } from './redis-job-mo
 
 // Runs the same random operations on the Redis scripts and on JobMachine, and compares every result.
 // SEEDS sets the number of runs, and SEED the first one. Runs with an even seed start to use tenants, sets and the other
-// features after PLAIN_STEPS, and so change from the lean scripts to the full ones.
+// features after PLAIN_STEPS.
 
 const FIRST_SEED = Number(process.env['SEED'] ?? 1);
 const SEEDS = Array.from({ length: Number(process.env['SEEDS'] ?? 8) }, (_, index) => FIRST_SEED + index);

@@ -74,7 +74,7 @@ export function sightingArguments(seen: JobSighting | undefined): Packable[] {
   ];
 }
 
-/** The arguments of read-tenants.lua and read-sets.lua for a page. */
+/** The arguments of read_tenants.lua and read_sets.lua for a page. */
 export function pageArguments({ after = '', limit }: NameQuery): Packable[] {
   return [after, Math.min(integerOf(limit), JOB_LIMITS.pageSizeMax)];
 }

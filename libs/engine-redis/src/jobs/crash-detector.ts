@@ -2,7 +2,6 @@ import { withoutSubscriber } from '../connection/subscribers.js';
 import type { RedisContext } from '../context.js';
 import type { JobPartition } from './job-partition.js';
 import { readList } from './replies.js';
-import { TAKE_OVER } from './scripts.js';
 
 /** The interval of a queue's polls while it has leases. */
 export const HEARTBEAT_MS = 1_000;
@@ -67,7 +66,7 @@ export class CrashDetector {
   async #takeOver(worker: string, heartbeat: number): Promise<void> {
     let cursor: readonly number[] = [];
     do {
-      const reader = await this.partition.request(TAKE_OVER, [worker, heartbeat, ...cursor]);
+      const reader = await this.partition.request('take_over', [worker, heartbeat, ...cursor]);
       cursor = readList(reader, () => reader.integer());
     } while (cursor.length > 0);
   }

@@ -1,7 +1,6 @@
 import type { StoredJob } from '@trunkline/bus/engine';
 import { type JobPartition, STEP_JOBS } from './job-partition.js';
 import { readJob, readOptional } from './replies.js';
-import { LOOKUP } from './scripts.js';
 
 interface Lookup {
   readonly id: string;
@@ -34,7 +33,7 @@ export class JobLookups {
     try {
       while (lookups.length > 0) {
         const args = lookups.flatMap(({ id, withRecord }) => [id, withRecord ? 1 : 0]);
-        const reader = await partition.request(LOOKUP, args);
+        const reader = await partition.request('lookup', args);
         for (let left = reader.count(); left > 0; left--) {
           const job = readOptional(reader, () => readJob(reader, partition.keys.channel, index));
           lookups.shift()!.resolve(job);

@@ -4,19 +4,15 @@ import { type JobKeys, type PartitionKeys, jobKeys } from '../keys.js';
 import type { RedisSettings } from '../options.js';
 import { type Packable, packValues } from '../pack-values.js';
 import { ValueReader } from '../value-reader.js';
-import type { JobScript } from './scripts.js';
+import { JOB_REQUEST, type JobScript } from './scripts.js';
 
 /** The most jobs, leases or ids that one script takes. */
 export const STEP_JOBS = 1_000;
-
-/** The reply of a lean script for a partition that has used a feature. */
-const HAS_FEATURES = 2;
 
 /** Runs the scripts of the job store on one partition. lua/lib/request.lua describes the protocol. */
 export class JobPartition {
   readonly jobKeys: JobKeys;
   readonly #scriptKeys: readonly string[];
-  #hasFeatures = false;
 
   constructor(
     private readonly connection: Connection,
@@ -59,14 +55,11 @@ export class JobPartition {
 
   async requestIfOwned(script: JobScript, args: readonly Packable[]): Promise<ValueReader | undefined> {
     const packed = packValues(args);
-    let variant = (this.#hasFeatures ? undefined : script.lean) ?? script.full;
     for (let target: readonly number[] = []; ;) {
       const timeMs = this.settings.jobTimeMs?.() ?? '';
-      const reply = await this.connection.run(variant(), this.#scriptKeys, [packed, timeMs, ...target], true);
+      const reply = await this.connection.run(JOB_REQUEST, this.#scriptKeys, [packed, timeMs, script, ...target], true);
       if (reply === 0) return undefined;
-      if (reply === HAS_FEATURES) this.#hasFeatures = true;
-      if (typeof reply === 'number') variant = script.full;
-      else if (Array.isArray(reply)) target = reply as readonly number[];
+      if (Array.isArray(reply)) target = reply as readonly number[];
       else return new ValueReader(reply as Buffer);
     }
   }

@@ -4,7 +4,6 @@ import type { Packable } from '../pack-values.js';
 import { integerOf } from './arguments.js';
 import type { JobPartition } from './job-partition.js';
 import { readJob, readList } from './replies.js';
-import { LIST } from './scripts.js';
 import { partitionStats } from './stats.js';
 
 /** The index by id has no states. It is faster to sort the jobs of a state that has at most this share and number. */
@@ -43,7 +42,7 @@ async function scan(partition: JobPartition, query: JobQuery, limit: number): Pr
   const filter = [order, state === undefined ? 0 : JOB_STATES.indexOf(state) + 1, kind, tenant, set, prefix];
   const jobs: StoredJob[] = [];
   for (let from = startOf(query); from !== 0 && jobs.length < limit;) {
-    const reader = await partition.request(LIST, [...filter, limit - jobs.length, from]);
+    const reader = await partition.request('list', [...filter, limit - jobs.length, from]);
     reader.count();
     jobs.push(...readList(reader, () => readJob(reader, partition.keys.channel)));
     from = reader.isAtInteger ? reader.integer() : reader.string();

@@ -5,7 +5,6 @@ import { CrashDetector, HEARTBEAT_MS } from './crash-detector.js';
 import type { JobPartition } from './job-partition.js';
 import type { QueuePartitions } from './queue-partitions.js';
 import { readList } from './replies.js';
-import { POLL } from './scripts.js';
 import { jobTiming } from './timing.js';
 
 /** Starts a message of lua/lib/events.lua. Any other message on the log's channel comes from a plain append. */
@@ -82,7 +81,7 @@ export class QueueMonitor {
 
   async #pollPartition(partition: JobPartition, workers: readonly MonitoredWorker[]): Promise<void> {
     const { settings } = this.queue.context;
-    const reader = await partition.request(POLL, [jobTiming(settings).memberMs, ...workers.map(({ name }) => name)]);
+    const reader = await partition.request('poll', [jobTiming(settings).memberMs, ...workers.map(({ name }) => name)]);
     reader.count();
     this.#pollIn(reader.integer());
     const kinds = readList(reader, () => reader.text());

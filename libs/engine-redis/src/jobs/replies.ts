@@ -24,7 +24,7 @@ export function readOptional<T>(reader: ValueReader, read: () => T): T | undefin
   return undefined;
 }
 
-/** Reads the result of read-tenants.lua or read-sets.lua. */
+/** Reads the result of read_tenants.lua or read_sets.lua. */
 export function readPage<T>(reader: ValueReader, read: (reader: ValueReader) => T): Page<T> {
   reader.count();
   const items = readList(reader, () => readOptional(reader, () => read(reader))).filter((item) => item !== undefined);

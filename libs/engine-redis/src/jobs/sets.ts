@@ -4,7 +4,6 @@ import type { ValueReader } from '../value-reader.js';
 import { pageArguments } from './arguments.js';
 import type { QueuePartitions } from './queue-partitions.js';
 import { readCounts, readPage } from './replies.js';
-import { CANCEL_SET, READ_SETS } from './scripts.js';
 
 const SET_STATES = ['open', 'sealed', 'ended'] as const;
 
@@ -13,16 +12,16 @@ export class RedisSets implements StoredSets {
   constructor(private readonly partitions: QueuePartitions) {}
 
   async get(name: string): Promise<JobSetInfo | undefined> {
-    return readPage(await this.partitions.first.request(READ_SETS, [name]), readSet).items[0];
+    return readPage(await this.partitions.first.request('read_sets', [name]), readSet).items[0];
   }
 
   async list(query: NameQuery): Promise<Page<JobSetInfo>> {
-    return readPage(await this.partitions.first.request(READ_SETS, pageArguments(query)), readSet);
+    return readPage(await this.partitions.first.request('read_sets', pageArguments(query)), readSet);
   }
 
   async cancel(name: string): Promise<number> {
     checkSetName(name);
-    const count = await this.partitions.first.removeInSteps(CANCEL_SET, [name]);
+    const count = await this.partitions.first.removeInSteps('cancel_set', [name]);
     this.partitions.freed(this.partitions.first, count);
     return count;
   }

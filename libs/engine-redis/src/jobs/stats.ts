@@ -4,7 +4,6 @@ import type { RedisContext } from '../context.js';
 import type { ValueReader } from '../value-reader.js';
 import { JobPartition } from './job-partition.js';
 import { readCounts } from './replies.js';
-import { STATS } from './scripts.js';
 
 export interface PartitionStats extends QueueStats {
   /** The unfinished jobs, without the delayed ones. */
@@ -16,7 +15,7 @@ export interface PartitionStats extends QueueStats {
 }
 
 export async function partitionStats(partition: JobPartition): Promise<PartitionStats> {
-  return readStats(await partition.request(STATS, []));
+  return readStats(await partition.request('stats', []));
 }
 
 /** The stats of each partition of a channel, or undefined if the store does not own it. */
@@ -29,7 +28,7 @@ export async function storedStats(
   if (partitions === 0) return undefined;
   const readers = await Promise.all(
     Array.from({ length: partitions }, (_, index) =>
-      new JobPartition(reads, settings, keys.partition(channel, index)).requestIfOwned(STATS, []),
+      new JobPartition(reads, settings, keys.partition(channel, index)).requestIfOwned('stats', []),
     ),
   );
   return readers.every((reader) => reader !== undefined) ? readers.map(readStats) : undefined;

@@ -6,7 +6,6 @@ import { hasPlainTraces } from '../moves/plain-traces.js';
 import { RedisQueueMoves } from '../moves/queue-moves.js';
 import type { JobPartition } from './job-partition.js';
 import { QueuePartitions } from './queue-partitions.js';
-import { CONFIGURE, DISOWN } from './scripts.js';
 import { RedisStoredQueue } from './stored-queue.js';
 import { jobTiming } from './timing.js';
 
@@ -83,7 +82,9 @@ export class RedisJobStore implements JobStore {
     if (config?.isStored !== true) return undefined;
     if (config.isMoved) await this.moves.takePartitions(channel, config.partitions);
     const queue = this.#queueOf(channel, config);
-    const replies = await Promise.all(queue.partitions.all.map((partition) => partition.requestIfOwned(CONFIGURE, [])));
+    const replies = await Promise.all(
+      queue.partitions.all.map((partition) => partition.requestIfOwned('configure', [])),
+    );
     if (!replies.includes(undefined)) return queue;
     // It was disowned, and may have been moved back since.
     const current = config.isMoved ? undefined : await this.context.channels.refresh(channel);
@@ -115,5 +116,5 @@ export class RedisJobStore implements JobStore {
 }
 
 async function disownPartition(partition: JobPartition, step: 'check' | 'apply'): Promise<boolean> {
-  return (await partition.requestIfOwned(DISOWN, [step === 'check' ? 1 : 0]))?.integer() !== 0;
+  return (await partition.requestIfOwned('disown', [step === 'check' ? 1 : 0]))?.integer() !== 0;
 }

@@ -27,7 +27,6 @@ import { listJobs } from './listing.js';
 import { QueueMonitor } from './queue-monitor.js';
 import type { QueuePartitions } from './queue-partitions.js';
 import { readJob, readOptional, readRecord, readReport } from './replies.js';
-import { AWAIT, CHANGE, CLEAN, PURGE, RECORD, WATCH, fullOnly } from './scripts.js';
 import { RedisSets } from './sets.js';
 import { partitionStats, totalStats } from './stats.js';
 import { RedisTenants } from './tenants.js';
@@ -104,7 +103,7 @@ export class RedisStoredQueue implements StoredQueue {
   async record(position: number): Promise<JobRecord | undefined> {
     const { all, channel } = this.partitions;
     const { partition, offset } = locateJob(position);
-    const reader = await all[partition]?.request(RECORD, [integerOf(offset + 1)]);
+    const reader = await all[partition]?.request('record', [integerOf(offset + 1)]);
     return reader && readOptional(reader, () => readRecord(reader, channel, partition));
   }
 
@@ -117,7 +116,7 @@ export class RedisStoredQueue implements StoredQueue {
     const { all } = this.partitions;
     const jobs = all.length > 1 ? await this.#lookupAll(id, false) : [undefined];
     const partition = all[jobs.indexOf(latestOf(jobs))]!;
-    const isChanged = (await partition.requestDurably(CHANGE, [id, change])).integer() === 1;
+    const isChanged = (await partition.requestDurably('change', [id, change])).integer() === 1;
     if (isChanged) this.partitions.freed(partition, 1);
     return isChanged;
   }
@@ -153,8 +152,8 @@ export class RedisStoredQueue implements StoredQueue {
     const { all, context } = this.partitions;
     while (this.#waits.length < all.length) {
       const partition = all[this.#waits.length]!;
-      const ends = new JobWaits(context, partition, AWAIT, readJob);
-      this.#waits.push({ ends, changes: new JobWaits(context, partition, WATCH, readReport) });
+      const ends = new JobWaits(context, partition, 'await', readJob);
+      this.#waits.push({ ends, changes: new JobWaits(context, partition, 'watch', readReport) });
     }
     return this.#waits;
   }
@@ -181,14 +180,11 @@ export class RedisStoredQueue implements StoredQueue {
 }
 
 function purgePartition(partition: JobPartition, { includesDelayed, tenant }: JobPurge): Promise<number> {
-  return partition.removeInSteps(tenant === undefined ? PURGE : fullOnly(PURGE), [
-    includesDelayed ? 1 : 0,
-    tenant ?? 0,
-  ]);
+  return partition.removeInSteps('purge', [includesDelayed ? 1 : 0, tenant ?? 0]);
 }
 
 function cleanPartition(partition: JobPartition, { state, olderThanMs }: JobCleaning): Promise<number> {
-  return partition.removeInSteps(CLEAN, [JOB_STATES.indexOf(state) + 1, integerOf(olderThanMs)]);
+  return partition.removeInSteps('clean', [JOB_STATES.indexOf(state) + 1, integerOf(olderThanMs)]);
 }
 
 /** Of the jobs that have one id in different partitions, the first unfinished one, or else the last to finish. */

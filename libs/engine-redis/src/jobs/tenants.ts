@@ -12,32 +12,31 @@ import type { ValueReader } from '../value-reader.js';
 import { pageArguments } from './arguments.js';
 import type { JobPartition } from './job-partition.js';
 import { readCounts, readPage } from './replies.js';
-import { CHANGE_TENANT, READ_TENANTS } from './scripts.js';
 
 /** The named tenants of a queue of the store. */
 export class RedisTenants implements StoredTenants {
   constructor(private readonly partition: JobPartition) {}
 
   async get(name: string): Promise<TenantInfo | undefined> {
-    return readPage(await this.partition.request(READ_TENANTS, [name]), readTenant).items[0];
+    return readPage(await this.partition.request('read_tenants', [name]), readTenant).items[0];
   }
 
   async list(query: NameQuery): Promise<Page<TenantInfo>> {
-    return readPage(await this.partition.request(READ_TENANTS, pageArguments(query)), readTenant);
+    return readPage(await this.partition.request('read_tenants', pageArguments(query)), readTenant);
   }
 
   async change(name: string, change: TenantChange): Promise<boolean> {
     checkTenantChange(name, change);
-    return (await this.partition.requestDurably(CHANGE_TENANT, [name, ...changeArguments(change)])).integer() === 1;
+    return (await this.partition.requestDurably('change_tenant', [name, ...changeArguments(change)])).integer() === 1;
   }
 
   async setDefaults({ concurrency, rate }: TenantDefaults): Promise<void> {
     checkTenantDefaults({ concurrency, rate });
-    await this.partition.requestDurably(CHANGE_TENANT, ['', ...changeArguments({ concurrency, rate })]);
+    await this.partition.requestDurably('change_tenant', ['', ...changeArguments({ concurrency, rate })]);
   }
 }
 
-/** The arguments of change-tenant.lua after the name. */
+/** The arguments of change_tenant.lua after the name. */
 function changeArguments({ concurrency, rate, weight, isPaused, holdMs }: TenantChange): Packable[] {
   const paused = isPaused === undefined ? undefined : isPaused ? 1 : null;
   const values = [concurrency, rate && rate.count, rate && rate.perMs, weight, paused, holdMs];

@@ -6,7 +6,6 @@ import { integerOf } from './arguments.js';
 import { CheckedWaits } from './checked-waits.js';
 import type { JobPartition } from './job-partition.js';
 import { readList, readOptional } from './replies.js';
-import { UPDATES } from './scripts.js';
 
 interface Wait {
   readonly after: string | undefined;
@@ -64,7 +63,7 @@ export class UpdateWaits {
   async #read(after: string | undefined): Promise<JobUpdates> {
     const [epoch = '', count] = after?.split(':') ?? [];
     const cursor = after === undefined ? [] : [epoch, integerOf(Number(count))];
-    const reader = await this.partition.request(UPDATES, [randomBytes(6).toString('base64url'), ...cursor]);
+    const reader = await this.partition.request('updates', [randomBytes(6).toString('base64url'), ...cursor]);
     reader.count();
     return {
       cursor: `${reader.text()}:${reader.integer()}`,

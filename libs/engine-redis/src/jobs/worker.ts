@@ -20,20 +20,6 @@ import { type JobPartition, stepsOf } from './job-partition.js';
 import type { MonitoredWorker, QueueMonitor } from './queue-monitor.js';
 import type { QueuePartitions } from './queue-partitions.js';
 import { readClaimedJobs, readList } from './replies.js';
-import {
-  ADOPT,
-  CHECKPOINT,
-  CLAIM,
-  CONFIGURE,
-  EMIT,
-  LEAVE,
-  MARK,
-  PROGRESS,
-  RENEW,
-  SETTLE,
-  UNDO_CLAIM,
-  fullOnly,
-} from './scripts.js';
 import { jobTiming } from './timing.js';
 
 const DEFAULT_KINDS = [''];
@@ -88,8 +74,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
     const args = [keepFinishedMs, keepFinishedCount, ...(failed ? [failed.keepMs, failed.keepCount] : [])].map(
       integerOf,
     );
-    const script = failed ? fullOnly(CONFIGURE) : CONFIGURE;
-    await Promise.all(this.queue.all.map((partition) => partition.request(script, args)));
+    await Promise.all(this.queue.all.map((partition) => partition.request('configure', args)));
   }
 
   wake(kinds?: readonly string[]): void {
@@ -123,13 +108,13 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
   async undoLostClaim(): Promise<void> {
     const lost = this.#lostClaim;
     if (lost === undefined) return;
-    await lost.partition.request(UNDO_CLAIM, [this.name, lost.number]);
+    await lost.partition.request('undo_claim', [this.name, lost.number]);
     if (this.#lostClaim === lost) this.#lostClaim = undefined;
   }
 
   async settle(settlements: readonly (JobSettlement & LeaseReference)[]): Promise<void> {
     await this.#inSteps(settlements, async (partition, step) => {
-      await partition.requestDurably(SETTLE, settlementArguments(step));
+      await partition.requestDurably('settle', settlementArguments(step));
       this.queue.freed(partition, step.length);
     });
   }
@@ -139,7 +124,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
     const revoked: LeaseReference[] = [];
     await this.#inSteps(leases, async (partition, step) => {
       const tokens = step.map(({ token }) => integerOf(token));
-      const reader = await partition.request(RENEW, [this.leaseMs, this.keyedLeaseMs, ...tokens]);
+      const reader = await partition.request('renew', [this.leaseMs, this.keyedLeaseMs, ...tokens]);
       const readLease = (): LeaseReference => ({ partition: step[0]!.partition, token: reader.integer() });
       reader.count();
       lost.push(...readList(reader, readLease));
@@ -150,13 +135,13 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
 
   async progress({ partition, token }: LeaseReference, progress: string): Promise<void> {
     if (progress.length > JOB_LIMITS.progressLengthMax) return;
-    await this.#partition(partition).request(PROGRESS, [integerOf(token), progress]);
+    await this.#partition(partition).request('progress', [integerOf(token), progress]);
   }
 
   async checkpoint({ partition, token }: LeaseReference, checkpoint: string): Promise<boolean> {
     if (Buffer.byteLength(checkpoint) > JOB_LIMITS.checkpointBytesMax) return false;
     return (
-      (await this.#partition(partition).requestDurably(CHECKPOINT, [integerOf(token), checkpoint])).integer() === 1
+      (await this.#partition(partition).requestDurably('checkpoint', [integerOf(token), checkpoint])).integer() === 1
     );
   }
 
@@ -169,7 +154,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
       const detail = `one call can emit at most ${JOB_LIMITS.pageSizeMax} items, got ${items.length}`;
       throw new TrunklineError('ENGINE_REFUSED', `queue ${this.queue.channel}: ${detail}`);
     }
-    const reader = await this.#partition(partition).requestDurably(EMIT, [
+    const reader = await this.#partition(partition).requestDurably('emit', [
       integerOf(token),
       integerOf(index),
       ...items,
@@ -178,12 +163,12 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
   }
 
   async mark({ partition, token }: LeaseReference, state: LeasedState): Promise<boolean> {
-    return (await this.#partition(partition).request(MARK, [integerOf(token), state])).integer() === 1;
+    return (await this.#partition(partition).request('mark', [integerOf(token), state])).integer() === 1;
   }
 
   async adopt({ partition, token }: LeaseReference, id: string): Promise<boolean> {
     if (id === '' || id.startsWith(INTERNAL_ID_PREFIX) || Buffer.byteLength(id) > JOB_LIMITS.idBytesMax) return false;
-    return (await this.#partition(partition).requestDurably(ADOPT, [integerOf(token), id])).integer() === 1;
+    return (await this.#partition(partition).requestDurably('adopt', [integerOf(token), id])).integer() === 1;
   }
 
   close(): Promise<void> {
@@ -200,7 +185,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
       const partition = partitions[index]!;
       const args = [this.name, number, this.leaseMs, this.keyedLeaseMs, ...demandArguments(demand)];
       try {
-        const jobs = readClaimedJobs(await partition.request(CLAIM, args), this.queue.channel, index);
+        const jobs = readClaimedJobs(await partition.request('claim', args), this.queue.channel, index);
         if (jobs.length > 0) return jobs;
       } catch (reason) {
         this.#lostClaim = { partition, number };
@@ -256,7 +241,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
     this.#unlisten?.();
     this.wake();
     await this.undoLostClaim().catch(() => {});
-    await Promise.allSettled(this.queue.all.map((partition) => partition.request(LEAVE, [this.name])));
+    await Promise.allSettled(this.queue.all.map((partition) => partition.request('leave', [this.name])));
     this.onClosed();
   }
 }

@@ -3,6 +3,16 @@
 -- A candidate is a tenant's `name`, `load` and `pass`, and the `level` in which it has jobs. The index does not show the
 -- changes of this claim, so a tenant that has had a pick is skipped there, and its candidates go to a heap in each level.
 -- They do so only once the tenant could go first again, which is rare while many tenants have no lease.
+local tenants = require('features.tenants')
+local picking = require('lib.picking')
+local records = require('lib.records')
+local storage = require('lib.storage')
+local limits = require('limits')
+
+local ext = require('features.extension').counters
+local now = storage.now
+
+local fairness = {}
 
 -- A claim that reads further tenants of a lane will probably pick them, so their records are prefetched.
 local FIRST_PAGE = 16
@@ -10,11 +20,11 @@ local FIRST_PAGE = 16
 -- By tenant, its number of picks in this claim. By prefix, the cursors over the tenants' jobs.
 local pick_counts, tenant_cursors = {}, {}
 -- The tenants whose latest pick the heaps do not show yet, and the lowest load among them.
-local picked, picked_load = {}, NEVER
+local picked, picked_load = {}, storage.NEVER
 
 -- Lua's own order of strings depends on the server's locale.
 local function is_name_before(a, b)
-  for at = 1, min(#a, #b) do
+  for at = 1, math.min(#a, #b) do
     local difference = string.byte(a, at) - string.byte(b, at)
     if difference ~= 0 then return difference < 0 end
   end
@@ -29,7 +39,9 @@ end
 
 local function heap_push(heap, candidate)
   local at = #heap + 1
-  while at > 1 and goes_before(candidate, heap[floor(at / 2)]) do heap[at], at = heap[floor(at / 2)], floor(at / 2) end
+  while at > 1 and goes_before(candidate, heap[math.floor(at / 2)]) do
+    heap[at], at = heap[math.floor(at / 2)], math.floor(at / 2)
+  end
   heap[at] = candidate
 end
 
@@ -47,18 +59,21 @@ end
 local function open_level(level, levels)
   level.levels, level.heap, level.names, level.queues = levels, {}, {}, {}
   for at, lane in ipairs(level) do
-    level.names[at] = sub(lane.prefix, 2)
-    level.queues[at] = open_cursor('q' .. level.names[at], FIRST_PAGE)
+    level.names[at] = string.sub(lane.prefix, 2)
+    level.queues[at] = picking.open_cursor('q' .. level.names[at], FIRST_PAGE)
   end
 end
 
 local function requeue(tenant, levels)
-  if not tenancy.is_eligible(tenant) then return end
-  local name, load = tenant[NAME], tenant[LEASES] / tenancy.weight_of(tenant)
+  if not tenants.is_eligible(tenant) then return end
+  local name, load = tenant[tenants.NAME], tenant[tenants.LEASES] / tenants.weight_of(tenant)
   for _, level in ipairs(levels) do
     for _, lane in ipairs(level.names) do
-      if (tenant[LANES][lane] or 0) > 0 then
-        heap_push(level.heap, { name = name, load = load, pass = tenant[PASS], level = level, picks = pick_counts[name] })
+      if (tenant[tenants.LANES][lane] or 0) > 0 then
+        heap_push(
+          level.heap,
+          { name = name, load = load, pass = tenant[tenants.PASS], level = level, picks = pick_counts[name] }
+        )
         break
       end
     end
@@ -69,12 +84,14 @@ end
 local function first_indexed(level, queue, wanted)
   local first = queue.first
   while not first or pick_counts[first.name] do
-    if first then queue.at, queue.first = queue.at + 1, nil end
-    local member = peek(queue, wanted + 1)
+    if first then
+      queue.at, queue.first = queue.at + 1, nil
+    end
+    local member = picking.peek(queue, wanted + 1)
     if not member then return nil end
-    local load, pass, at = unpack_from('>dd', member, #queue.prefix + 1)
-    if queue.at == 1 and #queue.members > FIRST_PAGE then tenancy.prefetch(queue.members, at) end
-    first = { name = sub(member, at), load = load, pass = pass, level = level }
+    local load, pass, at = struct.unpack('>dd', member, #queue.prefix + 1)
+    if queue.at == 1 and #queue.members > FIRST_PAGE then tenants.prefetch(queue.members, at) end
+    first = { name = string.sub(member, at), load = load, pass = pass, level = level }
     queue.first = first
   end
   return first
@@ -91,63 +108,69 @@ local function first_candidate(level, wanted)
       requeue(picked[at], level.levels)
       picked[at] = nil
     end
-    picked_load = NEVER
+    picked_load = storage.NEVER
   end
-  while heap[1] and heap[1].picks ~= pick_counts[heap[1].name] do heap_pop(heap) end
+  while heap[1] and heap[1].picks ~= pick_counts[heap[1].name] do
+    heap_pop(heap)
+  end
   if heap[1] and (not best or goes_before(heap[1], best)) then best = heap[1] end
-  local lane = first_lane(level, wanted)
+  local lane = picking.first_lane(level, wanted)
   if not lane then return best end
   local unnamed = { name = '', load = ext.unnamed_leases, pass = ext.unnamed_pass, lane = lane, is_alone = not best }
   return best and goes_before(best, unnamed) and best or unnamed
 end
 
 local function cursor_of(name, lane)
-  local prefix = tenancy.ready_prefix(name, lane)
-  local cursor = tenant_cursors[prefix] or open_cursor(prefix, 1)
+  local prefix = tenants.ready_prefix(name, lane)
+  local cursor = tenant_cursors[prefix] or picking.open_cursor(prefix, 1)
   tenant_cursors[prefix] = cursor
   return cursor
 end
 
 -- Takes a job that has become ready during this claim.
-function fairness.add_ready(job)
-  add_member(cursor_of(job.extra.tenant, job.lane), tenancy.ready_member(job))
-end
+function fairness.add_ready(job) picking.add_member(cursor_of(job.extra.tenant, job.lane), tenants.ready_member(job)) end
 
 -- Returns the cursor at the tenant's earliest turn in some lanes.
 local function first_cursor(tenant, lanes, wanted)
   if #lanes == 1 then
-    local cursor = cursor_of(tenant[NAME], lanes[1])
-    return peek(cursor, wanted) and cursor
+    local cursor = cursor_of(tenant[tenants.NAME], lanes[1])
+    return picking.peek(cursor, wanted) and cursor
   end
   local cursors = {}
   for _, lane in ipairs(lanes) do
-    if (tenant[LANES][lane] or 0) > 0 then cursors[#cursors + 1] = cursor_of(tenant[NAME], lane) end
+    if (tenant[tenants.LANES][lane] or 0) > 0 then cursors[#cursors + 1] = cursor_of(tenant[tenants.NAME], lane) end
   end
-  return first_lane(cursors, wanted)
+  return picking.first_lane(cursors, wanted)
 end
 
 local function pick_named(candidate, wanted)
   local name = candidate.name
-  local tenant = tenancy.open(name)
-  local rate, weight = tenancy.rate_of(tenant), tenancy.weight_of(tenant)
-  if rate then tenant[NEXT_AT] = max(tenant[NEXT_AT], now - RATE_SLACK_MS) + rate[2] / rate[1] end
-  ext.pass = max(ext.pass, tenant[PASS])
-  tenant[PASS], pick_counts[name] = ext.pass + 1 / weight, (pick_counts[name] or 0) + 1
-  picked[#picked + 1], picked_load = tenant, min(picked_load, (tenant[LEASES] + 1) / weight)
-  return take_first(first_cursor(tenant, candidate.level.names, wanted), 1, 0)
+  local tenant = tenants.open(name)
+  local rate, weight = tenants.rate_of(tenant), tenants.weight_of(tenant)
+  if rate then
+    tenant[tenants.NEXT_AT] = math.max(tenant[tenants.NEXT_AT], now - limits.RATE_SLACK_MS) + rate[2] / rate[1]
+  end
+  ext.pass = math.max(ext.pass, tenant[tenants.PASS])
+  tenant[tenants.PASS], pick_counts[name] = ext.pass + 1 / weight, (pick_counts[name] or 0) + 1
+  picked[#picked + 1], picked_load = tenant, math.min(picked_load, (tenant[tenants.LEASES] + 1) / weight)
+  return picking.take_first(first_cursor(tenant, candidate.level.names, wanted), 1, 0)
 end
 
 function fairness.pick(levels, wanted, bytes)
   if levels[1] and not levels[1].heap then
-    for _, level in ipairs(levels) do open_level(level, levels) end
+    for _, level in ipairs(levels) do
+      open_level(level, levels)
+    end
   end
-  local candidate, is_contested = choose_level(levels, wanted, first_candidate)
+  local candidate, is_contested = picking.choose_level(levels, wanted, first_candidate)
   if not candidate then return nil end
   if candidate.name ~= '' then return pick_named(candidate, wanted) end
-  local job = take_first(candidate.lane, candidate.is_alone and not is_contested and wanted or 1, bytes)
-  for _ = 1, size_of(job) do
-    ext.pass = max(ext.pass, ext.unnamed_pass)
+  local job = picking.take_first(candidate.lane, candidate.is_alone and not is_contested and wanted or 1, bytes)
+  for _ = 1, records.size_of(job) do
+    ext.pass = math.max(ext.pass, ext.unnamed_pass)
     ext.unnamed_pass = ext.pass + 1
   end
   return job
 end
+
+return fairness

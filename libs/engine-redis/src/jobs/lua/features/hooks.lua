@@ -1,65 +1,50 @@
--- Passes the events of the core on to the features.
+-- Passes the events of the core on to the features that they concern.
+local features = require('lib.features')
+local records = require('lib.records')
+local states = require('lib.states')
 
--- From now on, the lean scripts leave this partition alone.
-function features.use() state.extension = ext end
+local ext = require('features.extension').counters
+local now = require('lib.storage').now
+
+local hooks = {}
+
+local function is_recording() return (ext.updates_until or 0) > now end
 
 -- Call it before a new job or span is counted.
-function features.arriving(job)
-  if extra_of(job).tenant then tenancy.admit(job) end
-  if job.state == WAITING and extra_of(job).due_at then watching.record(job, DELAYED) end
-  watching.record(job, job.state)
+function hooks.arriving(job)
+  if records.extra_of(job).tenant then features.tenants.admit(job) end
+  if not is_recording() then return end
+  if job.state == states.WAITING and records.extra_of(job).due_at then features.watching.record(job, states.DELAYED) end
+  features.watching.record(job, job.state)
 end
 
-function features.restarting(job)
-  keeping.unlist(job)
-  job_sets.count_finished(job, -1)
-  if extra_of(job).tenant then tenancy.admit(job) end
+function hooks.changing(job, job_state)
+  if job.extra and job.extra.is_watched or ext.updates_until and is_recording() then
+    features.watching.changing(job, job_state)
+  end
 end
 
-function features.count_unfinished(job, change)
-  if job.extra.tenant then tenancy.count(job, change) end
-  if job.extra.set then job_sets.count(job, change) end
+function hooks.restarting(job)
+  features.failed_retention.unlist(job)
+  features.sets.count_finished(job, -1)
+  if records.extra_of(job).tenant then features.tenants.admit(job) end
 end
 
-function features.count_leases(job, change)
-  if job.lane == INTERNAL_LANE then ext.internal_leases = ext.internal_leases + change
-  else tenancy.count_leases(job, change) end
+function hooks.count_leases(job, change)
+  if job.lane == records.INTERNAL_LANE then
+    ext.internal_leases = ext.internal_leases + change
+  elseif ext.unnamed_leases then
+    features.tenants.count_leases(job, change)
+  end
 end
 
-function features.finished(job)
-  if job.lane == INTERNAL_LANE then drop(job) end
+function hooks.finished(job)
+  if job.lane == records.INTERNAL_LANE then require('lib.transitions').drop(job) end
   local extra = job.extra
   if not extra then return end
-  if extra.checkpoint_bytes and job.state ~= FAILED then job_output.set_checkpoint(job, nil) end
-  if extra.set then job_sets.finished(job) end
-  if extra.predecessor or extra.successor then successors.finished(job) end
+  if extra.checkpoint_bytes and job.state ~= states.FAILED then features.output.set_checkpoint(job, nil) end
+  if extra.set then features.sets.finished(job) end
+  if extra.predecessor or extra.successor then features.successors.finished(job) end
 end
 
-function features.advance()
-  run_timers('s')
-  tenancy.advance()
-  if job_sets.next_time() > now then return end
-  -- Expired leases may have changed the sets, and their index must be current.
-  commit()
-  job_sets.advance()
-end
-
-function features.next_time()
-  return min(first_time('s'), tenancy.next_time(), job_sets.next_time())
-end
-
-function features.write()
-  tenancy.write()
-  job_sets.write()
-  watching.write()
-end
-
--- Returns a page of the names under a prefix of the index, and 1 if there are more.
-function features.list_names(prefix, after, limit)
-  local names = first_members(prefix, limit + 1, prefix .. after)
-  local has_more = #names > limit
-  names[limit + 1] = nil
-  prefetch_fields(names)
-  for at, member in ipairs(names) do names[at] = sub(member, 2) end
-  return names, has_more and 1 or 0
-end
+return hooks

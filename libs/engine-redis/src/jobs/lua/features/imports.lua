@@ -1,6 +1,15 @@
 -- Jobs that are imported with their past. It follows job-history.ts in libs/jobs.
+local constants = require('constants')
+local features = require('lib.features')
+local records = require('lib.records')
+local states = require('lib.states')
+local transitions = require('lib.transitions')
+local limits = require('limits')
 
--- Returns the history in an untrusted header, or nil. Its helpers are nested, so that only a call creates them.
+local now = require('lib.storage').now
+local state = require('lib.partition').state
+
+-- Returns the history in an untrusted header, or nil.
 local function parse_history(header)
   local function decode(json)
     local is_valid, value = pcall(cjson.decode, json)
@@ -15,7 +24,7 @@ local function parse_history(header)
     assert(type(value) == 'string')
     for at, byte in string.gmatch(#value > length and value or '', '()([^\128-\191])') do
       length = length - (string.byte(byte) >= 240 and 2 or 1)
-      if length < 0 then return sub(value, 1, at - 1) end
+      if length < 0 then return string.sub(value, 1, at - 1) end
     end
     return value
   end
@@ -26,14 +35,16 @@ local function parse_history(header)
     return value
   end
 
-  local function read_time(value, default) return floor(number_below(value, 1e15, default)) end
+  local function read_time(value, default) return math.floor(number_below(value, 1e15, default)) end
 
   local function read_count(value, default)
     value = number_below(value, 2 ^ 31, default)
     return assert(value % 1 == 0 and value)
   end
 
-  local function read_error(value) return { cut(value.code, MAX_ERROR_CODE_LENGTH), cut(value.text, MAX_ERROR_LENGTH) } end
+  local function read_error(value)
+    return { cut(value.code, limits.MAX_ERROR_CODE_LENGTH), cut(value.text, limits.MAX_ERROR_LENGTH) }
+  end
 
   local function read_attempts(values)
     local attempts = {}
@@ -41,19 +52,23 @@ local function parse_history(header)
     for _, each in ipairs(values) do
       attempts[#attempts + 1] =
         { read_count(each.attempt), read_time(each.startedAtMs), read_time(each.failedAtMs), read_error(each.error) }
-      if #attempts > MAX_FAILED_ATTEMPTS then table.remove(attempts, 1) end
+      if #attempts > constants.MAX_FAILED_ATTEMPTS then table.remove(attempts, 1) end
     end
     return attempts[1] and attempts
   end
 
   local is_usable, history = pcall(function()
-    local given = assert(#header <= MAX_HISTORY_BYTES) and decode(header)
-    local states, progress = { completed = COMPLETED, failed = FAILED, cancelled = CANCELLED }, given.progress
+    local given = assert(#header <= limits.MAX_HISTORY_BYTES) and decode(header)
+    local job_states, progress =
+      { completed = states.COMPLETED, failed = states.FAILED, cancelled = states.CANCELLED }, given.progress
     return {
-      state = given.state ~= nil and assert(states[given.state]), enqueued_at = read_time(given.enqueuedAtMs),
-      starts = read_count(given.starts, 0), started_at = read_time(given.startedAtMs, 0),
-      finished_at = read_time(given.finishedAtMs, 0), error = given.error ~= nil and read_error(given.error) or nil,
-      progress = progress ~= nil and cut(progress, MAX_PROGRESS_LENGTH) == progress and progress or nil,
+      state = given.state ~= nil and assert(job_states[given.state]),
+      enqueued_at = read_time(given.enqueuedAtMs),
+      starts = read_count(given.starts, 0),
+      started_at = read_time(given.startedAtMs, 0),
+      finished_at = read_time(given.finishedAtMs, 0),
+      error = given.error ~= nil and read_error(given.error) or nil,
+      progress = progress ~= nil and cut(progress, limits.MAX_PROGRESS_LENGTH) == progress and progress or nil,
       failed_attempts = given.failedAttempts ~= nil and read_attempts(given.failedAttempts) or nil,
     }
   end)
@@ -62,22 +77,26 @@ end
 
 -- Whether a job with a history may take the id of another: a finished one that was enqueued earlier.
 local function is_newer_import(history, holder)
-  return holder.state >= COMPLETED and (extra_of(holder).enqueued_at or holder.written_at) < history.enqueued_at
+  return holder.state >= states.COMPLETED
+    and (records.extra_of(holder).enqueued_at or holder.written_at) < history.enqueued_at
 end
 
 -- Adds a job with a history, whose id is indexed.
 local function import_job(job, history)
   local extra = job.extra or {}
-  extra.enqueued_at, extra.progress, extra.failed_attempts = history.enqueued_at, history.progress, history.failed_attempts
-  extra.error = (history.state or FAILED) == FAILED and history.error or nil
+  extra.enqueued_at, extra.progress, extra.failed_attempts =
+    history.enqueued_at, history.progress, history.failed_attempts
+  extra.error = (history.state or states.FAILED) == states.FAILED and history.error or nil
   job.starts, job.started_at, job.extra, state.is_touched = history.starts, history.started_at, extra, true
-  if job.state == WAITING then job.since = max(history.enqueued_at, extra.due_at or 0) end
-  if not history.state then return insert(job) end
-  jobs[job.seq], job.state, job.since = job, history.state, min(history.finished_at, now)
-  count_job(job, 1)
-  watching.record(job, job.state)
-  job_sets.count_finished(job, 1)
-  if job.state == COMPLETED and history.value ~= '' then set_result(job, history.value) end
-  if job.state ~= FAILED then free_record(job) end
-  retain(job)
+  if job.state == states.WAITING then job.since = math.max(history.enqueued_at, extra.due_at or 0) end
+  if not history.state then return transitions.insert(job) end
+  records.jobs[job.seq], job.state, job.since = job, history.state, math.min(history.finished_at, now)
+  records.count_job(job, 1)
+  features.watching.record(job, job.state)
+  features.sets.count_finished(job, 1)
+  if job.state == states.COMPLETED and history.value ~= '' then transitions.set_result(job, history.value) end
+  if job.state ~= states.FAILED then transitions.free_record(job) end
+  transitions.retain(job)
 end
+
+return { parse_history = parse_history, is_newer_import = is_newer_import, import_job = import_job }

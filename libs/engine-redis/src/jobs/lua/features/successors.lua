@@ -1,48 +1,64 @@
 -- A successor waits for the end of the running job with its id. Until then it is delayed, without a timer or an id.
 -- `extra`: successor and predecessor (seqs), later_due_at.
+local extension = require('features.extension')
+local features = require('lib.features')
+local partition = require('lib.partition')
+local records = require('lib.records')
+local states = require('lib.states')
+local transitions = require('lib.transitions')
+
+local successors = {}
 
 function successors.insert(job, holder)
-  features.use()
-  local earlier = extra_of(holder).successor and get_stored(holder.extra.successor)
+  extension.use()
+  local earlier = records.extra_of(holder).successor and records.get_stored(holder.extra.successor)
   if earlier then
     earlier.replaced_by = job
-    finish(earlier, CANCELLED)
+    transitions.finish(earlier, states.CANCELLED)
   end
   local extra = job.extra or {}
   extra.predecessor, extra.later_due_at, extra.due_at = holder.seq, extra.due_at, nil
-  job.extra, job.id, job.state, job.since, jobs[job.seq] = extra, '', DELAYED, job.written_at, job
-  features.arriving(job)
-  count_job(job, 1)
-  set_extra(holder, 'successor', job.seq)
+  job.extra, job.id, job.state, job.since, records.jobs[job.seq] = extra, '', states.DELAYED, job.written_at, job
+  features.hooks.arriving(job)
+  records.count_job(job, 1)
+  records.set_extra(holder, 'successor', job.seq)
 end
 
 local function promote(job, holder)
-  job_sets.superseded(holder, job)
-  drop(holder)
+  features.sets.superseded(holder, job)
+  transitions.drop(holder)
   local due_at = job.extra.later_due_at
   job.id, job.extra.due_at, job.extra.later_due_at = holder.id, due_at, nil
-  index_id(job.id, job.seq)
+  transitions.index_id(job.id, job.seq)
   if due_at then
-    job.since, job.order = due_at, next_turns(1)
-    set_timer(job, due_at)
-    watching.record(job, DELAYED)
+    job.since, job.order = due_at, partition.next_turns(1)
+    transitions.set_timer(job, due_at)
+    features.watching.record(job, states.DELAYED)
   else
-    set_state(job, WAITING)
-    enqueue(job)
+    records.set_state(job, states.WAITING)
+    transitions.enqueue(job)
   end
 end
 
 -- Takes a successor or a predecessor that has finished.
 function successors.finished(job)
-  if job.extra.predecessor then return set_extra(get_stored(job.extra.predecessor), 'successor', nil) end
-  local successor = get_stored(job.extra.successor)
-  set_extra(job, 'successor', nil)
-  set_extra(successor, 'predecessor', nil)
-  if job.state == CANCELLED then finish(successor, CANCELLED) else promote(successor, job) end
+  if job.extra.predecessor then
+    return records.set_extra(records.get_stored(job.extra.predecessor), 'successor', nil)
+  end
+  local successor = records.get_stored(job.extra.successor)
+  records.set_extra(job, 'successor', nil)
+  records.set_extra(successor, 'predecessor', nil)
+  if job.state == states.CANCELLED then
+    transitions.finish(successor, states.CANCELLED)
+  else
+    promote(successor, job)
+  end
 end
 
 -- Whether a job has a successor that passes a test.
 function successors.matches(job, test)
-  local seq = extra_of(job).successor
-  return seq and test(get_stored(seq))
+  local seq = records.extra_of(job).successor
+  return seq and test(records.get_stored(seq))
 end
+
+return successors

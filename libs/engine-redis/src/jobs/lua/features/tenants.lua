@@ -22,6 +22,20 @@
 --   SETTINGS         false, or concurrency, rate (count and ms), weight, is_paused and held_until
 --   WAS_CONFIGURED   whether its record has settings
 --   NEW_LANES        false, or the set of the lanes that its record lacks
+local extension = require('features.extension')
+local events = require('lib.events')
+local pending = require('lib.pending')
+local records = require('lib.records')
+local states = require('lib.states')
+local storage = require('lib.storage')
+local limits = require('limits')
+
+local ext = extension.counters
+local now = storage.now
+local state = require('lib.partition').state
+
+local tenants = {}
+
 local TENANT_FORMAT = '>I4I4I4I4I4dddddBBc0'
 local LEASES, PASS, PURGED_TOKEN, NEXT_AT, TIMER, IS_KNOWN, RANK = 5, 6, 7, 8, 9, 10, 11
 local NAME, LANES, SETTINGS, WAS_CONFIGURED, NEW_LANES = 12, 13, 14, 15, 16
@@ -34,9 +48,14 @@ local open_tenants, open_order = {}, {}
 local settings_by_bytes, bytes_by_settings = {}, {}
 
 local function count_unnamed_leases()
+  local pages = require('lib.lease_pages')
   local count = 0
-  for _, member in ipairs(first_members('e', -1)) do leased_seq(last_number(member) * PAGE) end
-  for _ in pairs(lease_seqs) do count = count + 1 end
+  for _, member in ipairs(storage.first_members('e', -1)) do
+    pages.leased_seq(storage.last_number(member) * pages.PAGE)
+  end
+  for _ in pairs(pages.lease_seqs) do
+    count = count + 1
+  end
   return count - ext.internal_leases
 end
 
@@ -50,139 +69,177 @@ local function decode_settings(bytes)
 end
 
 -- Reads the tenants whose names start at a position in some members.
-function tenancy.prefetch(members, name_at)
+function tenants.prefetch(members, name_at)
   local fields = {}
-  for at = 1, #members do fields[at] = 'T' .. sub(members[at], name_at) end
-  prefetch_fields(fields)
+  for at = 1, #members do
+    fields[at] = 'T' .. string.sub(members[at], name_at)
+  end
+  storage.prefetch_fields(fields)
 end
 
-function tenancy.decode(name)
-  local stored = get_field('T' .. name)
+function tenants.decode(name)
+  local stored = storage.get_field('T' .. name)
   if not stored then return { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, '', name, {}, false, false, false } end
   local delayed, waiting, running, retrying, leases, pass, purged_token, next_at, rate_epoch, timer, is_known, rank, at =
-    unpack_from(TENANT_FORMAT, stored)
+    struct.unpack(TENANT_FORMAT, stored)
   local offset, lanes = cmsgpack.unpack_one(stored, at - 1)
-  local settings = decode_settings(sub(stored, offset + 1))
+  local settings = decode_settings(string.sub(stored, offset + 1))
   return {
-    delayed, waiting, running, retrying, leases, pass, purged_token, rate_epoch == ext.rate_epoch and next_at or 0, timer,
-    is_known, rank, name, lanes, settings, settings ~= false, false,
+    delayed,
+    waiting,
+    running,
+    retrying,
+    leases,
+    pass,
+    purged_token,
+    rate_epoch == ext.rate_epoch and next_at or 0,
+    timer,
+    is_known,
+    rank,
+    name,
+    lanes,
+    settings,
+    settings ~= false,
+    false,
   }
 end
 
 -- Returns a tenant in order to change it.
-function tenancy.open(name)
+function tenants.open(name)
   local tenant = open_tenants[name]
   if tenant then return tenant end
   if not ext.unnamed_leases then ext.unnamed_leases = count_unnamed_leases() end
-  features.use()
-  tenant = tenancy.decode(name)
+  extension.use()
+  tenant = tenants.decode(name)
   open_tenants[name], open_order[#open_order + 1] = tenant, tenant
   return tenant
 end
 
-local function unfinished_of(tenant) return tenant[DELAYED] + tenant[WAITING] + tenant[RUNNING] + tenant[RETRYING] end
+local function unfinished_of(tenant)
+  return tenant[states.DELAYED] + tenant[states.WAITING] + tenant[states.RUNNING] + tenant[states.RETRYING]
+end
 
-function tenancy.weight_of(tenant) return tenant[SETTINGS] and tenant[SETTINGS].weight or 1 end
+function tenants.weight_of(tenant) return tenant[SETTINGS] and tenant[SETTINGS].weight or 1 end
 
-function tenancy.rate_of(tenant) return tenant[SETTINGS] and tenant[SETTINGS].rate or (ext.defaults or NO_SETTINGS).rate end
+function tenants.rate_of(tenant) return tenant[SETTINGS] and tenant[SETTINGS].rate or (ext.defaults or NO_SETTINGS).rate end
 
-function tenancy.is_eligible(tenant)
+function tenants.is_eligible(tenant)
   local settings = tenant[SETTINGS] or NO_SETTINGS
   local concurrency = settings.concurrency or (ext.defaults or NO_SETTINGS).concurrency
-  if settings.is_paused or (settings.held_until or 0) > now or concurrency and tenant[LEASES] >= concurrency then return false end
-  return tenant[NEXT_AT] <= now or not tenancy.rate_of(tenant)
+  if settings.is_paused or (settings.held_until or 0) > now or concurrency and tenant[LEASES] >= concurrency then
+    return false
+  end
+  return tenant[NEXT_AT] <= now or not tenants.rate_of(tenant)
 end
 
 -- Call it before a job starts to count as unfinished.
-function tenancy.admit(job)
-  local tenant = tenancy.open(job.extra.tenant)
+function tenants.admit(job)
+  local tenant = tenants.open(job.extra.tenant)
   if unfinished_of(tenant) == 0 then tenant[PASS] = ext.pass end
 end
 
-function tenancy.count(job, change)
-  local tenant = tenancy.open(job.extra.tenant)
+function tenants.count(job, change)
+  local tenant = tenants.open(job.extra.tenant)
   tenant[job.state], ext.named_jobs = tenant[job.state] + change, ext.named_jobs + change
 end
 
-function tenancy.count_leases(job, change)
-  local tenant = extra_of(job).tenant and tenancy.open(job.extra.tenant)
-  if tenant then tenant[LEASES] = tenant[LEASES] + change
-  elseif ext.unnamed_leases then ext.unnamed_leases = ext.unnamed_leases + change end
+function tenants.count_leases(job, change)
+  local tenant = records.extra_of(job).tenant and tenants.open(job.extra.tenant)
+  if tenant then
+    tenant[LEASES] = tenant[LEASES] + change
+  elseif ext.unnamed_leases then
+    ext.unnamed_leases = ext.unnamed_leases + change
+  end
 end
 
-function tenancy.ready_prefix(name, lane) return pack('>c1Hc0c0', 'u', #name, name, lane) end
+function tenants.ready_prefix(name, lane) return struct.pack('>c1Hc0c0', 'u', #name, name, lane) end
 
-function tenancy.ready_member(job)
+function tenants.ready_member(job)
   local name = job.extra.tenant
-  return pack('>c1Hc0c0dd', 'u', #name, name, job.lane, job.turn, job.seq)
+  return struct.pack('>c1Hc0c0dd', 'u', #name, name, job.lane, job.turn, job.seq)
 end
 
-function tenancy.set_ready(job, is_ready)
+function tenants.set_ready(job, is_ready)
   if (job.extra.is_ready or false) == is_ready then return end
-  local tenant, lane = tenancy.open(job.extra.tenant), job.lane
-  if not tenant[LANES][lane] then tenant[NEW_LANES] = features.with(tenant[NEW_LANES], lane, true) end
+  local tenant, lane = tenants.open(job.extra.tenant), job.lane
+  if not tenant[LANES][lane] then tenant[NEW_LANES] = extension.with(tenant[NEW_LANES], lane, true) end
   tenant[LANES][lane] = (tenant[LANES][lane] or 0) + (is_ready and 1 or -1)
-  member_changes[tenancy.ready_member(job)], job.extra.is_ready, changed_jobs[job.seq] = is_ready, is_ready or nil, true
+  pending.members[tenants.ready_member(job)], job.extra.is_ready, pending.jobs[job.seq] =
+    is_ready, is_ready or nil, true
 end
 
-function tenancy.purged_token(job)
-  local name = extra_of(job).tenant
-  return name and tenancy.open(name)[PURGED_TOKEN] or ext.unnamed_purged_token or 0
+function tenants.purged_token(job)
+  local name = records.extra_of(job).tenant
+  return name and tenants.open(name)[PURGED_TOKEN] or ext.unnamed_purged_token or 0
 end
 
 -- Returns false if the tenant has no job in one of the states.
-function tenancy.start_purge(name, states)
+function tenants.start_purge(name, job_states)
   if name == '' then
-    features.use()
+    extension.use()
     ext.unnamed_purged_token = state.token
     return true
   end
-  if not get_field('T' .. name) then return false end
-  local tenant, count = tenancy.open(name), 0
-  for _, job_state in ipairs(states) do count = count + tenant[job_state] end
+  if not storage.get_field('T' .. name) then return false end
+  local tenant, count = tenants.open(name), 0
+  for _, job_state in ipairs(job_states) do
+    count = count + tenant[job_state]
+  end
   tenant[PURGED_TOKEN] = state.token
   return count > 0
 end
 
 -- Appends the lanes in which an eligible tenant has jobs.
-function tenancy.add_lanes(lanes)
-  if ext.named_jobs == 0 then return end
-  for _, lane in ipairs((select(2, lane_heads('q')))) do lanes[#lanes + 1] = lane end
+function tenants.add_lanes(lanes)
+  for _, lane in ipairs((select(2, require('lib.reading').lane_heads('q')))) do
+    lanes[#lanes + 1] = lane
+  end
 end
 
 -- Since when the next job of any lane has been available.
-function tenancy.oldest_ready()
-  local oldest, heads, lanes = now, lane_heads('q')
+function tenants.oldest_ready()
+  local oldest, heads, lanes = now, require('lib.reading').lane_heads('q')
   for at, lane in ipairs(lanes) do
-    local first = first_members(tenancy.ready_prefix(sub(heads[at], #lane + 18), lane), 1)[1]
-    oldest = min(oldest, get_stored(last_number(first)).since)
+    local first = storage.first_members(tenants.ready_prefix(string.sub(heads[at], #lane + 18), lane), 1)[1]
+    oldest = math.min(oldest, records.get_stored(storage.last_number(first)).since)
   end
   return oldest
 end
 
-function tenancy.next_time() return ext.review_after and now or ext.unnamed_leases and first_time('z') or NEVER end
+function tenants.next_time()
+  return ext.review_after and now or ext.unnamed_leases and require('lib.timers').first_time('z') or storage.NEVER
+end
 
 -- Writing a tenant applies the time and the defaults.
-function tenancy.advance()
+function tenants.advance()
   if not ext.unnamed_leases then return end
-  local fields = ext.review_after and first_members('T', STEP_JOBS, ext.review_after) or {}
-  ext.review_after = fields[STEP_JOBS]
-  for _, member in ipairs(due_members('z')) do fields[#fields + 1] = 'T' .. sub(member, 10) end
-  prefetch_fields(fields)
-  for _, field in ipairs(fields) do tenancy.open(sub(field, 2)) end
+  local fields = ext.review_after and storage.first_members('T', storage.STEP_JOBS, ext.review_after) or {}
+  ext.review_after = fields[storage.STEP_JOBS]
+  for _, member in ipairs(require('lib.timers').due_members('z')) do
+    fields[#fields + 1] = 'T' .. string.sub(member, 10)
+  end
+  storage.prefetch_fields(fields)
+  for _, field in ipairs(fields) do
+    tenants.open(string.sub(field, 2))
+  end
 end
 
 local function write_rank(tenant)
   local name, lanes, new_lanes = tenant[NAME], tenant[LANES], tenant[NEW_LANES] or NO_SETTINGS
-  local rank = tenancy.is_eligible(tenant) and pack('>dd', tenant[LEASES] / tenancy.weight_of(tenant), tenant[PASS]) or ''
+  local rank = tenants.is_eligible(tenant)
+      and struct.pack('>dd', tenant[LEASES] / tenants.weight_of(tenant), tenant[PASS])
+    or ''
   for lane, count in pairs(lanes) do
     local before, after = new_lanes[lane] and '' or tenant[RANK], count > 0 and rank or ''
     if before ~= after then
-      if before == '' then ready_lanes[lane] = true
-      else removed_members[#removed_members + 1] = 'q' .. lane .. before .. name end
+      if before == '' then
+        pending.ready_lanes[lane] = true
+      else
+        pending.removed_members[#pending.removed_members + 1] = 'q' .. lane .. before .. name
+      end
       if after ~= '' then
-        local size = #added_members
-        added_members[size + 1], added_members[size + 2] = '0', 'q' .. lane .. after .. name
+        local size = #pending.added_members
+        pending.added_members[size + 1], pending.added_members[size + 2] = '0', 'q' .. lane .. after .. name
       end
     end
     if count == 0 then lanes[lane] = nil end
@@ -193,40 +250,76 @@ end
 -- A tenant that is no longer known is kept for as long as its rate could hold its next job back.
 local function timer_of(tenant, is_known)
   if tenant[SETTINGS] and tenant[SETTINGS].held_until then return math.ceil(tenant[SETTINGS].held_until) end
-  if not is_known then return tenant[NEXT_AT] + RATE_SLACK_MS > now and math.ceil(tenant[NEXT_AT] + RATE_SLACK_MS) or 0 end
+  if not is_known then
+    return tenant[NEXT_AT] + limits.RATE_SLACK_MS > now and math.ceil(tenant[NEXT_AT] + limits.RATE_SLACK_MS) or 0
+  end
   return tenant[NEXT_AT] > now and next(tenant[LANES]) and math.ceil(tenant[NEXT_AT]) or 0
 end
 
 local function write_tenant(tenant)
   local name, settings = tenant[NAME], tenant[SETTINGS]
-  if settings and (settings.held_until or NEVER) <= now then
+  if settings and (settings.held_until or storage.NEVER) <= now then
     local unheld = {}
-    for setting, value in pairs(settings) do unheld[setting] = setting ~= 'held_until' and value or nil end
+    for setting, value in pairs(settings) do
+      unheld[setting] = setting ~= 'held_until' and value or nil
+    end
     settings, tenant[SETTINGS] = unheld, unheld
   end
-  if settings and not next(settings) then settings, tenant[SETTINGS] = false, false end
+  if settings and not next(settings) then
+    settings, tenant[SETTINGS] = false, false
+  end
   ext.with_settings = ext.with_settings + (settings and 1 or 0) - (tenant[WAS_CONFIGURED] and 1 or 0)
   write_rank(tenant)
   local is_known = (settings or tenant[LEASES] > 0 or unfinished_of(tenant) > 0) and 1 or 0
-  if is_known ~= tenant[IS_KNOWN] then member_changes['T' .. name] = is_known == 1 end
-  local timer = min(timer_of(tenant, is_known == 1), NEVER - 1)
-  if timer ~= tenant[TIMER] and tenant[TIMER] > 0 then member_changes[pack('>c1d', 'z', tenant[TIMER]) .. name] = false end
+  if is_known ~= tenant[IS_KNOWN] then pending.members['T' .. name] = is_known == 1 end
+  local timer = math.min(timer_of(tenant, is_known == 1), storage.NEVER - 1)
+  if timer ~= tenant[TIMER] and tenant[TIMER] > 0 then
+    pending.members[struct.pack('>c1d', 'z', tenant[TIMER]) .. name] = false
+  end
   if timer ~= tenant[TIMER] and timer > 0 then
-    member_changes[pack('>c1d', 'z', timer) .. name] = true
-    wake_at(timer)
+    pending.members[struct.pack('>c1d', 'z', timer) .. name] = true
+    events.wake_at(timer)
   end
   if is_known == 0 and timer == 0 then
-    field_changes['T' .. name] = false
+    pending.fields['T' .. name] = false
     return
   end
-  local size = #set_fields
-  set_fields[size + 1], set_fields[size + 2] = 'T' .. name, pack(TENANT_FORMAT, tenant[DELAYED], tenant[WAITING],
-    tenant[RUNNING], tenant[RETRYING], tenant[LEASES], tenant[PASS], tenant[PURGED_TOKEN], tenant[NEXT_AT], ext.rate_epoch,
-    timer, is_known, #tenant[RANK], tenant[RANK]) .. cmsgpack.pack(tenant[LANES])
-    .. (bytes_by_settings[settings] or cmsgpack.pack(settings))
+  local size = #pending.set_fields
+  pending.set_fields[size + 1], pending.set_fields[size + 2] =
+    'T' .. name,
+    struct.pack(
+      TENANT_FORMAT,
+      tenant[states.DELAYED],
+      tenant[states.WAITING],
+      tenant[states.RUNNING],
+      tenant[states.RETRYING],
+      tenant[LEASES],
+      tenant[PASS],
+      tenant[PURGED_TOKEN],
+      tenant[NEXT_AT],
+      ext.rate_epoch,
+      timer,
+      is_known,
+      #tenant[RANK],
+      tenant[RANK]
+    ) .. cmsgpack.pack(tenant[LANES]) .. (bytes_by_settings[settings] or cmsgpack.pack(settings))
 end
 
-function tenancy.write()
-  for at = 1, #open_order do write_tenant(open_order[at]) end
+local function write_tenants()
+  for at = 1, #open_order do
+    write_tenant(open_order[at])
+  end
   open_tenants, open_order = {}, {}
 end
+
+table.insert(pending.writers, write_tenants)
+
+tenants.LEASES = LEASES
+tenants.PASS = PASS
+tenants.NEXT_AT = NEXT_AT
+tenants.IS_KNOWN = IS_KNOWN
+tenants.NAME = NAME
+tenants.LANES = LANES
+tenants.SETTINGS = SETTINGS
+
+return tenants

@@ -1,4 +1,12 @@
 -- Chooses the next job of a claim. A lane holds the ready jobs of one priority and kind, by turn.
+local constants = require('constants')
+local features = require('lib.features')
+local ordering = require('lib.ordering')
+local records = require('lib.records')
+local spans = require('lib.spans')
+local storage = require('lib.storage')
+
+local state = require('lib.partition').state
 
 local NO_MEMBERS = {}
 
@@ -16,11 +24,11 @@ end
 -- Returns the lanes of some kinds, as a list of levels from the highest priority down, and by name.
 local function open_lanes(kinds, page)
   local levels, lanes = {}, {}
-  for priority = 1, PRIORITY_LEVELS do
+  for priority = 1, constants.PRIORITY_LEVELS do
     if bit.band(state.priorities, 2 ^ priority) ~= 0 then
       local level = { priority = priority }
       for kind in pairs(kinds) do
-        local name = pack('>BHc0', priority, #kind, kind)
+        local name = struct.pack('>BHc0', priority, #kind, kind)
         lanes[name] = open_cursor('r' .. name, page)
         level[#level + 1] = lanes[name]
       end
@@ -35,8 +43,8 @@ local function peek(lane, wanted)
   local member = lane.members[lane.at]
   if member then return member end
   if lane.has_more then
-    local page = min(lane.page, wanted)
-    lane.members = first_members(lane.prefix, page, lane.members[lane.at - 1])
+    local page = math.min(lane.page, wanted)
+    lane.members = storage.first_members(lane.prefix, page, lane.members[lane.at - 1])
     lane.at, lane.page, lane.has_more = 1, 4 * page, #lane.members == page
     return peek(lane, wanted)
   end
@@ -48,11 +56,13 @@ end
 -- Returns the lane of a level whose first job has the smallest turn.
 local function first_lane(level, wanted)
   if #level == 1 then return peek(level[1], wanted) and level[1] end
-  local best, best_turn = nil, NEVER
+  local best, best_turn = nil, storage.NEVER
   for _, lane in ipairs(level) do
     local member = peek(lane, wanted)
-    local turn = member and unpack_from('>d', member, #member - 15)
-    if turn and turn < best_turn then best, best_turn = lane, turn end
+    local turn = member and struct.unpack('>d', member, #member - 15)
+    if turn and turn < best_turn then
+      best, best_turn = lane, turn
+    end
   end
   return best
 end
@@ -62,13 +72,14 @@ local function choose_level(levels, wanted, first_of)
   local highest, lower, lower_priority
   for at = 1, #levels do
     local first, priority = first_of(levels[at], wanted), levels[at].priority
-    if first and not highest then highest = first
+    if first and not highest then
+      highest = first
     elseif first and (not lower or lower_priority <= state.lower and priority > state.lower) then
       lower, lower_priority = first, priority
     end
   end
   if not lower then return highest, false end
-  state.contested = (state.contested + 1) % LOWER_PRIORITY_EVERY
+  state.contested = (state.contested + 1) % constants.LOWER_PRIORITY_EVERY
   if state.contested > 0 then return highest, true end
   state.lower = lower_priority
   return lower, true
@@ -78,24 +89,35 @@ end
 -- after those that have `bytes`.
 local function take_first(lane, wanted, bytes)
   local member = lane.members[lane.at]
-  local job = get_stored(last_number(member))
-  local sizes, count = extra_of(job).sizes, 1
-  make_unready(job)
+  local job = records.get_stored(storage.last_number(member))
+  local sizes, count = records.extra_of(job).sizes, 1
+  ordering.make_unready(job)
   while sizes and count < wanted and count < #sizes and bytes > sizes[count] do
     bytes, count = bytes - sizes[count], count + 1
   end
-  if count == size_of(job) then
+  if count == records.size_of(job) then
     lane.at = lane.at + 1
     return job
   end
-  local head, rest = split(job, count)
-  lane.members[lane.at] = ready_member(rest)
+  local head, rest = spans.split(job, count)
+  lane.members[lane.at] = spans.ready_member(rest)
   return head
 end
 
 -- Removes the next job or span from the ready ones, and returns it.
 local function pick(levels, wanted, bytes)
-  if IS_FULL and ext.named_jobs > 0 then return fairness.pick(levels, wanted, bytes) end
+  if state.extension and state.extension.named_jobs > 0 then return features.fairness.pick(levels, wanted, bytes) end
   local lane, is_contested = choose_level(levels, wanted, first_lane)
   return lane and take_first(lane, is_contested and 1 or wanted, bytes)
 end
+
+return {
+  open_cursor = open_cursor,
+  add_member = add_member,
+  open_lanes = open_lanes,
+  peek = peek,
+  first_lane = first_lane,
+  choose_level = choose_level,
+  take_first = take_first,
+  pick = pick,
+}

@@ -1,78 +1,126 @@
 -- Reads jobs for lookups and lists.
+local constants = require('constants')
+local records = require('lib.records')
+local spans = require('lib.spans')
+local states = require('lib.states')
+local storage = require('lib.storage')
 
 local function result_of(job)
-  local extra = extra_of(job)
-  return extra.result or extra.has_large_result and get_field(result_field(job))
+  local extra = records.extra_of(job)
+  return extra.result or extra.has_large_result and storage.get_field(records.result_field(job))
 end
 
 -- The form in which `readJob` reads a job. An absent value is 0.
 local function describe(job, with_result, with_record)
-  local extra, seq, priority = extra_of(job), text(job.seq), string.byte(job.lane)
+  local extra, seq, priority = records.extra_of(job), storage.text(job.seq), string.byte(job.lane)
   return {
-    job.seq - 1, job.id, job.state - 1, priority > 0 and priority or PRIORITY_LEVELS, kind_of(job), job.starts,
-    extra.enqueued_at or job.written_at, extra.due_at or 0, job.started_at,
-    job.state >= COMPLETED and job.since or 0, extra.progress or 0, extra.error or 0, extra.failed_attempts or {},
-    extra.tenant or 0, extra.set or 0, with_result and result_of(job) or 0,
-    with_record and needs_record(job) and redis.call('XRANGE', log_key, seq, seq)[1] or 0,
+    job.seq - 1,
+    job.id,
+    job.state - 1,
+    priority > 0 and priority or constants.PRIORITY_LEVELS,
+    records.kind_of(job),
+    job.starts,
+    extra.enqueued_at or job.written_at,
+    extra.due_at or 0,
+    job.started_at,
+    job.state >= states.COMPLETED and job.since or 0,
+    extra.progress or 0,
+    extra.error or 0,
+    extra.failed_attempts or {},
+    extra.tenant or 0,
+    extra.set or 0,
+    with_result and result_of(job) or 0,
+    with_record and records.needs_record(job) and redis.call('XRANGE', storage.log_key, seq, seq)[1] or 0,
   }
 end
 
 -- Returns the numbers of the first blocks with jobs in one of the states, from a block on.
-local function blocks_from(states, block, is_descending, count)
+local function blocks_from(job_states, block, is_descending, count)
   local blocks, is_listed = {}, {}
-  for _, job_state in ipairs(states) do
-    local prefix = pack('>c1B', 'b', job_state)
-    local members = redis.call(is_descending and 'ZREVRANGEBYLEX' or 'ZRANGEBYLEX', index_key,
-      pack('>c1c0d', '[', prefix, block), is_descending and '[' .. prefix or '(' .. prefix .. '\255',
-      'LIMIT', '0', text(count))
+  for _, job_state in ipairs(job_states) do
+    local prefix = struct.pack('>c1B', 'b', job_state)
+    local members = redis.call(
+      is_descending and 'ZREVRANGEBYLEX' or 'ZRANGEBYLEX',
+      storage.index_key,
+      struct.pack('>c1c0d', '[', prefix, block),
+      is_descending and '[' .. prefix or '(' .. prefix .. '\255',
+      'LIMIT',
+      '0',
+      storage.text(count)
+    )
     for _, member in ipairs(members) do
-      local found = last_number(member)
-      if not is_listed[found] then blocks[#blocks + 1], is_listed[found] = found, true end
+      local found = storage.last_number(member)
+      if not is_listed[found] then
+        blocks[#blocks + 1], is_listed[found] = found, true
+      end
     end
   end
   table.sort(blocks, is_descending and function(a, b) return a > b end or nil)
-  return { unpack(blocks, 1, min(count, #blocks)) }
+  return { unpack(blocks, 1, math.min(count, #blocks)) }
 end
 
 -- Calls `visit` with the seqs of the jobs in the given states, in order from `from` on, until it returns true or a
 -- step is full. Returns the seq to continue from, or 0 if there is none. The state of an internal job counts as 0.
-local function scan(states, from, is_descending, visit)
-  local is_wanted, step, count = {}, is_descending and -1 or 1, floor(STEP_JOBS / BLOCK)
-  for _, job_state in ipairs(states) do is_wanted[job_state] = true end
-  local blocks = blocks_from(states, floor(from / BLOCK), is_descending, count)
+local function scan(job_states, from, is_descending, visit)
+  local is_wanted, step, count = {}, is_descending and -1 or 1, math.floor(storage.STEP_JOBS / records.BLOCK)
+  for _, job_state in ipairs(job_states) do
+    is_wanted[job_state] = true
+  end
+  local blocks = blocks_from(job_states, math.floor(from / records.BLOCK), is_descending, count)
   for _, block in ipairs(blocks) do
-    local low, high = block * BLOCK, (block + 1) * BLOCK - 1
-    prefetch_range(low, high)
-    for seq = is_descending and min(from, high) or max(from, low), is_descending and low or high, step do
-      local job = find_stored(seq)
+    local low, high = block * records.BLOCK, (block + 1) * records.BLOCK - 1
+    records.prefetch_range(low, high)
+    for seq = is_descending and math.min(from, high) or math.max(from, low), is_descending and low or high, step do
+      local job = spans.find_stored(seq)
       from = seq + step
       local job_state = job and job.state
-      if IS_FULL and job and job.lane == INTERNAL_LANE then job_state = 0 end
-      if job and is_wanted[job_state] and not extra_of(job).is_dropped and visit(seq) then return from end
+      if job and job.lane == records.INTERNAL_LANE then job_state = 0 end
+      if job and is_wanted[job_state] and not records.extra_of(job).is_dropped and visit(seq) then return from end
     end
   end
-  return #blocks == count and max(from, 0) or 0
+  return #blocks == count and math.max(from, 0) or 0
 end
 
 -- Returns the first member of each lane under a prefix, and the lanes, as many as one step allows.
 local function lane_heads(prefix)
-  local heads, lanes, member = {}, {}, first_members(prefix, 1)[1]
-  while member and #heads < STEP_JOBS do
-    local lane = sub(member, 2, 4 + unpack_from('>H', member, 3))
+  local heads, lanes, member = {}, {}, storage.first_members(prefix, 1)[1]
+  while member and #heads < storage.STEP_JOBS do
+    local lane = string.sub(member, 2, 4 + struct.unpack('>H', member, 3))
     heads[#heads + 1], lanes[#lanes + 1] = member, lane
-    member = first_members(prefix, 1, prefix .. lane .. '\255')[1]
+    member = storage.first_members(prefix, 1, prefix .. lane .. '\255')[1]
   end
   return heads, lanes
 end
 
 -- No job before this seq is in one of the states.
-local function lowest_seq(states)
-  local block = blocks_from(states, 0, false, 1)[1]
-  if not block then return NEVER end
-  local found = block * BLOCK
-  scan(states, found, false, function(seq)
+local function lowest_seq(job_states)
+  local block = blocks_from(job_states, 0, false, 1)[1]
+  if not block then return storage.NEVER end
+  local found = block * records.BLOCK
+  scan(job_states, found, false, function(seq)
     found = seq
     return true
   end)
   return found
 end
+
+-- Returns a page of the names under a prefix of the index, and 1 if there are more.
+local function list_names(prefix, after, limit)
+  local names = storage.first_members(prefix, limit + 1, prefix .. after)
+  local has_more = #names > limit
+  names[limit + 1] = nil
+  storage.prefetch_fields(names)
+  for at, member in ipairs(names) do
+    names[at] = string.sub(member, 2)
+  end
+  return names, has_more and 1 or 0
+end
+
+return {
+  result_of = result_of,
+  describe = describe,
+  scan = scan,
+  lane_heads = lane_heads,
+  lowest_seq = lowest_seq,
+  list_names = list_names,
+}

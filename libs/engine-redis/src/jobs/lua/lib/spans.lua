@@ -5,13 +5,17 @@
 --
 -- Its `extra` has the lists `sizes`, `ids` (if tracked), `keys` (if any) and `results` (if any; false for none), the
 -- name of their `set` (if any), and nothing else.
+local pending = require('lib.pending')
+local records = require('lib.records')
+local states = require('lib.states')
+local storage = require('lib.storage')
 
 -- A result up to this size is stored with its job.
 local MAX_INLINE_BYTES = 256
 
-local function ready_member(job) return pack('>c1c0dd', 'r', job.lane, job.turn, job.seq) end
+local function ready_member(job) return struct.pack('>c1c0dd', 'r', job.lane, job.turn, job.seq) end
 
-local function finished_member(job) return pack('>c1dd', 'f', job.turn, job.seq) end
+local function finished_member(job) return struct.pack('>c1dd', 'f', job.turn, job.seq) end
 
 -- Returns a copy of the jobs of a span from one position to another.
 local function slice(span, from, to)
@@ -19,38 +23,56 @@ local function slice(span, from, to)
   local keys = span.extra.keys
   if from < to then
     extra = {
-      sizes = { unpack(sizes, from, to) }, ids = ids and { unpack(ids, from, to) },
-      keys = keys and { unpack(keys, from, to) }, results = results and { unpack(results, from, to) },
+      sizes = { unpack(sizes, from, to) },
+      ids = ids and { unpack(ids, from, to) },
+      keys = keys and { unpack(keys, from, to) },
+      results = results and { unpack(results, from, to) },
     }
   elseif results and results[from] then
     extra = { result = results[from] }
   end
-  if IS_FULL and span.extra.set then extra = features.with(extra, 'set', span.extra.set) end
+  if span.extra.set then
+    extra = extra or {}
+    extra.set = span.extra.set
+  end
   return {
-    seq = span.seq + skipped, state = span.state, starts = span.starts, bytes = sizes[from], written_at = span.written_at,
-    order = span.order + skipped, started_at = span.started_at, since = span.since, turn = span.turn + skipped,
-    token = span.token > 0 and span.token + skipped or 0, previous = 0, next = 0, id = ids and ids[from] or '',
-    lane = span.lane, key = keys and from == to and keys[from] or '', extra = extra,
+    seq = span.seq + skipped,
+    state = span.state,
+    starts = span.starts,
+    bytes = sizes[from],
+    written_at = span.written_at,
+    order = span.order + skipped,
+    started_at = span.started_at,
+    since = span.since,
+    turn = span.turn + skipped,
+    token = span.token > 0 and span.token + skipped or 0,
+    previous = 0,
+    next = 0,
+    id = ids and ids[from] or '',
+    lane = span.lane,
+    key = keys and from == to and keys[from] or '',
+    extra = extra,
   }
 end
 
 -- Replaces a stored span with its first `count` jobs and the rest, and returns both.
 local function split(span, count)
-  local head, rest = slice(span, 1, count), slice(span, count + 1, size_of(span))
-  jobs[head.seq], jobs[rest.seq], changed_jobs[head.seq], changed_jobs[rest.seq] = head, rest, true, true
-  if span.state == WAITING then member_changes[ready_member(rest)] = true end
-  if span.state == COMPLETED then member_changes[finished_member(rest)] = true end
+  local head, rest = slice(span, 1, count), slice(span, count + 1, records.size_of(span))
+  records.jobs[head.seq], records.jobs[rest.seq], pending.jobs[head.seq], pending.jobs[rest.seq] =
+    head, rest, true, true
+  if span.state == states.WAITING then pending.members[ready_member(rest)] = true end
+  if span.state == states.COMPLETED then pending.members[finished_member(rest)] = true end
   return head, rest
 end
 
 -- Returns the stored job or span that has a seq, or false.
 local function find_stored(seq)
-  local found, first = get_stored(seq), seq - seq % BLOCK
+  local found, first = records.get_stored(seq), seq - seq % records.BLOCK
   if found then return found end
   for earlier = seq - 1, first, -1 do
-    if jobs[earlier] == nil then prefetch_range(first, earlier) end
-    found = jobs[earlier]
-    if found then return earlier + size_of(found) > seq and found end
+    if records.jobs[earlier] == nil then records.prefetch_range(first, earlier) end
+    found = records.jobs[earlier]
+    if found then return earlier + records.size_of(found) > seq and found end
   end
   return false
 end
@@ -58,7 +80,7 @@ end
 -- Returns the job with a seq, to read it.
 local function view_job(seq)
   local found = find_stored(seq)
-  if not found or size_of(found) == 1 then return found end
+  if not found or records.size_of(found) == 1 then return found end
   return slice(found, seq - found.seq + 1, seq - found.seq + 1)
 end
 
@@ -67,16 +89,29 @@ local function get_job(seq, count)
   local found = find_stored(seq)
   if not found or not found.extra then return found end
   if found.seq < seq then found = select(2, split(found, seq - found.seq)) end
-  if size_of(found) > (count or 1) then found = split(found, count or 1) end
+  if records.size_of(found) > (count or 1) then found = split(found, count or 1) end
   return found
 end
 
 local function seq_with_id(id)
-  local stored = get_field('i' .. id)
-  return stored and (unpack_from('>d', stored))
+  local stored = storage.get_field('i' .. id)
+  return stored and (struct.unpack('>d', stored))
 end
 
 local function job_with_id(id)
   local seq = seq_with_id(id)
   return seq and get_job(seq)
 end
+
+return {
+  MAX_INLINE_BYTES = MAX_INLINE_BYTES,
+  ready_member = ready_member,
+  finished_member = finished_member,
+  slice = slice,
+  split = split,
+  find_stored = find_stored,
+  view_job = view_job,
+  get_job = get_job,
+  seq_with_id = seq_with_id,
+  job_with_id = job_with_id,
+}

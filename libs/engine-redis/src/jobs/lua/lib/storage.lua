@@ -17,32 +17,37 @@
 --   w worker       the worker's latest claim
 --
 -- The files in ../features add the types F, I, K, S, T, W, p, q, s, u and z.
-local log_key, end_key, due_key = KEYS[1], KEYS[2], KEYS[3]
-local groups_key, lock_key, state_key, records_key, index_key, workers_key, recent_key = unpack(KEYS, #KEYS - 6)
-local pack, unpack_from, sub, floor, min, max = struct.pack, struct.unpack, string.sub, math.floor, math.min, math.max
-local now = tonumber(ARGV[2]) or now_ms()
+local pending = require('lib.pending')
 
--- The limits on the work of one step.
-local STEP_JOBS, STEP_BYTES = 1000, 8388608
+local records_key, index_key = KEYS[#KEYS - 3], KEYS[#KEYS - 2]
+
 -- The Lua stack holds only a few thousand arguments.
 local MAX_ARGUMENTS = 2000
 
--- In these tables, false stands for a field or member that is absent or to be removed.
-local known_fields, field_changes, member_changes = {}, {}, {}
--- The arguments of HSET, ZADD and ZREM. A writer that changes each field or member once may append to them directly.
-local set_fields, added_members, removed_members = {}, {}, {}
+-- The fields that this step has read. False stands for an absent one.
+local known_fields = {}
 local commands = {}
+
+local function read_clock()
+  local time = redis.call('TIME')
+  return time[1] * 1000 + math.floor(time[2] / 1000)
+end
+
+-- Every word of a command must be a string: Redis 7.2.0 to 7.2.4 turn the number 100000000 into `1e+8`.
+local function text(number) return string.format('%.0f', number) end
 
 -- Reads fields of `records` with few commands, so that `get_field` needs none.
 local function prefetch_fields(fields)
   for from = 1, #fields, MAX_ARGUMENTS do
-    local values = redis.call('HMGET', records_key, unpack(fields, from, min(#fields, from + MAX_ARGUMENTS - 1)))
-    for at = 1, #values do known_fields[fields[from + at - 1]] = values[at] end
+    local values = redis.call('HMGET', records_key, unpack(fields, from, math.min(#fields, from + MAX_ARGUMENTS - 1)))
+    for at = 1, #values do
+      known_fields[fields[from + at - 1]] = values[at]
+    end
   end
 end
 
 local function get_field(field)
-  local value = field_changes[field]
+  local value = pending.fields[field]
   if value == nil then value = known_fields[field] end
   if value == nil then
     value = redis.call('HGET', records_key, field)
@@ -55,42 +60,89 @@ end
 -- No member continues a prefix with the byte 255.
 local function first_members(prefix, count, after)
   local from = after and '(' .. after or '[' .. prefix
-  return redis.call('ZRANGEBYLEX', index_key, from, '(' .. prefix .. '\255', 'LIMIT', '0', count == 1 and '1' or text(count))
+  return redis.call(
+    'ZRANGEBYLEX',
+    index_key,
+    from,
+    '(' .. prefix .. '\255',
+    'LIMIT',
+    '0',
+    count == 1 and '1' or text(count)
+  )
 end
 
 -- The number in the last 8 bytes of a member.
-local function last_number(member) return (unpack_from('>d', member, #member - 7)) end
+local function last_number(member) return (struct.unpack('>d', member, #member - 7)) end
 
 -- Buffers a command, whose words must be strings.
 local function write(...) commands[#commands + 1] = { ... } end
 
 local function write_all(name, key, words)
-  for from = 1, #words, MAX_ARGUMENTS do write(name, key, unpack(words, from, min(#words, from + MAX_ARGUMENTS - 1))) end
+  for from = 1, #words, MAX_ARGUMENTS do
+    write(name, key, unpack(words, from, math.min(#words, from + MAX_ARGUMENTS - 1)))
+  end
 end
 
 local function write_changes()
-  local added, removed, size = set_fields, {}, #set_fields
-  for field, value in pairs(field_changes) do
-    if value then added[size + 1], added[size + 2], size = field, value, size + 2 else removed[#removed + 1] = field end
+  local added, removed, size = pending.set_fields, {}, #pending.set_fields
+  for field, value in pairs(pending.fields) do
+    if value then
+      added[size + 1], added[size + 2], size = field, value, size + 2
+    else
+      removed[#removed + 1] = field
+    end
   end
   write_all('HSET', records_key, added)
   write_all('HDEL', records_key, removed)
-  added, removed, size = added_members, removed_members, #added_members
-  for member, is_added in pairs(member_changes) do
-    if is_added then added[size + 1], added[size + 2], size = '0', member, size + 2 else removed[#removed + 1] = member end
+  added, removed, size = pending.added_members, pending.removed_members, #pending.added_members
+  for member, is_added in pairs(pending.members) do
+    if is_added then
+      added[size + 1], added[size + 2], size = '0', member, size + 2
+    else
+      removed[#removed + 1] = member
+    end
   end
   write_all('ZADD', index_key, added)
   write_all('ZREM', index_key, removed)
-  set_fields, added_members, removed_members = {}, {}, {}
+  pending.set_fields, pending.added_members, pending.removed_members = {}, {}, {}
 end
 
 -- Runs the buffered commands, or none if the user lacks the permission for one.
 local function flush()
   for _, command in ipairs(commands) do
-    if not redis.acl_check_cmd(unpack(command, 1, min(#command, 5))) then
+    if not redis.acl_check_cmd(unpack(command, 1, math.min(#command, 5))) then
       error(redis.error_reply('NOPERM this user may not run ' .. command[1] .. ' on ' .. command[2]))
     end
   end
-  for _, command in ipairs(commands) do redis.call(unpack(command)) end
-  known_fields, field_changes, member_changes, commands = {}, {}, {}, {}
+  for _, command in ipairs(commands) do
+    redis.call(unpack(command))
+  end
+  known_fields, pending.fields, pending.members, commands = {}, {}, {}, {}
 end
+
+return {
+  now = tonumber(ARGV[2]) or read_clock(),
+  NEVER = 2 ^ 53 - 1,
+  -- The limits on the work of one step.
+  STEP_JOBS = 1000,
+  STEP_BYTES = 8388608,
+  log_key = KEYS[1],
+  end_key = KEYS[2],
+  due_key = KEYS[3],
+  groups_key = KEYS[#KEYS - 6],
+  lock_key = KEYS[#KEYS - 5],
+  state_key = KEYS[#KEYS - 4],
+  workers_key = KEYS[#KEYS - 1],
+  recent_key = KEYS[#KEYS],
+  records_key = records_key,
+  index_key = index_key,
+  text = text,
+  prefetch_fields = prefetch_fields,
+  get_field = get_field,
+  first_members = first_members,
+  last_number = last_number,
+  write = write,
+  write_all = write_all,
+  write_changes = write_changes,
+  flush = flush,
+}

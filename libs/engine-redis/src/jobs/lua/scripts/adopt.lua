@@ -1,15 +1,26 @@
 -- Gives an id to a running job that has none.
 -- Arguments: token, id. Result: 1 if the job has the id now, else 0.
-return respond(function()
-  local seq, id = leased_seq(args[1]), args[2]
-  local job = seq and get_job(seq)
-  if not job or job.state ~= RUNNING then return 0 end
+local features = require('lib.features')
+local lease_pages = require('lib.lease_pages')
+local pending = require('lib.pending')
+local request = require('lib.request')
+local spans = require('lib.spans')
+local states = require('lib.states')
+local transitions = require('lib.transitions')
+
+local args = request.args
+local state = require('lib.partition').state
+
+return request.respond(function()
+  local seq, id = lease_pages.leased_seq(args[1]), args[2]
+  local job = seq and spans.get_job(seq)
+  if not job or job.state ~= states.RUNNING then return 0 end
   if job.id ~= '' then return job.id == id and 1 or 0 end
-  local holder = job_with_id(id)
-  if holder and holder.state < COMPLETED then return 0 end
-  if holder then drop(holder) end
-  job.id, changed_jobs[seq] = id, true
-  index_id(id, seq)
-  if IS_FULL then watching.record(job, RUNNING) end
+  local holder = spans.job_with_id(id)
+  if holder and holder.state < states.COMPLETED then return 0 end
+  if holder then transitions.drop(holder) end
+  job.id, pending.jobs[seq] = id, true
+  transitions.index_id(id, seq)
+  if state.extension then features.watching.record(job, states.RUNNING) end
   return 1
 end, true)

@@ -1,33 +1,50 @@
 -- Changes a tracked job.
 -- Arguments: id; `cancel`, `runNow` or `retry`. Result: 1, or 0 if the change does not apply to its state.
+local features = require('lib.features')
+local pending = require('lib.pending')
+local records = require('lib.records')
+local request = require('lib.request')
+local spans = require('lib.spans')
+local states = require('lib.states')
+local transitions = require('lib.transitions')
+
+local args = request.args
+local now = require('lib.storage').now
+local state = require('lib.partition').state
+
 local function enqueue_now(job)
-  set_state(job, WAITING)
-  set_extra(job, 'enqueued_at', now)
-  set_extra(job, 'due_at', nil)
+  records.set_state(job, states.WAITING)
+  records.set_extra(job, 'enqueued_at', now)
+  records.set_extra(job, 'due_at', nil)
   job.since = now
-  enqueue(job)
+  transitions.enqueue(job)
 end
 
 local function run_now(job)
-  member_changes[timer_member(job, job.since)] = false
+  pending.members[transitions.timer_member(job, job.since)] = false
   enqueue_now(job)
 end
 
 local function restart(job)
-  member_changes[finished_member(job)] = false
-  if IS_FULL then features.restarting(job) end
-  reset_attempts(job)
+  pending.members[spans.finished_member(job)] = false
+  features.hooks.restarting(job)
+  transitions.reset_attempts(job)
   job.extra.is_restarted, job.extra.is_awaited = true, nil
   enqueue_now(job)
 end
 
-return respond(function()
-  local job, change = job_with_id(args[1]), args[2]
+return request.respond(function()
+  local job, change = spans.job_with_id(args[1]), args[2]
   if not job then return 0 end
-  if change == 'cancel' and job.state < COMPLETED then finish(job, CANCELLED)
-  elseif change == 'runNow' and job.state == DELAYED and not extra_of(job).is_parked then run_now(job)
-  elseif change == 'retry' and job.state == FAILED then restart(job)
-  else return 0 end
+  if change == 'cancel' and job.state < states.COMPLETED then
+    transitions.finish(job, states.CANCELLED)
+  elseif change == 'runNow' and job.state == states.DELAYED and not records.extra_of(job).is_parked then
+    run_now(job)
+  elseif change == 'retry' and job.state == states.FAILED then
+    restart(job)
+  else
+    return 0
+  end
   state.is_touched = true
   return 1
 end)

@@ -1,18 +1,28 @@
 -- Sets the state of a leased job. It keeps its lease.
 -- Arguments: token; `waiting` or `running`. Result: 1, or 0 if the lease has ended or is revoked.
-return respond(function()
-  local seq = leased_seq(args[1])
-  local job = seq and get_job(seq)
-  if not job or job.state >= COMPLETED then return 0 end
+local lease_pages = require('lib.lease_pages')
+local leases = require('lib.leases')
+local records = require('lib.records')
+local request = require('lib.request')
+local spans = require('lib.spans')
+local states = require('lib.states')
+local transitions = require('lib.transitions')
+
+local args = request.args
+
+return request.respond(function()
+  local seq = lease_pages.leased_seq(args[1])
+  local job = seq and spans.get_job(seq)
+  if not job or job.state >= states.COMPLETED then return 0 end
   if args[2] == 'running' then
-    count_start(job)
-  elseif job.state == RUNNING then
-    undo_start(job)
-    if is_purged(job) then
-      finish(job, CANCELLED)
+    leases.count_start(job)
+  elseif job.state == states.RUNNING then
+    leases.undo_start(job)
+    if leases.is_purged(job) then
+      transitions.finish(job, states.CANCELLED)
       return 0
     end
-    set_state(job, WAITING)
+    records.set_state(job, states.WAITING)
   end
   return 1
 end, true)

@@ -1,22 +1,33 @@
 -- Cancels waiting and retrying jobs, as far as one step reaches.
--- Arguments: 1 to include delayed jobs, the tenant (in the full script) or 0 for all, the first seq, the last seq or 0 for
+-- Arguments: 1 to include delayed jobs, the tenant or 0 for all, the first seq, the last seq or 0 for
 -- the end of the log.
 -- Result: { the number of cancelled jobs, the seq to continue from or 0, the last seq }.
+local features = require('lib.features')
+local reading = require('lib.reading')
+local records = require('lib.records')
+local request = require('lib.request')
+local spans = require('lib.spans')
+local states = require('lib.states')
+local transitions = require('lib.transitions')
+
+local args = request.args
+local state = require('lib.partition').state
+
 local includes_delayed, tenant, first, last = args[1] == 1, args[2], args[3], args[4]
 
-local function matches(job) return job.seq <= last and (tenant == 0 or (extra_of(job).tenant or '') == tenant) end
+local function matches(job) return job.seq <= last and (tenant == 0 or (records.extra_of(job).tenant or '') == tenant) end
 
-return respond(function()
-  local states, count = { WAITING, RETRYING, includes_delayed and DELAYED or nil }, 0
+return request.respond(function()
+  local job_states, count = { states.WAITING, states.RETRYING, includes_delayed and states.DELAYED or nil }, 0
   if last == 0 then last = state.cursor end
   if tenant == 0 then state.purged_token = state.token end
-  if IS_FULL and tenant ~= 0 and not tenancy.start_purge(tenant, states) then return { 0, 0, last } end
-  local from = scan(states, first, false, function(seq)
+  if tenant ~= 0 and not features.tenants.start_purge(tenant, job_states) then return { 0, 0, last } end
+  local from = reading.scan(job_states, first, false, function(seq)
     if seq > last then return true end
-    if not matches(find_stored(seq)) then return false end
-    local job = get_job(seq)
-    if IS_FULL and includes_delayed and successors.matches(job, matches) then count = count + 1 end
-    finish(job, CANCELLED)
+    if not matches(spans.find_stored(seq)) then return false end
+    local job = spans.get_job(seq)
+    if includes_delayed and features.successors.matches(job, matches) then count = count + 1 end
+    transitions.finish(job, states.CANCELLED)
     count = count + 1
   end)
   return { count, from <= last and from or 0, last }

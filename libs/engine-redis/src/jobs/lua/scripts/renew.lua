@@ -1,15 +1,23 @@
 -- Extends leases.
 -- Arguments: lease ms, keyed lease ms, then the tokens. Result: { the tokens that have ended, those that are revoked }.
-return respond(function()
+local lease_pages = require('lib.lease_pages')
+local request = require('lib.request')
+local spans = require('lib.spans')
+local states = require('lib.states')
+
+local args = request.args
+local now = require('lib.storage').now
+
+return request.respond(function()
   local lost, revoked, terms = {}, {}, {}
   for at = 3, #args do
     local token = args[at]
-    local seq = leased_seq(token)
+    local seq = lease_pages.leased_seq(token)
     if seq then
-      local worker = lease_terms[token][WORKER]
-      if terms[WORKER] ~= worker then terms = { now + args[1], now + args[2], worker } end
-      put_leases(token, 1, seq, terms)
-      if find_stored(seq).state >= COMPLETED then revoked[#revoked + 1] = token end
+      local worker = lease_pages.lease_terms[token][lease_pages.WORKER]
+      if terms[lease_pages.WORKER] ~= worker then terms = { now + args[1], now + args[2], worker } end
+      lease_pages.put_leases(token, 1, seq, terms)
+      if spans.find_stored(seq).state >= states.COMPLETED then revoked[#revoked + 1] = token end
     else
       lost[#lost + 1] = token
     end

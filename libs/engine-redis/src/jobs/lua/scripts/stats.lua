@@ -2,16 +2,29 @@
 -- Arguments: none. Result: { the count of each state, for how many ms the oldest ready job has been available, the
 -- workers, the offset of the first unfinished job, when the next delayed or retrying job is due (0 without delayed
 -- jobs) }.
-return respond(function()
-  local oldest, due_at = now, first_time('t')
-  for _, member in ipairs((lane_heads('r'))) do
-    local job = get_stored(last_number(member))
-    if string.byte(job.lane) > 0 then oldest = min(oldest, job.since) end
+local features = require('lib.features')
+local reading = require('lib.reading')
+local records = require('lib.records')
+local request = require('lib.request')
+local states = require('lib.states')
+local storage = require('lib.storage')
+local timers = require('lib.timers')
+
+local now = storage.now
+local state = require('lib.partition').state
+
+return request.respond(function()
+  local oldest, due_at = now, timers.first_time('t')
+  for _, member in ipairs((reading.lane_heads('r'))) do
+    local job = records.get_stored(storage.last_number(member))
+    if string.byte(job.lane) > 0 then oldest = math.min(oldest, job.since) end
   end
-  if IS_FULL then oldest = min(oldest, tenancy.oldest_ready()) end
+  if state.extension then oldest = math.min(oldest, features.tenants.oldest_ready()) end
   return {
-    state.counts, now - oldest, redis.call('ZCOUNT', workers_key, '(' .. text(now), '+inf'),
-    min(lowest_seq({ DELAYED, WAITING, RUNNING, RETRYING }) - 1, state.cursor),
-    state.counts[DELAYED] > 0 and due_at < NEVER and due_at or 0,
+    state.counts,
+    now - oldest,
+    redis.call('ZCOUNT', storage.workers_key, '(' .. storage.text(now), '+inf'),
+    math.min(reading.lowest_seq({ states.DELAYED, states.WAITING, states.RUNNING, states.RETRYING }) - 1, state.cursor),
+    state.counts[states.DELAYED] > 0 and due_at < storage.NEVER and due_at or 0,
   }
 end)

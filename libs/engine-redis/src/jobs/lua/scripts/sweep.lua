@@ -1,42 +1,64 @@
 -- Deletes the entries that no job needs, once they are beyond the replay limits and every other group has read them.
 -- Arguments: replay ms, replay messages, the ms after which the log expires if no job needs it.
 -- Result: 1 if there is more to delete, else 0.
+local entries = require('lib.entries')
+local ownership = require('lib.ownership')
+local partition = require('lib.partition')
+local pending = require('lib.pending')
+local reading = require('lib.reading')
+local records = require('lib.records')
+local request = require('lib.request')
+local spans = require('lib.spans')
+local states = require('lib.states')
+local storage = require('lib.storage')
+local stream = require('stream')
+
+local args = request.args
+local now = storage.now
+local state = partition.state
+
 local STEP_TRIMMED = 100000
 local replay_ms, replay_count, retention_ms = unpack(args)
 
 -- The last seq that every other group has read.
 local function acknowledged_seq()
-  local seq, own = state.cursor, workers_group()
-  for _, group in ipairs(groups_of(log_key)) do
-    if group.name ~= own then seq = min(seq, group.seq) end
+  local seq, own = state.cursor, ownership.workers_group()
+  for _, group in ipairs(stream.groups_of(storage.log_key)) do
+    if group.name ~= own then seq = math.min(seq, group.seq) end
   end
   return seq
 end
 
 -- Deletes entries between those that jobs need. Returns the last seq that it has covered.
 local function delete_between(from, to)
-  return read_entries(from, to, function(seq, id)
-    local job = find_stored(seq)
-    if not (job and needs_record(job)) then freed_entries[#freed_entries + 1] = id end
+  return entries.read_entries(from, to, function(seq, id)
+    local job = spans.find_stored(seq)
+    if not (job and records.needs_record(job)) then pending.freed_entries[#pending.freed_entries + 1] = id end
   end)
 end
 
-return respond(function()
-  local first = first_from(log_key, '0')
+return request.respond(function()
+  local first = stream.first_from(storage.log_key, '0')
   if not first then return 0 end
-  local acknowledged, needed = acknowledged_seq(), lowest_seq({ 0, DELAYED, WAITING, RUNNING, RETRYING, FAILED })
-  if needed == NEVER and acknowledged == last_seq and redis.call('EXISTS', due_key) == 0 then
-    if redis.call('PTTL', log_key) < 0 then write('PEXPIRE', log_key, text(retention_ms)) end
+  local acknowledged, needed =
+    acknowledged_seq(),
+    reading.lowest_seq({ 0, states.DELAYED, states.WAITING, states.RUNNING, states.RETRYING, states.FAILED })
+  if needed == storage.NEVER and acknowledged == partition.last_seq and redis.call('EXISTS', storage.due_key) == 0 then
+    if redis.call('PTTL', storage.log_key) < 0 then
+      storage.write('PEXPIRE', storage.log_key, storage.text(retention_ms))
+    end
   else
-    write('PERSIST', log_key)
+    storage.write('PERSIST', storage.log_key)
   end
-  local recent = time_of(first) >= now - replay_ms and seq_of(first) or find(log_key, now - replay_ms) or last_seq + 1
-  local from = max(state.swept + 1, seq_of(first))
-  local to = min(max(recent - 1, last_seq - replay_count), acknowledged, state.freed)
+  local recent = stream.time_of(first) >= now - replay_ms and stream.seq_of(first)
+    or stream.find(storage.log_key, now - replay_ms)
+    or partition.last_seq + 1
+  local from = math.max(state.swept + 1, stream.seq_of(first))
+  local to = math.min(math.max(recent - 1, partition.last_seq - replay_count), acknowledged, state.freed)
   if from > to then return 0 end
   if needed > from then
-    state.swept = min(to, needed - 1, from + STEP_TRIMMED)
-    write('XTRIM', log_key, 'MINID', text(state.swept + 1))
+    state.swept = math.min(to, needed - 1, from + STEP_TRIMMED)
+    storage.write('XTRIM', storage.log_key, 'MINID', storage.text(state.swept + 1))
   else
     state.swept = delete_between(from, to)
   end

@@ -1,6 +1,10 @@
 -- The stored form of leases. A page holds those of consecutive tokens, as a MessagePack list of groups. A group starts
 -- with the terms of its leases, which pairs of a position in the page and a seq follow. The terms are when the leases
 -- end, until when a disconnected worker may run jobs with a key, and the worker's pub/sub channel.
+local events = require('lib.events')
+local pending = require('lib.pending')
+local storage = require('lib.storage')
+
 local PAGE = 64
 local ENDS_AT, KEYED_UNTIL, WORKER = 1, 2, 3
 
@@ -9,18 +13,18 @@ local lease_seqs, lease_terms = {}, {}
 -- By page: when its first lease ends according to the index, or NEVER.
 local page_ends, changed_pages = {}, {}
 
-local function page_field(page) return pack('>c1d', 'l', page) end
+local function page_field(page) return struct.pack('>c1d', 'l', page) end
 
-local function expiry_member(ends_at, page) return pack('>c1dd', 'e', ends_at, page) end
+local function expiry_member(ends_at, page) return struct.pack('>c1dd', 'e', ends_at, page) end
 
 local function load_page(page)
-  local stored, ends_at = get_field(page_field(page)), NEVER
+  local stored, ends_at = storage.get_field(page_field(page)), storage.NEVER
   for _, group in ipairs(stored and cmsgpack.unpack(stored) or {}) do
     for at = WORKER + 1, #group, 2 do
       local token = page * PAGE + group[at]
       lease_seqs[token], lease_terms[token] = group[at + 1], group
     end
-    ends_at = min(ends_at, group[ENDS_AT])
+    ends_at = math.min(ends_at, group[ENDS_AT])
   end
   page_ends[page] = ends_at
 end
@@ -31,6 +35,8 @@ local function leased_seq(token)
   if not page_ends[page] then load_page(page) end
   return lease_seqs[token]
 end
+
+local function worker_of(token) return leased_seq(token) and lease_terms[token][WORKER] end
 
 -- Sets the leases of `count` consecutive tokens and seqs, or ends them if `seq` is nil.
 local function put_leases(token, count, seq, terms)
@@ -46,26 +52,44 @@ local function put_leases(token, count, seq, terms)
 end
 
 local function write_page(page)
-  local groups, group, group_terms, size, ends_at, first = {}, nil, nil, 0, NEVER, page * PAGE
+  local groups, size, ends_at, first = {}, 0, storage.NEVER, page * PAGE
+  local group, group_terms
   for position = 0, PAGE - 1 do
     local terms = lease_terms[first + position]
     if terms then
       if terms ~= group_terms then
         group, group_terms, size = { unpack(terms, 1, WORKER) }, terms, WORKER
-        groups[#groups + 1], ends_at = group, min(ends_at, terms[ENDS_AT])
+        groups[#groups + 1], ends_at = group, math.min(ends_at, terms[ENDS_AT])
       end
       group[size + 1], group[size + 2], size = position, lease_seqs[first + position], size + 2
     end
   end
-  field_changes[page_field(page)] = #groups > 0 and cmsgpack.pack(groups)
+  pending.fields[page_field(page)] = #groups > 0 and cmsgpack.pack(groups)
   if ends_at == page_ends[page] then return end
-  if page_ends[page] < NEVER then member_changes[expiry_member(page_ends[page], page)] = false end
-  if ends_at < NEVER then member_changes[expiry_member(ends_at, page)] = true end
+  if page_ends[page] < storage.NEVER then pending.members[expiry_member(page_ends[page], page)] = false end
+  if ends_at < storage.NEVER then pending.members[expiry_member(ends_at, page)] = true end
   page_ends[page] = ends_at
-  wake_at(ends_at)
+  events.wake_at(ends_at)
 end
 
 local function write_leases()
-  for page in pairs(changed_pages) do write_page(page) end
+  for page in pairs(changed_pages) do
+    write_page(page)
+  end
   changed_pages = {}
 end
+
+table.insert(pending.writers, write_leases)
+
+return {
+  PAGE = PAGE,
+  ENDS_AT = ENDS_AT,
+  KEYED_UNTIL = KEYED_UNTIL,
+  WORKER = WORKER,
+  lease_seqs = lease_seqs,
+  lease_terms = lease_terms,
+  expiry_member = expiry_member,
+  leased_seq = leased_seq,
+  worker_of = worker_of,
+  put_leases = put_leases,
+}

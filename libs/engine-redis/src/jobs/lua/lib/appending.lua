@@ -1,26 +1,34 @@
 -- The parts of the append that index its entries.
 -- KEYS[4] and KEYS[5] are its sender and ids. ARGV[1] is its batch, ARGV[3] the number of its messages, ARGV[4] its
 -- sender's id, and ARGV[5] is '1' if the sender needs the admissions.
--- Result: 1 if nothing was appended and the full script must run. Otherwise '+' if the partition has used a feature or
--- else '-', and then a letter for each message unless all were added: added, taken, full or unknown.
-local outcome_key, needs_outcome = sub(state_key, 1, -6) .. 'outcome:' .. ARGV[4], ARGV[5] == '1'
+-- Result: 1 if nothing was appended and the call must be repeated. Otherwise a letter for each message (added, taken, full
+-- or unknown), or '' if all were added.
+local storage = require('lib.storage')
+
+local now = storage.now
+
+local outcome_key, needs_outcome = string.sub(storage.state_key, 1, -6) .. 'outcome:' .. ARGV[4], ARGV[5] == '1'
 local is_indexing, outcome = false, ''
+-- Loading a module reads the state, which may fail, so `prepare_append` sets these.
+local indexing, discards
 -- The dedupe ids by seq, and for each message that got no entry, the seq before it and its dedupe id.
 local dedupe_ids, skipped = {}, {}
 
 local function note_entry(seq, dedupe_id, fields, count)
   if dedupe_id then dedupe_ids[seq] = dedupe_id end
-  read_job(seq, now, fields, count)
+  if is_indexing then indexing.read_job(seq, now, fields, count) end
 end
 
-local function note_skipped(seq, dedupe_id) skipped[#skipped + 1], skipped[#skipped + 2] = seq, dedupe_id end
+local function note_skipped(seq, dedupe_id)
+  skipped[#skipped + 1], skipped[#skipped + 2] = seq, dedupe_id
+end
 
-local function append_result() return (state and state.extension and '+' or '-') .. outcome end
+local function append_result() return outcome end
 
 -- The result for a batch that was appended before.
 local function repeated_result(number)
   local stored = needs_outcome and redis.call('GET', outcome_key) or ''
-  if sub(stored, 1, #number + 1) == number .. ' ' then outcome = sub(stored, #number + 2) end
+  if string.sub(stored, 1, #number + 1) == number .. ' ' then outcome = string.sub(stored, #number + 2) end
   return append_result()
 end
 
@@ -28,15 +36,17 @@ end
 -- entries, and reports it.
 local function prepare_append()
   local is_done, is_loaded = pcall(function()
-    if not load_state() then return false end
-    advance()
-    if IS_FULL then catch_up() end
+    local partition = require('lib.partition')
+    if not partition.open() then return false end
+    local steps = require('lib.steps')
+    steps.advance()
+    steps.catch_up()
+    indexing, discards = require('lib.indexing'), require('lib.transitions').discards
+    is_indexing = partition.state.cursor == partition.last_seq
     return true
   end)
-  is_indexing = is_done and is_loaded and state.cursor == last_seq
-  if IS_LEAN then return is_indexing end
   if is_indexing or not (is_done and is_loaded and needs_outcome) then return true end
-  redis.call('PUBLISH', log_key, '')
+  redis.call('PUBLISH', storage.log_key, '')
   return false
 end
 
@@ -59,13 +69,27 @@ end
 
 -- The append calls this last, with the seq before its entries and their last one. It returns the notification.
 local function index_appended(number, before, last)
-  is_indexing = is_indexing and pcall(function()
-    if last - before == tonumber(ARGV[3]) then keep_batch(before + 1, last, ARGV[1]) end
-    add_new_jobs(last)
-    commit()
-  end)
+  is_indexing = is_indexing
+    and pcall(function()
+      if last - before == tonumber(ARGV[3]) and last > before + 1 then
+        require('lib.recent').keep_batch(before + 1, last, ARGV[1])
+      end
+      indexing.add_new_jobs(last)
+      require('lib.steps').commit()
+    end)
   if not is_indexing or skipped[1] or next(discards) then outcome = describe_outcome(before, last) end
   if needs_outcome and outcome ~= '' then redis.call('SET', outcome_key, number .. ' ' .. outcome, 'PX', '600000') end
   -- Idle workers respond to any other notification with a request, which continues the work.
-  return is_indexing and (take_wake_message() or '!' .. cmsgpack.pack({ wake_in_ms() })) or ''
+  if not is_indexing then return '' end
+  local events = require('lib.events')
+  return events.take_wake_message() or '!' .. cmsgpack.pack({ events.wake_in_ms() })
 end
+
+return {
+  note_entry = note_entry,
+  note_skipped = note_skipped,
+  append_result = append_result,
+  repeated_result = repeated_result,
+  prepare_append = prepare_append,
+  index_appended = index_appended,
+}

@@ -1,0 +1,88 @@
+-- The counters of a partition, which `state` holds as a MessagePack array. New fields go to the end.
+local storage = require('lib.storage')
+
+-- The value of `state` after the queue has become a plain channel.
+local DISOWNED = 'disowned'
+
+local function decode_state(stored)
+  local values = cmsgpack.unpack(stored)
+  return {
+    cursor = values[1], -- The last seq that was indexed.
+    counts = values[2], -- The number of jobs in each state.
+    sequence = values[3], -- The last turn.
+    token = values[4], -- The last token.
+    priorities = values[5], -- A bit for each priority that a job has had.
+    contested = values[6], -- The picks since the last one that went to a lower priority.
+    lower = values[7], -- The priority of that pick.
+    wake_at = values[8], -- No job is due and no lease ends before this time.
+    forget_at = values[9], -- No finished job reaches its age limit before this time.
+    keep_ms = values[10],
+    keep_count = values[11],
+    freed = values[12], -- The highest seq whose job no longer needs its record.
+    swept = values[13], -- Up to this seq, the log holds only records that jobs need.
+    is_touched = values[14], -- The records no longer tell the whole state.
+    purged_token = values[15], -- The last token at the latest purge. Absent before one.
+    recent = values[16], -- The directory of the cached batches, if any.
+    extension = values[17], -- See features/extension.lua. Absent until the partition has used a feature.
+  }
+end
+
+local stored_state, stored_end = unpack(redis.call('MGET', storage.state_key, storage.end_key))
+local last_seq = tonumber(stored_end) or 0
+local state = stored_state and stored_state ~= DISOWNED and decode_state(stored_state)
+-- Without a state of this log, `open` fills the table.
+if not state or state.cursor > last_seq then state = {} end
+
+-- Call it before any use of the state. Returns false if the store does not own the partition.
+local function open()
+  if state.cursor then return true end
+  local created = stored_state ~= DISOWNED and require('lib.ownership').take(last_seq)
+  if not created then return false end
+  for name, value in pairs(created) do
+    state[name] = value
+  end
+  return true
+end
+
+-- Makes this step write even without a change, so that WAITAOF after a repeated call also waits for the earlier one.
+local function force_write() stored_state = nil end
+
+local function write_state()
+  local packed = cmsgpack.pack({
+    state.cursor,
+    state.counts,
+    state.sequence,
+    state.token,
+    state.priorities,
+    state.contested,
+    state.lower,
+    state.wake_at,
+    state.forget_at,
+    state.keep_ms,
+    state.keep_count,
+    state.freed,
+    state.swept,
+    state.is_touched,
+    state.purged_token or false,
+    state.recent or false,
+    state.extension,
+  })
+  if packed ~= stored_state then storage.write('SET', storage.state_key, packed) end
+  stored_state = packed
+end
+
+-- Reserves consecutive turns, and returns the first.
+local function next_turns(count)
+  state.sequence = state.sequence + count
+  return state.sequence - count + 1
+end
+
+return {
+  state = state,
+  DISOWNED = DISOWNED,
+  last_seq = last_seq,
+  open = open,
+  force_write = force_write,
+  write_state = write_state,
+  next_turns = next_turns,
+}
