@@ -35,7 +35,8 @@ beforeEach(() => {
 });
 
 const put = async (queue = 'print'): Promise<string> => (await claims.put(utf8('page'), { queue })).key;
-const payloads = (): string[] => [...objects.keys()].filter((key) => key !== SCAN_KEY);
+/** A set, because concurrent puts reach the store in the order in which the thread pool finishes their checksums. */
+const payloads = (): Set<string> => new Set([...objects.keys()].filter((key) => key !== SCAN_KEY));
 
 function cleanUpOn(atDay: number, ...inUse: readonly (string | Error)[]): Promise<number> {
   day = atDay;
@@ -51,9 +52,9 @@ it('removes a payload after two scans have found it expired and unused', async (
   await cleanUpOn(13.9);
   expect(scans).toBe(0);
   await cleanUpOn(14, used);
-  expect(payloads()).toEqual([used, unused]);
+  expect(payloads()).toEqual(new Set([used, unused]));
   await cleanUpOn(15, used);
-  expect(payloads()).toEqual([used]);
+  expect(payloads()).toEqual(new Set([used]));
 });
 
 it('keeps a payload that only one scan in a row has missed', async () => {
@@ -63,9 +64,9 @@ it('keeps a payload that only one scan in a row has missed', async () => {
     await cleanUpOn(atDay + 1, key);
   }
   await cleanUpOn(26);
-  expect(payloads()).toEqual([key]);
+  expect(payloads()).toEqual(new Set([key]));
   await cleanUpOn(27);
-  expect(payloads()).toEqual([]);
+  expect(payloads()).toEqual(new Set());
 });
 
 it('needs two scans also for a payload that expired after the previous one', async () => {
@@ -74,14 +75,14 @@ it('needs two scans also for a payload that expired after the previous one', asy
   const later = await put();
   await cleanUpOn(14);
   await cleanUpOn(15);
-  expect(payloads()).toEqual([later]);
+  expect(payloads()).toEqual(new Set([later]));
 });
 
 it('scans once a day for all workers, which return when the next scan is due', async () => {
   await put();
   const delaysInDays = [await cleanUpOn(14), await cleanUpOn(14.75)].map((delayMs) => delayMs / DAY_MS - 0.05);
   expect(delaysInDays).toEqual([expect.closeTo(1, 0.9), expect.closeTo(0.25, 0.9)]);
-  expect({ scans, payloads: payloads().length }).toEqual({ scans: 1, payloads: 1 });
+  expect({ scans, payloads: payloads().size }).toEqual({ scans: 1, payloads: 1 });
 });
 
 it('leaves a scan to the worker that has started it, for an hour', async () => {
@@ -98,14 +99,14 @@ it('leaves the payloads of other queues and of events alone', async () => {
   await put();
   await cleanUpOn(14);
   await cleanUpOn(15);
-  expect(payloads()).toEqual(others);
+  expect(payloads()).toEqual(new Set(others));
 });
 
 it('removes nothing after a scan that failed', async () => {
   const key = await put();
   await cleanUpOn(14);
   await expect(cleanUpOn(15, new Error('the broker is unreachable'))).rejects.toThrow('the broker is unreachable');
-  expect(payloads()).toEqual([key]);
+  expect(payloads()).toEqual(new Set([key]));
 });
 
 it.each([
@@ -118,9 +119,9 @@ it.each([
   const key = await put();
   objects.set(SCAN_KEY, utf8(text));
   await cleanUpOn(15);
-  expect(payloads()).toEqual([key]);
+  expect(payloads()).toEqual(new Set([key]));
   await cleanUpOn(16);
-  expect(payloads()).toEqual([]);
+  expect(payloads()).toEqual(new Set());
 });
 
 it.each<[string, PayloadStore]>([
@@ -133,7 +134,7 @@ it.each<[string, PayloadStore]>([
   const waiting = keys.toSorted().slice(0, 1_200);
   await cleanUpOn(14, ...waiting);
   await cleanUpOn(15, ...waiting);
-  expect(new Set(payloads())).toEqual(new Set([...waiting, ...events]));
+  expect(payloads()).toEqual(new Set([...waiting, ...events]));
 });
 
 it('reports a store that ignores after and has a maximum page size', async () => {
@@ -147,7 +148,7 @@ it('removes the temporary file of a sender that crashed', async () => {
   objects.set(`${key}.Zm9vYmFyZm9vYmFyZm9vYm.new`, utf8('pa'));
   await cleanUpOn(14, key);
   await cleanUpOn(15, key);
-  expect(payloads()).toEqual([key]);
+  expect(payloads()).toEqual(new Set([key]));
 });
 
 it('has nothing to do in a folder that no sender has created yet', async () => {
