@@ -1,5 +1,6 @@
 import type { ConnectionOptions } from 'node:tls';
 import { TrunklineError } from '@trunkline/bus/engine';
+import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
 import type { Clock, Logger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { DEPRECATED_DEFAULTS, type DeprecatedRedisOptions, withCurrentNames } from './deprecated.js';
@@ -131,6 +132,8 @@ export type RedisSettings = Readonly<
     readonly jobDeadlineMs: number;
     /** The `leaseMs` for leased jobs. */
     readonly jobLeaseMs: number;
+    /** The default `leaseMs` of handlers: how long a connected process may be silent. */
+    readonly blockMs: number;
     /** The hosts and ports without credentials, for messages. */
     readonly where: string;
   }
@@ -204,7 +207,8 @@ export function redisSettings(options: RedisOptions): RedisSettings {
       : hostAndPortOf(url);
   const jobDeadlineMs = given.revokeDeadlineMs ?? REDIS_DEFAULTS.jobDeadlineMs;
   const jobLeaseMs = given.leaseMs ?? REDIS_DEFAULTS.jobLeaseMs;
-  const all = { ...REDIS_DEFAULTS, clock: nodeClock, ...defined, jobDeadlineMs, jobLeaseMs };
+  const blockMs = given.leaseMs ?? DEFAULT_LEASE_MS;
+  const all = { ...REDIS_DEFAULTS, clock: nodeClock, ...defined, blockMs, jobDeadlineMs, jobLeaseMs };
   const settings = { ...all, url, nodes: servers, sentinel, username, password, where };
   for (const [name, [min, max]] of Object.entries(RANGES)) {
     const value: unknown = Reflect.get(settings, name);

@@ -17,6 +17,7 @@ interface Context {
   readonly oneOf: <T>(values: readonly T[]) => T;
   readonly anyId: () => string;
   readonly lease: () => LeaseReference;
+  readonly revive: (lease: LeaseReference) => Promise<void>;
   readonly info: (job: StoredJob | MachineJob) => object;
 }
 
@@ -79,7 +80,8 @@ function tenantAndSetOperations({ queue: { tenants, sets }, machine, now, below,
   };
 }
 
-function outputOperations({ queue, worker, machine, now, below, oneOf, anyId, lease, info }: Context): Operations {
+function outputOperations(context: Context): Operations {
+  const { queue, worker, machine, now, below, oneOf, anyId, lease, revive, info } = context;
   const signal = () => AbortSignal.timeout(10_000);
   const cursors: { store?: string; model?: string } = {};
   const stored = new Map<number, number>();
@@ -88,6 +90,7 @@ function outputOperations({ queue, worker, machine, now, below, oneOf, anyId, le
   return {
     async checkpoint() {
       const [held, json] = [lease(), oneOf(['', `{"é":${below(100)}}`, 'é'.repeat(32_769)])];
+      if (json.length > 32_768) await revive(held);
       return [await worker.checkpoint(held, json), machine.checkpoint(held.token, json)];
     },
     async emit() {

@@ -182,28 +182,6 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
     expect(await queue.lookup('a')).toMatchObject({ starts: 1 });
   });
 
-  it('takes over from a disconnected worker in seconds, its keys after 10 s, and from a blocked one after 30 s', async () => {
-    const server = await fixture.server();
-    const relay = await startRelay(server);
-    let timeMs = Date.now(); // While it does not move, no lease expires and no heartbeat shows.
-    const options = { jobTimeMs: () => timeMs };
-    const { engine, queue, join } = await openQueue(server, options);
-    const [blocked, dead] = [await openQueue(server, options), await openQueue(relay, options)];
-    await engine.publish([job('', { id: 'blocked' }), job('', { id: 'keyed' }, 'ada'), job('', { id: 'keyless' })]);
-    await claim(await blocked.join(), 1);
-    await claim(await dead.join(), 2);
-    const idle = await join();
-    relay.close();
-    expect(await claim(idle, 9, AbortSignal.timeout(8_000))).toMatchObject([{ id: 'keyless', crashes: 1 }]);
-    const runningAfter = async (stepMs: number) => {
-      timeMs += stepMs;
-      return (await queue.list({ order: 'id', state: 'running', limit: 9 })).jobs.map(({ id }) => id).join();
-    };
-    const running = [];
-    for (const stepMs of [9_999, 1, 19_999, 1]) running.push(await runningAfter(stepMs));
-    expect(running).toEqual(['blocked,keyed,keyless', 'blocked,keyless', 'blocked,keyless', '']);
-  });
-
   it('hands a result to its waiters although no finished job is kept, and then frees it', async () => {
     const server = await fixture.server();
     let timeMs = Date.now();

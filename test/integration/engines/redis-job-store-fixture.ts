@@ -53,7 +53,8 @@ export async function startRelay(server: RedisServer) {
     for (const socket of sockets) socket.destroy();
     listener.close();
   };
-  const relay = { url: `redis://127.0.0.1:${port}`, lose: undefined as string | undefined, close };
+  const open = () => new Promise<void>((resolve) => listener.listen(port, '127.0.0.1', resolve));
+  const relay = { url: `redis://127.0.0.1:${port}`, lose: undefined as string | undefined, open, close };
   const sockets = new Set<Socket>();
   const listener = createServer((client) => {
     const upstream = connect(server.port, '127.0.0.1');
@@ -69,7 +70,7 @@ export async function startRelay(server: RedisServer) {
       client.destroy();
     });
   });
-  await new Promise<void>((resolve) => listener.listen(port, '127.0.0.1', resolve));
+  await open();
   fixture.defer(close);
   return relay;
 }

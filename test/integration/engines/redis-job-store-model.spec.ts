@@ -1,5 +1,5 @@
-import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import type { StoredJob } from '@trunkline/bus/engine';
+import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
+import type { LeaseReference, StoredJob } from '@trunkline/bus/engine';
 import { redis } from '@trunkline/engine-redis';
 import {
   INTERNAL_ID_PREFIX,
@@ -22,9 +22,9 @@ import { SETS, TENANTS, featureOperations, removeSettings } from './redis-job-mo
 const FIRST_SEED = Number(process.env['SEED'] ?? 1);
 const SEEDS = Array.from({ length: Number(process.env['SEEDS'] ?? 8) }, (_, index) => FIRST_SEED + index);
 const STEPS = 600;
+const START_MS = 1_800_000_000_000;
 const PLAIN_STEPS = 60;
 const INTERNAL_IDS = ['schedule:a', 'schedule:b', 'seal:1', 'seal:2', ''].map((id) => INTERNAL_ID_PREFIX + id);
-const LEASE_MS = 60_000;
 const IDS = ['a', 'a\0', 'ab', 'b:c', '{tag}', 'é', '日本', '😀', '1e+8', '100000000', ' ', '(n', 'x'.repeat(1_024)];
 const KINDS = ['', 'mail', 'mail\0', '{é}', 'k'.repeat(256)];
 const KEYS = ['', 'ada', 'bob', '{x}', `${'long'.repeat(20)}1`, `${'long'.repeat(20)}2`];
@@ -32,6 +32,14 @@ const HISTORY_FIELDS = ['state', 'enqueuedAtMs', 'starts', 'finishedAtMs', 'prog
 const ABORTED = AbortSignal.abort();
 
 type AnyJob = StoredJob | MachineJob;
+
+/** The machine's host handles outages. Redis would take each jump of the clock for one, unless its last poll is later. */
+function ignoreOutages(server: RedisServer, channel: string) {
+  const lua = `local presence = cmsgpack.unpack(redis.call('HGET', KEYS[1], 'L'))
+    presence.seen_at = 2 ^ 52
+    redis.call('HSET', KEYS[1], 'L', cmsgpack.pack(presence))`;
+  server.cli('eval', lua, '1', `tl:{${channel}/0}:jobs:records`);
+}
 
 async function compareRun(server: RedisServer, seed: number, cleanups: (() => Promise<void>)[]) {
   const random = new SeededRandom(seed);
@@ -54,11 +62,12 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   };
 
   const keyCount = oneOf([20, 200, 5_000]);
+  const expiryShare = oneOf([0.1, 0.1, 0.6]);
   const uniformShare = oneOf([0.1, 0.9]);
 
-  let timeMs = 1_800_000_000_000;
+  let timeMs = START_MS;
   const now = () => ({ wallMs: timeMs, monotonicMs: timeMs });
-  const engine = redis({ url: server.url, jobStore: true, jobTimeMs: () => timeMs, leaseMs: LEASE_MS });
+  const engine = redis({ url: server.url, jobStore: true, jobTimeMs: () => timeMs, leaseMs: 40_000 });
   cleanups.push(() => engine.close());
   await engine.start();
   const channel = `model-${seed}`;
@@ -68,10 +77,23 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   const retention = { keepFinishedMs: oneOf([5_000, 1e9]), keepFinishedCount: oneOf([0, 3, 20, 1_000]) };
   machine.setRetention(retention);
   const worker = await queue.join({ retention, onRevoked: (_, token) => revoked.store.push(token) });
+  const { leaseMs } = worker;
+  ignoreOutages(server, channel);
 
   const values: string[] = [];
   const tokens: number[] = [];
-  const lease = () => ({ partition: 0, token: (chance(0.9) && oneOf(tokens.slice(-8))) || 7 });
+  let claims = 0;
+  /** Tokens that were held when the time last jumped, so most of them have expired. */
+  let lateTokens: number[] = [];
+  const lease = () => ({
+    partition: 0,
+    token: (chance(0.9) && oneOf(chance(0.3) ? lateTokens : tokens.slice(-8))) || 7,
+  });
+  /** For an invalid call, which never reaches Redis. The machine revives its lease before it rejects it. */
+  const revive = async (held: LeaseReference) => {
+    await worker.renew([held]);
+    machine.renew([held.token], now());
+  };
   const error = () => ({ code: oneOf(['REJECTED', 'C'.repeat(99)]), text: oneOf(['', 'née {x}', 'é'.repeat(600)]) });
   const text = (bytes: unknown) => (bytes instanceof Uint8Array ? fromUtf8(bytes) : undefined);
   const info = (job: AnyJob) => ({ ...job, payload: undefined, record: undefined, result: text(job.result) });
@@ -191,7 +213,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       const { jobs } = await worker.claim(demand, ABORTED);
       tokens.push(...jobs.map(({ token }) => token));
       leasedIds.push(...jobs.flatMap(({ id }) => id ?? []));
-      const leases = machine.claim({ ...demand, worker: 'w', number: 0, leaseMs: LEASE_MS }, now());
+      const leases = machine.claim({ ...demand, worker: 'w', number: ++claims, leaseMs }, now());
       return [
         jobs.map(({ record, ...job }) => ({ ...job, offset: record.offset, value: text(record.value) })),
         leases.map(({ payload, bytes: _bytes, ...job }) => ({ ...job, value: values[payload] })),
@@ -224,6 +246,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     },
     async adopt() {
       const [held, id] = [lease(), anyId()];
+      if (id.startsWith(INTERNAL_ID_PREFIX)) await revive(held);
       return [await worker.adopt(held, id), machine.adopt(held.token, id)];
     },
     async change() {
@@ -265,7 +288,9 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       return [listed(await queue.list(query)), listed(machine.list(query))];
     },
     async time() {
-      timeMs += chance(0.1) ? LEASE_MS - oneOf([0, 1, 1_000]) : oneOf([1, 500, 1_000, 3_000]);
+      const jumps = chance(expiryShare);
+      if (jumps) lateTokens = [...lateTokens.slice(-4), ...tokens.splice(chance(0.5) ? -8 : -2)];
+      timeMs += jumps ? leaseMs - oneOf([0, 1, 1_000]) : oneOf([1, 500, 1_000, 3_000]);
       return await operations['stats']!();
     },
     async stats() {
@@ -299,7 +324,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   const weighted = (some: object) =>
     Object.keys(some).flatMap((name) => Array<string>(Reflect.get(weights, name) ?? 1).fill(name));
   const names = weighted(operations);
-  const context = { queue, worker, machine, now, below, chance, oneOf, anyId, lease, info };
+  const context = { queue, worker, machine, now, below, chance, oneOf, anyId, lease, revive, info };
   for (let step = 0; step < STEPS; step++) {
     if (step === PLAIN_STEPS && seed % 2 === 0) {
       hasFeatures = true;
@@ -316,7 +341,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   }
 
   // Once every job has ended and is forgotten, nothing of it may be left in Redis.
-  timeMs += LEASE_MS;
+  timeMs += leaseMs + 2 * (timeMs - START_MS);
   await queue.purge({ includesDelayed: true });
   for (const id of INTERNAL_IDS) await queue.change(id, 'cancel');
   if (hasFeatures) await removeSettings(queue);
@@ -324,6 +349,8 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   await queue.stats();
   await worker.close();
   const left = (command: string, key: string) => Number(server.cli(command, `tl:{${channel}/0}:jobs:${key}`));
+  // It lists the workers that left during a lease, until another one finds them absent.
+  if (hasFeatures) server.cli('hdel', `tl:{${channel}/0}:jobs:records`, 'L');
   expect({ records: left('hlen', 'records'), index: left('zcard', 'index') }).toEqual({ records: 0, index: 1 });
   expect(server.cli('keys', `tl:{${channel}/0}:jobs:output:*`).trim()).toBe('');
   expect(revoked.store).toEqual(revoked.model);
@@ -333,10 +360,8 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
   let server: RedisServer;
   const cleanups: (() => Promise<void>)[] = [];
   beforeAll(async () => void (server = await startRedis('--appendonly', 'no')));
-  afterAll(async () => {
-    await Promise.all(cleanups.map((cleanup) => cleanup()));
-    await server.close();
-  });
+  afterEach(() => Promise.all(cleanups.splice(0).map((cleanup) => cleanup())));
+  afterAll(() => server.close());
 
   it.each(SEEDS)('behaves like JobMachine with seed %d', (seed) => compareRun(server, seed, cleanups));
 });

@@ -3,7 +3,7 @@ import { PRELUDE, STORE_OWNER } from '../script.js';
 import { type LuaFiles, luaConstants } from './lua-bundle.js';
 import { FEATURES, LIB } from './lua.generated.js';
 
-/** Everything that a Lua file of the job store can require. Most calls need `constants`, and only features `limits`. */
+/** Everything that a Lua file of the job store can require. Most calls need `constants`, and few need `limits`. */
 export const LUA_MODULES: LuaFiles = {
   ...inFolder('lib', LIB),
   constants: luaConstants({
@@ -33,6 +33,7 @@ export const LUA_MODULES: LuaFiles = {
     MAX_PROGRESS_LENGTH: JOB_LIMITS.progressLengthMax,
     MAX_ERROR_CODE_LENGTH: JOB_LIMITS.errorCodeLengthMax,
     MAX_ERROR_LENGTH: JOB_LIMITS.errorLengthMax,
+    MAX_EXPIRED_LEASES: JOB_LIMITS.expiredLeasesMax,
     MAX_TENANT_BYTES: JOB_LIMITS.tenantBytesMax,
     MAX_TENANT_SETTINGS: JOB_LIMITS.tenantSettingsMax,
     RATE_SLACK_MS: JOB_LIMITS.tenantRateSlackMs,

@@ -1,7 +1,7 @@
 import type { Timer } from '@trunkline/kernel';
 import { RETRY_BACKOFF } from '../connection/client.js';
 import { ValueReader } from '../value-reader.js';
-import { CrashDetector, HEARTBEAT_MS } from './crash-detector.js';
+import { CrashDetector } from './crash-detector.js';
 import type { JobPartition } from './job-partition.js';
 import type { QueuePartitions } from './queue-partitions.js';
 import { readList } from './replies.js';
@@ -9,9 +9,13 @@ import { jobTiming } from './timing.js';
 
 /** Starts a message of lua/lib/events.lua. Any other message on the log's channel comes from a plain append. */
 const WAKE_MARKER = '!'.charCodeAt(0);
+/** The delay of the first poll after a claim. Each poll returns the delay of the next. */
+const FIRST_POLL_MS = 1_000;
 
 export interface MonitoredWorker {
   readonly name: string;
+  /** Its subscription to this pub/sub channel shows that its process is alive. */
+  readonly channel: string;
   /** Jobs of these kinds may be ready. Without kinds, the worker should claim in any case. */
   wake(kinds?: readonly string[]): void;
 }
@@ -46,7 +50,7 @@ export class QueueMonitor {
 
   /** Polls soon. The polls continue while any worker has a lease, as heartbeats and to detect crashes. */
   expectLeases(): void {
-    this.#pollIn(HEARTBEAT_MS);
+    this.#pollIn(FIRST_POLL_MS);
   }
 
   /** Calls during a poll cause one more afterwards. */
@@ -62,7 +66,6 @@ export class QueueMonitor {
       try {
         await this.#pollAll();
       } catch {
-        for (const detector of this.#detectors.values()) detector.reportOutage();
         this.#wake(); // Their claims report the error.
         this.#pollIn(RETRY_BACKOFF.maxMs);
       }
@@ -87,15 +90,15 @@ export class QueueMonitor {
     const kinds = readList(reader, () => reader.text());
     this.#wake(reader.integer() === 1 ? undefined : kinds);
     if (reader.integer() === 1) this.queue.freed(partition, 0);
-    const length = reader.count() / 2;
-    const heartbeats = new Map(Array.from({ length }, () => [reader.text(), reader.integer()]));
-    if (length > 0) this.expectLeases();
-    for (const { name } of this.#workers) heartbeats.delete(name);
-    void this.#detectorOf(partition).check(heartbeats);
+    const others = new Set(readList(reader, () => reader.text()));
+    for (const { channel } of this.#workers) others.delete(channel);
+    void this.#detectorOf(partition).check([...others]);
   }
 
   #detectorOf(partition: JobPartition): CrashDetector {
-    const detector = this.#detectors.get(partition) ?? new CrashDetector(this.queue.context, partition);
+    const detector =
+      this.#detectors.get(partition) ??
+      new CrashDetector(this.queue.context.reads, partition, (delayMs) => this.#pollIn(delayMs));
     this.#detectors.set(partition, detector);
     return detector;
   }

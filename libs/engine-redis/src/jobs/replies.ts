@@ -8,9 +8,12 @@ import type { ValueReader } from '../value-reader.js';
 // Decodes the results of the scripts, in which 0 stands for an absent value.
 
 const VALUES_PER_SPAN = 6;
-const FIRST_DELIVERY: LeaseHistory = { attempt: 1, crashes: 0, isRestarted: false, failures: undefined };
+const FIRST_DELIVERY: LeaseHistory = { starts: 1, attempt: 1, crashes: 0, isRestarted: false, failures: undefined };
 
-type LeaseHistory = Pick<ClaimedJob, 'attempt' | 'crashes' | 'isRestarted' | 'failures' | 'checkpoint' | 'dueAtMs'>;
+type LeaseHistory = Pick<
+  ClaimedJob,
+  'starts' | 'attempt' | 'crashes' | 'isRestarted' | 'failures' | 'checkpoint' | 'dueAtMs'
+>;
 
 export function readList<T>(reader: ValueReader, read: () => T): T[] {
   const values: T[] = [];
@@ -52,12 +55,12 @@ export function readClaimedJobs(reader: ValueReader, channel: string, partition:
     const ids = readList(reader, () => reader.text() || undefined);
     kind = reader.text(kind);
     const history = readHistory(reader);
-    const { attempt, crashes, isRestarted, failures } = history;
+    const { starts, attempt, crashes, isRestarted, failures } = history;
     const records = reader.isAtInteger ? recordsAt(batches, reader.integer(), size) : readList(reader, readEntry);
     for (let at = 0; at < size; at++) {
       const record = records[at];
       if (record === undefined) continue;
-      const job = { token: token + at, id: ids[at], kind, attempt, crashes, isRestarted, failures, record };
+      const job = { token: token + at, id: ids[at], kind, starts, attempt, crashes, isRestarted, failures, record };
       jobs.push(history === FIRST_DELIVERY ? job : { ...job, ...history });
     }
   }
@@ -135,6 +138,7 @@ function readHistory(reader: ValueReader): LeaseHistory {
   }
   reader.count();
   const history = {
+    starts: reader.integer(),
     attempt: reader.integer(),
     crashes: reader.integer(),
     isRestarted: reader.integer() === 1,

@@ -13,6 +13,7 @@ import {
   type JobSettlement,
   type LeasedState,
   type OutputAdmission,
+  leaseTimes,
 } from '@trunkline/jobs';
 import { ValueReader } from '../value-reader.js';
 import { demandArguments, integerOf, settlementArguments } from './arguments.js';
@@ -20,7 +21,6 @@ import { type JobPartition, stepsOf } from './job-partition.js';
 import type { MonitoredWorker, QueueMonitor } from './queue-monitor.js';
 import type { QueuePartitions } from './queue-partitions.js';
 import { readClaimedJobs, readList } from './replies.js';
-import { jobTiming } from './timing.js';
 
 const DEFAULT_KINDS = [''];
 
@@ -32,10 +32,11 @@ interface LostClaim {
 
 /** A worker of a queue of the store. */
 export class RedisJobWorker implements JobWorker, MonitoredWorker {
-  /** Also its pub/sub channel. The subscription shows that its process is alive. */
+  /** lua/lib/presence.lua describes its form. */
   readonly name: string;
+  readonly channel: string;
   readonly leaseMs: number;
-  readonly keyedLeaseMs: number;
+  readonly graceMs: number;
   #claims = 0;
   #lostClaim: LostClaim | undefined;
   /** The kinds of the latest claim. */
@@ -54,14 +55,16 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
     private readonly onClosed: () => void,
   ) {
     const { keys, settings } = queue.context;
-    this.name = keys.worker(randomBytes(9).toString('base64url'));
-    ({ leaseMs: this.leaseMs, keyedLeaseMs: this.keyedLeaseMs } = jobTiming(settings));
+    const blockMs = integerOf(options.leaseMs ?? settings.blockMs);
+    ({ leaseMs: this.leaseMs, graceMs: this.graceMs } = leaseTimes(blockMs, integerOf(settings.leaseMs)));
+    this.name = keys.worker(`${randomBytes(9).toString('base64url')}:${this.leaseMs}:${this.graceMs}`);
+    this.channel = `${this.name}~`;
   }
 
   /** Call `close` if it rejects. */
   async start(): Promise<void> {
     const { presence } = this.queue.context;
-    this.#unlisten = await presence.listen(this.name, (message) => message && this.#reportRevoked(message));
+    this.#unlisten = await presence.listen(this.channel, (message) => message && this.#reportRevoked(message));
     this.#requireOpen();
     await Promise.all([this.configure(), this.monitor.add(this)]);
   }
@@ -124,7 +127,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
     const revoked: LeaseReference[] = [];
     await this.#inSteps(leases, async (partition, step) => {
       const tokens = step.map(({ token }) => integerOf(token));
-      const reader = await partition.request('renew', [this.leaseMs, this.keyedLeaseMs, ...tokens]);
+      const reader = await partition.request('renew', [this.leaseMs, this.graceMs, ...tokens]);
       const readLease = (): LeaseReference => ({ partition: step[0]!.partition, token: reader.integer() });
       reader.count();
       lost.push(...readList(reader, readLease));
@@ -183,7 +186,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
       const number = ++this.#claims;
       const index = number % partitions.length;
       const partition = partitions[index]!;
-      const args = [this.name, number, this.leaseMs, this.keyedLeaseMs, ...demandArguments(demand)];
+      const args = [this.name, number, this.leaseMs, this.graceMs, ...demandArguments(demand)];
       try {
         const jobs = readClaimedJobs(await partition.request('claim', args), this.queue.channel, index);
         if (jobs.length > 0) return jobs;

@@ -1,7 +1,6 @@
 -- What the passing of time does to jobs.
 local features = require('lib.features')
 local lease_pages = require('lib.lease_pages')
-local leases = require('lib.leases')
 local ordering = require('lib.ordering')
 local pending = require('lib.pending')
 local records = require('lib.records')
@@ -41,6 +40,13 @@ local function run_timers(prefix)
   end
 end
 
+local function expire_unless_awaited(token)
+  local terms = lease_pages.lease_terms[token]
+  local until_time = require('lib.presence').awaited_until(terms[lease_pages.WORKER], terms[lease_pages.GRACE_UNTIL])
+  if until_time > now then return lease_pages.extend(token, until_time) end
+  require('lib.late_leases').expire(token)
+end
+
 local function expire_leases()
   local pages, count = timers.due_members('e'), 0
   for at = 1, #pages do
@@ -51,7 +57,7 @@ local function expire_leases()
     for token = page * lease_pages.PAGE, (page + 1) * lease_pages.PAGE - 1 do
       if lease_pages.leased_seq(token) and lease_pages.lease_terms[token][lease_pages.ENDS_AT] <= now then
         count = count + 1
-        leases.expire_lease(token)
+        expire_unless_awaited(token)
       end
     end
     if count >= storage.STEP_JOBS then return end

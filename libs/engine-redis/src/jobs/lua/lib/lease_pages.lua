@@ -1,12 +1,12 @@
 -- The stored form of leases. A page holds those of consecutive tokens, as a MessagePack list of groups. A group starts
 -- with the terms of its leases, which pairs of a position in the page and a seq follow. The terms are when the leases
--- end, until when a disconnected worker may run jobs with a key, and the worker's pub/sub channel.
+-- end, until when a disconnected worker may run their jobs, and the worker's pub/sub channel.
 local events = require('lib.events')
 local pending = require('lib.pending')
 local storage = require('lib.storage')
 
 local PAGE = 64
-local ENDS_AT, KEYED_UNTIL, WORKER = 1, 2, 3
+local ENDS_AT, GRACE_UNTIL, WORKER = 1, 2, 3
 
 -- By token, for the pages that were read.
 local lease_seqs, lease_terms = {}, {}
@@ -51,6 +51,13 @@ local function put_leases(token, count, seq, terms)
   end
 end
 
+-- Makes a lease last at least until a time.
+local function extend(token, ends_at)
+  local seq = leased_seq(token)
+  local terms = lease_terms[token]
+  if terms[ENDS_AT] < ends_at then put_leases(token, 1, seq, { ends_at, terms[GRACE_UNTIL], terms[WORKER] }) end
+end
+
 local function write_page(page)
   local groups, size, ends_at, first = {}, 0, storage.NEVER, page * PAGE
   local group, group_terms
@@ -84,7 +91,7 @@ table.insert(pending.writers, write_leases)
 return {
   PAGE = PAGE,
   ENDS_AT = ENDS_AT,
-  KEYED_UNTIL = KEYED_UNTIL,
+  GRACE_UNTIL = GRACE_UNTIL,
   WORKER = WORKER,
   lease_seqs = lease_seqs,
   lease_terms = lease_terms,
@@ -92,4 +99,5 @@ return {
   leased_seq = leased_seq,
   worker_of = worker_of,
   put_leases = put_leases,
+  extend = extend,
 }

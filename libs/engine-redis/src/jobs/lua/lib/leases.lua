@@ -38,6 +38,7 @@ local function end_lease(token, count)
   if job.key ~= '' then
     local list = ordering.key_list(job.key)
     list.leases = list.leases - 1
+    if list.leases == 0 then list.claim = nil end
   end
   job.token, job.ended_token, pending.jobs[seq] = 0, token, true
   if job.state == states.WAITING then job.reported_state = states.WAITING end
@@ -79,11 +80,6 @@ local function count_crash(job)
   give_back(job, true)
 end
 
-local function expire_lease(token)
-  local job = end_lease(token)
-  if job then count_crash(job) end
-end
-
 return {
   count_start = count_start,
   undo_start = undo_start,
@@ -91,5 +87,4 @@ return {
   is_purged = is_purged,
   give_back = give_back,
   count_crash = count_crash,
-  expire_lease = expire_lease,
 }

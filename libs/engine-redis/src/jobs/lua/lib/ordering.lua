@@ -1,6 +1,7 @@
 -- Decides which jobs can start. The waiting, running and retrying jobs of a key form a doubly linked list. A key's
 -- record holds the seqs of its first and last job, and its number of leases. For a job that was added in a span, it
--- holds only its seq, which stays true while the span is leased.
+-- holds only its seq, which stays true while the span is leased. A key's leases are from one claim. Once one of them has
+-- expired, its token identifies that claim, and follows in the record as `claim` while the key has leases.
 local features = require('lib.features')
 local partition = require('lib.partition')
 local pending = require('lib.pending')
@@ -31,6 +32,7 @@ local function key_list(name)
     first, last, leases = struct.unpack('>ddI4', stored)
   end
   list = { first = first, last = last, leases = leases }
+  if stored and #stored > 20 then list.claim = struct.unpack('>d', stored, 21) end
   key_lists[name] = list
   return list
 end
@@ -107,7 +109,8 @@ end
 local function write_keys()
   for name, list in pairs(key_lists) do
     local is_used = list.first > 0 or list.leases > 0
-    pending.fields[name] = is_used and struct.pack('>ddI4', list.first, list.last, list.leases)
+    pending.fields[name] = is_used
+      and struct.pack(list.claim and '>ddI4d' or '>ddI4', list.first, list.last, list.leases, list.claim)
   end
   key_lists = {}
 end

@@ -30,6 +30,8 @@ end
 
 local function reset_attempts(job)
   local extra = job.extra or {}
+  if extra.expired then require('lib.expired_leases').clear(job) end
+  extra.min_lease_ms = nil
   extra.attempt, extra.failures, extra.crashes, extra.is_restarted = nil, nil, nil, nil
   extra.progress, extra.error, extra.failed_attempts = nil, nil, nil
   job.starts, job.started_at, job.extra = 0, 0, extra
@@ -130,6 +132,7 @@ local function finish(job, final_state)
   elseif before == states.WAITING and job.turn > 0 then
     ordering.make_unready(job)
   end
+  if job.extra and job.extra.expired then require('lib.expired_leases').clear(job) end
   records.set_state(job, final_state)
   job.since, state.is_touched = now, true
   ordering.free_keys(job)

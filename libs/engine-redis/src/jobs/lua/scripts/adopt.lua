@@ -12,7 +12,7 @@ local args = request.args
 local state = require('lib.partition').state
 
 return request.respond(function()
-  local seq, id = lease_pages.leased_seq(args[1]), args[2]
+  local seq, id = lease_pages.leased_seq(args[1]) or require('lib.late_leases').resume(args[1]), args[2]
   local job = seq and spans.get_job(seq)
   if not job or job.state ~= states.RUNNING then return 0 end
   if job.id ~= '' then return job.id == id and 1 or 0 end

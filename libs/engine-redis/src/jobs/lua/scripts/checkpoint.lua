@@ -2,6 +2,7 @@
 -- Arguments: token, JSON. Result: 1, or 0 if the lease has ended or is revoked.
 local features = require('lib.features')
 local lease_pages = require('lib.lease_pages')
+local records = require('lib.records')
 local request = require('lib.request')
 local spans = require('lib.spans')
 local states = require('lib.states')
@@ -9,9 +10,13 @@ local states = require('lib.states')
 local args = request.args
 
 return request.respond(function()
-  local seq = lease_pages.leased_seq(args[1])
+  local seq = lease_pages.leased_seq(args[1]) or require('lib.late_leases').resume(args[1])
   local job = seq and spans.get_job(seq)
   if not job or job.state >= states.COMPLETED then return 0 end
+  -- A job that advances between crashes is not a poison message.
+  if records.extra_of(job).crashes and features.output.checkpoint_of(job) ~= args[2] then
+    records.set_extra(job, 'crashes', nil)
+  end
   features.output.set_checkpoint(job, args[2])
   return 1
 end, true)

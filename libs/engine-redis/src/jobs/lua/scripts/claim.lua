@@ -1,9 +1,9 @@
 -- Leases ready jobs.
--- Arguments: worker, claim number, lease ms, keyed lease ms, count, bytes, jobs per key, 1 to ignore keys, 1 to take
+-- Arguments: worker, claim number, lease ms, grace ms, count, bytes, jobs per key, 1 to ignore keys, 1 to take
 -- internal jobs, then the kinds.
 -- Result: { the batches of `find_batches`, the jobs and spans }. Each of those is its first token, its size, its ids,
 -- kind and history, and either its first offset in a batch or its entries (0 for a deleted one). The history is 0, or
--- { attempt, crashes, 1 if restarted, failures or 0, checkpoint or 0, the due time of an internal job or '' }.
+-- { starts, attempt, crashes, 1 if restarted, failures or 0, checkpoint or 0, the due time of an internal job or '' }.
 local features = require('lib.features')
 local lease_pages = require('lib.lease_pages')
 local ordering = require('lib.ordering')
@@ -20,9 +20,9 @@ local args = request.args
 local now = storage.now
 local state = require('lib.partition').state
 
-local worker, number, lease_ms, keyed_ms, count, max_bytes, per_key_max, ignores_keys, takes_internal =
+local worker, number, lease_ms, grace_ms, count, max_bytes, per_key_max, ignores_keys, takes_internal =
   unpack(args, 1, 9)
-local kinds, terms = {}, { now + lease_ms, now + keyed_ms, worker }
+local kinds, terms = {}, { now + lease_ms, now + grace_ms, worker .. '~' }
 -- The leased jobs and spans, and the number and size of their jobs.
 local leased, leased_count, bytes, checkpoint_bytes = {}, 0, 0, 0
 for at = 10, #args do
@@ -34,12 +34,15 @@ local function lease(job)
   local size, sizes = records.size_of(job), records.extra_of(job).sizes
   job.token, job.starts, job.started_at = math.max(state.token + 1, now * 1000), job.starts + 1, now
   records.set_state(job, states.RUNNING)
-  if job.extra then
-    job.extra.progress, job.extra.error = nil, nil
-  end
   lease_pages.put_leases(job.token, size, job.seq, terms)
   if state.extension then features.hooks.count_leases(job, size) end
-  if job.extra then checkpoint_bytes = checkpoint_bytes + (job.extra.checkpoint_bytes or 0) end
+  local extra = job.extra
+  if extra then
+    extra.progress, extra.error = nil, nil
+    checkpoint_bytes = checkpoint_bytes + (extra.checkpoint_bytes or 0)
+    if extra.expired then require('lib.expired_leases').supersede(job) end
+    if extra.min_lease_ms then lease_pages.extend(job.token, now + extra.min_lease_ms) end
+  end
   leased[#leased + 1], leased_count, state.token = job, leased_count + size, job.token + size - 1
   for at = 1, size do
     bytes = bytes + (sizes and sizes[at] or job.bytes)
@@ -95,8 +98,11 @@ local function history_of(job)
   local extra = records.extra_of(job)
   local checkpoint = extra.checkpoint_bytes and features.output.checkpoint_of(job)
   local due_at = job.lane == records.INTERNAL_LANE and (extra.due_at or 0)
-  if not (extra.attempt or extra.crashes or extra.is_restarted or checkpoint or due_at) then return 0 end
+  if not (job.starts > 1 or extra.attempt or extra.crashes or extra.is_restarted or checkpoint or due_at) then
+    return 0
+  end
   return {
+    job.starts,
     extra.attempt or 1,
     extra.crashes or 0,
     extra.is_restarted and 1 or 0,

@@ -1,6 +1,7 @@
--- Removes a worker. Its leases stay until they end.
+-- Removes a worker. Its leases stay for its grace period.
 -- Arguments: worker. Result: 1.
 local pending = require('lib.pending')
+local presence = require('lib.presence')
 local request = require('lib.request')
 local storage = require('lib.storage')
 
@@ -9,5 +10,6 @@ local args = request.args
 return request.respond(function()
   pending.fields['w' .. args[1]] = false
   storage.write('ZREM', storage.workers_key, args[1])
+  if not presence.has_leases() then presence.workers[args[1] .. '~'] = nil end
   return 1
 end, true)

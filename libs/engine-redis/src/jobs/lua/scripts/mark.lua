@@ -11,7 +11,7 @@ local transitions = require('lib.transitions')
 local args = request.args
 
 return request.respond(function()
-  local seq = lease_pages.leased_seq(args[1])
+  local seq = lease_pages.leased_seq(args[1]) or require('lib.late_leases').resume(args[1])
   local job = seq and spans.get_job(seq)
   if not job or job.state >= states.COMPLETED then return 0 end
   if args[2] == 'running' then

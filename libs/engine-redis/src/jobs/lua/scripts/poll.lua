@@ -1,10 +1,11 @@
 -- Registers the workers of a process, and finds out what they have to do.
 -- Arguments: for how many ms they count as members, then the workers.
--- Result: { the ms until `wake_at`, the kinds with ready jobs, 1 if that list is incomplete, 1 if the log has entries
--- that no job needs, and while there are leases, each worker with its score }.
+-- Result: { the ms until the next poll, the kinds with ready jobs, 1 if that list is incomplete, 1 if the log has entries
+-- that no job needs, the channels of the workers whose subscriptions to check }.
 local events = require('lib.events')
 local features = require('lib.features')
 local pending = require('lib.pending')
+local presence = require('lib.presence')
 local reading = require('lib.reading')
 local request = require('lib.request')
 local states = require('lib.states')
@@ -15,9 +16,9 @@ local now = storage.now
 local state = require('lib.partition').state
 
 return request.respond(function()
-  for _, worker in
-    ipairs(redis.call('ZRANGEBYSCORE', storage.workers_key, '-inf', storage.text(now - args[1]), 'LIMIT', '0', '100'))
-  do
+  local gone =
+    redis.call('ZRANGEBYSCORE', storage.workers_key, '-inf', storage.text(now - args[1]), 'LIMIT', '0', '100')
+  for _, worker in ipairs(gone) do
     pending.fields['w' .. worker] = false
     storage.write('ZREM', storage.workers_key, worker)
   end
@@ -25,6 +26,7 @@ return request.respond(function()
   if state.extension and state.extension.named_jobs > 0 then features.tenants.add_lanes(kinds) end
   for at = 2, #args do
     members[2 * at - 3], members[2 * at - 2] = storage.text(now + args[1]), args[at]
+    presence.workers[args[at] .. '~'] = 0
   end
   storage.write_all('ZADD', storage.workers_key, members)
   for at, lane in ipairs(kinds) do
@@ -37,12 +39,11 @@ return request.respond(function()
     + counts[states.RETRYING]
     + counts[states.FAILED]
   if state.extension then needed = needed + state.extension.internal_jobs end
-  local workers = storage.first_members('e', 1)[1]
-      and redis.call('ZRANGE', storage.workers_key, '0', '-1', 'WITHSCORES')
-    or {}
-  for at = 2, #workers, 2 do
-    workers[at] = tonumber(workers[at])
+  local has_leases, channels = presence.has_leases(), {}
+  for channel in pairs((has_leases or gone[1]) and presence.workers or {}) do
+    table.insert(channels, channel)
   end
+  local poll_ms = math.min(events.wake_in_ms(), has_leases and presence.poll_ms or storage.NEVER)
   local has_unused = redis.call('XLEN', storage.log_key) > needed
-  return { events.wake_in_ms(), kinds, #kinds >= storage.STEP_JOBS and 1 or 0, has_unused and 1 or 0, workers }
+  return { poll_ms, kinds, #kinds >= storage.STEP_JOBS and 1 or 0, has_unused and 1 or 0, channels }
 end)

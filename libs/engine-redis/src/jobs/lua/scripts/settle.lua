@@ -1,4 +1,4 @@
--- Ends leases in order, and skips those that have ended.
+-- Ends leases in order. It revives an expired one first, and skips those that have ended.
 -- Arguments: for each settlement its token, its kind and its values:
 --   1 complete; 2 complete, result; 3 fail, code, text; 4 release, 1 if it has started, delay ms; 5 expire;
 --   6 retry, delay ms, attempt, failure count and first time ('' if none), code and text (0 if none); 7 repeat, due time.
@@ -19,7 +19,7 @@ local transitions = require('lib.transitions')
 local args = request.args
 local now = storage.now
 
-local COMPLETE, COMPLETE_WITH_RESULT = 1, 2
+local COMPLETE, COMPLETE_WITH_RESULT, RELEASE, EXPIRE = 1, 2, 4, 5
 local VALUE_COUNTS = { 0, 1, 2, 2, 0, 6, 1 }
 
 local function complete(job, result)
@@ -82,7 +82,12 @@ local function complete_span(at)
 end
 
 local function settle_one(at)
-  local job, kind = leases.end_lease(args[at]), args[at + 1]
+  local token, kind = args[at], args[at + 1]
+  local job = leases.end_lease(token)
+  if not job and kind ~= EXPIRE then
+    require('lib.late_leases').admit_settlement(token, kind ~= RELEASE or args[at + 2] == 1)
+    job = leases.end_lease(token)
+  end
   local following = at + 2 + VALUE_COUNTS[kind]
   if job then APPLY[kind](job, unpack(args, at + 2, following - 1)) end
   return following

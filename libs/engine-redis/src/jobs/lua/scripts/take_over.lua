@@ -1,39 +1,46 @@
--- Ends the leases of a worker that has lost its connections. It may be alive and unaware, so a lease of a job with a key
--- lasts until the worker has given it up by itself. A renewal in the meantime restores that lease.
--- Arguments: worker, its score in `workers`, then the result of the previous step.
--- Result: the time and the number of the last page of this step, or an empty list after the last step.
+-- Reports that a worker has no subscription. It may be alive and unaware, so its leases end only after its grace period, in
+-- which it aborts their signals. Its next poll cancels that.
+-- Arguments: its channel, then the page from the previous step.
+-- Result: { the ms left of the grace period, the time and number of this step's last page or {} after the last step }.
+local late_leases = require('lib.late_leases')
 local lease_pages = require('lib.lease_pages')
-local leases = require('lib.leases')
+local presence = require('lib.presence')
 local request = require('lib.request')
-local spans = require('lib.spans')
 local storage = require('lib.storage')
 
-local args = request.args
 local now = storage.now
 
-local worker, score = args[1], args[2]
-local STEP_PAGES = 64
+local STEP_PAGES = 16
+local channel, after_time, after_page = unpack(request.args)
 
-return request.respond(function()
-  if tonumber(redis.call('ZSCORE', storage.workers_key, worker)) ~= score then return {} end
-  local members, shortened =
-    storage.first_members('e', STEP_PAGES, args[3] and lease_pages.expiry_member(args[3], args[4])), {}
-  for _, member in ipairs(members) do
-    local page = storage.last_number(member)
-    for token = page * lease_pages.PAGE, (page + 1) * lease_pages.PAGE - 1 do
-      local seq = lease_pages.leased_seq(token)
-      local terms = lease_pages.lease_terms[token]
-      if seq and terms[lease_pages.WORKER] == worker then
-        if terms[lease_pages.KEYED_UNTIL] > now and spans.view_job(seq).key ~= '' then
-          shortened[terms] = shortened[terms]
-            or { terms[lease_pages.KEYED_UNTIL], terms[lease_pages.KEYED_UNTIL], worker }
-          lease_pages.put_leases(token, 1, seq, shortened[terms])
-        else
-          leases.expire_lease(token)
-        end
-      end
+local function grace_left_ms()
+  local _, grace_ms = presence.times_of(channel)
+  local since = presence.workers[channel]
+  return math.max(since + grace_ms, presence.awaited_until(channel, since)) - now
+end
+
+-- Returns false at a lease that the worker has claimed or renewed within its grace period.
+local function expire_page(page)
+  for token = page * lease_pages.PAGE, (page + 1) * lease_pages.PAGE - 1 do
+    if lease_pages.worker_of(token) == channel then
+      if lease_pages.lease_terms[token][lease_pages.GRACE_UNTIL] > now then return false end
+      late_leases.expire(token)
     end
   end
+  return true
+end
+
+return request.respond(function()
+  if not presence.workers[channel] then return { 0, {} } end
+  if presence.workers[channel] == 0 then presence.workers[channel] = now end
+  local members =
+    storage.first_members('e', STEP_PAGES, after_time and lease_pages.expiry_member(after_time, after_page))
+  if presence.has_leases() and grace_left_ms() > 0 then return { grace_left_ms(), {} } end
+  for _, member in ipairs(members) do
+    if not expire_page(storage.last_number(member)) then return { 0, {} } end
+  end
   local last = members[STEP_PAGES]
-  return last and { (struct.unpack('>d', last, 2)), storage.last_number(last) } or {}
+  if last then return { 0, { (struct.unpack('>d', last, 2)), storage.last_number(last) } } end
+  presence.workers[channel] = nil
+  return { 0, {} }
 end)
