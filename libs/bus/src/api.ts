@@ -79,7 +79,7 @@ export type {
   PlannedTopic,
   ResourcePlan,
 } from './core/resources.js';
-export type { Claim, DedupeStore } from './core/dedupe-store.js';
+export type { Claim, Claimant, DedupeStore } from './core/dedupe-store.js';
 export type { AnyEngine, Engine, EngineFeatures } from './core/deprecated-port/types.js';
 export type {
   BusEngine,

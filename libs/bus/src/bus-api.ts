@@ -115,8 +115,8 @@ export interface BusApi {
 
   /** Resolves when every registered handler is consuming. */
   start(): Promise<void>;
-  /** Shuts down gracefully, waiting at most `deadlineMs` for running handlers. */
-  drain(deadlineMs: number): Promise<void>;
+  /** Shuts down gracefully, waiting at most `deadlineMs` for running handlers. Default: the `drainMs` of each. */
+  drain(deadlineMs?: number): Promise<void>;
   /** Like `drain`, but does not wait for handlers. */
   close(): Promise<void>;
   health(): BusHealth;

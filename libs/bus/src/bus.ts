@@ -449,10 +449,11 @@ export class Bus implements BusApi {
 
   /**
    * Shuts down gracefully: stops fetching, waits at most `deadlineMs` for running handlers, commits, leaves the groups
-   * and closes the engine. Running handlers can still send.
+   * and closes the engine. Running handlers can still send. Without `deadlineMs`, each handler's `drainMs` applies.
    */
-  drain(deadlineMs: number): Promise<void> {
-    return this.#assembly.lifecycle.close(deadlineMs);
+  drain(deadlineMs?: number): Promise<void> {
+    const { lifecycle } = this.#assembly;
+    return deadlineMs === undefined ? lifecycle.finishShutdown() : lifecycle.close(deadlineMs);
   }
 
   /** Like `drain`, but does not wait for handlers. Their unfinished messages are redelivered to another process. */

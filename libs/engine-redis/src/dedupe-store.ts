@@ -1,11 +1,12 @@
 import { randomUUID } from 'node:crypto';
-import { type Claim, type DedupeStore, TrunklineError } from '@trunkline/bus';
+import { type Claim, type Claimant, type DedupeStore, TrunklineError } from '@trunkline/bus';
+import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
 import type { Timer } from '@trunkline/kernel';
 import { Connection } from './connection/connection.js';
 import { type RedisOptions, type RedisSettings, redisSettings } from './options.js';
 import { CLAIM, MARK_DONE, UNCLAIM } from './scripts.js';
 
-/** Connection options as for `redis()`. A process that does not renew a claim within `leaseMs` loses it. */
+/** Connection options as for `redis()`. `leaseMs` applies to the claims of handlers that have none of their own. */
 export type DedupeStoreOptions = Pick<
   RedisOptions,
   | 'url'
@@ -28,6 +29,7 @@ interface HeldKey {
   readonly ttlMs: number;
   /** When the entry expires, on the monotonic clock. */
   readonly untilMs: number;
+  readonly claimant?: Claimant | undefined;
   isDone: boolean;
 }
 
@@ -39,6 +41,7 @@ interface HeldKey {
  */
 export class RedisDedupeStore implements DedupeStore {
   readonly #settings: RedisSettings;
+  readonly #defaultLeaseMs: number;
   /** Identifies this store as the owner of its claims. */
   readonly #ownerId = randomUUID();
   readonly #held = new Map<string, HeldKey>();
@@ -48,22 +51,19 @@ export class RedisDedupeStore implements DedupeStore {
 
   constructor(options: DedupeStoreOptions) {
     this.#settings = redisSettings(options);
+    this.#defaultLeaseMs = options.leaseMs ?? DEFAULT_LEASE_MS;
   }
 
   /** Rejects with a `TrunklineError` if Redis is unavailable. */
-  async claim(key: string, ttlMs: number): Promise<Claim> {
+  async claim(key: string, ttlMs: number, claimant?: Claimant): Promise<Claim> {
     const known = this.#held.get(key);
     if (known !== undefined) return known.isDone ? 'done' : 'running';
-    const held = { ttlMs, untilMs: this.#settings.clock.monotonicMs() + ttlMs, isDone: false };
+    const held = { ttlMs, untilMs: this.#settings.clock.monotonicMs() + ttlMs, claimant, isDone: false };
     this.#held.set(key, held); // Set first: a duplicate may arrive before Redis responds.
     let claim: unknown;
     try {
       const connection = await this.#connect();
-      claim = await connection.run(
-        CLAIM,
-        [this.#name(key)],
-        [this.#ownerId, Math.min(Math.ceil(ttlMs), this.#settings.leaseMs)],
-      );
+      claim = await connection.run(CLAIM, [this.#name(key)], this.#claimArguments(held));
     } finally {
       if (claim !== 'new') this.#held.delete(key);
     }
@@ -92,6 +92,16 @@ export class RedisDedupeStore implements DedupeStore {
     const connection = this.#connection;
     this.#connection = undefined;
     (await connection?.catch(() => undefined))?.close();
+  }
+
+  /** A duplicate waits for as long as the process may block. A redelivery waits only until the renewals have stopped. */
+  #claimArguments({ ttlMs, claimant }: HeldKey): [holder: string, leaseMs: number] {
+    const silenceMs = this.#settings.leaseMs;
+    if (claimant === undefined) return [this.#ownerId, Math.min(Math.ceil(ttlMs), silenceMs)];
+    // A block may start just before a renewal.
+    const blockMs = (claimant.leaseMs ?? this.#defaultLeaseMs) + silenceMs / RENEWALS_PER_LEASE;
+    const leaseMs = Math.ceil(Math.min(ttlMs, blockMs));
+    return [`${this.#ownerId} ${Math.max(0, Math.floor(leaseMs - silenceMs))} ${claimant.position}`, leaseMs];
   }
 
   #name(key: string): string {
@@ -133,7 +143,7 @@ export class RedisDedupeStore implements DedupeStore {
     try {
       const connection = await this.#connect();
       const name = this.#name(key);
-      if (!held.isDone) await connection.run(CLAIM, [name], [this.#ownerId, this.#settings.leaseMs]);
+      if (!held.isDone) await connection.run(CLAIM, [name], this.#claimArguments(held));
       else {
         await connection.run(MARK_DONE, [name], [Math.ceil(held.ttlMs)]);
         if (this.#held.get(key) === held) this.#held.delete(key);

@@ -308,13 +308,20 @@ end
 return redis.call('XTRIM', KEYS[1], 'MINID', text(keep) .. '-0')`);
 
 /**
- * Claims a free dedupe key, or renews the owner's claim. Keys: the key. Arguments: owner, lease ms. Returns `new` if
+ * Claims a free dedupe key, or renews the owner's claim. Keys: the key. Arguments: holder, lease ms. Returns `new` if
  * the owner has it, `running` if another has it, or `done` if it was handled.
+ *
+ * A holder is `owner` or `owner takeoverMs position`. A redelivery of that position takes a claim over once it has only
+ * `takeoverMs` left, because the engine has already decided that the earlier run is over.
  */
 export const CLAIM = workerScript(`
 local holder = redis.call('GET', KEYS[1])
 if holder == 'done' then return 'done' end
-if holder and holder ~= ARGV[1] then return 'running' end
+if holder and holder:match('^%S+') ~= ARGV[1]:match('^%S+') then
+  local takeover_ms, position = holder:match('^%S+ (%d+) (.+)')
+  local is_redelivery = position and position == ARGV[1]:match('^%S+ %d+ (.+)')
+  if not is_redelivery or redis.call('PTTL', KEYS[1]) > tonumber(takeover_ms) then return 'running' end
+end
 redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2])
 return 'new'`);
 
@@ -323,7 +330,7 @@ export const MARK_DONE = workerScript(`return redis.call('SET', KEYS[1], 'done',
 
 /** Releases a claim. Keys: the key. Arguments: owner. */
 export const UNCLAIM = workerScript(`
-if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('DEL', KEYS[1]) end
+if (redis.call('GET', KEYS[1]) or ''):match('^%S+') == ARGV[1] then redis.call('DEL', KEYS[1]) end
 return 1`);
 
 /**

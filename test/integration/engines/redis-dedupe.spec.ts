@@ -56,6 +56,21 @@ describeUnless(whyLeftOut('redis-server'), 'the Redis dedupe store', () => {
     await until('the key can be claimed', async () => (await other.claim('left', TTL_MS)) === 'new');
   });
 
+  it("keeps a silent process's claim from duplicates for the handler's leaseMs, but not from a redelivery", async () => {
+    const [silent, other, last] = [store({ leaseMs: 600 }), store(), store()];
+    const at = (offset: number) => ({ position: `jobs/0/${offset}`, leaseMs: 40_000 });
+    expect(await silent.claim('held', TTL_MS, at(1))).toBe('new');
+    await silent.close();
+    await until('its renewals are overdue', () => Number(server.cli('pttl', 'tl:handled:held')) < 39_500);
+    expect({
+      duplicate: await other.claim('held', TTL_MS, at(2)),
+      redelivery: await other.claim('held', TTL_MS, at(1)),
+      besideLiveOwner: await last.claim('held', TTL_MS, at(1)),
+    }).toEqual({ duplicate: 'running', redelivery: 'new', besideLiveOwner: 'running' });
+    await other.release('held');
+    expect(await last.claim('held', TTL_MS, at(2))).toBe('new');
+  });
+
   it('records a completion once Redis is back', async () => {
     const [one, other] = [store(SHORT_TIMEOUT), store(SHORT_TIMEOUT)];
     expect(await one.claim('b', TTL_MS)).toBe('new');

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@trunkline/kernel';
 import { RetryLater, TrunklineError } from '../core/error.js';
 import type { BatchHandler, BatchOptions } from '../core/handler-options.js';
-import { type Message, isAborted } from '../core/message.js';
+import { type Message, abortReason, isAborted, isCutShort } from '../core/message.js';
 import { caught, propertyOf } from '../core/thrown-value.js';
 
 /**
@@ -104,9 +104,9 @@ export class BatchCollector {
     }
     // The handler may have stopped the whole batch on the signal of one message.
     const interruption = messages.some(isInterrupted) && new RetryLater(0, 'a message of its batch was interrupted');
-    for (const [index, { resolve, reject }] of batch.entries()) {
+    for (const [index, { message, resolve, reject }] of batch.entries()) {
       if (failures?.has(index) === true) reject(failures.get(index));
-      else if (interruption !== false) reject(interruption);
+      else if (interruption !== false) reject(isAborted(message) ? message.signal.reason : interruption);
       else resolve();
     }
   }
@@ -114,7 +114,7 @@ export class BatchCollector {
 
 /** A cancellation concerns only its own job. */
 function isInterrupted(message: Message): boolean {
-  return isAborted(message) && propertyOf(message.signal.reason, 'code') !== 'JOB_CANCELLED';
+  return isCutShort(message) && propertyOf(abortReason(message), 'code') !== 'JOB_CANCELLED';
 }
 
 /** Replaces a `BatchFailed` whose keys match no message, because the failed messages would be acknowledged. */

@@ -1,9 +1,11 @@
+import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
 import type { Clock, Logger, PermitUpdate, Timer } from '@trunkline/kernel';
 import { localStateOf } from '../core/deprecated-port/renamed-fields.js';
 import { RedeliverAfter } from '../core/engine-errors.js';
 import type { Delivery } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import type { DeliveredMessage } from '../core/message.js';
+import type { SharedLease } from './shared-lease.js';
 
 /** The messages that a handler is working on. */
 export type RunningMessages = Iterable<DeliveredMessage> & { readonly size: number };
@@ -20,14 +22,15 @@ export interface ConcurrencyLimiterOptions {
   readonly holderId: string;
   /** Their signals are aborted if the lease ends. */
   readonly running: () => RunningMessages;
+  readonly lease: SharedLease;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Resolves with the number of further permits. */
   readonly update: (update: PermitUpdate) => Promise<number>;
 }
 
-/** The permits of a process that stops renewing them return after this time. */
-const LEASE_MS = 15_000;
+/** The bounds of the time after which permits that are not renewed return. The broker accepts at most an hour. */
+const LEASE_MS = { min: 15_000, max: 3_600_000 };
 const RENEW_MS = 2_000;
 /** While messages wait, the interval between requests doubles from the first value to the second. */
 const POLL_MS = { first: 5, max: 100 };
@@ -104,6 +107,13 @@ export class ConcurrencyLimiter {
     return this.#isRetired ? this.#inUse : Math.max(this.#inUse, this.options.running().size);
   }
 
+  /** Permits outlast a block of `leaseMs` that starts just before a renewal, unless their runs have been given up. */
+  #leaseMs(): number {
+    const { lease, running } = this.options;
+    if (this.#isClosed && [...running()].every(({ isAbandoned }) => isAbandoned)) return LEASE_MS.min;
+    return Math.max(LEASE_MS.min, Math.min(LEASE_MS.max, (lease.leaseMs ?? DEFAULT_LEASE_MS) + 2 * RENEW_MS));
+  }
+
   #wanted(): number {
     if (this.#isClosed) return 0;
     return Math.max(0, Math.min(this.#waiting.size, this.size.concurrency - this.#held()));
@@ -130,10 +140,11 @@ export class ConcurrencyLimiter {
     this.#timer?.cancel();
     this.#isUpdating = true;
     this.#spare = 0;
+    const leaseMs = this.#leaseMs();
     const sentMs = clock.monotonicMs();
     const state = { sequence: this.#sequence++, inUse: this.#held(), wanted: this.#wanted() };
     try {
-      this.#onGranted(await update({ holderId, limit, leaseMs: LEASE_MS, ...state }), sentMs + LEASE_MS);
+      this.#onGranted(await update({ holderId, limit, leaseMs, ...state }), sentMs + leaseMs);
     } catch (reason) {
       this.#onFailed(reason);
     }
@@ -146,7 +157,7 @@ export class ConcurrencyLimiter {
     const remainingMs = leaseEndMs - clock.monotonicMs();
     this.#failure = undefined;
     this.#leaseTimer?.cancel();
-    this.#leaseTimer = clock.after(Math.max(0, remainingMs), () => this.#onLeaseEnded());
+    this.#leaseTimer = clock.after(Math.max(0, remainingMs), () => this.#onLeaseEnded(leaseEndMs));
     this.#pollMs = granted > 0 ? POLL_MS.first : Math.min(POLL_MS.max, this.#pollMs * 2);
     this.#spare = remainingMs > 0 ? granted : 0;
     let count = this.#spare;
@@ -176,11 +187,18 @@ export class ConcurrencyLimiter {
     else if (!isIdle) this.#updateIn(this.#wanted() > 0 ? this.#pollMs : RENEW_MS);
   }
 
-  #onLeaseEnded(): void {
+  #onLeaseEnded(dueMs: number): void {
+    const { clock, handlerName, running } = this.options;
     this.#leaseTimer = undefined;
     this.#spare = 0;
-    const detail = `${this.options.handlerName}: its globalConcurrency permit could not be renewed for ${LEASE_MS} ms`;
     if (this.#isRetired) return;
-    for (const message of this.options.running()) message.abort(new TrunklineError('ABORTED', detail));
+    const nowMs = clock.monotonicMs();
+    if (nowMs - dueMs > RENEW_MS && this.#failure === undefined) {
+      // The process was blocked. Its overdue renewal registers the permits again.
+      this.#leaseTimer = clock.after(RENEW_MS, () => this.#onLeaseEnded(nowMs + RENEW_MS));
+      return;
+    }
+    const detail = `${handlerName}: its globalConcurrency permit could not be renewed for ${this.#leaseMs()} ms`;
+    for (const message of running()) message.interrupt(new TrunklineError('ABORTED', detail));
   }
 }

@@ -1,6 +1,7 @@
 import type { ChannelSpec, DeliveryOrder, FinishingDeliveries, SubscriptionMode } from '../core/engine.js';
 import type { SourceChoice } from './delivery-source.js';
 import type { HandlerLimits } from './handler-limits.js';
+import type { SharedLease } from './shared-lease.js';
 
 /** Describes the subscription of a consumer. */
 export interface ConsumerSpec {
@@ -21,6 +22,7 @@ export interface ConsumerSpec {
   readonly isWork?: boolean;
   /** For a subscriber or worker. Its `capacity` replaces `concurrency`. */
   readonly limits?: HandlerLimits;
+  readonly lease?: SharedLease;
   /** See `SubscriptionOptions`. */
   readonly finishing?: FinishingDeliveries | undefined;
   /** See `SubscriptionOptions`. */

@@ -13,11 +13,13 @@ import { DeliveredMessage, equalsAscii } from '../core/message.js';
 import type { HandledBy } from '../core/observer.js';
 import { type HandlerRetryPolicy, exponential, retryDelayMs } from '../core/retry.js';
 import { caught } from '../core/thrown-value.js';
+import { isHandlerTimeout } from '../core/timeouts.js';
 import type { DeadLetterWriter, FinalFailure } from './dead-letter-writer.js';
 import type { DeliveryTracker } from './delivery-tracker.js';
 import type { ExpiryNotices } from './expiry-notices.js';
 import type { HandlerConsumer } from './handler-consumer.js';
 import { type Handle, type Handler, interruptible } from './intercepted-handler.js';
+import { interruptionOf } from './interruption.js';
 import { priorityOf } from './job-priority.js';
 import type { RateLimiter } from './rate-limiter.js';
 import { RetryRules } from './retry-rules.js';
@@ -30,6 +32,7 @@ export interface PipelineOptions {
   readonly retry: HandlerRetryPolicy;
   readonly interceptors: readonly Interceptor[];
   readonly handler: Handler;
+  readonly drainMs?: number | undefined;
   readonly deadLetters: DeadLetterWriter;
   /** For a worker. */
   readonly expiries?: ExpiryNotices | undefined;
@@ -78,6 +81,8 @@ export class DeliveryPipeline {
   readonly #options: PipelineOptions;
   readonly #handle: Handle;
   readonly #retries: RetryRules;
+  /** The crashes that have been reported. A retry in this process has the same headers, and may keep its crash count. */
+  readonly #reported = new WeakMap<Delivery['headers'], string>();
 
   constructor(deps: PipelineDependencies, options: PipelineOptions) {
     this.#deps = deps;
@@ -90,6 +95,7 @@ export class DeliveryPipeline {
   async deliver(delivery: Delivery, consumer: HandlerConsumer): Promise<void> {
     const { tracker } = this.#options;
     const message = new DeliveredMessage(delivery);
+    message.drainMs = this.#options.drainMs;
     consumer.track(message);
     try {
       const admitted = tracker === undefined || this.#isForOtherGroup(delivery) || tracker.admit(delivery);
@@ -146,6 +152,7 @@ export class DeliveryPipeline {
     }
     postponement ??= consumer.breaker?.admit(delivery);
     if (postponement !== undefined) throw postponement;
+    if (crashes > 0 || delivery.repeatReason !== undefined) this.#reportRepeat(message, consumer);
     const startedMs = this.#deps.clock.monotonicMs();
     try {
       if (tracker === undefined) {
@@ -166,6 +173,17 @@ export class DeliveryPipeline {
     consumer.counters.handled += 1;
     consumer.journal?.record(consumer, delivery, 'succeeded', startedMs);
     if (delivery.attempt > 1) consumer.blockers.clear(positionOf(delivery));
+  }
+
+  #reportRepeat(message: DeliveredMessage, consumer: HandlerConsumer): void {
+    const { delivery } = message;
+    const reason = delivery.repeatReason ?? 'crashed';
+    const crash = `${positionOf(delivery)} ${crashesOf(delivery)}`;
+    if (reason === 'crashed' && this.#reported.get(delivery.headers) === crash) return;
+    this.#reported.set(delivery.headers, crash);
+    consumer.counters.repeated += 1;
+    consumer.failureLog.repeated(message, reason);
+    this.#deps.observer?.repeated?.(this.#options.by, delivery, reason);
   }
 
   async #expire(delivery: Delivery, consumer: HandlerConsumer): Promise<void> {
@@ -218,12 +236,18 @@ export class DeliveryPipeline {
     consumer: HandlerConsumer,
     startedMs?: number,
   ): Promise<void> {
-    if (message.aborted !== undefined) {
-      consumer.journal?.record(consumer, delivery, 'retried', startedMs, message.aborted);
-      consumer.failureLog.interrupted(message, reason);
-      throw message.aborted; // The message is redelivered with its remaining attempts.
-    }
     const retry = this.#retries.policyOf(delivery);
+    const isFinal =
+      reason instanceof Reject || isPermanent(reason) || retry.never?.some((type) => reason instanceof type);
+    if (message.aborted !== undefined) {
+      const isDeliberate = isFinal === true || reason instanceof RetryLater || isHandlerTimeout(reason);
+      const rejection = await interruptionOf(message, isDeliberate, this.#options.tracker);
+      if (rejection !== undefined) {
+        consumer.journal?.record(consumer, delivery, 'retried', startedMs, message.aborted);
+        consumer.failureLog.interrupted(message, reason);
+        throw rejection;
+      }
+    }
     const requestedDelayMs = reason instanceof RetryLater ? reason.delayMs : undefined;
     const usedAttempts = delivery.failures?.count ?? 0;
     const attempts = usedAttempts + (requestedDelayMs === undefined ? 1 : 0);
@@ -231,8 +255,6 @@ export class DeliveryPipeline {
     if (isOutage) consumer.blockers.set(positionOf(delivery), reason.message, delivery);
     else consumer.blockers.clear(positionOf(delivery));
     const isLast = attempts >= retry.attempts || (delivery.attempt >= DELIVERIES_MAX && !isOutage);
-    const isFinal =
-      reason instanceof Reject || isPermanent(reason) || retry.never?.some((type) => reason instanceof type);
     const isRetriable = isFinal !== true && requestedDelayMs === undefined;
     const breakerDelayMs = isRetriable ? consumer.breaker?.failed(delivery, reason, isLast) : undefined;
     if (isFinal === true || (isLast && breakerDelayMs === undefined)) {

@@ -19,6 +19,8 @@ export interface DeliveryTracker {
   admit(delivery: Delivery): true | Promise<boolean>;
   /** Calls `handle` unless the job has been cancelled. Resolves with false if it was, before or during the call. */
   run(message: DeliveredMessage, handle: () => unknown): Promise<boolean>;
+  /** Whether the store confirms that this process still has the job. Never rejects. */
+  holds?(delivery: Delivery): Promise<boolean>;
   /** Never rejects. */
   retrying(delivery: Delivery, reason: unknown): Promise<void>;
   expired(delivery: Delivery): Promise<void>;

@@ -1,11 +1,20 @@
 import { type LogFields, type Logger, printable } from '@trunkline/kernel';
 import { errorStack, errorSummary } from '../core/error-text.js';
 import { CallFailed, Reject, RetryLater } from '../core/error.js';
+import { HEADER } from '../core/headers.js';
+import { kindInHeaders } from '../core/job-kinds.js';
 import type { DeliveredMessage } from '../core/message.js';
+import type { RepeatReason } from '../core/observer.js';
 import { propertyOf } from '../core/thrown-value.js';
 
+const REPEAT_CAUSES: Readonly<Record<RepeatReason, string>> = {
+  'lease-expired': 'its worker exited, was cut off, or blocked for longer than leaseMs',
+  interrupted: 'its earlier run was aborted by a shutdown or an outage',
+  crashed: 'the process that had it exited or stopped responding',
+};
+
 /**
- * Logs the failures of one handler: one line for each failed attempt. The stack trace is logged once, when the failure is
+ * Logs the failures and repeats of one handler: one line for each. The stack trace is logged once, when the failure is
  * final.
  */
 export class FailureLog {
@@ -17,6 +26,7 @@ export class FailureLog {
     private readonly logger: Logger,
     private readonly handler: string,
     private readonly group: string | undefined,
+    private readonly queue?: string,
   ) {}
 
   /** The message will be delivered again. A plain `RetryLater` is not a failure; one with a cause is. */
@@ -29,9 +39,23 @@ export class FailureLog {
     }
   }
 
-  /** The handler threw after its signal was aborted. The message is delivered again elsewhere. */
+  /** The run ended without an outcome after its signal was aborted. It uses no attempt. */
   interrupted(message: DeliveredMessage, reason: unknown): void {
-    if (!isAbort(message, reason)) this.logger.warn(this.#attemptFailed(message, reason), this.#fields(message));
+    const fields = { ...this.#fields(message), reason: errorSummary(message.aborted) };
+    if (!isAbort(message, reason)) this.logger.warn(this.#attemptFailed(message, reason), fields);
+    else if (!message.isAbandoned)
+      this.logger.warn(`${this.handler}: a run was aborted, so its ${this.#noun} may run again`, fields);
+  }
+
+  /** The message goes back to the engine while its handler is still running. */
+  abandoned(message: DeliveredMessage, reason: string): void {
+    const line = `${this.handler}: gave up a running ${this.#noun}, which will run again`;
+    this.logger.warn(line, { ...this.#fields(message), reason });
+  }
+
+  repeated(message: DeliveredMessage, reason: RepeatReason): void {
+    const line = `${this.handler}: running a ${this.#noun} again, because ${REPEAT_CAUSES[reason]}`;
+    this.logger.warn(line, { ...this.#fields(message), reason });
   }
 
   /** The dead letter is stored in `channel`. `attempts` is 0 if the handler never ran. */
@@ -53,9 +77,19 @@ export class FailureLog {
     return `${this.handler}: attempt ${attempt} failed: ${errorSummary(reason)}`;
   }
 
-  #fields({ id, channel, partition, offset }: DeliveredMessage): LogFields {
-    const { group } = this;
+  get #noun(): string {
+    return this.queue === undefined ? 'message' : 'job';
+  }
+
+  #fields(message: DeliveredMessage): LogFields {
+    const { id, channel, partition, offset, delivery } = message;
+    const { group, queue } = this;
+    const kind = kindInHeaders(delivery.headers);
+    const jobId = message.jobId ?? message.header(HEADER.jobId);
     return {
+      ...(queue !== undefined && { queue }),
+      ...(kind !== '' && { kind: printable(kind) }),
+      ...(jobId !== undefined && { jobId: printable(jobId) }),
       messageId: printable(id),
       ...(group !== undefined && { group }),
       place: `${channel}/${partition}/${offset}`,

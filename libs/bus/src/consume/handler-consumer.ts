@@ -9,6 +9,7 @@ import type { HandlerHealth } from '../core/health.js';
 import { positionOf } from '../core/log-position.js';
 import type { DeliveredMessage } from '../core/message.js';
 import { type HandlerMetrics, Outcomes } from '../core/metrics.js';
+import { DEFAULT_DRAIN_MS } from '../core/run-times.js';
 import type { StartRetrier } from '../core/start-retrier.js';
 import { waitAtMost } from '../core/waiting.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
@@ -17,6 +18,7 @@ import { AbortableMessages } from './abortable-messages.js';
 import { Blockers } from './blockers.js';
 import type { CircuitBreaker } from './circuit-breaker.js';
 import type { RunningMessages } from './concurrency-limiter.js';
+import { ConsumerDrain } from './consumer-drain.js';
 import { lagOfConsumer } from './consumer-lag.js';
 import type { ConsumerSpec } from './consumer-spec.js';
 import { FailureLog } from './failure-log.js';
@@ -26,6 +28,7 @@ import type { SkippedRuns } from './skipped-runs.js';
 export interface HandlerCounters {
   handled: number;
   retried: number;
+  repeated: number;
   deadLettered: number;
   expired: number;
 }
@@ -55,12 +58,14 @@ export class HandlerConsumer implements RegisteredHandler {
   /** Deliveries that its handler acknowledges without running application code. They do not count as handled. */
   ignored: WeakSet<Delivery> | undefined;
   readonly journal: Journal | undefined;
-  readonly counters: HandlerCounters = { handled: 0, retried: 0, deadLettered: 0, expired: 0 };
+  readonly counters: HandlerCounters = { handled: 0, retried: 0, repeated: 0, deadLettered: 0, expired: 0 };
   /** The durations and outcomes of its handler. */
   readonly outcomes: Outcomes;
   readonly failureLog: FailureLog;
   readonly blockers: Blockers;
-  readonly #running = new AbortableMessages();
+  readonly #running = new AbortableMessages(this, (message, reason) => {
+    if (this.spec.isRedelivered === true && this.spec.mode.kind === 'group') this.failureLog.abandoned(message, reason);
+  });
   readonly #closeListeners: (() => void)[] = [];
   #subscribedListener: (() => void) | undefined;
   #subscription: Subscription | undefined;
@@ -77,6 +82,8 @@ export class HandlerConsumer implements RegisteredHandler {
   #isHeld = false;
   #deferredStart: (() => Promise<void>) | undefined;
   #closed = false;
+  /** Set if it had running messages when it was stopped. */
+  #stopping: { readonly drain: ConsumerDrain; readonly closed: Promise<void> } | undefined;
 
   constructor(
     private readonly deps: ConsumerDependencies,
@@ -94,7 +101,8 @@ export class HandlerConsumer implements RegisteredHandler {
     this.blockers = new Blockers(deps.clock);
     const { concurrency, name, mode } = spec;
     this.#concurrency = concurrency;
-    this.failureLog = new FailureLog(deps.logger, name, mode.kind === 'group' ? mode.group : undefined);
+    const queue = spec.isWork === true ? spec.channel : undefined;
+    this.failureLog = new FailureLog(deps.logger, name, mode.kind === 'group' ? mode.group : undefined, queue);
     if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > CONCURRENCY_MAX) {
       throw new TrunklineError('MISUSE', `${name}: concurrency must be an integer from 1 to 10000, got ${concurrency}`);
     }
@@ -216,21 +224,54 @@ export class HandlerConsumer implements RegisteredHandler {
   /** Tracks a running message, so that it can be aborted when a drain reaches its deadline. */
   track(message: DeliveredMessage): void {
     this.#running.add(message);
+    this.#stopping?.drain.add(message);
   }
 
   untrack(message: DeliveredMessage): void {
     this.#running.delete(message);
+    this.#stopping?.drain.delete(message);
     // The message has another owner now, so nothing here would clear a blocker that it set after its abort.
     if (message.aborted?.code === 'ABORTED') this.blockers.clear(positionOf(message.delivery));
   }
 
-  async close(deadlineMs: number): Promise<void> {
+  /**
+   * Starts no more messages, and waits for each running one for its `drainMs`, or else `defaultMs`. Those that outlast it
+   * stay with this process until they finish or `close` gives them up.
+   */
+  async stop(defaultMs: number): Promise<void> {
     if (this.#closed) return;
+    if (this.spec.isRedelivered !== true) return await this.close(defaultMs);
+    this.#subscription?.pause();
+    if (this.#running.size === 0) return await this.close(defaultMs);
+    const drain = new ConsumerDrain(this.deps.clock, this.#running, defaultMs);
+    // After the last run, its transaction may have yet to commit.
+    const closed = drain.ended().then(() => this.#unsubscribe(this.#running.size === 0 ? DEFAULT_DRAIN_MS : 0));
+    closed.catch(() => {}); // `close` reports it.
+    this.#stopping = { drain, closed };
+    this.#markClosed();
+    await drain.waited();
+    if (this.#running.size === 0) await closed;
+  }
+
+  async close(deadlineMs: number): Promise<void> {
+    this.#stopping?.drain.endWithin(deadlineMs);
+    if (this.#closed) return await this.#stopping?.closed;
+    this.#markClosed();
+    await this.#unsubscribe(deadlineMs);
+  }
+
+  #markClosed(): void {
     this.#closed = true;
     for (const listener of this.#closeListeners) listener();
     this.#retries?.abort();
+  }
+
+  async #unsubscribe(deadlineMs: number): Promise<void> {
     await this.#starting?.catch(() => {});
-    const abort = this.deps.clock.after(deadlineMs, () => this.#running.abortAll(this.name));
+    const abort = this.deps.clock.after(deadlineMs, () => {
+      this.#running.abandonAll();
+      this.spec.limits?.permits?.refresh();
+    });
     try {
       // A stream that is aborted at the deadline gets a moment to notify its caller.
       const settled = waitAtMost(this.deps.clock, deadlineMs + ABORT_SETTLES_MS, this.settle());
@@ -278,11 +319,11 @@ export class HandlerConsumer implements RegisteredHandler {
   }
 
   readonly #onPartitionLost = (channel: string, partition: number): void =>
-    this.#running.abortPartition(this.name, channel, partition);
+    this.#running.abandonPartition(channel, partition);
 
   readonly #onLeaseLost = (channel: string, partition: number, offset: number): void => {
     this.blockers.clear(`${channel}/${partition}/${offset}`);
-    this.#running.abortLease(this.name, channel, partition, offset);
+    this.#running.interruptLease(channel, partition, offset);
   };
 
   get #capacity(): SubscriptionCapacity {
@@ -303,7 +344,7 @@ export class HandlerConsumer implements RegisteredHandler {
   }
 
   #mustPause(): boolean {
-    return this.#paused || this.#isGroupPaused || this.#isBreakerPaused || this.#isHeld;
+    return this.#paused || this.#isGroupPaused || this.#isBreakerPaused || this.#isHeld || this.#closed;
   }
 
   #applyPause(): void {
@@ -348,6 +389,7 @@ export class HandlerConsumer implements RegisteredHandler {
       this.#concurrency = concurrency;
       const { engine } = this.deps;
       this.checkTransactions();
+      const leaseMs = this.spec.lease?.fix();
       const base = {
         channels: [channel, ...preferred],
         preferred,
@@ -359,6 +401,7 @@ export class HandlerConsumer implements RegisteredHandler {
         ...redelivery,
         ...(isWork && { leaseLost: this.#onLeaseLost }),
         ...('leases' in mode && waitingMax !== undefined && { waitingMax }),
+        ...(leaseMs !== undefined && { leaseMs }),
         ...(tenants !== undefined && { tenants }),
         ...(finishing !== undefined && { finishing }),
         ...(this.spec.readsEarly === true && { readsEarly: true }),

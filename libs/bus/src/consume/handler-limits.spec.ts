@@ -74,12 +74,33 @@ describe('global limits', () => {
     expect(await permitsFree()).toBe(0);
     expect(signals[0]!.aborted).toBe(false);
     outage.isOn = true;
-    await clock.pass(15_000);
+    await clock.pass(64_000);
     expect(signals[0]!.reason).toMatchObject({ code: 'ABORTED' });
     outage.isOn = false;
     await clock.pass(5_000);
     expect(worker.health()).toMatchObject({ state: 'running', handled: 1, deadLettered: 0 });
     expect(await permitsFree()).toBe(1);
+  });
+
+  it.each([
+    { times: {}, blockMs: 60_000, free: 0 },
+    { times: { leaseMs: 300_000 }, blockMs: 300_000, free: 0 },
+    { times: { leaseMs: 1_000 }, blockMs: 16_000, free: 1 },
+  ])('keep a permit that is not renewed for leaseMs: %j', async ({ times, blockMs, free }) => {
+    const { clock, outage, permitsFree } = setUp();
+    const finish = Promise.withResolvers<void>();
+    let runs = 0;
+    const worker = bus.work(Job, () => (runs++, finish.promise), { globalConcurrency: 1, ...times });
+    await bus.start();
+    await bus.enqueue(Job, 'a');
+    await clock.pass(1_900);
+    outage.isOn = true;
+    await clock.pass(blockMs);
+    const granted = await permitsFree();
+    outage.isOn = false;
+    finish.resolve();
+    await clock.pass(5_000);
+    expect({ granted, runs, handled: worker.health().handled }).toEqual({ granted: free, runs: 1, handled: 1 });
   });
 
   it('reject an invalid globalConcurrency', () => {

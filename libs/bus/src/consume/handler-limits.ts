@@ -13,6 +13,7 @@ import { TENANT_LIMIT_NAMES, type TenantLimitOptions } from '../core/tenant-limi
 import { SlidingWindowRates } from '../engine-kit/sliding-window-rates.js';
 import { ConcurrencyLimiter, type RunningMessages } from './concurrency-limiter.js';
 import { RateLimiter } from './rate-limiter.js';
+import type { SharedLease } from './shared-lease.js';
 
 export type LimitDependencies = Pick<BusContext, 'engine' | 'clock' | 'random' | 'logger' | 'limits'>;
 
@@ -31,6 +32,7 @@ export interface LimitedHandler {
   /** Applies to the limits in `options`. A stored limit belongs to `group` alone. Default: limits of its own. */
   readonly shared: SharedLimits | undefined;
   readonly running: () => RunningMessages;
+  readonly lease: SharedLease;
 }
 
 /** The rate and concurrency limits of one handler: its options, and over them the limits that its group has stored. */
@@ -161,6 +163,7 @@ export class HandlerLimits {
       handlerName: this.handler.name,
       holderId: random.uuid(),
       running: this.handler.running,
+      lease: this.handler.lease,
       clock,
       logger,
       update: (update) => engine.capabilities.permits!.update({ group, ...update }),

@@ -1,11 +1,12 @@
 import type { Clock } from '@trunkline/kernel';
 import { checkedTimeout } from '../core/contract.js';
 import type { Delivery } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
+import type { TrunklineError } from '../core/error.js';
 import type { BatchHandler } from '../core/handler-options.js';
 import { wrongType } from '../core/input-types.js';
 import { positionOf } from '../core/log-position.js';
 import type { DeliveredMessage } from '../core/message.js';
+import { handlerTimedOut } from '../core/timeouts.js';
 import type { Handle, Handler } from './intercepted-handler.js';
 
 /** How long a handler may take to react to its aborted signal before health reports it. */
@@ -75,9 +76,7 @@ export class HandlerTimeout {
       const run = { position: positionOf(message.delivery), sinceMs: this.clock.monotonicMs() };
       this.#overdue.add(run);
       forget = () => this.#overdue.delete(run);
-      onTimeout(
-        new TrunklineError('TIMED_OUT', `${this.handlerName}: the handler exceeded timeoutMs (${this.timeoutMs})`),
-      );
+      onTimeout(handlerTimedOut(`${this.handlerName}: the handler exceeded timeoutMs (${this.timeoutMs})`));
     });
     return () => {
       timer.cancel();
@@ -119,11 +118,11 @@ interface LinkedCopy {
 
 /** A copy of a message whose signal is aborted by the original's, or by `controller`. */
 function linkedCopy(message: DeliveredMessage): LinkedCopy {
-  const { signal } = message;
+  const { unreadSignal: signal, signalUse } = message;
   const controller = new AbortController();
-  const forward = (): void => controller.abort(signal.reason);
-  if (signal.aborted) forward();
-  else signal.addEventListener('abort', forward);
+  const forward = (): void => controller.abort(message.abortReason);
+  if (message.isAborted) forward();
+  else signalUse.unrecorded(() => signal.addEventListener('abort', forward));
   const unlink = (): void => signal.removeEventListener('abort', forward);
   return { copy: message.withSignal(controller.signal), controller, unlink };
 }

@@ -1,7 +1,8 @@
-import type { Claim, DedupeStore } from '../core/dedupe-store.js';
+import type { Claim, Claimant, DedupeStore } from '../core/dedupe-store.js';
 import { RetryLater, TrunklineError } from '../core/error.js';
 import type { IdempotentOptions } from '../core/handler-options.js';
 import type { Interceptor } from '../core/interceptor.js';
+import { positionOf } from '../core/log-position.js';
 import { type Message, DeliveredMessage } from '../core/message.js';
 import { errorMessage } from '../core/thrown-value.js';
 
@@ -12,6 +13,14 @@ import { errorMessage } from '../core/thrown-value.js';
  * This is not exactly-once processing: a crash between the handler's work and `done` repeats the message.
  */
 export function idempotent(options: IdempotentOptions & { readonly store: DedupeStore }): Interceptor {
+  return idempotentWithin({}, options);
+}
+
+/** Like {@link idempotent}, for a handler whose `leaseMs` is known. */
+export function idempotentWithin(
+  lease: Pick<Claimant, 'leaseMs'>,
+  options: IdempotentOptions & { readonly store: DedupeStore },
+): Interceptor {
   const { store, ttlMs } = options;
   const keyOf = options.key ?? idOf;
   /** Outcomes that the store has not recorded. Until it has, their keys look as if a handler were still running. */
@@ -33,7 +42,8 @@ export function idempotent(options: IdempotentOptions & { readonly store: Dedupe
     const source = options.key === undefined ? foreignSource(exchange.message, id) : undefined;
     const key = source === undefined ? idKey : `${scope} ${JSON.stringify([source, id])}`;
     if (unwritten.has(key)) await write(key);
-    const claim = await claimKey(store, key, ttlMs, source === undefined ? undefined : idKey);
+    const claimant = { position: positionOf(exchange.message), leaseMs: lease.leaseMs };
+    const claim = await claimKey(store, key, ttlMs, claimant, source === undefined ? undefined : idKey);
     if (claim === 'done') return undefined;
     if (claim === 'running')
       throw new RetryLater(DUPLICATE_RUNNING_DELAY_MS, 'a message with the same key is being handled');
@@ -73,7 +83,13 @@ const LOOKUP_TTL_MS = 5_000;
 const BUS_ID = /^[\w-]{8}[Q-T][\w-]{12}[AQgw]\.\d+$/;
 
 /** `legacyKey` is the key without the source, under which earlier releases stored the same event. */
-async function claimKey(store: DedupeStore, key: string, ttlMs: number, legacyKey: string | undefined): Promise<Claim> {
+async function claimKey(
+  store: DedupeStore,
+  key: string,
+  ttlMs: number,
+  claimant: Claimant,
+  legacyKey: string | undefined,
+): Promise<Claim> {
   try {
     if (legacyKey !== undefined) {
       // A store has no read operation, so the lookup is a claim that is released immediately.
@@ -81,7 +97,7 @@ async function claimKey(store: DedupeStore, key: string, ttlMs: number, legacyKe
       if (legacy !== 'new') return legacy;
       await store.release(legacyKey);
     }
-    return await store.claim(key, ttlMs);
+    return await store.claim(key, ttlMs, claimant);
   } catch (reason) {
     throw storeOutage(reason);
   }

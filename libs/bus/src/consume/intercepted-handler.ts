@@ -1,6 +1,6 @@
 import { isPromise } from '../core/codec.js';
-import { type Exchange, type Interceptor, type Next, compose } from '../core/interceptor.js';
-import { type Message, DeliveredMessage, isAborted } from '../core/message.js';
+import { type Exchange, type HandlerKind, type Interceptor, type Next, compose } from '../core/interceptor.js';
+import { type Message, DeliveredMessage, isAborted, isCutShort } from '../core/message.js';
 import type { HandledBy } from '../core/observer.js';
 
 /** Any handler, of single messages or batches. Its parameter types are checked where it is registered. */
@@ -13,17 +13,14 @@ export type Handle = (payload: unknown, message: Message) => unknown;
 export function withInterceptors(by: HandledBy, interceptors: readonly Interceptor[], handler: Handler): Handle {
   const run = handler as Handle;
   if (interceptors.length === 0) return run;
-  const first = compose<Next>(interceptors, async ({ payload, message, signal }) => {
-    const same = !(message instanceof DeliveredMessage) || message.signal === signal;
-    return await run(payload, same ? message : message.withSignal(signal));
-  });
-  return (payload, message) => first(exchangeOf(by, payload, message));
+  const first = compose<Next>(interceptors, async (exchange) => await run(exchange.payload, messageOf(exchange)));
+  return (payload, message) => first(new FirstExchange(by, payload, message));
 }
 
 /**
- * Like {@link withInterceptors}, but a run whose signal is aborted does not start, and never succeeds: a handler that
- * observes its signal may return with its work half done. The interceptors see that as a failure too, so they neither
- * commit nor record the run.
+ * Like {@link withInterceptors}, but a run whose signal is aborted does not start. One that has read its aborted
+ * signal does not succeed, because it may have returned with its work half done. The interceptors see that as a failure
+ * too, so they neither commit nor record the run.
  */
 export function interruptible(by: HandledBy, interceptors: readonly Interceptor[], handler: Handler): Handle {
   const run = failingIfAborted(handler as Handle);
@@ -32,30 +29,48 @@ export function interruptible(by: HandledBy, interceptors: readonly Interceptor[
 
 function failingIfAborted(handle: Handle): Handle {
   return (payload, message) => {
-    throwIfAborted(message);
+    // This read counts, so the run fails even if an interceptor swallows the error.
+    if (isAborted(message)) throw message.signal.reason;
     const returned = handle(payload, message);
     if (!isPromise(returned)) return returned;
     return returned.then((result) => {
-      throwIfAborted(message);
+      if (isCutShort(message)) throw message.signal.reason;
       return result;
     });
   };
 }
 
-function throwIfAborted(message: Message): void {
-  if (isAborted(message)) throw message.signal.reason;
+/** The message for the handler, with the signal that the interceptors have chosen. */
+function messageOf(exchange: Exchange): Message {
+  const { message } = exchange;
+  if (exchange instanceof FirstExchange || !(message instanceof DeliveredMessage)) return message;
+  return exchange.signal === message.unreadSignal ? message : message.withSignal(exchange.signal);
 }
 
-/** The argument of the interceptors. Its signal is created lazily. */
-function exchangeOf({ kind, channel, group }: HandledBy, payload: unknown, message: Message): Exchange {
-  return {
-    kind,
-    channel,
-    group,
-    payload,
-    message,
-    get signal() {
-      return message.signal;
-    },
-  };
+/** An own property, so that it survives a spread. */
+const LAZY_SIGNAL: PropertyDescriptor = {
+  enumerable: true,
+  get(this: Exchange): AbortSignal {
+    const { message } = this;
+    return message instanceof DeliveredMessage ? message.signalUse.watch(message.unreadSignal) : message.signal;
+  },
+};
+
+/** The argument of the outermost interceptor. */
+class FirstExchange implements Exchange {
+  readonly kind: HandlerKind;
+  readonly channel: string;
+  readonly group: string | undefined;
+  declare readonly signal: AbortSignal;
+
+  constructor(
+    by: HandledBy,
+    readonly payload: unknown,
+    readonly message: Message,
+  ) {
+    this.kind = by.kind;
+    this.channel = by.channel;
+    this.group = by.group;
+    Object.defineProperty(this, 'signal', LAZY_SIGNAL);
+  }
 }

@@ -7,8 +7,10 @@ import type { DeliveryOrder, SubscriptionMode } from '../core/engine.js';
 import { TrunklineError, unsupportedFeature } from '../core/error.js';
 import type { BatchHandler, Batched, WorkOptions } from '../core/handler-options.js';
 import type { HandlerKind, Interceptor } from '../core/interceptor.js';
+import { labelOf } from '../core/job-kinds.js';
 import type { HandledBy } from '../core/observer.js';
 import type { HandlerRetryPolicy } from '../core/retry.js';
+import { type RunTimes, checkedRunTimes } from '../core/run-times.js';
 import { BatchCollector } from './batches.js';
 import { breakerPolicy } from './breaker-policy.js';
 import { CircuitBreaker } from './circuit-breaker.js';
@@ -21,9 +23,10 @@ import { ExpiryNotices } from './expiry-notices.js';
 import { type ConsumerDependencies, HandlerConsumer } from './handler-consumer.js';
 import { HandlerLimits, type SharedLimits } from './handler-limits.js';
 import { HandlerTimeout } from './handler-timeout.js';
-import { idempotent } from './idempotent.js';
+import { idempotentWithin } from './idempotent.js';
 import type { Handler } from './intercepted-handler.js';
 import { MemoryDedupeStore } from './memory-dedupe-store.js';
+import { SharedLease } from './shared-lease.js';
 
 /** One handler of a consumer. A worker has one for each kind of job. */
 export interface HandlerDefinition {
@@ -62,10 +65,11 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const name = `${kind} ${contract.name}`;
   const order = checkedOrder(deps, name, spec);
   const by = { kind, channel: contract.name, group: mode.kind === 'group' ? group : undefined };
-  const first = prepareHandler(deps, name, by, spec);
+  const lease = new SharedLease(runTimesOf(kind, spec).leaseMs);
+  const first = prepareHandler(deps, name, by, spec, lease);
   const { timeoutMs, timeout } = first;
   const running = (): RunningMessages => consumer.running;
-  const limits = new HandlerLimits(deps, { name, group, options, shared: spec.limits, running });
+  const limits = new HandlerLimits(deps, { name, group, options, shared: spec.limits, running, lease });
   const breaker = createBreaker(deps, name, options, (isPaused) => consumer.setBreakerPaused(isPaused));
   const expiries = kind === 'work' ? new ExpiryNotices(deps, group) : undefined;
   const payloadQueue = kind === 'work' && keepsJobPayloads(deps) ? contract.name : undefined;
@@ -74,7 +78,8 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const pipelineOf = (prepared: PreparedHandler): DeliveryPipeline =>
     createPipeline(deps, shared, prepared, breaker, source);
   const addHandler = (definition: HandlerDefinition): DeliveryPipeline => {
-    const further = prepareHandler(deps, name, by, definition);
+    const further = prepareHandler(deps, name, by, definition, lease);
+    lease.include(`${kind} ${labelOf(definition.contract)}`, runTimesOf(kind, definition).leaseMs);
     consumer.blockers.watch(further.timeout?.problem);
     return pipelineOf(further);
   };
@@ -90,6 +95,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       order,
       concurrency: limits.capacity.concurrency,
       limits,
+      lease,
       ...(contract.kind === 'queue' && contract.priorities && { preferred: [highChannel(contract.name)] }),
       from: options.from ?? 'earliest',
       transactional: options.transactional ?? false,
@@ -128,7 +134,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
 function createPipeline(
   deps: PipelineDependencies,
   shared: Pick<PipelineOptions, 'by' | 'tombstones' | 'limits' | 'deadLetters' | 'expiries'>,
-  { codec, retry, interceptors, handler }: PreparedHandler,
+  { codec, retry, interceptors, handler, drainMs }: PreparedHandler,
   breaker: CircuitBreaker | undefined,
   source: SourceChoice | undefined,
 ): DeliveryPipeline {
@@ -137,6 +143,7 @@ function createPipeline(
     codec,
     retry,
     interceptors,
+    drainMs,
     handler: breaker?.wrap(handler) ?? handler,
     get tracker() {
       return source?.current?.tracker;
@@ -157,7 +164,13 @@ function createBreaker(
 interface PreparedHandler extends Pick<HandlerDefinition, 'codec' | 'retry' | 'handler'> {
   readonly interceptors: readonly Interceptor[];
   readonly timeoutMs: number | undefined;
+  readonly drainMs: number | undefined;
   readonly timeout: HandlerTimeout | undefined;
+}
+
+function runTimesOf(kind: HandlerKind, { contract, options }: HandlerDefinition): RunTimes {
+  const subject = `${kind} ${labelOf(contract)}`;
+  return { ...(contract.kind === 'queue' && checkedRunTimes(subject, contract)), ...checkedRunTimes(subject, options) };
 }
 
 /** Applies the options that belong to one handler. */
@@ -166,13 +179,14 @@ function prepareHandler(
   name: string,
   by: HandledBy,
   definition: HandlerDefinition,
+  lease: SharedLease,
 ): PreparedHandler {
   const { contract, codec, retry, options } = definition;
-  const interceptors = [...(options.interceptors ?? []), ...dedupeInterceptors(deps, name, options)];
+  const interceptors = [...(options.interceptors ?? []), ...dedupeInterceptors(deps, name, options, lease)];
   const timeoutMs = options.timeoutMs ?? (contract.kind === 'queue' ? contract.timeoutMs : undefined);
   const timeout = HandlerTimeout.of(name, timeoutMs, deps.clock);
   const handler = singleMessageHandler(deps, name, by, definition, timeout);
-  return { codec, retry, interceptors, timeoutMs, timeout, handler };
+  return { codec, retry, interceptors, timeoutMs, timeout, handler, drainMs: runTimesOf(by.kind, definition).drainMs };
 }
 
 /** The handler's order. Throws if its options contradict each other or the engine. */
@@ -235,12 +249,15 @@ function dedupeInterceptors(
   deps: RetryingConsumerDependencies,
   name: string,
   { idempotent: options }: WorkOptions,
+  lease: SharedLease,
 ): Interceptor[] {
   if (options === undefined) return [];
   if (!(options.ttlMs >= 1))
     throw new TrunklineError('MISUSE', `${name}: idempotent.ttlMs must be at least 1, got ${options.ttlMs}`);
   const store = options.store ?? new MemoryDedupeStore(deps.clock);
-  return [idempotent({ ttlMs: options.ttlMs, store, ...(options.key !== undefined && { key: options.key }) })];
+  return [
+    idempotentWithin(lease, { ttlMs: options.ttlMs, store, ...(options.key !== undefined && { key: options.key }) }),
+  ];
 }
 
 export function checkOrderAndFrom(name: string, order: string, from: string): void {

@@ -1,5 +1,6 @@
 import type { Codec } from './codec.js';
 import type { RetryPolicy } from './retry.js';
+import type { RunTimes } from './run-times.js';
 
 /** Settings used when a contract's channel is created. An existing channel keeps its own. */
 export interface ChannelOptions {
@@ -24,7 +25,7 @@ export interface Topic<T, In = T> extends ChannelOptions {
 }
 
 /** A work queue. Each job is processed by one worker. */
-export interface Queue<T, In = T> extends ChannelOptions {
+export interface Queue<T, In = T> extends ChannelOptions, RunTimes {
   readonly kind: 'queue';
   readonly name: string;
   readonly codec: Codec<T, In>;
@@ -113,7 +114,7 @@ export interface TopicOptions extends ChannelOptions {
   readonly compact?: boolean;
 }
 
-export interface QueueOptions extends ChannelOptions {
+export interface QueueOptions extends ChannelOptions, RunTimes {
   /** Default: 5 attempts, `exponential(200, 30_000)`. */
   readonly retry?: Partial<RetryPolicy>;
   /**

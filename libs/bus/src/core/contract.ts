@@ -21,6 +21,7 @@ import { TrunklineError } from './error.js';
 import { type QueueWithKinds, type TrackedQueueWithKinds, withKinds } from './job-kinds.js';
 import { needsOnePartition } from './job-partitions.js';
 import { DEFAULT_RETRY, retryPolicy } from './retry.js';
+import { checkedRunTimes } from './run-times.js';
 import { checkedTimeout } from './timeouts.js';
 
 export type * from './contract-types.js';
@@ -93,6 +94,7 @@ export function queue<T, In>(name: string, codec: Codec<T, In>, options: QueueOp
     ...(concurrency !== undefined && { concurrency }),
     ...(maxWaiting !== undefined && { maxWaiting }),
     ...(timeoutMs !== undefined && { timeoutMs: checkedTimeout(`queue ${name}`, timeoutMs) }),
+    ...checkedRunTimes(`queue ${name}`, options),
     ...sharingOption(name, options),
     ...trackingOptions(name, options),
     ...channelOptions(name, options),

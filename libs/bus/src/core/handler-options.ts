@@ -5,6 +5,7 @@ import type { Interceptor } from './interceptor.js';
 import type { Message, UploadMessage } from './message.js';
 import type { RateLimit } from './rate-limit.js';
 import type { Backoff, HandlerRetry } from './retry.js';
+import type { RunTimes } from './run-times.js';
 import type { TenantLimitOptions } from './tenant-limits.js';
 
 /** Handles only one of several messages with the same key, for as long as the store remembers that key. */
@@ -54,7 +55,7 @@ export interface HandlerOptions {
   readonly interceptors?: readonly Interceptor[];
 }
 
-interface ConsumingOptions extends HandlerOptions {
+interface ConsumingOptions extends HandlerOptions, RunTimes {
   /** Which messages run one at a time. Default: `key`, or `partition` with `transactional`. */
   readonly order?: DeliveryOrder;
   readonly retry?: HandlerRetry;
@@ -99,7 +100,7 @@ export interface Batched {
   readonly batch: BatchOptions;
 }
 /** The options of a schedule's handler. */
-export type ScheduleOptions = Pick<ConsumingOptions, 'retry' | 'interceptors' | 'timeoutMs'>;
+export type ScheduleOptions = Pick<ConsumingOptions, 'retry' | 'interceptors' | 'timeoutMs' | 'leaseMs' | 'drainMs'>;
 export type RespondOptions = HandlerOptions;
 
 /** Controls a registered handler. */

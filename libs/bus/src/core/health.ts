@@ -29,6 +29,8 @@ export interface HandlerHealth {
   /** This count and the following ones start with the process. */
   readonly handled: number;
   readonly retried: number;
+  /** Runs that started because an earlier one ended without an outcome. The bus always sets it. */
+  readonly repeated?: number;
   readonly deadLettered: number;
   /** Messages that were dropped without running, because they had expired or were cancelled. */
   readonly expired: number;

@@ -1,7 +1,8 @@
 import type { Clock } from '@trunkline/kernel';
-import { TrunklineError } from './error.js';
-import type { Message } from './message.js';
+import type { TrunklineError } from './error.js';
+import { DeliveredMessage, type Message } from './message.js';
 import type { SendOptions } from './send-options.js';
+import { handlerTimedOut } from './timeouts.js';
 
 /** The kind of a handler. */
 export type HandlerKind = 'subscribe' | 'work' | 'respond' | 'respondStream' | 'respondUpload';
@@ -15,6 +16,7 @@ export interface Exchange {
   readonly group?: string | undefined;
   readonly payload: unknown;
   readonly message: Message;
+  /** Using it counts as a read of `message.signal`. Passing it on to `next` does not. */
   readonly signal: AbortSignal;
 }
 
@@ -60,12 +62,14 @@ export function timeout(limitMs: number, clock: Clock): Interceptor {
     let expire: (error: TrunklineError) => void = () => {};
     const expired = new Promise<never>((_, reject) => (expire = reject));
     const timer = clock.after(limitMs, () => {
-      const error = new TrunklineError('TIMED_OUT', `${exchange.channel}: the handler timed out after ${limitMs} ms`);
+      const error = handlerTimedOut(`${exchange.channel}: the handler timed out after ${limitMs} ms`);
       limit.abort(error);
       expire(error);
     });
     try {
-      const signal = AbortSignal.any([exchange.signal, limit.signal]);
+      const combine = (): AbortSignal => AbortSignal.any([exchange.signal, limit.signal]);
+      const use = exchange.message instanceof DeliveredMessage ? exchange.message.signalUse : undefined;
+      const signal = use === undefined ? combine() : use.watch(use.unrecorded(combine));
       return await Promise.race([next({ ...exchange, signal }), expired]);
     } finally {
       timer.cancel();

@@ -5,13 +5,14 @@ import { TrunklineError } from './error.js';
 import { checkOptionNames, typeName, wrongType } from './input-types.js';
 import { checkJobName, nameInHeaders } from './job-names.js';
 import { type RetryPolicy, retryPolicy } from './retry.js';
+import { type RunTimes, checkedRunTimes } from './run-times.js';
 import { checkedTimeout } from './timeouts.js';
 import { trackingOptions } from './tracking-options.js';
 
 type AnyQueue = Queue<unknown, never>;
 
 /** The settings in which a kind may differ from its queue. */
-export interface JobKindOptions {
+export interface JobKindOptions extends RunTimes {
   /** Applied over the queue's policy. */
   readonly retry?: Partial<RetryPolicy>;
   /** The longest time for one attempt. Default: the queue's. */
@@ -102,7 +103,7 @@ function defineKind(
   if (typeof Reflect.get(Object(codec), 'encode') !== 'function')
     throw wrongType(`${subject}: the second argument`, 'a codec', codec);
   if (typeName(options) !== 'Object') throw wrongType(`${subject}: the options`, 'an object', options);
-  checkOptionNames(subject, options, ['retry', 'timeoutMs', 'result', 'output']);
+  checkOptionNames(subject, options, ['retry', 'timeoutMs', 'leaseMs', 'drainMs', 'result', 'output']);
   const { retry, timeoutMs, result, output } = options;
   return Object.freeze({
     ...trackingOptions(queue.name, { tracked: 'tracked' in queue, result, output }),
@@ -111,6 +112,7 @@ function defineKind(
     queue,
     codec: bindCodec(codec, queue.name, 'value'),
     retry: retryPolicy(retry, queue.retry, subject),
+    ...checkedRunTimes(subject, options),
     ...(timeoutMs !== undefined && { timeoutMs: checkedTimeout(subject, timeoutMs) }),
   });
 }

@@ -11,6 +11,6 @@ export function isNewer({ offset, epoch = 0 }: LogPosition, known: LogPosition |
 }
 
 /** `channel/partition/offset`, as logs and health name a message. */
-export function positionOf({ channel, partition, offset }: Delivery): string {
+export function positionOf({ channel, partition, offset }: Pick<Delivery, 'channel' | 'partition' | 'offset'>): string {
   return `${channel}/${partition}/${offset}`;
 }

@@ -4,6 +4,7 @@ import type { TrunklineError } from './error.js';
 import { HEADER, idHeader } from './headers.js';
 import { nameInHeaders } from './job-names.js';
 import { rootIdOf } from './message-ids.js';
+import { SignalUse } from './signal-use.js';
 import { notTracked } from './tracking-options.js';
 
 /** The metadata that a handler receives with a payload. */
@@ -42,8 +43,8 @@ export interface Message {
   header(name: string): string | undefined;
   /**
    * Aborted when a request is cancelled or reaches its deadline, when a graceful shutdown reaches its deadline, or when
-   * the lease or partition of a job or event is lost. A run whose signal was aborted never counts as a success, even if
-   * the handler returns.
+   * the lease or partition of a job or event is lost. After such an abort, a run that has read this property is repeated
+   * even if it returns, because it may have stopped early. A run that returns without having read it succeeds.
    */
   readonly signal: AbortSignal;
   /** The undecoded value. */
@@ -70,6 +71,16 @@ export function isAborted(message: Message): boolean {
   return message instanceof DeliveredMessage ? message.isAborted : message.signal.aborted;
 }
 
+/** Whether a run must not count as a success, even if its handler returns. */
+export function isCutShort(message: Message): boolean {
+  return message instanceof DeliveredMessage ? message.isCutShort : message.signal.aborted;
+}
+
+/** Like `message.signal.reason`, without counting as a read of the signal. */
+export function abortReason(message: Message): unknown {
+  return message instanceof DeliveredMessage ? message.abortReason : message.signal.reason;
+}
+
 /** Compares bytes with an ASCII string without decoding them. */
 export function equalsAscii(bytes: Uint8Array, text: string): boolean {
   if (bytes.byteLength !== text.length) return false;
@@ -93,12 +104,19 @@ export class DeliveredMessage implements Message, Placed {
   /** For uploads only; see {@link UploadMessage}. */
   parts: AsyncIterable<unknown> | undefined;
   place: number | undefined;
+  /** The `drainMs` of its handler, if that has one. */
+  drainMs: number | undefined;
   #job: RunningJob | undefined;
   #key: string | null | undefined;
   #headers: MessageHeaders | undefined;
   #controller: AbortController | undefined;
   #signal: AbortSignal | undefined;
   #aborted: TrunklineError | undefined;
+  #signalUse: SignalUse | undefined;
+  /** For a copy: the message that the consumer tracks. */
+  #original: DeliveredMessage | undefined;
+  #mustFail = false;
+  #isAbandoned = false;
 
   constructor(readonly delivery: Delivery) {}
 
@@ -172,6 +190,17 @@ export class DeliveredMessage implements Message, Placed {
   }
 
   get signal(): AbortSignal {
+    this.signalUse.wasRead = true;
+    return this.unreadSignal;
+  }
+
+  /** Shared with its copies. */
+  get signalUse(): SignalUse {
+    return (this.#signalUse ??= new SignalUse());
+  }
+
+  /** The signal, for the bus's own code. Use it within `signalUse.unrecorded`. */
+  get unreadSignal(): AbortSignal {
     if (this.#signal === undefined) {
       this.#controller = new AbortController();
       this.#signal = this.#controller.signal;
@@ -213,25 +242,61 @@ export class DeliveredMessage implements Message, Placed {
     return (item) => this.#job?.emit(item) ?? this.#unavailable('message.emit');
   }
 
-  /** Why `abort` was called; undefined while it was not. */
+  /** Why it was first aborted, interrupted or abandoned. Undefined for a copy. */
   get aborted(): TrunklineError | undefined {
     return this.#aborted;
   }
 
   /** Like `signal.aborted`, without creating the signal. */
   get isAborted(): boolean {
-    return this.#aborted !== undefined || this.#signal?.aborted === true;
+    return this.abortReason !== undefined;
   }
 
+  get abortReason(): unknown {
+    return this.#aborted ?? (this.#signal && this.signalUse.unrecorded((): unknown => this.#signal?.reason));
+  }
+
+  /** Whether its signal is aborted, unless by an interruption that the run cannot have noticed. */
+  get isCutShort(): boolean {
+    const reason = this.abortReason;
+    if (reason === undefined) return false;
+    const original = this.#original ?? this;
+    return reason !== original.#aborted || original.#mustFail || this.#signalUse?.wasRead === true;
+  }
+
+  get isAbandoned(): boolean {
+    return this.#isAbandoned;
+  }
+
+  /** Aborts the signal. The run cannot succeed. */
   abort(reason: TrunklineError): void {
+    this.#mustFail = true;
+    this.interrupt(reason);
+  }
+
+  /** Aborts the signal. A run that has started and never reads it can still succeed. */
+  interrupt(reason: TrunklineError): void {
     this.#aborted ??= reason;
-    this.#controller?.abort(reason);
+    // Node may read the signal to pass the abort on. A listener was counted when it was added.
+    this.signalUse.unrecorded(() => this.#controller?.abort(reason));
+  }
+
+  /**
+   * Interrupts a run whose message has gone back to the engine. Its success can still spare a repeat, through
+   * `idempotent` or a state log, unless it depends on a transaction.
+   */
+  abandon(reason: TrunklineError): void {
+    this.#isAbandoned = true;
+    if (this.delivery.transaction === undefined) this.interrupt(reason);
+    else this.abort(reason);
   }
 
   /** A copy of this message with another signal. */
   withSignal(signal: AbortSignal): DeliveredMessage {
     const copy = new DeliveredMessage(this.delivery);
     copy.#signal = signal;
+    copy.#signalUse = this.signalUse;
+    copy.#original = this.#original ?? this;
     copy.parts = this.parts;
     copy.#job = this.#job;
     return copy;

@@ -7,3 +7,17 @@ export function checkedTimeout(what: string, timeoutMs: number): number {
   }
   return timeoutMs;
 }
+
+const handlerTimeouts = new WeakSet<TrunklineError>();
+
+/** The error of a run that exceeded its own time limit. */
+export function handlerTimedOut(detail: string): TrunklineError {
+  const error = new TrunklineError('TIMED_OUT', detail);
+  handlerTimeouts.add(error);
+  return error;
+}
+
+/** False for the `TIMED_OUT` of a request that the handler sent. */
+export function isHandlerTimeout(reason: unknown): boolean {
+  return reason instanceof TrunklineError && handlerTimeouts.has(reason);
+}

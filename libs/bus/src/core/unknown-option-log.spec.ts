@@ -57,7 +57,7 @@ it('logs each unknown option of a handler, with the name to use', () => {
   bus.respond(call('ping', { request: text(), reply: text() }), () => 'pong', { ...responder, concurrency: 2 });
   expect(logger.messages('warn')).toEqual([
     expect.stringMatching(/^work mail: the option "limiter" is unknown and ignored; use rate/),
-    expect.stringMatching(/^work mail: the option "lockDuration" is unknown and ignored; use timeoutMs/),
+    expect.stringMatching(/^work mail: the option "lockDuration" is unknown and ignored; use leaseMs/),
     'work mail: the option "timeout" is unknown and ignored; use timeoutMs',
     'subscribe orders: the option "groupId" is unknown and ignored; use group',
     'respond ping: the option "retry" is unknown and ignored; the options are concurrency, timeoutMs, interceptors',

@@ -10,6 +10,7 @@ import { type Contract, isCall } from '../core/contract.js';
 import type { ChannelSpec } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import type { BusHealth } from '../core/health.js';
+import { DEFAULT_DRAIN_MS } from '../core/run-times.js';
 import type { RetrierDependencies } from '../core/start-retrier.js';
 import { waitAtMost } from '../core/waiting.js';
 import { engineLogger } from '../engine-kit/engine-logger.js';
@@ -28,6 +29,8 @@ import { BackgroundStart } from './background-start.js';
 
 /** Sends that are in flight get at least this long to be acknowledged, even after the deadline has passed. */
 const SENDS_SETTLE_MS = 5_000;
+/** The last shutdown hook may have waited for a run's work, so the run gets this long to return. */
+const RUNS_SETTLE_MS = 1_000;
 const RESPONDER_STARTING = 'its responder in this process is still starting; use a longer timeoutMs during start-up';
 
 interface LifecycleDependencies extends RetrierDependencies, Pick<BusContext, 'service' | 'limits'> {
@@ -77,8 +80,13 @@ export interface HandlerControl {
   activate(): Promise<void>;
   /** @deprecated Use {@link activate}. */
   release(): Promise<void>;
-  /** Closes every handler, waiting at most `deadlineMs` for running ones, and ends the watches. Sending and tables keep working. */
-  stop(deadlineMs: number): Promise<void>;
+  /**
+   * Stops every handler, and ends the watches. It waits for each run for its own `drainMs`, or else for this one (default:
+   * 10,000), and then aborts its signal. Such a run keeps its job or event. Sending and tables keep working.
+   */
+  stop(drainMs?: number): Promise<void>;
+  /** Closes the bus like `drain`, but does not wait again for the runs that `stop` has waited for. */
+  finishShutdown(drainMs?: number): Promise<void>;
 }
 
 /** The state of a bus. It connects the engine, starts the handlers, and closes both. */
@@ -86,6 +94,9 @@ export class Lifecycle implements HandlerControl {
   readonly #deps: LifecycleDependencies;
   readonly #components: ManagedComponents;
   readonly #background: BackgroundStart | undefined;
+  /** The handlers that `stop` has removed from `consumers`. They may still have runs. */
+  readonly #stopped = new Set<HandlerConsumer>();
+  #stopping: Promise<unknown> | undefined;
   #state: BusHealth['state'] = 'new';
   #connected: Promise<void> | undefined;
   #started: Promise<void> | undefined;
@@ -135,11 +146,17 @@ export class Lifecycle implements HandlerControl {
     else consuming.catch(() => {}); // The background start reports it.
   }
 
-  async stop(deadlineMs: number): Promise<void> {
+  async stop(drainMs = DEFAULT_DRAIN_MS): Promise<void> {
     this.#deps.engine.capabilities.shutdownStarted?.();
     const handlers = [...this.#components.consumers.values()].filter(({ spec }) => spec.isTable !== true);
     const { discovery } = this.#components;
-    await Promise.allSettled([...handlers, ...discovery.subscribers].map((each) => each.close(deadlineMs)));
+    for (const handler of handlers) this.#stopped.add(handler);
+    this.#stopping = Promise.allSettled([
+      this.#stopping,
+      ...handlers.map((handler) => handler.stop(drainMs)),
+      ...discovery.subscribers.map((pattern) => pattern.close(drainMs)),
+    ]);
+    await this.#stopping;
     // An HTTP server closes only after its streams of events have ended.
     this.#components.jobs.endWatches();
   }
@@ -155,8 +172,21 @@ export class Lifecycle implements HandlerControl {
     });
   }
 
+  finishShutdown(drainMs = DEFAULT_DRAIN_MS): Promise<void> {
+    if (this.#state === 'running') void this.stop(drainMs); // Now, so that a `close` in this tick finds the handlers.
+    this.#closed ??= this.#close(async () => {
+      await this.stop(drainMs);
+      await this.#closeStopped(Math.min(drainMs, RUNS_SETTLE_MS));
+      // `Infinity` is for handlers. A stream that this process reads might never end.
+      await this.#drain(drainMs === Infinity ? DEFAULT_DRAIN_MS : drainMs);
+    });
+    return this.#closed;
+  }
+
+  /** The deadline also applies to a shutdown in progress. */
   close(deadlineMs: number): Promise<void> {
-    this.#closed ??= this.#close(deadlineMs);
+    const stopped = this.#closeStopped(deadlineMs);
+    this.#closed ??= this.#close(() => this.#drain(deadlineMs, stopped));
     return this.#closed;
   }
 
@@ -296,7 +326,11 @@ export class Lifecycle implements HandlerControl {
     await Promise.all(opening.map(([, opened]) => opened));
   }
 
-  async #close(deadlineMs: number): Promise<void> {
+  #closeStopped(deadlineMs: number): Promise<unknown> {
+    return Promise.allSettled([...this.#stopped].map((handler) => handler.close(deadlineMs)));
+  }
+
+  async #close(drain: () => Promise<void>): Promise<void> {
     this.#components.discovery.stop(new TrunklineError('CLOSED', `the bus of ${this.#deps.service} is closed`));
     if (this.#started === undefined) {
       this.#state = 'closed';
@@ -309,7 +343,7 @@ export class Lifecycle implements HandlerControl {
     await this.#background?.settled;
     this.#deps.engine.capabilities.shutdownStarted?.();
     try {
-      await this.#drain(deadlineMs);
+      await drain();
     } finally {
       this.#deps.journal?.close();
       this.#components.announcer.close();
@@ -319,7 +353,7 @@ export class Lifecycle implements HandlerControl {
   }
 
   /** Waits at most `deadlineMs` for handlers and callers, and then for the messages that they sent. */
-  async #drain(deadlineMs: number): Promise<void> {
+  async #drain(deadlineMs: number, stopped?: Promise<unknown>): Promise<void> {
     const { clock, delays, batcher, stores, logStore } = this.#deps;
     const { cancellations, pauses, inbox, callers, jobs } = this.#components;
     const consumers = [...this.#components.consumers.values()];
@@ -328,6 +362,7 @@ export class Lifecycle implements HandlerControl {
     const patterns = this.#components.discovery.subscribers;
     this.#deps.leftovers.close();
     await Promise.allSettled([...consumers, ...patterns, delays].map((each) => each.close(deadlineMs)));
+    await stopped;
     const wereBuilt = await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), this.#sendsBuilt());
     await waitAtMost(clock, remainingMs(), Promise.all(callers.map((each) => each.idle())));
     for (const each of callers) each.close();

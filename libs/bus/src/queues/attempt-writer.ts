@@ -121,14 +121,16 @@ export class AttemptWriter {
   }
 
   async #repeat<T>(request: () => Promise<T>): Promise<T> {
+    const { message } = this;
     for (;;) {
-      if (this.message.aborted !== undefined) throw this.message.aborted;
+      // A run that has read its aborted signal may have skipped the work that a checkpoint would claim.
+      if (message.isCutShort || message.isAbandoned) throw this.#lost();
       try {
         return await request();
       } catch (reason) {
         if (PERMANENT_CODES.includes(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').code)) throw reason;
       }
-      await sleep(this.clock, RETRY_MS, this.message.signal);
+      await sleep(this.clock, RETRY_MS);
     }
   }
 

@@ -35,7 +35,11 @@ it.each([
   [undefined, {}, 'kind "resize": the second argument must be a codec, got undefined'],
   [{ timeoutMs: 5 }, undefined, 'kind "resize": the second argument must be a codec, got Object'],
   [text(), null, 'kind "resize": the options must be an object, got null'],
-  [text(), { concurrency: 2 }, 'kind "resize" has no option "concurrency"; use retry, timeoutMs, result or output'],
+  [
+    text(),
+    { concurrency: 2 },
+    'kind "resize" has no option "concurrency"; use retry, timeoutMs, leaseMs, drainMs, result or output',
+  ],
 ])('rejects an invalid definition of a kind (%#)', (codec, options, message) => {
   expect(() => queue('media', text()).jobKind('resize', codec as never, options as never)).toThrow(message);
 });

@@ -13,6 +13,8 @@ export type HandlerMethod = 'work' | 'subscribe' | 'respond' | 'schedule' | 'onJ
 const RESPOND: Names<RespondOptions> = { concurrency: true, timeoutMs: true, interceptors: true };
 const CONSUME = {
   ...RESPOND,
+  leaseMs: true,
+  drainMs: true,
   order: true,
   retry: true,
   rate: true,
@@ -25,14 +27,20 @@ const CONSUME = {
 } as const;
 const WORK: Names<WorkOptions & Batched> = { ...CONSUME, tenantConcurrency: true, tenantRate: true };
 const SUBSCRIBE: Names<SubscribeOptions & Batched> = { ...CONSUME, group: true, broadcast: true };
-const SCHEDULE: Names<ScheduleOptions> = { retry: true, interceptors: true, timeoutMs: true };
+const SCHEDULE: Names<ScheduleOptions> = {
+  retry: true,
+  interceptors: true,
+  timeoutMs: true,
+  leaseMs: true,
+  drainMs: true,
+};
 const FAILURE_HOOK: Names<JobFailureOptions> = { concurrency: true, from: true };
 
 const RETRY_ADVICE = [
   ['attempts', 'retry.attempts'],
   ['backoff', 'retry.backoff'],
 ] as const;
-const LEASES = 'timeoutMs to limit a run; leases are renewed automatically';
+const LEASES = 'leaseMs for a process that blocks, or timeoutMs to limit a run; leases are renewed automatically';
 const RETENTION = "keepFinishedMs or keepFinishedCount in the queue's tracking options";
 
 /** What to use for the worker options of BullMQ and Bull. */

@@ -26,7 +26,7 @@ import {
 
 const ADVICE = 'raise its concurrency instead';
 /** The options in which the handlers of one queue may differ. All others belong to the subscription that they share. */
-const OWN_OPTIONS = ['retry', 'timeoutMs', 'interceptors', 'idempotent'];
+const OWN_OPTIONS = ['retry', 'timeoutMs', 'leaseMs', 'drainMs', 'interceptors', 'idempotent'];
 
 type Register = (name: string, advice: string, create: () => HandlerConsumer) => HandlerConsumer;
 

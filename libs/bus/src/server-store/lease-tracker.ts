@@ -92,6 +92,16 @@ export class LeaseTracker implements DeliveryTracker {
     return true;
   }
 
+  async holds(delivery: Delivery): Promise<boolean> {
+    const job = LeasedJob.of(delivery);
+    try {
+      const { lost, revoked } = await job.worker.renew([job]);
+      return lost.length + revoked.length === 0;
+    } catch {
+      return false;
+    }
+  }
+
   retrying(delivery: Delivery, reason: unknown): Promise<void> {
     LeasedJob.of(delivery).error = jobError(reason);
     return DONE;

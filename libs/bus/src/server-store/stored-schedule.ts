@@ -1,7 +1,7 @@
 import type { DeliverySource } from '../consume/delivery-source.js';
 import type { ScheduledRun } from '../core/handler-options.js';
 import { HEADER } from '../core/headers.js';
-import type { Message } from '../core/message.js';
+import { type Message, DeliveredMessage, abortReason, isAborted } from '../core/message.js';
 import { errorMessage, propertyOf } from '../core/thrown-value.js';
 import type { ScheduleDefinition, ScheduleRunner } from '../queues/queue-store.js';
 import { ScheduleWatchdog } from '../queues/schedule-watchdog.js';
@@ -72,7 +72,8 @@ export class StoredSchedule implements ScheduleRunner {
   async tick(run: ScheduledRun, message: Message): Promise<boolean> {
     const { atMs } = run;
     const nowMs = this.deps.clock.nowMs();
-    const isRegular = message.attempt === 1 && !message.headers.has(HEADER.redrives);
+    const isRetry = message instanceof DeliveredMessage && message.delivery.failures !== undefined;
+    const isRegular = !isRetry && !message.headers.has(HEADER.redrives);
     if (isRegular) {
       // A release with another recurrence may have added it.
       const isOwn = this.schedule.recurrence.next(atMs - 1) === atMs;
@@ -144,6 +145,6 @@ export class StoredSchedule implements ScheduleRunner {
 }
 
 /** A run that exceeds `timeoutMs` has its signal aborted too, but keeps its lease until it returns. */
-function hasLostLease({ signal }: Message): boolean {
-  return signal.aborted && propertyOf(signal.reason, 'code') !== 'TIMED_OUT';
+function hasLostLease(message: Message): boolean {
+  return isAborted(message) && propertyOf(abortReason(message), 'code') !== 'TIMED_OUT';
 }

@@ -55,8 +55,8 @@ export class SubscriberSet implements RegisteredHandler {
   health(): HandlerHealth {
     const all = [...this.members.values()].map((member) => member.health());
     const worst = STATE_PRECEDENCE.map((state) => all.find((each) => each.state === state)).find(Boolean);
-    const sum = (count: 'inFlight' | 'handled' | 'retried' | 'deadLettered' | 'expired'): number =>
-      all.reduce((total, each) => total + each[count], 0);
+    const sum = (count: 'inFlight' | 'handled' | 'retried' | 'repeated' | 'deadLettered' | 'expired'): number =>
+      all.reduce((total, each) => total + (each[count] ?? 0), 0);
     return {
       name: this.name,
       channel: this.topics,
@@ -68,6 +68,7 @@ export class SubscriberSet implements RegisteredHandler {
       assigned: all.flatMap(({ assigned }) => assigned),
       handled: sum('handled'),
       retried: sum('retried'),
+      repeated: sum('repeated'),
       deadLettered: sum('deadLettered'),
       expired: sum('expired'),
     };

@@ -26,9 +26,6 @@ import { payloadIndex } from '../decorators/parameter-decorators.js';
 import type { TrunklineModuleOptions } from '../module/module-options.js';
 import type { RunHandler, TestHooks } from '../module/test-hooks.js';
 
-/** The default of `drainMs`. */
-const DEFAULT_DRAIN_MS = 10_000;
-
 /** Registers decorated methods with one bus. `AppLifecycle` decides when. */
 export class HandlerBinder {
   readonly #handlers: DiscoveredHandler[] = [];
@@ -48,8 +45,8 @@ export class HandlerBinder {
     return this.options.name ?? DEFAULT_BUS;
   }
 
-  get drainMs(): number {
-    return this.options.drainMs ?? DEFAULT_DRAIN_MS;
+  get drainMs(): number | undefined {
+    return this.options.drainMs;
   }
 
   /** Registers the handlers that belong to this bus, and ignores the others. */

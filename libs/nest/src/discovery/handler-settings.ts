@@ -6,12 +6,15 @@ import type { DiscoveredHandler } from './explorer.js';
 
 /**
  * Run-time settings that override a handler's decorator. An undefined value keeps the decorator's value. Responders
- * accept `concurrency`, and schedules accept `retry`. A number or boolean may be a string, as `ConfigService` returns it.
+ * accept `concurrency`, and schedules accept `retry`, `leaseMs` and `drainMs`. A number or boolean may be a string,
+ * as `ConfigService` returns it.
  */
 export interface HandlerSettings {
   /** `false`: the handler is not bound in this process and joins no group. Default: true. */
   readonly enabled?: boolean | undefined;
   readonly concurrency?: number | undefined;
+  readonly leaseMs?: number | undefined;
+  readonly drainMs?: number | undefined;
   readonly order?: DeliveryOrder | undefined;
   readonly from?: 'earliest' | 'latest' | undefined;
   readonly rate?: Optional<Pick<RateLimit, 'count' | 'perMs'>> | undefined;
@@ -22,13 +25,13 @@ export interface HandlerSettings {
 }
 type Optional<Options> = { readonly [Name in keyof Options]?: Options[Name] | undefined };
 
-const CONSUMER_SETTINGS = ['concurrency', 'order', 'rate', 'retry', 'from', 'batch', 'breaker'];
+const CONSUMER_SETTINGS = ['concurrency', 'order', 'rate', 'retry', 'from', 'batch', 'breaker', 'leaseMs', 'drainMs'];
 const ALLOWED_SETTINGS: Readonly<Record<HandlerMetadata['kind'], readonly string[]>> = {
   subscribe: CONSUMER_SETTINGS,
   work: CONSUMER_SETTINGS,
   onJobFailed: ['concurrency', 'from'],
   respond: ['concurrency'],
-  schedule: ['retry'],
+  schedule: ['retry', 'leaseMs', 'drainMs'],
 };
 /** The settings whose values are strings. All others are numbers or objects of numbers. */
 const STRING_SETTINGS = ['order', 'from'];
@@ -132,7 +135,7 @@ function withNumbers(path: string, value: unknown): unknown {
       Object.entries(value).map(([name, part]) => [name, withNumbers(`${path}.${name}`, part)]),
     );
   if (typeof value !== 'string') return value;
-  if (/^\d+(\.\d+)?$/.test(value.trim())) return Number(value);
+  if (/^(\d+(\.\d+)?|Infinity)$/.test(value.trim())) return Number(value);
   throw misuse(`${path} must be a number, got the string "${value}"`);
 }
 

@@ -73,7 +73,9 @@ export class AppLifecycle {
   }
 
   async close(): Promise<void> {
-    const results = await Promise.allSettled(this.#binders.map(({ bus, drainMs }) => bus.drain(drainMs)));
+    const results = await Promise.allSettled(
+      this.#binders.map(({ bus, drainMs }) => bus.handlerControl.finishShutdown(drainMs)),
+    );
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 

@@ -52,6 +52,12 @@ export const METRICS: readonly MetricDefinition[] = [
   ),
   handlerMetric(
     'counter',
+    'trunkline_messages_repeated_total',
+    'Runs that started because an earlier run ended without an outcome',
+    ({ repeated }) => repeated,
+  ),
+  handlerMetric(
+    'counter',
     'trunkline_messages_dead_lettered_total',
     'Messages dead-lettered',
     ({ deadLettered }) => deadLettered,

@@ -11,6 +11,7 @@ export function withIsolatedBatches(inner: BusObserver | undefined): BusObserver
   return {
     batch: (by, messages, run) => runIsolated(() => inner?.batch(by, messages, run) ?? run()),
     retried: (...args) => inner?.retried(...args),
+    repeated: (...args) => inner?.repeated?.(...args),
     deadLettered: (...args) => inner?.deadLettered(...args),
     lateReply: (frame) => inner?.lateReply(frame),
   };

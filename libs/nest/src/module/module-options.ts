@@ -12,7 +12,10 @@ export interface TrunklineModuleOptions extends Omit<BusOptions, 'clock' | 'rand
   readonly random?: Random;
   /** The name of this bus, if the application has several. Default: the unnamed bus, which is injected as `Bus`. */
   readonly name?: string;
-  /** How long running handlers may take to finish when the application closes. Default: 10,000. */
+  /**
+   * How long the application's shutdown waits for a running handler before it aborts its `signal`, unless the handler or
+   * its queue sets `drainMs`. `Infinity` waits until it returns. Default: 10,000.
+   */
   readonly drainMs?: number;
   /**
    * Whether to create spans for sent and handled messages. Default: only if an OpenTelemetry SDK has been registered

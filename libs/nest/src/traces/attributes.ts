@@ -20,6 +20,7 @@ export const ATTRIBUTE = {
   /** The delivery attempt. It is omitted for the first one. */
   attempt: 'trunkline.attempt',
   /** The delay before the message is redelivered. */
+  repeatReason: 'trunkline.repeat_reason',
   retryAfterMs: 'trunkline.retry_after_ms',
 } as const;
 

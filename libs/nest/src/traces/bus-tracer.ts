@@ -114,6 +114,18 @@ export class BusTracer implements BusObserver {
     this.#settled('retry', by, delivery, reason, { [ATTRIBUTE.retryAfterMs]: delayMs });
   }
 
+  repeated(by: HandledBy, delivery: Delivery, reason: string): void {
+    const attributes = { ...positionAttributes(this.#system, delivery), [ATTRIBUTE.repeatReason]: reason };
+    this.#start(
+      'repeat',
+      'receive',
+      by,
+      this.api.SpanKind.CONSUMER,
+      this.#contextOf(delivery.headers),
+      attributes,
+    ).end();
+  }
+
   deadLettered(by: HandledBy, delivery: Delivery, reason: unknown): void {
     this.#settled('dead_letter', by, delivery, reason, {});
   }

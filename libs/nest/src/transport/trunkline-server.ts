@@ -40,9 +40,6 @@ import { StartupGate } from './startup-gate.js';
 import { topicOf } from './topic-name.js';
 import { TrunklineContext } from './trunkline-context.js';
 
-/** The default of `drainMs`. */
-const DEFAULT_DRAIN_MS = 10_000;
-
 /**
  * Runs `@MessagePattern` and `@EventPattern` controllers on any engine of the bus.
  *
@@ -116,14 +113,14 @@ export class TrunklineServer
   /** Stops fetching, lets running handlers finish, acknowledges their messages and closes the bus. */
   async close(): Promise<void> {
     this.startupGate.cancel();
-    await this.bus.drain(this.#options.drainMs ?? DEFAULT_DRAIN_MS);
+    await this.bus.handlerControl.finishShutdown(this.#options.drainMs);
     this._status$?.next('disconnected');
   }
 
   /** Stops fetching and lets running handlers finish. `TrunklineModule` calls it before the first destroy hook. */
   stopConsuming(): Promise<void> {
     this.startupGate.cancel();
-    return this.bus.handlerControl.stop(this.#options.drainMs ?? DEFAULT_DRAIN_MS);
+    return this.bus.handlerControl.stop(this.#options.drainMs);
   }
 
   health(): BusHealth {

@@ -1,0 +1,27 @@
+import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
+import { TrunklineError } from '../core/error.js';
+
+/** The `leaseMs` of a subscription: the longest of its handlers', because a handler that blocks stops all of them. */
+export class SharedLease {
+  #isFixed = false;
+
+  /** Undefined leaves the choice to the engine. */
+  constructor(public leaseMs: number | undefined) {}
+
+  /** Adds a handler. Throws `MISUSE` if it needs a longer lease than the engine was given. */
+  include(handlerName: string, leaseMs: number | undefined): void {
+    if (leaseMs === this.leaseMs) return;
+    const [currentMs, wantedMs] = [this.leaseMs ?? DEFAULT_LEASE_MS, leaseMs ?? DEFAULT_LEASE_MS];
+    if (!this.#isFixed) this.leaseMs = Math.max(currentMs, wantedMs);
+    else if (wantedMs > currentMs) {
+      const detail = `leaseMs (${wantedMs}) exceeds that of the queue's running worker (${currentMs}); set it on the queue`;
+      throw new TrunklineError('MISUSE', `${handlerName}: ${detail}`);
+    }
+  }
+
+  /** Returns the value to subscribe with, which cannot change afterwards. */
+  fix(): number | undefined {
+    this.#isFixed = true;
+    return this.leaseMs;
+  }
+}
