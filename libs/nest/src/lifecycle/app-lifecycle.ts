@@ -1,8 +1,9 @@
 import { Inject, Injectable, Logger } from '@nestjs/common';
-import { LazyModuleLoader, ModulesContainer } from '@nestjs/core';
+import { HttpAdapterHost, LazyModuleLoader, ModulesContainer } from '@nestjs/core';
 import { Bus } from '@trunkline/bus';
 import { HandlerBinder, checkBuses } from '../discovery/binder.js';
 import { type DiscoveredHandler, HandlerExplorer } from '../discovery/explorer.js';
+import { sweepIdleConnections } from './http-connections.js';
 import { LoadedModules } from './loaded-modules.js';
 
 /** The interval of a timer that only keeps the process alive. */
@@ -28,8 +29,13 @@ export class AppLifecycle {
   #connected: Promise<void> | undefined;
   #consuming: Promise<void> | undefined;
   #isStopping = false;
+  #stopSweeping: (() => void) | undefined;
 
-  constructor(@Inject(LazyModuleLoader) loader: LazyModuleLoader, @Inject(ModulesContainer) modules: ModulesContainer) {
+  constructor(
+    @Inject(LazyModuleLoader) loader: LazyModuleLoader,
+    @Inject(ModulesContainer) modules: ModulesContainer,
+    @Inject(HttpAdapterHost) private readonly http: HttpAdapterHost,
+  ) {
     this.#modules = new LoadedModules(modules, loader, () => this.#bindLazyHandlers());
     // Early Nest 11 has no such registry.
     if (typeof modules.getRpcTargetRegistry !== 'function') return;
@@ -64,6 +70,7 @@ export class AppLifecycle {
 
   async stopConsuming(): Promise<void> {
     this.#isStopping = true;
+    this.#stopSweeping ??= sweepIdleConnections(this.http.httpAdapter?.getHttpServer());
     this.#findBinders(); // An application can be closed without having been initialized.
     for (const { hooks } of this.#binders) hooks.onClosing();
     await Promise.all([
@@ -73,6 +80,7 @@ export class AppLifecycle {
   }
 
   async close(): Promise<void> {
+    this.#stopSweeping?.();
     const results = await Promise.allSettled(
       this.#binders.map(({ bus, drainMs }) => bus.handlerControl.finishShutdown(drainMs)),
     );
