@@ -37,45 +37,63 @@ afterEach(async () => {
   await broker.close();
 });
 
-it.each([
-  ['the job store', true],
-  ['the log-based store', false],
-])(
-  'a worker of %s that is disconnected within its lease loses its job without a key, but not its key',
-  async (_, jobStore) => {
-    const createBus = (network = new NodeNetwork()): Bus => {
-      const engine = new KafkaEngine({ brokers: [broker.bootstrap], jobStore, sessionTimeoutMs: 60_000 }, { network });
-      buses.push(new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom }));
-      return buses.at(-1)!;
-    };
-    const events: string[] = [];
-    let finishFirst!: () => void;
-    const firstMayFinish = new Promise<void>((resolve) => (finishFirst = resolve));
-    const network = new CuttableNetwork();
-    const [cutOff, other] = [createBus(network), createBus()];
-    cutOff.work(Writes, async (job) => {
-      events.push(`${job} starts`);
-      await firstMayFinish;
-      events.push(`${job} ends`);
-    });
-    await cutOff.start();
-    await cutOff.enqueue(Writes, 'keyed 1', { key: 'account' });
-    await cutOff.enqueue(Writes, 'keyless');
-    await until('both jobs are running', () => events.length === 2);
-    await cutOff.enqueue(Writes, 'keyed 2', { key: 'account' });
-    other.work(Writes, (job) => void events.push(`${job} starts`, `${job} ends`));
-    await other.start();
+function createBus(options: { jobStore: boolean; sessionTimeoutMs: number }, network = new NodeNetwork()): Bus {
+  const engine = new KafkaEngine({ brokers: [broker.bootstrap], ...options }, { network });
+  buses.push(new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom }));
+  return buses.at(-1)!;
+}
 
-    network.cut();
-    await until('the other worker has taken over', () => events.includes('keyless ends'));
-    network.isCut = false;
-    finishFirst();
-    await until('the second job of the key has run', () => events.includes('keyed 2 ends'));
-    expect(events.filter((event) => event.startsWith('keyed'))).toEqual([
-      'keyed 1 starts',
-      'keyed 1 ends',
-      'keyed 2 starts',
-      'keyed 2 ends',
-    ]);
-  },
-);
+it('the jobs of a disconnected worker start elsewhere only after their signals are aborted', async () => {
+  const options = { jobStore: true, sessionTimeoutMs: 3_000 };
+  const network = new CuttableNetwork();
+  const [cutOff, other] = [createBus(options, network), createBus(options)];
+  const signals = new Map<string, AbortSignal>();
+  const wasAborted: Record<string, boolean> = {};
+  cutOff.work(Writes, (job, { signal }) => {
+    signals.set(job, signal);
+    return new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
+  });
+  await cutOff.start();
+  await cutOff.enqueue(Writes, 'keyed', { key: 'account' });
+  await cutOff.enqueue(Writes, 'keyless');
+  await until('both jobs are running', () => signals.size === 2);
+  other.work(Writes, (job) => void (wasAborted[job] = signals.get(job)!.aborted));
+  await other.start();
+  network.cut();
+  await until('the other worker has taken over', () => Object.keys(wasAborted).length === 2, 20_000);
+  network.isCut = false;
+  expect(wasAborted).toEqual({ keyed: true, keyless: true });
+});
+
+it('a disconnected worker of the log-based store loses its job without a key, but not its key', async () => {
+  const options = { jobStore: false, sessionTimeoutMs: 60_000 };
+  const events: string[] = [];
+  let finishFirst!: () => void;
+  const firstMayFinish = new Promise<void>((resolve) => (finishFirst = resolve));
+  const network = new CuttableNetwork();
+  const [cutOff, other] = [createBus(options, network), createBus(options)];
+  cutOff.work(Writes, async (job) => {
+    events.push(`${job} starts`);
+    await firstMayFinish;
+    events.push(`${job} ends`);
+  });
+  await cutOff.start();
+  await cutOff.enqueue(Writes, 'keyed 1', { key: 'account' });
+  await cutOff.enqueue(Writes, 'keyless');
+  await until('both jobs are running', () => events.length === 2);
+  await cutOff.enqueue(Writes, 'keyed 2', { key: 'account' });
+  other.work(Writes, (job) => void events.push(`${job} starts`, `${job} ends`));
+  await other.start();
+
+  network.cut();
+  await until('the other worker has taken over', () => events.includes('keyless ends'));
+  network.isCut = false;
+  finishFirst();
+  await until('the second job of the key has run', () => events.includes('keyed 2 ends'));
+  expect(events.filter((event) => event.startsWith('keyed'))).toEqual([
+    'keyed 1 starts',
+    'keyed 1 ends',
+    'keyed 2 starts',
+    'keyed 2 ends',
+  ]);
+});

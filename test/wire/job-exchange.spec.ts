@@ -156,23 +156,20 @@ describe('a worker that joins again', () => {
 describe('a worker whose connection closes', () => {
   beforeEach(() => enqueue(test, { value: 'keyed', key: 'k' }, { value: 'plain' }));
 
-  it('loses only its jobs without a key after the grace period', async () => {
-    const session = await joined();
+  it.each([
+    ['after the grace period', true, 500],
+    ['at the end of their leases if it does not abort them earlier', false, 10_000],
+  ])('loses its jobs %s', async (_, abortsWithinGrace, afterMs) => {
+    const session = await joined({ abortsWithinGrace });
     await session.call(claim());
     await disconnect(session);
     const other = await joined({ workerId: OTHER_WORKER });
-    await clock.pass(499);
+    await clock.pass(afterMs - 1);
     expect(await other.counts()).toEqual({ waiting: 0, running: 2, workers: 1 });
     await clock.pass(2);
-    expect(valuesOf(await other.call(claim({ workerId: OTHER_WORKER })))).toEqual(['plain']);
-    await clock.pass(9_000);
-    expect(await other.counts()).toMatchObject({ waiting: 0 });
-    await clock.pass(600);
-    const result = await other.call(claim({ workerId: OTHER_WORKER, number: 2 }));
-    expect({ values: valuesOf(result), crashes: result.leases[0]!.history?.crashes }).toEqual({
-      values: ['keyed'],
-      crashes: 1,
-    });
+    const result = await other.call(claim({ workerId: OTHER_WORKER }));
+    expect(valuesOf(result)).toEqual(['keyed', 'plain']);
+    expect(result.leases[0]!.history).toMatchObject({ crashes: 1, starts: 2 });
   });
 
   it('keeps its jobs if it returns in time', async () => {
@@ -192,6 +189,27 @@ describe('a worker whose connection closes', () => {
     expect(await observer.counts()).toMatchObject({ running: 3 });
     await disconnect(session);
     expect(await observer.counts()).toEqual({ waiting: 1, running: 2, workers: 0 });
+  });
+});
+
+describe('a worker that is blocked', () => {
+  it('gets no job until it sends its next request', async () => {
+    const [session, observer] = [await joined(), connect()];
+    const first = session.start({}, claim());
+    await session.next(first);
+    await clock.pass(2_000);
+    await enqueue(test, { value: 'later' });
+    expect(await observer.counts()).toMatchObject({ waiting: 1 });
+    expect(valuesOf(await session.next(first + 1))).toEqual(['later']);
+  });
+
+  it('keeps its lease when the broker closes its connection as idle', async () => {
+    await enqueue(test, { value: 'long' });
+    await (await joined({ leaseMs: 3_600_000 })).call(claim());
+    await clock.pass(610_000);
+    await until('the worker has left', async () => (await connect().counts()).workers === 0);
+    await clock.pass(1_000);
+    expect(await connect().counts()).toEqual({ waiting: 0, running: 1, workers: 0 });
   });
 });
 

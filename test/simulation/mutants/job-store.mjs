@@ -77,10 +77,10 @@ export const JOB_STORE = [
     '0',
   ]),
   {
-    ...mutant('the job store opens the key of a disconnected worker', 'a worker that is cut off still runs its jobs', [
+    ...mutant('the job store gives a disconnected worker no grace', 'a worker that is cut off still runs its jobs', [
       'libs/broker/src/job-requests/workers.ts',
-      '!isKeyed && names.has(name)',
-      'names.has(name)',
+      'this.components.clock, graceMs,',
+      'this.components.clock, 0,',
     ]),
     foundBy: 'test/integration/disconnected-worker.spec.ts',
   },
