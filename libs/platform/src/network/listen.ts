@@ -3,6 +3,8 @@ import net from 'node:net';
 import { type Address, type Listener, systemCode } from '@trunkline/kernel';
 
 const BACKLOG = 1024;
+/** The kernel responds for a blocked process, so this closes only the connections of hosts that have vanished. */
+const KEEP_ALIVE = { keepAlive: true, keepAliveInitialDelay: 10_000 } as const;
 const LOOPBACK_TRIES = 16;
 
 type AcceptSocket = (socket: net.Socket) => void;
@@ -20,7 +22,7 @@ export async function listenForSockets(address: Address, accept: AcceptSocket, p
 
 function listenOn(address: Address, accept: AcceptSocket, paused: boolean): Promise<Listener> {
   return new Promise((resolve, reject) => {
-    const server = net.createServer({ noDelay: true, pauseOnConnect: paused }, accept);
+    const server = net.createServer({ ...KEEP_ALIVE, noDelay: true, pauseOnConnect: paused }, accept);
     server.once('error', reject);
     server.listen({ ...address, backlog: BACKLOG }, () => {
       server.off('error', reject);
