@@ -32,7 +32,8 @@ export async function startOffsets(
     const found = await offsetsFor(cluster, some, edge, { timeoutMs: LOOKUP_TIMEOUT_MS });
     for (const { error } of found) if (error !== undefined) throw error;
     for (const { topic, partition, offset } of found) starts.set(nameOfPartition({ topic, partition }), offset);
-    if (edge === 'earliest') void warnAboutExpiredOffsets(cluster, group, some, LOOKUP_TIMEOUT_MS);
+    // It is awaited, because after the group's first commit no other member would warn.
+    if (edge === 'earliest') await warnAboutExpiredOffsets(cluster, group, some, LOOKUP_TIMEOUT_MS);
   }
   return starts;
 }
