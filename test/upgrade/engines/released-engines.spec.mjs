@@ -1,8 +1,8 @@
-// The memory engine of each release implements the deprecated `Engine`, with the dispatchers of `trunkline/engine`.
-// Here its unchanged source is a third party's engine: its imports resolve to the working tree.
+// The memory engine of each release stands in for a third party's engine: its imports resolve to the working tree.
+// The first two implement the deprecated `Engine`. The third implements `BusEngine`, and has a job store.
 import { spawnSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { globSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { describeAsyncContext } from '../../../libs/testing/src/conformance/bus/async-context.ts';
 import { describeBusDeadLetters } from '../../../libs/testing/src/conformance/bus/dead-letters.ts';
@@ -19,6 +19,7 @@ import { describeBusRates } from '../../../libs/testing/src/conformance/bus/rate
 import { describeBusReplies } from '../../../libs/testing/src/conformance/bus/replies.ts';
 import { describeBusRequests } from '../../../libs/testing/src/conformance/bus/requests.ts';
 import { describeRestarts } from '../../../libs/testing/src/conformance/bus/restarts.ts';
+import { describeStoredQueues } from '../../../libs/testing/src/conformance/bus/stored-queues.ts';
 import { describeTelemetry } from '../../../libs/testing/src/conformance/bus/telemetry.ts';
 import { describeTrackedJobs } from '../../../libs/testing/src/conformance/bus/tracked-jobs.ts';
 import { Kit } from '../../../libs/testing/src/conformance/kit.ts';
@@ -28,7 +29,7 @@ import { describeHistory } from '../../../libs/testing/src/conformance/port/hist
 import { describeLeases } from '../../../libs/testing/src/conformance/port/leases.ts';
 import { describePublishing } from '../../../libs/testing/src/conformance/port/publishing.ts';
 import { describeRetries } from '../../../libs/testing/src/conformance/port/retries.ts';
-import { FIRST_RELEASE, REPOSITORY, SECOND_RELEASE, SourceTree, whyUnavailable } from '../release.mjs';
+import { FIRST_RELEASE, REPOSITORY, SECOND_RELEASE, SourceTree, THIRD_RELEASE, whyUnavailable } from '../release.mjs';
 
 const SECTIONS = [
   describeGroups,
@@ -52,19 +53,23 @@ const SECTIONS = [
 ];
 /** These need members that the first release's port did not have. */
 const LATER_SECTIONS = [describeAsyncContext, describePublishing, describeBusPubSub, describeLeases, describeTelemetry];
+/** The sections that use what the third release added to the port. */
+const JOB_STORE_SECTIONS = [describeBusQueues, describeStoredQueues, describeTrackedJobs];
 
 const ENGINE = 'libs/engine-memory/src/index.ts';
-/** A wrapper that implements `Engine` and forwards each member of another engine. */
+/** A wrapper that forwards each member of another engine. */
 const WRAPPER = 'libs/nest/src/testing/tracked-engine.ts';
 
 await describeRelease(FIRST_RELEASE, SECTIONS, [ENGINE]);
 await describeRelease(SECOND_RELEASE, [...SECTIONS, ...LATER_SECTIONS], [ENGINE, WRAPPER]);
+await describeRelease(THIRD_RELEASE, [describeGroups, describeBusPubSub, ...JOB_STORE_SECTIONS], [ENGINE, WRAPPER]);
 
 async function describeRelease(commit, sections, files) {
   const name = `an engine written against ${commit}`;
   const reason = whyUnavailable(commit);
   if (reason !== undefined) return it.skip(`${name} (${reason})`, () => {});
   const tree = SourceTree.released(commit);
+  useOwnJobMachine(tree.root);
   const { MemoryEngine, MemoryStore } = await import(join(tree.root, ENGINE));
 
   describe(name, () => {
@@ -74,13 +79,26 @@ async function describeRelease(commit, sections, files) {
 
     const kit = new Kit({
       features: new MemoryEngine().features,
+      hasJobStore: commit === THIRD_RELEASE,
       open: async () => {
         const store = new MemoryStore();
-        return { engine: () => new MemoryEngine({ store }), close: async () => {} };
+        return {
+          engine: () => new MemoryEngine({ store }),
+          engineWithoutJobStore: () => new MemoryEngine({ store, jobStore: false }),
+          close: async () => {},
+        };
       },
     });
     for (const describeSection of sections) describeSection(kit);
   });
+}
+
+/** `@trunkline/jobs` is internal. A third party has its own store, which does not change with the working tree. */
+function useOwnJobMachine(root) {
+  const own = join(root, 'libs/jobs/src/index.js');
+  for (const file of globSync(join(root, 'libs/engine-memory/src/**/*.ts'))) {
+    writeFileSync(file, readFileSync(file, 'utf8').replaceAll('@trunkline/jobs', relative(dirname(file), own)));
+  }
 }
 
 function compile(root, files) {

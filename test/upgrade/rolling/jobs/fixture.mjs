@@ -7,7 +7,7 @@ import { Deployment, buildVersions } from '../deployment.mjs';
 const SERVICE = fileURLToPath(new URL('service.mjs', import.meta.url));
 const DELAY_LOG_PARTITIONS = 22;
 
-/** Gives each test of a `describe` block a deployment of the second release and the working tree, with one server. */
+/** Gives each test of a `describe` block a deployment of a release and the working tree, with one server. */
 export class JobsFixture {
   deployment;
   #versions;
@@ -15,9 +15,9 @@ export class JobsFixture {
   #redis;
   #broker;
 
-  constructor() {
+  constructor(commit = SECOND_RELEASE) {
     beforeAll(async () => {
-      this.#versions = await buildVersions(SECOND_RELEASE, SERVICE);
+      this.#versions = await buildVersions(commit, SERVICE);
     });
     afterAll(() => this.#versions?.close());
     beforeEach(() => {

@@ -1,0 +1,71 @@
+import { expect, it } from '@jest/globals';
+import { describeUnless, itUnless } from '@trunkline/testing';
+import { THIRD_RELEASE, whyUnavailable } from '../../release.mjs';
+import { whyNoRedis } from '../../requirements.mjs';
+import { JobsFixture } from './fixture.mjs';
+import { expectGuarantees, expectTrackedOutcomes } from './guarantees.mjs';
+import { KINDS, Traffic } from './traffic.mjs';
+
+const QUEUES = ['plain', 'tracked'];
+const VERSIONS = ['old', 'new'];
+
+describeUnless(whyUnavailable(THIRD_RELEASE), 'the third release and the current version share the job store', () => {
+  const fixture = new JobsFixture(THIRD_RELEASE);
+  const startWorker = (version) => fixture.startWorker(version, QUEUES, { hasSchedule: true });
+
+  /** Waits until every kind of job from both versions has run from now on, and each of the workers has run a job. */
+  function waitForWork(...workers) {
+    const sinceMs = Date.now();
+    const wanted = QUEUES.flatMap((queue) => [
+      ...KINDS.flatMap((type) => VERSIONS.map((sentBy) => ({ queue, type, sentBy }))),
+      ...workers.map(({ version }) => ({ queue, handledBy: version })),
+    ]);
+    const missing = () => wanted.filter((one) => !fixture.records('job', one).some((run) => run.startedAtMs > sinceMs));
+    return fixture.deployment.waitFor(
+      () => JSON.stringify(missing()),
+      () => missing().length === 0,
+    );
+  }
+
+  async function deployAndRollBack(engine, { upgradesServer = false } = {}) {
+    await fixture.startServer(engine);
+    // The release creates the queues.
+    let worker = await startWorker('old');
+    if (upgradesServer) {
+      await worker.stop();
+      await fixture.upgradeServer();
+      worker = await startWorker('old');
+    }
+    const senders = await Promise.all(VERSIONS.map((version) => fixture.startSender(version)));
+    const traffic = new Traffic(senders, QUEUES);
+    try {
+      for (const version of ['new', 'old']) {
+        const next = await startWorker(version);
+        await waitForWork(worker, next);
+        await worker.stop();
+        worker = next;
+        await waitForWork(worker);
+      }
+    } finally {
+      await traffic.stop();
+    }
+
+    await fixture.deployment.handled(traffic.ids);
+    for (const sender of senders) await expectTrackedOutcomes(fixture, sender, 'tracked');
+    // This command reads the job store, so it fails for a queue that is kept in logs.
+    expect(await senders[1].run('delayedJobs', 'plain')).toBe(0);
+    await fixture.waitUntilUp([worker, ...senders]);
+    await worker.stop();
+    expectGuarantees(fixture, traffic.ids);
+  }
+
+  it('keeps every guarantee through a deploy and its rollback on an upgraded broker', () =>
+    deployAndRollBack('broker', { upgradesServer: true }));
+
+  it('keeps every guarantee through a deploy and its rollback on the released broker', () =>
+    deployAndRollBack('broker'));
+
+  itUnless(whyNoRedis, 'keeps every guarantee through a deploy and its rollback on Redis', () =>
+    deployAndRollBack('Redis'),
+  );
+});
