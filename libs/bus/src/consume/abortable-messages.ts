@@ -12,6 +12,7 @@ export class AbortableMessages extends InFlight<DeliveredMessage> {
   }
 
   interruptForShutdown(message: DeliveredMessage): void {
+    message.isPastDrain = true;
     message.interrupt(this.#closing());
   }
 

@@ -87,10 +87,10 @@ export class FailureLog {
     const kind = kindInHeaders(delivery.headers);
     const jobId = message.jobId ?? message.header(HEADER.jobId);
     return {
+      messageId: printable(id),
       ...(queue !== undefined && { queue }),
       ...(kind !== '' && { kind: printable(kind) }),
       ...(jobId !== undefined && { jobId: printable(jobId) }),
-      messageId: printable(id),
       ...(group !== undefined && { group }),
       place: `${channel}/${partition}/${offset}`,
     };

@@ -14,10 +14,9 @@ export async function interruptionOf(
 ): Promise<Error | undefined> {
   const { aborted, delivery } = message;
   if (message.isCutShort || message.isAbandoned) return aborted;
-  const isShutdown = aborted?.code === 'CLOSED';
   // The application is closing its pools and clients, so the error may say nothing about the message.
-  if (isShutdown && !isDeliberate) return aborted;
-  if (tracker?.holds === undefined) return isShutdown ? undefined : aborted;
+  if (message.isPastDrain && !isDeliberate) return aborted;
+  if (tracker?.holds === undefined) return aborted?.code === 'CLOSED' ? undefined : aborted;
   // A dead letter is written before the settlement, so the store could not reject that of a former owner.
   if (await tracker.holds(delivery)) return undefined;
   // Unlike a release, a late retry shows the store that the job ends if its lease lasts long enough.

@@ -58,7 +58,7 @@ describe('sharing', () => {
     subscribe.mock.calls.find(([{ channels }]) => channels[0] === 'job')?.[0].leaseLost?.('job', 2, 1);
     const aborted = running.filter(({ signal }) => signal.aborted);
     expect(aborted.map(({ signal }) => signal.reason.message)).toEqual([expect.stringContaining('job/2/1 was lost')]);
-    await world.pass(100);
+    await world.pass(200); // The aborted job runs again.
     await world.close();
   });
 

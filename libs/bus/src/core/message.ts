@@ -106,6 +106,8 @@ export class DeliveredMessage implements Message, Placed {
   place: number | undefined;
   /** The `drainMs` of its handler, if that has one. */
   drainMs: number | undefined;
+  /** A shutdown has stopped waiting for it. Its signal may have been aborted earlier, for another reason. */
+  isPastDrain = false;
   #job: RunningJob | undefined;
   #key: string | null | undefined;
   #headers: MessageHeaders | undefined;

@@ -68,10 +68,10 @@ describe('a drain', () => {
     expect(reason).toMatchObject({ code: 'CLOSED' });
     const next = bus();
     const attempts: number[] = [];
-    next.work(Job, (_, { attempt }) => void attempts.push(attempt));
+    next.work(Job, (_, { attempt }) => void attempts.push(attempt), { retry: { attempts: 1 } });
     await next.start();
     await until('another process has the job', () => attempts.length === 1);
-    expect(attempts).toEqual([1]);
+    expect(attempts).toEqual([2]); // It counts starts, not failures.
     await next.close();
   });
 

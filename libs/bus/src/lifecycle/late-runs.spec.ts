@@ -74,14 +74,17 @@ describe('a run that outlasts drainMs', () => {
   });
 
   it('is repeated if an interceptor delayed its start and swallowed the abort', async () => {
-    const late: Interceptor = (next) => (exchange) => wait(5_000).then(() => next(exchange).catch(() => {}));
+    const late: Interceptor = (next) => async (exchange) => {
+      await wait(5_000);
+      await next(exchange).catch(() => {});
+    };
     expect(await deploy(() => {}, { interceptors: [late] })).toMatchObject({ repeats: 1 });
   });
 
   it.each([
     [new Error('the pool is closed'), { repeats: 1, state: 'completed' }],
     [new Reject('not a ZIP file'), { repeats: 0, state: 'failed' }],
-  ])('fails only for a deliberate error: %s', async (error, outcome) => {
+  ])('fails only for a deliberate error: %p', async (error, outcome) => {
     expect(await deploy(() => wait(5_000).then(() => Promise.reject(error)))).toEqual(outcome);
   });
 
@@ -102,7 +105,7 @@ describe('a run that outlasts drainMs', () => {
 });
 
 describe('a run whose lease could not be renewed for a while', () => {
-  async function afterOutage(finish: () => void) {
+  async function afterOutage(finish: (bus: Bus) => unknown) {
     let isDown = true;
     const bus = createRemoteBus(world, {
       worker: (inner) => ({ renew: (leases) => (isDown ? unavailable() : inner.renew(leases)) }),
@@ -113,7 +116,7 @@ describe('a run whose lease could not be renewed for a while', () => {
       aborts.push(isAborted(message));
       isDown = false;
       await message.saveCheckpoint(1);
-      finish();
+      await finish(bus);
     });
     await bus.start();
     await bus.enqueue(Import, 'pages', { id: 'one' });
@@ -123,6 +126,11 @@ describe('a run whose lease could not be renewed for a while', () => {
 
   it('succeeds', async () => {
     expect(await afterOutage(() => {})).toEqual({ aborts: [true], state: 'completed' });
+  });
+
+  it('uses no attempt for an error during a later shutdown', async () => {
+    const closePool = (bus: Bus) => bus.handlerControl.stop(0).then(() => Promise.reject(new Error('closed')));
+    expect(await afterOutage(closePool)).toEqual({ aborts: [true], state: 'waiting' });
   });
 
   it('uses an attempt for its own error', async () => {

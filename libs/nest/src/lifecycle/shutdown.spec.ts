@@ -52,7 +52,7 @@ it.each([
   const next = new Bus({ service: 'wiki', engine: new MemoryEngine({ store }), clock: nodeClock, random: nodeRandom });
   next.work(Import, () => 'second run');
   await next.start();
-  if (drainMs !== undefined) setTimeout(commit.resolve, 100);
+  if (drainMs !== undefined) setTimeout(() => commit.resolve(), 100);
   await app.close();
   const result = await next.job(Import, 'one').result();
   await next.close();

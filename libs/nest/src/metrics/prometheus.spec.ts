@@ -61,6 +61,18 @@ it('reports sent, handled, retried and dead-lettered messages by contract and gr
   await until('all is acknowledged', async () => (await value('trunkline_group_lag_messages', group)) === 0);
 });
 
+it('counts repeats', async () => {
+  const bus = await start('shop');
+  const Exports = queue('exports', json<number>());
+  const first = bus.work(Exports, () => new Promise<void>(() => {}));
+  await bus.enqueue(Exports, 1);
+  await until('the job runs', () => first.health().inFlight === 1);
+  await first.close(0);
+  const second = bus.work(Exports, () => {});
+  await until('it has run again', () => second.health().handled === 1);
+  expect(await value('trunkline_messages_repeated_total', '"exports"')).toBe(1);
+});
+
 it('reports the backlog of the queues that it works on or declares', async () => {
   const bus = await start('shop');
   const Exports = queue('exports', json<number>());

@@ -161,6 +161,19 @@ describe('with an SDK', () => {
     expect(parentOf(all['enqueue email.send'])).toBe('respond count.to');
   });
 
+  it('records a repeat with its reason', async () => {
+    await start();
+    const Exports = queue('exports', json<number>());
+    const first = bus.work(Exports, () => new Promise<void>(() => {}));
+    await bus.enqueue(Exports, 1);
+    await until('the job runs', () => first.health().inFlight === 1);
+    await first.close(0);
+    const second = bus.work(Exports, () => {});
+    await until('it has run again', () => second.health().handled === 1);
+    const repeats = spans.getFinishedSpans().filter(({ name }) => name === 'repeat exports');
+    expect(repeats.map(({ attributes }) => attributes[ATTRIBUTE.repeatReason])).toEqual(['interrupted']);
+  });
+
   it("a retry and a dead letter are in the message's trace", async () => {
     await start();
     await bus.enqueue(Send, 'invalid');

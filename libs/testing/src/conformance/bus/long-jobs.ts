@@ -31,6 +31,31 @@ function outputOf(events: readonly JobEvent[]): unknown[] {
 }
 
 function describeOutput(kit: Kit): void {
+  it('keeps writing after drainMs, while another worker takes the jobs that have not started', async () => {
+    const reports = reportsOf(kit, 1);
+    const [first, second] = await Promise.all([started(kit, 'a'), started(kit, 'b')]);
+    const gate = new Gate();
+    const runs: string[] = [];
+    const job = second.job(reports, (await first.enqueue(reports, 1)).id);
+    await first.enqueue(reports, 2);
+    const run = async (value: number, message: JobMessage<unknown, number>): Promise<void> => {
+      runs.push(`first ${value}`);
+      await gate.passed;
+      await Promise.all([message.emit('row'), message.saveCheckpoint(1), message.progress(100)]);
+      await first.enqueue(reports, 3, { cause: message });
+    };
+    first.work(reports, run, { concurrency: 1 });
+    await atLeast(1, runs);
+    await first.handlerControl.stop(0);
+    second.work(reports, (value) => void runs.push(`second ${value}`));
+    await atLeast(2, runs);
+    gate.open();
+    await atLeast(3, runs);
+    expect(outputOf(await collect(job.watch()))).toEqual(['row']);
+    expect(await job.status()).toMatchObject({ state: 'completed', progress: 100 });
+    expect(runs).toEqual(['first 1', 'second 2', 'second 3']);
+  });
+
   it('resumes from its checkpoint in another process, and a reader resumes from its cursor', async () => {
     const reports = reportsOf(kit);
     const [reader, first, second] = await Promise.all([started(kit, 'a'), started(kit, 'b'), started(kit, 'c')]);

@@ -108,8 +108,33 @@ export function describeSlowHandlers(kit: Kit): void {
       const handler = second.work(jobs, (_, { attempt }) => void attempts.push(attempt));
       await second.start();
       await atLeast(2, attempts);
-      expect(attempts).toEqual([0, 1]);
+      const countsStarts = (await second.connection.engine.capabilities.jobs?.find(jobs.name)) !== undefined;
+      expect(attempts).toEqual([0, countsStarts ? 2 : 1]);
       expect(handler.health().deadLettered).toBe(0);
+    });
+
+    it.each(['job', 'event'])('keep their %s after drainMs, and succeed if they ignore their signal', async (kind) => {
+      const [jobs, placed] = [jobsOf(), topic(kit.name('placed'), json<number>(), { partitions: 1 })];
+      const [first, second] = [kit.bus('worker'), kit.bus('worker')];
+      const gate = new Gate();
+      const runs: string[] = [];
+      for (const [name, bus] of Object.entries({ first, second })) {
+        const run = (value: number): Promise<void> => (runs.push(`${name} ${value}`), gate.passed);
+        if (kind === 'job') bus.work(jobs, run, { drainMs: 0 });
+        else bus.subscribe(placed, run, { drainMs: 0 });
+      }
+      const send = (value: number): Promise<unknown> =>
+        kind === 'job' ? first.enqueue(jobs, value, { key: 'a' }) : first.publish(placed, value, { key: 'a' });
+      await first.start();
+      await send(1);
+      await atLeast(1, runs);
+      await first.handlerControl.stop(Infinity);
+      await send(2);
+      gate.open();
+      await first.drain(WAIT_MS);
+      await second.start();
+      await atLeast(2, runs);
+      expect(runs).toEqual(['first 1', 'second 2']);
     });
 
     if (!kit.tested.features.countsMembers) return;
