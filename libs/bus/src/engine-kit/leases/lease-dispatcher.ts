@@ -1,14 +1,8 @@
 import { type Clock, type Timer, InFlightMap, backoffDelayMs, invariant, soon } from '@trunkline/kernel';
-import { countsCrashes, crashFields, crashesOf, localStateFields } from '../../core/deprecated-port/renamed-fields.js';
+import { countsCrashes, crashesOf } from '../../core/deprecated-port/renamed-fields.js';
 import { RedeliverAfter } from '../../core/engine-errors.js';
-import type {
-  Deliver,
-  Delivery,
-  SubscriptionCapacity,
-  SubscriptionOptions,
-  SubscriptionStatus,
-} from '../../core/engine.js';
-import { TrunklineError } from '../../core/error.js';
+import type { Deliver, SubscriptionCapacity, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
+import type { TrunklineError } from '../../core/error.js';
 import { IdleWaiter, waitAtMost } from '../../core/waiting.js';
 import { type HeldLease, HeldLeases } from './held-leases.js';
 import { LeaseClaimer } from './lease-claimer.js';
@@ -16,6 +10,7 @@ import { LeaseRenewer } from './lease-renewer.js';
 import { type Lease, type LeaseSource, type Settlement, leaseMsOf } from './lease-source.js';
 import { type Stall, findStall } from './lease-stalls.js';
 import { PrefetchWindow } from './prefetch-window.js';
+import { isInterruption, isRetriedHere, nextAttemptOf, redeliveryOf, releaseOf } from './redelivery.js';
 import { SettlementQueue } from './settlement-queue.js';
 import type { LeaseOperation } from './store-call.js';
 import { SUSPECT_CRASHES, SuspectIsolation } from './suspect-isolation.js';
@@ -41,7 +36,6 @@ export interface LeaseDispatcherOptions<L extends Lease> {
 }
 
 const WAITING_MAX = 1_000;
-const AFTER_OUTCOME = { ...crashFields(0), repeatReason: undefined };
 /** The backoff for a rejection that does not specify a delay. */
 const REDELIVERY_BACKOFF = { initialMs: 100, maxMs: 10_000 };
 /** How long `close` waits for the store to confirm the last settlements. */
@@ -365,7 +359,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     if (requested === undefined && this.#isClosing) return this.#release(held);
     const { attempt } = held.delivery;
     const delayMs = requested?.delayMs ?? backoffDelayMs(REDELIVERY_BACKOFF, attempt);
-    held.delivery = { ...redeliveryOf(held.delivery, requested), attempt: attempt + 1, ...AFTER_OUTCOME };
+    held.delivery = nextAttemptOf(held.delivery, requested);
     const staysHere = held.delivery.localState !== undefined || source.storesRetries === false;
     if (!staysHere || this.#isClosing || this.#isolation.isActive) return this.#release(held, delayMs);
     this.#retryHere(held, delayMs);
@@ -432,19 +426,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   /** Gives a message and the rest of its run back to the store, with the attempts that it has used here. */
   #release(first: HeldLease<L> | undefined, delayMs = 0): void {
     for (let held = first; held !== undefined && held.state !== 'ended'; held = held.nextInRun) {
-      const { lease, delivery, state, dueMs } = held;
-      if (!isRetriedHere(held)) {
-        this.#end(held, { kind: 'release', lease });
-        continue;
-      }
-      const leftMs = state === 'delayed' ? Math.max(0, Math.ceil(dueMs - this.#options.clock.monotonicMs())) : delayMs;
-      this.#end(held, {
-        kind: 'retry',
-        lease,
-        delayMs: leftMs,
-        attempt: delivery.attempt,
-        failures: delivery.failures,
-      });
+      this.#end(held, releaseOf(held, delayMs, this.#options.clock.monotonicMs()));
     }
   }
 
@@ -490,20 +472,4 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   #reportLost({ delivery: { channel, partition, offset } }: HeldLease<L>): void {
     this.#options.subscription.leaseLost?.(channel, partition, offset);
   }
-}
-
-/** Whether a delivery ended because its signal was aborted, which uses no attempt. */
-function isInterruption(reason: unknown): boolean {
-  return reason instanceof TrunklineError && (reason.code === 'ABORTED' || reason.code === 'CLOSED');
-}
-
-/** Whether it has used attempts that the store does not know. */
-function isRetriedHere({ delivery, lease }: HeldLease<Lease>): boolean {
-  return delivery.attempt !== lease.delivery.attempt;
-}
-
-function redeliveryOf(delivery: Delivery, requested: RedeliverAfter | undefined): Delivery {
-  if (requested === undefined) return delivery;
-  const { localState, failures } = requested;
-  return { ...delivery, ...localStateFields(localState), ...(failures !== undefined && { failures }) };
 }
