@@ -31,3 +31,4 @@ export * from './string-hash.js';
 export * from './take-first.js';
 export * from './permit-pool.js';
 export { NumberMap } from './number-map.js';
+export * from './pausable-clock.js';

@@ -1,5 +1,5 @@
 import type { JobMachine, JobReplay, JobStats, Now } from '@trunkline/jobs';
-import { ApiError, type Offset, type Timer } from '@trunkline/kernel';
+import { ApiError, type Offset, PausableClock, type Timer } from '@trunkline/kernel';
 import type { ExpiredSegment } from '@trunkline/log';
 import type { Partition } from '../replica/partition.js';
 import type { JobEvents } from './job-events.js';
@@ -8,7 +8,6 @@ import { JobJournal } from './job-journal.js';
 import { jobOperations } from './job-operations.js';
 import type { JobOperations, JobPartition, JobWatcher } from './job-partition.js';
 import type { JobServices } from './job-services.js';
-import { LeaseClock } from './lease-clock.js';
 import type { JournalExtent } from './load-journal.js';
 import { decodeCopy } from './queue-records.js';
 import { QueueRetention } from './queue-retention.js';
@@ -58,7 +57,7 @@ export class JobLeader implements JobPartition {
   readonly #reader: RecordReader;
   readonly #retention: QueueRetention;
   readonly #operations: JobOperations;
-  readonly #leaseClock: LeaseClock;
+  readonly #leaseClock: PausableClock;
   /** Whether the latest timer found leases that could not be renewed. */
   #isUnavailable = false;
   #pending: PendingOperation[] = [];
@@ -75,7 +74,7 @@ export class JobLeader implements JobPartition {
     this.partition = partition;
     this.#services = services;
     this.#events = options.events;
-    this.#leaseClock = new LeaseClock(services.clock);
+    this.#leaseClock = new PausableClock(services.clock);
     const machine = (this.#machine = loaded.replay.finish(this.#now()));
     this.#flushedOffset = machine.nextOffset;
     const checkLeadership = (): void => this.#check();

@@ -14,10 +14,10 @@ function queueAt(id: number): TestQueue {
   return new TestQueue(() => ({ broker: cluster.node(id).broker, send }));
 }
 
-async function start(): Promise<TestQueue> {
+async function start(minInSync = 2): Promise<TestQueue> {
   const config = { 'broker.session.timeout.ms': '1500', 'broker.heartbeat.interval.ms': '100' };
   cluster = await startTestCluster({ nodes: 3, config });
-  await queueAt(1).create({ 'min.insync.replicas': '2' }, [2, 3, 1]);
+  await queueAt(1).create({ 'min.insync.replicas': `${minInSync}` }, [2, 3, 1]);
   return leaderAfter(-1);
 }
 
@@ -61,6 +61,17 @@ describe('a queue on three nodes', () => {
     expect(state()!.leader).toBe(2);
     expect(await last.settle({ token: running!.token, kind: 'complete' })).toEqual([true]);
     expect(await last.counts()).toEqual({ completed: 3 });
+  });
+
+  it('does not age a lease while too few replicas are in sync to renew it', async () => {
+    const queue = await start(3);
+    await queue.add([{ id: 'long', value: 'long' }]);
+    await queue.claim({ leaseMs: 4_000 });
+    const expiredMs = performance.now() + 4_000;
+    await cluster.crash(3);
+    await until('the lease time has passed', () => performance.now() > expiredMs);
+    await cluster.restart(3);
+    expect(await (await leaderAfter(-1)).counts()).toEqual({ running: 1 });
   });
 
   it('deletes on a follower only what its leader has deleted', async () => {

@@ -15,7 +15,7 @@ export class BatchingWindow {
   readonly #hop = (): void => this.#end();
 
   constructor(
-    private readonly clock: Clock,
+    private readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>,
     private readonly ended: () => void,
   ) {}
 

@@ -1,4 +1,4 @@
-import type { Timer } from '@trunkline/kernel';
+import { PausableClock, type Timer } from '@trunkline/kernel';
 import { InitProducerId, Produce } from '@trunkline/protocol';
 import { BatchSlab } from '@trunkline/records';
 import type { Cluster } from '../cluster/cluster.js';
@@ -21,6 +21,9 @@ import type { EncodedRecord } from './topic-writers.js';
 import type { TransactionGroup, OffsetToCommit } from './transaction-offsets.js';
 import { type TransactionHost, TransactionManager } from './transaction-manager.js';
 import { BatchingWindow } from './batching-window.js';
+
+/** The clock is read at least this often while a record waits, so a much longer gap shows a blocked event loop. */
+const TICK_MS = 1_000;
 
 /** How often records that wait for buffer space are checked for a leader that has been cut off. */
 const CUT_OFF_CHECK_MS = 500;
@@ -50,6 +53,7 @@ export class Producer {
   widensWindow = false;
   readonly #machine: ProducerMachine;
   readonly #quota: BufferQuota;
+  readonly #clock: PausableClock;
   readonly #window: BatchingWindow;
   readonly #transactions: TransactionManager | undefined;
   readonly #watched = new Map<string, { release(): void }>();
@@ -72,7 +76,9 @@ export class Producer {
     const { ports } = cluster;
     requireCodec(settings.compression, ports.compression);
     this.settings = settings;
-    this.#window = new BatchingWindow(ports.clock, () => {
+    this.#clock = new PausableClock(ports.clock);
+    const clock = { nowMs: () => ports.clock.nowMs(), monotonicMs: () => this.#nowMs() };
+    this.#window = new BatchingWindow(clock, () => {
       this.#machine.pump(this.#window.nowMs);
       this.#perform();
     });
@@ -261,8 +267,9 @@ export class Producer {
     return new Promise((resolve) => this.#idleWaiters.push(resolve));
   }
 
+  /** A blocked event loop does not use up the timeouts of records whose acknowledgements it could not read. */
   #nowMs(): number {
-    return this.cluster.ports.clock.monotonicMs();
+    return this.#clock.read(this.#clock.lastMs + 2 * TICK_MS);
   }
 
   #host(): TransactionHost {
@@ -403,7 +410,8 @@ export class Producer {
   #wake(): void {
     const mayBeCutOff = this.#quota.hasWaiters && this.cluster.image.brokers.size > 1;
     const checkAtMs = mayBeCutOff ? this.#nowMs() + CUT_OFF_CHECK_MS : Infinity;
-    const atMs = Math.min(this.#machine.wakeAtMs, this.#quota.wakeAtMs, checkAtMs);
+    const dueMs = Math.min(this.#machine.wakeAtMs, this.#quota.wakeAtMs, checkAtMs);
+    const atMs = dueMs === Infinity ? dueMs : Math.min(dueMs, this.#clock.lastMs + TICK_MS);
     if (atMs >= this.#timerAtMs || this.#closing.signal.aborted) return;
     this.#timer?.cancel();
     this.#timerAtMs = atMs;

@@ -1,12 +1,17 @@
-import type { Clock } from '@trunkline/kernel';
+import type { Clock } from './clock.js';
 
-/** A monotonic clock that can leave out the time in which no worker could have renewed a lease. */
-export class LeaseClock {
+/** A monotonic clock that can leave out time that a peer is not to blame for, such as a blocked event loop. */
+export class PausableClock {
   #skippedMs = 0;
   #lastMs: number;
 
   constructor(private readonly clock: Clock) {
     this.#lastMs = clock.monotonicMs();
+  }
+
+  /** The result of the latest `read`. */
+  get lastMs(): number {
+    return this.#lastMs;
   }
 
   /** Time beyond `limitMs` is left out permanently. */
