@@ -14,7 +14,13 @@ import { developerSuite } from './developer.mjs';
 import { footprintSuite } from './footprint.mjs';
 import { appGrowthSuite, idleAppSuite, jobAppSuite } from './job-app.mjs';
 import { backlogSuite, delayedGrowthSuite } from './job-backlog.mjs';
-import { emptyJobsSuite, killedWorkerSuite, trackedJobsSuite, unusedFeaturesSuite } from './job-queues.mjs';
+import {
+  emptyJobsSuite,
+  jobRegressionSuite,
+  killedWorkerSuite,
+  trackedJobsSuite,
+  unusedFeaturesSuite,
+} from './job-queues.mjs';
 import { jobSetSuite } from './job-set.mjs';
 import { jobWatchersSuite } from './job-watchers.mjs';
 import { kafkaSuite } from './kafka.mjs';
@@ -60,6 +66,7 @@ export const JOBS = [
   'job-set',
   'job-watchers',
   'unused-features',
+  'job-regression',
 ];
 
 /**
@@ -108,6 +115,7 @@ export const suites = {
   'job-set': jobSetSuite,
   'job-watchers': jobWatchersSuite,
   'unused-features': unusedFeaturesSuite,
+  'job-regression': jobRegressionSuite,
   overhead: overheadSuite,
   'service-start': serviceStartSuite,
   telemetry: telemetrySuite,
