@@ -25,6 +25,7 @@ const UNIT = [
   '<rootDir>/test/{conformance,integration}/*.spec.ts',
   '<rootDir>/test/simulation/*.spec.ts',
   '<rootDir>/test/examples/*.spec.ts',
+  '<rootDir>/test/fleet/*.spec.mjs',
   '<rootDir>/test/soak/**/*.spec.ts',
   '<rootDir>/test/e2e/cluster/{checker,job-history,journal,proxy}.spec.ts',
 ];

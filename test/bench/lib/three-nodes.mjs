@@ -246,8 +246,8 @@ async function formatted(nodes, controllerPorts) {
   return nodes;
 }
 
-export const trunklineNodes = async (settings = {}, program = BROKER) =>
-  formatted(new TrunklineNodes(await freePorts(3), settings, program));
+export const trunklineNodes = async (settings = {}, program = BROKER, ports) =>
+  formatted(new TrunklineNodes(ports ?? await freePorts(3), settings, program));
 
 async function apacheKafka() {
   const ports = await freePorts(6);

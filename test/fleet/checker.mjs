@@ -1,0 +1,108 @@
+// Judges the events of a day. Their time, `at`, is in microseconds.
+
+/** A kill this soon after a handler has returned may prevent its acknowledgement. */
+const ACKNOWLEDGEMENT_US = 1_000_000;
+
+const groupsOf = (items, keyOf) => [...Map.groupBy(items, keyOf).values()];
+const pairsOf = (items) => items.flatMap((later, index) => items.slice(0, index).map((earlier) => [earlier, later]));
+const hasKey = ({ key }) => key !== undefined;
+const describeRun = ({ id, run, outcome }) => `${id} in ${run} (${outcome})`;
+const describeRuns = (runs) => runs.map(describeRun).join(', then ');
+
+/**
+ * Returns `counts`, and `problems`: a list of descriptions for each rule. A peer promises neither key order nor
+ * warnings, so those are not checked with `isPeer`.
+ */
+export function check(events, { hasKills, isPeer = false }) {
+  const all = (type) => events.filter((event) => event.type === type);
+  const runs = runsOf(all);
+  const runsByItem = groupsOf(runs, ({ id }) => id);
+  const repeats = runsByItem.flatMap((ofItem) => ofItem.slice(1).map((run, index) => [ofItem[index], run]));
+  const successes = runs.filter(({ outcome }) => outcome === 'succeeded');
+  const successesById = Map.groupBy(successes, ({ id }) => id);
+  const twice = [...successesById.values()].filter(({ length }) => length > 1);
+  const warnings = all('warning');
+  const isSilent = ([, run]) => run.pattern !== 'topic' && !isLogged(warnings, run, /running .* again/);
+  const owed = new Set([...all('sent'), ...runs.filter(({ pattern }) => pattern !== 'schedule')].map(({ id }) => id));
+  const problems = {
+    errors: [...all('error').map(({ text }) => text), ...unexpectedExits(all)],
+    'rejected sends': all('rejected').map(({ id, text }) => `${id}: ${text}`),
+    lost: [...owed].filter((id) => !successesById.has(id)),
+    failed: all('failed').flatMap(({ workload, count }) => Array(count).fill(`an item of ${workload}`)),
+    'unexplained repeats': repeats.filter((pair) => !isExplained(pair, warnings)).map(describeRuns),
+    'overlapping runs': runsByItem.flatMap(overlaps).map(describeRuns),
+    ...(!hasKills && { 'succeeded twice': twice.map(describeRuns) }),
+    ...(!isPeer && {
+      'silent repeats': repeats.filter(isSilent).map(describeRuns),
+      'overlapping keys': overlappingKeys(runs).map(describeRuns),
+      'out of order': outOfOrder(all, successesById).map(describeRuns),
+    }),
+  };
+  const counts = {
+    items: new Set([...owed, ...runs.map(({ id }) => id)]).size,
+    repeats: repeats.length,
+    'succeeded twice': twice.length,
+    ...Object.fromEntries(Object.entries(problems).map(([rule, { length }]) => [rule, length])),
+  };
+  return { counts, problems };
+}
+
+/** Each `start`, with its `outcome` and the times at which it ended and its process was killed. */
+function runsOf(all) {
+  const timesOf = (events, field) => new Map(events.map((event) => [event[field], event.at]));
+  const kills = all('signal').filter(({ signal }) => signal === 'SIGKILL');
+  const [ended, aborted] = [timesOf(all('end'), 'run'), timesOf(all('abort'), 'run')];
+  const [killed, exited] = [timesOf(kills, 'instance'), timesOf(all('exit'), 'instance')];
+  return all('start').map((start) => {
+    const { run, source } = start;
+    return {
+      ...start,
+      outcome: ended.has(run) ? 'succeeded' : aborted.has(run) ? 'aborted' : 'unfinished',
+      endedAt: ended.get(run) ?? aborted.get(run) ?? killed.get(source) ?? exited.get(source) ?? Infinity,
+      killedAt: killed.get(source) ?? Infinity,
+    };
+  });
+}
+
+/** A graceful exit does not explain the repeat of a success, because the process had the time to acknowledge it. */
+function isExplained([earlier, repeat], warnings) {
+  const { outcome, endedAt, killedAt } = earlier;
+  if (outcome === 'succeeded') return killedAt <= Math.min(endedAt + ACKNOWLEDGEMENT_US, repeat.at);
+  if (endedAt > repeat.at) return false;
+  const sinceStart = warnings.filter(({ at }) => at >= earlier.at);
+  return outcome === 'unfinished' || isLogged(sinceStart, earlier, /abort/);
+}
+
+/** Whether the run's own process logged such a warning about its message. */
+function isLogged(warnings, run, pattern) {
+  const namesMessage = (text) => /messageId=([^,)]+)/.exec(text)?.[1] === run.messageId;
+  return warnings.some(({ source, text }) => source === run.source && pattern.test(text) && namesMessage(text));
+}
+
+function overlaps(runs) {
+  return pairsOf(runs).filter(([earlier, later]) => later.at < earlier.endedAt);
+}
+
+function overlappingKeys(runs) {
+  return groupsOf(runs.filter(hasKey), ({ workload, key }) => `${workload} ${key}`)
+    .flatMap(overlaps)
+    .filter(([earlier, later]) => earlier.id !== later.id);
+}
+
+/** The items of one key and priority must first succeed in the order of their sends. A rejected send has no order. */
+function outOfOrder(all, successesById) {
+  const acknowledged = new Set(all('sent').map(({ id }) => id));
+  const sends = all('send').filter((send) => hasKey(send) && acknowledged.has(send.id) && successesById.has(send.id));
+  return groupsOf(sends, ({ workload, key, priority }) => `${workload} ${key} ${priority}`).flatMap((ofKey) => {
+    const runs = ofKey.map(({ id }) => successesById.get(id)[0]);
+    return runs.slice(1).flatMap((run, index) => (run.at < runs[index].at ? [[run, runs[index]]] : []));
+  });
+}
+
+/** Nest ends a graceful shutdown by raising the signal again, so every process must exit with a signal that it was sent. */
+function unexpectedExits(all) {
+  const signals = all('signal');
+  return all('exit')
+    .filter(({ instance, status }) => !signals.some((sent) => sent.instance === instance && sent.signal === status))
+    .map(({ instance, status }) => `${instance} exited with ${status}`);
+}

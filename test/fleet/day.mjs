@@ -1,0 +1,67 @@
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { EventLog, readEvents } from '../soak/bus/event-log.mjs';
+import { Fleet, INSTANCES } from './fleet.mjs';
+import { Load } from './load.mjs';
+import { scriptOf } from './script.mjs';
+import { waitForNone, withDeadline } from './wait.mjs';
+import { SENT_WORKLOADS, WORKLOADS } from './workloads/index.mjs';
+
+/** Runs one day in `directory`, and returns its events. An error ends the day early, as an event of the type `error`. */
+export async function runDay({ system, programs, directory, seed, hasKills, isShort }) {
+  const logPath = join(directory, 'events.jsonl');
+  const log = new EventLog(logPath, 'day');
+  const history = () => readEvents(logPath);
+  const server = await system.startServer(programs.broker, directory);
+  const fleet = new Fleet(programs[system.library], { address: server.address, logPath }, log);
+  let load;
+  try {
+    for (let count = 0; count < INSTANCES; count++) await fleet.forEachService((service) => fleet.start(service));
+    const sender = await fleet.start('web');
+    load = new Load(sender, seed);
+    await waitForEveryWorkload(fleet, history);
+    for (const { run, afterMs, ...step } of scriptOf({ seed, hasKills, isShort })) {
+      await sleep(afterMs);
+      log.write('step', { name: run.name, ...step });
+      await run({ fleet, server, load, history, hasKills }, step);
+      await waitForEveryWorkload(fleet, history);
+    }
+    load.stop();
+    await finishWork(sender, history, log);
+    await Promise.all(fleet.running.map((instance) => instance.stop()));
+  } catch (error) {
+    log.write('error', { text: error.message });
+  } finally {
+    load?.stop();
+    await Promise.all(fleet.running.map((instance) => instance.kill()));
+    await server.close();
+    log.close();
+  }
+  return history();
+}
+
+/** Waits until the fleet is healthy, and every handler has started another run. This also detects a lost schedule. */
+async function waitForEveryWorkload(fleet, history) {
+  const earlier = history().length;
+  await fleet.waitUntilUp();
+  await waitForNone('a new run of each workload', () => {
+    const starts = history().filter(({ type }, index) => index >= earlier && type === 'start');
+    return WORKLOADS.map(({ name }) => name).filter((name) => !starts.some(({ workload }) => workload === name));
+  });
+}
+
+/** The server decides when the work is done, because an item that has succeeded may still be about to run again. */
+async function finishWork(sender, history, log) {
+  async function countsOf(command) {
+    const counts = SENT_WORKLOADS.map(async ({ name }) => ({ workload: name, count: await sender.run(command, name) }));
+    return (await Promise.all(counts)).filter(({ count }) => count !== 0);
+  }
+  await sender.run('health'); // Commands start in order, so every send has now been recorded.
+  await waitForNone('the sends to settle', () => {
+    const { send = [], sent = [], rejected = [] } = Object.groupBy(history(), ({ type }) => type);
+    const settled = new Set([...sent, ...rejected].map(({ id }) => id));
+    return send.filter(({ id }) => !settled.has(id));
+  });
+  await waitForNone('the backlogs to empty', () => countsOf('backlog'));
+  for (const failures of await withDeadline(() => 'the failures', countsOf('failures'))) log.write('failed', failures);
+}

@@ -1,0 +1,16 @@
+// A disturbance is a function of the day, `{ fleet, server, load, history, hasKills }`, and of its step in the script,
+// `{ durationMs, instance }`. It resolves when it is over.
+import { deploy, scale } from './deploys.mjs';
+import { kill } from './kill.mjs';
+import { restart } from './restart.mjs';
+import { block, pause } from './stalls.mjs';
+
+/** Each range of `durationMs` starts above the 10 s after which a silent peer counts as unreachable. */
+export const DISTURBANCES = [
+  { run: deploy },
+  { run: scale },
+  { run: block, durationMs: [14_000, 55_000] },
+  { run: pause, durationMs: [14_000, 55_000] },
+  { run: restart, durationMs: [12_000, 20_000] },
+  { run: kill, isKill: true },
+];

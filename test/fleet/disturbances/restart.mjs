@@ -1,0 +1,10 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+
+/** Restarts the server's nodes one after another. They share the downtime. */
+export async function restart({ server, hasKills }, { durationMs }) {
+  for (const node of server.nodes) {
+    await (hasKills ? node.kill() : node.stop());
+    await sleep(durationMs / server.nodes.length);
+    await node.start();
+  }
+}

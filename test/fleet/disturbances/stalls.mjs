@@ -1,0 +1,20 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { waitForNone } from '../wait.mjs';
+
+/** Sends a job and an event whose handlers block the event loop. */
+export async function block({ load, history }, { durationMs }) {
+  const ids = ['render', 'orders'].map((workload) => load.send(workload, { habit: 'blocks', durationMs }));
+  await waitForNone('the blocking handlers to return', () => {
+    const ends = history().filter(({ type }) => type === 'end');
+    return ids.filter((id) => !ends.some((end) => end.id === id));
+  });
+}
+
+/** Stops an instance of each service, as a debugger or a suspended virtual machine does. */
+export function pause({ fleet }, { durationMs, instance }) {
+  return fleet.forEachService(async (_, instances) => {
+    instances[instance].signal('SIGSTOP');
+    await sleep(durationMs);
+    instances[instance].signal('SIGCONT');
+  });
+}

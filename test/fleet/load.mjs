@@ -1,0 +1,28 @@
+import { seededBetween } from './script.mjs';
+import { SENT_WORKLOADS } from './workloads/index.mjs';
+
+/** Sends each workload's items at a steady rate, whatever happens to the earlier ones. */
+export class Load {
+  #sender;
+  #timers;
+  #count = 0;
+
+  constructor(sender, seed) {
+    this.#sender = sender;
+    this.#timers = SENT_WORKLOADS.map(({ name, everyMs, item }, index) => {
+      const between = seededBetween(seed * 1_000 + index);
+      return setInterval(() => this.send(name, item(between)), everyMs);
+    });
+  }
+
+  /** Returns the item's id. The sender records the outcome. */
+  send(workload, item) {
+    const id = `${workload}-${++this.#count}`;
+    this.#sender.run('send', workload, { id, ...item }).catch(() => {}); // The checker reports a sender's exit.
+    return id;
+  }
+
+  stop() {
+    for (const timer of this.#timers) clearInterval(timer);
+  }
+}

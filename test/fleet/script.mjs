@@ -1,0 +1,24 @@
+import { seededRandom } from '../soak/random.mjs';
+import { DISTURBANCES } from './disturbances/index.mjs';
+import { INSTANCES } from './fleet.mjs';
+
+/** Returns a seeded source of integers from `min` to `max`, inclusive. */
+export function seededBetween(seed) {
+  const random = seededRandom(seed);
+  return (min, max) => min + Math.floor(random() * (max - min + 1));
+}
+
+/** The steps of a day: two rounds of every disturbance in random order. A short day has one, with the shortest times. */
+export function scriptOf({ seed, hasKills, isShort }) {
+  const between = seededBetween(seed);
+  const steps = [];
+  for (let round = 0; round < (isShort ? 1 : 2); round++) {
+    const left = [...DISTURBANCES];
+    while (left.length > 0) {
+      const [{ durationMs: range, ...step }] = left.splice(between(0, left.length - 1), 1);
+      const durationMs = range && (isShort ? range[0] : between(...range));
+      steps.push({ ...step, durationMs, afterMs: between(3_000, 6_000), instance: between(0, INSTANCES - 1) });
+    }
+  }
+  return steps.filter(({ isKill }) => hasKills || !isKill);
+}

@@ -1,0 +1,59 @@
+// One process of a service on Trunkline, with default settings.
+import { Bus, Schedule, Subscribe, TrunklineModule, Work, every, json, queue, topic } from 'trunkline';
+import { kafka } from 'trunkline/kafka';
+import { redis } from 'trunkline/redis';
+import { WORKLOADS } from '../workloads/index.mjs';
+import { decorateMethod, handledWorkloads, handler, serve, settings, startApp } from './app.mjs';
+
+const PATTERNS = {
+  queue({ name, options }) {
+    const contract = queue(name, json(), options);
+    return {
+      decorator: Work(contract),
+      group: `${name}.workers`,
+      send: (item) => bus.enqueue(contract, item, { key: item.key, priority: item.priority }),
+      backlog: async () => (await bus.backlog(contract)).jobs,
+    };
+  },
+  topic({ name, service, options }) {
+    const contract = topic(name, json(), options);
+    const group = `${name}.${service}`;
+    return {
+      decorator: Subscribe(contract),
+      group,
+      send: (item) => bus.publish(contract, item, { key: item.key }),
+      backlog: () => engine.capabilities.lag(name, group),
+    };
+  },
+  schedule: ({ name, everyMs, item }) => ({
+    decorator: Schedule(name, every(everyMs)),
+    itemOf: ({ atMs }) => ({ id: `${name}-${atMs}`, ...item() }),
+  }),
+};
+const bindings = new Map(WORKLOADS.map((workload) => [workload.name, PATTERNS[workload.pattern](workload)]));
+
+function providerOf(workload) {
+  const { decorator, itemOf = (payload) => payload } = bindings.get(workload.name);
+  class Provider {
+    [workload.name](payload, message) {
+      return handler.run(workload, itemOf(payload), message);
+    }
+  }
+  decorateMethod(Provider, workload.name, decorator);
+  return Provider;
+}
+
+const { service, address } = settings;
+const engine = address.brokers === undefined ? redis(address) : kafka(address);
+const app = await startApp({
+  imports: [TrunklineModule.forRoot({ service, engine })],
+  providers: handledWorkloads.map(providerOf),
+});
+const bus = app.get(Bus);
+
+serve({
+  send: (name, item) => bindings.get(name).send(item),
+  health: () => bus.health(),
+  backlog: (name) => bindings.get(name).backlog(),
+  failures: async (name) => (await Array.fromAsync(bus.deadLetters(bindings.get(name).group).list())).length,
+});

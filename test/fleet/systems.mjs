@@ -1,0 +1,51 @@
+// The systems that a day runs on. A server has an `address`, `close()`, and `nodes` that restart on the same data.
+import { join } from 'node:path';
+// Imported by path, because the index of @trunkline/testing needs Jest.
+import { freePort } from '../../libs/testing/dist/ports.js';
+import { startProcess } from '../../libs/testing/dist/process-fixture.js';
+import { startRedis } from '../../libs/testing/dist/redis-server.js';
+import { trunklineNodes } from '../bench/lib/three-nodes.mjs';
+
+async function oneBroker(program, directory) {
+  const address = `127.0.0.1:${await freePort()}`;
+  const args = [`--listeners=PLAINTEXT://${address}`, `--data-dir=${join(directory, 'broker')}`];
+  let broker;
+  const node = {
+    start: async () => (broker = await startProcess(program, ['start', ...args, '--set', 'http.listener=off'])),
+    stop: () => broker.stop(),
+    kill: () => broker.kill(),
+  };
+  await node.start();
+  return { address: { brokers: [address] }, nodes: [node], close: node.kill };
+}
+
+async function threeBrokers(program) {
+  const ports = await Promise.all([freePort(), freePort(), freePort()]);
+  const cluster = await trunklineNodes({}, program, ports);
+  await cluster.start();
+  const nodes = cluster.ids.map((id) => ({
+    start: () => cluster.start([id]),
+    stop: () => cluster.stop(id),
+    kill: () => cluster.kill(id),
+  }));
+  return { address: { brokers: ports.map((port) => `127.0.0.1:${port}`) }, nodes, close: () => cluster.close() };
+}
+
+/** Like the broker, this Redis flushes each write before it responds. */
+async function redisServer() {
+  const server = await startRedis();
+  const stop = () => {
+    server.cli('shutdown');
+    return server.kill();
+  };
+  const node = { start: () => server.start(), stop, kill: () => server.kill() };
+  return { address: { url: server.url }, nodes: [node], close: () => server.close() };
+}
+
+/** `library` names a program in service/. A peer's day is counted, but not judged. */
+export const SYSTEMS = {
+  broker: { library: 'trunkline', startServer: oneBroker },
+  cluster: { library: 'trunkline', startServer: threeBrokers },
+  redis: { library: 'trunkline', startServer: redisServer },
+  bullmq: { library: 'bullmq', startServer: redisServer, isPeer: true },
+};
