@@ -10,7 +10,7 @@ import { SYSTEMS } from './systems.mjs';
 
 const MAX_EXAMPLES = 3;
 
-const { days, seed, isShort, isSerial, commit, logs } = optionsOrExit();
+const { days, seed, isShort, commit, logs } = optionsOrExit();
 const scratch = mkdtempSync(join(tmpdir(), 'trunkline-fleet-'));
 const tree = commit === undefined ? SourceTree.current() : SourceTree.released(commit);
 process.setMaxListeners(0); // Each child process has an 'exit' handler that kills it.
@@ -19,9 +19,8 @@ for (const [signal, code] of Object.entries({ SIGINT: 130, SIGTERM: 143 })) proc
 try {
   console.log(`seed ${seed}`);
   const programs = await bundlePrograms();
-  const verdicts = [];
-  for (const day of days) verdicts.push(isSerial ? await judgeDay(day, programs) : judgeDay(day, programs));
-  const passed = (await Promise.all(verdicts)).filter(Boolean).length;
+  const verdicts = await Promise.all(days.map((day) => judgeDay(day, programs)));
+  const passed = verdicts.filter(Boolean).length;
   console.log(`${passed} passed, ${days.length - passed} failed`);
   exit(passed === days.length ? 0 : 1);
 } catch (error) {

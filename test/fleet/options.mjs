@@ -12,7 +12,6 @@ export function parseOptions() {
       kills: { type: 'string', default: 'both' },
       seed: { type: 'string', default: String(Date.now() % 1_000_000) },
       short: { type: 'boolean', default: false },
-      serial: { type: 'boolean', default: false },
       commit: { type: 'string' },
       logs: { type: 'string' },
     },
@@ -26,5 +25,5 @@ export function parseOptions() {
   const reason = commit === undefined ? undefined : whyUnavailable(commit);
   if (reason !== undefined) throw new Error(reason);
   const days = systems.flatMap((name) => KILLS.get(kills).map((hasKills) => ({ name, hasKills })));
-  return { days, seed: Number(seed), isShort: values.short, isSerial: values.serial, commit, logs };
+  return { days, seed: Number(seed), isShort: values.short, commit, logs };
 }
