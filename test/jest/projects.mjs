@@ -148,7 +148,11 @@ const mutant = {
   ...base,
   reporters: [],
   testTimeout: 30_000,
-  testMatch: ['<rootDir>/libs/*/src/**/*.spec.ts', '<rootDir>/test/{conformance,integration,simulation}/*.spec.ts'],
+  testMatch: [
+    '<rootDir>/libs/*/src/**/*.spec.ts',
+    '<rootDir>/test/{conformance,integration,simulation}/*.spec.ts',
+    '<rootDir>/test/integration/engines/*.spec.ts',
+  ],
   transform: { [files]: ['<rootDir>/test/simulation/runner/transform.mjs', options] },
 };
 

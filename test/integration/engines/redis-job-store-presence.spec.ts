@@ -101,6 +101,17 @@ describeUnless(whyLeftOut('redis-server'), 'the leases of the job store on Redis
     await expectEndAfter(56_000);
   });
 
+  it('stay with a worker that renews them without a subscription, and with every other worker', async () => {
+    const { engine, join, holder, leases, notice, runningAfter } = await leaseJobs();
+    await engine.publish([job('')]);
+    await claim(await join());
+    await holder.close();
+    await notice();
+    await runningAfter(9_000);
+    await holder.renew(leases);
+    expect([await runningAfter(9_999), await runningAfter(3_001)]).toEqual([3, 1]);
+  });
+
   it.each([60_000, 86_400_000])('last for 10 s after an outage of %d ms', async (outageMs) => {
     const { clock, running, poll, expectEndAfter } = await leaseJobs();
     clock.nowMs += outageMs;

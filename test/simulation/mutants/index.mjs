@@ -6,6 +6,7 @@ import { LEASES } from './leases.mjs';
 import { PUSH } from './push.mjs';
 import { QUORUM } from './quorum.mjs';
 import { RECOVERY } from './recovery.mjs';
+import { REDIS_LUA } from './redis-lua.mjs';
 import { REPLICATION } from './replication.mjs';
 import { STORAGE } from './storage.mjs';
 import { TRANSACTIONS } from './transactions.mjs';
@@ -19,6 +20,7 @@ export const MUTANTS = [
   ...TRANSACTIONS,
   ...LEASES,
   ...JOB_STORE,
+  ...REDIS_LUA,
   ...PUSH,
   ...EARLY_READS,
 ];

@@ -1,18 +1,23 @@
 // The usual Jest transform, with the mutant named by TRUNKLINE_MUTANT planted.
-import swc from '@swc/jest';
 import { relative } from 'node:path';
+import { LUA_MODULE, luaModule } from '../../../scripts/embed-lua.mjs';
+import transform from '../../jest/transform.mjs';
 import { MUTANTS } from '../mutants/index.mjs';
 import { plant } from './plant.mjs';
 
 const { changes } = MUTANTS.find(({ name }) => name === process.env.TRUNKLINE_MUTANT);
 
+function plantIn(text, file) {
+  const own = changes.filter((change) => change.file === file);
+  return plant(text, file, own);
+}
+
 export default {
   createTransformer(config) {
-    const inner = swc.createTransformer(config);
+    const inner = transform.createTransformer(config);
     const planted = (text, path, { config: { rootDir } }) => {
       const file = relative(rootDir, path);
-      const own = changes.filter((change) => change.file === file);
-      return own.length === 0 ? text : plant(text, file, own);
+      return file === LUA_MODULE ? luaModule(rootDir, plantIn) : plantIn(text, file);
     };
     return {
       canInstrument: inner.canInstrument,

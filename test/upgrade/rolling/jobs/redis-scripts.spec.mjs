@@ -1,0 +1,76 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { describeUnless, startRedis } from '@trunkline/testing';
+import { SourceTree, THIRD_RELEASE, whyUnavailable } from '../../release.mjs';
+import { whyNoRedis } from '../../requirements.mjs';
+
+const ENGINE = fileURLToPath(new URL('redis-engine.mjs', import.meta.url));
+
+describeUnless(whyUnavailable(THIRD_RELEASE) ?? whyNoRedis, 'leases on Redis, beside the third release', () => {
+  const engines = [];
+  const cleanups = [];
+  let timeMs = Date.now();
+
+  beforeAll(async () => {
+    const server = await startRedis();
+    cleanups.push(() => server.close());
+    for (const tree of [SourceTree.released(THIRD_RELEASE), SourceTree.current()]) {
+      cleanups.push(() => tree.close());
+      const { redis } = await import(await tree.bundle(ENGINE));
+      const engine = redis({ url: server.url, jobStore: true, jobTimeMs: () => timeMs });
+      cleanups.push(() => engine.close());
+      await engine.start();
+      engines.push(engine);
+    }
+  });
+
+  afterAll(async () => {
+    for (const cleanup of cleanups.toReversed()) await cleanup();
+  });
+
+  const join = (queue) => queue.join({ onRevoked: () => {} });
+
+  async function claim(worker, count) {
+    const { jobs } = await worker.claim({ count, bytes: 1e6, perKeyMax: 9 }, AbortSignal.abort());
+    return jobs.map(({ token }) => ({ partition: 0, token }));
+  }
+
+  /** A current worker leases two jobs. */
+  async function leaseJobs(channel, key) {
+    const open = (engine) => engine.capabilities.jobs.open({ channel, isWork: true });
+    const [released, current] = [await open(engines[0]), await open(engines[1])];
+    const message = { channel, key, value: Buffer.from('job'), headers: new Map() };
+    await engines[0].publish([message, message]);
+    const worker = await join(current);
+    return { released, current, worker, leases: await claim(worker, 2) };
+  }
+
+  async function expireLeases(queue) {
+    do timeMs += 70_000;
+    while ((await queue.stats()).counts.running > 0);
+  }
+
+  it('are not ended by its takeover, which has no grace period', async () => {
+    const { released, current } = await leaseJobs('takeover');
+    await join(released);
+    // While the clock does not move, the release sees neither a heartbeat nor a subscription, and acts after 2 s.
+    await sleep(3_500);
+    expect((await current.stats()).counts.running).toBe(2);
+  });
+
+  it('are not revived once it has claimed their job or their key', async () => {
+    const { released, current, worker, leases } = await leaseJobs('revival', Buffer.from('ada'));
+    await expireLeases(current);
+    const other = await join(released);
+    const [first] = await claim(other, 1);
+    expect((await worker.renew(leases)).lost).toEqual(leases);
+    await other.settle([{ kind: 'release', hasStarted: true, ...first }]);
+    expect((await worker.renew(leases)).lost).toEqual(leases);
+    await other.settle([{ kind: 'complete', ...(await claim(other, 1))[0] }]);
+    expect((await worker.renew(leases)).lost).toEqual([leases[0]]);
+    expect(await claim(other, 9)).toEqual([]);
+    await worker.settle(leases.map((lease) => ({ kind: 'complete', ...lease })));
+    expect((await released.stats()).counts).toMatchObject({ waiting: 0, running: 0 });
+  });
+});
