@@ -14,13 +14,12 @@ import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { SeededRandom } from '@trunkline/platform';
 import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
 import { SETS, TENANTS, featureOperations, removeSettings } from './redis-job-model-features.js';
+import { ignoreOutages, seedsToRun } from './redis-job-model-setup.js';
 
 // Runs the same random operations on the Redis scripts and on JobMachine, and compares every result.
 // SEEDS sets the number of runs, and SEED the first one. Runs with an even seed start to use tenants, sets and the other
 // features after PLAIN_STEPS.
 
-const FIRST_SEED = Number(process.env['SEED'] ?? 1);
-const SEEDS = Array.from({ length: Number(process.env['SEEDS'] ?? 8) }, (_, index) => FIRST_SEED + index);
 const STEPS = 600;
 const START_MS = 1_800_000_000_000;
 const PLAIN_STEPS = 60;
@@ -32,14 +31,6 @@ const HISTORY_FIELDS = ['state', 'enqueuedAtMs', 'starts', 'finishedAtMs', 'prog
 const ABORTED = AbortSignal.abort();
 
 type AnyJob = StoredJob | MachineJob;
-
-/** The machine's host handles outages. Redis would take each jump of the clock for one, unless its last poll is later. */
-function ignoreOutages(server: RedisServer, channel: string) {
-  const lua = `local presence = cmsgpack.unpack(redis.call('HGET', KEYS[1], 'L'))
-    presence.seen_at = 2 ^ 52
-    redis.call('HSET', KEYS[1], 'L', cmsgpack.pack(presence))`;
-  server.cli('eval', lua, '1', `tl:{${channel}/0}:jobs:records`);
-}
 
 async function compareRun(server: RedisServer, seed: number, cleanups: (() => Promise<void>)[]) {
   const random = new SeededRandom(seed);
@@ -363,5 +354,5 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
   afterEach(() => Promise.all(cleanups.splice(0).map((cleanup) => cleanup())));
   afterAll(() => server.close());
 
-  it.each(SEEDS)('behaves like JobMachine with seed %d', (seed) => compareRun(server, seed, cleanups));
+  it.each(seedsToRun(8))('behaves like JobMachine with seed %d', (seed) => compareRun(server, seed, cleanups));
 });

@@ -1,6 +1,7 @@
 // Bugs in the Lua of the job store on Redis. They need redis-server. See ./index.d.mts for the format.
 
 const MODEL = 'test/integration/engines/redis-job-store-model.spec.ts';
+const DENSE_MODEL = 'test/integration/engines/redis-job-store-dense-model.spec.ts';
 const PRESENCE = 'test/integration/engines/redis-job-store-presence.spec.ts';
 
 const mutants = (foundBy, source, rows) =>
@@ -13,6 +14,25 @@ const mutants = (foundBy, source, rows) =>
 
 export const REDIS_LUA = [
   ...mutants(MODEL, 'the scripts follow JobMachine', [
+    ['counts a late run as a crash', 'lib/late_leases', "records.set_extra(job, 'crashes', nil)", ''],
+    ["does not count a tenant's revived lease", 'lib/late_leases', 'features.hooks.count_leases(job, 1)', ''],
+    [
+      'keeps the expired leases of a finished job',
+      'lib/transitions',
+      'if job.extra and job.extra.expired then',
+      'if false then',
+    ],
+    ['counts crashes across a retry', 'scripts/settle', "records.set_extra(job, 'crashes', nil)", ''],
+    ['reports a released job as a first start', 'scripts/claim', 'job.starts > 1 or ', ''],
+    ['gives back a purged job', 'lib/leases', 'if is_purged(job) then', 'if false then'],
+    ['does not revoke the lease of a cancelled job', 'lib/transitions', '    revoke(job.token)', ''],
+    ['loses the results of a split span', 'lib/spans', 'extra = { result = results[from] }', ''],
+    ['starves lower priorities', 'lib/picking', 'if state.contested > 0 then', 'if true then'],
+    ['applies the wrong retention to failed jobs', 'lib/steps', 'keeps_failed and 0 or ', ''],
+    ['ignores the weight of a tenant', 'features/fairness', 'ext.pass + 1 / weight', 'ext.pass + 1'],
+    ['does not record the arrival of a job', 'features/hooks', 'if not is_recording() then', 'if true then'],
+  ]),
+  ...mutants(DENSE_MODEL, 'the scripts follow JobMachine', [
     ['revives a lease after another claim', 'scripts/claim', "require('lib.expired_leases').supersede(job)", ''],
     [
       'revives a lease beside another claim of its key',
@@ -23,8 +43,6 @@ export const REDIS_LUA = [
     ['resumes a job before the first of its key', 'lib/late_leases', ' and holds_first_of_key(job, lease))', ')'],
     ['revives only one lease of a run', 'lib/late_leases', 'list and list.claim or token', 'token'],
     ['confuses two claims of a key', 'lib/leases', 'list.claim = nil', ''],
-    ['counts a late run as a crash', 'lib/late_leases', "records.set_extra(job, 'crashes', nil)", ''],
-    ["does not count a tenant's revived lease", 'lib/late_leases', 'features.hooks.count_leases(job, 1)', ''],
     [
       'does not extend the current lease after a late outcome',
       'lib/late_leases',
@@ -41,32 +59,17 @@ export const REDIS_LUA = [
     ['shortens a lease by renewing it', 'scripts/renew', 'lease_pages.extend(token, ends_at)', ''],
     ['remembers every expired lease', 'lib/expired_leases', 'remove(job, expired[1])', ''],
     [
-      'keeps the expired leases of a finished job',
-      'lib/transitions',
-      'if job.extra and job.extra.expired then',
-      'if false then',
-    ],
-    [
       'takes an unchanged checkpoint for progress',
       'scripts/checkpoint',
       ' and features.output.checkpoint_of(job) ~= args[2]',
       '',
     ],
     ['counts crashes across a new checkpoint', 'scripts/checkpoint', "records.set_extra(job, 'crashes', nil)", ''],
-    ['counts crashes across a retry', 'scripts/settle', "records.set_extra(job, 'crashes', nil)", ''],
-    ['reports a released job as a first start', 'scripts/claim', 'job.starts > 1 or ', ''],
-    ['gives back a purged job', 'lib/leases', 'if is_purged(job) then', 'if false then'],
-    ['does not revoke the lease of a cancelled job', 'lib/transitions', '    revoke(job.token)', ''],
-    ['loses the results of a split span', 'lib/spans', 'extra = { result = results[from] }', ''],
-    ['starves lower priorities', 'lib/picking', 'if state.contested > 0 then', 'if true then'],
-    ['applies the wrong retention to failed jobs', 'lib/steps', 'keeps_failed and 0 or ', ''],
-    ['ignores the weight of a tenant', 'features/fairness', 'ext.pass + 1 / weight', 'ext.pass + 1'],
     ['exceeds the concurrency of a tenant', 'features/tenants', '>= concurrency', '> concurrency'],
     ['exceeds maxWaiting', 'features/admitting', '[states.RETRYING] >= job', '[states.RETRYING] > job'],
     ['ends a set while its last member is replaced', 'features/sets', 'sets.growing == name or ', ''],
     ['runs the successor of a cancelled job', 'features/successors', 'job.state == states.CANCELLED', 'false'],
     ['stores repeated output twice', 'features/output', 'stored.count - before - index + 1', '1'],
-    ['does not record the arrival of a job', 'features/hooks', 'if not is_recording() then', 'if true then'],
   ]),
   ...mutants(PRESENCE, 'a job moves only after its worker has had time to abort it', [
     ['ends leases during an outage', 'lib/advancing', 'if until_time > now then', 'if false then'],

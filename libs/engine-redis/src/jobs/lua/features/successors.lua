@@ -49,6 +49,7 @@ function successors.finished(job)
   records.set_extra(job, 'successor', nil)
   records.set_extra(successor, 'predecessor', nil)
   if job.state == states.CANCELLED then
+    successor.replaced_by = job.replaced_by
     transitions.finish(successor, states.CANCELLED)
   else
     promote(successor, job)
