@@ -13,7 +13,6 @@ export function createClient(settings: RedisSettings, connectionName: string): R
   const shared = {
     connectionName,
     connectTimeout: connectTimeoutMs,
-    socketTimeout: requestTimeoutMs,
     keepAlive: 10_000,
     // ioredis keeps the process alive for this long after it closes a socket that was already closed.
     disconnectTimeout: 250,

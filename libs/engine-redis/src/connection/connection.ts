@@ -1,9 +1,10 @@
 import { type OutageLog, TrunklineError } from '@trunkline/bus/engine';
-import { asError } from '@trunkline/kernel';
+import { ExponentialBackoff, asError } from '@trunkline/kernel';
 import type { Cluster, Redis } from 'ioredis';
-import { createClient } from './client.js';
+import { RETRY_BACKOFF, createClient } from './client.js';
 import { CURRENT_MARK } from './release-mark.js';
 import { withSlotGuard } from './slot-guard.js';
+import { Watchdog } from './watchdog.js';
 import { asTrunklineError } from '../errors.js';
 import type { RedisSettings } from '../options.js';
 import type { Script } from '../script.js';
@@ -15,6 +16,9 @@ import type { Script } from '../script.js';
 export class Connection {
   readonly client: Redis | Cluster;
   #lastError: string | undefined = 'not connected yet';
+  readonly #restartBackoff = new ExponentialBackoff(RETRY_BACKOFF);
+  #restartTimer: NodeJS.Timeout | undefined;
+  #watchdog: Watchdog | undefined;
   #isClosed = false;
   #isDemoted = false;
 
@@ -25,7 +29,9 @@ export class Connection {
     this.client = createClient(settings, `trunkline-${name}${CURRENT_MARK}`);
     this.client.on('ready', () => {
       if (isReady(this.client)) this.#lastError = undefined;
+      this.#restartBackoff.reset();
     });
+    this.client.on('end', () => this.#restart());
     this.client.on('error', (reason: unknown) => (this.#lastError = describeError(reason)));
     this.client.on('close', () => (this.#lastError ??= 'the connection was closed'));
   }
@@ -42,7 +48,8 @@ export class Connection {
 
   /** Connects. On failure, or after the connect timeout, it closes the client and rejects. */
   async open(): Promise<void> {
-    const { clock, connectTimeoutMs } = this.settings;
+    const { clock, connectTimeoutMs, requestTimeoutMs } = this.settings;
+    this.#watchdog ??= new Watchdog(this.client, requestTimeoutMs);
     let expire: () => void = () => {};
     const expired = new Promise<void>((resolve) => (expire = resolve));
     const timer = clock.after(connectTimeoutMs, expire);
@@ -97,6 +104,8 @@ export class Connection {
 
   close(): void {
     this.#isClosed = true;
+    clearTimeout(this.#restartTimer);
+    this.#watchdog?.close();
     this.client.disconnect();
   }
 
@@ -129,6 +138,14 @@ export class Connection {
     if (local >= 1 && replicas >= copies - 1) return;
     const detail = `only ${local + replicas} of ${copies} copies (waitAof) have the messages on disk; check that the replicas are connected`;
     throw new TrunklineError('ENGINE_UNAVAILABLE', `Redis at ${where}: ${detail}`);
+  }
+
+  /** ioredis does not leave the state `end`, which it reaches when a failover is announced during a sentinel lookup. */
+  #restart(): void {
+    if (this.#isClosed) return;
+    clearTimeout(this.#restartTimer);
+    // This timer keeps the process alive, as the socket did. A failure is reported by the `error` event.
+    this.#restartTimer = setTimeout(() => void this.client.connect().catch(() => {}), this.#restartBackoff.next());
   }
 
   #call(command: string, args: readonly Argument[], asBytes: boolean): Promise<unknown> {
