@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
-import { Heartbeat } from '@trunkline/protocol';
+import { GroupHeartbeat } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
 import { HoldingNetwork } from './holding-network.js';
 
@@ -53,9 +53,9 @@ it('a job that outlives its session does not affect the next assignment of its p
   await until('both jobs have started', () => finish.length === 2);
   const other = await second.subscribe(OPTIONS, work); // One partition is now being revoked, and waits for its job.
   await other.close(0);
-  network.hold(Heartbeat);
+  network.hold(GroupHeartbeat);
   await until('the session has expired', () => lost.length === 2);
-  network.release(Heartbeat);
+  network.release(GroupHeartbeat);
   await until('both jobs are redelivered', () => finish.length === 4);
   for (const done of finish.splice(0, 2)) done(); // These late completions must be ignored.
   await publishJobs();

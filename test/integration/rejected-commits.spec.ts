@@ -3,7 +3,7 @@ import type { SubscriptionOptions } from '@trunkline/bus';
 import { GroupMember, KafkaError } from '@trunkline/client';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
-import { Heartbeat, OffsetCommit } from '@trunkline/protocol';
+import { GroupHeartbeat, OffsetCommit } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
 import { HoldingNetwork } from './holding-network.js';
 
@@ -84,13 +84,13 @@ it('a rejected commit is no longer reported once another member has taken over t
   rejectCommits(first);
   await first.publish([MESSAGE, MESSAGE]);
   await until('the subscription reports the error', () => member.status().reason?.includes('not authorized') === true);
-  network.hold(Heartbeat);
+  network.hold(GroupHeartbeat);
   await second.subscribe(OPTIONS, () => Promise.resolve());
   await until(
     'the other member has committed everything',
     async () => (await second.capabilities.lag!('mail', 'readers')) === 0,
   );
-  network.release(Heartbeat);
+  network.release(GroupHeartbeat);
   await until(
     'the subscription has recovered',
     () => member.status().state === 'running' && member.status().assigned.length === 1,

@@ -3,7 +3,7 @@ import { Bus, RetryLater, fixed, queue, text } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaClient, KafkaEngine } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { Heartbeat } from '@trunkline/protocol';
+import { GroupHeartbeat } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
 import { HoldingNetwork } from './holding-network.js';
 
@@ -118,7 +118,7 @@ it("finished jobs behind a postponed job do not run again after their worker's s
   await until('the progress is committed', async () => (await metrics?.lag()) === 1);
   journal.done.length = 0;
   journal.failed.length = 0;
-  network.hold(Heartbeat);
+  network.hold(GroupHeartbeat);
   const second = await journal.startWorker(later);
   await second.enqueue(Jobs, jobOf(COUNT));
   await until('the last job is done', () => journal.done.includes(COUNT));

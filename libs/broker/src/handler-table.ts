@@ -96,6 +96,7 @@ import { rejectingForeignNodes } from './recovery/foreign-nodes.js';
 import { afterLogsOpen } from './handlers/after-logs-open.js';
 import { openPush, pushControl } from './handlers/push/30020-30021-push.js';
 import { acceptRelay, openRelay } from './handlers/relay/30060-30061-relay.js';
+import { groupHeartbeat } from './handlers/groups/30070-group-heartbeat.js';
 import { forwarded } from './handlers/controller/forwarded.js';
 
 /**
@@ -197,6 +198,7 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     describeReplicaLogs,
     openRelay,
     acceptRelay,
+    groupHeartbeat,
   ]),
 );
 

@@ -76,6 +76,8 @@ export {
   type DispatcherOptions,
   PartitionDispatcher,
 } from './engine-kit/dispatcher.js';
+export { OwnershipGuard, partitionLeaseMs } from './engine-kit/ownership-guard.js';
+export { StallDetector } from './engine-kit/stall-detector.js';
 export { engineLogger } from './engine-kit/engine-logger.js';
 export { HistoryWatch, historyOffset, rangeBetween } from './engine-kit/history.js';
 export type {

@@ -50,15 +50,14 @@ export function decodeCrashRecord(metadata: string): CrashRecord {
 
 /**
  * Computes the crash counts for the new owner `processId`. A process that finds its own record did not crash; it only
- * lost its group membership for a while. That counts as a crash only if its event loop was blocked.
+ * lost its group membership for a while.
  */
 export function countCrashes(
   record: CrashRecord,
   processId: string,
-  wasBlocked = false,
 ): { readonly wasGraceful: boolean; readonly crashes: Map<number, number> } {
   const crashes = new Map(record.crashes);
-  const wasGraceful = record.holder === undefined || (record.holder === processId && !wasBlocked);
+  const wasGraceful = record.holder === undefined || record.holder === processId;
   if (!wasGraceful) for (const offset of record.begun) crashes.set(offset, (crashes.get(offset) ?? 0) + 1);
   return { wasGraceful, crashes };
 }

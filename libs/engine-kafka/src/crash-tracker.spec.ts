@@ -275,14 +275,13 @@ it('with transactions, records only the first message, and only until it has run
   expect(process.tracker(MAIL).remove(MAIL)).toBe(''); // The final commit removes the holder that transactions wrote.
 });
 
-it('keeps counting for a job whose session expired just as its exclusive run ended', async () => {
+it('keeps the count of a job unchanged when the same process gets its partition back', async () => {
   committed.set('mail/0', 'trunkline deaths=0:3');
   const process = new Process('p', committed);
   process.start(MAIL, 0);
   await process.settle();
   await process.finish('mail 0'); // The position after the job is never committed.
   const tracker = process.tracker(MAIL);
-  tracker.stalled(MAIL, { durationMs: 20_000, hadWork: true });
   tracker.remove(MAIL);
-  expect(tracker.assign(MAIL, 0, committed.get('mail/0')!)).toBe('trunkline holder=p deaths=0:4');
+  expect(tracker.assign(MAIL, 0, committed.get('mail/0')!)).toBe('trunkline holder=p deaths=0:3');
 });

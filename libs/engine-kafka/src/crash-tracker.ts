@@ -19,13 +19,6 @@ export interface CrashTrackerOptions {
   readonly commit: (partition: TopicPartition) => Promise<void>;
 }
 
-/** A partition was lost because the event loop of this process was blocked. */
-export interface Stall {
-  readonly durationMs: number;
-  /** Whether messages of the partition were running, or were finished and not committed. */
-  readonly hadWork: boolean;
-}
-
 interface TrackedPartition {
   readonly crashes: Map<number, number>;
   readonly started: Set<number>;
@@ -57,7 +50,6 @@ const MAX_RECORDED_IN_FLIGHT = MAX_RECORDED_OFFSETS - 1;
  */
 export class CrashTracker {
   readonly #partitions = new Map<string, TrackedPartition>();
-  readonly #stalls = new Map<string, Stall>();
   #isFastPath = true;
 
   constructor(private readonly options: CrashTrackerOptions) {}
@@ -67,25 +59,24 @@ export class CrashTracker {
     return this.#isFastPath && !exclusiveRun.isActive ? deliver(delivery) : this.#deliverTracked(delivery);
   }
 
-  /** If the partition comes back to this process, its interrupted messages are counted as if the process had crashed. */
-  stalled(partition: TopicPartition, stall: Stall): void {
-    this.#stalls.set(nameOfPartition(partition), stall);
+  /** Whether this process wrote the metadata. Every owner commits its name before it reads. */
+  isOwnRecord(metadata: string): boolean {
+    return decodeCrashRecord(metadata).holder === this.options.processId;
+  }
+
+  /** Whether one more crash may dead-letter a message of the partition. */
+  hasLastRun(partition: TopicPartition): boolean {
+    const counts = this.#partitions.get(nameOfPartition(partition))?.crashes.values() ?? [];
+    return [...counts].includes(DEAD_LETTER_FROM_CRASHES - 1);
   }
 
   /** Takes over a partition with its committed metadata. Returns the metadata to commit at `offset` before reading. */
   assign(partition: TopicPartition, offset: number, metadata: string): string | undefined {
     const { processId, isTransactional } = this.options;
     const name = nameOfPartition(partition);
-    const record = decodeCrashRecord(metadata);
-    const stall = record.holder === processId ? this.#stalls.get(name) : undefined;
-    this.#stalls.delete(name);
-    const { wasGraceful, crashes } = countCrashes(record, processId, stall !== undefined);
-    // Even if no started message is recorded, the first uncommitted message is known to have started.
-    // With transactions it may have finished long before, and be waiting for its commit.
-    const isFirstSuspect = stall?.hadWork === true && record.begun.length === 0 && !isTransactional;
-    if (isFirstSuspect) crashes.set(offset, (crashes.get(offset) ?? 0) + 1);
+    const { wasGraceful, crashes } = countCrashes(decodeCrashRecord(metadata), processId);
     for (const known of crashes.keys()) if (known < offset) crashes.delete(known);
-    if (!wasGraceful && stall?.hadWork !== false) this.#logRedelivery(name, offset, crashes, stall);
+    if (!wasGraceful) this.#logRedelivery(name, offset, crashes);
     const lastFinished = decodeProgress(offset, metadata).finished.at(-1)?.until ?? offset;
     const untilOffset = isTransactional ? Infinity : wasGraceful && crashes.size === 0 ? 0 : lastFinished + LOOK_AHEAD;
     const tracked = { crashes, started: new Set<number>(), untilOffset, running: 0, isRevoking: false };
@@ -132,12 +123,8 @@ export class CrashTracker {
     return encodeCrashRecord({ begun: [], crashes: tracked.crashes });
   }
 
-  #logRedelivery(name: string, offset: number, crashes: ReadonlyMap<number, number>, stall: Stall | undefined): void {
-    const cause =
-      stall === undefined
-        ? 'its previous owner crashed or lost its session'
-        : `the event loop was blocked for ${stall.durationMs} ms and the session expired; ` +
-          'move long computations to a worker thread, or raise sessionTimeoutMs';
+  #logRedelivery(name: string, offset: number, crashes: ReadonlyMap<number, number>): void {
+    const cause = 'its previous owner crashed or lost its session';
     const interruptions = [...crashes].map(([at, count]) => `${at}:${count}`).join(',');
     this.options.logger.warn(`redelivering the unfinished messages of ${name}: ${cause}`, { offset, interruptions });
   }

@@ -13,17 +13,18 @@ import {
 import { type Timer, type Uuid, ZERO_UUID, asError, ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { decodeCrashRecord } from './crash-record.js';
 import type { CrashTracker } from './crash-tracker.js';
+import { revokedError } from './exclusive-run.js';
+import { GroupSession, type GroupSessionOptions } from './group-session.js';
 import type { KafkaSettings } from './options.js';
 import { decodeProgress, withProgress } from './progress-codec.js';
 import type { PartitionReader } from './reader.js';
-import { StallDetector } from './stall-detector.js';
 import { type StartPolicy, startOffsets } from './start-offsets.js';
 import { isRecreated } from './topic-watch.js';
 import type { TransactionalMember } from './transactions/context.js';
 import type { TransactionalDeliveries } from './transactions/transactional-deliveries.js';
 import { reachableFirst } from './unreachable-leaders.js';
 
-export interface MembershipOptions extends StartPolicy {
+export interface MembershipOptions extends StartPolicy, GroupSessionOptions {
   readonly topics: readonly string[];
   /** How long a revoked partition waits for its running handlers. */
   readonly revokeDeadlineMs: number;
@@ -57,8 +58,8 @@ const REVOKE_BATCH_MS = 1_000;
 export class Membership implements TransactionalMember {
   /** Resolves when the member first consumes. Rejects if it cannot join the group. */
   readonly ready: Promise<void>;
+  readonly session: GroupSession;
   readonly #member: GroupMember;
-  readonly #stalls: StallDetector;
   readonly #committed = new Map<string, PartitionState>();
   /** By partition, the ID of the topic that its offsets belong to. */
   readonly #topicIds = new Map<string, Uuid>();
@@ -85,11 +86,11 @@ export class Membership implements TransactionalMember {
     });
     this.ready.catch(() => {}); // Callers that await it still get the rejection.
     const { sessionTimeoutMs, heartbeatMs, rebalanceTimeoutMs, metadataMaxAgeMs } = settings;
-    this.#stalls = new StallDetector(cluster.ports.clock, sessionTimeoutMs);
     const group = {
       groupId: options.group,
       topics: options.topics,
       sessionTimeoutMs,
+      leaseMs: options.leaseMs,
       heartbeatMs,
       rebalanceTimeoutMs,
       revokeTimeoutMs: options.revokeDeadlineMs + REVOKE_MARGIN_MS,
@@ -102,9 +103,15 @@ export class Membership implements TransactionalMember {
       onLost: (partitions) => this.#lost(partitions),
       // Others may have joined during the offset lookup. The next round then makes it ready, even if it assigns
       // nothing.
-      onRound: () => this.#settle(),
+      onRound: () => {
+        this.#dropUngranted();
+        this.#settle();
+      },
+      onOverdue: () => this.session.overdue(),
+      onConfirmed: (sentMs) => this.session.confirmed(sentMs),
       onFailed: (error) => this.#failed(error),
     });
+    this.session = new GroupSession(cluster, sessionTimeoutMs, this.#member, reader, options);
     this.#member.ready.catch((reason: unknown) => this.#rejectReady(asError(reason)));
   }
 
@@ -134,6 +141,7 @@ export class Membership implements TransactionalMember {
 
   /** Commits a partition to update its metadata, even if its position is unchanged. Rejects if the commit fails. */
   async commitPartition(partition: TopicPartition): Promise<void> {
+    if (this.session.isRetained(partition)) throw revokedError();
     const assigned = this.reader.assignedOf(partition);
     if (assigned !== undefined) await this.#commitHeld([this.#offsetOf(partition, this.#stateOf(assigned))]);
   }
@@ -170,7 +178,7 @@ export class Membership implements TransactionalMember {
   async close(deadlineMs: number): Promise<void> {
     this.#isClosing = true;
     this.#commitTimer?.cancel();
-    this.#stalls.close();
+    this.session.close();
     await this.#member.close(deadlineMs);
   }
 
@@ -179,7 +187,9 @@ export class Membership implements TransactionalMember {
     for (const partition of partitions) this.#granted.set(nameOfPartition(partition), grant);
     const remaining = (): readonly TopicPartition[] =>
       partitions.filter(
-        (partition) => this.#granted.get(nameOfPartition(partition)) === grant && !this.reader.has(partition),
+        (partition) =>
+          this.#granted.get(nameOfPartition(partition)) === grant &&
+          (!this.reader.has(partition) || this.session.isRetained(partition)),
       );
     const backoff = new ExponentialBackoff({ initialMs: 20, maxMs: 1_000 });
     this.#adding += 1;
@@ -217,6 +227,7 @@ export class Membership implements TransactionalMember {
       const { offset = starts.get(name)!, metadata = '' } = committed[index] ?? {};
       const state = this.#stateOf({ position: offset, progress: decodeProgress(offset, metadata) });
       this.#committed.set(name, state);
+      if (this.session.isRetained(partition) && this.#resume(partition, state, metadata)) return;
       this.#topicIds.set(name, topicIds[index]!);
       const crashMetadata = this.options.crashTracker?.assign(partition, offset, metadata);
       this.options.transactions?.of(partition)?.start(offset, decodeCrashRecord(metadata).holder !== undefined);
@@ -230,6 +241,7 @@ export class Membership implements TransactionalMember {
       if (!wanted.has(partition)) continue;
       if (this.#isObsolete(partition)) throw new Error(`topic ${partition.topic} was re-created during the assignment`);
       const { offset, progress } = this.#committed.get(nameOfPartition(partition))!;
+      if (this.options.crashTracker?.hasLastRun(partition) === true) this.session.prepareLastRun();
       this.reader.add(partition, offset, progress);
     }
   }
@@ -245,6 +257,7 @@ export class Membership implements TransactionalMember {
   /** Partitions that drain quickly are released together, and none waits for another partition's long job. */
   async #revoked(partitions: readonly TopicPartition[], releasePartitions: ReleasePartitions): Promise<void> {
     for (const partition of partitions) this.#granted.delete(nameOfPartition(partition));
+    this.#dropUngranted();
     const done: TopicPartition[] = [];
     const release = async (partition: TopicPartition): Promise<void> => {
       await this.#release(partition);
@@ -261,7 +274,8 @@ export class Membership implements TransactionalMember {
     const assigned = await this.reader.release(partition, this.options.revokeDeadlineMs);
     if (assigned?.busy === true && this.#committed.has(nameOfPartition(partition)) && !this.#isClosing) {
       const cause = `handlers were still running after revokeDeadlineMs (${this.options.revokeDeadlineMs})`;
-      this.#warnAboutRedelivery([partition], cause);
+      const text = `${nameOfPartition(partition)} revoked: ${cause}; uncommitted messages will be redelivered`;
+      this.cluster.ports.logger.warn(text, { group: this.options.group });
     }
     const before = this.#committed.get(nameOfPartition(partition));
     this.#forget(partition);
@@ -306,34 +320,45 @@ export class Membership implements TransactionalMember {
     return hasChanged(this.#stateOf(assigned), before);
   }
 
-  #warnAboutRedelivery(partitions: readonly TopicPartition[], cause: string): void {
-    const names = partitions.map(nameOfPartition).join(', ');
-    const text = `${names} revoked: ${cause}; uncommitted messages will be redelivered`;
-    this.cluster.ports.logger.warn(text, { group: this.options.group });
-  }
-
-  #reportLoss(partitions: readonly TopicPartition[]): void {
-    const interrupted = partitions.filter((partition) => this.#hasWork(partition));
-    const durationMs = this.#stalls.recentStallMs();
-    const cause =
-      durationMs === undefined ? 'the group session was lost' : `the event loop was blocked for ${durationMs} ms`;
-    if (interrupted.length > 0 && !this.#isClosing) this.#warnAboutRedelivery(interrupted, cause);
-    if (durationMs === undefined) return;
-    for (const partition of partitions) {
-      this.options.crashTracker?.stalled(partition, { durationMs, hadWork: interrupted.includes(partition) });
-    }
-  }
-
   #lost(partitions: readonly TopicPartition[]): void {
-    this.#reportLoss(partitions);
+    const { leaseMs, crashTracker, transactions } = this.options;
+    const interrupted = this.#isClosing ? [] : partitions.filter((partition) => this.#hasWork(partition));
+    this.session.interrupted(interrupted);
+    // Only a crash record shows who has had a partition. A fenced member's transactions cannot commit.
+    const canRetain = leaseMs !== undefined && crashTracker !== undefined && transactions === undefined;
     for (const partition of partitions) {
-      this.#granted.delete(nameOfPartition(partition));
+      const wasGranted = this.#granted.delete(nameOfPartition(partition));
       this.#forget(partition);
+      if (canRetain && wasGranted && interrupted.includes(partition)) this.session.retain(partition);
     }
+    this.#drop(partitions.filter((partition) => !this.session.isRetained(partition)));
+  }
+
+  #drop(partitions: readonly TopicPartition[]): void {
+    if (partitions.length === 0) return;
     this.options.crashTracker?.revoke(partitions);
     this.reader.revoke(partitions);
-    for (const partition of partitions) this.options.crashTracker?.remove(partition);
+    for (const partition of partitions) {
+      this.options.crashTracker?.remove(partition);
+      this.session.resolve(partition);
+    }
     this.options.transactions?.revoke(partitions);
+  }
+
+  #dropUngranted(): void {
+    this.#drop(this.session.retained.filter((partition) => !this.#granted.has(nameOfPartition(partition))));
+  }
+
+  /** Continues a retained partition and returns true, or drops it if another member has had it. */
+  #resume(partition: TopicPartition, { offset }: PartitionState, metadata: string): boolean {
+    const position = this.reader.assignedOf(partition)?.position ?? -1;
+    if (this.options.crashTracker?.isOwnRecord(metadata) !== true || position < offset || this.#isObsolete(partition)) {
+      this.#drop([partition]);
+      return false;
+    }
+    this.session.resolve(partition);
+    this.moved();
+    return true;
   }
 
   /**
@@ -346,6 +371,7 @@ export class Membership implements TransactionalMember {
 
   #failed(error: KafkaError): void {
     this.#failure = error;
+    this.#dropUngranted();
     this.#rejectReady(error);
   }
 

@@ -17,10 +17,11 @@ export async function awaitReady(
   channels: readonly string[],
   ready: Promise<void>,
   cause: () => string,
+  timeoutMs = READY_TIMEOUT_MS,
 ): Promise<void> {
   let expire: (reason: Error) => void = () => {};
   const expired = new Promise<never>((_, reject) => (expire = reject));
-  const timer = cluster.after(READY_TIMEOUT_MS, () => {
+  const timer = cluster.after(timeoutMs, () => {
     expire(new TrunklineError('ENGINE_UNAVAILABLE', `${channels.join(', ')} cannot be read: ${cause()}`));
   });
   const check = (): void => {
@@ -28,7 +29,7 @@ export async function awaitReady(
     if (!REJECTED.test(reason)) checkTimer = cluster.after(CHECK_MS, check);
     else
       cluster.ports.logger.warn(
-        `cannot read ${channels.join(', ')} yet; retrying for up to ${READY_TIMEOUT_MS} ms: ${reason}`,
+        `cannot read ${channels.join(', ')} yet; retrying for up to ${timeoutMs} ms: ${reason}`,
       );
   };
   let checkTimer = cluster.after(CHECK_MS, check);

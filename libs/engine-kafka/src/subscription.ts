@@ -11,8 +11,10 @@ import {
   TrunklineError,
   countsCrashes,
   historyOffset,
+  partitionLeaseMs,
 } from '@trunkline/bus/engine';
 import { type Cluster, type OffsetSpec, type TopicImage, type TopicPartition, offsetsFor } from '@trunkline/client';
+import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
 import { existingTopic } from './channels.js';
 import { CrashTracker } from './crash-tracker.js';
 import { EarlyDeliveries } from './early-deliveries.js';
@@ -84,6 +86,7 @@ export class KafkaSubscription implements Subscription {
       skipsInheritedDelays: options.skipsInheritedDelays,
       clock: cluster.ports.clock,
       deliver: crashTracker === undefined ? run : (delivery) => crashTracker.deliver(delivery),
+      mayStart: (channel, partition) => this.#member?.session.mayStart(channel, partition) ?? true,
       events: {
         full: (partition) => this.#reader.full(partition),
         ready: (partition) => this.#reader.ready(partition),
@@ -206,7 +209,8 @@ export class KafkaSubscription implements Subscription {
       from === 'latest' ? await coveredPartitions(this.cluster, mode.group, topics, READY_TIMEOUT_MS) : undefined;
     if (this.#state === 'closed') return;
     this.#watchTopics(topics);
-    const { revokeDeadlineMs, jobDeadlineMs } = this.settings;
+    const { revokeDeadlineMs, jobDeadlineMs, sessionTimeoutMs } = this.settings;
+    const leaseMs = partitionLeaseMs(this.options, this.settings.leaseMs ?? DEFAULT_LEASE_MS, sessionTimeoutMs);
     const member = new Membership(this.cluster, this.settings, this.#reader, {
       group: mode.group,
       topics: channels,
@@ -218,11 +222,16 @@ export class KafkaSubscription implements Subscription {
       transactions: this.#transactions,
       resumed: this.options.resumed,
       crashTracker: this.#crashTracker,
+      leaseMs,
+      abort: (channel, partition) => this.options.lost?.(channel, partition),
+      recheck: () => this.#dispatcher.recheck(),
     });
     this.#member = member;
     const cause = (): string => member.lastError ?? 'its group did not finish rebalancing';
     const joined = joinClassicGroup(this.cluster, mode.group, member, () => this.#state === 'closed');
-    await awaitReady(this.cluster, channels, joined, cause);
+    // The rebalance may wait for a blocked member.
+    const timeoutMs = Math.max(READY_TIMEOUT_MS, leaseMs === undefined ? 0 : leaseMs + sessionTimeoutMs);
+    await awaitReady(this.cluster, channels, joined, cause, timeoutMs);
   }
 
   #watchTopics(topics: readonly TopicImage[]): void {

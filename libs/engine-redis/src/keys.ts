@@ -67,6 +67,11 @@ export class Keys {
     return `${this.prefix}:worker:${id}`;
   }
 
+  /** The pub/sub channel by which a group member that owns partitions shows that it is connected. */
+  member(id: string): string {
+    return `${this.prefix}:member:${id}`;
+  }
+
   /** Names may come from messages, so long ones are replaced by their hash. */
   rate(group: string, name: string): string {
     const short = name.length <= MAX_NAME_LENGTH ? name : createHash('sha256').update(name).digest('hex');

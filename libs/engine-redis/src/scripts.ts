@@ -190,19 +190,23 @@ return 1`);
 
 /**
  * Acquires a partition's lease unless another member has it. Keys: log, lease, end, groups. Arguments: group, member,
- * lease ms.
+ * lease ms, the extra ms for which the member keeps an expired lease while it is connected, a member that is known to be
+ * disconnected, `1` to leave expired leases with their owners.
  *
  * Returns the fencing number (`0` if another member has the lease, `leases` if the group leases jobs), the position, the progress, the number of takeovers
- * since the position advanced or its message failed, the cursor time of the position, and 1 if this member was also the
- * previous owner.
+ * since the position advanced or its message failed, and the cursor time of the position. If the owner is in its extra
+ * time, returns `0` and that owner.
  */
 export const ACQUIRE_LEASE = workerScript(`
 local now = now_ms()
-local member, until_ms, fence, progress, died =
-  unpack(redis.call('HMGET', KEYS[2], 'member', 'untilMs', 'fence', 'progress', 'died'))
+local member, until_ms, fence, progress, died, extra_ms =
+  unpack(redis.call('HMGET', KEYS[2], 'member', 'untilMs', 'fence', 'progress', 'died', 'extraMs'))
 if member == '${LEASED}' then return { member } end
 local function number_of(value, field) return tonumber(value or 0) or corrupt(KEYS[2], field) end
-if member and member ~= ARGV[2] and (not until_ms or number_of(until_ms, 'untilMs') > now) then return { '0' } end
+if member and member ~= ARGV[2] then
+  if ARGV[6] == '1' or not until_ms or number_of(until_ms, 'untilMs') > now then return { '0' } end
+  if member ~= ARGV[5] and until_ms + number_of(extra_ms, 'extraMs') > now then return { '0', member } end
+end
 -- The time keeps the fencing number rising even if the key was lost.
 fence = text(math.max(number_of(fence, 'fence') + 1, now))
 died = number_of(died, 'died') + (member and member ~= ARGV[2] and 1 or 0)
@@ -217,8 +221,9 @@ end
 -- After a loss of data the group may be missing, or an older release may have committed a position past the end.
 local position = math.min(stored or 0, last)
 if position ~= stored then set_position(KEYS[1], ARGV[1], position) end
-redis.call('HSET', KEYS[2], 'member', ARGV[2], 'untilMs', text(now + ARGV[3]), 'fence', fence, 'died', text(died))
-return { fence, text(position), progress or '', tostring(died), time_at(KEYS[1], position), member == ARGV[2] and 1 or 0 }`);
+redis.call('HSET', KEYS[2], 'member', ARGV[2], 'untilMs', text(now + ARGV[3]), 'fence', fence, 'died', text(died),
+  'extraMs', ARGV[4] or '0')
+return { fence, text(position), progress or '', tostring(died), time_at(KEYS[1], position) }`);
 
 /**
  * Commits, and renews or releases a lease. Keys: log, lease, end, groups. Arguments: group, fencing number, lease ms (0

@@ -11,6 +11,7 @@ import {
   type SubscriptionStatus,
   TrunklineError,
   historyOffset,
+  partitionLeaseMs,
 } from '@trunkline/bus/engine';
 import { asError, sleep } from '@trunkline/kernel';
 import type { ChannelConfig } from './channels.js';
@@ -50,6 +51,7 @@ export class RedisSubscription implements Subscription {
       preferred: options.preferred ?? [],
       clock: context.settings.clock,
       deliver,
+      mayStart: (channel, partition) => this.#group?.mayStart(channel, partition) ?? true,
       events: {
         ready: ({ channel, partition }) => this.#readers.get(partitionName(channel, partition))?.read(),
         moved: (assigned) => {
@@ -133,9 +135,17 @@ export class RedisSubscription implements Subscription {
       );
     }
     if (mode.kind === 'group') {
-      const { jobDeadlineMs, revokeDeadlineMs: eventDeadlineMs } = this.context.settings;
+      const { jobDeadlineMs, revokeDeadlineMs: eventDeadlineMs, blockMs, leaseMs } = this.context.settings;
       const revokeDeadlineMs = isWork === true ? jobDeadlineMs : eventDeadlineMs;
-      const group = { group: mode.group, from, channels: configs, revokeDeadlineMs, order: this.options.order };
+      const group = {
+        group: mode.group,
+        from,
+        channels: configs,
+        revokeDeadlineMs,
+        order: this.options.order,
+        leaseMs: partitionLeaseMs(this.options, blockMs, leaseMs),
+        abort: this.options.lost,
+      };
       this.#group = new GroupReaders(this.context, group, this.#dispatcher, this.#readers);
       return await this.#group.start();
     }

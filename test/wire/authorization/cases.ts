@@ -81,7 +81,7 @@ export const CASES: readonly Case[] = [
     versions: [1, 6],
   }),
   on(apis.FindCoordinator, NODE, { label: 'of share state', values: { keyType: 2 }, versions: [6, 6] }),
-  ...[apis.JoinGroup, apis.SyncGroup, apis.Heartbeat, apis.LeaveGroup].map((api) =>
+  ...[apis.JoinGroup, apis.SyncGroup, apis.Heartbeat, apis.GroupHeartbeat, apis.LeaveGroup].map((api) =>
     on(api, ['Group:Read'], { values: { protocolType: 'x', protocolName: 'x' } }),
   ),
   on(apis.OffsetCommit, ['Group:Read', 'Topic:Read']),

@@ -34,6 +34,8 @@ export interface DispatcherOptions {
   readonly clock: Clock;
   readonly deliver: Deliver;
   readonly events?: DispatcherEvents;
+  /** Called before each start. After false, the partition starts nothing until `recheck`. Default: always true. */
+  readonly mayStart?: (channel: string, partition: number) => boolean;
   /** These deliveries do not count against `concurrency`. */
   readonly finishing?: FinishingDeliveries | undefined;
   /** The maximum number of unfinished messages per partition. Default: 1,000. */
@@ -135,6 +137,7 @@ export class PartitionDispatcher {
       redeliverMaxMs: 10_000,
       preferred: [],
       events: {},
+      mayStart: () => true,
       finishing: undefined,
       ...options,
     };
@@ -198,6 +201,17 @@ export class PartitionDispatcher {
 
   resume(): void {
     this.#paused = false;
+    this.#pump();
+  }
+
+  /** Starts the messages that were held back, if `mayStart` now allows it. */
+  recheck(): void {
+    for (const queue of this.#partitions.keys()) {
+      if (queue.held === undefined || !this.#options.mayStart(queue.channel, queue.partition)) continue;
+      for (const entry of queue.held.entries.toReversed()) this.#readyListOf(queue).unshift(entry);
+      queue.ready += queue.held.entries.length;
+      queue.held = undefined;
+    }
     this.#pump();
   }
 
@@ -300,9 +314,12 @@ export class PartitionDispatcher {
     this.#pump();
   }
 
+  #readyListOf({ channel }: PartitionQueue): ReadyList {
+    return this.#options.preferred.includes(channel) ? this.#preferredReady : this.#ready;
+  }
+
   #enqueue(entry: Entry): void {
-    const isPreferred = this.#options.preferred.includes(entry.queue.channel);
-    (isPreferred ? this.#preferredReady : this.#ready).push(entry);
+    this.#readyListOf(entry.queue).push(entry);
     entry.queue.ready += 1;
   }
 
@@ -324,9 +341,16 @@ export class PartitionDispatcher {
       if (entry === undefined) break;
       entry.queue.ready -= 1;
       if (entry.delivery === undefined) continue; // It was truncated.
-      if (entry.queue.state === 'assigned' && !this.#abandoned.holdsBack(entry)) this.#start(entry);
+      if (entry.queue.state === 'assigned' && !this.#abandoned.holdsBack(entry)) this.#startOrHold(entry);
     }
     this.#pumping = false;
+  }
+
+  #startOrHold(entry: Entry): void {
+    const { queue } = entry;
+    if (queue.held === undefined && this.#options.mayStart(queue.channel, queue.partition)) return this.#start(entry);
+    queue.held ??= { sinceMs: this.#options.clock.monotonicMs(), entries: [] };
+    queue.held.entries.push(entry);
   }
 
   #start(entry: Entry): void {

@@ -54,6 +54,8 @@ export class PartitionQueue {
   running = 0;
   /** The number of messages that wait only for a concurrency slot. */
   ready = 0;
+  /** The ready messages that `mayStart` holds back, and since when on the monotonic clock. */
+  held: { readonly sinceMs: number; readonly entries: Entry[] } | undefined;
   /** Whether the reader was asked to stop fetching. */
   full = false;
   /** When that was, on the monotonic clock. */
@@ -212,7 +214,7 @@ export class PartitionQueue {
    */
   blockedSinceMs(isWaitedFor: boolean): number | undefined {
     const isHeld = this.full && this.ready === 0;
-    let sinceMs: number | undefined;
+    let sinceMs = this.held?.sinceMs;
     let isQueued = false;
     for (let entry = this.#first; entry !== undefined; entry = entry.next) {
       const { startedMs, nextWithKey, retry } = entry;
@@ -237,6 +239,7 @@ export class PartitionQueue {
     this.#next = this.position;
     this.#first = undefined;
     this.#last = undefined;
+    this.held = undefined;
     this.#lastByKey.clear();
     this.count = 0;
     this.bytes = 0;

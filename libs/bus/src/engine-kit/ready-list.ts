@@ -15,6 +15,12 @@ export class ReadyList {
     this.#last = entry;
   }
 
+  unshift(entry: Entry): void {
+    entry.nextReady = this.#first;
+    this.#first = entry;
+    this.#last ??= entry;
+  }
+
   shift(): Entry | undefined {
     const entry = this.#first;
     if (entry === undefined) return undefined;

@@ -7,6 +7,7 @@ const TO_COORDINATOR = new Set([
   'OffsetCommit',
   'OffsetFetch',
   'Heartbeat',
+  'GroupHeartbeat',
   'ConsumerGroupHeartbeat',
   'ShareGroupHeartbeat',
   'InitProducerId',

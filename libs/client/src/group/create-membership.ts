@@ -2,6 +2,7 @@ import type { Cluster } from '../cluster/cluster.js';
 import { ClassicRequester } from './classic/classic-requester.js';
 import type { ClassicRequest, ClassicResponse } from './classic/classic-requests.js';
 import { ClassicMembership } from './classic/classic-membership.js';
+import { SessionLease } from './classic/session-lease.js';
 import { ConsumerRequester } from './consumer-protocol/consumer-requester.js';
 import type { HeartbeatParams, HeartbeatResult } from './consumer-protocol/heartbeat.js';
 import { ConsumerMembership } from './consumer-protocol/consumer-membership.js';
@@ -20,6 +21,7 @@ type SharedInput = Exclude<Parameters<MembershipDriver<ClassicRequest, never>['s
 interface MembershipRuntime {
   readonly machine: Machine;
   readonly driver: Driver;
+  readonly lease?: SessionLease | undefined;
 }
 
 /** Creates a classic-protocol membership. It has its own connection, because the coordinator holds its joins. */
@@ -32,7 +34,8 @@ export function createClassicMembership(
   const connectionName = connectionOf(cluster, settings);
   const isCooperative = settings.assignors.every(({ protocol }) => protocol === 'cooperative');
   const machine = new ClassicMembership({ ...settings, isCooperative });
-  const requester = new ClassicRequester(cluster, settings, topics, connectionName);
+  const lease = settings.leaseMs === undefined ? undefined : new SessionLease(settings, settings.leaseMs);
+  const requester = new ClassicRequester(cluster, settings, topics, connectionName, lease);
   const driver = new MembershipDriver<ClassicRequest, ClassicResponse>(
     cluster,
     settings.groupId,
@@ -41,7 +44,7 @@ export function createClassicMembership(
     owner,
     connectionName,
   );
-  return { machine, driver };
+  return { machine, driver, lease };
 }
 
 /** Creates a consumer-protocol membership (KIP-848). The coordinator never holds its requests. */

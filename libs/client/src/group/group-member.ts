@@ -1,6 +1,7 @@
 import { asError, sleep } from '@trunkline/kernel';
 import type { Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
+import type { SessionLease } from './classic/session-lease.js';
 import { Commits } from './commits/commits.js';
 import { CommittedOffsets } from './commits/committed-offsets.js';
 import { type GroupOptions, type GroupSettings, groupSettings } from './group-options.js';
@@ -26,6 +27,17 @@ export interface GroupListener {
   onLost(partitions: readonly TopicPartition[]): void;
   /** A rebalance has completed, possibly without changes. Called after `onAssigned`. */
   onRound?(): void;
+  /**
+   * With `leaseMs`: the coordinator has not responded for a session, so other members may have the partitions. It is
+   * called repeatedly until `onConfirmed` or `onLost`.
+   * @internal
+   */
+  onOverdue?(): void;
+  /**
+   * With `leaseMs`: the coordinator has accepted a request that was sent at this time of the monotonic clock.
+   * @internal
+   */
+  onConfirmed?(sentMs: number): void;
   /** The membership has failed permanently. */
   onFailed?(error: KafkaError): void;
 }
@@ -51,6 +63,7 @@ export class GroupMember {
   readonly #topics: GroupTopics;
   readonly #machine: Machine;
   readonly #driver: Driver;
+  readonly #lease: SessionLease | undefined;
   readonly #commits: Commits;
   readonly #committed: CommittedOffsets;
   /** For each running revocation, the partitions not yet released. */
@@ -84,13 +97,16 @@ export class GroupMember {
         this.#commits.lost(partitions);
         void this.#call('onLost', () => this.listener.onLost(partitions));
       },
+      confirmed: (sentMs) => void this.#call('onConfirmed', () => this.listener.onConfirmed?.(sentMs)),
+      overdue: () => void this.#call('onOverdue', () => this.listener.onOverdue?.()),
       ended: (error) => this.#onEnded(error),
       stepped: () => this.#stepped(),
     };
     const create = this.#settings.protocol === 'consumer' ? createConsumerMembership : createClassicMembership;
-    const { machine, driver } = create(cluster, this.#settings, this.#topics, owner);
+    const { machine, driver, lease } = create(cluster, this.#settings, this.#topics, owner);
     this.#machine = machine;
     this.#driver = driver;
+    this.#lease = lease;
     this.#commits = new Commits(
       cluster,
       this.#settings,
@@ -150,6 +166,23 @@ export class GroupMember {
   /** Returns the committed offsets in the given order, with undefined where there is none. */
   committed(partitions: readonly TopicPartition[]): Promise<(CommittedOffset | undefined)[]> {
     return this.#committed.committed(partitions);
+  }
+
+  /**
+   * Whether the coordinator applies `leaseMs`.
+   * @internal
+   */
+  get isLeaseSupported(): boolean {
+    return this.#lease?.isSupported === true;
+  }
+
+  /**
+   * Raises `leaseMs`, if it is set. On a broker without leases, this raises the session timeout instead.
+   * @internal
+   */
+  extendLease(leaseMs: number): void {
+    // A member without partitions has been fenced, and is about to join anyway.
+    if (this.#lease?.extend(leaseMs) === true && this.assigned.length > 0) this.#changed('its timeouts have changed');
   }
 
   /** Triggers a rebalance. Added partitions are detected without it. */

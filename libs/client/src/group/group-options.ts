@@ -27,6 +27,12 @@ export interface GroupOptions {
    * partitions as lost. Default: 45,000 ms.
    */
   readonly sessionTimeoutMs?: number;
+  /**
+   * How long Trunkline's broker keeps the member while it is silent but connected, up to a day. On every broker, the member
+   * then keeps its partitions until it is fenced, and reports an overdue session to `onOverdue`. Classic protocol only.
+   * @internal
+   */
+  readonly leaseMs?: number | undefined;
   /** [max.poll.interval.ms] How long the member may take to revoke partitions in a rebalance. Default: 300,000 ms. */
   readonly rebalanceTimeoutMs?: number;
   /** [heartbeat.interval.ms] Classic protocol only. Default: 3,000 ms or a third of the session, whichever is less. */
@@ -65,6 +71,7 @@ export interface GroupSettings {
   readonly instanceId: string | undefined;
   readonly rack: string | undefined;
   readonly sessionTimeoutMs: number;
+  readonly leaseMs?: number | undefined;
   readonly rebalanceTimeoutMs: number;
   readonly heartbeatMs: number;
   readonly revokeTimeoutMs: number;

@@ -13,6 +13,8 @@ export interface MembershipOwner {
   /** Revokes partitions, and resolves when done or timed out. `release` reports some of them early. Never rejects. */
   revoke(partitions: readonly TopicPartition[], release: ReleasePartitions): Promise<void>;
   lost(partitions: readonly TopicPartition[]): void;
+  confirmed?(sentMs: number): void;
+  overdue?(): void;
   /** The membership has ended. The error is set unless it was closed deliberately. */
   ended(error: KafkaError | undefined): void;
   /** Called after each step, since state and identity may have changed. */
@@ -78,6 +80,12 @@ export class MembershipDriver<Request, Response> {
         break;
       case 'lost':
         this.owner.lost(effect.partitions);
+        break;
+      case 'confirmed':
+        this.owner.confirmed?.(effect.sentMs);
+        break;
+      case 'overdue':
+        this.owner.overdue?.();
         break;
       case 'failed':
         this.abandon();

@@ -23,6 +23,9 @@ export abstract class MembershipMachine<Request, Response> implements Membership
   protected hasRequestInFlight = false;
   protected lastContactMs = 0;
   protected heartbeatAtMs = Infinity;
+  /** When the latest request was issued. */
+  protected requestedMs = 0;
+  #nowMs = 0;
   #requestId = 0;
 
   constructor(private readonly membershipOptions: MembershipOptions) {
@@ -43,6 +46,7 @@ export abstract class MembershipMachine<Request, Response> implements Membership
 
   step(input: MembershipInput<Response>): readonly MembershipEffect<Request>[] {
     this.effects = [];
+    this.#nowMs = input.nowMs;
     if (this.state !== 'closed' && this.state !== 'failed') this.handle(input);
     return this.effects;
   }
@@ -59,6 +63,7 @@ export abstract class MembershipMachine<Request, Response> implements Membership
 
   protected request(request: Request): void {
     this.#requestId += 1;
+    this.requestedMs = this.#nowMs;
     this.hasRequestInFlight = true;
     this.effects.push({ kind: 'request', id: this.#requestId, request });
   }

@@ -32,6 +32,10 @@ export type MembershipEffect<Request> =
   | { readonly kind: 'revoke'; readonly revocation: number; readonly partitions: readonly TopicPartition[] }
   /** These belong to other members now, and commits for them will be rejected. */
   | { readonly kind: 'lost'; readonly partitions: readonly TopicPartition[] }
+  /** With a lease: the member still owned its partitions when a request that was sent at this time arrived. */
+  | { readonly kind: 'confirmed'; readonly sentMs: number }
+  /** With a lease: the coordinator has not responded for a session. It repeats until there is a response. */
+  | { readonly kind: 'overdue' }
   /** The membership has ended with a permanent error. */
   | { readonly kind: 'failed'; readonly error: KafkaError }
   /** The membership has ended as requested. */

@@ -158,6 +158,7 @@ function replaceStaticMember(
   respondToJoin(context, old, joinError('FENCED_INSTANCE_ID', oldId));
   respondToSync(context, old, syncError('FENCED_INSTANCE_ID'));
   const member = group.replace(old, newId);
+  member.lease = undefined; // It belongs to the earlier process.
   const { phase } = group;
   waitForJoin(context, group, member, request, reply);
   restartSession(context, member);

@@ -1,6 +1,6 @@
 import type { Reply } from '../state-machine.js';
 import type { StoredMember } from './group-records.js';
-import type { JoinAnswer, JoinRequest, MemberProtocol, SyncAnswer } from './requests.js';
+import type { JoinAnswer, JoinRequest, MemberLease, MemberProtocol, SyncAnswer } from './requests.js';
 
 /** The in-memory state of a member: its latest metadata and its parked requests. */
 export interface LiveMember {
@@ -15,6 +15,8 @@ export interface LiveMember {
   isNew: boolean;
   /** When its session expires, in monotonic time. Undefined while it waits for a response from the coordinator. */
   sessionDeadlineMs: number | undefined;
+  /** With its end, and the time at which an overdue member was last seen connected. Both are monotonic. */
+  lease?: (MemberLease & { untilMs: number; connectedMs: number }) | undefined;
   awaitingJoin: Reply<JoinAnswer> | undefined;
   awaitingSync: Reply<SyncAnswer> | undefined;
 }

@@ -1,5 +1,6 @@
 import type { Reply } from '../state-machine.js';
 import type { LiveGroup } from './live-group.js';
+import type { LiveMember } from './live-member.js';
 import {
   completeJoinIfAllJoined,
   dropMember,
@@ -8,24 +9,25 @@ import {
   prepareRebalance,
   restartSession,
 } from './rebalance.js';
-import type { GroupError, LeaveAnswer, LeaveRequest, MemberClaim } from './requests.js';
+import type { GroupError, HeartbeatClaim, LeaveAnswer, LeaveRequest } from './requests.js';
 import type { DecisionContext } from './decision-context.js';
 
 /** Handles Heartbeat: extends the member's session, and reports a rebalance that it must join. */
 export function decideHeartbeat(
   context: DecisionContext,
   group: LiveGroup,
-  claim: MemberClaim,
+  claim: HeartbeatClaim,
   reply: Reply<GroupError>,
 ): void {
   context.respond(reply, heartbeat(context, group, claim));
 }
 
-function heartbeat(context: DecisionContext, group: LiveGroup, claim: MemberClaim): GroupError {
+function heartbeat(context: DecisionContext, group: LiveGroup, claim: HeartbeatClaim): GroupError {
   const error = group.check(claim.memberId, claim.instanceId);
   if (error !== 'NONE') return error;
   if (claim.generation !== group.generation) return 'ILLEGAL_GENERATION';
   const member = group.members.get(claim.memberId)!;
+  member.lease = claim.lease && { ...claim.lease, untilMs: -Infinity, connectedMs: -Infinity };
   restartSession(context, member);
   return group.phase === 'PreparingRebalance' ? 'REBALANCE_IN_PROGRESS' : 'NONE';
 }
@@ -77,9 +79,22 @@ function expireSessions(context: DecisionContext, group: LiveGroup): void {
       member.sessionDeadlineMs = undefined; // Its request is parked; the response restarts the session.
       continue;
     }
+    if (extendByLease(member, context.now.monotonicMs)) continue;
     dropMember(context, group, member.memberId);
     membersChanged(context, group);
   }
+}
+
+/** Extends an overdue session until the next check of the member's connection. Returns false if it must expire. */
+function extendByLease(member: LiveMember, nowMs: number): boolean {
+  const { lease, sessionTimeoutMs } = member;
+  if (lease === undefined) return false;
+  if (lease.isConnected()) lease.connectedMs = nowMs;
+  // A process that wakes up may replace its connection, so it gets some time to do so.
+  const endMs = Math.min(lease.untilMs, lease.connectedMs + sessionTimeoutMs / 4);
+  if (endMs <= nowMs) return false;
+  member.sessionDeadlineMs = Math.min(endMs, nowMs + sessionTimeoutMs / 10);
+  return true;
 }
 
 /** Removes the members that have not sent SyncGroup in time, and starts a new rebalance. */

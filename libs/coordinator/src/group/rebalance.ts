@@ -49,6 +49,7 @@ export function joinedMembers(group: LiveGroup): readonly JoinedMember[] {
 /** Gives a member a full session timeout from now. */
 export function restartSession(context: DecisionContext, member: LiveMember): void {
   member.sessionDeadlineMs = context.now.monotonicMs + member.sessionTimeoutMs;
+  if (member.lease !== undefined) member.lease.untilMs = context.now.monotonicMs + member.lease.durationMs;
 }
 
 export function respondToJoin(context: DecisionContext, member: LiveMember, response: JoinAnswer): void {

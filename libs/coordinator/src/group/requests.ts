@@ -80,6 +80,17 @@ export interface MemberClaim {
   readonly instanceId: string | null;
 }
 
+/** Lets a member outlast its session while its process is blocked. It is not stored: each heartbeat carries it. */
+export interface MemberLease {
+  /** How long the member may be silent while it is connected. */
+  readonly durationMs: number;
+  isConnected(): boolean;
+}
+
+export interface HeartbeatClaim extends MemberClaim {
+  readonly lease?: MemberLease | undefined;
+}
+
 export interface SyncRequest extends MemberClaim {
   /** Validated if present (v5, KIP-559). */
   readonly protocolType: string | null;
@@ -154,7 +165,7 @@ export type GroupInput =
   | ShareGroupInput
   | { readonly kind: 'join'; readonly request: JoinRequest; readonly reply: Reply<JoinAnswer> }
   | { readonly kind: 'sync'; readonly request: SyncRequest; readonly reply: Reply<SyncAnswer> }
-  | { readonly kind: 'heartbeat'; readonly request: MemberClaim; readonly reply: Reply<GroupError> }
+  | { readonly kind: 'heartbeat'; readonly request: HeartbeatClaim; readonly reply: Reply<GroupError> }
   | { readonly kind: 'leave'; readonly request: LeaveRequest; readonly reply: Reply<LeaveAnswer> }
   | { readonly kind: 'commit'; readonly request: CommitRequest; readonly reply: Reply<CommitAnswer> }
   | {

@@ -1,25 +1,42 @@
-import type { AssignedPartition, Delivery, DeliveryOrder, PartitionDispatcher } from '@trunkline/bus/engine';
-import { Lease, type Acquired } from './lease.js';
+import {
+  type AssignedPartition,
+  type Delivery,
+  type DeliveryOrder,
+  OwnershipGuard,
+  type PartitionDispatcher,
+  StallDetector,
+} from '@trunkline/bus/engine';
+import { Lease, type Acquired, type LeaseLoss } from './lease.js';
 import { Membership, type MembershipOptions, type PartitionOwner } from './membership.js';
 import { type RedisContext, partitionName } from '../context.js';
+import { leaseKey } from '../keys.js';
 import { PartitionReader } from '../reader.js';
 import { Redeliveries, runnableFilter } from './redeliveries.js';
+
+export interface GroupOptions extends MembershipOptions {
+  readonly revokeDeadlineMs: number;
+  readonly order: DeliveryOrder;
+  /** Aborts the signals of a partition's running handlers. */
+  readonly abort: ((channel: string, partition: number) => void) | undefined;
+}
 
 /** The partitions that a member of a group reads, each with its lease. */
 export class GroupReaders implements PartitionOwner {
   readonly #membership: Membership;
   readonly #redeliveries: Redeliveries;
+  readonly #stalls: StallDetector;
   readonly #leases = new Map<string, Lease>();
   readonly #releasing = new Set<Lease>();
 
   constructor(
     private readonly context: RedisContext,
-    private readonly options: MembershipOptions & { readonly revokeDeadlineMs: number; readonly order: DeliveryOrder },
+    private readonly options: GroupOptions,
     private readonly dispatcher: PartitionDispatcher,
     private readonly readers: Map<string, PartitionReader>,
   ) {
     this.#membership = new Membership(context, options, this);
     this.#redeliveries = new Redeliveries(options.group, context.logger);
+    this.#stalls = new StallDetector(context.settings.clock, context.settings.leaseMs);
   }
 
   get lastError(): string | undefined {
@@ -47,7 +64,12 @@ export class GroupReaders implements PartitionOwner {
       trimmer.used(keys.partition(channel, partition), this.options.channels.get(channel)!, 0, 0);
     }
     this.#leases.clear();
+    this.#stalls.close();
     await this.#membership.leave();
+  }
+
+  mayStart(channel: string, partition: number): boolean {
+    return this.#leases.get(partitionName(channel, partition))?.guard.mayStart() === true;
   }
 
   /** Schedules a commit for a partition. */
@@ -72,10 +94,19 @@ export class GroupReaders implements PartitionOwner {
     const name = partitionName(channel, partition);
     const assigned = this.dispatcher.assign(channel, partition, acquired.position, acquired.progress);
     const owner = { group, member: this.#membership.member, members: keys.members(channel, group) };
-    const lease = new Lease(this.context, keys.partition(channel, partition), owner, acquired, assigned, (cause) => {
-      this.#redeliveries.lost(assigned, cause);
-      assigned.revoke();
-      this.#forget(name, lease);
+    const guard = new OwnershipGuard(this.#stalls);
+    const lease: Lease = new Lease(this.context, keys.partition(channel, partition), owner, acquired, assigned, guard, {
+      lost: (cause, hadWork) => {
+        if (hadWork) this.#interrupted(assigned, cause);
+        assigned.revoke();
+        this.#forget(name, lease);
+      },
+      suspended: () => {
+        if (!assigned.busy) return;
+        this.#redeliveries.suspended(assigned);
+        this.options.abort?.(channel, partition);
+      },
+      confirmed: () => this.dispatcher.recheck(),
     });
     this.#leases.set(name, lease);
     const config = channels.get(channel)!;
@@ -119,6 +150,20 @@ export class GroupReaders implements PartitionOwner {
 
   renew(): void {
     for (const lease of this.#leases.values()) void lease.renew();
+  }
+
+  #interrupted(assigned: AssignedPartition, cause: LeaseLoss): void {
+    this.#redeliveries.lost(assigned, cause);
+    const { group, leaseMs } = this.options;
+    const { keys, reads, logger, settings } = this.context;
+    const stallMs = this.#stalls.recentStallMs() ?? 0;
+    if (cause !== 'taken-over' || leaseMs === undefined || stallMs < leaseMs / 2) return;
+    logger.warn(`group ${group}: the event loop was blocked for ${stallMs} ms; use a worker thread, or raise leaseMs`);
+    // The message will probably block again, and would otherwise pass between the members indefinitely.
+    this.#membership.extendLease(2 * stallMs + settings.leaseMs);
+    // This process was slow, and did not crash. If the reset fails, the takeover stays counted.
+    const key = leaseKey(keys.partition(assigned.channel, assigned.partition), group);
+    reads.command('hdel', [key, 'died']).catch(() => {});
   }
 
   #forget(name: string, lease: Lease): void {

@@ -1,5 +1,6 @@
-import type { AssignedPartition, Progress } from '@trunkline/bus/engine';
+import type { AssignedPartition, OwnershipGuard, Progress } from '@trunkline/bus/engine';
 import { asError } from '@trunkline/kernel';
+import { withoutSubscriber } from '../connection/subscribers.js';
 import { type Cursor, reportTruncation } from '../cursor.js';
 import { type PartitionKeys, leaseKey } from '../keys.js';
 import type { RedisContext } from '../context.js';
@@ -15,7 +16,7 @@ const LEASE_FRACTION = 0.75;
 export const RENEWALS_PER_LEASE = 5;
 
 /** Why a member no longer owns a partition. */
-export type LeaseLoss = 'taken-over' | 'not-renewed' | 'truncated';
+export type LeaseLoss = 'taken-over' | 'truncated';
 
 /** Results of {@link COMMIT}. */
 const COMMITTED = 1;
@@ -39,8 +40,6 @@ export interface Acquired {
   readonly progress: Progress;
   /** The number of consecutive takeovers from expired leases while the position did not advance. */
   readonly takeovers: number;
-  /** This member had dropped the partition, and no other has owned it since. */
-  readonly isReacquired: boolean;
 }
 
 /** How long a lease lasts in Redis, ms. */
@@ -48,23 +47,54 @@ export function leaseDurationMs(leaseMs: number): number {
   return Math.floor(leaseMs * LEASE_FRACTION);
 }
 
+export interface LeaseTerms {
+  /** How long the lease lasts without a renewal while its owner is connected, if that is longer than its duration. */
+  readonly connectedMs: number;
+  /** Whether the expired lease of another member may be taken. */
+  readonly mayTakeOver: boolean;
+}
+
+export interface LeaseEvents {
+  /** Called once, when Redis has ended the lease. `hadWork`: messages were running, or finished and not committed. */
+  lost(cause: LeaseLoss, hadWork: boolean): void;
+  /** Redis has not renewed the lease in time, so another member may own the partition. */
+  suspended(): void;
+  /** Messages may start again. */
+  confirmed(): void;
+}
+
+type AcquireReply = [
+  fence: string,
+  offsetOrOwner: string | undefined,
+  progress: string,
+  takeovers: string,
+  timeMs: number,
+];
+
 /** Acquires the lease on a partition. Returns undefined if another member has it. */
 export async function acquire(
   context: RedisContext,
   keys: PartitionKeys,
-  owner: LeaseOwner,
+  { group, member }: LeaseOwner,
+  { connectedMs, mayTakeOver }: LeaseTerms,
 ): Promise<Acquired | undefined> {
-  const { group, member } = owner;
-  const args = [group, member, leaseDurationMs(context.settings.leaseMs)];
-  const reply = await context.reads.run(ACQUIRE_LEASE, [keys.log, leaseKey(keys, group), keys.end, keys.groups], args);
-  const [fence, offset, progress, takeovers, timeMs, retaken] = reply as [
-    string,
-    string,
-    string,
-    string,
-    number,
-    number,
-  ];
+  const durationMs = leaseDurationMs(context.settings.leaseMs);
+  const request = async (disconnected: string): Promise<AcquireReply> => {
+    const args = [group, member, durationMs, Math.max(0, connectedMs - durationMs), disconnected, mayTakeOver ? 0 : 1];
+    return (await context.reads.run(
+      ACQUIRE_LEASE,
+      [keys.log, leaseKey(keys, group), keys.end, keys.groups],
+      args,
+    )) as AcquireReply;
+  };
+  let reply = await request('');
+  const silentOwner = reply[0] === '0' ? reply[1] : undefined;
+  if (silentOwner !== undefined) {
+    // The script cannot check this: in a cluster, the owner may subscribe on another node.
+    const absent = await withoutSubscriber(context.reads, [context.keys.member(silentOwner)]);
+    if (absent.length > 0) reply = await request(silentOwner);
+  }
+  const [fence, offset, progress, takeovers, timeMs] = reply;
   if (fence === LEASED) throw leasingGroupError(group);
   if (fence === '0') return undefined;
   const position = Number(offset);
@@ -75,7 +105,6 @@ export async function acquire(
     cursor,
     progress: decodeProgress(position, progress),
     takeovers: Number(takeovers),
-    isReacquired: retaken === 1,
   };
 }
 
@@ -90,30 +119,27 @@ export class Lease {
   /** The encoded progress that Redis has. */
   #committedProgress: string;
   #renewedMs: number;
-  /** When `renew` was last called. */
-  #tickMs: number;
   #isCommitScheduled = false;
   #isChanged = false;
   #hasEnded = false;
   #lastError: string | undefined;
 
-  /** `lost` is called once, when another member owns or may own the partition. */
   constructor(
     private readonly context: RedisContext,
     private readonly keys: PartitionKeys,
     private readonly owner: LeaseOwner,
     private readonly acquired: Acquired,
     readonly assigned: AssignedPartition,
-    private readonly lost: (cause: LeaseLoss) => void,
+    readonly guard: OwnershipGuard,
+    private readonly events: LeaseEvents,
   ) {
     this.#committedPosition = acquired.position;
     this.#committedProgress = encodeProgress(acquired.position, acquired.progress);
     this.#renewedMs = context.settings.clock.monotonicMs();
-    this.#tickMs = this.#renewedMs;
   }
 
   get lastError(): string | undefined {
-    return this.#lastError;
+    return this.#lastError ?? (this.guard.isSuspended ? 'Redis has not renewed the lease of a partition' : undefined);
   }
 
   /** Schedules a commit within `commitMs`. Call when a message has finished or is to be retried. */
@@ -128,20 +154,10 @@ export class Lease {
   async renew(): Promise<void> {
     const { clock, leaseMs } = this.context.settings;
     if (this.#hasEnded) return;
-    const nowMs = clock.monotonicMs();
-    const sinceTickMs = nowMs - this.#tickMs;
-    this.#tickMs = nowMs;
-    if (nowMs - this.#renewedMs <= leaseDurationMs(leaseMs))
-      return await this.#commitAndRenew(leaseDurationMs(leaseMs));
-    if (sinceTickMs > (1.5 * leaseMs) / RENEWALS_PER_LEASE) {
-      // This process stalled, not Redis. The fencing number shows whether another member has taken over meanwhile.
-      if (this.assigned.busy) this.#warnBlocked(sinceTickMs);
-      return await this.#commitAndRenew(leaseDurationMs(leaseMs));
-    }
-    // Another member may own the partition by now. If none does, this last commit still counts.
-    const committed = this.#commitAndRenew(1);
-    this.#lose('not-renewed');
-    await committed;
+    const isOverdue = clock.monotonicMs() - this.#renewedMs > leaseDurationMs(leaseMs);
+    if (isOverdue && this.guard.suspend()) this.events.suspended();
+    // The fencing number shows whether another member has taken over meanwhile.
+    await this.#commitAndRenew(leaseDurationMs(leaseMs));
   }
 
   /** Commits and releases the lease. If the commit fails, the next owner handles those messages again. */
@@ -197,6 +213,7 @@ export class Lease {
       if (isCleared || position > (this.suspectOffset ?? Infinity)) this.suspectOffset = undefined;
       this.#committedProgress = encoded;
       this.#renewedMs = sentMs;
+      if (leaseMs > 0 && this.guard.confirm(sentMs)) this.events.confirmed();
     } catch (reason) {
       this.#lastError = asError(reason).message;
     }
@@ -213,18 +230,10 @@ export class Lease {
     return attempt !== undefined && attempt !== (attemptIn(this.acquired.progress.retries) ?? 1);
   }
 
-  #warnBlocked(blockedMs: number): void {
-    const { logger, settings } = this.context;
-    const { channel, partition } = this.assigned;
-    logger.warn(
-      `group ${this.owner.group}: the lease on ${channel}/${partition} expired while the event loop was blocked for up to ` +
-        `${Math.round(blockedMs)} ms; move the work to a worker thread, or raise leaseMs (${settings.leaseMs})`,
-    );
-  }
-
   #lose(cause: LeaseLoss): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
-    this.lost(cause);
+    const { busy, position, progress } = this.assigned;
+    this.events.lost(cause, busy || encodeProgress(position, progress) !== this.#committedProgress);
   }
 }

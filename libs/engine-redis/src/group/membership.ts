@@ -12,6 +12,8 @@ export interface MembershipOptions {
   readonly group: string;
   readonly from: 'earliest' | 'latest';
   readonly channels: ReadonlyMap<string, ChannelConfig>;
+  /** See `partitionLeaseMs`. */
+  readonly leaseMs: number | undefined;
 }
 
 /** Reads and releases the partitions that a membership acquires. */
@@ -29,13 +31,18 @@ export interface PartitionOwner {
 /**
  * A group member. There is no assignor: each member computes its share from the number of live members. A member with
  * too many partitions releases some once their handlers finish, and one with too few acquires free ones. Joins and
- * leaves are announced by pub/sub; a crashed member expires with its lease.
+ * leaves are announced by pub/sub; a crashed member expires with its lease. A blocked member keeps its presence
+ * subscription, and with that its partitions for `leaseMs`.
  */
 export class Membership {
   readonly member = randomUUID();
   readonly #balancing = new Map<string, Promise<void>>();
   readonly #pending = new Set<string>();
   #unlisten: (() => void)[] = [];
+  /** By channel, the time on the monotonic clock before which expired leases stay with their owners. */
+  readonly #graceUntilMs = new Map<string, number>();
+  #connectedMs: number;
+  #endPresence: (() => void) | undefined;
   #timer: Timer | undefined;
   #isStopped = false;
   #lastError: string | undefined;
@@ -44,7 +51,9 @@ export class Membership {
     private readonly context: RedisContext,
     private readonly options: MembershipOptions,
     private readonly owner: PartitionOwner,
-  ) {}
+  ) {
+    this.#connectedMs = options.leaseMs ?? 0;
+  }
 
   get lastError(): string | undefined {
     return this.#lastError;
@@ -53,7 +62,7 @@ export class Membership {
   /** Resolves when the group exists in every partition and this member has acquired the free part of its share. */
   async start(): Promise<void> {
     const { group, from, channels } = this.options;
-    const { keys, reads, notifications } = this.context;
+    const { keys, reads, notifications, presence } = this.context;
     const joining = [...channels].flatMap(([channel, { partitions }]) =>
       Array.from({ length: partitions }, async (_, partition) => {
         const { log, end, groups } = keys.partition(channel, partition);
@@ -61,11 +70,19 @@ export class Membership {
       }),
     );
     await Promise.all(joining);
+    if (this.options.leaseMs !== undefined)
+      this.#endPresence = await presence.listen(keys.member(this.member), () => {});
+    if (this.#isStopped) return this.#endPresence?.();
     for (const channel of channels.keys()) {
       this.#unlisten.push(await notifications.listen(keys.members(channel, group), () => void this.#balance(channel)));
     }
     this.#scheduleHeartbeat();
     await Promise.all([...channels.keys()].map((channel) => this.#balance(channel)));
+  }
+
+  /** Raises `leaseMs` for the partitions that this member acquires from now on. */
+  extendLease(leaseMs: number): void {
+    this.#connectedMs = Math.max(this.#connectedMs, leaseMs);
   }
 
   /** Stops acquiring partitions. The current leases are still renewed. */
@@ -79,6 +96,7 @@ export class Membership {
   /** Announces that this member has left. The caller must have released its partitions. */
   async leave(): Promise<void> {
     this.#timer?.cancel();
+    this.#endPresence?.();
     // If this fails, the membership expires by itself.
     await Promise.all([...this.options.channels.keys()].map((channel) => this.#heartbeat(channel, 0).catch(() => {})));
   }
@@ -115,11 +133,19 @@ export class Membership {
         this.#lastError = undefined;
       } catch (reason) {
         this.#lastError = asError(reason).message;
+        this.#startGrace(channel);
         this.#pending.add(channel);
         await sleep(this.context.settings.clock, backoff.next());
       }
     }
     this.#balancing.delete(channel);
+  }
+
+  /** Leases expire during an outage of Redis. Their owners get time to reconnect, and then to renew them. */
+  #startGrace(channel: string): void {
+    if (this.options.leaseMs === undefined) return;
+    const { clock, leaseMs } = this.context.settings;
+    this.#graceUntilMs.set(channel, clock.monotonicMs() + 2 * RETRY_BACKOFF.maxMs + leaseMs);
   }
 
   async #balanceOnce(channel: string): Promise<void> {
@@ -137,14 +163,16 @@ export class Membership {
   }
 
   async #acquireFree(channel: string, candidates: readonly number[], share: number): Promise<void> {
-    const { keys } = this.context;
+    const { keys, settings } = this.context;
     const { group } = this.options;
+    const mayTakeOver = settings.clock.monotonicMs() >= (this.#graceUntilMs.get(channel) ?? -Infinity);
+    const terms = { connectedMs: this.#connectedMs, mayTakeOver };
     const leaseOwner = { group, member: this.member, members: keys.members(channel, group) };
     for (const partition of candidates) {
       const held = this.owner.held(channel);
       if (held.length >= share || this.#isStopped) return;
       if (held.includes(partition)) continue;
-      const acquired = await acquire(this.context, keys.partition(channel, partition), leaseOwner);
+      const acquired = await acquire(this.context, keys.partition(channel, partition), leaseOwner, terms);
       if (acquired !== undefined) await this.owner.assign(channel, partition, acquired);
     }
   }

@@ -14,6 +14,7 @@ import { BackupCut, BackupRead } from './30040-30041-backup.js';
 import { ReportImpairments } from './30050-report-impairments.js';
 import { DescribeReplicaLogs } from './30051-describe-replica-logs.js';
 import { AcceptRelay, OpenRelay } from './30060-30061-relay.js';
+import { GroupHeartbeat } from './30070-group-heartbeat.js';
 
 export * from './30000-lease-fetch.js';
 export * from './30001-lease-reset.js';
@@ -30,6 +31,7 @@ export * from './30040-30041-backup.js';
 export * from './30050-report-impairments.js';
 export * from './30051-describe-replica-logs.js';
 export * from './30060-30061-relay.js';
+export * from './30070-group-heartbeat.js';
 export * from './lease-records.js';
 export * from './offset-ranges.js';
 export * from './permit-records.js';
@@ -53,6 +55,7 @@ export const EXTENSION_APIS: readonly AnyApi[] = [
   DescribeReplicaLogs,
   OpenRelay,
   AcceptRelay,
+  GroupHeartbeat,
 ];
 
 /** ApiVersions lists the extensions only to a client with this software name, and to other nodes. */

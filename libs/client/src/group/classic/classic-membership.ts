@@ -17,6 +17,8 @@ export interface ClassicMembershipOptions extends MembershipOptions {
   readonly isCooperative: boolean;
   readonly rebalanceTimeoutMs: number;
   readonly heartbeatMs: number;
+  /** If set, the member keeps its partitions until the coordinator fences it. */
+  readonly leaseMs?: number | undefined;
 }
 
 type ClassicPhase =
@@ -65,6 +67,7 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
   #rejoinReason: string | undefined;
   #failedJoins = 0;
   #retryAtMs = Infinity;
+  #reportedOverdueMs = -Infinity;
 
   constructor(private readonly options: ClassicMembershipOptions) {
     super(options);
@@ -98,6 +101,10 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
       default:
         return Infinity;
     }
+  }
+
+  protected override get sessionExpiresAtMs(): number {
+    return Math.max(super.sessionExpiresAtMs, this.#reportedOverdueMs + this.options.heartbeatMs);
   }
 
   /** In these phases it sends heartbeats, so a failed request is a failed heartbeat. */
@@ -141,11 +148,19 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
   }
 
   #onWake(nowMs: number): void {
-    if (nowMs >= this.sessionExpiresAtMs) return this.#sessionExpired(nowMs);
+    if (nowMs >= this.sessionExpiresAtMs) {
+      if (this.options.leaseMs === undefined) return this.#sessionExpired(nowMs);
+      this.#reportedOverdueMs = nowMs;
+      this.effects.push({ kind: 'overdue' });
+    }
     if (this.#phase === 'waiting' && nowMs >= this.#retryAtMs) {
       return this.#join(this.#rejoinReason ?? 'retrying');
     }
     if (this.#isMember && !this.hasRequestInFlight && nowMs >= this.heartbeatAtMs) this.#heartbeat();
+  }
+
+  #confirm(): void {
+    if (this.options.leaseMs !== undefined) this.effects.push({ kind: 'confirmed', sentMs: this.requestedMs });
   }
 
   #heartbeat(): void {
@@ -206,7 +221,7 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
         this.heartbeatAtMs = nowMs + this.options.heartbeatMs;
         this.backoff.reset();
         if (this.#phase === 'stable') this.currentError = undefined;
-        return;
+        return this.#confirm();
       case 'leave':
         return this.#end();
     }
@@ -247,6 +262,7 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
     const { added, revoked } = this.ownership.assign(assigned);
     this.effects.push({ kind: 'assigned', partitions: added, isRebalance: true });
     this.#startRevocation(revoked);
+    this.#confirm();
     if (this.#rejoinReason !== undefined) this.#join(this.#rejoinReason);
   }
 
@@ -303,6 +319,7 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
 
   /** REBALANCE_IN_PROGRESS is a response from the coordinator, so it counts as contact. */
   #onRebalance(nowMs: number): void {
+    this.#confirm();
     this.lastContactMs = nowMs;
     this.heartbeatAtMs = nowMs + this.options.heartbeatMs;
     if (this.#phase === 'revoking' || this.#phase === 'closing') return;

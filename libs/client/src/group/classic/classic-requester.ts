@@ -1,8 +1,9 @@
-import { type AnyApi, Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from '@trunkline/protocol';
+import { type AnyApi, GroupHeartbeat, Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from '@trunkline/protocol';
 import type { BrokerResponse, BodyOf, Cluster, ConnectionName } from '../../cluster/cluster.js';
 import { KafkaError } from '../../error.js';
 import type { ClassicRequest, ClassicResponse } from './classic-requests.js';
 import type { GroupSettings } from '../group-options.js';
+import type { SessionLease } from './session-lease.js';
 import { assignedIn, peersOf, protocolsOf, runAssignor } from './subscription.js';
 import type { GroupTopics } from '../group-topics.js';
 
@@ -22,6 +23,7 @@ export class ClassicRequester {
     private readonly topics: GroupTopics,
     /** A dedicated connection: the coordinator holds joins and syncs, which would block other requests. */
     private readonly connectionName: ConnectionName,
+    private readonly lease?: SessionLease,
   ) {}
 
   send(request: ClassicRequest): Promise<ClassicResponse> {
@@ -40,7 +42,9 @@ export class ClassicRequester {
   }
 
   async #join(request: Extract<ClassicRequest, { api: 'join' }>): Promise<ClassicResponse> {
-    const { groupId, sessionTimeoutMs, rebalanceTimeoutMs, assignors, rack } = this.settings;
+    const { groupId, assignors, rack } = this.settings;
+    if (this.lease !== undefined) await this.#negotiate(this.lease, request.timeoutMs);
+    const { sessionTimeoutMs, rebalanceTimeoutMs } = this.lease?.timeouts ?? this.settings;
     const body = {
       groupId,
       sessionTimeoutMs,
@@ -51,7 +55,9 @@ export class ClassicRequester {
       reason: request.reason.slice(0, 255),
       ...this.#instance,
     };
-    const { body: response } = await this.#call(JoinGroup, body, request.timeoutMs, STATIC_SINCE.join);
+    const { body: response } = await this.#call(JoinGroup, body, this.#heldMs(request), STATIC_SINCE.join);
+    if (response.errorCode === INVALID_SESSION_TIMEOUT && this.lease?.shorten() === true)
+      return await this.#join(request);
     const isIdOnly = response.errorCode === MEMBER_ID_REQUIRED;
     if (!isIdOnly) this.#check(response.errorCode, 'join');
     return {
@@ -76,6 +82,8 @@ export class ClassicRequester {
   }
 
   async #sync(request: Extract<ClassicRequest, { api: 'sync' }>): Promise<ClassicResponse> {
+    // The first handler may block before the first regular heartbeat. The sync reports any error code.
+    if (this.lease?.isSupported === true) await this.#sendHeartbeat(request);
     const body = {
       groupId: this.settings.groupId,
       generationId: request.generation,
@@ -85,17 +93,48 @@ export class ClassicRequester {
       assignments: request.assignments,
       ...this.#instance,
     };
-    const { body: response } = await this.#call(SyncGroup, body, request.timeoutMs, STATIC_SINCE.sync);
+    const { body: response } = await this.#call(SyncGroup, body, this.#heldMs(request), STATIC_SINCE.sync);
     this.#check(response.errorCode, 'sync');
     return { api: 'sync', assigned: assignedIn(response.assignment) };
   }
 
   async #heartbeat(request: Extract<ClassicRequest, { api: 'heartbeat' }>): Promise<ClassicResponse> {
-    const { groupId } = this.settings;
-    const body = { groupId, generationId: request.generation, memberId: request.memberId, ...this.#instance };
-    const { body: response } = await this.#call(Heartbeat, body, request.timeoutMs, STATIC_SINCE.heartbeat);
-    this.#check(response.errorCode, 'heartbeat');
+    this.#check(await this.#sendHeartbeat(request), 'heartbeat');
     return { api: 'heartbeat' };
+  }
+
+  /** Returns the error code. */
+  async #sendHeartbeat(request: Extract<ClassicRequest, { api: 'heartbeat' | 'sync' }>): Promise<number> {
+    const { groupId, instanceId = null } = this.settings;
+    const { generation, memberId, timeoutMs } = request;
+    const body = { groupId, generationId: generation, memberId, ...this.#instance };
+    if (this.lease !== undefined) await this.#negotiate(this.lease, timeoutMs);
+    if (this.lease?.isSupported === true) {
+      const leased = { ...body, groupInstanceId: instanceId, leaseMs: this.lease.leaseMs };
+      try {
+        return (await this.#call(GroupHeartbeat, leased, timeoutMs, 0)).body.errorCode;
+      } catch (reason) {
+        if (!isUnsupported(reason)) throw reason; // Otherwise an earlier release has just taken over.
+      }
+    }
+    return (await this.#call(Heartbeat, body, timeoutMs, STATIC_SINCE.heartbeat)).body.errorCode;
+  }
+
+  /** Support changes during a rolling upgrade. On an open connection, this check sends nothing. */
+  async #negotiate(lease: SessionLease, timeoutMs: number): Promise<void> {
+    const nodeId = await this.#coordinator(timeoutMs);
+    try {
+      await this.cluster.versionOf(nodeId, GroupHeartbeat, { timeoutMs, connectionName: this.connectionName });
+      lease.isSupported = true;
+    } catch (reason) {
+      if (!isUnsupported(reason)) throw reason;
+      lease.isSupported = false;
+    }
+  }
+
+  /** The timeout of a join or sync, plus the time that the lease adds to a rebalance. */
+  #heldMs({ timeoutMs }: { readonly timeoutMs: number }): number {
+    return timeoutMs + (this.lease?.timeouts ?? this.settings).rebalanceTimeoutMs - this.settings.rebalanceTimeoutMs;
   }
 
   async #leave({ memberId }: Extract<ClassicRequest, { api: 'leave' }>): Promise<ClassicResponse> {
@@ -126,14 +165,18 @@ export class ClassicRequester {
     timeoutMs: number,
     staticSince: number,
   ): Promise<BrokerResponse<A>> {
-    const { groupId, instanceId } = this.settings;
-    const lookupTimeoutMs = Math.min(timeoutMs, LOOKUP_TIMEOUT_MS);
-    const nodeId = await this.cluster.coordinator('group', groupId, { timeoutMs: lookupTimeoutMs });
-    const versionMin = instanceId === undefined ? {} : { versionMin: staticSince };
+    const nodeId = await this.#coordinator(timeoutMs);
+    const versionMin = this.settings.instanceId === undefined ? {} : { versionMin: staticSince };
     return await this.cluster.request({ kind: 'node', nodeId }, api, body, {
       timeoutMs,
       connectionName: this.connectionName,
       ...versionMin,
+    });
+  }
+
+  #coordinator(timeoutMs: number): Promise<number> {
+    return this.cluster.coordinator('group', this.settings.groupId, {
+      timeoutMs: Math.min(timeoutMs, LOOKUP_TIMEOUT_MS),
     });
   }
 
@@ -148,5 +191,10 @@ export class ClassicRequester {
   }
 }
 
+const INVALID_SESSION_TIMEOUT = 26;
 const MEMBER_ID_REQUIRED = 79;
 const FENCED_INSTANCE_ID = 82;
+
+function isUnsupported(reason: unknown): boolean {
+  return reason instanceof KafkaError && reason.is('UNSUPPORTED_BROKER');
+}

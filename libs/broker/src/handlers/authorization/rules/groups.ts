@@ -5,6 +5,7 @@ import {
   DeleteGroups,
   DescribeGroups,
   FindCoordinator,
+  GroupHeartbeat,
   Heartbeat,
   JoinGroup,
   LeaveGroup,
@@ -26,6 +27,7 @@ export const GROUP_RULES: readonly Rule[] = [
   requires(JoinGroup, requireMembership),
   requires(SyncGroup, requireMembership),
   requires(Heartbeat, requireMembership),
+  requires(GroupHeartbeat, requireMembership),
   requires(LeaveGroup, requireMembership),
   // The handler filters the topics that a regular expression matches.
   requires(ConsumerGroupHeartbeat, requireSubscription),

@@ -1,0 +1,96 @@
+import { OwnershipGuard, StallDetector } from '@trunkline/bus/engine';
+import { type Cluster, type GroupMember, type TopicPartition, nameOfPartition } from '@trunkline/client';
+import type { PartitionReader } from './reader.js';
+
+export interface GroupSessionOptions {
+  readonly group: string;
+  /** See `partitionLeaseMs`. Without it, the member drops its partitions when its session is overdue. */
+  readonly leaseMs: number | undefined;
+  /** Aborts the signals of a partition's running handlers. */
+  readonly abort: (channel: string, partition: number) => void;
+  /** The result of `mayStart` may have changed. */
+  readonly recheck: () => void;
+}
+
+/** How long a connected process may block during the last run of a message that is suspected of crashing it. */
+const LAST_RUN_LEASE_MS = 300_000;
+
+/** Decides what a group member's handlers may do while it is uncertain whether the member still owns their partitions. */
+export class GroupSession {
+  readonly #stalls: StallDetector;
+  readonly #guard: OwnershipGuard;
+  /** Partitions of a lost membership. Their results count if they return before another member has read them. */
+  readonly #retained = new Map<string, TopicPartition>();
+
+  constructor(
+    private readonly cluster: Cluster,
+    timeoutMs: number,
+    private readonly member: Pick<GroupMember, 'extendLease' | 'isLeaseSupported'>,
+    private readonly reader: PartitionReader,
+    private readonly options: GroupSessionOptions,
+  ) {
+    this.#stalls = new StallDetector(cluster.ports.clock, timeoutMs);
+    this.#guard = new OwnershipGuard(this.#stalls);
+  }
+
+  get retained(): readonly TopicPartition[] {
+    return [...this.#retained.values()];
+  }
+
+  isRetained(partition: TopicPartition): boolean {
+    return this.#retained.size > 0 && this.#retained.has(nameOfPartition(partition));
+  }
+
+  mayStart(topic: string, partition: number): boolean {
+    return this.options.leaseMs === undefined || (this.#guard.mayStart() && !this.isRetained({ topic, partition }));
+  }
+
+  confirmed(sentMs: number): void {
+    if (this.#guard.confirm(sentMs)) this.options.recheck();
+  }
+
+  overdue(): void {
+    if (!this.#guard.suspend()) return;
+    for (const [name, { channel, partition, busy }] of this.reader.assigned()) {
+      if (!busy) continue;
+      this.#warn(`${name} suspended: the coordinator does not respond; running handlers are aborted`);
+      this.options.abort(channel, partition);
+    }
+  }
+
+  /** The membership was lost while these partitions had running or uncommitted messages. */
+  interrupted(partitions: readonly TopicPartition[]): void {
+    if (partitions.length === 0) return;
+    const stallMs = this.#stalls.recentStallMs();
+    const cause = stallMs === undefined ? 'the group session was lost' : `the event loop was blocked for ${stallMs} ms`;
+    this.#warn(
+      `${partitions.map(nameOfPartition).join(', ')} revoked: ${cause}; uncommitted messages may be redelivered`,
+    );
+    // The message will probably block again, and would otherwise pass between the members indefinitely.
+    if (stallMs !== undefined) this.member.extendLease(2 * stallMs + this.#stalls.timeoutMs);
+  }
+
+  /** One more takeover would dead-letter a message. Its earlier owners may only have been slow, so it gets more time. */
+  prepareLastRun(): void {
+    const { leaseMs } = this.options;
+    if (leaseMs !== undefined) this.member.extendLease(this.member.isLeaseSupported ? LAST_RUN_LEASE_MS : leaseMs);
+  }
+
+  retain(partition: TopicPartition): void {
+    this.#retained.set(nameOfPartition(partition), partition);
+    if (this.reader.assignedOf(partition)?.busy === true) this.options.abort(partition.topic, partition.partition);
+  }
+
+  /** Call once a retained partition is owned again, or has been dropped. */
+  resolve(partition: TopicPartition): void {
+    if (this.#retained.delete(nameOfPartition(partition))) this.options.recheck();
+  }
+
+  close(): void {
+    this.#stalls.close();
+  }
+
+  #warn(text: string): void {
+    this.cluster.ports.logger.warn(text, { group: this.options.group });
+  }
+}
