@@ -34,10 +34,8 @@ function watchStalls(): { count: number; block: () => void } {
   return stalls;
 }
 
-const TITLE = 'a job that blocks the event loop past the session timeout is counted and dead-lettered, with %s';
-
-it.each(['partitions', 'leases'] as const)(TITLE, async (sharing) => {
-  const Render = queue('render', json<number>(), { partitions: 1, sharing });
+it('a leased job of a log-based queue that always blocks past the session timeout is dead-lettered', async () => {
+  const Render = queue('render', json<number>(), { partitions: 1, sharing: 'leases' });
   const bus = fixture.bus('shop', { sessionTimeoutMs: SESSION_MS });
   const attempts: number[] = [];
   const stalls = watchStalls();
@@ -56,8 +54,4 @@ it.each(['partitions', 'leases'] as const)(TITLE, async (sharing) => {
   );
   expect(attempts.length).toBeLessThanOrEqual(CRASHES);
   expect(attempts.length).toBeGreaterThanOrEqual(Math.max(1, CRASHES - stalls.count));
-  if (sharing === 'leases' || stalls.count > 0) return;
-  expect(attempts).toEqual([1, 2, 3, 4, 5]);
-  const redeliveries = fixture.logged.filter((line) => /redelivering.*render\/0.*event loop was blocked/.test(line));
-  expect(redeliveries).toHaveLength(CRASHES);
 });

@@ -54,7 +54,10 @@ it('a job that outlives its session does not affect the next assignment of its p
   const other = await second.subscribe(OPTIONS, work); // One partition is now being revoked, and waits for its job.
   await other.close(0);
   network.hold(GroupHeartbeat);
-  await until('the session has expired', () => lost.length === 2);
+  await until('the session has expired', () => new Set(lost).size === 2);
+  const interim = await second.subscribe({ ...OPTIONS, countsCrashes: true, paused: true }, work);
+  await until('another member has had both partitions', () => interim.status().assigned.length === 2);
+  await interim.close(0);
   network.release(GroupHeartbeat);
   await until('both jobs are redelivered', () => finish.length === 4);
   for (const done of finish.splice(0, 2)) done(); // These late completions must be ignored.

@@ -74,8 +74,8 @@ export interface RedisOptions extends DeprecatedRedisOptions {
   /** The limit on unacknowledged bytes. Further sends fail with `OVERLOADED`. Default: 64 MiB. */
   readonly maxBufferBytes?: number;
   /**
-   * A member that is silent for this long loses its partitions or jobs. A disconnected worker keeps its jobs with a key
-   * for this long, or for 10,000 if it is unset. Default: 10,000, or 30,000 for leased jobs.
+   * A member that is disconnected for this long loses its partitions or jobs. If it is set, it is also the default
+   * `leaseMs` of handlers. Default: 10,000, or 30,000 for the leased jobs of a log-based queue.
    */
   readonly leaseMs?: number;
   /**

@@ -1,4 +1,4 @@
-import { type PublishCall, TrunklineError } from '@trunkline/bus/engine';
+import { type PublishCall, type StallDetector, TrunklineError } from '@trunkline/bus/engine';
 import type { JobAdmission } from '@trunkline/jobs';
 import { ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { type BatchMessage, encodeBatch } from './batch-codec.js';
@@ -20,7 +20,7 @@ const MAX_PUSHED_BYTES = 65_536;
 /** A message that Redis has not acknowledged yet. */
 export interface PendingMessage extends BatchMessage, JobMessage {
   readonly bytes: number;
-  /** No attempt starts after this time, on the monotonic clock. */
+  /** No attempt starts after this time of `StallDetector.activeMs`. */
   readonly lastTryMs: number;
   readonly call: PublishCall;
   readonly index: number;
@@ -43,6 +43,7 @@ export class PartitionWriter {
     private readonly keys: PartitionKeys,
     private readonly firstConfig: ChannelConfig,
     private readonly sender: string,
+    private readonly stalls: StallDetector,
     private readonly settled: (pending: PendingMessage) => void,
   ) {}
 
@@ -129,7 +130,7 @@ export class PartitionWriter {
 
   /** Rejects the messages whose delivery timeout has expired, and returns the others. */
   #dropExpired(batch: readonly PendingMessage[], failure: TrunklineError | undefined): readonly PendingMessage[] {
-    const nowMs = this.context.settings.clock.monotonicMs();
+    const nowMs = this.stalls.activeMs();
     if (batch.every(({ lastTryMs }) => lastTryMs >= nowMs)) return batch;
     const late = batch.filter(({ lastTryMs }) => lastTryMs < nowMs);
     const { where, deliveryTimeoutMs } = this.context.settings;

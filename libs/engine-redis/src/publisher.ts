@@ -1,5 +1,12 @@
 import { randomBytes } from 'node:crypto';
-import { KeylessRotation, type OutgoingMessage, PublishCall, TrunklineError, fnv1a } from '@trunkline/bus/engine';
+import {
+  KeylessRotation,
+  type OutgoingMessage,
+  PublishCall,
+  StallDetector,
+  TrunklineError,
+  fnv1a,
+} from '@trunkline/bus/engine';
 import { JOB_HEADER } from '@trunkline/jobs';
 import type { ChannelConfig } from './channels.js';
 import { CURRENT_MARK } from './connection/release-mark.js';
@@ -28,12 +35,16 @@ export class Publisher {
   readonly #writers = new Map<string, readonly PartitionWriter[]>();
   readonly #unrouted = new Map<string, UnroutedMessage[]>();
   readonly #rotations = new Map<string, KeylessRotation>();
+  /** A blocked event loop must not use up the delivery timeout. */
+  readonly #stalls: StallDetector;
   #bytes = 0;
   #count = 0;
   #isClosed = false;
   #idle: (() => void) | undefined;
 
-  constructor(private readonly context: RedisContext) {}
+  constructor(private readonly context: RedisContext) {
+    this.#stalls = new StallDetector(context.settings.clock, context.settings.requestTimeoutMs);
+  }
 
   publish(messages: readonly OutgoingMessage[]): Promise<void> {
     if (this.#isClosed) return Promise.reject(new TrunklineError('CLOSED', 'the engine is closed'));
@@ -47,6 +58,7 @@ export class Publisher {
   async close(): Promise<void> {
     this.#isClosed = true;
     if (this.#count > 0 || this.#unrouted.size > 0) await new Promise<void>((resolve) => (this.#idle = resolve));
+    this.#stalls.close();
   }
 
   #route(unrouted: UnroutedMessage): void {
@@ -79,7 +91,7 @@ export class Publisher {
 
   #send({ message: given, call, index, group }: UnroutedMessage, config: ChannelConfig): void {
     const message = config.isStored ? withDueHeader(given) : given;
-    const { clock, deliveryTimeoutMs, requestTimeoutMs } = this.context.settings;
+    const { deliveryTimeoutMs, requestTimeoutMs } = this.context.settings;
     const fields = fieldsOf(message);
     const bytes = sizeOf(fields);
     const writer = this.#writerFor(message, config, group);
@@ -93,7 +105,7 @@ export class Publisher {
       dedupe: message.dedupe,
       onAdmission: message.onAdmission,
       bytes,
-      lastTryMs: clock.monotonicMs() + deliveryTimeoutMs - requestTimeoutMs,
+      lastTryMs: this.#stalls.activeMs() + deliveryTimeoutMs - requestTimeoutMs,
       call,
       index,
     });
@@ -112,7 +124,14 @@ export class Publisher {
       writers = Array.from({ length: config.partitions }, (_, index) => {
         return (
           existing?.[index] ??
-          new PartitionWriter(this.context, this.context.keys.partition(channel, index), config, this.#sender, settled)
+          new PartitionWriter(
+            this.context,
+            this.context.keys.partition(channel, index),
+            config,
+            this.#sender,
+            this.#stalls,
+            settled,
+          )
         );
       });
       this.#writers.set(channel, writers);

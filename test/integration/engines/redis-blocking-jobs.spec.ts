@@ -1,8 +1,8 @@
 import { setTimeout as yieldFor } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { queue, text } from '@trunkline/bus';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
-import { RedisFixture } from './redis-fixture.js';
+import { describeUnless, startProcess, until, whyLeftOut } from '@trunkline/testing';
+import { RedisFixture, collect, publish } from './redis-fixture.js';
 
 const Jobs = queue('renders', text(), { partitions: 1, sharing: 'partitions' });
 const LEASE = 'tl:{renders/0}:lease:renders.workers';
@@ -25,6 +25,47 @@ describeUnless(whyLeftOut('redis-server'), 'a job on Redis that outlasts its lea
     await bus.enqueue(Jobs, 'report');
     await until('the job is committed', async () => (await bus.metrics().handlers[0]?.lag()) === 0);
     expect(attempts).toEqual([1]);
+    expect(fixture.warnings).not.toContain('aborted');
+  });
+
+  it('stays with a stopped member until that member is killed', async () => {
+    const server = await fixture.server();
+    const engine = await fixture.engine({ url: server.url, leaseMs: 1_000 });
+    await engine.ensure([{ channel: 'orders' }]);
+    const owner = await startProcess('test/integration/engines/redis-member.mjs', [
+      server.url,
+      'orders',
+      'g',
+      '1000',
+      '60000',
+    ]);
+    fixture.defer(() => owner.kill());
+    await publish(engine, 'orders', ['order']);
+    await until('the job runs', () => owner.lines.includes('started order'));
+    owner.child.kill('SIGSTOP');
+    const untilMs = () => Number(server.cli('hget', 'tl:{orders/0}:lease:g', 'untilMs'));
+    await until('its renewal is overdue', () => Date.now() > untilMs() + 500);
+    const { values, subscription } = await collect(engine, 'orders', { kind: 'group', group: 'g' });
+    expect(subscription.status().assigned).toEqual([]);
+    await owner.kill();
+    await until('the other member has the job', () => values.length === 1);
+  });
+
+  it('is not charged with a crash when its blocked owner wakes up, which then gets a longer lease', async () => {
+    const server = await fixture.server();
+    const bus = fixture.bus({ url: server.url, leaseMs: 1_000 });
+    const attempts: number[] = [];
+    const handler = bus.work(Jobs, (_job, { attempt }) => {
+      if (attempts.push(attempt) > 1) return;
+      // Simulates four other workers that took the lease in turn.
+      server.cli('hset', LEASE, 'member', 'other', 'fence', '1', 'untilMs', String(Date.now() + 2_500), 'died', '4');
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_600);
+    });
+    await bus.start();
+    await bus.enqueue(Jobs, 'report');
+    await until('the job has ended', () => attempts.length + handler.health().deadLettered === 2);
+    expect(attempts).toEqual([1, 2]);
+    expect(Number(server.cli('hget', LEASE, 'extraMs'))).toBeGreaterThan(3_200);
     expect(fixture.warnings).toContain('event loop was blocked');
   });
 

@@ -1,15 +1,22 @@
 // A group member on Redis. It finishes messages that start with `quick` at once, and all others after SIGUSR2. It
 // prints a line when it has lost all its partitions.
-// Usage: redis-member.mjs URL CHANNEL GROUP LEASE_MS
+// Usage: redis-member.mjs URL CHANNEL GROUP LEASE_MS [SUBSCRIPTION_LEASE_MS]
 import { redis } from '@trunkline/engine-redis';
 
-const [url, channel, group, leaseMs] = process.argv.slice(2);
+const [url, channel, group, leaseMs, blockMs = leaseMs] = process.argv.slice(2);
 const engine = redis({ url, leaseMs: Number(leaseMs) });
 const released = new Promise((resolve) => process.once('SIGUSR2', resolve));
 let previousCount = 0;
 await engine.start();
 const subscription = await engine.subscribe(
-  { channels: [channel], mode: { kind: 'group', group }, order: 'key', concurrency: 8, from: 'earliest' },
+  {
+    channels: [channel],
+    mode: { kind: 'group', group },
+    order: 'key',
+    concurrency: 8,
+    from: 'earliest',
+    leaseMs: Number(blockMs),
+  },
   async ({ value }) => {
     const text = Buffer.from(value).toString();
     previousCount ||= 1; // The process may be suspended before the interval below first runs.

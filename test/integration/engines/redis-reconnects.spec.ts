@@ -5,7 +5,7 @@ import { expect, it } from '@jest/globals';
 import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
 import { Notifications } from '../../../libs/engine-redis/src/connection/notifications.js';
 import { type RedisOptions, redisSettings } from '../../../libs/engine-redis/src/options.js';
-import { RedisFixture } from './redis-fixture.js';
+import { RedisFixture, publish } from './redis-fixture.js';
 
 describeUnless(whyLeftOut('redis-server'), 'a connection to Redis', () => {
   const fixture = new RedisFixture();
@@ -32,6 +32,16 @@ describeUnless(whyLeftOut('redis-server'), 'a connection to Redis', () => {
     const pending = client.call('client', 'id');
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 800);
     expect([await pending, await client.call('client', 'id')]).toEqual([id, id]);
+  });
+
+  it('does not count a blocked event loop against the delivery timeout of a send', async () => {
+    const server = await fixture.server();
+    const engine = await fixture.engine({ url: server.url, requestTimeoutMs: 500, deliveryTimeoutMs: 1_000 });
+    await engine.ensure([{ channel: 'orders' }]);
+    const sent = publish(engine, 'orders', ['order']);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_100);
+    await sent;
+    expect(server.cli('xlen', 'tl:{orders/0}:log').trim()).toBe('1');
   });
 
   it('leaves a frozen primary although it only listens', async () => {

@@ -9,14 +9,12 @@ const reports = queue('reports', text(), { partitions: 1, sharing: 'partitions' 
 const GROUP = 'reports.workers';
 const DEAD_LETTERS = `${GROUP}.dead`;
 const BLOCKING_JOB = 'blocking:0';
-/** The engine dead-letters a job after five counted interruptions. */
-const COUNTED_RUNS_MAX = 5;
 
 /**
  * A queue with one job that blocks its worker's event loop past the session timeout every time it runs.
  *
- * Every redelivery of that job must be logged and counted in `message.attempt`, and the job must end as done or as a dead
- * letter after a bounded number of runs. All other jobs must be done, and none of them may be dead-lettered.
+ * Each worker may lose that job once, and every redelivery must be logged. All jobs must be done, and none of them may be
+ * dead-lettered.
  */
 export class BlockingJobWorkload implements Workload {
   readonly #violations: string[] = [];
@@ -102,10 +100,9 @@ export class BlockingJobWorkload implements Workload {
   async check(client: SimClient): Promise<void> {
     const hasDeadLetters = (await partitionCount(client, DEAD_LETTERS)) > 0;
     const dead = hasDeadLetters ? (await readLog(client, DEAD_LETTERS, 0)).map(({ value }) => value) : [];
-    for (const job of dead) if (job !== BLOCKING_JOB) this.#violations.push(`${job} was dead-lettered`);
-    if (this.#acknowledged.has(BLOCKING_JOB) && !this.#done.has(BLOCKING_JOB) && !dead.includes(BLOCKING_JOB)) {
-      this.#violations.push('the blocking job is neither done nor a dead letter');
-    }
+    for (const job of dead) this.#violations.push(`${job} was dead-lettered`);
+    if (this.#acknowledged.has(BLOCKING_JOB) && !this.#done.has(BLOCKING_JOB))
+      this.#violations.push('the blocking job is not done');
   }
 
   takeViolations(): string[] {
@@ -152,7 +149,7 @@ export class BlockingJobWorkload implements Workload {
     const isFirstRedelivery = this.#runs.length === 2;
     if (attempt <= previous.attempt && !isFirstRedelivery)
       this.#violations.push(`${prefix}: a redelivery was not counted`);
-    if (attempt > COUNTED_RUNS_MAX) this.#violations.push(`${prefix}: it should have been dead-lettered`);
+    if (this.#runs.length > this.#workers.length + 1) this.#violations.push(`${prefix}: a worker lost it twice`);
     if (!sim.hasWarning('redeliver', previous.warnings))
       this.#violations.push(`${prefix}: a redelivery was not logged`);
   }

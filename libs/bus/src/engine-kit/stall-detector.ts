@@ -8,10 +8,11 @@ export interface Stall {
   readonly endedMs: number;
 }
 
-/** Detects that this process was blocked or stopped for long enough to endanger a session of `timeoutMs`. */
+/** Detects that this process was blocked or stopped for long enough to endanger a deadline of `timeoutMs`. */
 export class StallDetector {
   #timer: Timer | undefined;
   #lastTickMs: number;
+  #stalledMs = 0;
   #latest: Stall | undefined;
 
   constructor(
@@ -23,11 +24,11 @@ export class StallDetector {
   }
 
   /** The latest stall, even if no timer has run since. Handlers that follow each other without yielding are one too. */
-  latest(): Stall | undefined {
-    const nowMs = this.clock.monotonicMs();
+  latest(nowMs = this.clock.monotonicMs()): Stall | undefined {
     const overdueMs = this.#lastTickMs + this.timeoutMs / 4;
     if (nowMs >= overdueMs) {
       this.#latest = { durationMs: Math.round(nowMs - this.#lastTickMs), overdueMs, endedMs: nowMs };
+      this.#stalledMs += nowMs - overdueMs;
       this.#lastTickMs = nowMs;
     }
     return this.#latest;
@@ -37,6 +38,13 @@ export class StallDetector {
   recentStallMs(withinMs = this.timeoutMs): number | undefined {
     const stall = this.latest();
     return stall !== undefined && this.clock.monotonicMs() - stall.endedMs <= withinMs ? stall.durationMs : undefined;
+  }
+
+  /** A monotonic time in which each stall takes only a quarter of `timeoutMs`. */
+  activeMs(): number {
+    const nowMs = this.clock.monotonicMs();
+    this.latest(nowMs);
+    return nowMs - this.#stalledMs;
   }
 
   close(): void {

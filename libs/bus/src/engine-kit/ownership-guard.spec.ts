@@ -1,0 +1,67 @@
+import { setImmediate as nextTick } from 'node:timers/promises';
+import { expect, it } from '@jest/globals';
+import { PartitionDispatcher } from './dispatcher.js';
+import { OwnershipGuard } from './ownership-guard.js';
+import { StallDetector } from './stall-detector.js';
+
+/** The timer runs only when a test calls `tick`. */
+function setUp() {
+  const time = { ms: 0, tick: () => {} };
+  const clock = {
+    nowMs: () => time.ms,
+    monotonicMs: () => time.ms,
+    after: (_: number, run: () => void) => ((time.tick = run), { cancel() {} }),
+  };
+  return { time, clock, guard: new OwnershipGuard(new StallDetector(clock, 10_000)) };
+}
+
+it('starts nothing after a stall until a later request is accepted, and then continues in order', async () => {
+  const { time, clock, guard } = setUp();
+  const started: number[] = [];
+  const deliver = async ({ offset }: { offset: number }) => {
+    if (started.push(offset) === 1) time.ms += 14_000;
+  };
+  const dispatcher = new PartitionDispatcher({
+    order: 'none',
+    concurrency: 1,
+    clock,
+    deliver,
+    mayStart: () => guard.mayStart(),
+  });
+  const partition = dispatcher.assign('c', 0, 0);
+  const message = {
+    channel: 'c',
+    partition: 0,
+    key: null,
+    value: null,
+    headers: new Map(),
+    timestampMs: 0,
+    attempt: 1,
+  };
+  for (const offset of [0, 1, 2, 3]) partition.offer({ ...message, offset });
+  await nextTick();
+  time.ms += 500;
+  guard.confirm(0);
+  dispatcher.recheck();
+  expect({ started, stalledMs: dispatcher.stalledMs }).toEqual({ started: [0], stalledMs: 500 });
+  guard.confirm(14_000);
+  dispatcher.recheck();
+  await nextTick();
+  expect(started).toEqual([0, 1, 2, 3]);
+});
+
+it('is confirmed although the process stalls again before each response', () => {
+  const { time, guard } = setUp();
+  time.ms = 14_000;
+  expect(guard.mayStart()).toBe(false);
+  time.ms = 28_000;
+  expect([guard.confirm(14_000), guard.mayStart()]).toEqual([true, true]);
+});
+
+it('aborts once, and only after a process that woke up has had time to reach the server', () => {
+  const { time, guard } = setUp();
+  const abortedAt = [14_000, 16_000, 18_000, 20_000, 22_000].filter(
+    (ms) => ((time.ms = ms), time.tick(), guard.suspend()),
+  );
+  expect(abortedAt).toEqual([20_000]);
+});
