@@ -35,17 +35,45 @@ export function claimJobs(transitions: Transitions, claim: JobClaim, now: Now): 
     let slot = ready.take(kinds);
     if (slot === NONE) break;
     if (claim.ignoresKeys === true && rows.key[slot] !== 0) transitions.detach(slot);
-    const perKeyMax = rows.tenant[slot] === 0 ? claim.perKeyMax : 1;
     tenants.countPick(rows.tenant[slot]!);
+    let perKeyMax = rows.tenant[slot] === 0 ? claim.perKeyMax : 1;
+    const rivals = keys.rivalsOf(slot);
+    if (rivals.length > 0) {
+      const contest = contestKey(transitions.table, slot, rivals, kinds);
+      slot = contest.winner;
+      if (contest.delaysHigherPriority) perKeyMax = 1;
+    }
+    const baseKey = rows.baseKey[slot];
     for (let length = 1; ; length++) {
       leases.push(lease(transitions, slot, claim, now));
       bytes += rows.bytes[slot]!;
       slot = keys.next(slot); // The list is circular, and ends at the first job, which is now running.
       if (slot === NONE || length >= perKeyMax || isFull()) break;
       if (rows.state[slot] !== WAITING || !kinds.includes(rows.kind[slot]!)) break;
+      if (rows.baseKey[slot] !== baseKey) break; // A job from before format version 9 has not closed the other priorities.
     }
   }
   return leases;
+}
+
+/**
+ * Decides which priority of a key gets a pick, and takes the others out of the ready jobs. They are ready only between
+ * two leases of their key, so the rotation among priorities alone could miss them every time.
+ */
+function contestKey(
+  table: JobTable,
+  picked: number,
+  rivals: readonly number[],
+  kinds: readonly number[],
+): { readonly winner: number; readonly delaysHigherPriority: boolean } {
+  const { overtakes, kind, priority } = table.rows;
+  const { keyOvertakesMax } = JOB_LIMITS;
+  const ready = rivals.filter((slot) => table.isReady(slot));
+  for (const slot of ready) table.ready.remove(slot);
+  const winner = ready.find((slot) => overtakes[slot] === keyOvertakesMax && kinds.includes(kind[slot]!)) ?? picked;
+  const losers = [picked, ...ready].filter((slot) => slot !== winner);
+  for (const slot of losers) overtakes[slot] = Math.min(overtakes[slot]! + 1, keyOvertakesMax);
+  return { winner, delaysHigherPriority: losers.some((slot) => priority[slot]! < priority[winner]!) };
 }
 
 function lease(transitions: Transitions, slot: number, { worker, number, leaseMs }: JobClaim, now: Now): MachineLease {
@@ -56,6 +84,7 @@ function lease(transitions: Transitions, slot: number, { worker, number, leaseMs
   const expiresAtMs = now.monotonicMs + Math.max(leaseMs, rows.detailsOf(slot).minLeaseMs);
   const held = { slot, token, worker, claim: number, leaseMs, expiresAtMs, isPurged: false };
   const details = transitions.start(held, now.wallMs);
+  if (rows.overtakes[slot] !== 0) rows.overtakes[slot] = 0;
   counters.touched = 1;
   const checkpoint = table.checkpoints.get(rows.offset[slot]!);
   const granted = {

@@ -274,6 +274,7 @@ class Run {
     this.snapshot = undefined;
     for (const { lease, minLeaseMs } of this.model.leased)
       lease!.untilMs = this.nowMs + Math.max(lease!.leaseMs, minLeaseMs);
+    for (const job of this.model.jobs) job.overtakes = 0;
     this.model.tenants.restart();
     same(this.describe(), before);
     for (const [offset, admission] of this.admissions) same(this.machine.admission(offset), admission);

@@ -51,8 +51,7 @@ export function revivable(table: JobTable, token: number): Lease | undefined {
   if (slot === undefined) return undefined;
   const expired = latestExpired(table, slot);
   if (expired?.token !== token) return undefined;
-  const holder = table.keys.holderOf(slot);
-  if (holder !== undefined && !isSameClaim(holder, expired)) return undefined;
+  if (!table.keys.holdersOf(slot).every((holder) => isSameClaim(holder, expired))) return undefined;
   const { worker, claim, leaseMs, isPurged } = expired;
   return { slot, token, worker, claim, leaseMs, expiresAtMs: table.leases.nowMs + leaseMs, isPurged };
 }

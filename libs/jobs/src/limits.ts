@@ -3,6 +3,8 @@ export const JOB_LIMITS = {
   priorityLevels: 16,
   /** One in this many leases goes to a priority below the highest one that has jobs. */
   lowerPriorityEvery: 8,
+  /** A job that could start goes next in its key once other priorities of that key have overtaken it this often. */
+  keyOvertakesMax: 32,
   idBytesMax: 1_024,
   kindBytesMax: 256,
   /** The jobs of one claim, and the tokens of one settlement or renewal. */

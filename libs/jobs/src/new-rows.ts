@@ -18,6 +18,9 @@ export function allocateRow(table: JobTable, job: NewJob): number {
   rows.enqueuedAtMs[slot] = history?.enqueuedAtMs ?? job.timestampMs;
   rows.priority[slot] = priority;
   rows.setOptional(slot, dueAtMs, key, kinds.acquire(job.kind ?? ''));
+  if (job.key !== null && priority !== JOB_LIMITS.priorityLevels) {
+    rows.baseKey[slot] = hashKey(job.key, JOB_LIMITS.priorityLevels, tenant.salt);
+  }
   rows.setOwners(slot, tenant.number, sets.names.acquire(job.set ?? ''));
   if (history !== undefined) importHistory(table, slot, history);
   return slot;

@@ -99,11 +99,8 @@ export class Transitions {
 
   /** Takes a waiting job that is not ready out of its key's order. */
   detach(slot: number): void {
-    const { rows, keys } = this.table;
-    const key = rows.key[slot]!;
-    keys.remove(slot);
-    rows.key[slot] = 0;
-    this.table.offerKey(key);
+    this.#leaveKey(slot);
+    this.table.rows.key[slot] = 0;
   }
 
   start(lease: Lease, nowMs: number): Details {
@@ -319,10 +316,9 @@ export class Transitions {
   }
 
   #leaveKey(slot: number): void {
-    const key = this.table.rows.key[slot]!;
-    if (key === 0) return;
+    if (this.table.rows.key[slot] === 0) return;
     this.table.keys.remove(slot);
-    this.table.offerKey(key);
+    this.table.offer(slot);
   }
 
   #freeOutput(offset: number): void {

@@ -37,6 +37,7 @@ export interface ModelJob {
   lease: ModelLease | undefined;
   expired: ModelLease[];
   lastToken: number;
+  overtakes: number;
   minLeaseMs: number;
 }
 
@@ -57,7 +58,7 @@ export function modelJobOf(given: NewJob, nowMs: number): ModelJob {
     kind,
     tenant,
     dueMs,
-    key: key === null ? undefined : JSON.stringify([priority, tenant, fromUtf8(key)]),
+    key: key === null ? undefined : JSON.stringify([tenant, fromUtf8(key)]),
     state: isSeal ? 'parked' : (history?.state ?? (dueMs === 0 ? 'waiting' : 'delayed')),
     enqueuedMs: history?.enqueuedAtMs ?? given.timestampMs,
     finishedMs: Math.min(history?.finishedAtMs ?? 0, nowMs),
@@ -72,6 +73,7 @@ export function modelJobOf(given: NewJob, nowMs: number): ModelJob {
     lease: undefined,
     expired: [],
     lastToken: 0,
+    overtakes: 0,
     minLeaseMs: 0,
   };
 }

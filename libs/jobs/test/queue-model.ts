@@ -76,9 +76,9 @@ export class QueueModel {
     const job = this.jobs.find((each) => latestLease(each)?.token === token);
     if (job === undefined || job.lease !== undefined) return job;
     const lease = latestLease(job)!;
-    const queue = job.key === undefined ? [job] : this.#inKey(job.key);
-    if (queue.some((each) => each.lease !== undefined && each.lease.claim !== lease.claim)) return undefined;
-    if (!isSettling && latestLease(queue[0]!)?.claim !== lease.claim) return undefined;
+    if (this.#withKeyOf(job).some((each) => each.lease !== undefined && each.lease.claim !== lease.claim))
+      return undefined;
+    if (!isSettling && latestLease(this.#queueOf(job)[0]!)?.claim !== lease.claim) return undefined;
     job.expired.pop();
     lease.untilMs = nowMs + lease.leaseMs;
     return Object.assign(job, { lease, state: 'running', crashes: 0 });
@@ -89,11 +89,16 @@ export class QueueModel {
     const isFull = () =>
       taken.length >= demand.count || taken.reduce((sum, { bytes }) => sum + bytes, 0) >= demand.bytes;
     while (!isFull()) {
-      const first = this.#pick(kinds, demand.takesInternal === true, nowMs);
-      if (first === undefined) break;
-      const perKeyMax = first.tenant === '' ? demand.perKeyMax : 1;
-      if (demand.ignoresKeys === true) first.key = undefined;
-      for (const job of first.key === undefined ? [first] : this.#inKey(first.key).slice(0, perKeyMax)) {
+      const picked = this.#pick(kinds, demand.takesInternal === true, nowMs);
+      if (picked === undefined) break;
+      if (demand.ignoresKeys === true) picked.key = undefined;
+      const rivals = this.#withKeyOf(picked)
+        .filter((job) => this.#canStart(job))
+        .sort((a, b) => a.priority - b.priority);
+      const first = rivals.find((job) => job !== picked && job.overtakes >= 32 && kinds.includes(job.kind)) ?? picked;
+      for (const job of rivals) job.overtakes += 1;
+      const perKeyMax = first.tenant === '' && first === rivals[0] ? demand.perKeyMax : 1;
+      for (const job of this.#queueOf(first).slice(0, perKeyMax)) {
         if (isFull() || job.state !== 'waiting' || !(job.isInternal || kinds.includes(job.kind))) break;
         this.#token = Math.max(this.#token + 1, nowMs * 1_000);
         job.lease = {
@@ -105,6 +110,7 @@ export class QueueModel {
           isPurged: false,
           emitted: 0,
         };
+        job.overtakes = 0;
         job.lastToken = this.#token;
         job.state = 'running';
         job.starts += 1;
@@ -346,16 +352,20 @@ export class QueueModel {
     for (const job of this.jobs) if (job.turn === 0 && this.#canStart(job)) job.turn = ++this.#sequence;
   }
 
-  #inKey(key: string): ModelJob[] {
-    const isQueued = (job: ModelJob) => job.lease !== undefined || (stateOf(job) !== 'delayed' && !isFinished(job));
-    return this.jobs.filter((job) => job.key === key && isQueued(job)).sort((a, b) => a.order - b.order);
+  #withKeyOf(job: ModelJob): ModelJob[] {
+    return job.key === undefined ? [job] : this.jobs.filter(({ key }) => key === job.key);
+  }
+
+  #queueOf(job: ModelJob): ModelJob[] {
+    const isQueued = (each: ModelJob) => each.lease !== undefined || (stateOf(each) !== 'delayed' && !isFinished(each));
+    return this.#withKeyOf(job)
+      .filter((each) => each.priority === job.priority && isQueued(each))
+      .sort((a, b) => a.order - b.order);
   }
 
   #canStart(job: ModelJob): boolean {
-    if (job.lease !== undefined) return false;
-    if (job.state !== 'waiting' || job.key === undefined) return job.state === 'waiting';
-    const queue = this.#inKey(job.key);
-    return queue[0] === job && queue.every(({ lease }) => lease === undefined);
+    if (job.state !== 'waiting') return false;
+    return this.#withKeyOf(job).every(({ lease }) => lease === undefined) && this.#queueOf(job)[0] === job;
   }
 
   #choose([highest, ...lower]: number[]): number {

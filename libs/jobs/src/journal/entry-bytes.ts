@@ -16,6 +16,8 @@ const NUMBER_BYTES_MAX = 9;
 /** Writes numbers in 1, 5, 7 or 9 bytes, and bytes and strings after their length. */
 export class EntryWriter {
   length = 0;
+  /** Numbers that `take` appends to the entry. */
+  readonly trailer: number[] = [];
   #bytes = new Uint8Array(1_024);
   #view = new DataView(this.#bytes.buffer);
   #lastText = '';
@@ -56,6 +58,7 @@ export class EntryWriter {
 
   /** Returns what was written, and starts again. */
   take(): Uint8Array {
+    for (const value of this.trailer.splice(0)) this.number(value);
     const written = this.#bytes.slice(0, this.length);
     this.length = 0;
     return written;
@@ -75,6 +78,10 @@ export class EntryReader {
 
   constructor(readonly entry: Uint8Array) {
     this.#view = new DataView(entry.buffer, entry.byteOffset, entry.byteLength);
+  }
+
+  get isAtEnd(): boolean {
+    return this.#at === this.entry.length;
   }
 
   number(): number {

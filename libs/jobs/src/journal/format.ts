@@ -5,7 +5,8 @@ import { type EntryReader, type EntryWriter, InvalidJournal } from './entry-byte
 
 /*
  * An entry is: VERSION, its flags, the counters, any number of items, and END. An item is JOB with an offset and the
- * whole image of that job, REMOVED with an offset, or one of those in `side-items.ts`.
+ * whole image of that job, REMOVED with an offset, or one of those in `side-items.ts`. After END, where a broker
+ * from before format version 9 stops reading, come the offset and `baseKey` of each of its jobs that has one.
  *
  * The changes of one flush are atomic. They may take several entries, and apply only once the last has been read.
  */

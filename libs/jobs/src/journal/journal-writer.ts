@@ -68,6 +68,7 @@ function writeJob(writer: EntryWriter, table: JobTable, slot: number): void {
   writer.number(ITEM.job);
   writer.number(table.rows.offset[slot]!);
   writeImage(writer, table, slot);
+  if (table.rows.baseKey[slot] !== 0) writer.trailer.push(table.rows.offset[slot]!, table.rows.baseKey[slot]!);
 }
 
 function startEntry(writer: EntryWriter, { counters }: JobTable): EntryWriter {

@@ -82,6 +82,11 @@ export class TableLoader {
       if (item === ITEM.job) readImage(reader, table, known === NONE ? this.#allocate(offset) : this.#clear(known));
       else if (known !== NONE) this.#remove(known);
     }
+    while (!reader.isAtEnd) {
+      const slot = this.#byOffset.find(reader.number());
+      if (slot === NONE) throw new InvalidJournal('the journal has the key of a job that it lacks');
+      table.rows.baseKey[slot] = reader.number();
+    }
   }
 
   #allocate(offset: number): number {

@@ -52,7 +52,7 @@ const CHECKPOINT_BYTES = 100;
  * The jobs of a queue and their indexes. Each state has one home:
  *
  * - `delayed`, `retrying` and postponed jobs are in `due`.
- * - A `waiting` job without a lease is in `ready` if it has no key, or is the first of a key that has no lease.
+ * - A `waiting` job without a lease is in `ready` if it has no key, or is its priority's first in a key without a lease.
  * - A parked job is in `successors`, or is the `seal` of its set.
  * - Finished jobs with an id are in `finished` or `failed`. The others stay only for a lease that has not ended.
  * - A job with a key is in `keys` from when it becomes available until it has finished and has no lease.
@@ -139,23 +139,26 @@ export class JobTable {
     else (isFinished(state) ? this.finished : this.due).remove(slot);
   }
 
-  /** Makes the job ready if it can start. For a job with a key, that applies to the first job of the key instead. */
+  /** Makes the job ready if it can start. For a job with a key, that applies to the key's first job of each priority. */
   offer(slot: number): void {
-    const key = this.rows.key[slot]!;
-    if (key === 0) this.#makeReady(slot);
-    else this.offerKey(key);
+    const { rows, keys } = this;
+    if (rows.key[slot] === 0) return this.#makeReady(slot);
+    if (rows.baseKey[slot] === 0 && keys.isClosed(slot)) return;
+    this.#offerFirst(keys.first(rows.key[slot]!));
+    for (const rival of keys.rivalsOf(slot)) this.#offerFirst(rival);
   }
 
-  offerKey(key: number): void {
-    const first = this.keys.isClosed(key) ? NONE : this.keys.first(key);
-    if (first !== NONE) this.#makeReady(first);
+  isReady(slot: number): boolean {
+    return this.rows.state[slot] === WAITING && this.rows.heapIndex[slot] !== NONE;
   }
 
-  /** Undoes `offerKey` for the key of this job. The first job keeps its turn. */
+  /** Undoes `offer` for the key that this job is in. The first jobs keep their turns. */
   withdrawKey(slot: number): void {
-    const { key, state, heapIndex } = this.rows;
-    const first = key[slot] === 0 ? NONE : this.keys.first(key[slot]!);
-    if (first !== NONE && state[first] === WAITING && heapIndex[first] !== NONE) this.ready.remove(first);
+    const { rows, keys } = this;
+    if (rows.key[slot] === 0) return;
+    for (const first of [keys.first(rows.key[slot]!), ...keys.rivalsOf(slot)]) {
+      if (this.isReady(first)) this.ready.remove(first);
+    }
   }
 
   /** Builds the lists of the keys from their jobs, and overwrites `slots`. The leases must have been added. */
@@ -172,7 +175,7 @@ export class JobTable {
     // Two loops, so that the processor can overlap the cache misses of the first.
     let firsts = 0;
     for (let at = 0; at < slots.length; at++) if (keys.append(slots[at]!)) slots[firsts++] = slots[at]!;
-    for (let at = 0; at < firsts; at++) if (!keys.isClosed(rows.key[slots[at]!]!)) this.#makeReady(slots[at]!);
+    for (let at = 0; at < firsts; at++) this.#offerFirst(slots[at]!);
   }
 
   addLease(lease: Lease): void {
@@ -232,6 +235,10 @@ export class JobTable {
     if (isFinished(state)) return;
     if (rows.tenant[slot] !== 0) this.tenants.at(rows.tenant[slot]!).counts[code]! += change;
     if (rows.set[slot] !== 0) this.sets.at(rows.set[slot]!)!.counts[code]! += change;
+  }
+
+  #offerFirst(first: number): void {
+    if (first !== NONE && !this.keys.isClosed(first)) this.#makeReady(first);
   }
 
   #makeReady(slot: number): void {

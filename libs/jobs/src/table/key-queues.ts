@@ -2,11 +2,22 @@ import { NumberMap } from '@trunkline/kernel';
 import { type Lease, NONE, type Rows } from './rows.js';
 import { SlotIndex } from './slot-index.js';
 
-/** The available and leased jobs of each key, in order, as circular lists through the rows. */
+const NO_SLOTS: readonly number[] = [];
+
+/**
+ * The available and leased jobs of each key and priority, in order, as circular lists through the rows. A lease closes
+ * all the lists of its key.
+ */
 export class KeyQueues {
   readonly #firsts = new SlotIndex((slot) => this.rows.key[slot]!);
+  /** The first jobs that have a `baseKey`, by its sum with their priority. */
+  readonly #urgentFirsts = new SlotIndex((slot) => this.#urgentHash(slot));
+  /** The priorities that those have had, highest first. */
+  #urgentPriorities: number[] = [];
+  /** A lease counts under its job's `key` and `baseKey`. */
   readonly #leased = new NumberMap<{ count: number; readonly holder: Lease }>();
   readonly #matches = (slot: number, key: number): boolean => this.rows.key[slot] === key;
+  readonly #matchesUrgent = (slot: number, hash: number): boolean => this.#urgentHash(slot) === hash;
 
   constructor(private readonly rows: Rows) {}
 
@@ -15,21 +26,35 @@ export class KeyQueues {
     return this.#firsts.find(key, key, this.#matches);
   }
 
-  /** Whether a job of the key has a lease. */
-  isClosed(key: number): boolean {
-    return this.#leased.get(key) !== undefined;
+  /** The first jobs of the other priorities of a job's key, highest priority first. */
+  rivalsOf(slot: number): readonly number[] {
+    const { key, baseKey, priority } = this.rows;
+    if (key[slot] === 0 || (this.#urgentPriorities.length === 0 && baseKey[slot] === 0)) return NO_SLOTS;
+    const base = baseKey[slot] || key[slot]!;
+    const rivals = this.#urgentPriorities.map((other) =>
+      other === priority[slot] ? NONE : this.#urgentFirsts.find(base + other, base + other, this.#matchesUrgent),
+    );
+    if (baseKey[slot] !== 0) rivals.push(this.first(base));
+    return rivals.filter((rival) => rival !== NONE);
   }
 
-  /** A lease of the claim that has closed the job's key. That lease itself may have ended. */
-  holderOf(slot: number): Lease | undefined {
-    return this.#leased.get(this.rows.key[slot]!)?.holder;
+  /** Whether any job with this job's key has a lease. */
+  isClosed(slot: number): boolean {
+    const { key, baseKey } = this.rows;
+    if (this.#leased.get(key[slot]!) !== undefined) return true;
+    return baseKey[slot] !== 0 && this.#leased.get(baseKey[slot]!) !== undefined;
+  }
+
+  /** A lease of each claim that has closed the job's key. That lease itself may have ended. */
+  holdersOf(slot: number): Lease[] {
+    const { key, baseKey } = this.rows;
+    return key[slot] === 0 ? [] : [key[slot]!, baseKey[slot]!].flatMap((each) => this.#leased.get(each)?.holder ?? []);
   }
 
   countLease(lease: Lease, change: 1 | -1): void {
-    const key = this.rows.key[lease.slot]!;
-    const leased = this.#leased.get(key);
-    if (leased === undefined) this.#leased.set(key, { count: 1, holder: lease });
-    else if ((leased.count += change) === 0) this.#leased.delete(key);
+    const { key, baseKey } = this.rows;
+    this.#count(key[lease.slot]!, lease, change);
+    if (baseKey[lease.slot] !== 0) this.#count(baseKey[lease.slot]!, lease, change);
   }
 
   reserve(keyCount: number): void {
@@ -48,6 +73,7 @@ export class KeyQueues {
     isInKey[slot] = 1;
     if (first === NONE) {
       this.#firsts.add(slot);
+      this.#indexUrgent(slot);
       this.#link(slot, slot);
       return true;
     }
@@ -61,10 +87,34 @@ export class KeyQueues {
     const { key, previousInKey, isInKey } = this.rows;
     const next = this.next(slot);
     if (next === NONE) return;
-    if (next === slot) this.#firsts.remove(slot);
-    else if (this.first(key[slot]!) === slot) this.#firsts.replace(slot, next);
+    if (next === slot || this.first(key[slot]!) === slot) this.#removeFirst(slot, next);
     this.#link(slot + previousInKey[slot]!, next);
     isInKey[slot] = 0;
+  }
+
+  #removeFirst(slot: number, next: number): void {
+    if (this.rows.baseKey[slot] !== 0) this.#urgentFirsts.remove(slot);
+    if (next === slot) return this.#firsts.remove(slot);
+    this.#firsts.replace(slot, next);
+    this.#indexUrgent(next);
+  }
+
+  #indexUrgent(first: number): void {
+    if (this.rows.baseKey[first] === 0) return;
+    const priority = this.rows.priority[first]!;
+    this.#urgentFirsts.add(first);
+    if (this.#urgentPriorities.includes(priority)) return;
+    this.#urgentPriorities = [...this.#urgentPriorities, priority].sort((a, b) => a - b);
+  }
+
+  #urgentHash(slot: number): number {
+    return this.rows.baseKey[slot]! + this.rows.priority[slot]!;
+  }
+
+  #count(key: number, lease: Lease, change: 1 | -1): void {
+    const leased = this.#leased.get(key);
+    if (leased === undefined) this.#leased.set(key, { count: 1, holder: lease });
+    else if ((leased.count += change) === 0) this.#leased.delete(key);
   }
 
   /** Links are distances, so keys with one job never write them, and their pages take no memory. */

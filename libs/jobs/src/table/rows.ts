@@ -22,7 +22,7 @@ export const NONE = -1;
 
 const CAPACITY_MIN = 16;
 /** The width of all columns. */
-const SLOT_BYTES = 7 * 8 + 8 * 4 + 4;
+const SLOT_BYTES = 8 * 8 + 8 * 4 + 5;
 /** Unused pages of a large array take no memory, whereas the array that it replaces does until it is collected. */
 export const GROWTH_FACTOR = 4;
 
@@ -86,6 +86,11 @@ export class Rows {
   dueAtMs = new Float64Array(0);
   /** A hash of its priority, tenant and key, or 0. */
   key = new Float64Array(0);
+  /**
+   * The `key` that it would have at the lowest priority, which links the priorities of one key. It is 0 at that priority,
+   * and for a job from before format version 9.
+   */
+  baseKey = new Float64Array(0);
   bytes = new Uint32Array(0);
   /** Where `IdIndex` keeps its id, or 0. */
   idAt = new Uint32Array(0);
@@ -98,6 +103,8 @@ export class Rows {
   previousInKey = new Int32Array(0);
   nextInKey = new Int32Array(0);
   isInKey = new Uint8Array(0);
+  /** How often other priorities of its key have overtaken it since its last lease. Not journaled. */
+  overtakes = new Uint8Array(0);
   state = new Uint8Array(0);
   /** 0 for an internal job. */
   priority = new Uint8Array(0);
@@ -124,6 +131,8 @@ export class Rows {
 
   free(slot: number): void {
     this.details.delete(slot);
+    if (this.baseKey[slot] !== 0) this.baseKey[slot] = 0;
+    if (this.overtakes[slot] !== 0) this.overtakes[slot] = 0;
     this.state[slot] = FREE;
     this.heapIndex[slot] = this.#free;
     this.#free = slot;
@@ -198,6 +207,7 @@ export class Rows {
     this.enqueuedAtMs = moved(this.enqueuedAtMs, Float64Array);
     this.dueAtMs = moved(this.dueAtMs, Float64Array);
     this.key = moved(this.key, Float64Array);
+    this.baseKey = moved(this.baseKey, Float64Array);
     this.bytes = moved(this.bytes, Uint32Array);
     this.idAt = moved(this.idAt, Uint32Array);
     this.kind = moved(this.kind, Uint32Array);
@@ -207,6 +217,7 @@ export class Rows {
     this.previousInKey = moved(this.previousInKey, Int32Array);
     this.nextInKey = moved(this.nextInKey, Int32Array);
     this.isInKey = moved(this.isInKey, Uint8Array);
+    this.overtakes = moved(this.overtakes, Uint8Array);
     this.state = moved(this.state, Uint8Array);
     this.priority = moved(this.priority, Uint8Array);
     this.flags = moved(this.flags, Uint8Array);
