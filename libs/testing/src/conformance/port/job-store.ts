@@ -5,6 +5,8 @@ import { type Kit, WAIT_MS, bytesOf, rejection, textOf } from '../kit.js';
 import { describeInternalJobs } from './internal-jobs.js';
 import { describeJobAdmissions } from './job-admissions.js';
 import { describeJobImports } from './job-imports.js';
+import { describeJobKeys } from './job-keys.js';
+import { describeLateCalls } from './job-late-calls.js';
 import { describeJobOutput } from './job-output.js';
 import { describeJobRetention } from './job-retention.js';
 import { describeJobSets } from './job-sets.js';
@@ -19,6 +21,8 @@ export function describeJobStore(kit: Kit): void {
     describeOwnership(kit);
     describeLifeCycle(kit);
     describeScheduling(kit);
+    describeJobKeys(kit);
+    describeLateCalls(kit);
     describeChanges(kit);
     describeQueries(kit);
     describeJobAdmissions(kit);

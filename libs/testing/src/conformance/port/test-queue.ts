@@ -84,10 +84,13 @@ export class TestQueue {
     return admissions;
   }
 
-  async join(retention?: JobRetention): Promise<TestWorker> {
+  async join(retention?: JobRetention, leaseMs?: number): Promise<TestWorker> {
     const { port } = await TestQueue.open(this.kit, this.channel);
     const revoked: number[] = [];
-    return new TestWorker(await port.join({ retention, onRevoked: (_, token) => revoked.push(token) }), revoked);
+    return new TestWorker(
+      await port.join({ retention, leaseMs, onRevoked: (_, token) => revoked.push(token) }),
+      revoked,
+    );
   }
 
   finished(id: string): ReturnType<StoredQueue['finished']> {

@@ -162,9 +162,12 @@ local function add_span(span)
     end
     return
   end
+  local priorities = keys and ordering.priorities()
+  if priorities then priorities.prefetch(keys) end
   for at = 1, (ids or keys) and records.size_of(span) or 0 do
     local seq = span.seq + at - 1
-    if ids and storage.get_field('i' .. ids[at]) or keys and not ordering.is_key_free(keys[at]) then
+    local is_key_busy = keys and (ordering.has_list(keys[at]) or priorities and priorities.rivals_of(keys[at])[1])
+    if ids and storage.get_field('i' .. ids[at]) or is_key_busy then
       insert_slice(span, from, at - 1)
       add(spans.slice(span, at, at))
       from = at + 1

@@ -27,7 +27,9 @@ end
 
 local function other_claim_has_key(job, lease)
   local list = key_list_of(job)
-  return list and list.leases > 0 and list.claim ~= lease.claim
+  if not list then return false end
+  if list.leases > 0 then return list.claim ~= lease.claim end
+  return ordering.priorities() and select(2, ordering.priorities().rivals_of(job.key))
 end
 
 local function is_revivable(job, lease)
@@ -50,6 +52,7 @@ end
 
 local function revive(job, lease)
   local list = key_list_of(job)
+  if list and ordering.priorities() then ordering.priorities().close(job.key) end
   ordering.make_unready(list and records.get_stored(list.first) or job)
   if list then
     list.leases, list.claim = list.leases + 1, lease.claim

@@ -37,7 +37,13 @@ local function key_list(name)
   return list
 end
 
-local function is_key_free(name) return not (key_lists[name] or storage.get_field(name)) end
+local function has_list(name) return key_lists[name] or storage.get_field(name) end
+
+-- The module `key_priorities`, if the partition has had several priorities. Bit 0 stands for internal jobs.
+local function priorities()
+  local bits = bit.rshift(partition.state.priorities, 1)
+  return bit.band(bits, bits - 1) ~= 0 and require('lib.key_priorities')
+end
 
 -- Takes the jobs of a span out of their keys.
 local function free_keys(span)
@@ -65,6 +71,7 @@ end
 -- Makes the first job of a key ready if nothing holds it back, and returns it then.
 local function open_key(name)
   local list = key_list(name)
+  if list.leases == 0 and priorities() then return priorities().open(name) end
   local first = list.leases == 0 and list.first > 0 and records.get_stored(list.first)
   if not first or first.state ~= states.WAITING or records.extra_of(first).postponed_until then return nil end
   make_ready(first)
@@ -120,7 +127,8 @@ table.insert(pending.writers, write_keys)
 return {
   key_name = key_name,
   key_list = key_list,
-  is_key_free = is_key_free,
+  has_list = has_list,
+  priorities = priorities,
   free_keys = free_keys,
   make_ready = make_ready,
   make_unready = make_unready,

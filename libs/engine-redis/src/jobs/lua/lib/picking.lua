@@ -2,6 +2,7 @@
 local constants = require('constants')
 local features = require('lib.features')
 local ordering = require('lib.ordering')
+local pending = require('lib.pending')
 local records = require('lib.records')
 local spans = require('lib.spans')
 local storage = require('lib.storage')
@@ -41,6 +42,11 @@ end
 -- Returns the first member of a lane. Its `added` members became ready during this claim, so they come last.
 local function peek(lane, wanted)
   local member = lane.members[lane.at]
+  -- This claim may have closed the key of a job that was ready.
+  while member and pending.members[member] == false do
+    lane.at = lane.at + 1
+    member = lane.members[lane.at]
+  end
   if member then return member end
   if lane.has_more then
     local page = math.min(lane.page, wanted)
@@ -50,7 +56,7 @@ local function peek(lane, wanted)
   end
   if not lane.added then return nil end
   lane.members, lane.at, lane.added = lane.added, 1, nil
-  return lane.members[1]
+  return peek(lane, wanted)
 end
 
 -- Returns the lane of a level whose first job has the smallest turn.

@@ -38,7 +38,7 @@ local function lease(job)
   if state.extension then features.hooks.count_leases(job, size) end
   local extra = job.extra
   if extra then
-    extra.progress, extra.error = nil, nil
+    extra.progress, extra.error, extra.overtakes, extra.blocked_until = nil, nil, nil, nil
     checkpoint_bytes = checkpoint_bytes + (extra.checkpoint_bytes or 0)
     if extra.expired then require('lib.expired_leases').supersede(job) end
     if extra.min_lease_ms then lease_pages.extend(job.token, now + extra.min_lease_ms) end
@@ -52,7 +52,12 @@ end
 local function is_full() return leased_count >= count or bytes >= max_bytes or checkpoint_bytes >= storage.STEP_BYTES end
 
 local function lease_from_key(job)
-  local list, most = ordering.key_list(job.key), records.extra_of(job).tenant and 1 or per_key_max
+  local priorities, delays_higher = ordering.priorities(), false
+  if priorities then
+    job, delays_higher = priorities.contest(job, kinds)
+  end
+  if not job then return end
+  local list, most = ordering.key_list(job.key), (delays_higher or records.extra_of(job).tenant) and 1 or per_key_max
   repeat
     lease(job)
     list.leases = list.leases + 1
