@@ -123,8 +123,18 @@ async function compareRun(seed: number) {
     await settle({ partition: 0, token: tokens[first] ?? 7 });
   }
 
+  /** The expiry counts the start of a marked job, so the next claim leaves its start time as it is. */
+  async function expireMarked() {
+    const held = lease();
+    agree(await worker.mark(held, 'waiting'), machine.mark(held.token, 'waiting', now()));
+    passLease();
+    await claim(1);
+    await settle({ partition: 0, token: tokens.at(-1)! });
+    await settle(held);
+  }
+
   const frequent = [publish, claim, settle, renew, report, passLease];
-  const operations = [...frequent, ...frequent, claim, change];
+  const operations = [...frequent, ...frequent, claim, change, expireMarked];
   const summary = ({ offset, state, starts }: StoredJob | MachineJob) => `${offset} ${state} ${starts}`;
   for (; step < STEPS; step++) {
     if (hasFeatures && step % STEPS_PER_SET === STEPS_PER_SET / 2) {

@@ -10,10 +10,11 @@ const ENGINE = fileURLToPath(new URL('redis-engine.mjs', import.meta.url));
 describeUnless(whyUnavailable(THIRD_RELEASE) ?? whyNoRedis, 'leases on Redis, beside the third release', () => {
   const engines = [];
   const cleanups = [];
+  let server;
   let timeMs = Date.now();
 
   beforeAll(async () => {
-    const server = await startRedis();
+    server = await startRedis();
     cleanups.push(() => server.close());
     for (const tree of [SourceTree.released(THIRD_RELEASE), SourceTree.current()]) {
       cleanups.push(() => tree.close());
@@ -52,9 +53,12 @@ describeUnless(whyUnavailable(THIRD_RELEASE) ?? whyNoRedis, 'leases on Redis, be
   }
 
   it('are not ended by its takeover, which has no grace period', async () => {
-    const { released, current } = await leaseJobs('takeover');
+    const { released, current, worker } = await leaseJobs('takeover');
+    // A disconnected worker has no subscription, but is still a member.
+    await worker.close();
+    server.cli('zadd', 'tl:{takeover/0}:jobs:workers', String(timeMs), worker.name);
     await join(released);
-    // While the clock does not move, the release sees neither a heartbeat nor a subscription, and acts after 2 s.
+    // The release acts after 2 s.
     await sleep(3_500);
     expect((await current.stats()).counts.running).toBe(2);
   });
