@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EventLog, readEvents } from '../soak/bus/event-log.mjs';
 import { Fleet, INSTANCES } from './fleet.mjs';
+import { History } from './history.mjs';
 import { Load } from './load.mjs';
 import { scriptOf } from './script.mjs';
 import { waitForNone, withDeadline } from './wait.mjs';
@@ -11,7 +12,7 @@ import { SENT_WORKLOADS, WORKLOADS } from './workloads/index.mjs';
 export async function runDay({ system, programs, directory, seed, hasKills, isShort }) {
   const logPath = join(directory, 'events.jsonl');
   const log = new EventLog(logPath, 'day');
-  const history = () => readEvents(logPath);
+  const history = new History(logPath);
   const server = await system.startServer(programs.broker, directory);
   const fleet = new Fleet(programs[system.library], { address: server.address, logPath }, log);
   let load;
@@ -35,17 +36,18 @@ export async function runDay({ system, programs, directory, seed, hasKills, isSh
     load?.stop();
     await Promise.all(fleet.running.map((instance) => instance.kill()));
     await server.close();
+    history.close();
     log.close();
   }
-  return history();
+  return readEvents(logPath);
 }
 
 /** Waits until the fleet is healthy, and every handler has started another run. This also detects a lost schedule. */
 async function waitForEveryWorkload(fleet, history) {
-  const earlier = history().length;
+  const earlier = history.read().length;
   await fleet.waitUntilUp();
   await waitForNone('a new run of each workload', () => {
-    const starts = history().filter(({ type }, index) => index >= earlier && type === 'start');
+    const starts = history.read().filter(({ type }, index) => index >= earlier && type === 'start');
     return WORKLOADS.map(({ name }) => name).filter((name) => !starts.some(({ workload }) => workload === name));
   });
 }
@@ -58,7 +60,7 @@ async function finishWork(sender, history, log) {
   }
   await sender.run('health'); // Commands start in order, so every send has now been recorded.
   await waitForNone('the sends to settle', () => {
-    const { send = [], sent = [], rejected = [] } = Object.groupBy(history(), ({ type }) => type);
+    const { send = [], sent = [], rejected = [] } = Object.groupBy(history.read(), ({ type }) => type);
     const settled = new Set([...sent, ...rejected].map(({ id }) => id));
     return send.filter(({ id }) => !settled.has(id));
   });

@@ -5,7 +5,7 @@ import { waitForNone } from '../wait.mjs';
 export async function block({ load, history }, { durationMs }) {
   const ids = ['render', 'orders'].map((workload) => load.send(workload, { habit: 'blocks', durationMs }));
   await waitForNone('the blocking handlers to return', () => {
-    const ends = history().filter(({ type }) => type === 'end');
+    const ends = history.read().filter(({ type }) => type === 'end');
     return ids.filter((id) => !ends.some((end) => end.id === id));
   });
 }

@@ -22,8 +22,8 @@ export class EventLog {
   }
 }
 
-/** Reads all events in time order, except a line that is still being written. */
+/** Reads all events in time order. */
 export function readEvents(path) {
-  const lines = readFileSync(path, 'utf8').split('\n').slice(0, -1);
+  const lines = readFileSync(path, 'utf8').split('\n').filter(Boolean);
   return lines.map((line) => JSON.parse(line)).toSorted((left, right) => left.at - right.at);
 }
