@@ -68,7 +68,7 @@ function findWrongOutcome(job: StoreJob, runs: readonly StoreRun[]): string[] {
 
 /** Whether the store must have put `first` into its key's order before `second`. */
 function precedes(first: StoreJob, second: StoreJob, earliest: EarliestTime): boolean {
-  if (first.acceptedMs === Infinity) return false;
+  if (first.acceptedMs === Infinity || first.isUrgent !== second.isUrgent) return false;
   if (first.dueAtMs === undefined) return first.value < second.value; // One sender makes all calls.
   if (second.dueAtMs === undefined || second.expeditedMs < Infinity) return false;
   return first.dueAtMs < second.dueAtMs && first.acceptedMs < availableMs(second, earliest);

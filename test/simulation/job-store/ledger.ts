@@ -17,7 +17,12 @@ export interface Result extends Payload {
 
 const retry = { attempts: ATTEMPTS, backoff: fixed(150) };
 export const PlainJobs = queue('plain', json<Payload>(), { partitions: 2, retry });
-export const TrackedJobs = queue('tracked', json<Payload>(), { tracked: true, result: json<Result>(), retry });
+export const TrackedJobs = queue('tracked', json<Payload>(), {
+  tracked: true,
+  priorities: true,
+  result: json<Result>(),
+  retry,
+});
 /** Used through the store's port, without a bus. */
 export const SET_QUEUE = 'sets';
 export const QUEUES = [
@@ -36,6 +41,7 @@ export interface StoreJob {
   readonly key: string | undefined;
   /** On the sender's wall clock. */
   readonly dueAtMs: number | undefined;
+  readonly isUrgent: boolean;
   readonly alwaysFails: boolean;
   readonly sentMs: number;
   /** Infinity unless `enqueue` has resolved. */

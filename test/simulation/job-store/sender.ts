@@ -86,6 +86,7 @@ export class StoreSender extends BusProcess {
       id,
       key,
       dueAtMs,
+      isUrgent: id !== undefined && value % 5 === 2,
       alwaysFails: value % 19 === 18,
       sentMs: host.nowMs,
       acceptedMs: Infinity,
@@ -97,8 +98,10 @@ export class StoreSender extends BusProcess {
     host.sim.trace(`job ${value} is sent with id ${id}, key ${key} and a delay of ${delayMs}`);
     const payload = { value, padding: PADDING };
     const options = { ...(key !== undefined && { key }), ...(dueAtMs !== undefined && { at: new Date(dueAtMs) }) };
+    const priority = job.isUrgent ? 'high' : 'normal';
     if (id === undefined) await bus!.enqueue(PlainJobs, payload, options);
-    else await bus!.enqueue(TrackedJobs, payload, { ...options, id, ...(replaces && { ifExists: 'replace' }) });
+    else
+      await bus!.enqueue(TrackedJobs, payload, { ...options, id, priority, ...(replaces && { ifExists: 'replace' }) });
     job.acceptedMs = host.nowMs;
     host.sim.trace(`job ${value} is accepted`);
     if (id !== undefined && host.sim.random.chance(50)) this.#call(() => this.#observeResult(job));

@@ -71,6 +71,22 @@ export const JOB_STORE = [
     "if (isSeal && (table.sets.byName.get(job.set)?.state ?? 'open') !== 'open') return 'taken';",
     "if (isSeal && table.sets.byName.get(job.set)?.state === 'ended') table.sets.byName.get(job.set).state = 'open';",
   ]),
+  mutant("the job store's new leader separates the priorities of a key", 'a key runs one job at a time', [
+    LOADER,
+    'table.rows.baseKey[slot] = reader.number();',
+    'reader.number();',
+  ]),
+  ...[
+    ['whose job was leased again', '({ isSuperseded }) => !isSuperseded', '() => true'],
+    ['whose key another claim has', 'isSameClaim(holder, expired)', 'holder !== undefined'],
+    ['and leaves its key open', 'table.withdrawKey(slot);', ''],
+  ].map(([name, ...change]) => ({
+    ...mutant(`the job store revives a lease ${name}`, 'a key has the leases of one claim', [
+      'libs/jobs/src/late-leases.ts',
+      ...change,
+    ]),
+    foundBy: 'libs/jobs/src/job-machine-model.spec.ts',
+  })),
   mutant('the job store repeats output', 'a worker repeats a call whose response was lost', [
     'libs/jobs/src/lease-writes.ts',
     'last?.token === token ? last.indexInLease + 1 - index : 0',
