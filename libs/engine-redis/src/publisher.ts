@@ -5,7 +5,6 @@ import {
   PublishCall,
   StallDetector,
   TrunklineError,
-  fnv1a,
 } from '@trunkline/bus/engine';
 import { JOB_HEADER } from '@trunkline/jobs';
 import type { ChannelConfig } from './channels.js';
@@ -13,6 +12,7 @@ import { CURRENT_MARK } from './connection/release-mark.js';
 import { FIXED_FIELDS, fieldsOf } from './delivery.js';
 import { PartitionWriter, type PendingMessage } from './partition-writer.js';
 import type { RedisContext } from './context.js';
+import { partitionOfKey } from './partitioning.js';
 
 /** More would not fit on Redis's Lua stack. */
 const MAX_HEADERS = 1_000;
@@ -141,7 +141,7 @@ export class Publisher {
     if (partition !== undefined) return writers[partition];
     const { length } = writers;
     return writers[
-      routingKey === undefined ? this.#rotationOf(channel).next(length, group) : fnv1a(routingKey) % length
+      routingKey === undefined ? this.#rotationOf(channel).next(length, group) : partitionOfKey(routingKey, length)
     ];
   }
 

@@ -1,13 +1,13 @@
 import { utf8 } from '@trunkline/kernel';
 import { kindNumbers } from './claim.js';
 import { JOB_LIMITS } from './limits.js';
-import { type MachineJob, type MachinePage, describeJob, isVisible, listJobs, statsOf } from './queries.js';
+import { type MachineJob, type MachinePage, describeJob, isVisible, keyTimes, listJobs, statsOf } from './queries.js';
 import type { JobSetInfo } from './set-types.js';
 import type { JobTable } from './table/job-table.js';
 import type { NamePage } from './table/name-order.js';
 import { NONE } from './table/rows.js';
 import type { NameQuery, TenantInfo } from './tenant-types.js';
-import type { JobAdmission, JobQuery, JobStats, Now } from './types.js';
+import type { JobAdmission, JobQuery, JobStats, KeyTimes, Now } from './types.js';
 
 /** The operations of a `JobMachine` that change nothing. */
 export class MachineView {
@@ -78,6 +78,11 @@ export class MachineView {
 
   stats(now: Now): JobStats {
     return statsOf(this.table, now.wallMs);
+  }
+
+  /** For a key without a tenant. */
+  keyTimes(key: Uint8Array): KeyTimes {
+    return keyTimes(this.table, key);
   }
 
   /** What became of a record that has been added. */

@@ -1,9 +1,10 @@
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { JOB_STATES, type JobState } from './job-states.js';
 import { INTERNAL_ID_PREFIX, JOB_LIMITS } from './limits.js';
+import { hashKey } from './table/hashes.js';
 import type { JobTable } from './table/job-table.js';
 import { Details, FREE, NONE, PARKED, isFinished, reportedState } from './table/rows.js';
-import type { JobInfo, JobQuery, JobStats } from './types.js';
+import type { JobInfo, JobQuery, JobStats, KeyTimes } from './types.js';
 
 /** A job, with what only the machine's host can resolve. */
 export interface MachineJob extends JobInfo {
@@ -63,6 +64,15 @@ export function statsOf(table: JobTable, nowMs: number): JobStats {
   }
   const byState = Object.fromEntries(JOB_STATES.map((state, code) => [state, counts[code]!]));
   return { counts: byState as Record<JobState, number>, oldestWaitingMs: nowMs - oldestMs };
+}
+
+export function keyTimes({ rows, keys, tenants }: JobTable, key: Uint8Array): KeyTimes {
+  const hash = hashKey(key, JOB_LIMITS.priorityLevels, tenants.at(0).salt);
+  const timeOf = (slot: number): number => Math.max(1, rows.enqueuedAtMs[slot]!, rows.dueAtMs[slot]!);
+  const firsts = keys.firstsOf(hash);
+  if (firsts.length === 0) return { anyMs: 0, normalMs: 0 };
+  const normal = keys.first(hash);
+  return { anyMs: Math.min(...firsts.map(timeOf)), normalMs: normal === NONE ? 0 : timeOf(normal) };
 }
 
 /** Scans the rows once, and keeps at most two pages of them. */

@@ -263,6 +263,14 @@ export interface JobCleaning {
   readonly olderThanMs: number;
 }
 
+/** When the first jobs of a key became available, or 0 if there is none. Delayed jobs do not count. */
+export interface KeyTimes {
+  /** The earliest of all priorities. */
+  readonly anyMs: number;
+  /** That of the lowest priority. */
+  readonly normalMs: number;
+}
+
 export interface JobStats {
   /** Untracked jobs count while they are unfinished. */
   readonly counts: Readonly<Record<JobState, number>>;

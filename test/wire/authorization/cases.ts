@@ -135,7 +135,8 @@ export const CASES: readonly Case[] = [
   ...(['list', 'watchJob', 'updates', 'admissions', 'tenants', 'sets'] as const).map((name) =>
     jobCall(name, [['Topic:Read', 'Topic:Write']]),
   ),
-  jobCall('stats', ['Topic:Describe']),
+  jobCall('stats', ['Topic:Describe'], 'stats', { keys: [] }),
+  jobCall('stats', ['Topic:Read'], 'stats with keys', { keys: [Uint8Array.of(1)] }),
   jobCall(undefined, ['Topic:Describe'], 'without an operation'),
   jobCall('watchQueue', ['Topic:Describe']),
   jobCall('stage', ['Topic:Describe']),

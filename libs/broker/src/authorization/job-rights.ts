@@ -29,7 +29,7 @@ export function requireJobRights(call: DecodedJobCall, access: Access | undefine
     access.enforce('Read', 'Topic', topic);
   } else if (call.change ?? call.cancelSet) {
     access.enforce('Write', 'Topic', topic); // A sender can already discard a job, by replacing it.
-  } else if (call.read !== null || lookup?.withRecord === true) {
+  } else if (call.read !== null || lookup?.withRecord === true || (call.stats?.keys.length ?? 0) > 0) {
     access.enforce('Read', 'Topic', topic);
   } else if (lookup ?? call.list ?? call.watchJob ?? call.updates ?? call.admissions ?? call.tenants ?? call.sets) {
     if (!access.allows('Write', 'Topic', topic)) access.enforce('Read', 'Topic', topic);

@@ -115,8 +115,9 @@ function queueOperationOf(call: JobCall, queue: ServedQueue): Operation | undefi
   if (stats !== null) {
     return (jobs, now) => {
       const { counts, oldestWaitingMs } = jobs.stats(now);
+      const keyTimes = stats.keys.map((key) => jobs.keyTimes(key));
       return {
-        stats: { counts: countsOf(counts), oldestWaitingMs, workers: queue.workers.count },
+        stats: { counts: countsOf(counts), oldestWaitingMs, workers: queue.workers.count, keyTimes },
       };
     };
   }

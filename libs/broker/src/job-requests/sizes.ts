@@ -12,6 +12,7 @@ const JOB_BYTES = 256;
 export function callBytes(call: DecodedJobCall): number {
   const { topic, settle, renew, claim, join, lookup, progress, checkpoint, emit, watchJob, admissions } = call;
   let bytes = CALL_BYTES + 2 * (topic.length + (lookup?.id.length ?? 0) + (progress?.json.length ?? 0));
+  for (const key of call.stats?.keys ?? []) bytes += 8 + key.length;
   bytes += 8 * ((renew?.length ?? 0) + (join?.lostClaims.length ?? 0) + (admissions?.length ?? 0));
   bytes += (checkpoint?.json.length ?? 0) + 2 * ((watchJob?.id.length ?? 0) + (watchJob?.seen?.progress?.length ?? 0));
   for (const item of emit?.items ?? []) bytes += ELEMENT_BYTES + item.length;
@@ -26,6 +27,7 @@ export function callBytes(call: DecodedJobCall): number {
 export function resultBytes(all: CallResult): number {
   const { records, leases = [], jobs = [], lost = [], revoked = [], admissions, tenants, sets, outputs, updates } = all;
   let bytes = (records?.length ?? 0) + 8 * (lost.length + revoked.length) + (admissions?.length ?? 0);
+  bytes += 16 * (all.stats?.keyTimes?.length ?? 0);
   for (const { id, kind, resume } of leases)
     bytes += LEASE_BYTES + (id?.length ?? 0) + kind.length + (resume?.checkpoint?.length ?? 0);
   for (const { name } of tenants ?? sets ?? []) bytes += ELEMENT_BYTES + name.length;

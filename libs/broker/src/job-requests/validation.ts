@@ -87,6 +87,7 @@ function validateOutputCall({ checkpoint, emit, watchJob, updates }: DecodedJobC
 
 function validateQueueCall(call: DecodedJobCall): void {
   const { admissions, purge, clean, tenants, sets, changeTenant, tenantDefaults, cancelSet } = call;
+  if (call.stats !== null) requireRange('the number of keys', call.stats.keys.length, 0, JOB_LIMITS.batchSizeMax);
   if (admissions !== null) {
     requireRange('the number of offsets', admissions.length, 0, JOB_LIMITS.batchSizeMax);
     for (const offset of admissions) requireInteger('an offset', offset);

@@ -56,6 +56,7 @@ export function jobOperations(
     setRetention: machine.setRetention.bind(machine),
     checkpoint: machine.checkpoint.bind(machine),
     admission: machine.admission.bind(machine),
+    keyTimes: machine.keyTimes.bind(machine),
     purge: machine.purge.bind(machine),
     clean: machine.clean.bind(machine),
     tenant: machine.tenant.bind(machine),

@@ -86,6 +86,7 @@ type UnchangedOperation =
   | 'setRetention'
   | 'checkpoint'
   | 'admission'
+  | 'keyTimes'
   | 'purge'
   | 'clean'
   | 'tenant'

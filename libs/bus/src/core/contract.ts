@@ -101,14 +101,16 @@ export function queue<T, In>(name: string, codec: Codec<T, In>, options: QueueOp
   });
 }
 
-/** A bounded queue uses only its first partition, so new jobs could overtake those of their key in the others. */
+/** A bounded queue uses only its first partition. */
 function checkMaxWaiting(name: string, options: QueueOptions): void {
   const { maxWaiting, partitions = 1, priorities } = options;
   checkInteger(`queue ${name}: maxWaiting`, maxWaiting, WAITING_MAX);
   const isTrackedQueue = Reflect.get(options, 'tracked') === true;
   if (partitions === 1 || needsOnePartition({ priorities: Boolean(priorities), tracked: isTrackedQueue })) return;
-  const advice = 'omit partitions; if the queue has jobs with keys, first stop its senders until it is empty';
-  throw new TrunklineError('MISUSE', `queue ${name}: maxWaiting needs one partition, got ${partitions}; ${advice}`);
+  throw new TrunklineError(
+    'MISUSE',
+    `queue ${name}: maxWaiting needs one partition, got ${partitions}; omit partitions`,
+  );
 }
 
 function callWithOneReply<Request, Reply, RequestIn = Request, ReplyIn = Reply>(

@@ -14,6 +14,7 @@ import type {
   JobSighting,
   JobStats,
   JobUpdates,
+  KeyTimes,
   LeasedState,
   NameQuery,
   OutputAdmission,
@@ -115,6 +116,8 @@ export interface StoredQueue {
   clean(cleaning: JobCleaning): Promise<number>;
   readonly tenants: StoredTenants;
   readonly sets: StoredSets;
+  /** Absent if the store itself orders a key across partitions. */
+  readonly keys?: StoredKeys;
   /**
    * Waits until the job differs from `seen` or has more output, and reports it. It resolves at once without `seen`, and
    * if the job has finished. Output starts after `seen.outputs` if the offsets are equal, and otherwise at the first item.
@@ -140,6 +143,16 @@ export interface JobReport {
 export interface Page<Item> {
   readonly items: readonly Item[];
   readonly hasMore: boolean;
+}
+
+/** Where the keys without a tenant have jobs. */
+export interface StoredKeys {
+  /** As far as it is known without a request. */
+  partitionCount(): number;
+  /** Where `publish` puts a record with this key and no partition. */
+  partitionOf(key: Uint8Array): number;
+  /** One result for each key, or none if the server cannot report them. */
+  times(partition: number, keys: readonly Uint8Array[]): Promise<readonly KeyTimes[]>;
 }
 
 /** The named tenants of partition 0. */
@@ -197,7 +210,7 @@ export interface JobWorker {
   readonly isLocal?: boolean;
   /**
    * Waits, without polling, until it has leased at least one job or the signal is aborted; the result may then be empty.
-   * The jobs of one key are in order. `sinceMs` is a time on the engine's monotonic clock, shortly before the leases
+   * A key's jobs are adjacent and in order. `sinceMs` is a time on the engine's monotonic clock, shortly before the leases
    * were granted. It rejects while the server is unreachable, and the leases of a lost response are given back.
    */
   claim(

@@ -53,9 +53,9 @@ it('rejects a failure hook that could never run, or whose option would be ignore
   );
 });
 
-it('rejects a maxWaiting that would move keys to the first partition, ahead of their waiting jobs', () => {
+it('rejects a maxWaiting on a queue that spreads its jobs over partitions', () => {
   const options = { partitions: 4, maxWaiting: 10 };
-  expect(() => queue('sync', text(), options)).toThrow(/MISUSE.*maxWaiting needs one partition.*until it is empty/);
+  expect(() => queue('sync', text(), options)).toThrow(/MISUSE.*maxWaiting needs one partition.*omit partitions/);
   expect(queue('sync', text(), { ...options, tracked: true }).maxWaiting).toBe(10);
 });
 

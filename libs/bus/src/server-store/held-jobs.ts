@@ -36,7 +36,7 @@ export class HeldJobs {
       const run = hasExpiredBefore(lease) ? runs.get(identityOf(lease)) : undefined;
       if (run === undefined) {
         // The resumed run may yet fail, so the later jobs of its key must wait in the store.
-        lease.isWithheld = key !== null && resumedKeys.some((other) => bytesEqual(other, key));
+        lease.isWithheld ||= key !== null && resumedKeys.some((other) => bytesEqual(other, key));
         return true;
       }
       this.delete(run);

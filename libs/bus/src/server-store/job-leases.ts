@@ -9,6 +9,7 @@ import { LeasedJob, jobSettlement } from './leased-job.js';
 import { PermitWait } from './permit-wait.js';
 import type { SlowedTenants } from './slowed-tenants.js';
 import type { SpareClaims } from './spare-claims.js';
+import { SplitKeys } from './split-keys.js';
 
 /** After a failure, a claim that has waited this long without another one shows that the store is back. */
 const RECOVERY_CLAIM_MS = 500;
@@ -45,10 +46,14 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   #revokedEarly: LeaseReference[] = [];
   #claiming: AbortController | undefined;
   readonly #claimWaiters: (() => void)[] = [];
+  readonly #splitKeys: SplitKeys | undefined;
   #hasFailed = false;
   #settling: Promise<void> | undefined;
 
-  constructor(private readonly deps: JobLeasesDependencies) {}
+  constructor(private readonly deps: JobLeasesDependencies) {
+    const { clock, stored, demand } = deps;
+    if (stored.keys !== undefined && demand.ignoresKeys !== true) this.#splitKeys = new SplitKeys(clock, stored.keys);
+  }
 
   get leaseMs(): number {
     const { isLocal, leaseMs, graceMs = leaseMs } = this.deps.worker;
@@ -83,6 +88,8 @@ export class JobLeases implements LeaseSource<LeasedJob> {
       // The bus and its engine may have different clocks.
       const grantedMs = sinceMs >= calledMs && sinceMs <= clock.monotonicMs() ? sinceMs : calledMs;
       const granted = jobs.map((job) => new LeasedJob(worker, job, grantedMs));
+      const checking = this.#splitKeys?.check(granted);
+      if (checking !== undefined) await checking;
       const leases = this.settlesLate ? this.#held.resumeRuns(granted) : granted;
       for (const lease of leases) this.#hold(lease);
       if (leases.length === 0) wake();

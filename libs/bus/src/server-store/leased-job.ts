@@ -25,6 +25,8 @@ export class LeasedJob implements Lease, LeaseReference {
   isSettling = false;
   /** It must go back to the store without starting. */
   isWithheld = false;
+  /** The least delay of its release. */
+  postponedMs = 0;
   readonly kind: string;
   id: string | undefined;
   hasStarted = false;
@@ -100,7 +102,13 @@ export function jobSettlement(settlement: Settlement<LeasedJob>): JobSettlement 
       if (outcome === 'fail' && error !== undefined) return { partition, token, kind: 'fail', error };
       return { partition, token, kind: 'complete', result };
     case 'release':
-      return { partition, token, kind: 'release', hasStarted, delayMs: Math.ceil(settlement.delayMs ?? 0) };
+      return {
+        partition,
+        token,
+        kind: 'release',
+        hasStarted,
+        delayMs: Math.ceil(Math.max(settlement.delayMs ?? 0, settlement.lease.postponedMs)),
+      };
     case 'expire':
       return { partition, token, kind: 'expire' };
     case 'retry': {

@@ -9,6 +9,7 @@ import {
   type JobRenewal,
   type JobSettlement,
   type JobSighting,
+  type KeyTimes,
   type JobStats,
   type JobUpdates,
   type LeasedState,
@@ -105,6 +106,12 @@ export class JobPartitionClient implements TopicPartition {
     const { admissions } = await this.#request({ admissions: offsets }, { sizeBytes: TOKEN_BYTES * offsets.length });
     if (admissions.length !== offsets.length) throw new KafkaError('PROTOCOL_VIOLATION', 'admissions are missing');
     return admissions.map((code) => nameOfCode('an admission', JOB_ADMISSIONS, code));
+  }
+
+  /** Empty if the broker is of an earlier release. */
+  async keyTimes(keys: readonly Uint8Array[]): Promise<readonly KeyTimes[]> {
+    const sizeBytes = keys.reduce((sum, { length }) => sum + TOKEN_BYTES + length, 0);
+    return (await this.#request({ stats: { keys } }, { sizeBytes })).stats?.keyTimes ?? [];
   }
 
   async record(offset: number): Promise<ReceivedJobRecord | undefined> {

@@ -7,6 +7,7 @@ import {
   type JobWorkerOptions,
   type QueueStats,
   type StoredJob,
+  type StoredKeys,
   type StoredQueue,
   type StoredSets,
   type StoredTenants,
@@ -15,7 +16,7 @@ import {
   partitionQuery,
   positionedJob,
 } from '@trunkline/bus/engine';
-import { type JobClient, JobPartitionClient, JobSetClient, JobTenantClient } from '@trunkline/client';
+import { type JobClient, JobPartitionClient, JobSetClient, JobTenantClient, partitionOfKey } from '@trunkline/client';
 import type { JobCleaning, JobPurge, JobSighting, JobUpdates } from '@trunkline/jobs';
 import { KafkaWorker } from './kafka-worker.js';
 import { updatesOfAll } from './partition-updates.js';
@@ -27,6 +28,12 @@ type Page = Awaited<ReturnType<StoredQueue['list']>>;
 export class KafkaQueue implements StoredQueue {
   readonly tenants: StoredTenants;
   readonly sets: StoredSets;
+  readonly keys: StoredKeys = {
+    partitionCount: () => this.#knownPartitions(),
+    partitionOf: (key) => partitionOfKey(key, this.#knownPartitions()),
+    times: (partition, keys) =>
+      new JobPartitionClient(this.client, this.topic, partition).keyTimes(keys).catch(rethrow),
+  };
   readonly #first: JobPartitionClient;
 
   constructor(

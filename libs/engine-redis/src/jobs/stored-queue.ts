@@ -5,6 +5,7 @@ import {
   type JobWorkerOptions,
   type QueueStats,
   type StoredJob,
+  type StoredKeys,
   type StoredQueue,
   locateJob,
   mergeJobPages,
@@ -19,6 +20,7 @@ import {
   type JobSighting,
   type JobUpdates,
 } from '@trunkline/jobs';
+import { partitionOfKey } from '../partitioning.js';
 import { integerOf, sightingArguments } from './arguments.js';
 import { JobLookups } from './job-lookups.js';
 import type { JobPartition } from './job-partition.js';
@@ -26,7 +28,7 @@ import { JobWaits } from './job-waits.js';
 import { listJobs } from './listing.js';
 import { QueueMonitor } from './queue-monitor.js';
 import type { QueuePartitions } from './queue-partitions.js';
-import { readJob, readOptional, readRecord, readReport } from './replies.js';
+import { readJob, readList, readOptional, readRecord, readReport } from './replies.js';
 import { RedisSets } from './sets.js';
 import { partitionStats, totalStats } from './stats.js';
 import { RedisTenants } from './tenants.js';
@@ -42,6 +44,17 @@ interface PartitionWaits {
 export class RedisStoredQueue implements StoredQueue {
   readonly tenants: RedisTenants;
   readonly sets: RedisSets;
+  readonly keys: StoredKeys = {
+    partitionCount: () => this.partitions.all.length,
+    partitionOf: (key) => partitionOfKey(key, this.partitions.all.length),
+    times: async (partition, keys) => {
+      const reader = await this.partitions.all[partition]!.request('key_times', keys);
+      return readList(reader, () => {
+        reader.count();
+        return { anyMs: reader.integer(), normalMs: reader.integer() };
+      });
+    },
+  };
   readonly #workers = new Set<RedisJobWorker>();
   readonly #monitor: QueueMonitor;
   readonly #waits: PartitionWaits[] = [];

@@ -30,12 +30,15 @@ export class KeyQueues {
   rivalsOf(slot: number): readonly number[] {
     const { key, baseKey, priority } = this.rows;
     if (key[slot] === 0 || (this.#urgentPriorities.length === 0 && baseKey[slot] === 0)) return NO_SLOTS;
-    const base = baseKey[slot] || key[slot]!;
-    const rivals = this.#urgentPriorities.map((other) =>
-      other === priority[slot] ? NONE : this.#urgentFirsts.find(base + other, base + other, this.#matchesUrgent),
+    return this.firstsOf(baseKey[slot] || key[slot]!).filter((first) => priority[first] !== priority[slot]);
+  }
+
+  /** The first job of each priority, highest first. `base` is the key's hash at the lowest priority. */
+  firstsOf(base: number): number[] {
+    const urgent = this.#urgentPriorities.map((each) =>
+      this.#urgentFirsts.find(base + each, base + each, this.#matchesUrgent),
     );
-    if (baseKey[slot] !== 0) rivals.push(this.first(base));
-    return rivals.filter((rival) => rival !== NONE);
+    return [...urgent, this.first(base)].filter((first) => first !== NONE);
   }
 
   /** Whether any job with this job's key has a lease. */

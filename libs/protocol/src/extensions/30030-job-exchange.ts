@@ -161,7 +161,8 @@ const operations = {
       afterOffset: float64,
     }),
   ),
-  stats: optional(struct({})),
+  /** Also returns `keyTimes` for these keys, unless the broker is of an earlier release. */
+  stats: optional(struct({ keys: tagged(0, array(bytes)) })),
   tenants: optional(nameQuery),
   sets: optional(nameQuery),
   // The next seven return `value`. A leader returns the same one for a repeated `attemptId`.
@@ -282,7 +283,14 @@ const result = struct({
   /** One uncompressed batch with a record for each lease or requested job. Its offsets and timestamps are not used. */
   records: optional(bytes),
   /** `counts` is by state. */
-  stats: optional(struct({ counts: array(float64), oldestWaitingMs: float64, workers: int32 })),
+  stats: optional(
+    struct({
+      counts: array(float64),
+      oldestWaitingMs: float64,
+      workers: int32,
+      keyTimes: tagged(0, array(struct({ anyMs: float64, normalMs: float64 }))),
+    }),
+  ),
   admissions: withDefault(array(int8), []),
   tenants: withDefault(array(tenant), []),
   sets: withDefault(array(set), []),

@@ -1,5 +1,6 @@
 import { describe } from '@jest/globals';
 import type { Kit } from '../kit.js';
+import { describeChangedContracts } from './changed-contracts.js';
 import { describeJobAdmission } from './job-admission.js';
 import { describeJobKinds } from './job-kinds.js';
 import { describeJobOptions } from './job-options.js';
@@ -20,5 +21,6 @@ export function describeJobFeatures(kit: Kit): void {
     describeLongJobs(kit);
     describeTenants(kit);
     describeStoredSchedules(kit);
+    describeChangedContracts(kit);
   });
 }
