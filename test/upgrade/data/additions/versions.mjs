@@ -25,6 +25,7 @@ import * as schedule from './scenarios/schedule.mjs';
 import * as security from './scenarios/security.mjs';
 import * as segmentMarkers from './scenarios/segment-markers.mjs';
 import * as shareGroups from './scenarios/share-groups.mjs';
+import * as slowLeases from './scenarios/slow-leases.mjs';
 import * as storedJobs from './scenarios/stored-jobs.mjs';
 import * as trackedJobs from './scenarios/tracked-jobs.mjs';
 import * as transactions from './scenarios/transactions.mjs';
@@ -72,4 +73,5 @@ export const VERSIONS = {
     },
   },
   v8: { stores: { 'single-node': { jobPayloads } } },
+  v9: { stores: { ...onBrokers({ slowLeases }), redis: { slowLeases } } },
 };

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { JOB_HEADER } from '@trunkline/jobs';
 import { describeUnless, startRedis } from '@trunkline/testing';
 import { SourceTree, THIRD_RELEASE, whyUnavailable } from '../../release.mjs';
 import { whyNoRedis } from '../../requirements.mjs';
@@ -61,6 +62,22 @@ describeUnless(whyUnavailable(THIRD_RELEASE) ?? whyNoRedis, 'leases on Redis, be
     // The release acts after 2 s.
     await sleep(3_500);
     expect((await current.stats()).counts.running).toBe(2);
+  });
+
+  it('do not strand or reorder the other priorities of their key when it ends them', async () => {
+    const key = Buffer.from('ada');
+    const { released, leases } = await leaseJobs('priorities', key);
+    const headers = new Map([[JOB_HEADER.priority, Buffer.from('1')]]);
+    const send = (engine, value) =>
+      engine.publish([{ channel: 'priorities', key, value: Buffer.from(value), headers }]);
+    await send(engines[1], 'first');
+    await send(engines[0], 'second');
+    const other = await join(released);
+    expect(await claim(other, 9)).toEqual([]);
+    await other.settle(leases.map((lease) => ({ kind: 'complete', ...lease })));
+    timeMs += 5_000;
+    const { jobs } = await other.claim({ count: 9, bytes: 1e6, perKeyMax: 9 }, AbortSignal.timeout(20_000));
+    expect(jobs.map(({ record }) => Buffer.from(record.value).toString())).toEqual(['first', 'second']);
   });
 
   it('are not revived once it has claimed their job or their key', async () => {
