@@ -71,7 +71,7 @@ export const expected = () => ({
   checkpoints: [{ pages: 2 }, null],
   run: 'run',
   runs: {
-    scans: { scan: firstAttempts('scan', 'successor') },
+    scans: { scan: [['scan', 2], ...firstAttempts('successor')] },
     letters: { 'no key': firstAttempts('low', 'paused') },
     reminders: { 'no key': firstAttempts('urgent') },
     done: { 'no key': firstAttempts('done') },

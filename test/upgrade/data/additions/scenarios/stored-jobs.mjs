@@ -78,7 +78,7 @@ export const expected = () => ({
   },
   progress: { pages: 3 },
   runs: {
-    running: firstAttempts('running', 'waiting', 'replacement'),
+    running: [['running', 2], ...firstAttempts('waiting', 'replacement')],
     retrying: [['retrying', 2]],
     failed: firstAttempts('failed'),
     delayed: firstAttempts('delayed'),
