@@ -28,7 +28,9 @@ class Instance {
   }
 
   ready() {
-    return this.#role.next();
+    return this.#role.next().catch(({ message }) => {
+      throw new Error(`${this.name} did not start: ${message}`);
+    });
   }
 
   /** Runs a command of service/app.mjs. */
