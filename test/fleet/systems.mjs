@@ -1,10 +1,13 @@
 // The systems that a day runs on. A server has an `address`, `close()`, and `nodes` that restart on the same data.
 import { join } from 'node:path';
+import { Metadata } from '@trunkline/protocol';
 // Imported by path, because the index of @trunkline/testing needs Jest.
 import { freePort } from '../../libs/testing/dist/ports.js';
 import { startProcess } from '../../libs/testing/dist/process-fixture.js';
 import { startRedis } from '../../libs/testing/dist/redis-server.js';
+import { ClusterClient } from '../bench/lib/cluster-wire.mjs';
 import { trunklineNodes } from '../bench/lib/three-nodes.mjs';
+import { TIMEOUT_MS } from './wait.mjs';
 
 async function oneBroker(program, directory) {
   const address = `127.0.0.1:${await freePort()}`;
@@ -24,11 +27,26 @@ async function threeBrokers(program) {
   const cluster = await trunklineNodes({}, program, ports);
   await cluster.start();
   const nodes = cluster.ids.map((id) => ({
-    start: () => cluster.start([id]),
+    start: () => cluster.start([id]).then(() => waitUntilInSync(cluster)),
     stop: () => cluster.stop(id),
     kill: () => cluster.kill(id),
   }));
   return { address: { brokers: ports.map((port) => `127.0.0.1:${port}`) }, nodes, close: () => cluster.close() };
+}
+
+/** An operator restarts the next node only after the previous one has caught up. */
+async function waitUntilInSync(cluster) {
+  const client = new ClusterClient(cluster);
+  const isInSync = ({ isrNodes, replicaNodes }) => isrNodes.length === replicaNodes.length;
+  const accept = ({ brokers, topics }) =>
+    (brokers.length === cluster.ids.length && topics.every(({ partitions }) => partitions.every(isInSync))) ||
+    undefined;
+  const body = { topics: null, allowAutoTopicCreation: false };
+  try {
+    await client.request(Metadata, 9, body, accept, { everyMs: 500, waitMs: TIMEOUT_MS });
+  } finally {
+    client.close();
+  }
 }
 
 /** Like the broker, this Redis flushes each write before it responds. */

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** Longer than a blocked handler and a lease together. */
-const TIMEOUT_MS = 150_000;
+export const TIMEOUT_MS = 150_000;
 const POLL_MS = 500;
 
 /** Rejects if `promise` takes too long. `describe` returns what was awaited. */
