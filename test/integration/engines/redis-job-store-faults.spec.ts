@@ -238,11 +238,16 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
   it('works with the documented ACL rules, and changes nothing if a command is denied', async () => {
     const server = await fixture.server();
     server.cli('acl', 'setuser', 'app', 'on', '>secret', '~tl:*', '&tl:*', '+@all', '-@dangerous', '+info');
-    const { engine, queue, join } = await openQueue(server, { username: 'app', password: 'secret' });
+    const timeMs = Date.now(); // A poll stores its time.
+    const options = { username: 'app', password: 'secret', jobTimeMs: () => timeMs };
+    const { engine, queue, join } = await openQueue(server, options);
     const worker = await join();
     await engine.publish([job('1', { id: 'a' }, 'ada')]);
-    const stored = () =>
-      ['state', 'records', 'index'].map((name) => server.cli('--no-raw', 'dump', keyOf(`jobs:${name}`)));
+    const stored = () => [
+      ...['state', 'index'].map((name) => server.cli('--no-raw', 'dump', keyOf(`jobs:${name}`))),
+      // Even a read may change the order of a hash.
+      ...server.cli('--csv', 'hgetall', keyOf('jobs:records')).trim().split(',').toSorted(),
+    ];
     const before = stored();
     server.cli('acl', 'setuser', 'app', '-zrem');
     await expect(queue.change('a', 'cancel')).rejects.toThrow('may not run ZREM');
