@@ -354,5 +354,8 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
   afterEach(() => Promise.all(cleanups.splice(0).map((cleanup) => cleanup())));
   afterAll(() => server.close());
 
-  it.each(seedsToRun(8))('behaves like JobMachine with seed %d', (seed) => compareRun(server, seed, cleanups));
+  // Seed 108 repeats internal jobs at one due time, which few seeds do.
+  it.each([...seedsToRun(8), 108])('behaves like JobMachine with seed %d', (seed) =>
+    compareRun(server, seed, cleanups),
+  );
 });

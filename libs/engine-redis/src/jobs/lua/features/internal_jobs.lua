@@ -2,6 +2,7 @@
 -- `ext`: internal_jobs, internal_leases. `index`: s time order seq, like t. Their blocks have the state 0.
 local extension = require('features.extension')
 local features = require('lib.features')
+local partition = require('lib.partition')
 local pending = require('lib.pending')
 local picking = require('lib.picking')
 local records = require('lib.records')
@@ -10,7 +11,7 @@ local storage = require('lib.storage')
 local transitions = require('lib.transitions')
 
 local ext = extension.counters
-local state = require('lib.partition').state
+local state = partition.state
 
 local internal_jobs = {}
 
@@ -43,6 +44,7 @@ function internal_jobs.delay(job, due_at)
   features.output.set_checkpoint(job, nil)
   records.set_state(job, states.DELAYED)
   job.since, job.extra.due_at = math.min(due_at, storage.NEVER - 1), due_at
+  job.order = partition.next_turns(1)
   transitions.set_timer(job, job.since)
 end
 
