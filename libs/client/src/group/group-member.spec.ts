@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { AnyApi } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
@@ -152,6 +153,53 @@ describe('GroupMember on a Trunkline broker', () => {
       code: 'MISUSE',
     });
     await member.close();
+  });
+
+  it('commits in the next generation when it closes during a rebalance', async () => {
+    const groupId = 'closing-in-rebalance';
+    const offset = { topic: 'mail', partition: 0, offset: 7 };
+    const closed = Promise.withResolvers<void>();
+    let isArmed = false;
+    const cluster = interceptRequests(client.cluster, async (api, options) => {
+      if (isArmed && api.name === 'JoinGroup') setImmediate(() => closed.resolve(member.close(5_000)));
+      // The coordinator starts the next generation before the commit arrives, and completes it afterwards.
+      if (isArmed && api.name === 'OffsetCommit') await sleep(100);
+      if (isArmed && api.name === 'SyncGroup') await sleep(300);
+      return options;
+    });
+    const member: GroupMember = new GroupMember(
+      cluster,
+      { groupId, topics: ['mail'] },
+      { onAssigned: () => {}, onRevoked: (): Promise<void> => member.commit([offset]), onLost: () => {} },
+    );
+    await member.ready;
+    isArmed = true;
+    member.rejoin('another member has joined');
+    await closed.promise;
+    const { member: next } = join(client.cluster, { groupId });
+    expect(await next.committed([offset])).toMatchObject([{ offset: 7 }]);
+    await next.close();
+  });
+
+  it('commits and closes without waiting for a member that delays the rebalance', async () => {
+    const groupId = 'closing-beside-slow';
+    const resumed = Promise.withResolvers<void>();
+    let [isSlow, isDelaying] = [false, false];
+    const slowCluster = interceptRequests(client.cluster, async (api, options) => {
+      isDelaying ||= isSlow && api.name === 'JoinGroup';
+      if (isDelaying) await resumed.promise;
+      return options;
+    });
+    const [slow, { member }] = [join(slowCluster, { groupId }), join(client.cluster, { groupId })];
+    await until('each reads one', () => slow.owned.size === 1 && member.assigned.length === 1);
+    isSlow = true;
+    const third = join(client.cluster, { groupId });
+    await until('the rebalance waits', () => isDelaying && member.state === 'rebalancing');
+    const committed = member.commit([{ ...member.assigned[0]!, offset: 7 }]);
+    await Promise.all([expect(committed).resolves.toBeUndefined(), member.close(5_000)]);
+    expect(member.state).toBe('closed');
+    resumed.resolve();
+    await Promise.all([slow.member.close(), third.member.close()]);
   });
 
   it('closes idempotently, and immediately if it never joined', async () => {

@@ -312,7 +312,7 @@ export class GroupMember {
       const held = new Set(this.#machine.held.map(nameOfPartition));
       this.#membership = {
         ...this.#machine.identity,
-        isStable: this.#machine.state === 'stable' || this.#isClosing,
+        isStable: this.#machine.state === 'stable' || (this.#isClosing && !this.#machine.isJoining),
         holds: (partition) => held.has(nameOfPartition(partition)),
       };
     }

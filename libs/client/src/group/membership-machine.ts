@@ -40,6 +40,10 @@ export abstract class MembershipMachine<Request, Response> implements Membership
     return this.ownership.held;
   }
 
+  get isJoining(): boolean {
+    return false;
+  }
+
   get lastError(): KafkaError | undefined {
     return this.currentError;
   }

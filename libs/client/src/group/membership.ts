@@ -64,6 +64,8 @@ export type MembershipInput<Response> =
 /** The interface between either protocol's state machine and its driver. */
 export interface Membership<Request, Response> {
   readonly state: MemberState;
+  /** Whether it is between two generations of the classic protocol. */
+  readonly isJoining: boolean;
   readonly identity: MemberIdentity;
   readonly held: readonly TopicPartition[];
   /** When it needs a `wake` input; Infinity if it waits only for other inputs. */

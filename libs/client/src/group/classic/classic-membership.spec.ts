@@ -333,11 +333,11 @@ describe('a member of a classic group', () => {
     expect(script.released()).toEqual(['left']);
   });
 
-  it('aborts a pending join in order to leave', () => {
+  it('aborts a pending join in order to leave, once its partitions are released', () => {
     const script = new Script().member();
     script.changed();
-    expect(script.close()).toEqual(['abortRequest', 'revoke a/0 a/1']);
-    expect(script.released()).toEqual(['send leave']);
+    expect(script.close()).toEqual(['revoke a/0 a/1']);
+    expect(script.released()).toEqual(['abortRequest', 'send leave']);
   });
 
   it('retries slowly after an error that needs an operator', () => {

@@ -64,6 +64,8 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
   #protocolName = '';
   #isLeader = false;
   #hadAssignment = false;
+  /** It was closed during a rebalance, in which it stays until its partitions are released. */
+  #isClosePending = false;
   #rejoinReason: string | undefined;
   #failedJoins = 0;
   #retryAtMs = Infinity;
@@ -88,6 +90,10 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
   /** Whether it led the last rebalance, in which case it watches the group's topics. */
   get isLeader(): boolean {
     return this.#isLeader;
+  }
+
+  override get isJoining(): boolean {
+    return ['waiting', 'joining', 'assigning', 'syncing'].includes(this.#phase);
   }
 
   override get wakeAtMs(): number {
@@ -145,6 +151,7 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
         this.#close(input.nowMs);
         break;
     }
+    if (this.#isClosePending && this.isJoining && this.ownership.isEmpty) this.#close(input.nowMs);
   }
 
   #onWake(nowMs: number): void {
@@ -251,7 +258,7 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
   }
 
   #synced(assigned: readonly TopicPartition[], nowMs: number): void {
-    this.#phase = 'stable';
+    this.#phase = this.#isClosePending ? 'closing' : 'stable';
     this.currentError = undefined;
     this.#hadAssignment = true;
     this.backoff.reset();
@@ -259,6 +266,7 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
     this.heartbeatAtMs = nowMs + this.options.heartbeatMs;
     this.#heldGeneration = this.#generation;
     this.#heldBefore = [];
+    if (this.#isClosePending) return;
     const { added, revoked } = this.ownership.assign(assigned);
     this.effects.push({ kind: 'assigned', partitions: added, isRebalance: true });
     this.#startRevocation(revoked);
@@ -341,7 +349,7 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
     this.currentError = error;
     this.lose();
     if (error.code !== 'ILLEGAL_GENERATION') this.#memberId = '';
-    if (this.#phase === 'closing') return this.#end();
+    if (this.#phase === 'closing' || this.#isClosePending) return this.#end();
     this.#rejoin(`the member was fenced: ${error.code}`, nowMs);
   }
 
@@ -362,7 +370,7 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
 
   #fail(error: KafkaError): void {
     this.lose();
-    if (this.#phase === 'closing') return this.#end();
+    if (this.#phase === 'closing' || this.#isClosePending) return this.#end();
     this.#phase = 'failed';
     this.effects.push({ kind: 'failed', error });
   }
@@ -370,6 +378,11 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
   #close(nowMs: number): void {
     if (this.#phase === 'closing' || this.#phase === 'leaving') return;
     if (this.#phase === 'idle') return this.#end();
+    if (this.isJoining && !this.ownership.isEmpty) {
+      // The coordinator may start the next generation at any time, and then accepts the last commits only in that one.
+      this.#isClosePending = true;
+      return this.revoke(this.ownership.revokeAll());
+    }
     // Stop waiting for the request in flight: a join may be held for minutes, and a heartbeat no longer matters.
     this.hasRequestInFlight = false;
     if (this.#phase === 'joining' || this.#phase === 'syncing') this.effects.push({ kind: 'abortRequest' });
