@@ -1,3 +1,4 @@
+export * from './after-active-time.js';
 export * from './after-pending-io.js';
 export * from './backoff.js';
 export * from './base64.js';

@@ -1,4 +1,4 @@
-import { type Clock, backoffDelayMs, invariant } from '@trunkline/kernel';
+import { type Clock, afterActiveTime, backoffDelayMs, invariant } from '@trunkline/kernel';
 import { localStateFields } from '../core/deprecated-port/renamed-fields.js';
 import { RedeliverAfter } from '../core/engine-errors.js';
 import type { Deliver, Delivery, DeliveryOrder, FinishingDeliveries, SubscriptionCapacity } from '../core/engine.js';
@@ -444,7 +444,11 @@ export class PartitionDispatcher {
   async #release(queue: PartitionQueue, deadlineMs: number): Promise<number> {
     if (queue.state === 'assigned') queue.state = 'releasing';
     queue.cancelTimers();
-    if (!queue.idle.isEmpty()) await waitAtMost(this.#options.clock, deadlineMs, queue.idle.wait());
+    if (!queue.idle.isEmpty()) {
+      const deadline = afterActiveTime(this.#options.clock, deadlineMs, () => this.#revoke(queue));
+      await queue.idle.wait();
+      deadline.cancel();
+    }
     const position = queue.replicatedPosition;
     this.#revoke(queue);
     return position;

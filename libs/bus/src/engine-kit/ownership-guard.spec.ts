@@ -4,6 +4,16 @@ import { PartitionDispatcher } from './dispatcher.js';
 import { OwnershipGuard } from './ownership-guard.js';
 import { StallDetector } from './stall-detector.js';
 
+const message = {
+  channel: 'c',
+  partition: 0,
+  key: null,
+  value: null,
+  headers: new Map(),
+  timestampMs: 0,
+  attempt: 1,
+};
+
 /** The timer runs only when a test calls `tick`. */
 function setUp() {
   const time = { ms: 0, tick: () => {} };
@@ -29,15 +39,6 @@ it('starts nothing after a stall until a later request is accepted, and then con
     mayStart: () => guard.mayStart(),
   });
   const partition = dispatcher.assign('c', 0, 0);
-  const message = {
-    channel: 'c',
-    partition: 0,
-    key: null,
-    value: null,
-    headers: new Map(),
-    timestampMs: 0,
-    attempt: 1,
-  };
   for (const offset of [0, 1, 2, 3]) partition.offer({ ...message, offset });
   await nextTick();
   time.ms += 500;
@@ -64,4 +65,18 @@ it('aborts once, and only after a process that woke up has had time to reach the
     (ms) => ((time.ms = ms), time.tick(), guard.suspend()),
   );
   expect(abortedAt).toEqual([20_000]);
+});
+
+it('does not count a stall against the deadline of a partition that is being released', async () => {
+  const { time, clock } = setUp();
+  let finish = () => {};
+  const deliver = () => new Promise<void>((resolve) => (finish = resolve));
+  const partition = new PartitionDispatcher({ order: 'none', concurrency: 1, clock, deliver }).assign('c', 0, 0);
+  partition.offer({ ...message, offset: 0 });
+  const released = partition.release(30_000);
+  time.ms = 60_000;
+  time.tick();
+  await nextTick();
+  finish();
+  expect(await released).toBe(1);
 });

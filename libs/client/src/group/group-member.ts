@@ -1,4 +1,4 @@
-import { asError, sleep } from '@trunkline/kernel';
+import { afterActiveTime, asError, sleep } from '@trunkline/kernel';
 import type { Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
 import type { SessionLease } from './classic/session-lease.js';
@@ -254,7 +254,7 @@ export class GroupMember {
       if (done.length > 0) release(done);
     };
     await new Promise<void>((resolve) => {
-      const timer = this.cluster.after(revokeTimeoutMs, () => {
+      const timer = afterActiveTime(this.cluster, revokeTimeoutMs, () => {
         this.cluster.ports.logger.warn('onRevoked did not finish in time', { group: groupId, revokeTimeoutMs });
         resolve();
       });
