@@ -7,7 +7,7 @@ import { GroupHeartbeat } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
 import { HoldingNetwork } from './holding-network.js';
 
-const CLIENT = { sessionTimeoutMs: 1_000, heartbeatMs: 100, commitMs: 10 };
+const CLIENT = { sessionTimeoutMs: 1_000, heartbeatMs: 300, commitMs: 10 };
 /** Longer than the session and its lease. */
 const BLOCK_MS = 1_800;
 
@@ -25,6 +25,7 @@ const overTcp = (network = new HoldingNetwork()) =>
   new KafkaEngine({ brokers: [broker.bootstrap], ...CLIENT }, { network });
 
 async function block(): Promise<void> {
+  await new Promise((resolve) => setImmediate(resolve)); // The broker's timers then run before it reads a heartbeat.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, BLOCK_MS);
   await yieldFor(400); // The member learns what has become of it before the handler returns.
 }
@@ -78,7 +79,6 @@ it('a success after leaseMs is committed if no other member has had the partitio
 
 it('a handler that blocks beyond leaseMs and obeys its signal gets enough time in its second run', async () => {
   const seen = await handle(overTcp(), async (isAborted) => {
-    await new Promise((resolve) => setImmediate(resolve)); // The broker's timers then run before it reads a heartbeat.
     await block();
     if (isAborted()) throw new Error('aborted');
   });

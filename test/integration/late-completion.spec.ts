@@ -18,10 +18,12 @@ const OPTIONS = {
 
 let broker: EmbeddedBroker;
 const engines: KafkaEngine[] = [];
+const finish: (() => void)[] = [];
 beforeEach(async () => {
   broker = await EmbeddedBroker.start({ memory: true, set: { 'group.min.session.timeout.ms': '500' } });
 });
 afterEach(async () => {
+  for (const done of finish.splice(0)) done(); // An engine that closes waits for its jobs.
   await Promise.all(engines.splice(0).map((engine) => engine.close()));
   await broker.close();
 });
@@ -38,7 +40,6 @@ async function startEngine(network?: HoldingNetwork): Promise<KafkaEngine> {
 it('a job that outlives its session does not affect the next assignment of its partition', async () => {
   const network = new HoldingNetwork();
   const [first, second] = [await startEngine(network), await startEngine()];
-  const finish: (() => void)[] = [];
   const work = (): Promise<void> => new Promise((resolve) => void finish.push(resolve));
   const publishJobs = async (): Promise<void> => {
     const jobs = Array.from({ length: 2 }, () => ({ channel: 'jobs', value: new Uint8Array(1), headers: new Map() }));
@@ -70,7 +71,6 @@ it('a job that outlives its session does not affect the next assignment of its p
 
 it('closing a subscription with a running job still commits finished jobs and leaves the group', async () => {
   const engine = await startEngine();
-  const finish: (() => void)[] = [];
   const member = await engine.subscribe(
     { ...OPTIONS, countsCrashes: true },
     () => new Promise((resolve) => void finish.push(resolve)),

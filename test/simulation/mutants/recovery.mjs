@@ -33,14 +33,58 @@ export const RECOVERY = [
     changes: [{ file: 'libs/engine-kafka/src/expired-offsets.ts', find: 'old.length === 0', replace: 'true' }],
   },
   {
-    name: 'redeliveries after a blocked event loop are not counted',
-    source: 'every redelivery is counted, bounded and logged',
-    foundBy: 'system',
+    name: 'a slow member gets no longer lease after it has lost a partition',
+    source: 'a message that always blocks still finishes',
+    foundBy: 'test/integration/blocked-members.spec.ts',
+    changes: [
+      { file: 'libs/engine-kafka/src/group-session.ts', find: '2 * stallMs + this.#stalls.timeoutMs', replace: '0' },
+    ],
+  },
+  {
+    name: 'a slow member discards its late results',
+    source: 'a late success counts if nobody else has had the partition',
+    foundBy: 'test/integration/blocked-members.spec.ts',
+    changes: [{ file: 'libs/engine-kafka/src/membership.ts', find: 'canRetain && wasGranted', replace: 'false' }],
+  },
+  {
+    name: 'a slow member resumes a partition that another has had',
+    source: 'a late success counts only if nobody else has had the partition',
+    foundBy: 'test/integration/late-completion.spec.ts',
     changes: [
       {
-        file: 'libs/engine-kafka/src/stall-detector.ts',
-        find: 'durationMs >= this.sessionTimeoutMs / 2',
+        file: 'libs/engine-kafka/src/crash-tracker.ts',
+        find: 'decodeCrashRecord(metadata).holder === this.options.processId',
+        replace: 'true',
+      },
+    ],
+  },
+  {
+    name: 'a slow member expires although it is connected',
+    source: 'a connected member keeps its partitions for leaseMs',
+    foundBy: 'libs/coordinator/src/group/member-lease.spec.ts',
+    changes: [{ file: 'libs/coordinator/src/group/membership.ts', find: 'lease.isConnected()', replace: 'false' }],
+  },
+  {
+    name: 'a slow member trusts a response from before its stall',
+    source: 'a member that wakes up asks the server first',
+    foundBy: 'libs/bus/src/engine-kit/ownership-guard.spec.ts',
+    changes: [
+      {
+        file: 'libs/bus/src/engine-kit/ownership-guard.ts',
+        find: 'sentMs < this.#unconfirmedSinceMs',
         replace: 'false',
+      },
+    ],
+  },
+  {
+    name: 'a slow member has a limit in the process of its broker',
+    source: 'a breakpoint is safe with an embedded broker',
+    foundBy: 'test/integration/blocked-members.spec.ts',
+    changes: [
+      {
+        file: 'libs/broker/src/handlers/groups/30070-group-heartbeat.ts',
+        find: 'isInProcess ? Infinity : request.leaseMs',
+        replace: 'request.leaseMs',
       },
     ],
   },
