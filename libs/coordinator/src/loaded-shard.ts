@@ -216,13 +216,14 @@ export class LoadedShard<Input, Record> {
   /** Releases the gates and runs the tasks that were queued behind them. */
   #release(held: readonly HeldKey[]): void {
     const { now } = this;
-    let slow: Set<string> | undefined;
+    let slow: Map<string, number> | undefined;
     for (const { key, mode, sinceMs } of held) {
       this.#gates.release(key, mode);
-      if (now.monotonicMs - sinceMs >= SLOW_COMMIT_MS) (slow ??= new Set()).add(key);
+      const waitedMs = now.monotonicMs - sinceMs;
+      if (waitedMs >= (slow?.get(key) ?? SLOW_COMMIT_MS)) (slow ??= new Map()).set(key, waitedMs);
     }
     if (slow !== undefined) {
-      for (const key of slow) this.machine.waited(key, now);
+      for (const [key, waitedMs] of slow) this.machine.waited(key, now, waitedMs);
       this.#scheduleTimer();
     }
     for (const { key } of held) {

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { ApiError, ZERO_UUID, silentLogger } from '@trunkline/kernel';
+import { ApiError, silentLogger } from '@trunkline/kernel';
 import { ManualClock } from '@trunkline/testing';
+import { type CommitOptions, commitRequest } from '../test/commit-request.js';
 import { MemoryShardLog } from '../test/memory-shard-log.js';
 import { subscription } from '../test/group-script.js';
 import { DEFAULT_GROUP_CONFIG } from './group/group-config.js';
@@ -55,20 +56,8 @@ function handled<Result>(response: Promise<Result>): Promise<Result> {
   return response;
 }
 
-interface CommitOptions {
-  readonly group?: string;
-  readonly partition?: number;
-  readonly memberId?: string;
-  readonly generation?: number;
-}
-
-function commit(offset: number, options: CommitOptions = {}): Promise<CommitAnswer> {
-  const { group = 'g', partition = 0, memberId = '', generation = -1 } = options;
-  const offsets = [
-    { topic: 't', topicId: ZERO_UUID, partition, offset: BigInt(offset), leaderEpoch: -1, metadata: '' },
-  ];
-  const claim = { groupId: group, generation, memberId, instanceId: null };
-  const request = { ...claim, unknownGroup: 'ILLEGAL_GENERATION' as const, retentionMs: -1, offsets };
+function commit(offset: number, options?: CommitOptions): Promise<CommitAnswer> {
+  const request = commitRequest(offset, options);
   return handled(runtime.submit((reply) => ({ kind: 'commit', request, reply })));
 }
 
@@ -244,6 +233,22 @@ describe('a shard whose log', () => {
     expect((await syncing).error).toBe('NONE');
     clock.advance(9_000);
     expect(await heartbeat(memberId, generation)).toBe('NONE');
+  });
+
+  it('is slow for every commit still removes a silent member', async () => {
+    const first = await join('live');
+    await sync(first.memberId, first.generation);
+    const [dead, { memberId, generation }] = await Promise.all([join('dead'), join('live', first.memberId)]);
+    await Promise.all([sync(dead.memberId, generation), sync(memberId, generation)]);
+    log.held = true;
+    for (let second = 0; second < 12; second++) {
+      const requests = [commit(second, { memberId, generation }), heartbeat(memberId, generation)];
+      await settle();
+      clock.advance(1_000);
+      log.commit();
+      await Promise.all(requests);
+    }
+    expect(runtime.machine.describe('g', runtime.now)?.members).toMatchObject([{ memberId }]);
   });
 
   it('fails rejects all pending requests and reloads from the log', async () => {

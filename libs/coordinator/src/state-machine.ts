@@ -47,9 +47,9 @@ export interface StateMachine<Input, Record> extends ReplicatedState<Record> {
   loaded(now: Now): void;
   /**
    * Called after a slow commit for this key, before its next decision. Its clients could neither be served nor receive
-   * responses during the commit.
+   * responses during the commit, which took `waitedMs`.
    */
-  waited(key: string, now: Now): void;
+  waited(key: string, now: Now, waitedMs?: number): void;
   /** The monotonic time at which `due` next returns inputs, or undefined if nothing is scheduled. */
   nextDueMs(): number | undefined;
   /** Returns the timer inputs that are due. Each is returned once. */

@@ -122,15 +122,17 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
   }
 
   /**
-   * Restarts all sessions, because heartbeats were queued behind the slow commit and its responses are only sent now.
+   * Restarts the sessions, because heartbeats were queued behind the slow commit and its responses are only sent now.
+   * A classic member tolerates a delay of a third of its session. If shorter ones restarted it, the commits of the other
+   * members would keep a dead member in its group for as long as the log is slow.
    */
-  waited(groupId: string, now: Now): void {
+  waited(groupId: string, now: Now, waitedMs = Infinity): void {
     for (const type of this.#types) type.waited(groupId, now);
     const group = this.#live.get(groupId);
     if (group === undefined) return;
     for (const member of group.members.values()) {
       const { sessionDeadlineMs, sessionTimeoutMs } = member;
-      if (sessionDeadlineMs !== undefined)
+      if (sessionDeadlineMs !== undefined && waitedMs >= sessionTimeoutMs / 3)
         member.sessionDeadlineMs = Math.max(sessionDeadlineMs, now.monotonicMs + sessionTimeoutMs);
     }
     this.#deadlines.set(groupId, group.nextDeadlineMs);
