@@ -247,7 +247,7 @@ async function formatted(nodes, controllerPorts) {
 }
 
 export const trunklineNodes = async (settings = {}, program = BROKER, ports) =>
-  formatted(new TrunklineNodes(ports ?? await freePorts(3), settings, program));
+  formatted(new TrunklineNodes(ports ?? (await freePorts(3)), settings, program));
 
 async function apacheKafka() {
   const ports = await freePorts(6);
