@@ -35,18 +35,19 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
   protocol: { imports: ['kernel'], pure: PURE },
   raft: { imports: ['kernel'], pure: PURE },
   jobs: { imports: ['kernel'], pure: PURE },
+  calls: { imports: ['kernel'], pure: PURE },
   platform: { imports: ['kernel'], pure: false, thirdParty: ['@node-rs/crc32', 'snappy', 'lz4-napi', 'node-forge'] },
 
   log: { imports: ['kernel', 'records'], pure: PURE },
   coordinator: { imports: ['kernel', 'protocol'], pure: PURE },
-  client: { imports: ['kernel', 'records', 'protocol', 'jobs'], pure: PURE },
+  client: { imports: ['kernel', 'records', 'protocol', 'jobs', 'calls'], pure: PURE },
 
   // The single-voter metadata log is a file of record batches. It needs `records`, and `log` for atomic file writes.
   metadata: { imports: ['kernel', 'records', 'protocol', 'raft', 'log'], pure: PURE },
-  bus: { imports: ['kernel', 'jobs'], pure: PURE, thirdParty: ['@standard-schema/spec', 'croner'] },
+  bus: { imports: ['kernel', 'jobs', 'calls'], pure: PURE, thirdParty: ['@standard-schema/spec', 'croner'] },
 
   broker: {
-    imports: ['kernel', 'records', 'protocol', 'raft', 'jobs', 'log', 'metadata', 'coordinator'],
+    imports: ['kernel', 'records', 'protocol', 'raft', 'jobs', 'calls', 'log', 'metadata', 'coordinator'],
     pure: PURE,
     thirdParty: ['re2js', 'jose'],
   },
@@ -57,9 +58,9 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
     thirdParty: ['@bufbuild/protobuf', 'ajv', 'ajv-draft-04', 'avsc'],
   },
   postgres: { imports: ['kernel', 'bus', 'platform'], pure: false },
-  'engine-memory': { imports: ['kernel', 'jobs', 'bus', 'platform'], pure: false },
-  'engine-redis': { imports: ['kernel', 'jobs', 'bus', 'platform'], pure: false, thirdParty: ['ioredis'] },
-  'engine-kafka': { imports: ['kernel', 'jobs', 'bus', 'client', 'platform'], pure: false },
+  'engine-memory': { imports: ['kernel', 'jobs', 'calls', 'bus', 'platform'], pure: false },
+  'engine-redis': { imports: ['kernel', 'jobs', 'calls', 'bus', 'platform'], pure: false, thirdParty: ['ioredis'] },
+  'engine-kafka': { imports: ['kernel', 'jobs', 'calls', 'bus', 'client', 'platform'], pure: false },
 
   // `platform` supplies Node's clock and random source to the bus. The `testing` entry uses the memory engine.
   nest: { imports: ['kernel', 'bus', 'platform', 'engine-memory'], pure: false, thirdParty: NEST },

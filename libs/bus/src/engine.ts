@@ -33,6 +33,9 @@ export { countsCrashes, crashFields, crashesOf } from './core/deprecated-port/re
 export type { AdaptedEngine, AnyEngine, Engine, EngineFeatures, RatePlace } from './core/deprecated-port/types.js';
 export type {
   BusEngine,
+  CallLink,
+  CallLinkListener,
+  CallRouting,
   ChannelSpec,
   Dedupe,
   Deliver,

@@ -5,6 +5,7 @@ import type { OutgoingMessage } from './port/messages.js';
 import type { Deliver, Subscription, SubscriptionOptions } from './port/subscriptions.js';
 
 export type * from './port/admin.js';
+export type * from './port/calls.js';
 export type * from './port/capabilities.js';
 export type * from './port/channels.js';
 export type * from './port/messages.js';

@@ -1,6 +1,7 @@
 import type { PermitUpdate, Runtime } from '@trunkline/kernel';
 import type { JobStore } from '../job-store.js';
 import type { EngineAdmin } from './admin.js';
+import type { CallRouting } from './calls.js';
 import type { ListedChannel } from './channels.js';
 
 /**
@@ -26,6 +27,8 @@ export interface EngineCapabilities {
   readonly leases?: true;
   /** The server keeps the state of each job. Without it, the bus builds queues from logs. */
   readonly jobs?: JobStore;
+  /** The server routes requests. Without it, a request belongs to the responder that owns its partition. */
+  readonly calls?: CallRouting;
   /** Rate limits across all processes. */
   readonly rates?: GlobalRates;
   /** Concurrency limits across all processes. */

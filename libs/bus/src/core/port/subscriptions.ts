@@ -85,6 +85,8 @@ export interface SubscriptionOptions {
   readonly resumed?: (channel: string, partition: number, offset: number) => void;
   /** Its messages are jobs, which may run long. A rebalance waits longer for running ones. */
   readonly isWork?: boolean;
+  /** A responder that also attaches to its call's router. `CallRouting.unroutedMembers` does not count it. */
+  readonly isRouted?: boolean;
   /** Its messages are rare and costly to repeat, so each acknowledgement is stored without delay. An engine may ignore it. */
   readonly commitsImmediately?: boolean;
   /** Its channels seldom have a message, so an engine may let its blocking reads last longer. */

@@ -1,0 +1,339 @@
+import { Deque, InFlightMap } from '@trunkline/kernel';
+import type { AttachFrame, FindFrame, PeerFrame, Refusal, ReplyFrame, RequestFrame } from './frames.js';
+import { CALL_LIMITS } from './limits.js';
+import type { QueueBudget } from './queue-budget.js';
+import { type Destination, RequestQueue } from './request-queue.js';
+import { type AttachedResponder, Responders } from './responders.js';
+import { type CallPeer, RoutedRequest } from './routed-request.js';
+import { RunTimes } from './run-times.js';
+
+export interface CallRouterOptions {
+  /** Since when the host would have known of a responder, such as the time at which it became the call's leader. */
+  readonly absentSinceMs: number;
+  readonly budget: QueueBudget;
+}
+
+/**
+ * Routes the requests of one call to the responders that are attached to it. It stores nothing: the caller owns a
+ * request, and decides whether to send it again. All times are monotonic. The host validates and authorizes frames.
+ */
+export class CallRouter {
+  readonly #requests = new InFlightMap<string, RoutedRequest>();
+  readonly #orphans = new Set<RoutedRequest>();
+  readonly #responders = new Responders();
+  readonly #queue: RequestQueue;
+  readonly #runTimes = new RunTimes();
+  /** The parents whose slot is lent, each with its further children that wait. */
+  readonly #lent = new Map<string, Deque<RoutedRequest>>();
+  /** Undefined while a responder is present. */
+  #absentSinceMs: number | undefined;
+  /** Keys have no owners until then, because the responders of an earlier router are still attaching. */
+  #keysHeldUntilMs: number | undefined;
+
+  constructor(
+    readonly call: string,
+    options: CallRouterOptions,
+  ) {
+    this.#absentSinceMs = options.absentSinceMs;
+    this.#queue = new RequestQueue(options.budget);
+  }
+
+  /** While true, the host calls {@link tick} every `CALL_LIMITS.tickMs`. */
+  get needsTicks(): boolean {
+    if (this.#queue.size > 0 || this.#orphans.size > 0 || this.#keysHeldUntilMs !== undefined) return true;
+    return this.#responders.all.some(({ goneAtMs }) => goneAtMs !== undefined);
+  }
+
+  get stats(): { readonly responders: number; readonly queued: number; readonly unanswered: number } {
+    return { responders: this.#responders.all.length, queued: this.#queue.size, unanswered: this.#requests.size };
+  }
+
+  receive(peer: CallPeer, frame: PeerFrame, nowMs: number): void {
+    if (frame.kind === 'request') return this.#request(peer, frame, nowMs);
+    if (frame.kind === 'find') return this.#find(peer, frame, nowMs);
+    if (frame.kind === 'cancel') return this.#cancel(peer, frame.id);
+    if (frame.kind === 'attach') return this.#attach(peer, frame, nowMs);
+    if (frame.kind === 'check') {
+      const absentMs = this.#absentSinceMs === undefined ? -1 : Math.max(0, Math.floor(nowMs - this.#absentSinceMs));
+      return peer.send({ kind: 'presence', call: this.call, absentMs });
+    }
+    const responder = this.#responders.of(peer);
+    if (responder === undefined) return;
+    if (frame.kind === 'reply') return this.#reply(responder, frame, nowMs);
+    if (frame.kind === 'claim') return this.#claim(responder, frame.id);
+    if (frame.kind === 'detach') return this.#remove(responder, nowMs);
+    const request = this.#heldBy(responder, frame.id);
+    if (request !== undefined) this.#refuse(request, frame.hasStarted ? 'lost' : 'returned');
+    this.#release(responder, frame.id, nowMs);
+  }
+
+  /** A connection has closed. The requests that it sent stay, because their caller may come back to find them. */
+  disconnect(peer: CallPeer, nowMs: number): void {
+    const responder = this.#responders.of(peer);
+    if (responder === undefined) return;
+    responder.goneAtMs = nowMs + CALL_LIMITS.reattachMs;
+    for (const id of [...responder.held.keys()]) {
+      const request = this.#heldBy(responder, id);
+      // Most of the remaining time is left for another responder.
+      if (request !== undefined)
+        this.#orphan(request, Math.min(CALL_LIMITS.reattachMs, (request.deadlineMs - nowMs) / 4), nowMs);
+      this.#release(responder, id, nowMs);
+    }
+  }
+
+  /** A silent responder keeps what it holds, but gets no further requests, and its keys move. */
+  setSilent(peer: CallPeer, isSilent: boolean, nowMs: number): void {
+    const responder = this.#responders.of(peer);
+    if (responder === undefined || responder.isSilent === isSilent) return;
+    responder.isSilent = isSilent;
+    this.#respondersChanged(nowMs);
+  }
+
+  tick(nowMs: number): void {
+    for (const orphan of this.#orphans) if (orphan.lostAtMs <= nowMs) this.#refuse(orphan, 'lost');
+    for (const each of this.#responders.all) if ((each.goneAtMs ?? Infinity) <= nowMs) this.#remove(each, nowMs);
+    if ((this.#keysHeldUntilMs ?? Infinity) <= nowMs) {
+      this.#keysHeldUntilMs = undefined;
+      this.#respondersChanged(nowMs);
+    }
+    for (const [destination, requests] of this.#queue.snapshot()) {
+      const isServed = this.#slotsOf(destination) > 0;
+      for (const request of requests) {
+        if (isServed && this.#isTooLate(request, nowMs)) this.#refuse(request, 'overloaded');
+        else if (request.deadlineMs <= nowMs) this.#end(request);
+      }
+    }
+  }
+
+  /** Returns the queued requests to their callers. Call it before the router is dropped. */
+  close(): void {
+    this.#refuseQueued('returned');
+  }
+
+  #request(peer: CallPeer, frame: RequestFrame, nowMs: number): void {
+    const request = new RoutedRequest(frame.id, peer, frame.remainingMs, nowMs);
+    const known = this.#requests.get(frame.id);
+    if (known !== undefined) {
+      if (known.owner !== peer.owner) return this.#deny(peer, frame.id);
+      if (known.state !== 'orphaned') return void (known.caller = peer);
+      this.#end(known);
+    }
+    this.#requests.set(frame.id, request);
+    const destination = this.#destinationOf(frame);
+    const chosen = destination === 'any' ? this.#responders.leastBusy() : destination;
+    if (typeof chosen === 'object' && chosen.hasFreeSlot) return this.#start(request, frame, chosen, undefined, nowMs);
+    const siblings = frame.parent === '' ? undefined : this.#lent.get(lenderOf(peer, frame));
+    if (frame.parent !== '' && siblings === undefined && this.#borrow(request, frame, nowMs)) return;
+    if (siblings === undefined && this.#absentSinceMs !== undefined) return this.#refuse(request, 'absent');
+    const slots = this.#slotsOf(destination);
+    const isExempt = frame.isResent || siblings !== undefined || slots === 0;
+    const isAdmitted = isExempt || this.#runTimes.admits(frame.remainingMs, this.#queue.lengthFor(destination), slots);
+    if (!isAdmitted || this.#isFull || !this.#queue.add(request, frame, destination)) {
+      return this.#refuse(request, 'overloaded');
+    }
+    siblings?.push(request);
+  }
+
+  /** Starts a request in the slot of its parent, which waits for it. Returns false if that is not possible. */
+  #borrow(request: RoutedRequest, frame: RequestFrame, nowMs: number): boolean {
+    const home = request.caller && this.#responders.of(request.caller);
+    if (home === undefined) return false;
+    const target = (frame.key === null ? undefined : this.#responders.ownerOf(frame.key)) ?? home;
+    if (target.state === 'paused' || target.goneAtMs !== undefined || target.borrowing >= CALL_LIMITS.slotsMax) {
+      return false;
+    }
+    const lender = lenderOf(home.peer, frame);
+    if (!this.#lent.has(lender)) this.#lent.set(lender, new Deque());
+    this.#start(request, frame, target, lender, nowMs);
+    return true;
+  }
+
+  #start(
+    request: RoutedRequest,
+    { id, body }: RequestFrame,
+    responder: AttachedResponder,
+    lender: string | undefined,
+    nowMs: number,
+  ): void {
+    this.#queue.remove(request);
+    request.state = 'running';
+    request.holder = responder;
+    // A responder that has come back may still run it, and then recognizes the id.
+    if (!responder.held.has(id)) {
+      responder.held.set(id, { startedMs: nowMs, lender });
+      if (lender !== undefined) responder.borrowing += 1;
+    } else if (lender !== undefined) this.#passSlot(lender, nowMs);
+    const remainingMs = Math.max(0, Math.ceil(request.deadlineMs - nowMs));
+    const isBorrowing = lender !== undefined;
+    responder.peer.send({ kind: 'deliver', call: this.call, id, owner: request.owner, remainingMs, isBorrowing, body });
+  }
+
+  #reply(responder: AttachedResponder, frame: ReplyFrame, nowMs: number): void {
+    const request = this.#heldBy(responder, frame.id);
+    if (request !== undefined) {
+      this.#end(request);
+      request.caller?.send(frame);
+    }
+    const startedMs = responder.held.get(frame.id)?.startedMs;
+    if (startedMs !== undefined) this.#runTimes.add(nowMs - startedMs);
+    this.#release(responder, frame.id, nowMs);
+  }
+
+  #release(responder: AttachedResponder, id: string, nowMs: number): void {
+    const held = responder.held.get(id);
+    if (held === undefined) return;
+    responder.held.delete(id);
+    if (held.lender === undefined) return this.#fill(responder, nowMs);
+    responder.borrowing -= 1;
+    this.#passSlot(held.lender, nowMs);
+  }
+
+  /** Lends a parent's slot to its next child. */
+  #passSlot(lender: string, nowMs: number): void {
+    const siblings = this.#lent.get(lender);
+    for (let next = siblings?.shift(); next !== undefined; next = siblings?.shift()) {
+      if (next.frame !== undefined && this.#borrow(next, next.frame, nowMs)) return;
+    }
+    this.#lent.delete(lender);
+  }
+
+  #fill(responder: AttachedResponder, nowMs: number): void {
+    while (responder.hasFreeSlot) {
+      const request = this.#queue.firstFor(responder);
+      if (request === undefined) return;
+      if (this.#isTooLate(request, nowMs)) this.#refuse(request, 'overloaded');
+      else this.#start(request, request.frame!, responder, undefined, nowMs);
+    }
+  }
+
+  #find(peer: CallPeer, { id, remainingMs }: FindFrame, nowMs: number): void {
+    const known = this.#requests.get(id);
+    if (known?.owner === peer.owner) return void (known.caller = peer);
+    if (known !== undefined || this.#isFull) return peer.send({ kind: 'refused', call: this.call, id, reason: 'lost' });
+    const request = new RoutedRequest(id, peer, remainingMs, nowMs);
+    this.#requests.set(id, request);
+    this.#orphan(request, Math.min(CALL_LIMITS.findMs, remainingMs / 2), nowMs);
+    for (const responder of this.#responders.all) if (responder.goneAtMs === undefined) this.#probe(responder, request);
+  }
+
+  #claim(responder: AttachedResponder, id: string): void {
+    const request = this.#requests.get(id);
+    if (request?.state !== 'orphaned' || (request.holder ?? responder) !== responder) return;
+    this.#orphans.delete(request);
+    request.state = 'running';
+    request.holder = responder;
+    if (!responder.held.has(id)) responder.held.set(id, { startedMs: undefined, lender: undefined });
+  }
+
+  #cancel({ owner }: CallPeer, id: string): void {
+    const request = this.#requests.get(id);
+    if (request !== undefined && request.owner !== owner) return;
+    if (request !== undefined) this.#end(request);
+    for (const { held, peer } of this.#responders.all) {
+      if (held.has(id)) peer.send({ kind: 'abort', call: this.call, id, owner });
+    }
+  }
+
+  #attach(peer: CallPeer, frame: AttachFrame, nowMs: number): void {
+    let responder = this.#responders.of(peer);
+    const isNew = responder === undefined;
+    if (responder === undefined) {
+      responder = this.#responders.withId(peer.id);
+      if (responder !== undefined) this.disconnect(responder.peer, nowMs); // Its host may not have seen that close.
+      if (frame.isResumed && this.#responders.all.length === 0) this.#keysHeldUntilMs = nowMs + CALL_LIMITS.reattachMs;
+      responder ??= this.#responders.add(peer);
+      responder.peer = peer;
+      responder.goneAtMs = undefined;
+      responder.isSilent = false;
+      for (const id of frame.running) responder.held.set(id, { startedMs: undefined, lender: undefined });
+    }
+    const hasSameKeys = !isNew && (responder.state === 'leaving') === (frame.state === 'leaving');
+    responder.slots = frame.slots;
+    responder.state = frame.state;
+    peer.send({ kind: 'attached', call: this.call });
+    if (hasSameKeys) return this.#fill(responder, nowMs);
+    if (isNew) for (const orphan of this.#orphans) this.#probe(responder, orphan);
+    this.#respondersChanged(nowMs);
+  }
+
+  #remove(responder: AttachedResponder, nowMs: number): void {
+    this.#responders.remove(responder);
+    responder.state = 'leaving';
+    for (const id of [...responder.held.keys()]) {
+      const request = this.#heldBy(responder, id);
+      if (request !== undefined) this.#refuse(request, 'lost');
+      this.#release(responder, id, nowMs);
+    }
+    this.#respondersChanged(nowMs);
+  }
+
+  #respondersChanged(nowMs: number): void {
+    if (!this.#responders.isAnyPresent) {
+      this.#absentSinceMs ??= nowMs;
+      return this.#refuseQueued('absent');
+    }
+    this.#absentSinceMs = undefined;
+    this.#queue.reassign((frame) => this.#destinationOf(frame));
+    for (const responder of this.#responders.all) this.#fill(responder, nowMs);
+  }
+
+  get #isFull(): boolean {
+    return this.#queue.size + this.#orphans.size >= CALL_LIMITS.waitingMax;
+  }
+
+  #destinationOf({ key }: RequestFrame): Destination {
+    if (key === null) return 'any';
+    return (this.#keysHeldUntilMs === undefined ? this.#responders.ownerOf(key) : undefined) ?? 'nobody';
+  }
+
+  /** 0 if the requests wait for something other than a slot, such as the end of a pause. That is not an overload. */
+  #slotsOf(destination: Destination): number {
+    if (destination === 'any') return this.#responders.servingSlots;
+    return destination !== 'nobody' && destination.isServing ? destination.slots : 0;
+  }
+
+  #isTooLate({ deadlineMs, timeoutMs }: RoutedRequest, nowMs: number): boolean {
+    return deadlineMs - nowMs < this.#runTimes.neededMs(timeoutMs);
+  }
+
+  /** Only the responder that holds a request can end it. */
+  #heldBy(responder: AttachedResponder, id: string): RoutedRequest | undefined {
+    const request = this.#requests.get(id);
+    return request?.holder === responder ? request : undefined;
+  }
+
+  #orphan(request: RoutedRequest, graceMs: number, nowMs: number): void {
+    request.state = 'orphaned';
+    request.lostAtMs = nowMs + graceMs;
+    this.#orphans.add(request);
+  }
+
+  #probe(responder: AttachedResponder, { id, owner, holder }: RoutedRequest): void {
+    if ((holder ?? responder) === responder) responder.peer.send({ kind: 'probe', call: this.call, id, owner });
+  }
+
+  #refuseQueued(reason: Refusal): void {
+    for (const [, requests] of this.#queue.snapshot()) for (const request of requests) this.#refuse(request, reason);
+  }
+
+  #refuse(request: RoutedRequest, reason: Refusal): void {
+    this.#end(request);
+    request.caller?.send({ kind: 'refused', call: this.call, id: request.id, reason });
+  }
+
+  #deny(peer: CallPeer, id: string): void {
+    const message = `${this.call}: another login has a pending request with the same correlation id`;
+    peer.send({ kind: 'denied', call: this.call, id, code: 'ENGINE_REFUSED', message });
+  }
+
+  #end(request: RoutedRequest): void {
+    if (request.state === 'orphaned') this.#orphans.delete(request);
+    this.#queue.remove(request);
+    this.#requests.delete(request.id);
+    request.state = 'ended';
+  }
+}
+
+function lenderOf(peer: CallPeer, { parent }: RequestFrame): string {
+  return `${peer.id} ${parent}`;
+}
