@@ -97,6 +97,6 @@ it('a run is aborted while the coordinator is silent, and its success still coun
 
 it('a responder gets no lease', async () => {
   const network = new HoldingNetwork();
-  await handle(overTcp(network), async () => {}, { readsEarly: true, order: 'none', countsCrashes: false });
+  await handle(overTcp(network), async () => {}, { isRequests: true, order: 'none', countsCrashes: false });
   expect(network.requestedApiKeys).not.toContain(GroupHeartbeat.key);
 });

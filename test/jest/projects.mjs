@@ -12,7 +12,6 @@ const SLOW_UNIT = [
   'libs/broker/src/resource-limits',
   'libs/engine-embedded/src/cluster/embedded-cluster',
   'test/simulation/transactions-after-power-failure',
-  'test/simulation/early-reads',
   'test/simulation/{client-cut,client-cut-recovery}',
   'test/wire/broker-app',
 ].map((name) => `**/${name}.spec.ts`);
@@ -80,7 +79,7 @@ const clusters = {
     '<rootDir>/test/{conformance,integration}/client/three-nodes*.spec.ts',
     '<rootDir>/test/conformance/engines/cluster-nemesis*.spec.ts',
     '<rootDir>/test/e2e/backup/under-load.spec.ts',
-    '<rootDir>/test/e2e/cluster/{cluster,clients,disk-full,early-reads,recovery,services}.spec.ts',
+    '<rootDir>/test/e2e/cluster/{cluster,clients,disk-full,recovery,services}.spec.ts',
     '<rootDir>/test/e2e/cluster/network/*.spec.ts',
   ],
   testPathIgnorePatterns: [],

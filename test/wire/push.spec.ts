@@ -187,18 +187,6 @@ describe('push mode', () => {
     expect(errorsIn(await client.send(apis.OpenPush, 0, { windowBytes: 1 }))).toEqual(['UNSUPPORTED_VERSION']);
   });
 
-  it('accepts an early read only in a subscription', async () => {
-    const { test, connect } = await start();
-    const topic = await createTopic(test, 'early');
-    await produce(test, topic, batchOf(['a']));
-    const client = await connect().open();
-    const request = { ...fetchRequest([topic], { maxWaitMs: 60_000 }), isolationLevel: apis.READ_EARLY };
-    expect(errorsIn(await client.send(apis.Fetch, 12, request))).toContain('INVALID_REQUEST');
-    client.write(-1, apis.Fetch, 12, request);
-    await client.waitForValues(-1, 1);
-    expect(client.valuesOf(-1)).toEqual(['a']);
-  });
-
   it('rejects an invalid window and a second OpenPush', async () => {
     const client = (await start()).connect();
     expect(errorsIn(await client.send(apis.OpenPush, 0, { windowBytes: 0 }))).toEqual(['INVALID_REQUEST']);

@@ -25,7 +25,7 @@ export interface ClientPorts {
   /** Without it, SCRAM fails with MISUSE. */
   readonly hashes?: ScramHashes;
   readonly logger: Logger;
-  /** Runs a function after pending socket writes, like `setImmediate`. Default: pushed responses are never split. */
+  /** Runs a function after pending socket writes, like `setImmediate`. Default: the end of the current tick. */
   readonly defer?: (run: () => void) => void;
   /**
    * The software version with which each new connection identifies itself. Default: that of this release.

@@ -25,9 +25,7 @@ export class ProducerScript {
   readonly machine: ProducerMachine;
   readonly transcript: string[] = [];
   nowMs = 1_000;
-  hasWideWindow = false;
-  /** The requests in flight, by their number in the transcript. */
-  readonly requests = new Map<number, ProduceRequest>();
+  readonly #requests = new Map<number, ProduceRequest>();
   readonly #topics = new Map<string, TopicImage>();
   #count = 0;
   #offset = 0;
@@ -41,7 +39,7 @@ export class ProducerScript {
       isTransactional: settings.transactionalId !== undefined,
       slab: new BatchSlab(),
     };
-    this.machine = new ProducerMachine(settings, batchOptions, new SimRandom(1), undefined, () => this.hasWideWindow);
+    this.machine = new ProducerMachine(settings, batchOptions, new SimRandom(1));
     if (partitions > 0) this.topic('t', partitions);
   }
 
@@ -163,9 +161,9 @@ export class ProducerScript {
   }
 
   #take(id: number, what: string): ProduceRequest {
-    const request = this.requests.get(id);
+    const request = this.#requests.get(id);
     if (request === undefined) throw new Error(`request ${id} is not in flight`);
-    this.requests.delete(id);
+    this.#requests.delete(id);
     this.transcript.push(`${id}< ${what}`);
     return request;
   }
@@ -190,7 +188,7 @@ export class ProducerScript {
     switch (effect.kind) {
       case 'send':
         this.#count += 1;
-        this.requests.set(this.#count, effect.request);
+        this.#requests.set(this.#count, effect.request);
         this.transcript.push(`${this.#count}> n${effect.request.nodeId} ${shown(effect.request)}`);
         return;
       case 'settle':

@@ -80,7 +80,6 @@ export class Publisher {
     };
     this.#flushed = new Producer(cluster, options);
     this.#os = new Producer(cluster, { ...options, connectionName: settings.push ? PUSH_CONNECTION : 'produce-os' });
-    this.#os.widensWindow = settings.push;
     const flush = (topic: string, partition: number): Promise<void> | undefined => {
       const { pending, isOs } = this.#stateOf(topic);
       return pending === 0 ? undefined : (isOs ? this.#os : this.#flushed).flush({ topic, partition });

@@ -1,10 +1,9 @@
-import {
-  type AssignedPartition,
-  type HistoryWatch,
-  type PartitionDispatcher,
-  type PendingRetry,
-  type Progress,
-  waitAtMost,
+import type {
+  AssignedPartition,
+  HistoryWatch,
+  PartitionDispatcher,
+  PendingRetry,
+  Progress,
 } from '@trunkline/bus/engine';
 import {
   type Cluster,
@@ -18,7 +17,6 @@ import {
 } from '@trunkline/client';
 import { type Timer, asError } from '@trunkline/kernel';
 import { deliveryOf } from './delivery.js';
-import type { EarlyDeliveries, EarlyRecords } from './early-deliveries.js';
 import type { KafkaSettings } from './options.js';
 import { StableOffsetWatch } from './stable-offset-watch.js';
 
@@ -26,8 +24,6 @@ import { StableOffsetWatch } from './stable-offset-watch.js';
 const FETCH_GRACE_MS = 3_000;
 /** The retry interval for a partition that cannot be read. */
 const RETRY_MS = 500;
-/** How long a released partition waits for the replication of what it has read. Its next owner repeats the rest. */
-const REPLICATION_WAIT_MS = 2_000;
 
 /** A history read of at most this many offsets is a lookup. */
 const LOOKUP_OFFSETS_MAX = 256;
@@ -51,11 +47,6 @@ interface ReadState extends TopicPartition {
   assigned: AssignedPartition;
   /** The next offset to fetch. */
   nextOffset: number;
-  /** The offset from which records were read early, and may still be replaced. */
-  replicatedOffset: number;
-  readonly earlyRecords: EarlyRecords;
-  /** Set while a release waits for replication. */
-  onReplicated?: () => void;
   /** Why the partition cannot be read. */
   lastError: string | undefined;
   retry: Timer | undefined;
@@ -81,13 +72,10 @@ export class PartitionReader {
     private readonly rewound: Rewound,
     private readonly history?: HistoryWatch,
     offsetCount = Infinity,
-    /** If set, records are read before they are replicated. */
-    private readonly early?: EarlyDeliveries,
   ) {
     const sink: FetchSink = {
       records: (fetched) => this.#onRecords(fetched),
       failed: (topic, partition, error) => this.#failed(nameOfPartition({ topic, partition }), error),
-      rewound: (topic, partition, offset) => this.#truncate(this.#states.get(this.#nameOf(topic, partition))!, offset),
     };
     // A lookup reads records that exist, so the broker never holds its fetch, and lookups can share a connection.
     const isLookup = offsetCount <= LOOKUP_OFFSETS_MAX;
@@ -100,7 +88,7 @@ export class PartitionReader {
         isolationLevel: 'read_committed',
         ...(isLookup
           ? { maxWaitMs: 0, partitionMaxBytes: Math.max(1, offsetCount) * LOOKUP_BYTES_PER_OFFSET }
-          : { maxWaitMs: settings.fetchWaitMs, push: settings.push, readsEarly: early !== undefined }),
+          : { maxWaitMs: settings.fetchWaitMs, push: settings.push }),
       },
       sink,
       isLookup ? LOOKUP_CONNECTION : undefined,
@@ -131,16 +119,8 @@ export class PartitionReader {
   add(partition: TopicPartition, offset: number, known?: Progress): void {
     const { topic, partition: index } = partition;
     const assigned = this.dispatcher.assign(topic, index, offset, known);
-    this.#states.set(nameOfPartition(partition), {
-      topic,
-      partition: index,
-      assigned,
-      nextOffset: offset,
-      replicatedOffset: offset,
-      earlyRecords: [],
-      lastError: undefined,
-      retry: undefined,
-    });
+    const state = { topic, partition: index, assigned, nextOffset: offset, lastError: undefined, retry: undefined };
+    this.#states.set(nameOfPartition(partition), state);
     this.#fetcher.add(topic, index, offset);
   }
 
@@ -168,7 +148,8 @@ export class PartitionReader {
   async release(partition: TopicPartition, deadlineMs: number): Promise<AssignedPartition | undefined> {
     const state = this.#states.get(nameOfPartition(partition));
     if (state === undefined) return undefined;
-    await Promise.all([this.#stopWhenReplicated(state), state.assigned.release(deadlineMs)]);
+    this.#stop(state);
+    await state.assigned.release(deadlineMs);
     if (this.#states.get(nameOfPartition(partition)) === state) this.#states.delete(nameOfPartition(partition));
     return state.assigned;
   }
@@ -218,7 +199,6 @@ export class PartitionReader {
     for (const state of this.#states.values()) {
       state.retry?.cancel();
       state.isStopped = true;
-      state.onReplicated?.();
     }
     this.#fetcher.stop();
   }
@@ -233,34 +213,8 @@ export class PartitionReader {
     return errors.find((error) => error !== undefined);
   }
 
-  /** Only replicated records are committed, so the next owner would otherwise repeat the last ones that were handled. */
-  async #stopWhenReplicated(state: ReadState): Promise<void> {
-    const end = state.nextOffset;
-    if (this.early !== undefined && state.replicatedOffset < end && state.isStopped !== true) {
-      this.#fetcher.resume(state.topic, state.partition);
-      const replicated = new Promise<void>((resolve) => {
-        state.onReplicated = () => {
-          if (state.isStopped === true || state.replicatedOffset >= Math.min(end, state.nextOffset)) resolve();
-        };
-      });
-      await waitAtMost(this.cluster.ports.clock, REPLICATION_WAIT_MS, replicated);
-    }
-    if (state.isStopped !== true) this.#stop(state);
-  }
-
-  /** Forgets the records from `offset` on, which were read early and are read again. */
-  #truncate(state: ReadState, offset: number): void {
-    if (offset >= state.nextOffset) return;
-    this.early?.expectAgain(state.earlyRecords);
-    state.nextOffset = offset;
-    state.assigned.truncate(offset);
-    state.onReplicated?.();
-  }
-
   #stop(state: ReadState): void {
     state.isStopped = true;
-    state.onReplicated?.();
-    this.early?.expectAgain(state.earlyRecords); // The partition may return.
     state.retry?.cancel();
     this.#fetcher.remove(state.topic, state.partition);
   }
@@ -271,36 +225,19 @@ export class PartitionReader {
     return (names[partition] ??= nameOfPartition({ topic, partition }));
   }
 
-  #onRecords(fetched: FetchedPartition): void {
-    const {
-      topic,
-      partition,
-      batches,
-      nextOffset,
-      replicatedOffset = nextOffset,
-      sizeBytes,
-      lastStableOffset,
-    } = fetched;
+  #onRecords({ topic, partition, batches, nextOffset, sizeBytes, lastStableOffset }: FetchedPartition): void {
     const state = this.#states.get(this.#nameOf(topic, partition));
     if (state === undefined) return;
     // The dispatcher limits buffered messages by count and size, and pauses the partition itself.
     this.#fetcher.drained(topic, partition, sizeBytes);
-    const { assigned, earlyRecords } = state;
-    const { early } = this;
-    state.replicatedOffset = replicatedOffset;
-    if (early !== undefined) {
-      early.replicated(earlyRecords, replicatedOffset);
-      assigned.replicated(replicatedOffset);
-    }
+    const { assigned } = state;
     const end = this.history === undefined ? Infinity : (this.history.endOf(topic, partition) ?? 0);
     try {
       for (const batch of batches) {
         const records = batch.reader();
         for (let record = records.next(); record !== undefined; record = records.next()) {
           if (record.offset >= end) break;
-          const delivery = deliveryOf(record);
-          early?.received(earlyRecords, delivery, batch.batch, replicatedOffset);
-          assigned.offer(delivery);
+          assigned.offer(deliveryOf(record));
           state.nextOffset = record.offset + 1;
         }
       }
@@ -313,7 +250,6 @@ export class PartitionReader {
     } catch (reason) {
       this.#retryLater(state, asError(reason).message);
     }
-    state.onReplicated?.();
   }
 
   #failed(name: string, error: KafkaError): void {
@@ -327,12 +263,9 @@ export class PartitionReader {
     const known = isStartDeleted ? state.assigned.progress : undefined;
     const isRecreated = error.code === 'UNKNOWN_TOPIC_ID';
     const isRewound = isRecreated || target < state.assigned.position;
-    // A partition that is being released must not start again.
-    if (state.onReplicated !== undefined) return this.#stop(state);
-    this.early?.expectAgain(state.earlyRecords);
     state.assigned.revoke();
     state.assigned = this.dispatcher.assign(state.topic, state.partition, target, known);
-    state.nextOffset = state.replicatedOffset = target;
+    state.nextOffset = target;
     this.#fetcher.seek(state.topic, state.partition, target);
     if (target >= (state.catchUpFrom ?? Infinity)) this.history?.reachedEnd(state.assigned, target);
     this.history?.moved(state.topic, state.partition, target);
@@ -354,8 +287,6 @@ export class PartitionReader {
 
   /** Retries a partition that cannot be read, indefinitely. Its messages are never skipped. */
   #retryLater(state: ReadState, reason: string): void {
-    // After a seek, the fetcher takes everything before its position for replicated.
-    if (this.early !== undefined) this.#truncate(state, state.replicatedOffset);
     const { topic, partition, nextOffset } = state;
     if (state.lastError === undefined) {
       this.cluster.ports.logger.warn(`cannot read ${nameOfPartition(state)}; retrying`, { reason: reason });

@@ -17,7 +17,6 @@ import { type Cluster, type OffsetSpec, type TopicImage, type TopicPartition, of
 import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
 import { existingTopic } from './channels.js';
 import { CrashTracker } from './crash-tracker.js';
-import { EarlyDeliveries } from './early-deliveries.js';
 import { asTrunklineError } from './errors.js';
 import { joinClassicGroup } from './leases/group-type.js';
 import { Membership } from './membership.js';
@@ -73,15 +72,13 @@ export class KafkaSubscription implements Subscription {
         ? this.#createTransactions(mode.group, deliver)
         : undefined;
     this.#transactions = transactions;
-    const early = options.readsEarly === true ? new EarlyDeliveries(cluster.ports.clock, options.finishing) : undefined;
-    const run: Deliver =
-      transactions === undefined ? (early?.wrap(deliver) ?? deliver) : (delivery) => transactions.run(delivery);
+    const run: Deliver = transactions === undefined ? deliver : (delivery) => transactions.run(delivery);
     const crashTracker = countsCrashes(options) && mode.kind === 'group' ? this.#createCrashTracker(run) : undefined;
     this.#crashTracker = crashTracker;
     this.#dispatcher = new PartitionDispatcher({
       order,
       concurrency,
-      finishing: early,
+      finishing: options.isRequests === true ? options.finishing : undefined,
       preferred: options.preferred ?? [],
       skipsInheritedDelays: options.skipsInheritedDelays,
       clock: cluster.ports.clock,
@@ -110,7 +107,6 @@ export class KafkaSubscription implements Subscription {
       (partition, isRecreated) => this.#member?.rewound(partition, isRecreated),
       history,
       mode.kind === 'history' ? offsetCount(mode) : Infinity,
-      early,
     );
     if (crashTracker !== undefined) shared.exclusiveRun.add(this.#dispatcher);
   }

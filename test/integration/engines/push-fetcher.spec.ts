@@ -16,7 +16,6 @@ afterEach(async () => {
 
 interface ReaderOptions {
   readonly network?: Network;
-  readonly defer?: (run: () => void) => void;
   readonly client?: Partial<ClientOptions>;
   readonly fetcher?: FetcherOptions;
 }
@@ -31,10 +30,7 @@ async function startReader(bootstrap: string | readonly string[], options: Reade
       if (name === PUSH_CONNECTION) disconnects.push(code);
     },
   };
-  const ports = nodePorts({
-    network: options.network ?? new NodeNetwork(),
-    ...(options.defer && { defer: options.defer }),
-  });
+  const ports = nodePorts({ network: options.network ?? new NodeNetwork() });
   const client = new KafkaClient({ bootstrap, observer, ...options.client }, ports);
   const values: string[][] = [[], []];
   const fetcher = new Fetcher(
@@ -72,20 +68,6 @@ async function readingTwoPartitions(options: ReaderOptions = {}, config: Record<
   return { ...broker, ...reader, write, deliver };
 }
 
-/** One response had records of both partitions, and those of partition 1 wait for a tick that never comes. */
-async function withDeferredHalf() {
-  const { test, port } = await start();
-  const topic = await createTopic(test, 'orders', {}, 2);
-  const written = Array.from({ length: 20 }, (_, at) => `${at}`);
-  for (const partition of [0, 1]) await produce(test, topic, batchOf(written), { partition });
-  const reader = await startReader(`127.0.0.1:${port}`, { defer: () => {} });
-  await reader.client.cluster.topic('orders');
-  for (const partition of [0, 1]) reader.fetcher.add('orders', partition, 0);
-  await reader.waitFor('19');
-  expect(reader.values).toEqual([written, []]);
-  return { ...reader, test, topic, written };
-}
-
 describe('a fetcher in push mode', () => {
   it('reads more than its window with one request', async () => {
     const { deliver, values, count } = await readingTwoPartitions({ fetcher: { maxPartitionPrefetchBytes: 2 ** 24 } });
@@ -120,21 +102,6 @@ describe('a fetcher in push mode', () => {
     ]);
     fetcher.stop();
     await until('no fetch is parked', () => test.broker.components.delayed.waiting === 0);
-  });
-
-  it('delivers the second half of a busy response later, but before any newer record', async () => {
-    const { test, topic, written, values, waitFor } = await withDeferredHalf();
-    await produce(test, topic, batchOf(['newer']), { partition: 1 });
-    await waitFor('newer', 1);
-    expect(values[1]).toEqual([...written, 'newer']);
-  });
-
-  it('delivers the second half of a busy response although a new leader epoch begins before it', async () => {
-    const { client, written, values, waitFor } = await withDeferredHalf();
-    const { leader, leaderEpoch } = client.cluster.image.topics.get('orders')!.partitions[1]!;
-    client.cluster.learnLeader('orders', 1, { nodeId: leader, epoch: leaderEpoch + 1 });
-    await waitFor('19', 1);
-    expect(values[1]).toEqual(written);
   });
 
   it('stops reading a partition whose buffer is full, until it is drained', async () => {

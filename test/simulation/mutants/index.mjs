@@ -1,6 +1,5 @@
 // Known bugs of logs, quorums and clients, planted by replacing source text. ./index.d.mts describes the format.
 import { CLIENTS } from './clients.mjs';
-import { EARLY_READS } from './early-reads.mjs';
 import { JOB_STORE } from './job-store.mjs';
 import { LEASES } from './leases.mjs';
 import { PUSH } from './push.mjs';
@@ -22,5 +21,4 @@ export const MUTANTS = [
   ...JOB_STORE,
   ...REDIS_LUA,
   ...PUSH,
-  ...EARLY_READS,
 ];

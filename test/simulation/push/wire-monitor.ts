@@ -7,7 +7,6 @@ import {
   OffsetCommit,
   OpenPush,
   PushControl,
-  READ_EARLY,
   type ReceivedRequest,
   SUBSCRIPTION_END_BYTES,
   correlationIdOf,
@@ -36,9 +35,6 @@ interface Subscription {
   /** The number of responses that had records. */
   deliveries: number;
   hasFailed: boolean;
-  readonly readsEarly: boolean;
-  /** The partitions of which it has records above the last high watermark that it received. */
-  readonly unreplicated: Set<string>;
 }
 
 /**
@@ -137,8 +133,6 @@ class MonitoredConnection {
         nextOffsets: new Map(),
         deliveries: 0,
         hasFailed: false,
-        readsEarly: api.key === Fetch.key && decodeRequestBody(Fetch, apiVersion, body).isolationLevel === READ_EARLY,
-        unreplicated: new Set(),
       });
     } else if ((correlationId & DEFERRABLE_BIT) !== 0 && !this.#hasDeferred) {
       this.#hasDeferred = true;
@@ -193,7 +187,6 @@ class MonitoredConnection {
     subscription.hasFailed ||= errorCode !== 0;
     if (subscription.nextOffsets.has(name) && LEADER_CHANGES.includes(errorName(errorCode))) {
       this.findings.record('leader change mid-stream');
-      if (subscription.unreplicated.has(name)) this.findings.record('leader change after an early read');
       if (subscription.credit.hasWaited) this.findings.record('leader change after exhausted credit');
     }
     for (const lastOffset of lastOffsetsOf(records ?? new Uint8Array(0))) {
@@ -202,12 +195,8 @@ class MonitoredConnection {
       subscription.nextOffsets.set(name, lastOffset + 1);
     }
     if (errorCode !== 0) return;
-    if ((subscription.nextOffsets.get(name) ?? 0) <= highWatermark) subscription.unreplicated.delete(name);
-    else if (!subscription.readsEarly) this.findings.violate(`was pushed records of ${name} above the high watermark`);
-    else if (!subscription.unreplicated.has(name)) {
-      subscription.unreplicated.add(name);
-      this.findings.record('early read');
-    }
+    if ((subscription.nextOffsets.get(name) ?? 0) > highWatermark)
+      this.findings.violate(`was pushed records of ${name} above the high watermark`);
   }
 }
 

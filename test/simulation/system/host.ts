@@ -49,9 +49,7 @@ export class SimHost {
   }
 
   readonly #defer = (run: () => void): void => {
-    const { sim, name, lifetime } = this;
-    sim.recordFault('response delivered in two ticks', name);
-    sim.schedule(sim.random.below(TICK_US_MAX), 'second tick', lifetime, run);
+    this.sim.schedule(this.sim.random.below(TICK_US_MAX), 'next tick', this.lifetime, run);
   };
 
   get alive(): boolean {
@@ -71,7 +69,7 @@ export class SimHost {
   /** A producer that, with the push path, lets the broker defer its acknowledgements. */
   producer(options: ProducerOptions): Producer {
     const producer = this.client().producer({ ...options, ...(this.usesPush && { connectionName: PUSH_CONNECTION }) });
-    producer.defersAcks = producer.widensWindow = this.usesPush;
+    producer.defersAcks = this.usesPush;
     return producer;
   }
 

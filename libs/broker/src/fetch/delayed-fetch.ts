@@ -32,13 +32,11 @@ export interface FetchServices {
  *
  * It reads every partition, and completes if it finds enough bytes, a new error or a divergence. Otherwise it parks and
  * watches its partitions, counting the bytes that become committed. The append that reaches `minBytes` triggers a
- * second read and the response, in the same tick. A change that is not urgent only shortens the wait.
+ * second read and the response, in the same tick.
  */
 export class DelayedFetch extends DelayedRequest {
   readonly #reads: readonly PartitionRead[];
   #readableBytes = 0;
-  /** The length of the current wait. */
-  #waitMs = 0;
   #resolve: ((reads: readonly PartitionRead[] | Promise<readonly PartitionRead[]>) => void) | undefined;
 
   constructor(
@@ -89,7 +87,7 @@ export class DelayedFetch extends DelayedRequest {
       const { errorCode, of } = partitionRead;
       if (errorCode !== 0 && !of.knowsError(errorCode)) return true;
       if (partitionRead.diverges || partitionRead.preferredReadReplica >= 0 || partitionRead.isUrgent) return true;
-      if (!partitionRead.mayLinger) bytes += partitionRead.sizeBytes;
+      bytes += partitionRead.sizeBytes;
     }
     return bytes >= this.#minBytes();
   }
@@ -104,13 +102,13 @@ export class DelayedFetch extends DelayedRequest {
 
   #park(): readonly PartitionRead[] | Promise<readonly PartitionRead[]> {
     // Wait no longer than the shortest throttle, so that the throttled partition is read again in time.
-    this.#waitMs = this.#reads.reduce(
-      (leastMs, { throttledMs, lingerMs }) => Math.min(leastMs, throttledMs > 0 ? throttledMs : lingerMs),
+    const waitMs = this.#reads.reduce(
+      (leastMs, { throttledMs }) => (throttledMs > 0 ? Math.min(leastMs, throttledMs) : leastMs),
       this.params.maxWaitMs,
     );
-    if (!this.services.delayed.enter(this, this.#waitMs, this.connection)) return this.#reads;
-    for (const partitionRead of this.#reads)
-      partitionRead.partition?.watch(partitionRead, partitionRead.followsAppends);
+    if (!this.services.delayed.enter(this, waitMs, this.connection)) return this.#reads;
+    const isFollower = this.params.reader.replica !== undefined;
+    for (const partitionRead of this.#reads) partitionRead.partition?.watch(partitionRead, isFollower);
     this.services.parked?.add(this);
     return new Promise((resolve) => (this.#resolve = resolve));
   }
@@ -119,16 +117,10 @@ export class DelayedFetch extends DelayedRequest {
   readonly #moved = (partitionRead: PartitionRead): void => {
     if (!partitionRead.isStale && !partitionRead.isUrgent) {
       this.#count(partitionRead);
-      if (!this.#isEnough()) return this.#shortenWait(partitionRead.lingerMs);
+      if (!this.#isEnough()) return;
     }
     if (this.leave()) soon(() => this.#finish());
   };
-
-  #shortenWait(waitMs: number): void {
-    if (waitMs >= this.#waitMs || !this.leave()) return;
-    this.#waitMs = waitMs;
-    if (!this.services.delayed.enter(this, waitMs, this.connection)) soon(() => this.#finish());
-  }
 
   #count(partitionRead: PartitionRead): void {
     const { readableBytes } = partitionRead;

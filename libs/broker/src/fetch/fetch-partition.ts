@@ -80,11 +80,6 @@ export class FetchPartition {
     return this.#sentHighWatermark === NOT_SENT;
   }
 
-  /** The high watermark that was last sent in this session; -1 if none. */
-  get sentHighWatermark(): number {
-    return this.#sentHighWatermark;
-  }
-
   /** Whether this error was sent in this session, and the client has not updated the partition since. */
   knowsError(errorCode: number): boolean {
     return this.#sentErrorCode === errorCode;

@@ -37,8 +37,6 @@ export interface FetchParameters {
   readonly minBytes: number;
   readonly maxBytes: number;
   readonly readCommitted: boolean;
-  /** See `Reader`. */
-  readonly readsEarly?: boolean;
   /** The client does not support fetching from followers. */
   readonly leaderOnly: boolean;
   /** Set if a follower sent the request. */
@@ -90,7 +88,6 @@ export class Fetches {
       bytesMax,
       reader: {
         readCommitted: requested.readCommitted,
-        readsEarly: requested.readsEarly === true,
         leaderOnly: requested.leaderOnly,
         replica: requested.replica,
         nearest: requested.rack === '' ? HERE : (...of: Wanted) => this.options.nearest(requested.rack, ...of),

@@ -21,8 +21,6 @@ export interface FetchingReplica {
 /** The consumer or follower that sent a fetch. */
 export interface Reader {
   readonly readCommitted: boolean;
-  /** With `readCommitted`: a leader also returns the records that it has not replicated yet. Default: false. */
-  readonly readsEarly?: boolean;
   /** The client does not support fetching from followers (before Fetch 11). */
   readonly leaderOnly: boolean;
   readonly replica: FetchingReplica | undefined;
@@ -38,14 +36,6 @@ export interface ReadBudget {
 }
 
 type Batches = LogRead & Partial<CommittedRead>;
-
-/**
- * How long a follower's fetch collects appends that nobody waits for. It spans several calls even at a moderate rate, so
- * that they share one round of replication.
- */
-const REPLICATION_LINGER_MS = 32;
-/** How long a new watermark waits for records that would carry it to an early reader. */
-const WATERMARK_LINGER_MS = 50;
 
 const UNKNOWN = -1;
 const NO_CHUNKS: readonly Uint8Array[] = [];
@@ -75,9 +65,8 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
   #ended: ApiError | undefined;
   #committedBytes = 0;
   #leaderEpoch = UNKNOWN;
-  /** The log end offset at the time of the read, for followers and early readers. */
+  /** The log end offset at the time of the read, for followers. */
   #endOffset = UNKNOWN;
-  #isEarly = false;
   #isRecorded = false;
 
   constructor(
@@ -88,30 +77,6 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
 
   get diverges(): boolean {
     return this.diverging !== undefined;
-  }
-
-  /** Whether it reads past the high watermark, so that an append concerns it. */
-  get followsAppends(): boolean {
-    return this.#isEarly || this.reader.replica !== undefined;
-  }
-
-  /** Whether an early reader has records that were replicated since it last received the watermark. */
-  get owesWatermark(): boolean {
-    const { partition, of } = this;
-    return this.#isEarly && of.sentHighWatermark < Math.min(partition!.highWatermark, of.fetchOffset);
-  }
-
-  /** Whether nobody waits for the records that a follower lacks. They do not count towards `min_bytes`. */
-  get mayLinger(): boolean {
-    const { partition, of } = this;
-    return this.reader.replica !== undefined && partition !== undefined && of.fetchOffset >= partition.awaitedEnd;
-  }
-
-  /** How long the fetch may still wait, if the partition has something to report that is not urgent. */
-  get lingerMs(): number {
-    if (this.owesWatermark) return WATERMARK_LINGER_MS;
-    const hasRecords = this.mayLinger && this.throttledMs === 0 && this.partition!.log.endOffset > this.of.fetchOffset;
-    return hasRecords && this.errorCode === 0 ? REPLICATION_LINGER_MS : Infinity;
   }
 
   /** Whether the partition has changed leader, failed or been deleted since the read. A new read reports which. */
@@ -132,18 +97,17 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
       partition.highWatermark === this.highWatermark &&
       (!this.reader.readCommitted || partition.lastStableOffset === this.lastStableOffset) &&
       partition.log.startOffset === this.logStartOffset &&
-      (!this.followsAppends || partition.log.endOffset === this.#endOffset) &&
+      (this.reader.replica === undefined || partition.log.endOffset === this.#endOffset) &&
       !this.isStale
     );
   }
 
   /**
    * Whether a follower needs a response now: the partition is new to it, or the awaited watermark or the log start has
-   * moved. An early reader needs the watermark now if a producer waited for it, as it does for a stream's first frame.
+   * moved.
    */
   get isUrgent(): boolean {
     const { partition, of } = this;
-    if (this.#isEarly) return this.owesWatermark && of.sentHighWatermark < partition!.awaitedEnd;
     if (this.reader.replica === undefined || partition === undefined || this.errorCode !== 0) return false;
     if (of.isUnsent || partition.highWatermark > of.knownWatermark) return true;
     return partition.log.startOffset > of.logStartOffset && of.logStartOffset >= 0;
@@ -153,9 +117,7 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
   get readableBytes(): number {
     const { partition } = this;
     if (partition === undefined || this.throttledMs > 0) return this.sizeBytes;
-    if (this.#isEarly) return partition.earlyEnd > this.of.fetchOffset ? Math.max(this.of.bytesMax, 1) : 0;
     if (this.reader.replica !== undefined) {
-      if (this.mayLinger) return 0;
       // Followers take any new data, so the bytes above the watermark are not counted exactly.
       return partition.log.endOffset > this.#endOffset ? Math.max(this.of.bytesMax, 1) : this.sizeBytes;
     }
@@ -217,9 +179,6 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
     }
     const bytesMax = Math.max(0, Math.min(of.bytesMax, budget.bytesMax, this.#allowedBytes(partition)));
     if (this.throttledMs > 0) return undefined;
-    // Only its leader epoch shows a reader that unreplicated records may have been replaced.
-    this.#isEarly = reader.readsEarly === true && leaderEpoch !== NO_EPOCH && partition.replication !== undefined;
-    if (this.#isEarly) return partition.readEarly(of.fetchOffset, bytesMax, budget.atLeastOne);
     if (reader.readCommitted && reader.replica === undefined) {
       return partition.readCommitted(of.fetchOffset, bytesMax, budget.atLeastOne);
     }
@@ -298,6 +257,5 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
     this.diverging = undefined;
     this.preferredReadReplica = UNKNOWN;
     this.throttledMs = 0;
-    this.#isEarly = false;
   }
 }

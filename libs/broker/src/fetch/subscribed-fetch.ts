@@ -30,16 +30,15 @@ export class SubscribedFetch implements FetchContext {
    * that the client must act on, or an empty result that did not wait, which would repeat in a busy loop.
    */
   advance(reads: readonly PartitionRead[], elapsedMs: number): boolean {
-    let hasNews = false;
+    let hasRecords = false;
     for (const read of reads) {
       if (read.errorCode !== 0 || read.diverges || read.preferredReadReplica >= 0) return false;
-      hasNews ||= read.owesWatermark;
       if (read.sizeBytes === 0) continue;
       if (read.nextOffset <= read.of.fetchOffset) return false;
       read.of.fetchOffset = read.nextOffset;
       read.of.lastFetchedEpoch = -1; // It described the record before the first offset.
-      hasNews = true;
+      hasRecords = true;
     }
-    return hasNews || elapsedMs >= Math.max(1, this.request.maxWaitMs / 2);
+    return hasRecords || elapsedMs >= Math.max(1, this.request.maxWaitMs / 2);
   }
 }

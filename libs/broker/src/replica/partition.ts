@@ -44,7 +44,7 @@ export class Partition implements IsrProposer {
   readonly #context: ReplicationContext;
   readonly #commits: CommitTracker;
   readonly #watchers = new Set<PartitionWatcher>();
-  /** The fetches of followers and early readers, which read up to the log end. */
+  /** Followers' fetches, which read up to the log end. */
   readonly #followerWatchers = new Set<PartitionWatcher>();
   #config: TopicConfig;
   #rules: ProduceRules;
@@ -55,9 +55,6 @@ export class Partition implements IsrProposer {
   #follower: FollowerRole | undefined;
   #gate: TransactionGate | undefined;
   #epochStart: Offset;
-  #awaitedEnd = Infinity;
-  /** Whether a subscriber has read early in this leader epoch. */
-  #isReadEarly = false;
   /** Set while this leader can neither commit nor shrink its ISR. */
   #isolation: ApiError | undefined;
   #ended: ApiError | undefined;
@@ -138,15 +135,6 @@ export class Partition implements IsrProposer {
     const stable = lastStableOffset(highWatermark, log.transactions?.firstUnstableOffset(highWatermark));
     return Math.max(stable, log.startOffset) as Offset; // The start of an open transaction may have been deleted.
   }
-  /** Bounds an early read: the log end, or the start of a transaction whose outcome is not replicated yet. */
-  get earlyEnd(): Offset {
-    const { highWatermark, log } = this;
-    return Math.min(log.endOffset, log.transactions?.firstUnstableOffset(highWatermark) ?? Infinity) as Offset;
-  }
-  /** No producer or consumer waits for the replication of the records from this offset on. */
-  get awaitedEnd(): number {
-    return this.#isReadEarly ? this.#awaitedEnd : Infinity;
-  }
   /** The checks that transactional batches and markers must pass before they are appended. */
   get transactions(): TransactionGate {
     return (this.#gate ??= new TransactionGate(this.log));
@@ -195,14 +183,9 @@ export class Partition implements IsrProposer {
   /**
    * Appends a validated batch; the log takes ownership of its bytes. `waiter` is notified when the batch is committed
    * or, with `waitsFor: 'disk'`, durable on this node. For a duplicate that already is, this happens synchronously.
-   * `isDeferrable` says that its producer is in no hurry. Throws the errors of {@link mustLead} and of the log.
+   * Throws the errors of {@link mustLead} and of the log.
    */
-  append(
-    batch: RecordBatch,
-    waiter: CommitWaiter | undefined,
-    waitsFor: WaitsFor = 'commit',
-    isDeferrable = false,
-  ): AppendInfo {
+  append(batch: RecordBatch, waiter: CommitWaiter | undefined, waitsFor: WaitsFor = 'commit'): AppendInfo {
     this.mustLead();
     const { leaderEpoch } = this.#state;
     const queue = this.queue === undefined || isQueueBatch(batch) ? undefined : this.queue;
@@ -216,7 +199,6 @@ export class Partition implements IsrProposer {
     if (!appended.duplicate) this.#commits.appended(nextOffset, batch.sizeBytes, waiter, until);
     else if (waiter !== undefined) this.#commits.await(nextOffset, waiter, until);
     if (appended.duplicate) return appended;
-    if (!isDeferrable || this.#watchers.size > 0) this.#awaitedEnd = nextOffset;
     queue?.appended();
     this.#notifyAll(this.#followerWatchers);
     return appended;
@@ -303,22 +285,10 @@ export class Partition implements IsrProposer {
     return from >= until ? NOTHING : this.log.read(from, until, bytesMax, atLeastOne);
   }
 
-  /** Like {@link readCommitted}, up to {@link earlyEnd}. */
-  readEarly(from: Offset, bytesMax: number, atLeastOne: boolean): CommittedRead | Promise<CommittedRead> {
-    if (!this.#isReadEarly) this.#awaitedEnd = this.log.endOffset;
-    this.#isReadEarly = true;
-    return this.readCommitted(from, bytesMax, atLeastOne, this.earlyEnd);
-  }
-
   /** Like {@link read} up to the last stable offset, with the aborted transactions among the batches. */
-  readCommitted(
-    from: Offset,
-    bytesMax: number,
-    atLeastOne: boolean,
-    until = this.lastStableOffset,
-  ): CommittedRead | Promise<CommittedRead> {
+  readCommitted(from: Offset, bytesMax: number, atLeastOne: boolean): CommittedRead | Promise<CommittedRead> {
     this.mustHold(from);
-    const { log } = this;
+    const { lastStableOffset: until, log } = this;
     if (from >= until) return NOTHING;
     if (log.transactions !== undefined) return log.transactions.read(from, until, bytesMax, atLeastOne);
     return Promise.resolve(log.read(from, until, bytesMax, atLeastOne)).then((read) => ({ ...NOTHING, ...read }));
@@ -359,9 +329,9 @@ export class Partition implements IsrProposer {
     return this.#replication?.lowWatermark(this.log.startOffset) ?? this.log.startOffset;
   }
 
-  /** Notifies `watcher` until {@link unwatch}. With `followsAppends`, also of appends above the watermark. */
-  watch(watcher: PartitionWatcher, followsAppends = false): void {
-    (followsAppends ? this.#followerWatchers : this.#watchers).add(watcher);
+  /** Notifies `watcher` until {@link unwatch}. With `asFollower`, also of appends above the watermark. */
+  watch(watcher: PartitionWatcher, asFollower = false): void {
+    (asFollower ? this.#followerWatchers : this.#watchers).add(watcher);
   }
 
   unwatch(watcher: PartitionWatcher): void {
@@ -380,7 +350,6 @@ export class Partition implements IsrProposer {
     this.#state = state;
     if (isSame) return this.#changeReplicas(state);
     this.#serves = false;
-    this.#isReadEarly = false;
     this.#isolation = undefined;
     this.#gate?.revokeAll();
     const wasFollower = this.#follower;

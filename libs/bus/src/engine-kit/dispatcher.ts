@@ -77,16 +77,6 @@ export interface AssignedPartition {
    * records.
    */
   advance(nextOffset: number): void;
-  /**
-   * For a reader that offers messages before they are replicated: `position` and `progress` do not pass this offset.
-   * Call it before offering such messages, and whenever the offset advances, even after a release.
-   */
-  replicated(offset: number): void;
-  /**
-   * Forgets the messages from `offset` on, which is not before the replicated offset. Their offsets may be offered
-   * again, and the results of those that are running are ignored. Requires the order `none`.
-   */
-  truncate(offset: number): void;
   /** Drops the partition immediately: nothing more starts, late results are ignored, and the position is frozen. */
   revoke(): void;
   /**
@@ -94,6 +84,10 @@ export interface AssignedPartition {
    * the position, immediately if the partition is revoked in the meantime.
    */
   release(deadlineMs: number): Promise<number>;
+  /** @deprecated Has no effect: offer only replicated messages. */
+  replicated(offset: number): void;
+  /** @deprecated Has no effect: offer only replicated messages. */
+  truncate(offset: number): void;
 }
 
 /**
@@ -172,10 +166,10 @@ export class PartitionDispatcher {
       channel,
       partition,
       get position() {
-        return queue.replicatedPosition;
+        return queue.position;
       },
       get progress() {
-        return queue.replicatedProgress;
+        return queue.progress;
       },
       get full() {
         return queue.full;
@@ -185,10 +179,10 @@ export class PartitionDispatcher {
       },
       offer: (delivery) => this.#offer(queue, delivery),
       advance: (offset) => this.#advance(queue, offset),
-      replicated: (offset) => this.#replicated(queue, offset),
-      truncate: (offset) => this.#truncate(queue, offset),
       revoke: () => this.#revoke(queue),
       release: (deadlineMs) => this.#release(queue, deadlineMs),
+      replicated: ignore,
+      truncate: ignore,
     };
     this.#partitions.set(queue, assigned);
     return assigned;
@@ -263,17 +257,6 @@ export class PartitionDispatcher {
     if (queue.position !== before) this.#emit(queue, 'moved');
   }
 
-  #replicated(queue: PartitionQueue, offset: number): void {
-    const hasAdvanced = offset > queue.replicatedOffset;
-    queue.replicatedOffset = offset;
-    if (hasAdvanced && queue.state !== 'revoked') this.#emit(queue, 'moved');
-  }
-
-  #truncate(queue: PartitionQueue, offset: number): void {
-    queue.truncate(offset);
-    if (queue.state !== 'revoked') this.#resumeIfDrained(queue);
-  }
-
   #resumeIfDrained(queue: PartitionQueue): void {
     if (!queue.full || this.#exceedsLookAhead(queue, 0.5)) return;
     queue.full = false;
@@ -340,7 +323,6 @@ export class PartitionDispatcher {
       const entry = this.#dequeue();
       if (entry === undefined) break;
       entry.queue.ready -= 1;
-      if (entry.delivery === undefined) continue; // It was truncated.
       if (entry.queue.state === 'assigned' && !this.#abandoned.holdsBack(entry)) this.#startOrHold(entry);
     }
     this.#pumping = false;
@@ -370,7 +352,7 @@ export class PartitionDispatcher {
   #acknowledged(entry: Entry): void {
     const { queue } = entry;
     entry.startedMs = undefined;
-    if (queue.state !== 'revoked' && entry.delivery !== undefined) {
+    if (queue.state !== 'revoked') {
       const before = queue.position;
       const next = queue.finish(entry);
       if (queue.full && queue.ready === 0) queue.progressedMs = this.#options.clock.monotonicMs();
@@ -384,7 +366,6 @@ export class PartitionDispatcher {
   #rejected(entry: Entry, reason: unknown): void {
     const { queue } = entry;
     entry.startedMs = undefined;
-    if (entry.delivery === undefined) return this.#settled(entry); // It was truncated.
     const requested = reason instanceof RedeliverAfter ? reason : undefined;
     const isActive = queue.state === 'assigned' && !this.#stopped;
     // A handler failure counts as an attempt even while its partition is being released. An interruption does not.
@@ -449,13 +430,14 @@ export class PartitionDispatcher {
       await queue.idle.wait();
       deadline.cancel();
     }
-    const position = queue.replicatedPosition;
+    const { position } = queue;
     this.#revoke(queue);
     return position;
   }
 }
 
 const PREFERRED_STARTS_MAX = 7;
+const ignore = (): void => {};
 
 function redeliveryOf(first: Delivery, { attempt, failures, localState }: Retry): Delivery {
   return { ...first, attempt, ...localStateFields(localState), ...(failures !== undefined && { failures }) };

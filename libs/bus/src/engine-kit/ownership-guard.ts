@@ -7,11 +7,11 @@ import type { Stall, StallDetector } from './stall-detector.js';
  * callers cannot wait that long.
  */
 export function partitionLeaseMs(
-  { leaseMs, readsEarly }: SubscriptionOptions,
+  { leaseMs, isRequests }: SubscriptionOptions,
   defaultLeaseMs: number,
   sessionTimeoutMs: number,
 ): number | undefined {
-  return readsEarly === true ? undefined : leaseTimes(leaseMs ?? defaultLeaseMs, sessionTimeoutMs).leaseMs;
+  return isRequests === true ? undefined : leaseTimes(leaseMs ?? defaultLeaseMs, sessionTimeoutMs).leaseMs;
 }
 
 /**

@@ -1,7 +1,7 @@
 import { type Timer, InFlightMap, invariant } from '@trunkline/kernel';
 import type { Delivery, DeliveryOrder, Failures } from '../core/engine.js';
 import { IdleWaiter } from '../core/waiting.js';
-import { type Progress, ProgressBuilder, ProgressCursor, progressBefore } from './progress.js';
+import { type Progress, ProgressBuilder, ProgressCursor } from './progress.js';
 
 /** An unfinished message of a partition. */
 export interface Entry {
@@ -11,7 +11,7 @@ export interface Entry {
   readonly ordinal: number;
   readonly bytes: number;
   readonly orderKey: number;
-  /** Undefined once it is finished or truncated. */
+  /** Undefined once it is finished. */
   delivery: Delivery | undefined;
   /** Undefined until it is rejected for the first time. */
   retry: Retry | undefined;
@@ -65,8 +65,6 @@ export class PartitionQueue {
   state: 'assigned' | 'releasing' | 'revoked' = 'assigned';
   /** Idle when nothing is running, or when the results no longer matter. */
   readonly idle = new IdleWaiter(() => this.running === 0 || this.state === 'revoked');
-  /** The messages from this offset on may still be truncated, so nothing about them may be committed. */
-  replicatedOffset = Infinity;
   #first: Entry | undefined;
   #last: Entry | undefined;
   #next: number;
@@ -81,7 +79,7 @@ export class PartitionQueue {
     readonly partition: number,
     readonly order: DeliveryOrder,
     nextOffset: number,
-    private readonly known?: Progress,
+    known?: Progress,
   ) {
     this.#next = nextOffset;
     if (known !== undefined) this.#inherited = new ProgressCursor(known);
@@ -90,19 +88,6 @@ export class PartitionQueue {
   /** The offset before which every message is finished. */
   get position(): number {
     return this.#first === undefined ? this.#next : this.#first.offset;
-  }
-
-  /** The position, as far as it may be committed. */
-  get replicatedPosition(): number {
-    return Math.min(this.position, this.replicatedOffset);
-  }
-
-  /** The progress, as far as it may be committed. */
-  get replicatedProgress(): Progress {
-    const { progress } = this;
-    return this.replicatedOffset < this.#next || this.state === 'revoked'
-      ? progressBefore(progress, this.replicatedOffset)
-      : progress;
   }
 
   /** The number of messages offered since the first unfinished one, including it. */
@@ -194,18 +179,6 @@ export class PartitionQueue {
     if (nextWithKey === undefined) this.#lastByKey.delete(entry.orderKey);
     entry.nextWithKey = undefined;
     return nextWithKey;
-  }
-
-  /** Forgets the messages from `offset` on, whose offsets will be offered again. Only for unordered messages. */
-  truncate(offset: number): void {
-    invariant(this.order === 'none', 'only unordered messages are truncated');
-    for (let entry = this.#last; entry !== undefined && entry.offset >= offset; entry = this.#last) {
-      entry.retry?.timer?.cancel();
-      this.finish(entry);
-    }
-    this.#next = Math.min(this.#next, offset);
-    this.#lastKnown &&= progressBefore(this.#lastKnown, offset);
-    if (this.known !== undefined) this.#inherited = new ProgressCursor(this.known);
   }
 
   /**

@@ -25,14 +25,6 @@ export interface PendingRetry {
   readonly failures?: Failures;
 }
 
-/** The part of `progress` that concerns the offsets before `end`. */
-export function progressBefore(progress: Progress, end: number): Progress {
-  const before = new ProgressBuilder();
-  for (const { from, until } of progress.finished) before.finish(from, Math.min(until, end));
-  for (const retry of progress.retries) if (retry.offset < end) before.retries.push(retry);
-  return before;
-}
-
 /**
  * Looks up the inherited progress of messages that have not been read yet. Offsets must be queried in ascending order.
  */

@@ -103,7 +103,7 @@ export interface PushSubscription {
 export interface PushOptions extends Pick<RequestOptions, 'timeoutMs' | 'versionMin' | 'versionMax'> {
   /** Fails as soon as one connection attempt does, instead of waiting for a connection. Default: false. */
   readonly failsOnConnectError?: boolean;
-  /** Fields that replace those of the body if the broker turns out to support early reads. */
+  /** @deprecated Has no effect. */
   readonly earlyFields?: object;
 }
 
@@ -111,7 +111,7 @@ export interface PushOptions extends Pick<RequestOptions, 'timeoutMs' | 'version
 export interface ClusterPush {
   /** False if the broker is known to lack push mode, or has no capacity for another subscription. */
   isAvailable(nodeId: number): boolean;
-  /** Whether {@link PUSH_CONNECTION} to this broker is open, and the broker supports early reads. */
+  /** @deprecated Never present: records are delivered once they are replicated. */
   hasEarlyReads?(nodeId: number): boolean;
   /**
    * Starts a subscription on {@link PUSH_CONNECTION}. `timeoutMs` limits the wait for each response. If push mode turns

@@ -54,10 +54,8 @@ export class KafkaCluster extends DeprecatedClusterMethods implements Cluster {
 
   readonly push: ClusterPush = {
     isAvailable: (nodeId) => this.#nodes.get(nodeId)?.mayPush ?? true,
-    hasEarlyReads: (nodeId) => this.#connectionOf(nodeId, PUSH_CONNECTION)?.connection?.hasEarlyReads === true,
     subscribe: (nodeId, api, body, options, listener) => {
       const request = this.#subscription(api, body, options, listener);
-      request.earlyFields = options.earlyFields;
       this.#enqueue(this.#nodes.get(nodeId), nodeId, request, PUSH_CONNECTION);
       return request;
     },

@@ -20,8 +20,6 @@ import { type BrokerVersions, afterApiVersions } from './versions.js';
 const API_VERSIONS_TRIES = 3;
 /** The first OpenPush version with background requests. An older broker would close the connection on one. */
 const BACKGROUND_SINCE = 1;
-/** The first OpenPush version with early reads. An older broker would reject their isolation level. */
-const EARLY_READS_SINCE = 2;
 /** How long a graceful close may take to flush written bytes. */
 const LAST_BYTES_TIMEOUT_MS = 1_000;
 /** Re-authentication starts after 85% to 95% of the session lifetime (KIP-368). */
@@ -159,10 +157,6 @@ export class BrokerConnection {
     return this.#connection.subscriptions?.hasCapacity === true;
   }
 
-  get hasEarlyReads(): boolean {
-    return this.#connection.subscriptions?.terms.hasEarlyReads === true;
-  }
-
   acceptsBackground(nowMs: number): boolean {
     return this.#connection.subscriptions?.acceptsBackground(nowMs) === true;
   }
@@ -297,12 +291,8 @@ export class BrokerConnection {
     const windowBytes = this.config.pushWindowBytes ?? CLIENT_DEFAULTS.pushWindowBytes;
     const { body } = await this.#sendHandshake(OpenPush, version, { windowBytes }, deadlineMs);
     if (body.errorCode !== 0) return;
-    this.#connection.enterPushMode({
-      windowBytes,
-      subscriptionsMax: body.maxSubscriptions,
-      hasBackground: version >= BACKGROUND_SINCE,
-      hasEarlyReads: version >= EARLY_READS_SINCE,
-    });
+    const hasBackground = version >= BACKGROUND_SINCE;
+    this.#connection.enterPushMode({ windowBytes, subscriptionsMax: body.maxSubscriptions, hasBackground });
   }
 
   async #authenticate(deadlineMs: number): Promise<void> {

@@ -141,9 +141,7 @@ export class Connection {
     const { api, body } = request;
     let chunks: Uint8Array[];
     try {
-      const plain = typeof body === 'function' ? body(version) : body;
-      const isEarly = isSubscription && this.subscriptions!.terms.hasEarlyReads === true;
-      const value = isEarly ? { ...plain, ...request.earlyFields } : plain;
+      const value = typeof body === 'function' ? body(version) : body;
       const header = { correlationId, clientId: this.identity.clientId };
       chunks = encodeRequest(api, version, header, value as Encodable<AnyApi['request']>);
     } catch (reason) {

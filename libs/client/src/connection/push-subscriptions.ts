@@ -15,8 +15,6 @@ export interface PushTerms {
   readonly subscriptionsMax: number;
   /** Whether the broker accepts background requests. */
   readonly hasBackground: boolean;
-  /** Whether the broker accepts early reads. Default: false. */
-  readonly hasEarlyReads?: boolean;
 }
 
 export type ControlMessage = Encodable<(typeof PushControl)['request']>;
@@ -33,7 +31,7 @@ export class PushSubscriptions {
   #held: ControlMessage[] | undefined;
 
   constructor(
-    readonly terms: PushTerms,
+    private readonly terms: PushTerms,
     private readonly send: (message: ControlMessage, mayDefer: boolean) => void,
   ) {
     this.#backgroundFromMs = terms.hasBackground ? -Infinity : Infinity;

@@ -12,8 +12,6 @@ export class SubscriptionRequest<A extends AnyApi = AnyApi> extends Request<A> i
   isStopping = false;
   /** Whether it runs once and no caller waits for it, so that the request and its response may be deferred. */
   isBackground = false;
-  /** See `PushOptions`. */
-  earlyFields: object | undefined;
   /** Set once the request has been sent. */
   sendStop: (() => void) | undefined;
 

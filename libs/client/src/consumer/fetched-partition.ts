@@ -8,15 +8,12 @@ export interface FetchedPartition {
   readonly batches: readonly FetchedBatch[];
   /** The next fetch offset. It may be well past the last record, because control batches use offsets too. */
   readonly nextOffset: number;
-  /**
-   * Set with `readsEarly`: the records before this offset are replicated. It is at most `nextOffset`. When only this
-   * offset advances, there are no batches.
-   */
-  readonly replicatedOffset?: number | undefined;
   /** The total size of the batches, which counts as buffered until it is passed to `Fetcher.drained`. */
   readonly sizeBytes: number;
   /** The log's offsets at the time of the response; -1 where not reported. */
   readonly highWatermark: number;
   readonly lastStableOffset: number;
   readonly logStartOffset: number;
+  /** @deprecated Equal to `nextOffset`. Only set with `readsEarly`. */
+  readonly replicatedOffset?: number | undefined;
 }

@@ -51,16 +51,11 @@ export interface FetcherOptions extends DeprecatedFetcherOptions {
    * are fetched from. Each broker may exceed the prefetch limits by another 1 MiB. Default: false.
    */
   readonly push?: boolean;
-  /**
-   * With `push` and `read_committed`: receives records as soon as their leader has appended them. Those from
-   * `FetchedPartition.replicatedOffset` on can be lost with the leader, and their offsets used again, so the sink must
-   * implement `rewound`. Default: false.
-   */
+  /** @deprecated Has no effect: records are delivered once they are replicated. */
   readonly readsEarly?: boolean;
 }
 
-const FLAGS = ['push', 'readsEarly'] as const;
-type Flag = (typeof FLAGS)[number];
+type Flag = 'push' | 'readsEarly';
 
 export type FetcherSettings = Required<Omit<FetcherOptions, Flag>> & Pick<FetcherOptions, Flag>;
 
@@ -126,12 +121,8 @@ export function fetcherSettings(options: FetcherOptions = {}): FetcherSettings {
     const value: string = settings[name as keyof typeof CHOICES];
     if (!(allowed as readonly string[]).includes(value)) throw misuse(name, value, allowed.join(' or '));
   }
-  for (const name of FLAGS) {
-    const value = settings[name];
-    if (value !== undefined && typeof value !== 'boolean') throw misuse(name, value, 'true or false');
-  }
-  if (settings.readsEarly === true && settings.isolationLevel !== 'read_committed')
-    throw misuse('isolationLevel', settings.isolationLevel, 'read_committed with readsEarly');
+  if (settings.push !== undefined && typeof settings.push !== 'boolean')
+    throw misuse('push', settings.push, 'true or false');
   return withFormerNames(settings, FETCHER_ALIASES);
 }
 

@@ -1,5 +1,5 @@
 import { type Timer, asError } from '@trunkline/kernel';
-import { Fetch, OffsetForLeaderEpoch, READ_EARLY } from '@trunkline/protocol';
+import { Fetch, OffsetForLeaderEpoch } from '@trunkline/protocol';
 import type {
   BrokerResponse,
   RequestOptions,
@@ -13,7 +13,6 @@ import { KafkaError } from '../error.js';
 import type { FetchEvent, MoveReason } from './fetch/fetch-event.js';
 import { FetchMachine } from './fetch/fetch-machine.js';
 import { SESSIONLESS_EPOCH } from './fetch/fetch-session.js';
-import { splitPoint } from './fetch/split-point.js';
 import { fetchDependencies } from './fetch/fetch-dependencies.js';
 import type { FetchedPartition } from './fetched-partition.js';
 import { type FetcherOptions, type FetcherSettings, fetcherSettings } from './fetcher-options.js';
@@ -30,10 +29,7 @@ export interface FetchSink {
   failed(topic: string, partition: number, error: KafkaError): void;
   /** The reset policy moved a position that was no longer in the log. */
   moved?(topic: string, partition: number, from: number, to: number, reason: MoveReason): void;
-  /**
-   * With `readsEarly`: the leader has changed, so the records from `offset` on may have been replaced. Whatever the log
-   * now holds there is delivered next.
-   */
+  /** @deprecated Never called: records are delivered once they are replicated. */
   rewound?(topic: string, partition: number, offset: number): void;
 }
 
@@ -49,8 +45,6 @@ const BY_ID_VERSION = 13;
 
 /** A response of this size takes the sink longer to process than the next fetch takes to write. */
 const AHEAD_BYTES = 64 * 1024;
-
-const EARLY_FIELDS = { isolationLevel: READ_EARLY };
 
 /** Counts each cluster's fetchers, so that every fetcher gets its own connection names. */
 const counts = new WeakMap<Cluster, number>();
@@ -74,8 +68,6 @@ export class Fetcher {
   readonly #abort = new AbortController();
   #timer: Timer | undefined;
   #timerAtMs = Infinity;
-  /** The second half of a split response. It is dispatched before any later event. */
-  #deferred: readonly FetchEvent[] | undefined;
   #isPumping = false;
   #isStopped = false;
 
@@ -87,9 +79,6 @@ export class Fetcher {
     private readonly sharedConnection?: ConnectionName,
   ) {
     this.settings = fetcherSettings(options);
-    if (this.settings.readsEarly === true && sink.rewound === undefined) {
-      throw new KafkaError('MISUSE', 'readsEarly needs a sink that implements rewound', { about: 'fetcher' });
-    }
     const count = (counts.get(cluster) ?? 0) + 1;
     counts.set(cluster, count);
     this.#connectionPrefix = `fetch-${count}`;
@@ -230,8 +219,6 @@ export class Fetcher {
   }
 
   #imageChanged(image: ClusterImage): void {
-    // A new leader epoch invalidates a partition's pending events, but its position is already past their records.
-    this.#dispatchDeferred();
     this.#machine.image(image);
     this.#pumpSoon();
   }
@@ -287,8 +274,7 @@ export class Fetcher {
 
   #subscribe(push: ClusterPush, request: LeaderFetch, options: RequestOptions): void {
     let hadData = false;
-    const pushOptions = this.settings.readsEarly === true ? { ...options, earlyFields: EARLY_FIELDS } : options;
-    const subscription = push.subscribe(request.nodeId, Fetch, fetchBody(request, this.settings), pushOptions, {
+    const subscription = push.subscribe(request.nodeId, Fetch, fetchBody(request, this.settings), options, {
       response: (response) => {
         if (!this.#isStopped && this.#onResponse(request, undefined, response)) hadData = true;
       },
@@ -322,41 +308,15 @@ export class Fetcher {
     else this.#machine.failed(request, KafkaError.from(error, 'DISCONNECTED', `broker ${request.nodeId}`), nowMs);
     // For a large response, send the next fetch first, so that the broker works while the sink does.
     if (this.#machine.bufferedBytes - before >= AHEAD_BYTES) this.#perform();
-    else if (request.isSubscription && this.#dispatchFirstHalf()) return hadData;
     this.#pump();
     return hadData;
   }
 
-  /**
-   * Dispatches half of a busy response now and the rest in the next tick, so that the replies to the first half are sent
-   * meanwhile. Otherwise concurrent calls travel as one batch, and caller, broker and responder never work in parallel.
-   */
-  #dispatchFirstHalf(): boolean {
-    const { defer } = this.cluster.ports;
-    if (defer === undefined || this.#deferred !== undefined) return false;
-    const at = splitPoint(this.#machine.pendingEvents);
-    if (at === undefined) return false;
-    const events = this.#machine.takeEvents();
-    this.#deferred = events.slice(at);
-    defer(() => this.#pump());
-    this.#dispatchAll(events.slice(0, at));
-    return true;
-  }
-
   /** Dispatches the machine's events, including those emitted meanwhile. */
   #dispatchEvents(): void {
-    this.#dispatchDeferred();
-    while (this.#machine.pendingEvents.length > 0) this.#dispatchAll(this.#machine.takeEvents());
-  }
-
-  #dispatchDeferred(): void {
-    const deferred = this.#deferred;
-    this.#deferred = undefined;
-    if (deferred !== undefined) this.#dispatchAll(deferred);
-  }
-
-  #dispatchAll(events: readonly FetchEvent[]): void {
-    for (const event of events) if (!this.#isStopped) this.#dispatchEvent(event);
+    for (let events = this.#machine.takeEvents(); events.length > 0; events = this.#machine.takeEvents()) {
+      for (const event of events) if (!this.#isStopped) this.#dispatchEvent(event);
+    }
   }
 
   #dispatchEvent(event: FetchEvent): void {
@@ -364,9 +324,7 @@ export class Fetcher {
     const { topic, partition } = state;
     if (event.kind === 'invalidateLeader') this.cluster.invalidateLeader(topic, partition);
     else if (event.kind === 'leader') this.cluster.learnLeader(topic, partition, event.leader, event.node);
-    else if (event.kind === 'rewound') {
-      if (this.#machine.stateOf(topic, partition) === state) this.sink.rewound?.(topic, partition, state.offset);
-    } else if (this.#machine.isCurrent(event)) {
+    else if (this.#machine.isCurrent(event)) {
       if (event.kind === 'failed') this.sink.failed(topic, partition, event.error);
       else if (event.kind === 'moved') this.sink.moved?.(topic, partition, event.from, event.to, event.reason);
       else this.#deliver(state, event.fetched);

@@ -28,9 +28,6 @@ export const EPOCH_MAX = 32_766;
  * - At most 5 batches are sent from the oldest incomplete one on, counting those acknowledged meanwhile. Brokers
  *   remember only the last 5 and would not recognize the retry of an older one. Its response can be missing while
  *   later ones arrive, if an unresponsive leader had replicated it to the current leader.
- * - With a wider window, a broker rejects the retry of a batch that it has forgotten as out of order. The next batches
- *   are then retried one by one. If the broker accepts or recognizes one, it has all earlier ones. Otherwise there is a
- *   gap.
  * - An epoch bump (KIP-360) waits until nothing is in flight, so an old response cannot be applied to a renumbered
  *   batch.
  * - A sequence is reused only if no log can hold the batch. A former leader returns NOT_LEADER_OR_FOLLOWER for batches
@@ -70,13 +67,6 @@ export class PartitionWriter {
   #sendCount = 0;
   /** The leader epoch of the batch that was acknowledged last. */
   #ackedEpoch: number | undefined;
-  /** The highest `sendOrder` that was acknowledged under this identity. */
-  #ackedOrder = 0;
-  /** The oldest batches, which the leader of `#doubtedEpoch` has rejected although it may have them. */
-  readonly #doubted = new Set<ProducerBatch>();
-  #doubtedEpoch = -1;
-  /** The batch that was last sent as the oldest one that is not doubted. */
-  #probe: ProducerBatch | undefined;
 
   constructor(
     readonly topic: string,
@@ -104,46 +94,22 @@ export class PartitionWriter {
   /** Records that none of the batches awaiting a retry was written. */
   resolve(): void {
     for (const batch of this.sent) batch.isUncertain = false;
-    this.#doubted.clear();
-  }
-
-  /**
-   * Interprets OUT_OF_ORDER_SEQUENCE_NUMBER for a batch that the broker may have written and forgotten. It is `written`
-   * if a later one is, and `doubted` until that is known. Returns undefined if the error has its usual meaning.
-   */
-  rejectedAsOutOfOrder(batch: ProducerBatch): 'written' | 'doubted' | undefined {
-    const mayBeForgotten = batch.isUncertain && this.#sendCount - batch.sendOrder >= IDEMPOTENT_IN_FLIGHT_MAX;
-    if (mayBeForgotten && this.#ackedOrder > batch.sendOrder) return 'written';
-    if (batch !== this.#probe) return mayBeForgotten ? 'doubted' : undefined;
-    if (mayBeForgotten && batch !== this.sent.at(-1)) {
-      this.#doubted.add(batch);
-      this.#doubtedEpoch = batch.leaderEpoch;
-      return 'doubted';
-    }
-    if (this.#doubted.size > 0) this.resolve();
-    return undefined;
   }
 
   /** Returns the batch to send next, if any. The caller still checks backoff, leader and in-flight limits. */
-  next(window = IDEMPOTENT_IN_FLIGHT_MAX, leaderEpoch = this.#doubtedEpoch): ProducerBatch | undefined {
+  next(): ProducerBatch | undefined {
     if (!this.isInTransaction) return undefined;
-    if (this.#doubted.size > 0) {
-      const probe = this.sent[this.#doubted.size];
-      if (probe !== undefined && leaderEpoch === this.#doubtedEpoch) return probe.isInFlight ? undefined : probe;
-      this.#doubted.clear();
-    }
     if (this.needsNewEpoch) return this.inFlight === 0 && this.isUnresolved ? this.sent[0] : undefined;
     if (!this.isIdempotent) return this.sent.find((batch) => !batch.isInFlight) ?? this.waiting[0];
     const [first] = this.sent;
     if (first !== undefined && !first.isInFlight) return first;
     for (let at = 1; at < this.sent.length; at++) if (!this.sent[at]!.isInFlight) return undefined;
-    const most = this.isKnown ? window : 1;
+    const most = this.isKnown ? IDEMPOTENT_IN_FLIGHT_MAX : 1;
     return this.#sinceOldest() < most ? this.waiting[0] : undefined;
   }
 
   /** Whether the batch returned by `next` must wait for earlier ones, because the leader of this epoch is new. */
   awaitsLeader(batch: ProducerBatch, leaderEpoch: number): boolean {
-    if (this.#doubted.size > 0) return false; // This leader has shown that it has state for the producer.
     return this.isIdempotent && batch !== (this.sent[0] ?? batch) && leaderEpoch !== (this.#ackedEpoch ?? leaderEpoch);
   }
 
@@ -164,8 +130,6 @@ export class PartitionWriter {
       batch.baseSequence = this.nextSequence;
       this.nextSequence = sequenceAfter(this.nextSequence, batch.recordCount);
     }
-    if (batch === this.sent[this.#doubted.size]) this.#probe = batch;
-    else if (batch === this.#probe) this.#probe = undefined;
     batch.attempts += 1;
     batch.isInFlight = true;
     batch.wasRenumbered = false;
@@ -186,8 +150,6 @@ export class PartitionWriter {
     this.notBeforeMs = 0;
     this.isKnown = true;
     this.#ackedEpoch = batch.leaderEpoch;
-    this.#ackedOrder = Math.max(this.#ackedOrder, batch.sendOrder);
-    if (this.#doubted.size > 0) this.#doubted.clear();
     if (nextOffset > this.lastAckedOffset) this.lastAckedOffset = nextOffset;
   }
 
@@ -231,8 +193,6 @@ export class PartitionWriter {
     this.needsNewEpoch = false;
     this.mayRestart = false;
     this.#sendCount = 0;
-    this.#ackedOrder = 0;
-    this.#doubted.clear();
     for (const batch of this.sent) {
       batch.sendOrder = ++this.#sendCount;
       batch.baseSequence = this.nextSequence;
@@ -242,8 +202,6 @@ export class PartitionWriter {
   }
 
   #remove(batch: ProducerBatch): boolean {
-    if (batch === this.#probe) this.#probe = undefined;
-    if (this.#doubted.size > 0) this.#doubted.delete(batch);
     if (this.sent[0] === batch) return takeFirst(this.sent) !== undefined;
     const at = this.sent.indexOf(batch);
     if (at >= 0) return this.sent.splice(at, 1).length > 0;

@@ -7,8 +7,6 @@ import type { ProducerSettings } from './producer-options.js';
 
 /** How many new leaders in a row are followed without backoff, so that endless redirects cause no busy loop. */
 const LEADER_HOPS_MAX = 3;
-/** The requests in flight to a broker with a wide window. Sequential calls send far fewer during one replication. */
-const WIDE_WINDOW = 64;
 
 /** The sender's view of the accumulator. */
 export interface SenderSource {
@@ -36,18 +34,12 @@ export class ProduceSender {
     private readonly settings: ProducerSettings,
     private readonly effects: ProducerEffect[],
     private readonly source: SenderSource,
-    private readonly hasWideWindow: (nodeId: number) => boolean,
   ) {}
 
   get requestCount(): number {
     let count = 0;
     for (const { inFlight } of this.#destinations.values()) count += inFlight;
     return count;
-  }
-
-  /** Whether the request uses the last free slot, or is a retry, which later batches of its partition wait for. */
-  isBlockedBy({ nodeId, batches }: ProduceRequest): boolean {
-    return this.requestCount >= this.#requestsMax(nodeId) || batches.some(({ batch }) => batch.attempts > 1);
   }
 
   /** Records that a request has finished. */
@@ -82,11 +74,9 @@ export class ProduceSender {
   }
 
   #tryAdd(writer: PartitionWriter, requests: ProduceRequest[]): 'moved' | 'idle' | 'later' {
-    if (writer.isEmpty) return 'idle';
-    const image = this.source.imageOf(writer.topic)?.partitions[writer.partition];
-    const isWide = image !== undefined && this.hasWideWindow(image.leader);
-    const batch = writer.next(isWide ? WIDE_WINDOW : undefined, image?.leaderEpoch);
+    const batch = writer.next();
     if (batch === undefined) return 'idle';
+    const image = this.source.imageOf(writer.topic)?.partitions[writer.partition];
     const nowMs = this.#nowMs;
     const hops = writer.failures <= LEADER_HOPS_MAX && (image?.leaderEpoch ?? -1) > writer.failedEpoch;
     if (writer.notBeforeMs > nowMs && !hops) {
@@ -106,10 +96,6 @@ export class ProduceSender {
     return 'moved';
   }
 
-  #requestsMax(nodeId: number): number {
-    return this.hasWideWindow(nodeId) ? WIDE_WINDOW : this.settings.maxInFlightRequests;
-  }
-
   #later(atMs: number): 'later' {
     if (atMs < this.wakeAtMs) this.wakeAtMs = atMs;
     return 'later';
@@ -124,9 +110,9 @@ export class ProduceSender {
   #append(writer: PartitionWriter, batch: ProducerBatch, nodeId: number, requests: ProduceRequest[]): boolean {
     const destination = this.#destination(nodeId);
     const { request } = destination;
-    const { maxRequestBytes } = this.settings;
+    const { maxInFlightRequests, maxRequestBytes } = this.settings;
     if (request === undefined) {
-      if (destination.inFlight >= this.#requestsMax(nodeId)) return false;
+      if (destination.inFlight >= maxInFlightRequests) return false;
     } else if (writer.lastRequest === request || request.bytes + batch.sizeBytes > maxRequestBytes) return false;
     writer.markSent(batch);
     const { producerId, producerEpoch } = writer.identity;

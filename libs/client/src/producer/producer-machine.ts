@@ -1,5 +1,4 @@
 import type { Random } from '@trunkline/kernel';
-import { ERROR_CODES } from '@trunkline/protocol';
 import type { BatchOptions } from '@trunkline/records';
 import type { ClusterImage, TopicImage } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
@@ -44,8 +43,6 @@ export class ProducerMachine {
     private readonly random: Random,
     /** Whether records without a key should avoid this leader. */
     isCutOff: (nodeId: number) => boolean = () => false,
-    /** Whether this leader may have more batches in flight than it remembers. */
-    hasWideWindow: (nodeId: number) => boolean = () => false,
   ) {
     this.#isTransactional = settings.transactionalId !== undefined;
     if (!settings.idempotent) this.identity = NO_IDENTITY;
@@ -58,7 +55,7 @@ export class ProducerMachine {
       this.#ready,
       isCutOff,
     );
-    this.#sender = new ProduceSender(settings, this.effects, this.#accumulator, hasWideWindow);
+    this.#sender = new ProduceSender(settings, this.effects, this.#accumulator);
   }
 
   /** The estimated size of all incomplete records. */
@@ -73,11 +70,6 @@ export class ProducerMachine {
 
   get requestCount(): number {
     return this.#sender.requestCount;
-  }
-
-  /** Whether later batches would have to wait for the response to this request. */
-  isBlockedBy(request: ProduceRequest): boolean {
-    return this.#sender.isBlockedBy(request);
   }
 
   /** Whether any partition has a sequence gap, so that a transactional producer needs a new epoch. */
@@ -239,13 +231,6 @@ export class ProducerMachine {
     response: BatchResponse,
     sizeBytes: number,
   ): void {
-    const isOutOfOrder = response.code === ERROR_CODES.OUT_OF_ORDER_SEQUENCE_NUMBER.code;
-    const forgotten = isOutOfOrder ? writer.rejectedAsOutOfOrder(batch) : undefined;
-    if (forgotten === 'doubted') return batch.isAbandoned ? writer.dropped(batch) : undefined;
-    if (forgotten === 'written') {
-      writer.written(batch, -1);
-      return this.#pending.written(writer, batch, response);
-    }
     const { action, error, isUncertain, staleLeader } = decide(response, writer, batch, sizeBytes, this.settings);
     if (action === 'written') {
       writer.written(batch, response.baseOffset < 0 ? -1 : response.baseOffset + batch.recordCount);

@@ -45,11 +45,7 @@ export class Producer {
    * together with its next frame. Errors are not delayed. It applies only on the connection named `PUSH_CONNECTION`.
    */
   defersAcks = false;
-  /**
-   * While set, up to 64 requests are in flight to each broker of a cluster that supports early reads, so that no record
-   * waits for the replication of earlier ones. Records are still written once and in order, but after a retry their
-   * offsets may be unknown (-1). It is meant for `PUSH_CONNECTION`, and ignored by a transactional producer.
-   */
+  /** @deprecated Has no effect: `maxInFlightRequests` always applies. */
   widensWindow = false;
   readonly #machine: ProducerMachine;
   readonly #quota: BufferQuota;
@@ -91,12 +87,7 @@ export class Producer {
       ...(ports.compression !== undefined && { codecs: ports.compression }),
     };
     const cutOff = new CutOffLeaders(cluster);
-    const hasWideWindow = (nodeId: number): boolean =>
-      this.widensWindow &&
-      transactionalId === undefined &&
-      cluster.image.brokers.size > 1 &&
-      cluster.push?.hasEarlyReads?.(nodeId) === true;
-    this.#machine = new ProducerMachine(settings, batchOptions, ports.random, cutOff.has, hasWideWindow);
+    this.#machine = new ProducerMachine(settings, batchOptions, ports.random, cutOff.has);
     this.#machine.applyMetadata(0, cluster.image);
     this.#quota = new BufferQuota(
       settings,
@@ -342,7 +333,8 @@ export class Producer {
       versionMax,
       noResponse: settings.acks === 0,
       isIdempotent: settings.idempotent,
-      deferResponse: this.defersAcks && !this.#machine.isBlockedBy(request),
+      // With no free slot, the next request would have to wait for the deferred response.
+      deferResponse: this.defersAcks && this.#machine.requestCount < settings.maxInFlightRequests,
     };
     const body = produceBody(request, settings, ids);
     const sentMs = observer.batchCompleted === undefined && observer.batchAnswered === undefined ? 0 : this.#nowMs();

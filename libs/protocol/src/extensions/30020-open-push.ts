@@ -17,15 +17,11 @@ const response = struct({
  * a subscription, and {@link DEFERRABLE_BIT} marks a request whose response may be deferred.
  *
  * Version 1 has the same fields. A broker that offers it also accepts subscriptions to OffsetCommit, which run once.
- * So has version 2. A broker that offers it also accepts {@link READ_EARLY} in a subscription to Fetch.
  */
-export const OpenPush = api({ key: 30020, name: 'OpenPush', versions: [0, 2], flexibleFrom: 0, request, response });
+export const OpenPush = api({ key: 30020, name: 'OpenPush', versions: [0, 1], flexibleFrom: 0, request, response });
 
 /** Set in a correlation id if a successful response may wait for the next frame on the connection. */
 export const DEFERRABLE_BIT = 0x4000_0000;
-
-/** The isolation level of an early read: like `read_committed`, but without waiting for replication. */
-export const READ_EARLY = 2;
 
 /** The size of the frame that ends a subscription. It holds only the subscription's id. */
 export const SUBSCRIPTION_END_BYTES = 4;

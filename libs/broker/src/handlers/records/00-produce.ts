@@ -1,13 +1,6 @@
 import { ApiError, type Uuid, type Clock, type Crc32c, type Compression } from '@trunkline/kernel';
 import { INTERNAL_TOPICS, type MetadataManager } from '@trunkline/metadata';
-import {
-  DEFERRABLE_BIT,
-  errorCode,
-  isErrorName,
-  Produce,
-  type ProduceRequest,
-  type ProduceResponse,
-} from '@trunkline/protocol';
+import { errorCode, isErrorName, Produce, type ProduceRequest, type ProduceResponse } from '@trunkline/protocol';
 import { BatchRefused, isTransactionalAt, RequestRefused, validateProduced } from '@trunkline/records';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { EarlierConnections } from '../../queue-moves/earlier-connections.js';
@@ -305,8 +298,7 @@ function append(row: PartitionOutcome, topic: TopicOutcome, records: Uint8Array 
     if (acks !== ACKS_NONE) row.expect();
     const { recordCount, sizeBytes } = batch; // Read before the log takes ownership of the bytes.
     const waitsFor = acks === ACKS_ALL ? 'commit' : 'disk';
-    const isDeferrable = context.push?.isOpen === true && (context.correlationId & DEFERRABLE_BIT) !== 0;
-    const appended = partition.append(batch, acks === ACKS_NONE ? undefined : row, waitsFor, isDeferrable);
+    const appended = partition.append(batch, acks === ACKS_NONE ? undefined : row, waitsFor);
     row.baseOffset = appended.baseOffset;
     row.logAppendTimeMs = appended.logAppendTimeMs;
     row.logStartOffset = appended.logStartOffset;

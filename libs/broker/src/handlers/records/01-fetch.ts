@@ -1,6 +1,6 @@
 import { ApiError, nodeId, type Clock, type Logger, type Crc32c } from '@trunkline/kernel';
 import type { MetadataManager, QuorumMetadataLog } from '@trunkline/metadata';
-import { ERROR_CODES, errorCode, Fetch, type FetchRequest, type FetchResponse, READ_EARLY } from '@trunkline/protocol';
+import { ERROR_CODES, errorCode, Fetch, type FetchRequest, type FetchResponse } from '@trunkline/protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { FetchContext } from '../../fetch/fetch-sessions.js';
 import type { Fetches } from '../../fetch/fetches.js';
@@ -74,8 +74,7 @@ const NO_BYTES: readonly Uint8Array[] = [];
  *
  * `aborted_transactions` lists the aborted transactions among the batches (null for `read_uncommitted`).
  *
- * As a subscription, it ignores the session fields, and each run continues after the records of the previous one. Only a
- * subscription may use the isolation level READ_EARLY, which reads past the high watermark (docs/internals/push.md).
+ * As a subscription, it ignores the session fields, and each run continues after the records of the previous one.
  */
 export const fetch = handler<typeof Fetch, Dependencies>({
   api: Fetch,
@@ -83,8 +82,7 @@ export const fetch = handler<typeof Fetch, Dependencies>({
   subscribable: true,
   handle(request, components, context) {
     if (isMetadataFetch(request)) return handleRaftRequest(fetchCodec, request, components);
-    const readsEarly = request.isolationLevel === READ_EARLY && context.subscription !== undefined;
-    if (!readsEarly && request.isolationLevel !== READ_UNCOMMITTED && request.isolationLevel !== READ_COMMITTED) {
+    if (request.isolationLevel !== READ_UNCOMMITTED && request.isolationLevel !== READ_COMMITTED) {
       throw new ApiError('INVALID_REQUEST', `the isolation level must be 0 or 1, got ${request.isolationLevel}`);
     }
     const replica = replicaOf(request, context, components.flows.leader);
@@ -97,8 +95,7 @@ export const fetch = handler<typeof Fetch, Dependencies>({
       maxWaitMs: request.maxWaitMs,
       minBytes: request.minBytes,
       maxBytes: Math.min(request.maxBytes, allowedBytes),
-      readCommitted: request.isolationLevel !== READ_UNCOMMITTED,
-      readsEarly: readsEarly && replica === undefined,
+      readCommitted: request.isolationLevel === READ_COMMITTED,
       leaderOnly: context.apiVersion < FOLLOWERS_SINCE,
       replica,
       access: replica === undefined ? context.access : undefined,
@@ -197,7 +194,7 @@ function successResponse(partitionRead: PartitionRead, { request }: ResponseCont
     logStartOffset: partitionRead.logStartOffset,
     divergingEpoch: partitionRead.diverging,
     preferredReadReplica: partitionRead.preferredReadReplica,
-    abortedTransactions: request.isolationLevel === READ_UNCOMMITTED ? null : partitionRead.aborted,
+    abortedTransactions: request.isolationLevel === READ_COMMITTED ? partitionRead.aborted : null,
     records: partitionRead.chunks,
   };
 }

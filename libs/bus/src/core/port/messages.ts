@@ -91,7 +91,7 @@ export interface Delivery {
   readonly fencingToken?: number;
   /** Set for a transactional subscription. It is open until `deliver` settles. */
   readonly transaction?: DeliveryTransaction;
-  /** With `readsEarly`: set if the message was read before it was replicated, when it could still be lost. */
+  /** @deprecated Never set: messages are delivered once they are replicated. */
   readonly replication?: Replication;
   /** @deprecated Use {@link crashes}. */
   readonly deaths?: number;
@@ -99,12 +99,8 @@ export interface Delivery {
   readonly memory?: unknown;
 }
 
-/** The replication of a message that was delivered early. */
+/** @deprecated Messages are delivered once they are replicated. */
 export interface Replication {
-  /**
-   * Calls `listener` once the message is replicated, immediately if it already is. That includes a copy that its sender
-   * wrote after a leader change. If the message is lost, the listener is never called. It must not throw.
-   */
   whenComplete(listener: () => void): void;
 }
 

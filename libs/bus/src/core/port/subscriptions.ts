@@ -72,7 +72,7 @@ export interface SubscriptionOptions {
   /** For the workers of a job store, which the bus runs itself: the limits of each tenant. An engine ignores it. */
   readonly tenants?: TenantDefaults;
   /**
-   * With leases, up to `concurrency` of these deliveries do not count against `concurrency`. With `readsEarly`, none of
+   * With leases, up to `concurrency` of these deliveries do not count against `concurrency`. With `isRequests`, none of
    * them does. An engine may ignore it.
    */
   readonly finishing?: FinishingDeliveries;
@@ -92,10 +92,11 @@ export interface SubscriptionOptions {
   /** Its channels seldom have a message, so an engine may let its blocking reads last longer. */
   readonly isQuiet?: boolean;
   /**
-   * Its messages belong to calls, so an engine may deliver them before they are replicated. One that is lost and sent
-   * again is not delivered to this subscription twice. Their headers must identify them. Requires the order `none`.
+   * Its messages are requests, whose callers cannot wait for a rebalance. A revoked partition is handed over immediately:
+   * its running deliveries finish here, `lost` is not called for them, and the next owner skips them. Requires a group
+   * and the order `none`. An engine may ignore it.
    */
-  readonly readsEarly?: boolean;
+  readonly isRequests?: boolean;
   /** Requests `Delivery.crashes`, the crash count by which the bus detects poison messages. For groups only. */
   readonly countsCrashes?: boolean;
   /** Each delivery gets a transaction. Requires a group, the order `partition`, and the `transactions` capability. */
@@ -104,6 +105,8 @@ export interface SubscriptionOptions {
   readonly skipsInheritedDelays?: boolean;
   /** Starts as if {@link Subscription.pause} had been called: nothing is delivered before `resume`. */
   readonly paused?: boolean;
+  /** @deprecated Has no effect: messages are delivered once they are replicated. */
+  readonly readsEarly?: boolean;
   /** @deprecated Use {@link countsCrashes}. */
   readonly countsDeaths?: boolean;
 }

@@ -35,6 +35,4 @@ export type FetchEvent =
       readonly leader: { readonly nodeId: number; readonly epoch: number };
       readonly node?: BrokerNode;
     }
-  /** The position went back to before the records that were read early. */
-  | { readonly kind: 'rewound'; readonly state: PartitionState }
   | { readonly kind: 'invalidateLeader'; readonly state: PartitionState };

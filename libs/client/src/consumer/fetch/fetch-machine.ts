@@ -11,7 +11,6 @@ import { type BoundsLookup, OffsetValidator, type Validation } from './offset-va
 import { PartitionState } from './partition-state.js';
 import { fetchBudget } from './fetch-budget.js';
 import { parseBatches } from './parse-batches.js';
-import { withBatches } from './unreplicated-batches.js';
 import type { FetchDependencies } from './fetch-dependencies.js';
 
 type FetchResponse = Decoded<(typeof Fetch)['response']>;
@@ -86,10 +85,6 @@ export class FetchMachine {
 
   topics(): Iterable<string> {
     return this.#topics.keys();
-  }
-
-  get pendingEvents(): readonly FetchEvent[] {
-    return this.#events;
   }
 
   takeEvents(): readonly FetchEvent[] {
@@ -284,14 +279,11 @@ export class FetchMachine {
       if (state.preferred >= 0 && nowMs >= state.preferredUntilMs) this.#prefer(state, -1);
     }
     const { records } = response;
-    const isConfirmed = state.unreplicated?.confirm(state.highWatermark) === true;
-    if (state.unreplicated?.isEmpty === true) state.unreplicated = undefined;
     if (records !== null && records.byteLength > 0) this.#deliver(state, records, response);
-    else if (isConfirmed) this.#emitRecords(state, [], 0);
   }
 
   #deliver(state: PartitionState, bytes: Uint8Array, response: PartitionResponse): void {
-    const { topic, partition } = state;
+    const { topic, partition, highWatermark, lastStableOffset, logStartOffset } = state;
     const isCommitted = this.settings.isolationLevel === 'read_committed';
     const { crc32c, codecs, decompressedBytesMax } = this.dependencies.parsing;
     const parsed = parseBatches(topic, partition, bytes, state.offset, {
@@ -305,8 +297,6 @@ export class FetchMachine {
       this.#hadData = true;
       let sizeBytes = 0;
       for (const batch of batches) sizeBytes += batch.sizeBytes;
-      if (this.settings.readsEarly === true && nextOffset > state.highWatermark)
-        state.unreplicated = withBatches(state, parsed);
       state.offset = nextOffset;
       state.offsetEpoch = parsed.leaderEpoch;
       state.bufferedBytes += sizeBytes;
@@ -314,28 +304,20 @@ export class FetchMachine {
       // Move it to the back, so that every partition gets served when responses are size-limited.
       const states = state.owner?.states;
       if (states !== undefined && states.size > 1 && states.delete(state)) states.add(state);
-      this.#emitRecords(state, batches, sizeBytes);
+      const fetched: FetchedPartition = {
+        topic,
+        partition,
+        batches,
+        nextOffset,
+        sizeBytes,
+        highWatermark,
+        lastStableOffset,
+        logStartOffset,
+        replicatedOffset: this.settings.readsEarly === true ? nextOffset : undefined,
+      };
+      this.#events.push({ kind: 'records', state, positionVersion: state.positionVersion, fetched });
     }
     if (error !== undefined) this.#validator.stop(state, error);
-  }
-
-  #emitRecords(state: PartitionState, batches: FetchedPartition['batches'], sizeBytes: number): void {
-    const { topic, partition, offset: nextOffset, highWatermark, lastStableOffset, logStartOffset } = state;
-    const replicatedOffset = this.settings.readsEarly
-      ? (state.unreplicated?.replicated.offset ?? nextOffset)
-      : undefined;
-    const fetched: FetchedPartition = {
-      topic,
-      partition,
-      batches,
-      nextOffset,
-      replicatedOffset,
-      sizeBytes,
-      highWatermark,
-      lastStableOffset,
-      logStartOffset,
-    };
-    this.#events.push({ kind: 'records', state, positionVersion: state.positionVersion, fetched });
   }
 
   #clearError(state: PartitionState): void {

@@ -80,7 +80,6 @@ export class OffsetValidator {
 
   /** After a leader epoch change, the position must be validated unless it was read in that epoch. */
   newEpoch(state: PartitionState): void {
-    if (this.settings.readsEarly === true) this.#rewind(state);
     if (state.phase !== 'fetching' && state.phase !== 'validating') return;
     const { offsetEpoch, leaderEpoch } = state;
     const isValid = offsetEpoch < 0 || leaderEpoch < 0 || offsetEpoch === leaderEpoch;
@@ -150,7 +149,6 @@ export class OffsetValidator {
     const { topic, partition, offset: position } = state;
     state.positionVersion += 1;
     state.offsetEpoch = -1;
-    state.unreplicated = undefined;
     state.preferred = -1;
     state.fetch = undefined;
     state.notBeforeMs = 0;
@@ -171,7 +169,6 @@ export class OffsetValidator {
 
   move(state: PartitionState, offset: number, offsetEpoch: number): void {
     state.positionVersion += 1;
-    state.unreplicated = undefined;
     state.offset = offset;
     state.offsetEpoch = offsetEpoch;
     state.fetch = undefined;
@@ -209,18 +206,6 @@ export class OffsetValidator {
     state.lastError = error;
     state.fetch = undefined;
     this.emit({ kind: 'failed', state, positionVersion: state.positionVersion, error });
-  }
-
-  /**
-   * Reads again whatever was not known to be replicated. Validation cannot replace this: those records may span several
-   * epochs, and it compares only the last.
-   */
-  #rewind(state: PartitionState): void {
-    state.fetch = undefined; // It may still return records of the previous epoch.
-    if (state.unreplicated === undefined) return;
-    ({ offset: state.offset, epoch: state.offsetEpoch } = state.unreplicated.replicated);
-    state.unreplicated = undefined;
-    this.emit({ kind: 'rewound', state });
   }
 
   #request(

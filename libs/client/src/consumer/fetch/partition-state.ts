@@ -1,7 +1,6 @@
 import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
 import type { ConnectionName } from '../../cluster/cluster.js';
 import type { KafkaError } from '../../error.js';
-import type { UnreplicatedBatches } from './unreplicated-batches.js';
 
 /** The part of a broker's fetches that a partition needs in order to leave them. */
 export interface FetchOwner {
@@ -50,8 +49,6 @@ export class PartitionState {
   target: 'earliest' | undefined;
   /** Incremented whenever the position changes other than by reading. Results for an earlier version are stale. */
   positionVersion = 0;
-  /** Set while records before `offset` may still be lost with their leader. */
-  unreplicated: UnreplicatedBatches | undefined;
   highWatermark = -1;
   lastStableOffset = -1;
   logStartOffset = -1;
