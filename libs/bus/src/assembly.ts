@@ -61,6 +61,7 @@ export function assemble(
     cancellations: components.cancellations,
     pauses,
     inbox: components.inbox,
+    routes: components.routes,
     callers: [requests, streams],
     jobs,
     discovery: subscriptions.discovery,

@@ -35,12 +35,12 @@ export class BusStatus {
   }
 
   health(): BusHealth {
-    const { cancellations, delays, logStore, leftovers, inbox, streamSlots, prepared } = this.components;
+    const { cancellations, delays, logStore, leftovers, inbox, routes, streamSlots, prepared } = this.components;
     const { consumers, requests, streams, pauses, subscriptions } = this.sources;
     const { state, reason } = this.lifecycle;
     const openStreams = streams.open + streamSlots.inUse;
     const counts = { pendingRequests: requests.pending, openStreams, lateReplies: inbox.late };
-    const internal = [cancellations, pauses, delays, logStore.tracked, leftovers, subscriptions.discovery];
+    const internal = [cancellations, routes, pauses, delays, logStore.tracked, leftovers, subscriptions.discovery];
     const health = healthOf(state, [...consumers.values()], internal, inbox, counts, prepared.stalled);
     return reason === undefined ? withCodecProblem(health, this.contracts) : { ...health, reason };
   }

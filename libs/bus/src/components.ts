@@ -1,5 +1,6 @@
 import { CancellationListener } from './calls/cancellation-listener.js';
 import { Inbox } from './calls/inbox.js';
+import { CallRoutes } from './calls/routed/call-routes.js';
 import type { BusOptions } from './core/bus-options.js';
 import { Channels } from './core/channels.js';
 import { keepsJobPayloads } from './core/claims.js';
@@ -47,6 +48,7 @@ export interface Components extends BusContext {
   readonly router: QueueRouter;
   readonly prepared: PreparedMessages;
   readonly inbox: Inbox;
+  readonly routes: CallRoutes;
   readonly cancellations: CancellationListener;
   /** Limits the streams and uploads that this process responds to. */
   readonly streamSlots: Semaphore;
@@ -88,6 +90,7 @@ export function createComponents(options: BusOptions): Components {
   });
   const router = new QueueRouter(channels, stores);
   const prepared = new PreparedMessages({ ...sending, delays, router });
+  const inbox = new Inbox({ ...context, channels });
   return {
     ...context,
     channels,
@@ -107,7 +110,8 @@ export function createComponents(options: BusOptions): Components {
       : undefined,
     router,
     prepared,
-    inbox: new Inbox({ ...context, channels }),
+    inbox,
+    routes: new CallRoutes({ ...context, onLateReply: (frame) => inbox.countLate(frame) }),
     cancellations: new CancellationListener(context),
     streamSlots: new Semaphore(limits.maxOpenStreams),
     telemetry,

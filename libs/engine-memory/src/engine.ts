@@ -44,6 +44,10 @@ export class MemoryEngine extends EngineWithAliases implements BusEngine {
     this.capabilities = {
       maxMessageBytes,
       jobs: this.#jobs,
+      calls: {
+        connect: (id, listener) => store.calls.connect(id, listener, clock),
+        unroutedMembers: (_, group) => this.#countUnrouted(group),
+      },
       dedupes: true,
       leases: true,
       rates: { acquire: async (rate) => store.rates.acquire(rate, clock.monotonicMs()) },
@@ -120,6 +124,12 @@ export class MemoryEngine extends EngineWithAliases implements BusEngine {
     const count = (): number => (this.#queueOf(channel, group)?.members ?? store.group(group)).size;
     if (count() === 0) await store.calm(); // Counts members that are just starting.
     return count();
+  }
+
+  async #countUnrouted(group: string): Promise<number> {
+    const { store } = this.#settings;
+    await store.calm(); // Lets the responders that are just starting attach.
+    return store.group(group).unroutedMembers;
   }
 
   #lag(channel: string, group: string): number {

@@ -6,6 +6,7 @@ import type { MemoryPartition } from './partition.js';
 /** A subscription, as seen by its group. */
 export interface Member {
   readonly channels: readonly string[];
+  readonly options: Pick<SubscriptionOptions, 'isRouted'>;
   /** Reads a partition from an offset. */
   take(partition: MemoryPartition, offset: number): void;
   /** Stops reading and waits for running handlers. Acknowledged messages are committed when it resolves. */
@@ -39,6 +40,11 @@ export class MemoryGroup {
 
   get size(): number {
     return this.#members.length + this.#leaseMembers.length;
+  }
+
+  /** See `CallRouting.unroutedMembers`. */
+  get unroutedMembers(): number {
+    return this.#members.filter(({ options }) => options.isRouted !== true).length;
   }
 
   /** Whether its members own partitions, or did so last. */

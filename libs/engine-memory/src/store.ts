@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ChannelSpec, ListedChannel, OutgoingMessage } from '@trunkline/bus/engine';
 import { PublishFailed, SlidingWindowRates, TrunklineError, fnv1a } from '@trunkline/bus/engine';
 import { PermitPool } from '@trunkline/kernel';
+import { CallRouters } from './call-routers.js';
 import type { DeprecatedStoreOptions } from './deprecated.js';
 import { MemoryGroup } from './group.js';
 import { MemoryQueue } from './jobs/queue.js';
@@ -29,6 +30,7 @@ export class MemoryStore {
   readonly rates = new SlidingWindowRates();
   /** @deprecated Use {@link rates}. */
   readonly places = this.rates;
+  readonly calls = new CallRouters();
   readonly #permits = new Map<string, PermitPool>();
   /** Incremented when an engine starts, creates channels or subscribes. */
   changes = 0;

@@ -6,6 +6,7 @@ import { TrunklineError } from '../core/error.js';
 import { type ReplyAddress, HEADER, copyTraceContext, headerNumber, idHeader, parseReplyTo } from '../core/headers.js';
 import { DeliveredMessage } from '../core/message.js';
 import type { CancellationListener } from './cancellation-listener.js';
+import { RoutedRequest } from './routed/routed-delivery.js';
 
 const ID_BYTES_MAX = 128;
 
@@ -25,13 +26,14 @@ export interface AcceptedRequest {
   readonly message: DeliveredMessage;
 }
 
-/** Parses a request. Returns undefined if it has expired, was cancelled, or has no valid reply address. */
+/** Parses a request. Returns undefined if it is a recorded copy, has expired, was cancelled, or has no valid reply address. */
 export function acceptRequest(
   { clock, logger, cancellations }: AcceptDependencies,
   consumer: HandlerConsumer,
   call: string,
   delivery: Delivery,
 ): AcceptedRequest | undefined {
+  if (delivery.headers.has(HEADER.recorded)) return undefined;
   const idBytes = delivery.headers.get(HEADER.correlationId);
   const to = parseReplyTo(delivery.headers);
   if (idBytes === undefined || idBytes.byteLength > ID_BYTES_MAX || to === undefined) {
@@ -42,15 +44,21 @@ export function acceptRequest(
     });
     return undefined;
   }
-  const id = fromUtf8(idBytes);
-  const deadlineMs = headerNumber(delivery.headers, HEADER.deadline);
-  const isExpired = deadlineMs !== undefined && deadlineMs <= clock.nowMs();
+  const id = delivery instanceof RoutedRequest ? delivery.route.id : fromUtf8(idBytes);
+  const isExpired = (remainingMsOf(clock, delivery) ?? Infinity) <= 0;
   if (isExpired || cancellations.wasCancelled(id)) {
     consumer.journal?.record(consumer, delivery, isExpired ? 'expired' : 'cancelled');
     consumer.counters.expired += 1;
     return undefined;
   }
   return { id, idBytes, to, message: new DeliveredMessage(delivery) };
+}
+
+/** A routed request carries its remaining time, so the caller's clock does not matter. */
+function remainingMsOf(clock: BusContext['clock'], delivery: Delivery): number | undefined {
+  if (delivery instanceof RoutedRequest) return delivery.route.deadlineMs - clock.monotonicMs();
+  const deadlineMs = headerNumber(delivery.headers, HEADER.deadline);
+  return deadlineMs === undefined ? undefined : deadlineMs - clock.nowMs();
 }
 
 /** The handle that {@link watchCancellation} returns. */
@@ -66,17 +74,19 @@ export function watchCancellation(
   consumer: HandlerConsumer,
   { id, message }: AcceptedRequest,
 ): CancellationWatch {
-  const deadlineMs = headerNumber(message.delivery.headers, HEADER.deadline);
-  const remainingMs = deadlineMs === undefined ? undefined : Math.min(deadlineMs - clock.nowMs(), DEADLINE_MS_MAX);
+  const { delivery } = message;
+  const remainingMs = remainingMsOf(clock, delivery);
   const timer =
     remainingMs === undefined
       ? undefined
-      : clock.after(Math.max(0, remainingMs), () => {
+      : clock.after(Math.min(Math.max(0, remainingMs), DEADLINE_MS_MAX), () => {
           message.abort(new TrunklineError('TIMED_OUT', `${consumer.name}: the caller's deadline passed`));
         });
-  cancellations.watch(id, () =>
-    message.abort(new TrunklineError('ABORTED', `${consumer.name}: the caller cancelled the request`)),
-  );
+  const cancel = (): void =>
+    message.abort(new TrunklineError('ABORTED', `${consumer.name}: the caller cancelled the request`));
+  cancellations.watch(id, cancel);
+  if (delivery instanceof RoutedRequest) delivery.onCancel = cancel;
+  if (delivery instanceof RoutedRequest && delivery.isCancelled) cancel();
   consumer.track(message);
   return {
     ignoreDeadline: () => timer?.cancel(),

@@ -25,6 +25,11 @@ export class CallDeadline {
     this.atMs = Math.ceil(clock.nowMs() + timeoutMs);
   }
 
+  /** On the monotonic clock. */
+  get endMs(): number {
+    return this.startedMs + this.timeoutMs;
+  }
+
   get remainingMs(): number {
     return Math.max(0, Math.ceil(this.timeoutMs - (this.clock.monotonicMs() - this.startedMs)));
   }

@@ -24,7 +24,7 @@ export function inboxChannel(service: string): string {
 
 /**
  * Receives the replies for this process from one partition of `<service>.inbox`. Processes may share a partition,
- * because frames are matched by correlation id.
+ * because frames are matched by correlation id. Routed replies do not pass through it.
  */
 export class Inbox {
   readonly channel: string;
@@ -43,7 +43,7 @@ export class Inbox {
       preferred: deps.random.below(deps.limits.inboxPartitions),
       // Frames start in order and are handled synchronously. Replies that arrived together thus resolve in the same
       // tick, and the requests that their callers send next share one batch.
-      subscription: { order: 'none', concurrency: FRAME_CONCURRENCY, readsEarly: true },
+      subscription: { order: 'none', concurrency: FRAME_CONCURRENCY },
       createChannel: () => this.#createChannel(),
       deliver: (frame) => this.#receive(frame),
       pendingIds: () => this.#receivers.keys(),
@@ -72,6 +72,11 @@ export class Inbox {
     return this.#partition.open();
   }
 
+  /** Only creates the channel, which records routed replies. Returns undefined if it is known to exist. */
+  create(): Promise<void> | undefined {
+    return this.deps.channels.isReady(this.channel) ? undefined : this.#createChannel();
+  }
+
   get isOpened(): boolean {
     return this.#partition.isOpened;
   }
@@ -91,6 +96,11 @@ export class Inbox {
     return this.#partition.status() ?? { state: 'starting' };
   }
 
+  countLate(frame: Delivery): void {
+    this.late += 1;
+    this.deps.observer?.lateReply(frame);
+  }
+
   close(): Promise<void> {
     return this.#partition.close();
   }
@@ -104,16 +114,11 @@ export class Inbox {
     await channels.create([this.spec]);
   }
 
-  #countLate(frame: Delivery): void {
-    this.late += 1;
-    this.deps.observer?.lateReply(frame);
-  }
-
   #receive(frame: Delivery): Promise<void> {
     const id = headerText(frame.headers, HEADER.correlationId);
-    if (id === undefined || !id.startsWith(this.deps.idPrefix)) return DONE;
+    if (id === undefined || !id.startsWith(this.deps.idPrefix) || frame.headers.has(HEADER.recorded)) return DONE;
     const receiver = this.#receivers.get(id);
-    if (receiver === undefined || headerProblem(frame.headers, this.deps.limits) !== undefined) this.#countLate(frame);
+    if (receiver === undefined || headerProblem(frame.headers, this.deps.limits) !== undefined) this.countLate(frame);
     else receiver(frame);
     return DONE;
   }

@@ -1,6 +1,7 @@
 import type { Delivery } from '../core/engine.js';
 import { TrunklineError, abortedError } from '../core/error.js';
 import { Expiring, type RequestTimeouts } from './request-timeouts.js';
+import type { RequestRoute } from './routed/routed-exchange.js';
 
 /** The owner of the pending requests. */
 export interface RequestHost {
@@ -13,8 +14,10 @@ export interface RequestHost {
 
 /** A request that is waiting for its reply. */
 export class PendingRequest extends Expiring {
-  /** Whether it was handed to the engine, so that a responder may have it. */
-  wasSent = false;
+  /** Set once it has been handed to a router. */
+  route: RequestRoute | undefined;
+  /** Whether it was published in the call's channel, so that any responder may have it. */
+  wasPublished = false;
   #onAbort: (() => void) | undefined;
 
   constructor(
@@ -55,9 +58,10 @@ export class PendingRequest extends Expiring {
     if (error !== undefined) this.fail(error);
   };
 
-  fail(error: Error): void {
+  fail(error: TrunklineError): void {
     this.#settle();
-    this.reject(error);
+    this.route?.cancel();
+    this.reject(this.route?.explain(error) ?? error);
   }
 
   #settle(): void {

@@ -18,11 +18,13 @@ import type { SendOrder } from '../send/send-order.js';
 import type { SendPipeline } from '../send/send-pipeline.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
 import type { CallDeadline } from './call-deadline.js';
-import { cancelFrame, remoteError } from './frames.js';
+import { cancelFrame } from './frames.js';
 import type { Inbox } from './inbox.js';
 import { type RequestHost, PendingRequest } from './pending-request.js';
+import { responseError } from './refusals.js';
 import { RequestTimeouts } from './request-timeouts.js';
 import { ResponderMonitor } from './responder-monitor.js';
+import type { CallRoutes } from './routed/call-routes.js';
 
 export interface CallerDependencies extends Pick<
   BusContext,
@@ -34,6 +36,7 @@ export interface CallerDependencies extends Pick<
   readonly claimOrder: SendOrder;
   readonly batcher: SendBatcher;
   readonly inbox: Inbox;
+  readonly routes: CallRoutes;
   readonly flowIds: FlowIds;
 }
 
@@ -41,6 +44,13 @@ export interface CallerDependencies extends Pick<
 interface Collector {
   readonly receive: (frame: Delivery) => void;
   readonly fail: (error: TrunklineError) => void;
+}
+
+/** The handler run that sends a request. */
+interface Origin {
+  readonly cause: Identified | undefined;
+  /** See `CallRoutes.parentIn`. */
+  readonly parent: string;
 }
 
 /** The caller's side of calls with one reply. */
@@ -64,7 +74,7 @@ export class Requests {
       },
       abandon: (pending, error) => this.#abandon(pending, error),
     };
-    const waiting = (): Iterable<PendingRequest> => this.#pending.values();
+    const waiting = (): Iterable<PendingRequest> => this.#pending.values().filter((each) => each.wasPublished);
     this.#monitor = new ResponderMonitor(this.deps, waiting, (pending, error) => this.#abandon(pending, error));
   }
 
@@ -79,7 +89,7 @@ export class Requests {
     options: RequestOptions,
     deadline: CallDeadline,
   ): Promise<Rep> {
-    const cause = this.deps.flowIds.causeOf(options);
+    const origin = { cause: this.deps.flowIds.causeOf(options), parent: this.deps.routes.parentIn(call.name) };
     const result = this.deps.sendPipeline.run('request', call, value, options, async ({ payload, headers }) => {
       const { encoder, claimOrder } = this.deps;
       claimOrder.checkCapacity(call.name);
@@ -87,10 +97,10 @@ export class Requests {
       let attempt = deadline;
       const send = (bytes: Uint8Array): Promise<Delivery> => {
         attempt = deadline.sending();
-        return this.#exchange(call, bytes, headers, attempt, options, cause);
+        return this.#exchange(call, bytes, headers, attempt, options, origin);
       };
       const frame = await claimOrder.after(call, options.key, packed, send, isPromise(packed) ? 0 : packed.byteLength);
-      if (headerText(frame.headers, HEADER.frame) === 'error') throw remoteError(call.name, frame);
+      if (headerText(frame.headers, HEADER.frame) === 'error') throw responseError(call.name, frame);
       return attempt.decoding(decodePayload(call.reply, frame, this.deps));
     });
     return deadline.watch(result) as Promise<Rep>;
@@ -157,7 +167,7 @@ export class Requests {
     headers: Map<string, Uint8Array>,
     deadline: CallDeadline,
     options: RequestOptions,
-    cause: Identified | undefined,
+    { cause, parent }: Origin,
   ): Promise<Delivery> {
     const { deps } = this;
     if (this.pending >= deps.limits.maxPendingRequests) return Promise.reject(this.#overloaded(call.name));
@@ -186,13 +196,22 @@ export class Requests {
         reject,
       );
       this.#pending.set(pending.id, pending);
-      this.deps.inbox.receive(pending.id, pending.onReply);
       pending.watch();
-      this.#monitor.watch(call.name);
-      const opening = this.deps.inbox.open();
-      const creating = deps.channels.ready(call);
-      if (opening === undefined && creating === undefined) this.#send(pending, message);
-      else void this.#sendLater(pending, message, opening, creating);
+      const publish = (): void => this.#publish(call, pending, message);
+      if (pending.isBroadcast || !deps.routes.isAvailable) return publish();
+      this.#after(pending, deps.inbox.create(), deps.channels.ready(call), () => {
+        pending.route = deps.routes.send({
+          id,
+          message,
+          deadlineMs: deadline.endMs,
+          mayRedeliver: call.redeliver !== false,
+          parent,
+          onReply: pending.onReply,
+          onFailure: pending.onSent,
+          onUnrouted: publish,
+        });
+        if (pending.route === undefined) publish();
+      });
     });
   }
 
@@ -204,32 +223,35 @@ export class Requests {
     headers.set(HEADER.deadline, this.#deadline.bytes);
   }
 
-  /** The slow path: the inbox is not open yet, or the channel has not been created. */
-  async #sendLater(
-    pending: PendingRequest,
-    message: OutgoingMessage,
-    opening: Promise<void> | undefined,
-    creating: Promise<void> | undefined,
-  ): Promise<void> {
-    try {
-      await Promise.all([opening ?? DONE, creating ?? DONE]);
-      const headers = new Map(message.headers).set(HEADER.replyTo, this.deps.inbox.address); // Opening may change it.
-      this.#send(pending, { ...message, headers });
-    } catch (reason) {
-      pending.fail(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
-    }
+  /** Sends a request through its call's channel, and receives the reply through the inbox. */
+  #publish(call: Call<unknown, unknown, never, never>, pending: PendingRequest, message: OutgoingMessage): void {
+    const { inbox, channels, batcher } = this.deps;
+    inbox.receive(pending.id, pending.onReply);
+    this.#after(pending, inbox.open(), channels.ready(call), () => {
+      (message.headers as Map<string, Uint8Array>).set(HEADER.replyTo, inbox.address); // Opening may change it.
+      pending.wasPublished = true;
+      this.#monitor.watch(call.name);
+      batcher.post(message, pending.onSent);
+    });
   }
 
-  #send(pending: PendingRequest, message: OutgoingMessage): void {
-    if (!this.#pending.has(pending.id)) return;
-    pending.wasSent = true;
-    this.deps.batcher.post(message, pending.onSent);
+  /** Calls `send` once the inbox and the call's channels are ready, which they usually are, unless the request has ended. */
+  #after(
+    pending: PendingRequest,
+    inbox: Promise<void> | undefined,
+    channels: Promise<void> | undefined,
+    send: () => void,
+  ): void {
+    if (inbox === undefined && channels === undefined) return send();
+    Promise.all([inbox ?? DONE, channels ?? DONE])
+      .then(() => (this.#pending.has(pending.id) ? send() : undefined))
+      .catch((reason: unknown) => pending.fail(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE')));
   }
 
   /** Fails the request and sends a cancellation to the responders, without waiting for it. */
   #abandon(pending: PendingRequest, error: TrunklineError): void {
     pending.fail(error);
-    if (!pending.wasSent) return;
+    if (!pending.wasPublished) return;
     const frame = cancelFrame({ channel: controlChannel(pending.call) }, pending.id);
     this.deps.batcher.send(frame).catch((reason: unknown) => {
       const message = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;

@@ -22,6 +22,8 @@ import {
 } from './accepted-request.js';
 import type { CancellationListener } from './cancellation-listener.js';
 import { errorFrame } from './frames.js';
+import type { CallRoutes } from './routed/call-routes.js';
+import { RoutedRequest } from './routed/routed-delivery.js';
 import { UnacknowledgedReplies } from './unacknowledged-replies.js';
 
 /** The default concurrency of a responder. It is high because responders mostly wait for I/O. */
@@ -33,6 +35,7 @@ export interface ResponderDependencies
   readonly validator: SendValidator | undefined;
   readonly batcher: SendBatcher;
   readonly cancellations: CancellationListener;
+  readonly routes: CallRoutes;
 }
 
 type Reply = Omit<OutgoingMessage, 'deferAck'> & { deferAck?: boolean };
@@ -63,14 +66,14 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
         order: 'none',
         concurrency: options.concurrency ?? REQUEST_CONCURRENCY,
         from: 'earliest',
-        readsEarly: true,
+        ...(!isBroadcastCall(call) && { route: deps.routes.subscription }),
         finishing: this.#unacknowledged,
         channels: channelsOf(call),
         control: [call.name],
       },
       timeout === undefined
         ? (delivery) => this.#deliver(delivery)
-        : (delivery) => this.#deliver(delivery).finally(() => timeout.returned(delivery)),
+        : (delivery) => this.#deliver(delivery).finally(() => untilReturned(timeout, delivery)),
     );
     this.consumer.blockers.watch(timeout?.problem);
   }
@@ -87,6 +90,11 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
         `${this.consumer.name}: reply dropped because the request was cancelled or timed out`,
         { id },
       );
+    }
+    if (delivery instanceof RoutedRequest) {
+      delivery.reply = reply;
+      this.consumer.counters.handled += 1;
+      return;
     }
     const freesSlot = this.#unacknowledged.admits(reply);
     // Another request may be waiting for a slot that is held until the acknowledgement.
@@ -142,6 +150,14 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       watching?.end();
     }
   }
+}
+
+/** A request that exceeded `timeoutMs` is answered immediately, but keeps its slot until its handler has returned. */
+function untilReturned(timeout: HandlerTimeout, delivery: Delivery): Promise<unknown> | undefined {
+  const returned = timeout.returned(delivery);
+  if (returned !== undefined && delivery instanceof RoutedRequest && delivery.reply !== undefined)
+    delivery.route.replyEarly(delivery);
+  return returned;
 }
 
 const REPLY_ATTEMPTS_MAX = 5;

@@ -1,4 +1,12 @@
-import type { ChannelSpec, DeliveryOrder, FinishingDeliveries, SubscriptionMode } from '../core/engine.js';
+import type {
+  ChannelSpec,
+  Deliver,
+  DeliveryOrder,
+  FinishingDeliveries,
+  Subscription,
+  SubscriptionMode,
+  SubscriptionOptions,
+} from '../core/engine.js';
 import type { SourceChoice } from './delivery-source.js';
 import type { HandlerLimits } from './handler-limits.js';
 import type { SharedLease } from './shared-lease.js';
@@ -25,8 +33,14 @@ export interface ConsumerSpec {
   readonly lease?: SharedLease;
   /** See `SubscriptionOptions`. */
   readonly finishing?: FinishingDeliveries | undefined;
-  /** See `SubscriptionOptions`. */
-  readonly readsEarly?: boolean;
+  /**
+   * For a responder in a group: creates its subscription, which is opened next. Returns undefined if the engine does not
+   * route requests.
+   */
+  readonly route?: (
+    options: SubscriptionOptions,
+    deliver: Deliver,
+  ) => (Subscription & { open(): Promise<void> }) | undefined;
   /** Runs no application code, so it keeps reading until the bus closes. */
   readonly isTable?: boolean;
   /** See `SubscriptionOptions`. */

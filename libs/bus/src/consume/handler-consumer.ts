@@ -404,15 +404,15 @@ export class HandlerConsumer implements RegisteredHandler {
         ...(leaseMs !== undefined && { leaseMs }),
         ...(tenants !== undefined && { tenants }),
         ...(finishing !== undefined && { finishing }),
-        ...(this.spec.readsEarly === true && { readsEarly: true }),
+        ...(this.spec.route !== undefined && { isRequests: true }),
         ...(this.spec.recreated !== undefined && { recreated: this.spec.recreated }),
         ...(this.spec.resumed !== undefined && { resumed: this.spec.resumed }),
       };
       const options = transactional ? { ...base, transactional } : base;
-      this.#subscription = await (source?.current ?? engine).subscribe(
-        options,
-        this.deps.flowIds.tracking(this.deliver),
-      );
+      const deliver = this.deps.flowIds.tracking(this.deliver, this.spec.route !== undefined);
+      const routed = this.spec.route?.(options, deliver);
+      this.#subscription = routed ?? (await (source?.current ?? engine).subscribe(options, deliver));
+      if (routed !== undefined) await routed.open();
       if (this.#retries?.signal.aborted === true) return await this.#subscription.close(0); // `close` did not wait for it.
       this.#failure = undefined;
       if (JSON.stringify(this.#capacity) !== JSON.stringify(capacity)) this.#resize();
@@ -420,6 +420,7 @@ export class HandlerConsumer implements RegisteredHandler {
       else if (paused) this.#subscription.resume();
       this.#subscribedListener?.();
     } catch (reason) {
+      if (this.spec.route !== undefined) this.#subscription = undefined;
       this.#failure = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
       throw this.#failure;
     }

@@ -60,6 +60,8 @@ export interface Call<Request, Reply, RequestIn = Request, ReplyIn = Reply> exte
   readonly broadcast?: boolean;
   /** @deprecated Use `broadcast`. */
   readonly everyone: boolean;
+  /** See {@link CallOptions.redeliver}. */
+  readonly redeliver?: boolean;
   /** The errors it may fail with. They are documentation, and are not enforced. */
   readonly errors: readonly DeclaredError[];
 }
@@ -72,6 +74,8 @@ export interface StreamCall<Request, Item, RequestIn = Request, ItemIn = Item> e
   readonly item: Codec<Item, ItemIn>;
   /** The longest wait for the first item, and for each further item while the caller is waiting. */
   readonly timeoutMs: number;
+  /** See {@link CallOptions.redeliver}. */
+  readonly redeliver?: boolean;
   /** See {@link Call.errors}. */
   readonly errors: readonly DeclaredError[];
 }
@@ -92,6 +96,8 @@ export interface UploadCall<
   readonly reply: Codec<Reply, ReplyIn>;
   /** The longest wait without progress: for a responder, between the parts that it consumes, and for its reply. */
   readonly timeoutMs: number;
+  /** See {@link CallOptions.redeliver}. */
+  readonly redeliver?: boolean;
   /** See {@link Call.errors}. */
   readonly errors: readonly DeclaredError[];
 }
@@ -190,6 +196,11 @@ export interface CallOptions<Request, Reply, RequestIn, ReplyIn> extends Channel
   readonly broadcast?: boolean;
   /** @deprecated Use `broadcast`. */
   readonly everyone?: boolean;
+  /**
+   * Whether a request whose responder dies goes to one other. With `false`, it fails with `RESPONDER_LOST` instead.
+   * Default: true.
+   */
+  readonly redeliver?: boolean;
   /** The errors that responders may return, for documentation; see {@link callError}. */
   readonly errors?: readonly DeclaredError[];
 }
@@ -199,6 +210,8 @@ export interface StreamCallOptions<Request, Item, RequestIn, ItemIn> extends Cha
   readonly item: Codec<Item, ItemIn>;
   /** The longest wait between two items, unless the request sets its own. Default: 30,000. */
   readonly timeoutMs?: number;
+  /** See {@link CallOptions.redeliver}. */
+  readonly redeliver?: boolean;
   /** See {@link CallOptions.errors}. */
   readonly errors?: readonly DeclaredError[];
 }
@@ -210,6 +223,8 @@ export interface UploadCallOptions<Request, Part, Reply, RequestIn, PartIn, Repl
   readonly reply: Codec<Reply, ReplyIn>;
   /** The longest wait without progress, unless the upload sets its own. Default: 30,000. */
   readonly timeoutMs?: number;
+  /** See {@link CallOptions.redeliver}. */
+  readonly redeliver?: boolean;
   /** See {@link CallOptions.errors}. */
   readonly errors?: readonly DeclaredError[];
 }

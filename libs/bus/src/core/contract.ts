@@ -127,6 +127,7 @@ function callWithOneReply<Request, Reply, RequestIn = Request, ReplyIn = Reply>(
     broadcast,
     everyone: broadcast,
     errors: options.errors ?? [],
+    ...redeliveryOption(name, options.redeliver),
     ...channelOptions(name, options),
   });
 }
@@ -142,6 +143,7 @@ function callWithStream<Request, Item, RequestIn = Request, ItemIn = Item>(
     item: bindCodec(options.item, name, 'item'),
     timeoutMs: timeoutOf(name, options.timeoutMs),
     errors: options.errors ?? [],
+    ...redeliveryOption(name, options.redeliver),
     ...channelOptions(name, options),
   });
 }
@@ -158,6 +160,7 @@ function callWithParts<Request, Part, Reply, RequestIn = Request, PartIn = Part,
     reply: bindCodec(options.reply, name, 'reply'),
     timeoutMs: timeoutOf(name, options.timeoutMs),
     errors: options.errors ?? [],
+    ...redeliveryOption(name, options.redeliver),
     ...channelOptions(name, options),
   });
 }
@@ -227,6 +230,12 @@ function channelOptions(name: string, { partitions, retentionMs }: ChannelOption
     throw new TrunklineError('MISUSE', `${name}: retentionMs must be a positive integer, got ${retentionMs}`);
   }
   return { ...(partitions !== undefined && { partitions }), ...(retentionMs !== undefined && { retentionMs }) };
+}
+
+function redeliveryOption(name: string, redeliver: unknown): { readonly redeliver?: boolean } {
+  if (redeliver === undefined) return {};
+  if (typeof redeliver === 'boolean') return { redeliver };
+  throw new TrunklineError('MISUSE', `call ${name}: redeliver must be true or false, got ${JSON.stringify(redeliver)}`);
 }
 
 function timeoutOf(name: string, timeoutMs: number = TIMEOUT_MS): number {

@@ -2,8 +2,10 @@ import { errorMessage } from './thrown-value.js';
 
 /** Every code that a {@link TrunklineError} can have, and whether a retry of the same operation may succeed. */
 export const ERROR_CODES = {
-  /** The call has no running responder. */
+  /** The call has no running responder. The request has not run, and never will. */
   NO_RESPONDER: { retriable: true },
+  /** The responder or the router was lost during a request, which was not sent again. It may have run. */
+  RESPONDER_LOST: { retriable: true },
   /** A deadline passed before the reply arrived or the handler finished. */
   TIMED_OUT: { retriable: true },
   /** The caller's signal was aborted. */
@@ -36,7 +38,10 @@ export const ERROR_CODES = {
   JOB_CANCELLED: { retriable: false },
   /** The queue has `maxWaiting` waiting jobs, or its maximum of schedules, seals or tenants with settings. */
   QUEUE_FULL: { retriable: true },
-  /** A limit of this process was reached: pending requests, open streams or pending sends. */
+  /**
+   * A limit of this process was reached: pending requests, open streams or pending sends. With `remote`, a call's
+   * responders are too busy. A request has not run, and never will.
+   */
   OVERLOADED: { retriable: true },
   /** A stream lost a frame or its responder. */
   STREAM_BROKEN: { retriable: true },
@@ -71,6 +76,8 @@ export interface TrunklineErrorOptions {
  */
 export class TrunklineError extends Error {
   readonly details: unknown;
+  /** Set if the error comes from the other side of a call: for `REMOTE`, and for `OVERLOADED` responders. */
+  declare readonly remote?: RemoteFailure;
 
   constructor(
     readonly code: ErrorCode,
@@ -111,7 +118,7 @@ export interface RemoteFailure {
 export class RemoteError extends TrunklineError {
   constructor(
     channel: string,
-    readonly remote: RemoteFailure,
+    override readonly remote: RemoteFailure,
     did: 'answered' | 'failed with' = 'answered',
   ) {
     super('REMOTE', `${channel} ${did === 'answered' ? 'responded with' : did} ${remote.code}: ${remote.text}`, {

@@ -54,6 +54,12 @@ export const HEADER = {
    * The type of an inbox or control message: `error`, `item`, `end`, `alive`, `credit` or `cancel`. Absent for a reply.
    */
   frame: 'tl-frame',
+  /** Marks the copy of a routed request or reply, which nobody may act on. For a request, it holds the reply address. */
+  recorded: 'tl-recorded',
+  /** On a recorded copy: when the original was sent. */
+  sentAt: 'tl-sent-at',
+  /** On an error frame: the responder has not started the request, and never will. */
+  refused: 'tl-refused',
   /** A frame's sequence number in its stream, starting at 0. */
   sequence: 'tl-sequence',
   /** On a request to drain a schedule: the queue that it shares. The workers of its other schedules report too. */

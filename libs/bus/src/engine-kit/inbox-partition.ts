@@ -18,7 +18,7 @@ export interface InboxPartitionOptions {
   readonly channel: string;
   /** The partition to read, if the channel has it and this process can reach it. */
   readonly preferred: number;
-  readonly subscription: Pick<SubscriptionOptions, 'order' | 'concurrency' | 'readsEarly'>;
+  readonly subscription: Pick<SubscriptionOptions, 'order' | 'concurrency'>;
   /** Creates the channel if it is missing. */
   readonly createChannel: () => Promise<void>;
   readonly deliver: Deliver;

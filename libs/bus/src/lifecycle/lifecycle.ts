@@ -58,6 +58,7 @@ export interface ManagedComponents {
   readonly cancellations: CancellationListener;
   readonly pauses: GroupPauses;
   readonly inbox: Inbox;
+  readonly routes: { close(): Promise<void> };
   readonly discovery: TopicDiscovery;
   readonly announcer: Announcer;
   readonly jobs: { close(): void; endWatches(): void };
@@ -355,7 +356,7 @@ export class Lifecycle implements HandlerControl {
   /** Waits at most `deadlineMs` for handlers and callers, and then for the messages that they sent. */
   async #drain(deadlineMs: number, stopped?: Promise<unknown>): Promise<void> {
     const { clock, delays, batcher, stores, logStore } = this.#deps;
-    const { cancellations, pauses, inbox, callers, jobs } = this.#components;
+    const { cancellations, pauses, inbox, routes, callers, jobs } = this.#components;
     const consumers = [...this.#components.consumers.values()];
     const untilMs = clock.monotonicMs() + deadlineMs;
     const remainingMs = (): number => Math.max(0, untilMs - clock.monotonicMs());
@@ -375,7 +376,7 @@ export class Lifecycle implements HandlerControl {
       }),
     );
     jobs.close();
-    await Promise.allSettled([cancellations, pauses, inbox, logStore.tracked].map((each) => each.close()));
+    await Promise.allSettled([cancellations, pauses, inbox, routes, logStore.tracked].map((each) => each.close()));
     await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), batcher.idle());
   }
 

@@ -3,7 +3,6 @@ import { CallDeadline } from '../calls/call-deadline.js';
 import { cancelFrame, remoteError } from '../calls/frames.js';
 import type { CallerDependencies } from '../calls/requests.js';
 import { mayDeferAck } from '../calls/unacknowledged-replies.js';
-import { controlChannel } from '../core/channels.js';
 import { isPromise } from '../core/codec.js';
 import type { StreamCall } from '../core/contract.js';
 import { decodePayload } from '../core/decoding.js';
@@ -16,7 +15,7 @@ import { keyBytes } from '../send/payload-encoder.js';
 import { checkMessage } from '../send/send-checks.js';
 import type { SendValidator } from '../send/send-validator.js';
 import { CreditWindow } from './credit-window.js';
-import { OpeningFrames } from './opening-frames.js';
+import { OpeningRequest } from './opening-request.js';
 import { type StreamFrame, creditFrame, streamFrame, streamIdOf } from './stream-frames.js';
 
 /** Bounds for the heartbeat interval that a responder announces, which is untrusted. */
@@ -40,6 +39,8 @@ export interface ReaderSpec<ReqIn> {
 export interface StreamEvents {
   /** The request is about to be sent. Throws if too many streams are open. */
   opening(): void;
+  /** The request has been published in the call's channel, instead of being routed. */
+  published(): void;
   /** A responder has sent its first frame. */
   responded(): void;
   closed(): void;
@@ -52,6 +53,7 @@ export interface StreamEvents {
 export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIterator<Item> {
   readonly #id: string;
   readonly #cause: Identified | undefined;
+  readonly #request: OpeningRequest;
   #state: 'new' | 'open' | 'ended' = 'new';
   #frames: Delivery[] = [];
   #failure: Error | undefined;
@@ -68,7 +70,6 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
   /** Ends the wait for the steps that open the stream. */
   #interrupt: (() => void) | undefined;
   #hasReceivedFrame = false;
-  #sent = false;
 
   constructor(
     private readonly deps: StreamCallerDependencies,
@@ -78,6 +79,8 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
   ) {
     this.#id = this.deps.uniqueId();
     this.#cause = this.deps.flowIds.causeOf(spec.options);
+    const opener = { published: () => events.published(), fail: (error: TrunklineError) => this.fail(error) };
+    this.#request = new OpeningRequest(deps, call, this.#id, opener);
     this.#window = new CreditWindow(spec.creditItems);
   }
 
@@ -99,7 +102,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
   /** Fails the stream: buffered items are dropped, and `next` rejects with the error. */
   fail(error: TrunklineError): void {
     this.#frames = [];
-    this.#stop(error);
+    this.#stop(this.#request.explain(error));
   }
 
   async #next(): Promise<IteratorResult<Item>> {
@@ -132,7 +135,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     this.events.opening();
     this.#state = 'open';
     signal?.addEventListener('abort', this.#onAbort, { once: true });
-    this.deps.inbox.receive(this.#id, new OpeningFrames((frame) => this.#receive(frame)).receive);
+    this.deps.inbox.receive(this.#id, (frame) => this.#receive(frame));
     const deadline = this.#itemDeadline();
     const interrupted = new Promise<void>((resolve) => (this.#interrupt = resolve));
     try {
@@ -157,16 +160,16 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     }
   }
 
-  async #sendRequest(value: Uint8Array, headers: Map<string, Uint8Array>, { atMs }: CallDeadline): Promise<void> {
+  async #sendRequest(value: Uint8Array, headers: Map<string, Uint8Array>, deadline: CallDeadline): Promise<void> {
     const { call, spec } = this;
     const { inbox } = this.deps;
-    const { channels, batcher } = this.deps;
+    const { channels } = this.deps;
     await inbox.open();
     await channels.ready(call);
     if (this.#state !== 'open') return;
     headers.set(HEADER.correlationId, utf8(this.#id));
     headers.set(HEADER.replyTo, inbox.address);
-    headers.set(HEADER.deadline, utf8(String(atMs)));
+    headers.set(HEADER.deadline, utf8(String(deadline.atMs)));
     headers.set(HEADER.silenceMs, utf8(String(Math.ceil(spec.timeoutMs))));
     headers.set(HEADER.credit, utf8(String(spec.creditItems)));
     const key = keyBytes(spec.options.key);
@@ -179,12 +182,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     };
     checkMessage(message, this.deps.limits);
     this.deps.flowIds.addTo(message, this.#cause);
-    this.#sent = true;
-    // The first item, or the end of the stream, may come before a deferred acknowledgement.
-    await new Promise<void>((resolve, reject) => {
-      this.#wake = resolve;
-      batcher.send(message).then(resolve, reject);
-    });
+    this.#request.send(message, deadline);
   }
 
   readonly #onAbort = (): void => this.fail(abortedError(this.call.name, this.spec.options.signal));
@@ -239,6 +237,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
   #bind(frame: StreamFrame): void {
     this.#streamId = frame.streamId;
     this.#responder = frame.responder;
+    this.#request.answered();
     this.events.responded();
     this.#scheduleHeartbeat();
     if (frame.aliveMs !== undefined)
@@ -288,10 +287,10 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     const wasOpen = this.#state === 'open';
     this.#end(failure);
     this.#interrupt?.();
-    if (!wasOpen || !this.#sent) return;
+    if (!wasOpen) return;
     if (this.#responder !== undefined && this.#streamId !== undefined)
       this.#sendFrame(cancelFrame(this.#responder, this.#streamId));
-    else this.#sendFrame(cancelFrame({ channel: controlChannel(this.call.name) }, this.#id));
+    else this.#request.cancel();
   }
 
   #end(failure: Error | undefined): void {

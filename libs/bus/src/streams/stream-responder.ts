@@ -79,7 +79,7 @@ class StreamResponder {
         order: 'none',
         concurrency: options.concurrency ?? this.deps.limits.concurrency,
         from: 'earliest',
-        readsEarly: true,
+        route: deps.routes.subscription,
         finishing: this.#unacknowledged,
         channels: channelsOf(call),
         control: [call.name],

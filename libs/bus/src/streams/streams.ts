@@ -21,7 +21,7 @@ interface AwaitingStream extends AwaitingResponse {
 /** The caller's side of all streams and uploads of this process. */
 export class Streams {
   readonly #open = new Set<OpenStream>();
-  /** Those for which no responder has sent a frame yet. */
+  /** Those whose request was published, and for which no responder has sent a frame yet. */
   readonly #awaitingResponse = new Map<OpenStream, AwaitingStream>();
   readonly #monitor: ResponderMonitor<AwaitingStream>;
   readonly #empty = new IdleWaiter(() => this.#open.size === 0);
@@ -88,6 +88,7 @@ export class Streams {
   #events(call: string, stream: () => OpenStream): StreamEvents {
     return {
       opening: () => this.#opening(call, stream()),
+      published: () => this.#published(call, stream()),
       responded: () => this.#awaitingResponse.delete(stream()),
       closed: () => {
         this.#awaitingResponse.delete(stream());
@@ -98,13 +99,15 @@ export class Streams {
   }
 
   #opening(call: string, reader: OpenStream): void {
-    const { limits, clock } = this.deps;
-    const { maxOpenStreams } = limits;
+    const { maxOpenStreams } = this.deps.limits;
     if (this.#open.size >= maxOpenStreams) {
       throw new TrunklineError('OVERLOADED', `${call}: ${maxOpenStreams} streams are open (limits.maxOpenStreams)`);
     }
     this.#open.add(reader);
-    this.#awaitingResponse.set(reader, { call, startedMs: clock.monotonicMs(), isBroadcast: false, reader });
+  }
+
+  #published(call: string, reader: OpenStream): void {
+    this.#awaitingResponse.set(reader, { call, startedMs: this.deps.clock.monotonicMs(), isBroadcast: false, reader });
     this.#monitor.watch(call);
   }
 }

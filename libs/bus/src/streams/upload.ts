@@ -2,7 +2,6 @@ import { type Timer, EMPTY_BYTES, utf8 } from '@trunkline/kernel';
 import type { CallDeadline } from '../calls/call-deadline.js';
 import { FRAME, cancelFrame, errorFrame, remoteError } from '../calls/frames.js';
 import { mayDeferAck } from '../calls/unacknowledged-replies.js';
-import { controlChannel } from '../core/channels.js';
 import { isPromise } from '../core/codec.js';
 import type { UploadCall } from '../core/contract.js';
 import { decodePayload } from '../core/decoding.js';
@@ -15,7 +14,7 @@ import { headerText } from '../core/message.js';
 import type { RequestOptions } from '../core/send-options.js';
 import { keyBytes } from '../send/payload-encoder.js';
 import { checkMessage } from '../send/send-checks.js';
-import { OpeningFrames } from './opening-frames.js';
+import { OpeningRequest } from './opening-request.js';
 import { ownedBytes } from './sources.js';
 import { CREDIT_MAX, HEARTBEAT_MS, STREAM_ID_LENGTH_MAX, creditFrame } from './stream-frames.js';
 import type { StreamCallerDependencies, StreamEvents } from './stream-reader.js';
@@ -38,13 +37,13 @@ interface UploadResponder extends ReplyAddress {
 export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   readonly #id: string;
   readonly #cause: Identified | undefined;
+  readonly #request: OpeningRequest;
   #isFinished = false;
   #reply: Delivery | undefined;
   #failure: Error | undefined;
   #responder: UploadResponder | undefined;
   #credit = 0;
   #sequence = 0;
-  #isRequestSent = false;
   #wake: (() => void) | undefined;
   #livenessTimer: Timer | undefined;
   #hasReceivedFrame = false;
@@ -57,6 +56,8 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   ) {
     this.#id = this.deps.uniqueId();
     this.#cause = this.deps.flowIds.causeOf(spec.options);
+    const opener = { published: () => events.published(), fail: (error: TrunklineError) => this.fail(error) };
+    this.#request = new OpeningRequest(deps, call, this.#id, opener);
   }
 
   async run(): Promise<Rep> {
@@ -70,7 +71,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
       if (signal?.aborted === true) throw abortedError(call.name, signal);
       this.events.opening();
       signal?.addEventListener('abort', this.#onAbort, { once: true });
-      inbox.receive(this.#id, new OpeningFrames((frame) => this.#receive(frame)).receive);
+      inbox.receive(this.#id, (frame) => this.#receive(frame));
       const reply = this.deps.sendPipeline.run(
         'upload',
         call,
@@ -98,11 +99,11 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   }
 
   /** Fails the upload and cancels the responder. */
-  fail(error: Error): void {
+  fail(error: TrunklineError): void {
     if (this.#isFinished) return;
-    this.#failure = error;
+    this.#failure = this.#request.explain(error);
     if (this.#responder !== undefined) this.#sendFrame(cancelFrame(this.#responder, this.#responder.streamId));
-    else if (this.#isRequestSent) this.#sendFrame(cancelFrame({ channel: controlChannel(this.call.name) }, this.#id));
+    else this.#request.cancel();
     this.#end();
   }
 
@@ -120,7 +121,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   async #sendRequest(value: Uint8Array, headers: Map<string, Uint8Array>): Promise<void> {
     const { call, spec } = this;
     const { inbox } = this.deps;
-    const { channels, batcher } = this.deps;
+    const { channels } = this.deps;
     await Promise.all([inbox.open() ?? DONE, channels.ready(call) ?? DONE]);
     if (this.#isFinished) return;
     headers.set(HEADER.correlationId, utf8(this.#id));
@@ -131,8 +132,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     const message = { channel: call.name, ...(key !== undefined && { key }), value, headers };
     checkMessage(message, this.deps.limits);
     this.deps.flowIds.addTo(message, this.#cause);
-    this.#isRequestSent = true;
-    await batcher.send(message);
+    this.#request.send(message, spec.deadline);
   }
 
   /** Sends the parts and waits for the reply, which may arrive before the last part is sent. */
@@ -240,6 +240,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   }
 
   #bind(responder: UploadResponder): UploadResponder {
+    this.#request.answered();
     this.events.responded();
     this.#checkLiveness(responder, 0);
     return responder;

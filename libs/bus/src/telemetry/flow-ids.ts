@@ -19,18 +19,23 @@ const NAME_BYTES = HEADER.rootId.length + HEADER.causeId.length;
 /** Passes the ids of the message that is being handled on to the messages that its handler sends. */
 export class FlowIds {
   readonly #handling: AsyncContext | undefined;
+  readonly #runtime: EngineCapabilities['runtime'];
 
   constructor(
     { runtime }: Pick<EngineCapabilities, 'runtime'>,
     private readonly limits: Pick<BusLimits, 'maxHeaders' | 'maxHeaderBytes'>,
     readonly isEnabled: boolean,
   ) {
+    this.#runtime = runtime;
     this.#handling = isEnabled ? runtime?.handling : undefined;
   }
 
-  /** Makes each delivery the cause of all that is sent while it is handled. The engine gives it a scope of its own. */
-  tracking(deliver: Deliver): Deliver {
-    const handling = this.#handling;
+  /**
+   * Makes each delivery the cause of all that is sent while it is handled. The engine gives it a scope of its own. A
+   * responder is tracked even without flow ids, because a request to its own call borrows its slot.
+   */
+  tracking(deliver: Deliver, isResponder = false): Deliver {
+    const handling = isResponder ? this.#runtime?.handling : this.#handling;
     if (handling === undefined) return deliver;
     return (delivery) => {
       handling.enter(delivery);

@@ -44,10 +44,10 @@ export function flowRecord(stored: StoredMessage, decoder: PayloadDecoder): Flow
     causeId: header(HEADER.causeId),
     destination,
     destinationKind: message.kind === 'delayed' ? 'job' : decoder.kindOf({ ...stored, channel: destination }),
-    createdAtMs: Math.min(stored.timestampMs, ...times.filter((timeMs) => Number.isInteger(timeMs) && timeMs > 0)),
+    createdAtMs: Math.min(sentAtMs(stored), ...times.filter((timeMs) => Number.isInteger(timeMs) && timeMs > 0)),
     source: header(HEADER.ceSource)?.replace(/^\//, ''),
     jobId: header(HEADER.jobId),
-    inbox: header(HEADER.replyTo)?.split(':')[0],
+    inbox: (header(HEADER.replyTo) ?? header(HEADER.recorded))?.split(':')[0],
     frame: header(HEADER.frame),
   };
 }
@@ -63,7 +63,15 @@ export function rangeOfId(id: string): ChannelRange | undefined {
   return { channel, partition: Number(partition), start: Number(offset), end: Number(offset) + 1 };
 }
 
-function stepOf({ headers, timestampMs: atMs }: StoredMessage, message: MessageSummary): FlowStep {
+/** The copy of a routed request or reply is written a little after the original was sent. */
+function sentAtMs({ headers, timestampMs }: StoredMessage): number {
+  const atMs = Number(shortHeader(headers, HEADER.sentAt));
+  return Number.isInteger(atMs) && atMs > 0 ? Math.min(atMs, timestampMs) : timestampMs;
+}
+
+function stepOf(stored: StoredMessage, message: MessageSummary): FlowStep {
+  const { headers } = stored;
+  const atMs = sentAtMs(stored);
   const header = (name: string): string => shortHeader(headers, name) ?? '';
   const failure = (): Pick<FlowStep, 'error'> => {
     const text = utf8Prefix(headers.get(HEADER.errorText) ?? new Uint8Array(), MAX_ERROR_BYTES) ?? '';

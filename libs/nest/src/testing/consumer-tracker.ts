@@ -18,7 +18,7 @@ export class ConsumerTracker {
   consumers = 0;
   /** The workers of a job store, which knows better than this tracker which jobs are unfinished. */
   readonly stored = new Set<StoredWork>();
-  readonly #pending = new Map<string, PendingDelivery>();
+  readonly #pending = new Map<string | Delivery, PendingDelivery>();
   /** Acknowledged offsets, so that a duplicate delivery is not counted twice. */
   readonly #acknowledged = new Map<string, Set<number>>();
 
@@ -33,11 +33,12 @@ export class ConsumerTracker {
   }
 
   deliveryStarted(delivery: Delivery): void {
-    this.#pending.set(positionOf(delivery), { delivery, retryAtMs: undefined });
+    this.#pending.set(isRouted(delivery) ? delivery : positionOf(delivery), { delivery, retryAtMs: undefined });
   }
 
   /** Records the end of a delivery. `retryAtMs` is set if it was not acknowledged and will be redelivered. */
   deliveryEnded(delivery: Delivery, retryAtMs?: number): void {
+    if (isRouted(delivery)) return void this.#pending.delete(delivery);
     const position = positionOf(delivery);
     if (retryAtMs !== undefined) return void this.#pending.set(position, { delivery, retryAtMs });
     this.#pending.delete(position);
@@ -76,6 +77,11 @@ export class ConsumerTracker {
     if (!isVirtualTime && waiting > 0) lines.push(`${this.name}: ${waiting} messages are waiting for a handler`);
     return lines;
   }
+}
+
+/** A routed request is in no log, and is not retried by the same consumer. */
+function isRouted({ partition }: Delivery): boolean {
+  return partition < 0;
 }
 
 function positionOf({ channel, partition, offset }: Delivery): string {

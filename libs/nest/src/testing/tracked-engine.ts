@@ -1,5 +1,6 @@
 import type { BusEngine, Delivery, OutgoingMessage } from '@trunkline/bus';
 import {
+  type CallRouting,
   type ChannelSpec,
   type Deliver,
   type DeliveryTransaction,
@@ -10,6 +11,7 @@ import {
   RedeliverAfter,
   type Subscription,
   type SubscriptionOptions,
+  type TrunklineError,
 } from '@trunkline/bus/engine';
 import type { ConsumerTracker } from './consumer-tracker.js';
 import type { Chaos } from './chaos.js';
@@ -40,9 +42,12 @@ export class TrackedEngine implements BusEngine {
 
   get capabilities(): EngineCapabilities {
     const { capabilities } = this.inner;
-    return capabilities.jobs === undefined
-      ? capabilities
-      : { ...capabilities, jobs: this.#trackedStore(capabilities.jobs) };
+    const { jobs, calls } = capabilities;
+    return {
+      ...capabilities,
+      ...(jobs !== undefined && { jobs: this.#trackedStore(jobs) }),
+      ...(calls !== undefined && { calls: this.#trackedRouting(calls) }),
+    };
   }
 
   async start(options: EngineStartOptions = {}): Promise<void> {
@@ -69,6 +74,33 @@ export class TrackedEngine implements BusEngine {
   async subscribe(options: SubscriptionOptions, deliver: Deliver): Promise<Subscription> {
     if (options.mode.kind === 'history') return await this.inner.subscribe(options, deliver);
     return await this.#subscribe((run) => this.inner.subscribe(options, run), options, deliver);
+  }
+
+  #trackedRouting(routing: CallRouting): CallRouting {
+    const { activity, chaos } = this;
+    return {
+      connect: (id, listener) => {
+        const link = routing.connect(id, listener);
+        return {
+          open: (call) => link.open(call),
+          close: () => link.close(),
+          send: (frame) => {
+            activity.events += 1;
+            if (frame.kind !== 'request') return link.send(frame);
+            const { call, id: requestId } = frame;
+            const fail = ({ detail: message }: TrunklineError): void =>
+              listener.receive({ kind: 'denied', call, id: requestId, code: 'ENGINE_UNAVAILABLE', message });
+            chaos.send(async () => link.send(frame)).catch(fail);
+          },
+        };
+      },
+      unroutedMembers: (call, group) => activity.track(routing.unroutedMembers(call, group)),
+      intercept: (options, deliver) => {
+        const consumer = activity.subscribed(options);
+        const inner = routing.intercept?.(options, deliver) ?? deliver;
+        return (delivery) => this.#deliver(consumer, delivery, inner);
+      },
+    };
   }
 
   #trackedStore(store: JobStore): JobStore {

@@ -1,5 +1,6 @@
 import type { PeerFrame, RouterFrame } from '@trunkline/calls';
 import type { TrunklineError } from '../error.js';
+import type { Deliver, SubscriptionOptions } from './subscriptions.js';
 
 /** The engine has a router for each call, which gives a request to any responder with a free slot. */
 export interface CallRouting {
@@ -10,6 +11,8 @@ export interface CallRouting {
    * in another language. They get requests only through the call's channel.
    */
   readonly unroutedMembers: (call: string, group: string) => Promise<number>;
+  /** For a wrapper of an engine: wraps the function that runs a responder's routed requests, which bypass `subscribe`. */
+  readonly intercept?: (options: SubscriptionOptions, deliver: Deliver) => Deliver;
 }
 
 /** Carries the frames between one bus and the routers of its calls, in order for each call. */

@@ -1,0 +1,99 @@
+import type { DeniedFrame, ResponderState } from '@trunkline/calls';
+import type { Clock, Timer } from '@trunkline/kernel';
+import { TrunklineError } from '../../core/error.js';
+import { IdleWaiter, waitAtMost } from '../../core/waiting.js';
+import type { CallConnection } from './call-connection.js';
+
+const DENIED_RETRY_MS = 2_000;
+
+/** What a responder offers to its router. */
+export interface Offer {
+  readonly slots: number;
+  readonly state: ResponderState;
+  readonly running: () => string[];
+}
+
+/** Keeps a router informed of one responder, across connections. */
+export class Attachment {
+  #isOnConnection = false;
+  #wasAttached = false;
+  #unanswered = 0;
+  #reported: Pick<Offer, 'slots' | 'state'> | undefined;
+  #denial: TrunklineError | undefined;
+  #retry: Timer | undefined;
+  readonly #answered = new IdleWaiter(() => this.#isSettled);
+
+  constructor(
+    private readonly connection: CallConnection,
+    private readonly clock: Clock,
+    private readonly offer: () => Offer,
+  ) {}
+
+  get reportedSlots(): number | undefined {
+    return this.#reported?.slots;
+  }
+
+  /** For health. */
+  get problem(): string | undefined {
+    return this.#denial?.message ?? this.connection.problem;
+  }
+
+  /** Sends the current offer, if the router does not have it. */
+  report(): void {
+    if (this.connection.state !== 'up') return;
+    const { slots, state, running } = this.offer();
+    if (this.#reported?.slots === slots && this.#reported.state === state) return;
+    const { call } = this.connection;
+    const ids = this.#isOnConnection ? [] : running();
+    this.connection.send({ kind: 'attach', call, slots, state, running: ids, isResumed: this.#wasAttached });
+    this.#reported = { slots, state };
+    this.#isOnConnection = true;
+    this.#unanswered += 1;
+  }
+
+  /** Resolves once the router has the latest offer, or the call has no router. Rejects if that takes too long. */
+  async confirmed(timeoutMs: number): Promise<void> {
+    const isSettled = await waitAtMost(this.clock, timeoutMs, this.#answered.wait());
+    const error = this.#denial ?? this.connection.error;
+    if (error !== undefined) throw error;
+    const detail = `${this.connection.call}: its router did not accept the responder within ${timeoutMs} ms`;
+    if (!isSettled) throw new TrunklineError('ENGINE_UNAVAILABLE', detail);
+  }
+
+  connectionChanged(): void {
+    this.#reset();
+    this.report();
+    this.#answered.changed();
+  }
+
+  attached(): void {
+    this.#wasAttached = true;
+    this.#denial = undefined;
+    this.#unanswered = Math.max(0, this.#unanswered - 1);
+    this.#answered.changed();
+  }
+
+  denied({ code, message }: DeniedFrame): void {
+    this.#denial = new TrunklineError(code, message);
+    this.#reset();
+    this.#retry = this.clock.after(DENIED_RETRY_MS, () => this.report());
+    this.#answered.changed();
+  }
+
+  detach(): void {
+    this.#reset();
+    this.connection.send({ kind: 'detach', call: this.connection.call });
+  }
+
+  get #isSettled(): boolean {
+    const { state, error } = this.connection;
+    return state === 'down' ? error?.retriable === false : this.#unanswered === 0;
+  }
+
+  #reset(): void {
+    this.#retry?.cancel();
+    this.#isOnConnection = false;
+    this.#reported = undefined;
+    this.#unanswered = 0;
+  }
+}

@@ -1,0 +1,153 @@
+import type { RouterFrame } from '@trunkline/calls';
+import type { BusContext } from '../../core/context.js';
+import type {
+  CallLink,
+  CallRouting,
+  Deliver,
+  Delivery,
+  SubscriptionOptions,
+  SubscriptionStatus,
+} from '../../core/engine.js';
+import type { TrunklineError } from '../../core/error.js';
+import { HEADER } from '../../core/headers.js';
+import { headerText } from '../../core/message.js';
+import { CallConnection } from './call-connection.js';
+import { CallRecorder } from './call-recorder.js';
+import { MessageEncoder } from './message-codec.js';
+import { RecentReplies } from './recent-replies.js';
+import { RoutedCaller, type RoutedCallerDependencies } from './routed-caller.js';
+import type { OutgoingRequest, RequestRoute } from './routed-exchange.js';
+import { RoutedSubscription, type RoutedSubscriptionDependencies } from './routed-subscription.js';
+import { UnroutedMembers } from './unrouted-members.js';
+
+interface RoutesDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger' | 'limits' | 'instance'> {
+  readonly onLateReply: RoutedCallerDependencies['onLateReply'];
+}
+
+/** This process's part in one call. */
+interface RoutedCall {
+  readonly connection: CallConnection;
+  readonly caller: RoutedCaller;
+  responder: RoutedSubscription | undefined;
+}
+
+/** Connects the callers and responders of a bus to the engine's routers, over one link. */
+export class CallRoutes {
+  readonly #deps: RoutesDependencies & RoutedCallerDependencies & RoutedSubscriptionDependencies;
+  readonly #calls = new Map<string, RoutedCall>();
+  #link: CallLink | undefined;
+  #isClosed = false;
+
+  constructor(deps: RoutesDependencies) {
+    this.#deps = {
+      ...deps,
+      recorder: new CallRecorder(deps),
+      recentReplies: new RecentReplies(deps.clock),
+      requestEncoder: new MessageEncoder(),
+      replyEncoder: new MessageEncoder(),
+    };
+  }
+
+  /** Whether the started engine has routers. */
+  get isAvailable(): boolean {
+    return !this.#isClosed && (this.#link !== undefined || this.#deps.engine.capabilities.calls !== undefined);
+  }
+
+  /** The call's channel must exist. Returns undefined if the request must be published there instead. */
+  send(request: OutgoingRequest): RequestRoute | undefined {
+    return this.#open(request.message.channel)?.caller.send(request);
+  }
+
+  /** The correlation id of the request to this call whose handler is the current caller, or `''`. */
+  parentIn(call: string): string {
+    const responder = this.#calls.get(call)?.responder;
+    if (responder === undefined) return '';
+    const handled = this.#deps.engine.capabilities.runtime?.handling.current() as Delivery | undefined;
+    if (handled === undefined || !responder.isRunning(handled)) return '';
+    return headerText(handled.headers, HEADER.correlationId) ?? '';
+  }
+
+  /** Returns undefined if the engine has no routers. Call `open` on the result. */
+  readonly subscription = (options: SubscriptionOptions, deliver: Deliver): RoutedSubscription | undefined => {
+    const call = this.#open(options.channels[0]!);
+    if (call === undefined) return undefined;
+    return (call.responder = new RoutedSubscription(this.#deps, call.connection, options, deliver));
+  };
+
+  status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
+    for (const { connection, responder } of this.#calls.values()) {
+      // A responder reports the problem itself.
+      const reason = responder === undefined ? connection.problem : undefined;
+      if (reason !== undefined) return { state: 'failed', reason };
+    }
+    return { state: 'running' };
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const { caller, connection } of this.#calls.values()) {
+      caller.close();
+      connection.change('unrouted');
+    }
+    this.#deps.recentReplies.close();
+    this.#deps.recorder.flush();
+    await this.#link?.close();
+  }
+
+  #open(name: string): RoutedCall | undefined {
+    const known = this.#calls.get(name);
+    if (known !== undefined || this.#isClosed) return known;
+    const { engine, clock } = this.#deps;
+    const routing = engine.capabilities.calls;
+    if (routing === undefined) return undefined;
+    const link = (this.#link ??= this.#connect(routing));
+    const connection = new CallConnection(name, link, clock);
+    const caller = new RoutedCaller(this.#deps, connection, new UnroutedMembers(name, routing, clock));
+    const call = { connection, caller, responder: undefined };
+    this.#calls.set(name, call);
+    link.open(name);
+    return call;
+  }
+
+  #connect(routing: CallRouting): CallLink {
+    return routing.connect(this.#deps.instance, {
+      up: (call) => this.#changed(call, 'up'),
+      down: (call, error) => this.#changed(call, 'down', error),
+      unrouted: (call) => this.#changed(call, 'unrouted'),
+      receive: (frame) => this.#receive(frame),
+    });
+  }
+
+  #changed(name: string, state: CallConnection['state'], error?: TrunklineError): void {
+    const call = this.#calls.get(name);
+    if (call === undefined || this.#isClosed) return;
+    call.connection.change(state, error);
+    if (call.responder?.isClosed === false) call.responder.attachment.connectionChanged();
+    call.caller.connectionChanged();
+  }
+
+  #receive(frame: RouterFrame): void {
+    const call = this.#calls.get(frame.call);
+    if (call === undefined || this.#isClosed) return;
+    const { caller } = call;
+    const responder = call.responder?.isClosed === false ? call.responder : undefined;
+    switch (frame.kind) {
+      case 'reply':
+        return caller.replied(frame);
+      case 'refused':
+        return caller.refused(frame.id, frame.reason);
+      case 'presence':
+        return caller.presence(frame.absentMs);
+      case 'denied':
+        return frame.id === '' ? responder?.attachment.denied(frame) : caller.denied(frame);
+      case 'deliver':
+        return responder?.deliver(frame);
+      case 'attached':
+        return responder?.attachment.attached();
+      case 'probe':
+        return responder?.probe(frame);
+      case 'abort':
+        return responder?.abort(frame);
+    }
+  }
+}

@@ -1,0 +1,74 @@
+import { Deque } from '@trunkline/kernel';
+import type { Deliver, Delivery, FinishingDeliveries } from '../../core/engine.js';
+
+/** Shares one responder's concurrency between its router and the requests that it reads from the call's channel. */
+export class ResponderSlots {
+  /** The routed requests in a slot of their own, which the router counts too. */
+  routed = 0;
+  /** The routed requests that have been answered, but whose handlers are still running. */
+  overdue = 0;
+  /** The same as the responder's, for the channel's subscription. */
+  readonly finishing: FinishingDeliveries;
+  readonly #fromChannel = new Set<Delivery>();
+  readonly #waiting = new Deque<() => void>();
+  #starting = 0;
+
+  constructor(
+    private readonly concurrency: number,
+    private readonly finished: FinishingDeliveries | undefined,
+    private readonly onFreed: () => void,
+  ) {
+    let listener = (): void => {};
+    finished?.onIncrease(() => {
+      this.freed();
+      listener();
+    });
+    this.finishing = {
+      get count(): number {
+        return finished?.count ?? 0;
+      },
+      onIncrease: (given) => (listener = given),
+    };
+  }
+
+  /** The slots that are left for the router. The channel's requests come first, because they have no other responder. */
+  get forRouter(): number {
+    return Math.max(0, this.concurrency - this.overdue - this.#channelRuns - this.#waiting.length);
+  }
+
+  isRunning(delivery: Delivery): boolean {
+    return this.#fromChannel.has(delivery);
+  }
+
+  /** Runs a request from the channel once a slot is free. */
+  async run(delivery: Delivery, deliver: Deliver): Promise<void> {
+    if (!this.#waiting.isEmpty || !this.#hasFreeSlot) {
+      await new Promise<void>((resolve) => this.#waiting.push(resolve));
+      this.#starting -= 1;
+    }
+    this.#fromChannel.add(delivery);
+    try {
+      await deliver(delivery);
+    } finally {
+      this.#fromChannel.delete(delivery);
+      this.freed();
+    }
+  }
+
+  /** Call it after lowering a count. */
+  freed(): void {
+    while (!this.#waiting.isEmpty && this.#hasFreeSlot) {
+      this.#starting += 1;
+      this.#waiting.shift()!();
+    }
+    this.onFreed();
+  }
+
+  get #channelRuns(): number {
+    return this.#starting + Math.max(0, this.#fromChannel.size - (this.finished?.count ?? 0));
+  }
+
+  get #hasFreeSlot(): boolean {
+    return this.routed + this.overdue + this.#channelRuns < this.concurrency;
+  }
+}

@@ -1,0 +1,222 @@
+import type { DeniedFrame, Refusal, ReplyFrame } from '@trunkline/calls';
+import { InFlightMap, type Timer, soon } from '@trunkline/kernel';
+import type { BusContext } from '../../core/context.js';
+import { TrunklineError } from '../../core/error.js';
+import { headerProblem } from '../../core/headers.js';
+import { waitAtMost } from '../../core/waiting.js';
+import { noResponder, remoteOverload } from '../refusals.js';
+import type { CallConnection } from './call-connection.js';
+import type { CallRecorder } from './call-recorder.js';
+import { type MessageEncoder, decodeMessage, withAttempt } from './message-codec.js';
+import { RoutedMessage } from './routed-delivery.js';
+import { type ExchangeOwner, type OutgoingRequest, RoutedExchange, responderLost } from './routed-exchange.js';
+import type { UnroutedMembers } from './unrouted-members.js';
+
+/** How often a call is checked while requests wait for a responder. */
+const ABSENCE_POLL_MS = 100;
+/** How long an overloaded request waits to learn of responders that the router does not know. */
+const OVERFLOW_LOOKUP_MS = 100;
+const WARNING_INTERVAL_MS = 1_000;
+
+export interface RoutedCallerDependencies extends Pick<BusContext, 'clock' | 'logger' | 'limits'> {
+  readonly recorder: CallRecorder;
+  readonly requestEncoder: MessageEncoder;
+  /** Counts a reply whose request has ended. */
+  readonly onLateReply: (frame: RoutedMessage) => void;
+}
+
+/** Sends the requests of one call to its router. It owns them: after a loss it finds them again, or sends them again. */
+export class RoutedCaller implements ExchangeOwner {
+  readonly #exchanges = new InFlightMap<string, RoutedExchange>();
+  readonly #call: string;
+  #absenceTimer: Timer | undefined;
+  #isCheckingAbsence = false;
+  /** Whether the latest lookup has shown that the call's group has no responders either. */
+  #isGroupEmpty = false;
+  #isRouterEmpty = false;
+  #warnedAtMs = -Infinity;
+
+  constructor(
+    private readonly deps: RoutedCallerDependencies,
+    private readonly connection: CallConnection,
+    private readonly unrouted: UnroutedMembers,
+  ) {
+    this.#call = connection.call;
+  }
+
+  get outage(): TrunklineError | undefined {
+    return this.connection.error;
+  }
+
+  /** Returns undefined if the request must be published in the call's channel instead. */
+  send(request: OutgoingRequest): RoutedExchange | undefined {
+    if (this.connection.state === 'unrouted' || (this.#isRouterEmpty && this.unrouted.wereJustSeen)) return undefined;
+    const exchange = new RoutedExchange(request, this.deps.requestEncoder.encode(request.message), this);
+    this.#exchanges.set(request.id, exchange);
+    this.#send(exchange);
+    return exchange;
+  }
+
+  end(exchange: RoutedExchange, isCancelled: boolean): void {
+    const { id } = exchange.request;
+    if (isCancelled && exchange.state === 'sent') this.connection.send({ kind: 'cancel', call: this.#call, id });
+    exchange.state = 'ended';
+    this.#exchanges.delete(id);
+  }
+
+  connectionChanged(): void {
+    const { state, error } = this.connection;
+    for (const exchange of this.#exchanges.values()) {
+      if (exchange.state === 'ended') continue;
+      if (exchange.state === 'sent') exchange.state = 'unknown';
+      if (error?.retriable === false) this.#fail(exchange, error);
+      else if (state === 'down') continue;
+      else if (exchange.state !== 'unknown') this.#send(exchange);
+      else if (state === 'unrouted') this.#lost(exchange);
+      else this.#find(exchange);
+    }
+  }
+
+  replied({ id, body }: ReplyFrame): void {
+    const exchange = this.#exchanges.get(id);
+    exchange?.end();
+    this.deps.recorder.answered();
+    if (body === null) return;
+    const message = decodeMessage(body);
+    if (message === undefined) {
+      const detail = `${this.#call}: the responder sent a malformed reply`;
+      return exchange?.request.onFailure(new TrunklineError('DECODE_FAILED', detail));
+    }
+    const frame = new RoutedMessage(this.#call, message, 0, this.deps.clock.nowMs());
+    if (exchange === undefined) return this.deps.onLateReply(frame);
+    const problem = headerProblem(frame.headers, this.deps.limits);
+    if (problem === undefined) return exchange.request.onReply(frame);
+    exchange.request.onFailure(new TrunklineError('DECODE_FAILED', `${this.#call}: the reply has ${problem}`));
+  }
+
+  refused(id: string, reason: Refusal): void {
+    const exchange = this.#exchanges.get(id);
+    if (exchange?.state !== 'sent' && exchange?.state !== 'unknown') return;
+    if (reason === 'lost') return this.#lost(exchange);
+    this.#withdrawCopy(exchange);
+    if (reason === 'overloaded') return void this.#overloaded(exchange);
+    if (reason === 'absent') {
+      exchange.state = 'absent';
+      return void this.#checkAbsence();
+    }
+    exchange.state = 'held';
+    // A router that stops announces that in the same write, and must not get the request again.
+    soon(() => void (exchange.state === 'held' && this.#send(exchange)));
+  }
+
+  denied({ id, code, message }: DeniedFrame): void {
+    const exchange = this.#exchanges.get(id);
+    if (exchange === undefined) return;
+    this.#withdrawCopy(exchange);
+    this.#fail(exchange, new TrunklineError(code, message));
+  }
+
+  /** Receives the router's answer to `check`. */
+  presence(absentMs: number): void {
+    const { clock, limits } = this.deps;
+    this.#isRouterEmpty = absentMs >= 0;
+    const emptyMs = Math.min(absentMs, clock.monotonicMs() - this.unrouted.seenAtMs);
+    const isOver = this.#isGroupEmpty && emptyMs >= limits.responderAbsenceMs;
+    for (const exchange of this.#absent()) {
+      if (absentMs < 0) this.#send(exchange);
+      else if (isOver) this.#fail(exchange, noResponder(this.#call));
+    }
+  }
+
+  close(): void {
+    this.#absenceTimer?.cancel();
+  }
+
+  #send(exchange: RoutedExchange): void {
+    if (this.connection.state === 'unrouted') return this.#useChannel(exchange);
+    exchange.state = 'held';
+    const remainingMs = this.#remainingMs(exchange);
+    if (this.connection.state === 'down' || remainingMs === 0) return;
+    const { id, message, parent } = exchange.request;
+    const { body, wasSent: isResent } = exchange;
+    exchange.state = 'sent';
+    exchange.wasSent = true;
+    exchange.copy ??= this.deps.recorder.add(this.#call, body);
+    const key = message.key ?? null;
+    this.connection.send({ kind: 'request', call: this.#call, id, key, remainingMs, parent, isResent, body });
+  }
+
+  #find(exchange: RoutedExchange): void {
+    exchange.state = 'sent';
+    const remainingMs = this.#remainingMs(exchange);
+    this.connection.send({ kind: 'find', call: this.#call, id: exchange.request.id, remainingMs });
+  }
+
+  /** A request that ends its process must not end all the others, so it gets one more responder at most. */
+  #lost(exchange: RoutedExchange): void {
+    const { id, mayRedeliver } = exchange.request;
+    exchange.losses += 1;
+    if (!mayRedeliver) return this.#fail(exchange, responderLost(this.#call, 'the call has redeliver: false'));
+    if (exchange.losses > 1) return this.#fail(exchange, responderLost(this.#call, 'so was the next one'));
+    const nowMs = this.deps.clock.monotonicMs();
+    if (nowMs >= this.#warnedAtMs + WARNING_INTERVAL_MS) {
+      this.#warnedAtMs = nowMs;
+      this.deps.logger.warn(`${this.#call}: a responder or the router was lost; its requests are sent again`, { id });
+    }
+    exchange.body = withAttempt(exchange.body, 2);
+    this.#send(exchange);
+  }
+
+  /** Responders that the router does not know may still have capacity. A key stays with its responder. */
+  async #overloaded(exchange: RoutedExchange): Promise<void> {
+    const { unrouted } = this;
+    const mayOverflow = exchange.request.message.key === undefined && exchange.request.mayRedeliver;
+    exchange.state = 'held';
+    if (mayOverflow && !unrouted.wereJustChecked)
+      await waitAtMost(this.deps.clock, OVERFLOW_LOOKUP_MS, unrouted.check());
+    if (exchange.state !== 'held') return;
+    if (mayOverflow && unrouted.wereJustSeen) return this.#useChannel(exchange);
+    const text = 'the responders are too busy to finish the request in time, and have not started it';
+    this.#fail(exchange, remoteOverload(this.#call, text));
+  }
+
+  async #checkAbsence(): Promise<void> {
+    if (this.#isCheckingAbsence) return;
+    this.#isCheckingAbsence = true;
+    this.#absenceTimer?.cancel();
+    const hasUnrouted = await this.unrouted.check();
+    this.#isCheckingAbsence = false;
+    this.#isGroupEmpty = hasUnrouted === false;
+    if (hasUnrouted === true) for (const exchange of this.#absent()) this.#useChannel(exchange);
+    this.connection.send({ kind: 'check', call: this.#call });
+    if (this.#absent().length === 0) return;
+    this.#absenceTimer = this.deps.clock.after(ABSENCE_POLL_MS, () => {
+      if (this.#absent().length > 0) void this.#checkAbsence();
+    });
+  }
+
+  #absent(): RoutedExchange[] {
+    return this.#exchanges.values().filter(({ state }) => state === 'absent');
+  }
+
+  /** A request that no responder has received is not recorded, unless that has already happened. */
+  #withdrawCopy(exchange: RoutedExchange): void {
+    if (exchange.copy?.isDue !== true || exchange.losses > 0) return;
+    exchange.copy.isDue = false;
+    exchange.copy = undefined;
+  }
+
+  #useChannel(exchange: RoutedExchange): void {
+    exchange.end();
+    exchange.request.onUnrouted();
+  }
+
+  #fail(exchange: RoutedExchange, error: TrunklineError): void {
+    exchange.end();
+    exchange.request.onFailure(error);
+  }
+
+  #remainingMs({ request }: RoutedExchange): number {
+    return Math.max(0, Math.ceil(request.deadlineMs - this.deps.clock.monotonicMs()));
+  }
+}

@@ -1,0 +1,216 @@
+import type { AbortFrame, DeliverFrame, ProbeFrame } from '@trunkline/calls';
+import { InFlightMap } from '@trunkline/kernel';
+import type { BusContext } from '../../core/context.js';
+import type { Deliver, Delivery, Subscription, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
+import { HEADER } from '../../core/headers.js';
+import { IdleWaiter, waitAtMost } from '../../core/waiting.js';
+import { Attachment, type Offer } from './attachment.js';
+import type { CallConnection } from './call-connection.js';
+import type { CallRecorder } from './call-recorder.js';
+import { type MessageEncoder, decodeMessage } from './message-codec.js';
+import type { RecentReplies } from './recent-replies.js';
+import { ResponderSlots } from './responder-slots.js';
+import { RoutedRequest } from './routed-delivery.js';
+
+const ATTACH_TIMEOUT_MS = 30_000;
+/** How long a closing responder waits for the requests that are already on their way to it. */
+const LEAVE_TIMEOUT_MS = 1_000;
+const DONE = Promise.resolve();
+
+export interface RoutedSubscriptionDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger'> {
+  readonly recorder: CallRecorder;
+  readonly replyEncoder: MessageEncoder;
+  readonly recentReplies: RecentReplies;
+}
+
+/**
+ * One responder's requests: those from the call's router, and those that earlier releases and plain Kafka clients
+ * publish in the call's channel.
+ */
+export class RoutedSubscription implements Subscription {
+  readonly ended: Promise<void>;
+  readonly attachment: Attachment;
+  readonly #runs = new InFlightMap<string, RoutedRequest>();
+  readonly #idle = new IdleWaiter(() => this.#runs.size === 0);
+  readonly #slots: ResponderSlots;
+  readonly #deliver: Deliver;
+  readonly #deliverIsolated: Deliver;
+  #markEnded = (): void => {};
+  #channel: Subscription | undefined;
+  #isPaused: boolean;
+  #closing: Promise<void> | undefined;
+  #isLeaving = false;
+  #isDetached = false;
+  #count = 0;
+
+  constructor(
+    private readonly deps: RoutedSubscriptionDependencies,
+    private readonly connection: CallConnection,
+    private readonly options: SubscriptionOptions,
+    deliver: Deliver,
+  ) {
+    const { runtime, calls } = deps.engine.capabilities;
+    const observed = calls?.intercept?.(options, deliver) ?? deliver;
+    this.ended = new Promise((resolve) => (this.#markEnded = resolve));
+    this.#isPaused = options.paused === true;
+    this.#deliver = deliver;
+    this.#deliverIsolated = runtime?.isolated?.(observed) ?? observed;
+    this.attachment = new Attachment(connection, deps.clock, () => this.#offer());
+    this.#slots = new ResponderSlots(options.concurrency, options.finishing, () => {
+      if ((this.attachment.reportedSlots ?? Infinity) < this.#slots.forRouter) this.#report();
+    });
+  }
+
+  get isClosed(): boolean {
+    return this.#isDetached;
+  }
+
+  /** It serves routed requests before this resolves, because joining the group may wait for a dead member. */
+  async open(): Promise<void> {
+    const options = { ...this.options, isRouted: true, finishing: this.#slots.finishing };
+    const joining = this.deps.engine.subscribe(options, (delivery) =>
+      delivery.headers.has(HEADER.recorded) ? DONE : this.#slots.run(delivery, this.#deliver),
+    );
+    this.#report();
+    try {
+      [this.#channel] = await Promise.all([joining, this.attachment.confirmed(ATTACH_TIMEOUT_MS)]);
+    } catch (reason) {
+      await Promise.allSettled([joining.then((channel) => channel.close(0)), this.close(0)]);
+      throw reason;
+    }
+  }
+
+  status(): SubscriptionStatus {
+    const status = this.#channel?.status() ?? { state: 'starting', inFlight: 0, assigned: [] };
+    const inFlight = status.inFlight + this.#runs.size;
+    const reason = status.state === 'failed' || status.state === 'closed' ? undefined : this.attachment.problem;
+    return reason === undefined ? { ...status, inFlight } : { ...status, inFlight, state: 'failed', reason };
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+    this.#channel?.pause();
+    this.#report();
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.#channel?.resume();
+    this.#report();
+  }
+
+  close(deadlineMs: number): Promise<void> {
+    return (this.#closing ??= this.#close(deadlineMs));
+  }
+
+  /** Whether a request still holds one of its slots. */
+  isRunning(delivery: Delivery): boolean {
+    if (delivery instanceof RoutedRequest) return this.#runs.get(delivery.route.id) === delivery;
+    return this.#slots.isRunning(delivery);
+  }
+
+  deliver(frame: DeliverFrame): void {
+    const { call, id, owner, isBorrowing } = frame;
+    const { clock, logger, recentReplies } = this.deps;
+    const recent = recentReplies.find(frame);
+    if (recent !== undefined) return this.connection.send({ kind: 'reply', call, id, body: recent.body });
+    const running = this.#runs.get(id);
+    if (running?.route.owner === owner) return;
+    const message = running === undefined ? decodeMessage(frame.body) : undefined;
+    if (message === undefined) {
+      logger.warn(`${call}: dropped a routed request that is malformed or reuses the id of another login`, { id });
+      return this.connection.send({ kind: 'reply', call, id, body: null });
+    }
+    const hasSlot = isBorrowing || (!this.#isLeaving && this.#slots.routed < this.#slots.forRouter);
+    if (!hasSlot || this.#isPaused) {
+      this.#report(); // First, so that the router does not send it here again.
+      return this.connection.send({ kind: 'decline', call, id, hasStarted: false });
+    }
+    const deadlineMs = clock.monotonicMs() + frame.remainingMs;
+    const route = { id, owner, isBorrowing, deadlineMs, replyEarly: this.#replyEarly };
+    const request = new RoutedRequest(call, message, this.#count++, clock.nowMs(), route);
+    this.#runs.set(id, request);
+    if (!isBorrowing) this.#slots.routed += 1;
+    this.#deliverIsolated(request).then(
+      () => this.#finish(request, true),
+      () => this.#finish(request, false),
+    );
+  }
+
+  probe(frame: ProbeFrame): void {
+    const { call, id, owner } = frame;
+    const recent = this.deps.recentReplies.find(frame);
+    if (recent === undefined && this.#runs.get(id)?.route.owner !== owner) return;
+    this.connection.send({ kind: 'claim', call, id });
+    if (recent !== undefined) this.connection.send({ kind: 'reply', call, id, body: recent.body });
+  }
+
+  abort({ id, owner }: AbortFrame): void {
+    const request = this.#runs.get(id);
+    if (request?.route.owner !== owner) return;
+    request.isCancelled = true;
+    request.onCancel?.();
+  }
+
+  #finish(request: RoutedRequest, isDone: boolean): void {
+    const { id, isBorrowing } = request.route;
+    const wasAnswered = request.isAnswered;
+    this.#runs.delete(id);
+    if (wasAnswered) this.#slots.overdue -= 1;
+    else if (!isBorrowing) this.#slots.routed -= 1;
+    if (!wasAnswered && isDone) this.#answer(request);
+    else if (!wasAnswered) this.connection.send({ kind: 'decline', call: request.channel, id, hasStarted: true });
+    this.#slots.freed();
+    this.#idle.changed();
+  }
+
+  readonly #replyEarly = (request: RoutedRequest): void => {
+    this.#slots.overdue += 1;
+    if (!request.route.isBorrowing) this.#slots.routed -= 1;
+    this.#report();
+    this.#answer(request);
+  };
+
+  #answer(request: RoutedRequest): void {
+    if (this.#isDetached) return;
+    const { replyEncoder, recentReplies, recorder } = this.deps;
+    const { channel: call, reply, route } = request;
+    const { id, owner } = route;
+    const body = reply === undefined ? null : replyEncoder.encode(reply);
+    request.isAnswered = true;
+    this.connection.send({ kind: 'reply', call, id, body });
+    recentReplies.add({ call, id, owner, body });
+    if (reply === undefined || body === null) return;
+    recorder.add(reply.channel, body);
+    recorder.answered();
+  }
+
+  #offer(): Offer {
+    const state = this.#isLeaving ? 'leaving' : this.#isPaused ? 'paused' : 'active';
+    const running = (): string[] =>
+      this.#runs.values().flatMap(({ isAnswered, route }) => (isAnswered ? [] : route.id));
+    return { slots: this.#slots.forRouter, state, running };
+  }
+
+  #report(): void {
+    if (!this.#isDetached) this.attachment.report();
+  }
+
+  async #close(deadlineMs: number): Promise<void> {
+    const { clock } = this.deps;
+    this.#isLeaving = true;
+    this.#report();
+    const leave = async (): Promise<void> => {
+      const isUp = this.connection.state === 'up';
+      const told = isUp ? this.attachment.confirmed(LEAVE_TIMEOUT_MS).catch(() => {}) : DONE;
+      await Promise.all([told, waitAtMost(clock, deadlineMs, this.#idle.wait())]);
+      this.#isDetached = true;
+      this.attachment.detach();
+    };
+    try {
+      await Promise.all([leave(), this.#channel?.close(deadlineMs)]);
+    } finally {
+      this.#markEnded();
+    }
+  }
+}
