@@ -1,4 +1,5 @@
 import { HttpException } from '@nestjs/common';
+import type { RpcException } from '@nestjs/microservices';
 import { CallFailed, Reject, TrunklineError } from '@trunkline/bus';
 
 /** The 4xx statuses for which a retry may succeed. */
@@ -9,16 +10,45 @@ const RETRIABLE_STATUSES: ReadonlySet<number> = new Set([408, 409, 423, 425, 429
  *
  * Nest's guards and pipes throw HttpExceptions on every transport. A 4xx status means that the message itself is
  * invalid, so for topics and queues it becomes a `Reject` and is not retried. For calls, an HttpException becomes an
- * error response whose code is the exception's name (`FORBIDDEN`). Any other error is unchanged and follows the retry
- * policy.
+ * error response whose code is the exception's name (`FORBIDDEN`), and an RpcException one that carries its error. Any
+ * other error is unchanged and follows the retry policy.
  */
 export function toBusError(reason: unknown, isCall: boolean): unknown {
+  if (isCall && isRpcException(reason)) return fromRpcException(reason);
   if (!(reason instanceof HttpException)) return reason;
   const status = reason.getStatus();
   const final = status >= 400 && status < 500 && !RETRIABLE_STATUSES.has(status);
   const text = textOf(reason);
-  if (isCall) return new CallFailed(codeOf(reason), text, detailsOf(reason));
+  if (isCall) return new CallFailed(codeOf(reason), text, detailsOf(reason), responseOf(reason));
   return final ? new Reject(`${reason.name}: ${text}`, { cause: reason }) : reason;
+}
+
+/** The class is recognized by name, because `@nestjs/microservices` is an optional dependency. */
+function isRpcException(reason: unknown): reason is RpcException {
+  for (let each = reason; each instanceof Error; each = Object.getPrototypeOf(each)) {
+    if (each.constructor.name === 'RpcException') return typeof Reflect.get(each, 'getError') === 'function';
+  }
+  return false;
+}
+
+function fromRpcException(reason: RpcException): unknown {
+  const error = reason.getError();
+  // The fields of a wrapped error, such as a database driver's, were not written for clients.
+  if (error instanceof Error && !(error instanceof HttpException)) return reason;
+  const response = error instanceof HttpException ? responseOf(error) : { ...statusIn(error), body: error };
+  const code: unknown = Reflect.get(reason, 'code');
+  const hasCode = typeof code === 'string' && code.length > 0;
+  return new CallFailed(hasCode ? code : 'HANDLER_FAILED', reason.message, undefined, response);
+}
+
+function statusIn(error: unknown): { status?: number } {
+  const { statusCode, status }: { statusCode?: unknown; status?: unknown } = Object(error);
+  const found = [statusCode, status].find((value) => typeof value === 'number');
+  return found === undefined ? {} : { status: found };
+}
+
+function responseOf(reason: HttpException): CallFailed['response'] {
+  return { status: reason.getStatus(), body: reason.getResponse() };
 }
 
 /** `ForbiddenException` becomes `FORBIDDEN`. */

@@ -1,7 +1,7 @@
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { type RemoteFailure, CallFailed, Reject, RemoteError, TrunklineError } from '../core/error.js';
-import { type ReplyAddress, HEADER, boundedText } from '../core/headers.js';
+import { type ReplyAddress, HEADER, boundedText, headerNumber } from '../core/headers.js';
 import { headerText } from '../core/message.js';
 import { errorMessage, propertyOf } from '../core/thrown-value.js';
 
@@ -19,13 +19,19 @@ const CODE_LENGTH_MAX = 100;
 const TEXT_LENGTH_MAX = 4_000;
 /** Details that are larger than this as JSON are omitted. */
 const DETAILS_BYTES_MAX = 65_536;
+/** The same for a body. It is a header, because earlier releases read the whole value as the details. */
+const BODY_BYTES_MAX = 16_384;
 
-/** Builds an error frame, with the code and message in headers and the details in the value. */
+/** Builds an error frame, with the details in the value and everything else in headers. */
 export function errorFrame(to: ReplyAddress, headers: Map<string, Uint8Array>, reason: unknown): OutgoingMessage {
   headers.set(HEADER.frame, FRAME.error);
   headers.set(HEADER.errorCode, boundedText(codeOf(reason), CODE_LENGTH_MAX));
   headers.set(HEADER.errorText, boundedText(textOf(reason), TEXT_LENGTH_MAX));
-  const details = detailsOf(reason);
+  const response = responseOf(reason);
+  if (isErrorStatus(response?.status)) headers.set(HEADER.errorStatus, utf8(String(response.status)));
+  const body = boundedJson(response?.body, BODY_BYTES_MAX);
+  if (body !== undefined) headers.set(HEADER.errorBody, body);
+  const details = boundedJson(detailsOf(reason), DETAILS_BYTES_MAX);
   headers.delete(HEADER.contentType);
   if (details !== undefined) headers.set(HEADER.contentType, utf8('application/json'));
   return { channel: to.channel, partition: to.partition, value: details ?? NOTHING, headers };
@@ -40,8 +46,16 @@ export function remoteError(channel: string, frame: Delivery): RemoteError {
 export function remoteFailure(frame: Delivery): RemoteFailure {
   const code = headerText(frame.headers, HEADER.errorCode) ?? 'HANDLER_FAILED';
   const text = headerText(frame.headers, HEADER.errorText) ?? '';
-  const details = parsedDetails(frame.value);
-  return { code, text, ...(details !== undefined && { details }) };
+  const details = parsedJson(frame.value, DETAILS_BYTES_MAX);
+  const status = headerNumber(frame.headers, HEADER.errorStatus);
+  const body = parsedJson(frame.headers.get(HEADER.errorBody), BODY_BYTES_MAX);
+  return {
+    code,
+    text,
+    ...(details !== undefined && { details }),
+    ...(isErrorStatus(status) && { status }),
+    ...(body !== undefined && { body }),
+  };
 }
 
 /** A frame that cancels a request, addressed to one responder or to all responders of a call. */
@@ -70,22 +84,33 @@ function textOf(reason: unknown): string {
   return errorMessage(reason);
 }
 
-function detailsOf(reason: unknown): Uint8Array | undefined {
-  if (!(reason instanceof TrunklineError || reason instanceof CallFailed) || reason.details === undefined)
-    return undefined;
+function detailsOf(reason: unknown): unknown {
+  return reason instanceof TrunklineError || reason instanceof CallFailed ? reason.details : undefined;
+}
+
+function responseOf(reason: unknown): CallFailed['response'] {
+  if (reason instanceof RemoteError) return reason.remote;
+  return reason instanceof CallFailed ? reason.response : undefined;
+}
+
+function isErrorStatus(status: number | undefined): status is number {
+  return status !== undefined && Number.isInteger(status) && status >= 400 && status <= 599;
+}
+
+function boundedJson(value: unknown, bytesMax: number): Uint8Array | undefined {
   try {
-    const details: string | undefined = JSON.stringify(reason.details);
-    const bytes = details === undefined ? undefined : utf8(details);
-    return bytes !== undefined && bytes.byteLength <= DETAILS_BYTES_MAX ? bytes : undefined;
+    const json: string | undefined = JSON.stringify(value);
+    const bytes = json === undefined ? undefined : utf8(json);
+    return bytes !== undefined && bytes.byteLength <= bytesMax ? bytes : undefined;
   } catch {
-    return undefined; // The details are not serializable. The caller still gets the code and message.
+    return undefined; // The value is not serializable. The caller still gets the code and message.
   }
 }
 
-function parsedDetails(value: Uint8Array | null): unknown {
-  if (value === null || value.byteLength === 0 || value.byteLength > DETAILS_BYTES_MAX) return undefined;
+function parsedJson(bytes: Uint8Array | null | undefined, bytesMax: number): unknown {
+  if (bytes === null || bytes === undefined || bytes.byteLength === 0 || bytes.byteLength > bytesMax) return undefined;
   try {
-    return JSON.parse(fromUtf8(value)) as unknown;
+    return JSON.parse(fromUtf8(bytes)) as unknown;
   } catch {
     return undefined;
   }

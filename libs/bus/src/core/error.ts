@@ -109,6 +109,13 @@ export interface RemoteFailure {
   readonly code: string;
   readonly text: string;
   readonly details?: unknown;
+  /** An HTTP status from 400 to 599, such as that of Nest's `HttpException`. */
+  readonly status?: number;
+  /**
+   * What the other side means its clients to see, such as the response of an `HttpException` or the error of an
+   * `RpcException`. It is omitted if it is over 16 KiB as JSON.
+   */
+  readonly body?: unknown;
 }
 
 /**
@@ -133,12 +140,16 @@ export class RemoteError extends TrunklineError {
   }
 }
 
-/** Thrown by a responder to give its caller an application-defined code. `details` must be serializable as JSON. */
+/**
+ * Thrown by a responder to give its caller an application-defined code. `details` must be serializable as JSON. The
+ * caller finds the fields of `response` in its error's `remote`.
+ */
 export class CallFailed extends Error {
   constructor(
     readonly code: string,
     text: string,
     readonly details?: unknown,
+    readonly response?: Pick<RemoteFailure, 'status' | 'body'>,
   ) {
     super(text);
     this.name = 'CallFailed';

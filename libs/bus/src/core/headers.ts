@@ -74,6 +74,10 @@ export const HEADER = {
   aliveMs: 'tl-alive-ms',
   errorCode: 'tl-error-code',
   errorText: 'tl-error-text',
+  /** The HTTP status of an error response, from 400 to 599. */
+  errorStatus: 'tl-error-status',
+  /** The body of an error response that is meant for clients, as JSON of up to 16 KiB. */
+  errorBody: 'tl-error-body',
   errorClass: 'tl-error-class',
   /** The stack trace of a dead letter's error, with its causes. */
   errorStack: 'tl-error-stack',
