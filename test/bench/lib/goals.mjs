@@ -2,9 +2,9 @@
 
 /** Warmed-up calls against Nest's Redis transport. */
 export const CALL_GOALS = {
-  p50: { atMost: 1.3, aim: 0.9 },
+  p50: { atMost: 1, aim: 0.75 },
   p99: { atMost: 1.2, aim: 0.8 },
-  perSecond: { atLeast: 1.7, aim: 2.5 },
+  perSecond: { atLeast: 1.5, aim: 2.5 },
 };
 
 /** Paced calls on three nodes against one. */

@@ -71,6 +71,10 @@ async function serve(command, argv, port, dir, options = {}) {
       process.off('exit', cleanUpOnExit);
       remove();
     },
+    kill() {
+      child.kill('SIGKILL');
+      return this.stop();
+    },
   };
 }
 
@@ -111,8 +115,8 @@ export async function startRedis() {
 
 export const whyNoNats = () => whyNoProgram('nats-server');
 
-export async function startNats(more = []) {
-  const port = await freePort();
+export async function startNats(more = [], fixedPort) {
+  const port = fixedPort ?? (await freePort());
   return serve('nats-server', ['--addr', '127.0.0.1', '--port', String(port), ...more], port, tempDirectory('nats'));
 }
 

@@ -3,13 +3,12 @@
 import 'reflect-metadata';
 import { Injectable, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { kafka } from '@trunkline/engine-kafka';
 import { Bus, Subscribe, TrunklineModule } from '@trunkline/nest';
 import { Arrivals, args, nowMs, timeOnRequest, timeOperations, sendToParent } from '../lib/measure.mjs';
 import { Echo, Event, Job, payload } from '../lib/contracts.mjs';
+import { createEngine } from '../lib/create-bus.mjs';
 
-const { port, workload, count, warm, inFlight } = args();
-const brokers = [port].flat().map((one) => `127.0.0.1:${one}`);
+const { system, port, workload, count, warm, inFlight } = args();
 const arrivals = new Arrivals();
 
 class Subscriber {
@@ -22,7 +21,7 @@ Subscribe(Event)(Subscriber.prototype, 'onEvent', Object.getOwnPropertyDescripto
 
 class App {}
 Module({
-  imports: [TrunklineModule.forRoot({ service: 'client', engine: kafka({ brokers }) })],
+  imports: [TrunklineModule.forRoot({ service: 'client', engine: createEngine({ system, port }) })],
   providers: workload === 'deliver' ? [Subscriber] : [],
 })(App);
 const app = await NestFactory.createApplicationContext(App, { logger: ['error'] });

@@ -2,13 +2,12 @@
 import 'reflect-metadata';
 import { Injectable, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { kafka } from '@trunkline/engine-kafka';
 import { Bus, Respond, Subscribe, TrunklineModule, Work } from '@trunkline/nest';
 import { args, nowMs, sendToParent } from '../lib/measure.mjs';
 import { Echo, Event, Job } from '../lib/contracts.mjs';
+import { createEngine } from '../lib/create-bus.mjs';
 
-const { port, jobs, warm, concurrency } = args();
-const brokers = [port].flat().map((one) => `127.0.0.1:${one}`);
+const { system, port, jobs, warm, concurrency } = args();
 let done = 0;
 let startedMs = 0;
 
@@ -31,7 +30,7 @@ method(Subscribe(Event), 'onEvent');
 
 class App {}
 Module({
-  imports: [TrunklineModule.forRoot({ service: 'server', engine: kafka({ brokers }) })],
+  imports: [TrunklineModule.forRoot({ service: 'server', engine: createEngine({ system, port }) })],
   providers: [Handlers],
 })(App);
 const app = await NestFactory.createApplicationContext(App, { logger: ['error'] });

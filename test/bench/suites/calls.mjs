@@ -1,5 +1,5 @@
-// Calls between two Nest processes on one node and on three, against each of Nest's own transports. Every system has
-// its default settings. Each is warmed up once, and the systems then run alternately.
+// Calls between two Nest processes on one node, on three and on Redis, against each of Nest's own transports. Every
+// system has its default settings. Each is warmed up once, and the systems then run alternately.
 import { CALL_GOALS, CLUSTER_CALL_GOALS } from '../lib/goals.mjs';
 import { createTopic } from '../lib/kafka-wire.mjs';
 import { Role, median, scaled } from '../lib/measure.mjs';
@@ -27,12 +27,12 @@ const SEQUENTIAL = { count: 5_000, inFlight: 1, maxMs: 3_000 };
 const CONCURRENT = { count: 100_000, inFlight: 64, maxMs: 2_000 };
 const PACED = { count: 1_000, perSecond: 200 };
 
-const trunkline = (mode, startServer) => ({
+const trunkline = (mode, startServer, system) => ({
   name: `Trunkline on ${mode}`,
   mode,
   startServer,
-  responder: (port) => new Role('library-server.mjs', { port, jobs: 0, warm: 0, concurrency: 50 }),
-  caller: (port) => new Role('library-client.mjs', { port, workload: 'call' }),
+  responder: (port) => new Role('library-server.mjs', { system, port, jobs: 0, warm: 0, concurrency: 50 }),
+  caller: (port) => new Role('library-client.mjs', { system, port, workload: 'call' }),
 });
 
 async function startThreeNodes() {
@@ -43,6 +43,8 @@ async function startThreeNodes() {
 
 const ONE_NODE = trunkline('one node', () => startBroker(DEFAULT_FLUSH));
 const THREE_NODES = trunkline('three nodes', startThreeNodes);
+const ON_REDIS = trunkline('Redis', startRedis, 'redis');
+const ON_REDIS_GOALS = { p50: { atMost: 1.3, aim: 1 } };
 
 /** On a cluster, the responder connects to the first server and the caller to the last. */
 function nestTransport(name, more) {
@@ -61,14 +63,17 @@ async function startKafkaWithTopics() {
   return kafka;
 }
 
+const REDIS_TRANSPORT = nestTransport('Redis', { startServer: startRedis, whyMissing: whyNoRedis, goals: CALL_GOALS });
+
 const PEERS = [
-  nestTransport('Redis', { startServer: startRedis, whyMissing: whyNoRedis, goals: CALL_GOALS }),
+  REDIS_TRANSPORT,
   nestTransport('NATS', { startServer: startNats, whyMissing: whyNoNats }),
   nestTransport('NATS', {
     name: "Nest's NATS transport, three servers",
     startServer: startThreeNats,
     whyMissing: whyNoNats,
     isCluster: true,
+    goals: { pacedP50: { atMost: 1.1, aim: 0.8 } },
   }),
   // The caller connects directly to the responder.
   nestTransport('TCP', { startServer: async () => ({ port: await freePort(), stop() {} }) }),
@@ -141,14 +146,16 @@ function addRows(report, results, comparisons) {
 
 const comparisonWith = (peer) => ({ ours: peer.isCluster ? THREE_NODES : ONE_NODE, peer, goals: peer.goals });
 
-/** Each peer takes up to a minute, so the headline set has only the one that the goals refer to. */
+/** Each system takes up to a minute, so the headline set has only the broker and Nest's Redis transport. */
 export async function callsSuite(report, runs, options) {
-  const selected = PEERS.filter(({ goals }) => !options.headline || goals !== undefined);
+  const selected = options.headline ? [REDIS_TRANSPORT] : PEERS;
   const peers = selected.filter(({ name, whyMissing }) => isAvailable(name, whyMissing?.()));
   const together = peers.filter(({ runsAlone }) => !runsAlone);
-  const results = await measure([ONE_NODE, THREE_NODES, ...together], runs, options);
+  const onRedis = !options.headline && peers.includes(REDIS_TRANSPORT) ? [ON_REDIS] : [];
+  const results = await measure([ONE_NODE, THREE_NODES, ...onRedis, ...together], runs, options);
   const againstOneNode = { ours: THREE_NODES, peer: ONE_NODE, goals: CLUSTER_CALL_GOALS };
-  addRows(report, results, [againstOneNode, ...together.map(comparisonWith)]);
+  const redisEngine = onRedis.map((ours) => ({ ours, peer: REDIS_TRANSPORT, goals: ON_REDIS_GOALS }));
+  addRows(report, results, [againstOneNode, ...together.map(comparisonWith), ...redisEngine]);
   for (const peer of peers.filter(({ runsAlone }) => runsAlone)) {
     results.set(peer, (await measure([peer], runs, options)).get(peer));
     addRows(report, results, [comparisonWith(peer)]);

@@ -1,4 +1,5 @@
 import { brokerSuite } from './broker.mjs';
+import { callOverloadSuite } from './call-overload.mjs';
 import { callsSuite } from './calls.mjs';
 import { clientSuite } from './client.mjs';
 import { clusterBootSuite } from './cluster-boot.mjs';
@@ -12,6 +13,7 @@ import { consoleSearchSuite } from './console-search.mjs';
 import { consoleOverviewSuite } from './console-overview.mjs';
 import { developerSuite } from './developer.mjs';
 import { footprintSuite } from './footprint.mjs';
+import { idleFleetSuite } from './idle-fleet.mjs';
 import { appGrowthSuite, idleAppSuite, jobAppSuite } from './job-app.mjs';
 import { backlogSuite, delayedGrowthSuite } from './job-backlog.mjs';
 import {
@@ -94,6 +96,8 @@ export const suites = {
   broker: brokerSuite,
   rolls: rollsSuite,
   calls: callsSuite,
+  'call-overload': callOverloadSuite,
+  'idle-fleet': idleFleetSuite,
   library: librarySuite,
   'library-steady': librarySteadySuite,
   release: releaseSuite,
