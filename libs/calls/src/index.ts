@@ -3,3 +3,8 @@ export * from './limits.js';
 export { QueueBudget } from './queue-budget.js';
 export type { CallPeer } from './routed-request.js';
 export { CallRouter, type CallRouterOptions } from './router.js';
+export { MalformedBatchError } from './wire/batch-reader.js';
+export { BatchWriter } from './wire/batch-writer.js';
+export { BATCH_LIMITS, type ClosedFrame, type FrameToBroker, type FrameToClient, isCallBatch } from './wire/format.js';
+export { payloadBytesOf, readToBroker, writeToBroker } from './wire/to-broker.js';
+export { readToClient, writeToClient } from './wire/to-client.js';
