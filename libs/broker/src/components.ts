@@ -2,6 +2,7 @@ import type { Clock, Compression, Crc32c, Logger, Random, Uuid } from '@trunklin
 import type { LogCleaner } from '@trunkline/log';
 import type { MetadataManager, QuorumMetadataLog, TopicAutoCreation } from '@trunkline/metadata';
 import type { BackupSessions } from './backup/backup-sessions.js';
+import type { CallRouters } from './calls/call-routers.js';
 import type { BrokerConfig } from './config/broker-config.js';
 import type { LogDirectories } from './directories/log-directories.js';
 import type { Fetches } from './fetch/fetches.js';
@@ -102,6 +103,8 @@ export interface BrokerComponents {
   readonly shares: Shares;
   /** The queues of the job store that this node leads. */
   readonly jobs: JobQueues;
+  /** The routers of the calls that this node leads. */
+  readonly calls: CallRouters;
   /** The permits of global limits, and dedupe ids. */
   readonly globalLimits: GlobalLimits;
   /** The clients of the job store. */

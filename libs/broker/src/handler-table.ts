@@ -97,6 +97,7 @@ import { afterLogsOpen } from './handlers/after-logs-open.js';
 import { openPush, pushControl } from './handlers/push/30020-30021-push.js';
 import { acceptRelay, openRelay } from './handlers/relay/30060-30061-relay.js';
 import { groupHeartbeat } from './handlers/groups/30070-group-heartbeat.js';
+import { openCalls } from './handlers/calls/30080-open-calls.js';
 import { forwarded } from './handlers/controller/forwarded.js';
 
 /**
@@ -199,6 +200,7 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     openRelay,
     acceptRelay,
     groupHeartbeat,
+    openCalls,
   ]),
 );
 

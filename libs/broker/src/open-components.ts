@@ -2,6 +2,7 @@ import { invariant } from '@trunkline/kernel';
 import { type MetadataImage, MetadataManager, TopicAutoCreation, readBootstrapRecords } from '@trunkline/metadata';
 import type { Voter } from '@trunkline/raft';
 import { BackupSessions } from './backup/backup-sessions.js';
+import { CallRouters } from './calls/call-routers.js';
 import { resourceLimits } from './config/resource-limits.js';
 import { JobSessions } from './job-requests/job-sessions.js';
 import { MetadataEvents } from './metrics/metadata-events.js';
@@ -95,6 +96,7 @@ export async function openComponents(
     unsyncedTopics: dataPath.unsyncedTopics,
     jobs,
     jobSessions,
+    calls: await CallRouters.open(coordinating),
     earlierConnections: new EarlierConnections(),
   };
   const backups = new BackupSessions({ ...coordinating, cleaner });

@@ -74,6 +74,7 @@ export async function startBroker(options: StartOptions, closeStack: CloseStack)
   closeStack.add(async () => components.transactions.drain());
   closeStack.add(async () => components.shares.leases.drain());
   closeStack.add(async () => components.jobSessions.drain());
+  closeStack.add(async () => components.calls.close());
   closeStack.add(() => server.stopListening());
   const addresses = await bindListeners(server, config, (name) => authentication.listener(name));
   if (config.cluster.isAlone) {

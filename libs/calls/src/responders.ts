@@ -36,7 +36,7 @@ export class AttachedResponder {
   }
 
   get hasFreeSlot(): boolean {
-    return this.isServing && this.usedSlots < this.slots;
+    return this.isServing && this.usedSlots < this.slots && this.peer.isBackedUp !== true;
   }
 }
 

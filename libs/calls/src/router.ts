@@ -89,6 +89,12 @@ export class CallRouter {
     this.#respondersChanged(nowMs);
   }
 
+  /** A peer is no longer backed up. */
+  drained(peer: CallPeer, nowMs: number): void {
+    const responder = this.#responders.of(peer);
+    if (responder !== undefined) this.#fill(responder, nowMs);
+  }
+
   tick(nowMs: number): void {
     for (const orphan of this.#orphans) if (orphan.lostAtMs <= nowMs) this.#refuse(orphan, 'lost');
     for (const each of this.#responders.all) if ((each.goneAtMs ?? Infinity) <= nowMs) this.#remove(each, nowMs);

@@ -1,4 +1,5 @@
 export * from './admin/exports.js';
+export * from './calls/exports.js';
 export * from './client.js';
 export * from './cluster/cluster.js';
 export * from './cluster/kafka-cluster.js';

@@ -20,6 +20,7 @@ import {
   KafkaClient,
   KafkaError,
   LinkNetwork,
+  hasCallRouters,
   hasGlobalLimits,
   hasJobStore,
   hasTransactions,
@@ -37,6 +38,8 @@ import {
   nodeScramHashes,
   withIsolatedContext,
 } from '@trunkline/platform';
+import { CallLinks } from './calls/call-links.js';
+import { countUnroutedMembers } from './calls/unrouted-members.js';
 import { Channels } from './channels.js';
 import { isVisibleTopic } from './missing-topics.js';
 import { offsetRanges } from './offset-ranges.js';
@@ -72,6 +75,7 @@ interface Running {
   readonly channels: Channels;
   readonly outages: OutageLog;
   readonly jobs: KafkaJobStore | undefined;
+  readonly calls: CallLinks;
 }
 
 /**
@@ -175,6 +179,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     running.outages.shutdownStarted();
     await Promise.all([...this.#shared.open].map((subscription) => subscription.close(CLOSE_DEADLINE_MS)));
     await running.jobs?.closeWorkers();
+    await running.calls.close();
     await running.publisher.close();
     running.jobs?.close(); // The last sends may need their admissions.
     await running.channels.close();
@@ -261,13 +266,15 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     let leases: boolean;
     let hasLimits: boolean;
     let hasJobs: boolean;
+    let hasCalls: boolean;
     try {
       await this.#connect(client);
       transactions = await hasTransactions(client.cluster);
-      [hasLimits, leases, hasJobs] = await Promise.all([
+      [hasLimits, leases, hasJobs, hasCalls] = await Promise.all([
         hasGlobalLimits(client.cluster),
         supportsLeases(client.cluster),
         hasJobStore(client.cluster),
+        this.#settings.push && hasCallRouters(client.cluster),
       ]);
     } catch (reason) {
       await client.close();
@@ -282,12 +289,19 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     const channels = new Channels(client.cluster, this.#settings, logger);
     const publisher = new Publisher(client.cluster, this.#settings, (topic) => channels.restore(topic));
     const jobs = hasJobs ? new KafkaJobStore(client.cluster, this.#settings, channels, publisher) : undefined;
-    this.#running = { client, publisher, limits: new GlobalLimits(client.cluster), channels, outages, jobs };
+    const calls = new CallLinks(client.cluster);
+    this.#running = { client, publisher, limits: new GlobalLimits(client.cluster), channels, outages, jobs, calls };
     this.#capabilities = {
       ...this.#capabilities,
       ...(transactions && { transactions }),
       ...(leases && { leases }),
       ...(jobs && { jobs }),
+      ...(hasCalls && {
+        calls: {
+          connect: (id, listener) => calls.connect(id, listener),
+          unroutedMembers: (_, group) => this.#withAdmin((_cluster, admin) => countUnroutedMembers(admin, group)),
+        },
+      }),
       ...(hasLimits && {
         dedupes: true,
         rates: { acquire: async (rate) => await this.#requireRunning().limits.acquire(rate) },

@@ -9,6 +9,7 @@ import {
   KafkaError,
   type TopicPartition,
   nameOfPartition,
+  routedMemberAssignor,
 } from '@trunkline/client';
 import { type Timer, type Uuid, ZERO_UUID, asError, ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { decodeCrashRecord } from './crash-record.js';
@@ -34,6 +35,7 @@ export interface MembershipOptions extends StartPolicy, GroupSessionOptions {
   readonly transactions: TransactionalDeliveries | undefined;
   /** See `SubscriptionOptions`. */
   readonly resumed?: ((channel: string, partition: number, offset: number) => void) | undefined;
+  readonly isRouted?: boolean | undefined;
   /** Supplies the crash record of the commit metadata. */
   readonly crashTracker: CrashTracker | undefined;
 }
@@ -95,6 +97,7 @@ export class Membership implements TransactionalMember {
       rebalanceTimeoutMs,
       revokeTimeoutMs: options.revokeDeadlineMs + REVOKE_MARGIN_MS,
       patternRefreshMs: metadataMaxAgeMs,
+      ...(options.isRouted === true && { assignors: [routedMemberAssignor] }),
       ...(options.transactions !== undefined && { isolationLevel: 'read_committed' as const }),
     };
     this.#member = new GroupMember(cluster, group, {

@@ -217,6 +217,7 @@ export class KafkaSubscription implements Subscription {
       commitMs: this.options.commitsImmediately === true ? 0 : this.settings.commitMs,
       transactions: this.#transactions,
       resumed: this.options.resumed,
+      isRouted: this.options.isRouted,
       crashTracker: this.#crashTracker,
       leaseMs,
       abort: (channel, partition) => this.options.lost?.(channel, partition),

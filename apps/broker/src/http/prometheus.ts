@@ -22,6 +22,7 @@ export class Prometheus {
     this.#coordinator();
     this.#shares();
     this.#jobs();
+    this.#calls();
     this.#accessControl();
     this.#certificates(broker);
   }
@@ -269,6 +270,23 @@ export class Prometheus {
     this.#registry.labelledGauge(`${prefix}_oldest_waiting_seconds`, help, ['queue', 'partition'], (set) => {
       for (const { topic: queue, partition, oldestWaitingMs } of queues())
         set({ queue, partition: String(partition) }, oldestWaitingMs / 1000);
+    });
+  }
+
+  /** Metrics of the calls that this node routes. */
+  #calls(): void {
+    const prefix = 'trunkline_calls';
+    this.#gauges(prefix, [
+      ['routers', 'Calls that this node routes', ({ calls }) => calls?.routers ?? 0],
+      ['responders', 'Attached responders, summed over the calls', ({ calls }) => calls?.responders ?? 0],
+      ['queued', 'Requests that wait for a slot', ({ calls }) => calls?.queued ?? 0],
+      ['queued_bytes', 'Memory of the requests that wait for a slot', ({ calls }) => calls?.queuedBytes ?? 0],
+      ['unanswered', 'Requests that are queued or running', ({ calls }) => calls?.unanswered ?? 0],
+    ]);
+    this.#registry.counter(`${prefix}_requests_total`, 'Requests received', () => this.#stats.calls?.requests ?? 0);
+    this.#registry.counter(`${prefix}_replies_total`, 'Replies passed on', () => this.#stats.calls?.replies ?? 0);
+    this.#registry.labelledCounter(`${prefix}_refusals_total`, 'Requests that got no reply', ['reason'], (set) => {
+      for (const [reason, count] of Object.entries(this.#stats.calls?.refusals ?? {})) set({ reason }, count);
     });
   }
 

@@ -2,6 +2,8 @@ import type { Clock } from '@trunkline/kernel';
 import type { LogCleanerStats, LogCleaner } from '@trunkline/log';
 import { topicConfigText, type MetadataManager, type QuorumMetadataLog } from '@trunkline/metadata';
 import type { Authorizer } from '../authorization/authorizer.js';
+import type { CallRouters } from '../calls/call-routers.js';
+import type { CallStats } from '../calls/call-stats.js';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { JobStoreStats, JobQueues } from '../jobs/job-queues.js';
 import type { ThrottleStats, ClientQuotas } from '../quotas/client-quotas.js';
@@ -26,6 +28,7 @@ interface Dependencies {
   readonly lateTransactions: LateTransactions;
   readonly shares: Shares;
   readonly jobs: JobQueues;
+  readonly calls: CallRouters;
   readonly transactions: TransactionCoordinator;
 }
 
@@ -62,6 +65,7 @@ export interface BrokerStats {
   readonly tooFewReplicas?: TooFewReplicas;
   readonly shares?: ShareStats;
   readonly jobs?: JobStoreStats;
+  readonly calls?: CallStats;
   readonly acls?: number;
   /** Denials by the authorizer since startup. */
   readonly accessDenials?: number;
@@ -92,6 +96,7 @@ export function collectStats(components: Dependencies): BrokerStats {
     tooFewReplicas: topicsWithTooFewReplicas(image),
     shares: components.shares.stats(),
     jobs: components.jobs.stats(),
+    calls: components.calls.stats(),
     acls: image.acls?.size ?? 0,
     accessDenials: components.authorizer?.audit.denials ?? 0,
     throttles: components.quotas?.stats,

@@ -7,6 +7,7 @@ import {
   type FetchRequest,
   LeaseFetch,
   type LeaseFetchResponse,
+  OpenCalls,
   Produce,
   PushControl,
   SaslAuthenticate,
@@ -19,9 +20,9 @@ import type { RequestContext } from '../server/request-context.js';
 import type { Meter } from '../server/router.js';
 import type { AppliedQuota, AppliedQuotas, ClientQuotas } from './client-quotas.js';
 
-/** Nodes send most of these too, on connections that must not be muted. PushControl has no response to report a delay. */
+/** Nodes send most of these too, on connections that must not be muted. The last two cannot report a delay. */
 const UNMETERED: ReadonlySet<number> = new Set(
-  [ApiVersions, SaslHandshake, SaslAuthenticate, DescribeQuorum, PushControl].map(({ key }) => key),
+  [ApiVersions, SaslHandshake, SaslAuthenticate, DescribeQuorum, PushControl, OpenCalls].map(({ key }) => key),
 );
 const PRODUCES: ReadonlySet<number> = new Set([Produce, DedupeProduce].map(({ key }) => key));
 const FETCHES: ReadonlySet<number> = new Set([Fetch, ShareFetch].map(({ key }) => key));

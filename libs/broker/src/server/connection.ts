@@ -1,5 +1,7 @@
+import { isCallBatch } from '@trunkline/calls';
 import { EMPTY_BYTES, type Clock, type Link, type Timer, takeFirst } from '@trunkline/kernel';
 import type { Authenticator } from './authenticator.js';
+import { type CallChannel, createCallChannel } from './call-channel.js';
 import { FrameReader } from './frame-reader.js';
 import { checkedFrameSize, InvalidFrameError } from '../core/frame-size.js';
 import { HOLD_GRACE_MS } from './load-shedding.js';
@@ -8,15 +10,13 @@ import type { BrokerMetrics, CloseReason } from './metrics.js';
 import { type PushHost, PushSession } from './push/push-session.js';
 import { type RelayHost, RelaySession } from './relay-session.js';
 import { ResponseWriter } from './response-writer.js';
-import { apiKeyOf, type ConnectionInfo, type Outcome, type Routing } from './routing.js';
+import type { ConnectionInfo, Outcome, Routing } from './routing.js';
 import { estimatedAsyncMs, type Scheduler } from './scheduler.js';
+import { TimeShare } from './time-share.js';
 import type { ServerLimits } from '../config/server-limits.js';
 
 /** A half-closed link whose peer does not close its side is destroyed after this long. */
 const LINGER_MS_MAX = 2_000;
-
-/** While the scheduler is busy, a connection may still use this much of each time slice for cheap requests. */
-const CHEAP_MS = 2;
 
 /** What a connection needs of its server. */
 export interface ConnectionHost extends PushHost, RelayHost {
@@ -78,6 +78,8 @@ export class Connection {
   readonly #writer: ResponseWriter;
   readonly #push: PushSession;
   readonly #relay: RelaySession;
+  readonly #calls: CallChannel;
+  readonly #time: TimeShare;
   readonly #inFlight: InFlightRequest[] = [];
   readonly #retry = (): void => this.work();
   readonly #retryLater = (): void => this.#host.scheduler.enqueue(this.#retry);
@@ -88,10 +90,6 @@ export class Connection {
   #closesAfterProduces = false;
   /** The held frame was decoded once, and found too large to start while the heap budget is spent. */
   #isTooLargeForHeap = false;
-  #slice = -1;
-  #usedOfSliceMs = 0;
-  #latestApiKey = -1;
-  #latestMs = 0;
   #working = false;
   /** Starts no more requests, and closes when those in flight have their responses. */
   #draining = false;
@@ -126,7 +124,13 @@ export class Connection {
         this.info = { ...this.info, principal, clientHost: `/${address}`, listenerName };
       },
     });
-    this.info = { ...info, closed: this.#abort.signal, push: this.#push, relay: this.#relay };
+    this.#calls = createCallChannel(link, authenticator, {
+      write: (chunks, bytes) => this.#write({ kind: 'response', chunks, bytes }, false),
+      mute: (ms) => this.#muteFor(ms),
+      drop: (reason, why) => this.drop(reason, why),
+    });
+    this.#time = new TimeShare(host, this.#retry);
+    this.info = { ...info, closed: this.#abort.signal, push: this.#push, relay: this.#relay, calls: this.#calls };
     this.#host = host;
     const checkSize = (size: number): unknown =>
       checkedFrameSize(size, Math.min(host.limits.requestBytesMax, authenticator?.requestBytesMax ?? Infinity));
@@ -143,7 +147,7 @@ export class Connection {
   /** Whether the peer has ever sent a complete request. Those before a required login do not count. */
   get hasSentRequest(): boolean {
     if (this.#authenticator?.isAuthenticated === false) return false;
-    return this.#slice >= 0 || this.#held !== undefined;
+    return this.#time.wasUsed || this.#held !== undefined;
   }
 
   /** Overlapping requests wait for the broker's disks and replicas, not for the peer, so they do not count. */
@@ -191,6 +195,7 @@ export class Connection {
       );
     }
     const isDelayed = this.#waitsFor !== undefined || this.#mute !== undefined;
+    if (!isDelayed) this.#calls.session?.checkSilence();
     if (this.#inFlight.length > 0 || pendingBytes > 0 || isDelayed || this.#push.isAwaited) this.#activeMs = nowMs;
     else if (nowMs - this.#activeMs > limits.idleMsMax) {
       return this.drop('idle', `idle for ${limits.idleMsMax} ms`);
@@ -213,6 +218,7 @@ export class Connection {
     this.#relay.drained();
     this.work();
     this.#push.resume();
+    this.#calls.session?.resume();
   }
 
   /** Starts every request that may start. Called whenever that may have changed. */
@@ -268,19 +274,9 @@ export class Connection {
     return this.#hasTimeFor(frame);
   }
 
-  /** Queues the connection if the time slice is used up, unless this request is likely to be cheap. */
   #hasTimeFor(frame: Uint8Array): boolean {
-    const { router, scheduler } = this.#host;
-    if (this.#slice !== scheduler.slice) {
-      this.#slice = scheduler.slice;
-      this.#usedOfSliceMs = 0;
-    }
-    if (!scheduler.isBusy) return true;
-    const apiKey = apiKeyOf(frame);
-    const expectedMs = apiKey === this.#latestApiKey ? this.#latestMs : router.latestMs(apiKey);
-    if (this.#usedOfSliceMs + expectedMs < CHEAP_MS) return true;
+    if (this.#time.admits(frame)) return true;
     this.#waitsFor = 'time-slice';
-    scheduler.enqueue(this.#retry, expectedMs);
     return false;
   }
 
@@ -292,14 +288,14 @@ export class Connection {
 
   /** Starts the held frame. Returns false if it has to wait for heap. */
   #start(frame: Uint8Array): boolean {
-    const { clock, router, scheduler } = this.#host;
+    const { clock, router } = this.#host;
     const authenticator = this.#authenticator;
     if (this.#relay.isActive && !this.#keepsRelay(frame)) return false;
     if (this.#relay.isForwarding) return this.#forward(frame);
     if (authenticator?.intercepts(frame) === true) return this.#authenticate(frame, authenticator);
     if (!this.#relay.isActive && authenticator?.principal !== this.info.principal)
       this.info = { ...this.info, principal: authenticator?.principal };
-    if (this.#push.accepts(frame)) return this.#startPush(frame);
+    if (this.#isForCalls(frame) || this.#push.accepts(frame)) return this.#startUnordered(frame);
     if (this.#isTooLargeForHeap && router.heap.isSpent) return this.#waitForHeap();
     const request = this.#track(frame, router.overlaps(frame), this.#push.isDeferrable(frame));
     const heapBytes = router.route(frame, this.info, (outcome) => {
@@ -307,12 +303,8 @@ export class Connection {
       this.#writeResponses();
       this.work();
     });
-    this.#latestApiKey = apiKeyOf(frame);
-    this.#latestMs = clock.monotonicMs() - request.startedMs;
-    if (request.outcome === undefined) this.#latestMs += estimatedAsyncMs(heapBytes ?? 0);
-    this.#usedOfSliceMs += this.#latestMs;
-    router.noteDuration(this.#latestApiKey, this.#latestMs);
-    scheduler.charge(this.#latestMs);
+    const asyncMs = request.outcome === undefined ? estimatedAsyncMs(heapBytes ?? 0) : 0;
+    this.#time.chargeRequest(frame, clock.monotonicMs() - request.startedMs + asyncMs);
     this.#isTooLargeForHeap = heapBytes === undefined;
     if (heapBytes !== undefined) {
       request.heapBytes = heapBytes;
@@ -353,13 +345,18 @@ export class Connection {
     return !this.#isBackedUp();
   }
 
-  #startPush(frame: Uint8Array): true {
-    const { budget, clock, scheduler } = this.#host;
+  #isForCalls(frame: Uint8Array): boolean {
+    return this.#calls.session !== undefined && isCallBatch(frame);
+  }
+
+  /** Starts the held frame, which is for a subscription or for calls, and so has no response in the request order. */
+  #startUnordered(frame: Uint8Array): true {
+    const { budget, clock } = this.#host;
     const startedMs = clock.monotonicMs();
     this.#held = undefined;
-    this.#push.accept(frame, this.info);
-    this.#usedOfSliceMs += clock.monotonicMs() - startedMs;
-    scheduler.charge(clock.monotonicMs() - startedMs);
+    if (this.#isForCalls(frame)) this.#calls.session?.receive(frame);
+    else this.#push.accept(frame, this.info);
+    this.#time.charge(clock.monotonicMs() - startedMs);
     this.#push.resume();
     budget.give(frame.byteLength);
     budget.endOverdraft(this.#retry);
@@ -372,8 +369,9 @@ export class Connection {
     void authenticator.handle(frame).then(({ outcome, failure }) => {
       request.outcome = outcome;
       this.#writeResponses();
-      if (failure === undefined) this.work();
-      else this.#reject('authentication', failure);
+      if (failure !== undefined) return this.#reject('authentication', failure);
+      this.#calls.session?.resume();
+      this.work();
     });
     return true;
   }
@@ -465,6 +463,7 @@ export class Connection {
     this.#writer.close();
     this.#push.close();
     this.#relay.close();
+    this.#calls.session?.close();
     budget.forget(this.#retry);
     this.#host.router.heap.forget(this.#retryLater);
     budget.give(this.#held?.byteLength ?? 0);

@@ -1,5 +1,6 @@
 import type { RelayLink } from '../peers/relay-link.js';
 import type { Access } from '../authorization/access.js';
+import type { CallChannel } from './call-channel.js';
 import type { CloseReason } from './metrics.js';
 
 /** The push mode of a connection, as the handlers of OpenPush and PushControl see it. */
@@ -68,6 +69,8 @@ export interface RequestContext {
   readonly push?: PushControls | undefined;
   /** Absent if the request did not come over a connection. */
   readonly relay?: RelayControls | undefined;
+  /** Absent if the request did not come over a connection. */
+  readonly calls?: CallChannel | undefined;
   /** Set if this is a run of a subscription. `connectionId` and `closed` then belong to the subscription. */
   readonly subscription?: SubscriptionContext | undefined;
 }

@@ -214,6 +214,7 @@ export class Router<Components> implements Routing {
       access: undefined,
       push: connection.push,
       relay: connection.relay,
+      calls: connection.calls,
       subscription: call.subscription,
     };
     call.meter = meterOf?.(route.handler, request, context);

@@ -20,7 +20,7 @@ export type Outcome =
 /** What all requests of a connection have in common. */
 export type ConnectionInfo = Pick<
   RequestContext,
-  'clientHost' | 'listenerName' | 'connectionId' | 'closed' | 'principal' | 'login' | 'push' | 'relay'
+  'clientHost' | 'listenerName' | 'connectionId' | 'closed' | 'principal' | 'login' | 'push' | 'relay' | 'calls'
 >;
 
 /** A decoded request that can run any number of times, one run at a time. */

@@ -63,7 +63,13 @@ function readFrame(reader: BatchReader): FrameToClient {
     case KINDS.refused:
       return { kind: 'refused', call, id: reader.text(idLengthMax), reason: reader.oneOf(REFUSALS) };
     case KINDS.denied:
-      return { kind: 'denied', call, id: reader.text(idLengthMax), code: reader.oneOf(DENIALS), message: reader.text() };
+      return {
+        kind: 'denied',
+        call,
+        id: reader.text(idLengthMax),
+        code: reader.oneOf(DENIALS),
+        message: reader.text(),
+      };
     case KINDS.probe:
       return { kind: 'probe', call, id: reader.text(idLengthMax), owner: reader.name() };
     case KINDS.abort:

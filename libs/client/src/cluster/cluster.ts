@@ -83,6 +83,8 @@ export interface SendOptions extends RequestOptions {
   readonly deferResponse?: boolean;
   /** Set if the broker recognises a second copy, so that a silent connection may be replaced on suspicion. */
   readonly isIdempotent?: boolean;
+  /** Fails as soon as one connection attempt does, instead of waiting for a connection. Default: false. */
+  readonly failsOnConnectError?: boolean;
 }
 
 /** The connection that is switched to push mode if its broker supports that. Otherwise it is an ordinary connection. */

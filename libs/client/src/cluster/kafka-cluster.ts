@@ -2,6 +2,7 @@ import { type Timer, invariant } from '@trunkline/kernel';
 import { type AnyApi, ApiVersions } from '@trunkline/protocol';
 import { CLIENT_ALIASES, withCurrentNames, withFormerNames } from '../deprecated-options.js';
 import type { ClientConfig, ClientSettings } from '../config.js';
+import type { BatchListener, BatchSink } from '../connection/batch-channel.js';
 import type { BrokerConnection } from '../connection/broker-connection.js';
 import type { Node } from '../connection/node.js';
 import { CONTROL_CONNECTION, Nodes } from '../connection/nodes.js';
@@ -122,7 +123,8 @@ export class KafkaCluster extends DeprecatedClusterMethods implements Cluster {
     options: SendOptions,
     callback: ResponseCallback<A>,
   ): void {
-    const request = this.#createRequest(api, body, options, this.#deadlineMs(options), false, callback);
+    const { failsOnConnectError = false } = options;
+    const request = this.#createRequest(api, body, options, this.#deadlineMs(options), failsOnConnectError, callback);
     request.isDeferrable = options.deferResponse === true;
     request.isIdempotent = options.isIdempotent === true;
     this.#enqueue(this.#nodes.get(nodeId), nodeId, request, connectionNameOf(options));
@@ -185,6 +187,15 @@ export class KafkaCluster extends DeprecatedClusterMethods implements Cluster {
 
   forgetCoordinator(type: CoordinatorType, key: string): void {
     this.#coordinators.forget(type, key);
+  }
+
+  /**
+   * Lets a connection carry call frames. Call it from the callback of its OpenCalls. Undefined if it has closed.
+   *
+   * @internal
+   */
+  openBatches(nodeId: number, connectionName: ConnectionName, listener: BatchListener): BatchSink | undefined {
+    return this.#connectionOf(nodeId, connectionName)?.connection?.openBatches(listener);
   }
 
   closeConnections(connectionName: ConnectionName): void {

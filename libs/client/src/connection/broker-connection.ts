@@ -4,6 +4,7 @@ import {
   ApiVersions,
   CLIENT_SOFTWARE_VERSIONS,
   EXTENSION_SOFTWARE_NAME,
+  OpenCalls,
   OpenPush,
   OpenRelay,
 } from '@trunkline/protocol';
@@ -12,6 +13,7 @@ import { CLIENT_DEFAULTS, type ClientSettings } from '../config.js';
 import { KafkaError } from '../error.js';
 import type { ClientPorts } from '../ports.js';
 import { formatAddress } from './address.js';
+import type { BatchListener, BatchSink } from './batch-channel.js';
 import { Connection } from './connection.js';
 import { Request } from './request.js';
 import { authenticate } from './sasl/authenticate.js';
@@ -170,6 +172,22 @@ export class BrokerConnection {
     this.#usedMs = nowMs;
     if (failed === undefined) this.#scheduleWake(nowMs);
     return failed;
+  }
+
+  /** Call when the broker has accepted OpenCalls. */
+  openBatches(listener: BatchListener): BatchSink {
+    const { link } = this;
+    const connection = this.#connection;
+    connection.batches = listener;
+    return {
+      isWritable: () => !this.#authenticating && connection.ended === undefined,
+      pendingBytes: () => link.pendingBytes,
+      write: (chunks) => link.write(chunks),
+      throttle: (throttleMs) => {
+        connection.throttle(throttleMs);
+        this.config.observer.throttled?.(OpenCalls.name, connection.identity.nodeId, throttleMs);
+      },
+    };
   }
 
   /** Closes the connection after flushing written bytes. Nothing may be in flight. */
@@ -340,6 +358,7 @@ export class BrokerConnection {
       this.#authenticating = false;
       const nowMs = this.ports.clock.monotonicMs();
       this.#connection.subscriptions?.release(nowMs);
+      this.#connection.batches?.writable();
       this.#connection.wake(nowMs);
       this.#scheduleWake(nowMs);
       this.#owner?.capacityAvailable();

@@ -1,3 +1,4 @@
+import { isCallBatch } from '@trunkline/calls';
 import { ApiError, byteLength, Deque } from '@trunkline/kernel';
 import {
   type AnyApi,
@@ -12,6 +13,7 @@ import {
 } from '@trunkline/protocol';
 import { KafkaError } from '../error.js';
 import type { ClientObserver } from '../observer.js';
+import type { BatchListener } from './batch-channel.js';
 import { DeferredFrames } from './deferred-frames.js';
 import { type ControlMessage, PushSubscriptions, type PushTerms } from './push-subscriptions.js';
 import type { Request } from './request.js';
@@ -55,6 +57,8 @@ export interface ConnectionIdentity {
 export class Connection {
   /** Set in push mode. */
   subscriptions: PushSubscriptions | undefined;
+  /** Set if the connection carries call frames. */
+  batches: BatchListener | undefined;
   readonly #frames: FrameAssembler;
   readonly #inFlight = new Deque<Request>();
   readonly #deferred = new DeferredFrames();
@@ -207,10 +211,12 @@ export class Connection {
     const lost = [...this.#inFlight.drain(), ...(this.subscriptions?.drain() ?? [])];
     this.effects.end(reason);
     for (const request of lost) this.#fail(request, this.#disconnected(reason));
+    this.batches?.ended(reason);
   }
 
   #onFrame(frame: Uint8Array): void {
     if (this.#ended !== undefined) return;
+    if (this.batches !== undefined && isCallBatch(frame)) return this.batches.received(frame);
     const correlationId = readCorrelationId(frame);
     if (correlationId < 0 && this.subscriptions !== undefined)
       return this.#onPushedFrame(this.subscriptions, correlationId, frame);
@@ -230,7 +236,7 @@ export class Connection {
     const body = this.#decode(request, frame);
     if (body === undefined) return;
     const throttleTimeMs = throttleTimeOf(body);
-    if (throttleTimeMs > 0 && clientWaits(request.api, request.version)) this.#throttle(throttleTimeMs);
+    if (throttleTimeMs > 0 && clientWaits(request.api, request.version)) this.throttle(throttleTimeMs);
     this.#observe(request, frame.length, throttleTimeMs);
     request.succeed(this.identity.nodeId, body);
   }
@@ -307,7 +313,7 @@ export class Connection {
   }
 
   /** The throttle that ends last applies, as in the Java client. Authentication requests are exempt. */
-  #throttle(throttleTimeMs: number): void {
+  throttle(throttleTimeMs: number): void {
     const untilMs = this.#nowMs + Math.min(throttleTimeMs, this.limits.maxThrottleMs);
     if (untilMs <= this.#nowMs || untilMs <= this.#throttledUntilMs) return;
     this.#throttledUntilMs = untilMs;

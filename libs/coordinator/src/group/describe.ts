@@ -1,5 +1,6 @@
+import { isRoutedMember } from '@trunkline/protocol';
 import type { GroupPhase, LiveGroup } from './live-group.js';
-import { metadataFor } from './live-member.js';
+import { type LiveMember, metadataFor } from './live-member.js';
 import type { StoredGroups } from './stored-groups.js';
 
 /** A group for ListGroups. */
@@ -26,8 +27,9 @@ export interface DescribedMember {
   readonly instanceId: string | null;
   readonly clientId: string;
   readonly clientHost: string;
-  /** Empty unless the group is stable. The same holds for `assignment`. */
+  /** Empty unless the group is stable or the member is a routed responder. */
   readonly metadata: Uint8Array;
+  /** Empty unless the group is stable. */
   readonly assignment: Uint8Array;
 }
 
@@ -41,9 +43,14 @@ export function describeGroup(groupId: string, group: LiveGroup | undefined, sto
   const isStable = group?.phase === 'Stable';
   const members = [...(group?.members.values() ?? [])].map((member): DescribedMember => {
     const { memberId, instanceId, clientId, clientHost } = member;
-    const metadata = isStable ? metadataFor(member, group.protocol) : NO_BYTES;
+    const metadata = isStable ? metadataFor(member, group.protocol) : routedMetadataOf(member);
     const assignment = isStable ? (stored.member(groupId, memberId)?.assignment ?? NO_BYTES) : NO_BYTES;
     return { memberId, instanceId, clientId, clientHost, metadata, assignment };
   });
   return { ...listGroup(groupId, group), protocol: isStable ? (group.protocol ?? '') : '', members };
+}
+
+/** Like Kafka, a rebalancing group shows no metadata. Callers must still be able to recognize a routed responder. */
+function routedMetadataOf({ protocols: [preferred] }: LiveMember): Uint8Array {
+  return preferred !== undefined && isRoutedMember(preferred.metadata) ? preferred.metadata : NO_BYTES;
 }

@@ -15,6 +15,7 @@ import { ReportImpairments } from './30050-report-impairments.js';
 import { DescribeReplicaLogs } from './30051-describe-replica-logs.js';
 import { AcceptRelay, OpenRelay } from './30060-30061-relay.js';
 import { GroupHeartbeat } from './30070-group-heartbeat.js';
+import { OpenCalls } from './30080-open-calls.js';
 
 export * from './30000-lease-fetch.js';
 export * from './30001-lease-reset.js';
@@ -32,9 +33,11 @@ export * from './30050-report-impairments.js';
 export * from './30051-describe-replica-logs.js';
 export * from './30060-30061-relay.js';
 export * from './30070-group-heartbeat.js';
+export * from './30080-open-calls.js';
 export * from './lease-records.js';
 export * from './offset-ranges.js';
 export * from './permit-records.js';
+export * from './routed-member.js';
 
 /** The APIs that Trunkline adds to Kafka's protocol. Their keys start at 30000, far above Kafka's. */
 export const EXTENSION_APIS: readonly AnyApi[] = [
@@ -56,6 +59,7 @@ export const EXTENSION_APIS: readonly AnyApi[] = [
   OpenRelay,
   AcceptRelay,
   GroupHeartbeat,
+  OpenCalls,
 ];
 
 /** ApiVersions lists the extensions only to a client with this software name, and to other nodes. */

@@ -4,6 +4,7 @@ import {
   ApiVersions,
   EXTENSION_APIS,
   EXTENSION_SOFTWARE_NAME,
+  OpenCalls,
   OpenPush,
   OpenRelay,
   PushControl,
@@ -28,6 +29,8 @@ interface Dependencies {
 const NAMES_SOFTWARE_FROM = 3;
 /** From this version on, features with a minimum level of 0 may be listed (KAFKA-17011). */
 const ZERO_LEVELS_FROM = 4;
+/** The APIs that `trunkline.push.enable` turns off. */
+const PUSH_APIS: ReadonlySet<number> = new Set([OpenPush.key, PushControl.key, OpenCalls.key]);
 const SOFTWARE = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/;
 
 /**
@@ -53,7 +56,7 @@ export function apiVersions(handlers: readonly AnyHandler[]): AnyHandler<Depende
       const isEnabled = ({ api }: AnyHandler): boolean =>
         api.key === OpenRelay.key
           ? listenerRestriction(components.config, context.listenerName) === undefined
-          : (api.key !== OpenPush.key && api.key !== PushControl.key) || components.config.flag(PUSH_SETTING);
+          : !PUSH_APIS.has(api.key) || components.config.flag(PUSH_SETTING);
       const shown = (isNode ? handlers : handlers.filter(isShown)).filter(isEnabled);
       return { errorCode: 0, apiKeys: rangesOf(shown), ...features(components, apiVersion) };
     },

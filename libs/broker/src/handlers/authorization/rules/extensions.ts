@@ -9,6 +9,7 @@ import {
   LeaseFetch,
   LeaseReset,
   LeaseState,
+  OpenCalls,
   QueueMove,
   ReportImpairments,
   RatePermit,
@@ -51,6 +52,8 @@ export const EXTENSION_RULES: readonly Rule[] = [
 
   // Calls outlive their request, so the session judges each with `requireJobRights`, and again after a wait.
   rule(JobExchange, (request, call) => call.handle(request)),
+  // The session judges each frame, and its responders again when the ACLs change.
+  rule(OpenCalls, (request, call) => call.handle(request)),
   // Every sender and worker needs these two counts, and they have no right in common.
   rule(EarlierClients, (request, call) => call.handle(request)),
   clusterAction(QueueMove),

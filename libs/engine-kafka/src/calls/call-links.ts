@@ -1,0 +1,37 @@
+import type { CallLink, CallLinkListener } from '@trunkline/bus/engine';
+import type { RouterFrame } from '@trunkline/calls';
+import { CallClient, type KafkaCluster } from '@trunkline/client';
+import { withIsolatedContext } from '@trunkline/platform';
+import { asTrunklineError } from '../errors.js';
+
+/** A socket keeps the async context in which it was opened, and an in-process link that of its writer. */
+const isolated = withIsolatedContext((run: () => void) => run());
+
+/** The links of an engine to the brokers that route calls. */
+export class CallLinks {
+  readonly #open = new Set<CallLink>();
+
+  constructor(private readonly cluster: KafkaCluster) {}
+
+  connect(id: string, listener: CallLinkListener): CallLink {
+    const client = new CallClient(this.cluster, id, {
+      up: (call) => isolated(() => listener.up(call)),
+      down: (call, error) => isolated(() => listener.down(call, asTrunklineError(error))),
+      unrouted: (call) => isolated(() => listener.unrouted(call)),
+      receive: withIsolatedContext((frames: readonly RouterFrame[]) => {
+        for (const frame of frames) listener.receive(frame);
+      }),
+    });
+    const link: CallLink = {
+      open: (call) => client.open(call),
+      send: (frame) => client.send(frame),
+      close: () => client.close().finally(() => this.#open.delete(link)),
+    };
+    this.#open.add(link);
+    return link;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#open].map((link) => link.close()));
+  }
+}
