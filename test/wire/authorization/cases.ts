@@ -141,6 +141,7 @@ export const CASES: readonly Case[] = [
   jobCall('watchQueue', ['Topic:Describe']),
   jobCall('stage', ['Topic:Describe']),
   on(apis.EarlierClients, []),
+  on(apis.OpenCalls, []),
   on(apis.QueueMove, NODE),
   on(apis.ReportImpairments, NODE),
   on(apis.DescribeReplicaLogs, NODE),
