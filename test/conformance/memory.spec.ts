@@ -19,6 +19,7 @@ const features = {
 describeEngine('memory', {
   features,
   hasJobStore: true,
+  routesCalls: true,
   open: async () => {
     const store = new MemoryStore();
     return {

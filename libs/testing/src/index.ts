@@ -33,3 +33,4 @@ export * from './simulation/sim-random.js';
 export * from './skip.js';
 export * from './until.js';
 export * from './fakes/telemetry-recorder.js';
+export * from './fakes/call-links.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until, withoutRouters } from '@trunkline/testing';
 import { Bus } from '../bus.js';
 import { text } from '../core/codec.js';
 import { call } from '../core/contract.js';
@@ -28,7 +28,13 @@ async function setUp(creditItems = 4, deferredAcks = Promise.resolve()) {
     if (messages.every(({ deferAck }) => deferAck === true)) await deferredAcks;
   };
   const limits = { responderAbsenceMs: 60_000 }; // The fake responder is not in the responder group.
-  const bus = new Bus({ service: 'front', engine, clock: nodeClock, random: nodeRandom, limits });
+  const bus = new Bus({
+    service: 'front',
+    engine: withoutRouters(engine),
+    clock: nodeClock,
+    random: nodeRandom,
+    limits,
+  });
   await bus.start();
   const inbox: Delivery[] = [];
   const requests: Delivery[] = [];

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until, withoutRouters } from '@trunkline/testing';
 import { Bus } from '../bus.js';
 import { text } from '../core/codec.js';
 import { call } from '../core/contract.js';
@@ -26,7 +26,13 @@ afterEach(async () => await close?.());
 async function setUp(handler?: UploadHandler<string, string, string>, limits: LimitOptions = {}) {
   const engine = new MemoryEngine();
   const allLimits = { responderAbsenceMs: 60_000, ...limits }; // The fake peer is not in the responder group.
-  const bus = new Bus({ service: 'real', engine, clock: nodeClock, random: nodeRandom, limits: allLimits });
+  const bus = new Bus({
+    service: 'real',
+    engine: withoutRouters(engine),
+    clock: nodeClock,
+    random: nodeRandom,
+    limits: allLimits,
+  });
   if (handler !== undefined) bus.respondUpload(Lines, handler);
   await bus.start();
   close = () => bus.close();

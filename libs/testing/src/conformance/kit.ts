@@ -32,6 +32,8 @@ export interface EngineUnderTest {
   readonly features: EngineFeatures;
   /** New queues belong to the engine's job store, so `describeEngine` tests that too. */
   readonly hasJobStore?: boolean;
+  /** It has `capabilities.calls`, so `describeEngine` tests that too. */
+  readonly routesCalls?: boolean;
   open(): Promise<EngineWorld>;
 }
 

@@ -1,6 +1,7 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { describeAsyncContext } from './bus/async-context.js';
 import { describeBroadcast } from './port/broadcast.js';
+import { describeRouting } from './bus/routing.js';
 import { describeBusReplies } from './bus/replies.js';
 import { describeBacklog } from './bus/backlog.js';
 import { describeBusDeadLetters } from './bus/dead-letters.js';
@@ -83,6 +84,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
       describeBusPausing(kit);
       describeBusRequests(kit);
       describeBusReplies(kit);
+      if (tested.routesCalls === true) describeRouting(kit);
       describeBusStreams(kit);
       describeBusUploads(kit);
     }

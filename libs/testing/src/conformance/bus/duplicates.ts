@@ -3,6 +3,7 @@ import { type Delivery, type Message, MemoryDedupeStore, call, fixed, json, queu
 import { fromUtf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { Gate, type Kit, WAIT_MS, atLeast } from '../kit.js';
+import { withoutRouters } from '../../fakes/call-links.js';
 import { until } from '../../until.js';
 
 /** Delivery is at least once and senders retry, so duplicates must be harmless. */
@@ -99,7 +100,7 @@ export function describeDuplicates(kit: Kit): void {
     it('of a request give its caller one reply', async () => {
       const twice = call(kit.name('twice'), { request: json<number>(), reply: json<number>(), partitions: 1 });
       await doubled(twice.name);
-      const [client, server] = [kit.bus('front'), kit.bus('back')];
+      const [client, server] = [kit.bus('front', { engine: withoutRouters(kit.world.engine()) }), kit.bus('back')];
       const seen: number[] = [];
       server.respond(twice, (number) => {
         seen.push(number);
@@ -115,7 +116,7 @@ export function describeDuplicates(kit: Kit): void {
     it('of a stream request deliver each item once', async () => {
       const count = call.stream(kit.name('count'), { request: json<number>(), item: json<number>(), partitions: 1 });
       await doubled(count.name);
-      const [client, server] = [kit.bus('front'), kit.bus('back')];
+      const [client, server] = [kit.bus('front', { engine: withoutRouters(kit.world.engine()) }), kit.bus('back')];
       let started = 0;
       let ended = 0;
       server.respondStream(count, async function* (to) {

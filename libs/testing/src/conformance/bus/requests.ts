@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Bus, CallFailed, Reject, RemoteError, TrunklineError, call, invalidPayload, json } from '@trunkline/bus';
-import { Gate, type Kit, WAIT_MS, atLeast, message, rejection } from '../kit.js';
+import { Gate, type Kit, PATIENT, WAIT_MS, atLeast, message, rejection } from '../kit.js';
+import { withoutRouters } from '../../fakes/call-links.js';
 import { until } from '../../until.js';
 
 interface Sum {
@@ -176,7 +177,9 @@ export function describeBusRequests(kit: Kit): void {
 
     it('that have expired are dropped without running the responder', async () => {
       const sum = add(80);
-      const [client, server] = pair();
+      // A router would not have kept it.
+      const client = kit.bus('front', { ...PATIENT, engine: withoutRouters(kit.world.engine()) });
+      const server = kit.bus('back');
       let runs = 0;
       const handler = server.respond(sum, () => ++runs);
       // With the inbox open and the channel created, the request is sent in time even on a busy machine.

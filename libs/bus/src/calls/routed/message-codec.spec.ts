@@ -1,0 +1,38 @@
+import { expect, it } from '@jest/globals';
+import fc from 'fast-check';
+import { MessageEncoder, decodeMessage, withAttempt } from './message-codec.js';
+
+const OPTIONS = { seed: 1, numRuns: 500 };
+const name = fc.oneof(fc.constantFrom('content-type', 'tl-frame', '__proto__', ''), fc.string({ unit: 'grapheme' }));
+const message = fc.record({
+  key: fc.option(fc.uint8Array()),
+  value: fc.uint8Array({ maxLength: 10_000, size: 'medium' }),
+  headers: fc.array(fc.tuple(name, fc.uint8Array())).map((entries) => new Map(entries)),
+});
+
+it('decodes what it encoded, and tells an empty key from none', () => {
+  const encoder = new MessageEncoder();
+  const property = fc.property(message, ({ key, value, headers }) => {
+    const body = encoder.encode({ ...(key !== null && { key }), value, headers });
+    expect(decodeMessage(withAttempt(body, 2))).toEqual({ attempt: 2, key, value, headers });
+    expect(decodeMessage(body)?.attempt).toBe(1);
+  });
+  fc.assert(property, OPTIONS);
+});
+
+it('rejects a body that ends within its key or headers, although its buffer continues', () => {
+  const property = fc.property(message, fc.nat(), ({ key, headers }, cut) => {
+    const body = new MessageEncoder().encode({ ...(key !== null && { key }), value: null, headers });
+    expect(decodeMessage(body.subarray(0, cut % body.length))).toBeUndefined();
+  });
+  fc.assert(property, OPTIONS);
+});
+
+it('keeps the bytes that other releases read', () => {
+  const headers = new Map([
+    ['tl-correlation-id', Uint8Array.of(7)],
+    ['x', Uint8Array.of(8)],
+  ]);
+  const body = new MessageEncoder().encode({ key: Uint8Array.of(6), value: Uint8Array.of(9), headers });
+  expect([...body]).toEqual([1, 0, 0, 0, 2, 6, 0, 2, 2, 0, 0, 0, 1, 7, 0, 0, 1, 120, 0, 0, 0, 1, 8, 9]);
+});
