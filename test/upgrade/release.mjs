@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { transformFile } from '@swc/core';
 import { build } from 'esbuild';
-import { LUA_MODULE, embedLua } from '../../scripts/embed-lua.mjs';
+import { JOBS_MODULE, embedLua } from '../../scripts/embed-lua.mjs';
 
 export const FIRST_RELEASE = '90d6716';
 export const SECOND_RELEASE = '73c9e56a';
@@ -60,8 +60,7 @@ export class SourceTree {
     const input = execFileSync('git', ['archive', commit, ...paths], { cwd: REPOSITORY, maxBuffer: 1 << 28 });
     execFileSync('tar', ['-x', '-C', tree.root], { input });
     // Up to 4f906778, the module is in the history if the release needs it.
-    const lua = join(tree.root, LUA_MODULE);
-    if (!existsSync(lua) && existsSync(join(lua, '../lua'))) embedLua(tree.root);
+    if (!existsSync(join(tree.root, JOBS_MODULE))) embedLua(tree.root);
     return tree;
   }
 

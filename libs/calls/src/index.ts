@@ -1,6 +1,7 @@
 export * from './frames.js';
 export * from './limits.js';
 export { QueueBudget } from './queue-budget.js';
+export { keyHash } from './responders.js';
 export type { CallPeer } from './routed-request.js';
 export { CallRouter, type CallRouterOptions } from './router.js';
 export { MalformedBatchError } from './wire/batch-reader.js';

@@ -98,18 +98,24 @@ export class Responders {
 
   /** Rendezvous hashing: every router picks the same one, and a change of one responder moves only its own keys. */
   ownerOf(key: Uint8Array): AttachedResponder | undefined {
-    let keyHash = 0;
-    for (const byte of key) keyHash = mix(keyHash + byte + 1);
+    const hash = keyHash(key);
     let best: AttachedResponder | undefined;
     let bestScore = -1;
     for (const each of this.#all) {
-      const score = mix(keyHash ^ each.hash);
+      const score = mix(hash ^ each.hash);
       if (each.state === 'leaving' || each.isSilent || score <= bestScore) continue;
       best = each;
       bestScore = score;
     }
     return best;
   }
+}
+
+/** The unsigned 32-bit hash by which a key finds its owner. */
+export function keyHash(key: Uint8Array): number {
+  let hash = 0;
+  for (const byte of key) hash = mix(hash + byte + 1);
+  return hash;
 }
 
 /** Spreads every bit of a 32-bit integer over an unsigned result. */

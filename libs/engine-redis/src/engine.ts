@@ -17,6 +17,9 @@ import {
 import { type Logger, silentLogger } from '@trunkline/kernel';
 import { nodeRuntime, withIsolatedContext } from '@trunkline/platform';
 import type { Cluster, Redis } from 'ioredis';
+import { RedisCallLink } from './calls/link.js';
+import { countUnroutedMembers, withRoutedIfPermitted } from './calls/routed-members.js';
+import { RouterServers } from './calls/router-servers.js';
 import { Channels } from './channels.js';
 import { Connection } from './connection/connection.js';
 import { acquireRatePermit, updatePermits } from './global-limits.js';
@@ -55,6 +58,7 @@ interface Running {
   /** For telemetry, which has its own buffer. */
   readonly bestEffort: Publisher;
   readonly jobs: RedisJobStore;
+  readonly routers: RouterServers;
   readonly outages: OutageLog;
 }
 
@@ -90,6 +94,10 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       dedupes: true,
       leases: true,
       jobs: jobStoreCapability(this.#settings, () => this.#requireRunning().jobs),
+      calls: {
+        connect: (id, listener) => new RedisCallLink(this.#settings, () => this.#requireRunning().routers, id, listener),
+        unroutedMembers: (call, group) => this.#withContext((context) => countUnroutedMembers(context, call, group)),
+      },
       rates: { acquire: (rate) => this.#withContext((context) => acquireRatePermit(context, rate)) },
       permits: { update: (update) => this.#withContext((context) => updatePermits(context, update)) },
       members: {
@@ -139,7 +147,8 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
   }
 
   async subscribe(options: SubscriptionOptions, deliver: Deliver): Promise<Subscription> {
-    const { context } = this.#requireRunning();
+    const { context, routers } = this.#requireRunning();
+    if (options.isRouted === true) options = await withRoutedIfPermitted(routers, options);
     const { mode, channels, order, from } = options;
     const isolated = withIsolatedContext(deliver);
     if (mode.kind === 'group') {
@@ -189,6 +198,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     running.outages.shutdownStarted();
     await Promise.all([...this.#subscriptions].map((subscription) => subscription.close(CLOSE_DEADLINE_MS)));
     await running.jobs.close();
+    running.routers.close();
     const bestEffort = waitAtMost(this.#settings.clock, BEST_EFFORT_CLOSE_MS, running.bestEffort.close());
     await Promise.all([running.publisher.close(), bestEffort]);
     await running.context.trimmer.close();
@@ -237,7 +247,8 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     const outages = new OutageLog(logger, settings.clock);
     for (const connection of [writes, reads, notifications, presence]) connection.reportOutages(outages);
     const jobs = new RedisJobStore(context);
-    this.#running = { context, outages, jobs, publisher: new Publisher(context), bestEffort: new Publisher(context) };
+    const [publisher, bestEffort] = [new Publisher(context), new Publisher(context)];
+    this.#running = { context, outages, jobs, publisher, bestEffort, routers: new RouterServers(context) };
   }
 
   async #withContext<T>(call: (context: RedisContext) => Promise<T>): Promise<T> {

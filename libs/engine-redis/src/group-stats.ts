@@ -40,11 +40,14 @@ export async function hasPosition(context: RedisContext, channel: string, group:
 }
 
 export async function countMembers(context: RedisContext, channel: string, group: string): Promise<number> {
-  const { keys, reads } = context;
   const stored = group === workersGroup(channel) ? await storedStats(context, channel) : undefined;
   if (stored !== undefined) return totalStats(stored).workers;
-  const alive = await reads.run(MEMBERS, [keys.members(channel, group)], [NO_MEMBER, 0]);
-  return (alive as readonly string[]).length;
+  return (await listMembers(context, channel, group)).length;
+}
+
+export async function listMembers(context: RedisContext, channel: string, group: string): Promise<readonly string[]> {
+  const { keys, reads } = context;
+  return (await reads.run(MEMBERS, [keys.members(channel, group)], [NO_MEMBER, 0])) as readonly string[];
 }
 
 export async function countLag(context: RedisContext, channel: string, group: string): Promise<number> {

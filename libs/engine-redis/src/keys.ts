@@ -11,6 +11,8 @@ const MAX_NAME_LENGTH = 100;
  * tl:{orders}:hold                   string  the process that is moving the queue into the job store
  * tl:{orders}:members:billing        zset    the members of a group, scored by their expiry time
  * tl:{orders}:heartbeats:billing     zset    the members of a leasing group, scored by their last heartbeat
+ * tl:{price}:router:state            hash    a call's responders, and its unanswered requests
+ * tl:{price}:router:index            zset    a call's queue, and its timers
  * tl:{orders.billing}:rate:<name>    list    the times of the latest permits of a rate limit
  * tl:{orders.billing}:permits        hash    the holders of the permits of a concurrency limit
  * tl:{orders/3}:log                  stream  the messages; its consumer groups hold the committed positions
@@ -78,6 +80,12 @@ export class Keys {
     return `${this.prefix}:{${group}}:rate:${short}`;
   }
 
+  router(call: string): RouterKeys {
+    const base = `${this.prefix}:{${call}}`;
+    const key = (name: string): string => `${base}:router:${name}`;
+    return { state: key('state'), index: key('index'), channel: key(''), slotGuard: `${base}:absent` };
+  }
+
   partition(channel: string, partition: number): PartitionKeys {
     const base = `${this.prefix}:{${channel}/${partition}}`;
     return {
@@ -92,6 +100,16 @@ export class Keys {
       tombstones: `${base}:tombstones`,
     };
   }
+}
+
+/** The keys of a call's router. */
+export interface RouterKeys {
+  readonly state: string;
+  readonly index: string;
+  /** The pub/sub channel of all sessions, and the prefix of their own channels. */
+  readonly channel: string;
+  /** See `withSlotGuard`. */
+  readonly slotGuard: string;
 }
 
 /** The key that holds a group's lease on a partition, and its progress past the committed position. */

@@ -136,9 +136,9 @@ local function record_groups(log, names, groups)
 end
 `;
 
-/** Builds a script that only reads, from its body and the shared Lua functions. */
-export function script(body: string): Script {
-  return withHash(PRELUDE + body);
+/** Builds a script without flags, such as one that only reads, from its body and the shared Lua functions. */
+export function script(body: string, prelude = PRELUDE): Script {
+  return withHash(prelude + body);
 }
 
 /** Builds a script that may write at `maxmemory`: workers need it to drain their queues. */

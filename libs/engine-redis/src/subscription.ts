@@ -143,6 +143,7 @@ export class RedisSubscription implements Subscription {
         channels: configs,
         revokeDeadlineMs,
         order: this.options.order,
+        isRouted: this.options.isRouted === true,
         leaseMs: partitionLeaseMs(this.options, blockMs, leaseMs),
         abort: this.options.lost,
       };

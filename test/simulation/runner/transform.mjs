@@ -1,6 +1,6 @@
 // The usual Jest transform, with the mutant named by TRUNKLINE_MUTANT planted.
 import { relative } from 'node:path';
-import { LUA_MODULE, luaModule } from '../../../scripts/embed-lua.mjs';
+import { LUA_MODULES, luaModule } from '../../../scripts/embed-lua.mjs';
 import transform from '../../jest/transform.mjs';
 import { MUTANTS } from '../mutants/index.mjs';
 import { plant } from './plant.mjs';
@@ -17,7 +17,7 @@ export default {
     const inner = transform.createTransformer(config);
     const planted = (text, path, { config: { rootDir } }) => {
       const file = relative(rootDir, path);
-      return file === LUA_MODULE ? luaModule(rootDir, plantIn) : plantIn(text, file);
+      return LUA_MODULES.includes(file) ? luaModule(rootDir, file, plantIn) : plantIn(text, file);
     };
     return {
       canInstrument: inner.canInstrument,

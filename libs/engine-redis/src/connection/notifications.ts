@@ -52,6 +52,11 @@ export class Notifications {
     this.#connection.reconnect();
   }
 
+  /** Calls `listener` whenever the connection to a single server closes. */
+  onDisconnect(listener: () => void): void {
+    this.#connection.client.on('close', listener);
+  }
+
   /** Calls `listener` whenever the subscriptions are back after a disconnect, during which notifications were lost. */
   onReconnect(listener: () => void): void {
     this.#reconnectListeners.push(listener);

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { fnv1a } from '@trunkline/bus/engine';
 import { type Timer, asError, ExponentialBackoff, sleep } from '@trunkline/kernel';
+import { ROUTED_MARK } from '../calls/routed-members.js';
 import type { ChannelConfig } from '../channels.js';
 import { RENEWALS_PER_LEASE, type Acquired, leaseDurationMs, acquire } from './lease.js';
 import { RETRY_BACKOFF } from '../connection/client.js';
@@ -12,6 +13,7 @@ export interface MembershipOptions {
   readonly group: string;
   readonly from: 'earliest' | 'latest';
   readonly channels: ReadonlyMap<string, ChannelConfig>;
+  readonly isRouted: boolean;
   /** See `partitionLeaseMs`. */
   readonly leaseMs: number | undefined;
 }
@@ -35,7 +37,7 @@ export interface PartitionOwner {
  * subscription, and with that its partitions for `leaseMs`.
  */
 export class Membership {
-  readonly member = randomUUID();
+  readonly member: string;
   readonly #balancing = new Map<string, Promise<void>>();
   readonly #pending = new Set<string>();
   #unlisten: (() => void)[] = [];
@@ -52,6 +54,7 @@ export class Membership {
     private readonly options: MembershipOptions,
     private readonly owner: PartitionOwner,
   ) {
+    this.member = randomUUID() + (options.isRouted ? ROUTED_MARK : '');
     this.#connectedMs = options.leaseMs ?? 0;
   }
 

@@ -1,0 +1,81 @@
+import { type PeerFrame, type Refusal, type RouterFrame, keyHash } from '@trunkline/calls';
+import { stringHash } from '@trunkline/kernel';
+import { type Packable, packValues } from '../pack-values.js';
+
+/** The first byte of each frame that the router publishes. */
+export const FRAME_KINDS = { DELIVER: 1, REPLY: 2, REFUSED: 3, PRESENCE: 4, ATTACHED: 5, PROBE: 6, ABORT: 7 } as const;
+
+/** Redis cannot keep one user from the keys that another may use, so the router does not tell logins apart. */
+const OWNER = '';
+
+/** Appends the seven values of a frame, which lua/scripts/route.lua describes. */
+export function writeFrame(values: Packable[], frame: PeerFrame, process: string): void {
+  switch (frame.kind) {
+    case 'request': {
+      const hash = frame.key === null ? '' : keyHash(frame.key);
+      values.push(frame.kind, frame.id, frame.remainingMs, Number(frame.isResent), frame.parent, hash, frame.body);
+      return;
+    }
+    case 'reply':
+      values.push(frame.kind, frame.id, 0, Number(frame.body !== null), '', '', frame.body ?? '');
+      return;
+    case 'attach': {
+      const hash = stringHash(process) >>> 0;
+      values.push(frame.kind, '', frame.slots, Number(frame.isResumed), frame.state, hash, packValues(frame.running));
+      return;
+    }
+    case 'find':
+      values.push(frame.kind, frame.id, frame.remainingMs, 0, '', '', '');
+      return;
+    case 'decline':
+      values.push(frame.kind, frame.id, 0, Number(frame.hasStarted), '', '', '');
+      return;
+    case 'cancel':
+    case 'claim':
+      values.push(frame.kind, frame.id, 0, 0, '', '', '');
+      return;
+    case 'check':
+    case 'detach':
+      values.push(frame.kind, '', 0, 0, '', '', '');
+  }
+}
+
+/**
+ * Decodes a message in the format of lua/lib/outbox.lua. The bodies are views of it.
+ *
+ * @throws {RangeError} if it has another format.
+ */
+export function readFrames(call: string, message: Buffer): RouterFrame[] {
+  const frames: RouterFrame[] = [];
+  for (let at = 0; at < message.length; ) {
+    const idEnd = at + 14 + message.readUInt32BE(at + 10);
+    const end = idEnd + 4 + message.readUInt32BE(idEnd);
+    if (end > message.length) throw new RangeError('the last frame is truncated');
+    const id = message.toString('utf8', at + 14, idEnd);
+    const body = message.subarray(idEnd + 4, end);
+    frames.push(frameOf(message[at]!, call, id, message[at + 1] === 1, message.readDoubleBE(at + 2), body));
+    at = end;
+  }
+  return frames;
+}
+
+function frameOf(kind: number, call: string, id: string, flag: boolean, number: number, body: Buffer): RouterFrame {
+  switch (kind) {
+    case FRAME_KINDS.DELIVER:
+      return { kind: 'deliver', call, id, owner: OWNER, remainingMs: number, isBorrowing: flag, body };
+    case FRAME_KINDS.REPLY:
+      return { kind: 'reply', call, id, body: flag ? body : null };
+    case FRAME_KINDS.REFUSED:
+      return { kind: 'refused', call, id, reason: body.toString() as Refusal };
+    case FRAME_KINDS.PRESENCE:
+      return { kind: 'presence', call, absentMs: number };
+    case FRAME_KINDS.ATTACHED:
+      return { kind: 'attached', call };
+    case FRAME_KINDS.PROBE:
+      return { kind: 'probe', call, id, owner: OWNER };
+    case FRAME_KINDS.ABORT:
+      return { kind: 'abort', call, id, owner: OWNER };
+    default:
+      throw new RangeError(`unknown frame kind ${kind}`);
+  }
+}

@@ -1,0 +1,83 @@
+-- Applies what time has caused, and then a batch of frames, which may be empty.
+--
+-- Arguments: the ms after which a responder that ignores a ping is silent; then seven values for each frame:
+--
+--   kind     id  number     flag         text    hash               body
+--   request  id  remaining  is resent    parent  of the key, or ''  body
+--   reply    id             has a body                              body
+--   attach       slots      is resumed   state   of the process     the running ids, as a MessagePack array
+--   find     id  remaining
+--   decline  id             has started
+--   cancel, claim: an id. check, detach: nothing.
+--
+-- Returns 0 if the session has ended and nothing was applied, 2 if the router needs ticks, and otherwise 1.
+local dispatch = require('lib.dispatch')
+local input = require('lib.input')
+local kinds = require('kinds')
+local limits = require('limits')
+local liveness = require('lib.liveness')
+local outbox = require('lib.outbox')
+local requests = require('lib.requests')
+local responders = require('lib.responders')
+local state = require('lib.state')
+local storage = require('lib.storage')
+
+local FRAME_VALUES = 7
+
+local values, process, session = input.values, input.process, input.session
+local silence_max, first_frame = values[input.first], input.first + 1
+
+local function needs_ticks()
+  local router = state.router
+  if router.queued > 0 or router.orphans > 0 or router.keys_held_until then return true end
+  for _, responder in ipairs(router.responders) do
+    if responder.gone_at then return true end
+  end
+  return false
+end
+
+local function receive(kind, id, number, flag, text, hash, body)
+  if kind == 'request' then
+    local request = requests.create(id, session, number)
+    request.key_hash = hash ~= '' and hash or nil
+    return dispatch.request(request, body, flag == 1, text ~= '' and process .. ' ' .. text or nil)
+  elseif kind == 'find' then
+    return require('lib.recovery').find(session, id, number)
+  elseif kind == 'cancel' then
+    return require('lib.recovery').cancel(id)
+  elseif kind == 'attach' then
+    local frame = { slots = number, is_resumed = flag == 1, state = text, hash = hash, running = cmsgpack.unpack(body) }
+    return require('lib.attachment').attach(process, session, frame)
+  elseif kind == 'check' then
+    local since = state.router.absent_since
+    return outbox.send(session, kinds.PRESENCE, '', 0, since and math.floor(state.now - since) or -1)
+  end
+  local responder = responders.of(session)
+  if not responder then return end
+  if kind == 'reply' then return dispatch.reply(responder, id, flag, body) end
+  if kind == 'claim' then return require('lib.recovery').claim(responder, id) end
+  if kind == 'decline' then return require('lib.recovery').decline(responder, id, flag == 1) end
+  require('lib.attachment').remove(responder)
+end
+
+local fields = { 'r', 'p' .. process }
+for at = first_frame, #values, FRAME_VALUES do
+  fields[#fields + 1] = 'q' .. values[at + 1]
+end
+storage.prefetch(fields)
+if storage.get('p' .. process) ~= session or not state.load() then return 0 end
+outbox.require_permission()
+if not liveness.check_connections(session) then return 0 end
+
+local sender = responders.of(session)
+if sender then liveness.heard_from(sender) end
+if state.now >= state.router.tick_at then
+  state.router.tick_at = state.now + limits.TICK_MS
+  liveness.check_silences(silence_max)
+  if needs_ticks() then require('lib.timers').tick() end
+end
+for at = first_frame, #values, FRAME_VALUES do
+  receive(unpack(values, at, at + FRAME_VALUES - 1))
+end
+outbox.commit()
+return needs_ticks() and 2 or 1

@@ -1,0 +1,46 @@
+import type { RouterKeys } from '../keys.js';
+import { type Packable, packValues } from '../pack-values.js';
+import type { RouterServer } from './router-server.js';
+import { ROUTER, type RouterScript } from './scripts.js';
+
+/** What `route` returns. */
+export const ROUTED = { sessionEnded: 0, applied: 1, needsTicks: 2 } as const;
+
+/** Runs the scripts of one call's router in the name of one session. lua/scripts documents them. */
+export class RouterClient {
+  readonly #keys: readonly string[];
+  readonly #sender: readonly Packable[];
+
+  constructor(
+    private readonly server: Pick<RouterServer, 'commands' | 'isSharded'>,
+    keys: RouterKeys,
+    process: string,
+    session: string,
+    /** Replaces Redis's clock, for tests. */
+    private readonly timeMs?: () => number,
+  ) {
+    this.#keys = server.isSharded ? [keys.state, keys.index, keys.slotGuard] : [keys.state, keys.index];
+    this.#sender = [keys.channel, Number(server.isSharded), process, session];
+  }
+
+  async open({ isResumed, isDamaged }: { readonly isResumed: boolean; readonly isDamaged: boolean }): Promise<boolean> {
+    const args = this.#argumentsOf('open', [Number(isResumed), Number(isDamaged)]);
+    return (await this.server.commands.run(ROUTER, this.#keys, args)) === 1;
+  }
+
+  /** It rejects if Redis has forgotten the script. Loading it here would let a later batch overtake this one. */
+  route(silenceMsMax: number, frames: readonly Packable[]): Promise<unknown> {
+    const args = this.#argumentsOf('route', [silenceMsMax, ...frames]);
+    return this.server.commands.command('evalsha', [ROUTER.sha, this.#keys.length, ...this.#keys, ...args]);
+  }
+
+  async fetch(name: string): Promise<Buffer | null> {
+    const args = this.#argumentsOf('fetch', [name]);
+    return (await this.server.commands.run(ROUTER, this.#keys, args, true)) as Buffer | null;
+  }
+
+  #argumentsOf(script: RouterScript, values: readonly Packable[]): (string | number | Buffer)[] {
+    const packed = packValues(this.#sender.concat(values));
+    return this.timeMs === undefined ? [script, packed] : [script, packed, this.timeMs()];
+  }
+}

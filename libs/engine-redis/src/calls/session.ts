@@ -1,0 +1,196 @@
+import { TrunklineError } from '@trunkline/bus/engine';
+import type { PeerFrame, RouterFrame } from '@trunkline/calls';
+import { asError } from '@trunkline/kernel';
+import { withIsolatedContext } from '@trunkline/platform';
+import type { RedisContext } from '../context.js';
+import { asTrunklineError } from '../errors.js';
+import type { Packable } from '../pack-values.js';
+import { readFrames, writeFrame } from './frame-codec.js';
+import { FrameReader } from './frame-reader.js';
+import { ROUTED, RouterClient } from './router-client.js';
+import type { RouterServer } from './router-server.js';
+import { Ticker } from './ticker.js';
+
+/** Redis serves nobody else during a script, so a larger batch is split. */
+const BATCH_FRAMES_MAX = 500;
+const BATCH_BYTES_MAX = 1024 * 1024;
+
+/** The errors with which Redis rejects a script before its first write. */
+const NOT_APPLIED =
+  /: (NOSCRIPT|NOPERM|LOADING|BUSY|TRYAGAIN|CLUSTERDOWN|MASTERDOWN|READONLY|MOVED|ASK|NOREPLICAS|MISCONF) /;
+
+export interface SessionOptions {
+  readonly call: string;
+  readonly process: string;
+  /** Unique among all sessions, past and present. */
+  readonly name: string;
+}
+
+export interface SessionListener {
+  receive(frame: RouterFrame): void;
+  /** Called once, and only after `open` has resolved. With `isDamaged`, a script may have failed between two writes. */
+  ended(error: TrunklineError, isDamaged: boolean): void;
+  /** After the end: frames that certainly did not reach the router. */
+  unsent(frames: readonly PeerFrame[]): void;
+}
+
+/** Connects a process to the router of one call, without losing or reordering a frame. Anything that could, ends it. */
+export class Session {
+  readonly #router: RouterClient;
+  readonly #ticker: Ticker;
+  readonly #cleanups: (() => void)[] = [];
+  #outgoing: PeerFrame[] = [];
+  #isFlushScheduled = false;
+  #scriptsInFlight = 0;
+  #lastScript: Promise<unknown> = Promise.resolve();
+  #isOpen = false;
+  #wasPinged = false;
+  #error: TrunklineError | undefined;
+
+  constructor(
+    private readonly context: RedisContext,
+    private readonly server: RouterServer,
+    private readonly options: SessionOptions,
+    private readonly listener: SessionListener,
+  ) {
+    this.#router = new RouterClient(server, context.keys.router(options.call), options.process, options.name);
+    this.#ticker = new Ticker(context.settings.clock, () => {
+      if (this.#scriptsInFlight === 0) this.#scheduleFlush();
+    });
+  }
+
+  /** Calls `opened` before the listener gets anything. Rejects with a `TrunklineError`. */
+  async open(history: Parameters<RouterClient['open']>[0], opened: () => void): Promise<void> {
+    const { channel } = this.context.keys.router(this.options.call);
+    const reader = new FrameReader(
+      async (name) => (await this.#router.fetch(name)) ?? Promise.reject(this.#endedError()),
+      withIsolatedContext((message) => this.#receive(message)),
+      (reason) => this.#fail(reason),
+    );
+    this.#cleanups.push(this.server.onLoss((error) => this.#end(error, false)));
+    try {
+      await Promise.all([
+        this.#listen(channel, () => this.#answerPing()),
+        this.#listen(channel + this.options.name, (message) =>
+          message.length === 0 ? this.#answerPing() : reader.read(message),
+        ),
+      ]);
+      if (this.#error === undefined && !(await this.#router.open(history))) throw this.#endedError();
+    } catch (reason) {
+      this.#end(asTrunklineError(reason, this.context.settings.where), false);
+    }
+    if (this.#error !== undefined) throw this.#error;
+    this.#isOpen = true;
+    if (this.#wasPinged) this.#scheduleFlush();
+    opened();
+  }
+
+  send(frame: PeerFrame): void {
+    this.#outgoing.push(frame);
+    this.#ticker.sent(frame);
+    this.#scheduleFlush();
+  }
+
+  /** Resolves when Redis has answered for all frames that were sent. It never rejects. */
+  async drain(): Promise<void> {
+    if (this.#outgoing.length > 0) this.#flush();
+    await this.#lastScript;
+  }
+
+  close(): void {
+    this.#isOpen = false;
+    this.#end(new TrunklineError('CLOSED', 'the link is closed'), false);
+  }
+
+  async #listen(channel: string, listener: (message: Buffer) => void): Promise<void> {
+    const stop = await this.server.listen(channel, listener);
+    if (this.#error === undefined) this.#cleanups.push(stop);
+    else stop();
+  }
+
+  /** Any script is an answer. It also reveals whether the router still knows this session. */
+  #answerPing(): void {
+    this.#wasPinged = true;
+    if (this.#isOpen) this.#scheduleFlush();
+  }
+
+  #scheduleFlush(): void {
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
+    // A lone frame leaves immediately. Under load, a script takes the frames of a whole turn of the event loop.
+    if (this.#scriptsInFlight === 0) process.nextTick(this.#flush);
+    else setImmediate(this.#flush);
+  }
+
+  readonly #flush = (): void => {
+    this.#isFlushScheduled = false;
+    if (this.#error !== undefined) return;
+    const frames = this.#outgoing;
+    this.#outgoing = [];
+    let from = 0;
+    do {
+      const values: Packable[] = [];
+      let to = from;
+      for (let bytes = 0; to < frames.length && to - from < BATCH_FRAMES_MAX && bytes < BATCH_BYTES_MAX; to++) {
+        const frame = frames[to]!;
+        writeFrame(values, frame, this.options.process);
+        if ('body' in frame) bytes += frame.body?.byteLength ?? 0;
+      }
+      this.#route(frames.slice(from, to), values);
+      from = to;
+    } while (from < frames.length);
+  };
+
+  #route(frames: readonly PeerFrame[], values: readonly Packable[]): void {
+    this.#scriptsInFlight += 1;
+    this.#lastScript = this.#router.route(this.context.settings.leaseMs, values).then(
+      (result) => {
+        this.#scriptsInFlight -= 1;
+        if (result !== ROUTED.sessionEnded) return this.#ticker.setPace(result === ROUTED.needsTicks);
+        this.#end(this.#endedError(), false);
+        this.listener.unsent(frames);
+      },
+      (reason: unknown) => {
+        this.#fail(reason);
+        if (NOT_APPLIED.test(asError(reason).message)) this.listener.unsent(frames);
+      },
+    );
+  }
+
+  #receive(message: Buffer): void {
+    if (!this.#isOpen) return;
+    let frames: readonly RouterFrame[];
+    try {
+      frames = readFrames(this.options.call, message);
+    } catch (reason) {
+      return this.#fail(new Error(`invalid message for ${this.options.call}: ${asError(reason).message}`));
+    }
+    for (const frame of frames) {
+      this.#ticker.received(frame);
+      this.listener.receive(frame);
+    }
+  }
+
+  /** The error is always retriable: the next `open` repairs the router, or fails with the lasting cause. */
+  #fail(reason: unknown): void {
+    const { code, message } = asTrunklineError(reason, this.context.settings.where);
+    const isDamaged = code === 'ENGINE_REFUSED' && !NOT_APPLIED.test(message);
+    this.#end(new TrunklineError('ENGINE_UNAVAILABLE', message), isDamaged);
+  }
+
+  #end(error: TrunklineError, isDamaged: boolean): void {
+    if (this.#error !== undefined) return;
+    this.#error = error;
+    this.#ticker.close();
+    for (const cleanup of this.#cleanups.splice(0)) cleanup();
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    this.listener.ended(error, isDamaged);
+    this.listener.unsent(this.#outgoing.splice(0));
+  }
+
+  #endedError(): TrunklineError {
+    const detail = `the router of ${this.options.call} no longer knows this process`;
+    return new TrunklineError('ENGINE_UNAVAILABLE', `Redis at ${this.context.settings.where}: ${detail}`);
+  }
+}

@@ -1,0 +1,207 @@
+import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
+import { CALL_LIMITS, CallRouter, type CallPeer, type PeerFrame, QueueBudget, type RouterFrame } from '@trunkline/calls';
+import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { SeededRandom } from '@trunkline/platform';
+import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { Redis } from 'ioredis';
+import { RequestQueue } from '../../../libs/calls/src/request-queue.js';
+import { readFrames, writeFrame } from '../../../libs/engine-redis/src/calls/frame-codec.js';
+import { ROUTED, RouterClient } from '../../../libs/engine-redis/src/calls/router-client.js';
+import { Connection } from '../../../libs/engine-redis/src/connection/connection.js';
+import { Keys } from '../../../libs/engine-redis/src/keys.js';
+import { redisSettings } from '../../../libs/engine-redis/src/options.js';
+import type { Packable } from '../../../libs/engine-redis/src/pack-values.js';
+
+const SEEDS = Number(process.env['SEEDS'] ?? 12);
+const STEPS = 600;
+const NEVER_SILENT_MS = 2 ** 40;
+
+interface Process {
+  readonly id: string;
+  readonly session: string;
+  readonly peer: CallPeer;
+  readonly client: RouterClient;
+  /** The requests that it was given or asked about. It keeps them across sessions. */
+  readonly held: string[];
+}
+
+/** Gives the same frames to `CallRouter` and to the Lua router, and compares what each session receives. */
+class Routers {
+  nowMs = 1_000_000;
+  readonly processes = new Map<string, Process>();
+  readonly #model: CallRouter;
+  readonly #keys;
+  #expected: (readonly [string, RouterFrame])[] = [];
+  #received: (readonly [string, RouterFrame])[] = [];
+  #sessions = 0;
+  #tickAtMs = 0;
+
+  constructor(
+    readonly call: string,
+    private readonly commands: Connection,
+    private readonly subscriber: Redis,
+    private readonly seen: Set<string>,
+  ) {
+    this.#keys = new Keys('tl').router(call);
+    this.#model = new CallRouter(call, { absentSinceMs: this.nowMs, budget: new QueueBudget() });
+    subscriber.removeAllListeners('messageBuffer').on('messageBuffer', (channel: Buffer, message: Buffer) => {
+      const session = channel.toString().slice(this.#keys.channel.length);
+      for (const frame of readFrames(call, message)) this.#received.push([session, frame]);
+    });
+  }
+
+  async connect(id: string): Promise<void> {
+    const earlier = this.processes.get(id);
+    const session = `${id}.${++this.#sessions}`;
+    const held = earlier?.held ?? [];
+    const send = (frame: RouterFrame) => {
+      if (this.processes.get(id)?.session !== session) return;
+      this.#expected.push([session, frame]);
+      if (frame.kind === 'deliver' || frame.kind === 'probe') held.push(frame.id);
+    };
+    const server = { commands: this.commands, isSharded: false };
+    const client = new RouterClient(server, this.#keys, id, session, () => this.nowMs);
+    this.processes.set(id, { id, session, client, held, peer: { id, owner: '', send } });
+    if (earlier !== undefined) {
+      await this.subscriber.unsubscribe(this.#keys.channel + earlier.session);
+      this.#model.disconnect(earlier.peer, this.nowMs);
+    }
+    await this.subscriber.subscribe(this.#keys.channel + session);
+    expect(await client.open({ isResumed: earlier !== undefined, isDamaged: false })).toBe(true);
+    await this.#compare(`${id} connects`);
+    if (earlier !== undefined) expect(await earlier.client.route(NEVER_SILENT_MS, [])).toBe(ROUTED.sessionEnded);
+  }
+
+  /** The next script notices it. */
+  async kill(id: string): Promise<void> {
+    const { session, peer } = this.processes.get(id)!;
+    this.processes.delete(id);
+    await this.subscriber.unsubscribe(this.#keys.channel + session);
+    this.#model.disconnect(peer, this.nowMs);
+  }
+
+  async send({ id, peer, client }: Process, frames: readonly PeerFrame[]): Promise<void> {
+    if (this.nowMs >= this.#tickAtMs) {
+      this.#tickAtMs = this.nowMs + CALL_LIMITS.tickMs;
+      this.#model.tick(this.nowMs);
+    }
+    const values: Packable[] = [];
+    for (const frame of frames) {
+      this.#model.receive(peer, frame, this.nowMs);
+      writeFrame(values, frame, id);
+    }
+    const result = await client.route(NEVER_SILENT_MS, values);
+    await this.#compare(`${id} sends ${frames.map(describe).join(', ')}`);
+    expect(result).toBe(this.#model.needsTicks ? ROUTED.needsTicks : ROUTED.applied);
+  }
+
+  /** Only the order of refusals and of probes among the others may differ. */
+  async #compare(step: string): Promise<void> {
+    await this.subscriber.ping();
+    const summary = (frames: readonly (readonly [string, RouterFrame])[]) => {
+      const lines = frames.toSorted(([a], [b]) => a.localeCompare(b)).map(([to, frame]) => `${to} ${describe(frame)}`);
+      return { step, all: lines.toSorted(), ordered: lines.filter((line) => !/ (refused|probe) /.test(line)) };
+    };
+    expect(summary(this.#received)).toEqual(summary(this.#expected));
+    for (const [, frame] of this.#expected) {
+      this.seen.add(frame.kind === 'refused' ? frame.reason : frame.kind);
+      if (frame.kind === 'deliver' && frame.isBorrowing) this.seen.add('borrowing');
+    }
+    [this.#expected, this.#received] = [[], []];
+  }
+}
+
+function describe({ kind, ...fields }: PeerFrame | RouterFrame): string {
+  const texts = Object.entries(fields).map(([name, value]) => [name, value instanceof Uint8Array ? fromUtf8(value) : value]);
+  return `${kind} ${JSON.stringify(texts.toSorted(([a], [b]) => String(a).localeCompare(String(b))))}`;
+}
+
+async function run(routers: Routers, seed: number): Promise<void> {
+  const random = new SeededRandom(seed);
+  const below = (limit: number) => random.below(limit);
+  const pick = <T>(values: readonly T[]): T => values[below(values.length)]!;
+  const { call } = routers;
+  const ids = ['a', 'b', 'c', 'd'].slice(0, 1 + (seed % 4));
+  let requests = 0;
+  const recentId = () => `é${requests - below(12)}`;
+  const takeHeld = ({ held }: Process) => held.splice(below(Math.min(3, held.length)), 1)[0] ?? recentId();
+
+  const frameOf = (from: Process): PeerFrame => {
+    const draw = below(100);
+    const remainingMs = pick([40, 300, 1_000, 5_000, 30_000]);
+    if (draw < 42) {
+      const id = below(12) === 0 ? recentId() : `é${++requests}`;
+      const key = below(3) === 0 ? utf8(`key ${below(6)}`) : null;
+      const parent = below(4) === 0 ? (from.held[0] ?? '') : '';
+      return { kind: 'request', call, id, key, remainingMs, parent, isResent: below(8) === 0, body: utf8(`to ${id}`) };
+    }
+    if (draw < 72) return { kind: 'reply', call, id: takeHeld(from), body: pick([null, utf8(''), utf8('result')]) };
+    if (draw < 83) {
+      const state = pick(['active', 'active', 'active', 'active', 'paused', 'leaving'] as const);
+      return { kind: 'attach', call, slots: below(4), state, running: from.held.slice(0, 2), isResumed: below(2) === 0 };
+    }
+    if (draw < 87) return { kind: 'find', call, id: recentId(), remainingMs };
+    if (draw < 91) return { kind: 'claim', call, id: below(2) === 0 ? recentId() : (from.held.at(-1) ?? recentId()) };
+    if (draw < 94) return { kind: 'cancel', call, id: recentId() };
+    if (draw < 97) return { kind: 'decline', call, id: takeHeld(from), hasStarted: below(2) === 0 };
+    return { kind: draw < 99 ? 'check' : 'detach', call };
+  };
+
+  // It never loses its session, so the router is never replaced.
+  await routers.connect('caller');
+  const caller = routers.processes.get('caller')!;
+  for (let step = 0; step < STEPS; step++) {
+    routers.nowMs += below(40) === 0 ? below(1_500) : pick([0, 0, 0.5, 3, 20, 60]);
+    const id = pick([...ids, ...ids, 'caller']);
+    const from = routers.processes.get(id);
+    if (from === undefined || (from !== caller && below(30) === 0)) await routers.connect(id);
+    else if (from !== caller && below(60) === 0) {
+      await routers.kill(id);
+      await routers.send(caller, []);
+    } else await routers.send(from, Array.from({ length: below(4) }, () => frameOf(from)));
+  }
+  for (const id of ids) if (routers.processes.has(id)) await routers.kill(id);
+  await routers.send(caller, []);
+  routers.nowMs += 60_000;
+  await routers.send(caller, []);
+  await routers.connect('last');
+}
+
+describeUnless(whyLeftOut('redis-server'), 'the router of a call on Redis', () => {
+  let server: RedisServer;
+  let commands: Connection;
+  let subscriber: Redis;
+  beforeAll(async () => {
+    server = await startRedis('--appendonly', 'no');
+    commands = new Connection(redisSettings({ url: server.url }), 'model');
+    await commands.open();
+    subscriber = new Redis(server.url);
+    // The model's estimate of a line's length includes requests that have left it. Redis counts exactly.
+    jest.spyOn(RequestQueue.prototype, 'lengthFor').mockImplementation(function (this: RequestQueue, destination) {
+      return this.snapshot().find(([each]) => each === destination)?.[1].length ?? 0;
+    });
+  });
+  afterAll(async () => {
+    commands.close();
+    subscriber.disconnect();
+    await server.close();
+  });
+
+  it(
+    'sends the same frames as CallRouter, and keeps nothing of finished requests',
+    async () => {
+      const seen = new Set<string>();
+      for (let seed = 1; seed <= SEEDS; seed++) {
+        const call = `seed-${seed}`;
+        await run(new Routers(call, commands, subscriber, seen), seed);
+        const { state, index } = new Keys('tl').router(call);
+        const fields = (await commands.client.hkeys(state)).toSorted();
+        const members = await commands.client.zrangebylex(index, '-', '+');
+        expect({ seed, fields, members }).toEqual({ seed, fields: ['pcaller', 'plast', 'r'], members: ['pcaller', 'plast'] });
+      }
+      const kinds = ['abort', 'attached', 'borrowing', 'deliver', 'presence', 'probe', 'reply'];
+      expect(seen).toEqual(new Set([...kinds, 'absent', 'lost', 'overloaded', 'returned']));
+    },
+    SEEDS * 20_000,
+  );
+});
