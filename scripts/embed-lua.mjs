@@ -13,7 +13,9 @@ const folderOf = (module) => module.slice(0, -SUFFIX.length);
 
 /** Returns the text of a module, with one constant per subfolder. `edit` takes the text and relative path of each file. */
 export function luaModule(root, module, edit = (lua) => lua) {
-  const subfolders = readdirSync(join(root, folderOf(module)), { withFileTypes: true }).filter((each) => each.isDirectory());
+  const subfolders = readdirSync(join(root, folderOf(module)), { withFileTypes: true }).filter((each) =>
+    each.isDirectory(),
+  );
   const constants = subfolders.map(({ name }) => {
     const folder = `${folderOf(module)}/${name}`;
     const files = readdirSync(join(root, folder)).filter((file) => file.endsWith('.lua'));

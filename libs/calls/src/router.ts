@@ -72,7 +72,7 @@ export class CallRouter {
     const responder = this.#responders.of(peer);
     if (responder === undefined) return;
     responder.goneAtMs = nowMs + CALL_LIMITS.reattachMs;
-    for (const id of [...responder.held.keys()]) {
+    for (const id of responder.held.keys()) {
       const request = this.#heldBy(responder, id);
       // Most of the remaining time is left for another responder.
       if (request !== undefined)
@@ -129,7 +129,8 @@ export class CallRouter {
     const chosen = destination === 'any' ? this.#responders.leastBusy() : destination;
     if (typeof chosen === 'object' && chosen.hasFreeSlot) return this.#start(request, frame, chosen, undefined, nowMs);
     const siblings = frame.parent === '' ? undefined : this.#lent.get(lenderOf(peer, frame));
-    if (frame.parent !== '' && siblings === undefined && this.#borrow(request, frame, nowMs)) return;
+    if (frame.parent !== '' && siblings === undefined && this.#borrow(request, frame, lenderOf(peer, frame), nowMs))
+      return;
     if (siblings === undefined && this.#absentSinceMs !== undefined) return this.#refuse(request, 'absent');
     const slots = this.#slotsOf(destination);
     const isExempt = frame.isResent || siblings !== undefined || slots === 0;
@@ -141,14 +142,13 @@ export class CallRouter {
   }
 
   /** Starts a request in the slot of its parent, which waits for it. Returns false if that is not possible. */
-  #borrow(request: RoutedRequest, frame: RequestFrame, nowMs: number): boolean {
+  #borrow(request: RoutedRequest, frame: RequestFrame, lender: string, nowMs: number): boolean {
     const home = request.caller && this.#responders.of(request.caller);
     if (home === undefined) return false;
     const target = (frame.key === null ? undefined : this.#responders.ownerOf(frame.key)) ?? home;
     if (target.state === 'paused' || target.goneAtMs !== undefined || target.borrowing >= CALL_LIMITS.slotsMax) {
       return false;
     }
-    const lender = lenderOf(home.peer, frame);
     if (!this.#lent.has(lender)) this.#lent.set(lender, new Deque());
     this.#start(request, frame, target, lender, nowMs);
     return true;
@@ -198,7 +198,7 @@ export class CallRouter {
   #passSlot(lender: string, nowMs: number): void {
     const siblings = this.#lent.get(lender);
     for (let next = siblings?.shift(); next !== undefined; next = siblings?.shift()) {
-      if (next.frame !== undefined && this.#borrow(next, next.frame, nowMs)) return;
+      if (next.frame !== undefined && this.#borrow(next, next.frame, lender, nowMs)) return;
     }
     this.#lent.delete(lender);
   }
@@ -265,7 +265,7 @@ export class CallRouter {
   #remove(responder: AttachedResponder, nowMs: number): void {
     this.#responders.remove(responder);
     responder.state = 'leaving';
-    for (const id of [...responder.held.keys()]) {
+    for (const id of responder.held.keys()) {
       const request = this.#heldBy(responder, id);
       if (request !== undefined) this.#refuse(request, 'lost');
       this.#release(responder, id, nowMs);

@@ -95,7 +95,8 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       leases: true,
       jobs: jobStoreCapability(this.#settings, () => this.#requireRunning().jobs),
       calls: {
-        connect: (id, listener) => new RedisCallLink(this.#settings, () => this.#requireRunning().routers, id, listener),
+        connect: (id, listener) =>
+          new RedisCallLink(this.#settings, () => this.#requireRunning().routers, id, listener),
         unroutedMembers: (call, group) => this.#withContext((context) => countUnroutedMembers(context, call, group)),
       },
       rates: { acquire: (rate) => this.#withContext((context) => acquireRatePermit(context, rate)) },

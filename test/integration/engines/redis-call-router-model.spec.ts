@@ -1,5 +1,12 @@
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
-import { CALL_LIMITS, CallRouter, type CallPeer, type PeerFrame, QueueBudget, type RouterFrame } from '@trunkline/calls';
+import {
+  CALL_LIMITS,
+  CallRouter,
+  type CallPeer,
+  type PeerFrame,
+  QueueBudget,
+  type RouterFrame,
+} from '@trunkline/calls';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { SeededRandom } from '@trunkline/platform';
 import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
@@ -112,7 +119,10 @@ class Routers {
 }
 
 function describe({ kind, ...fields }: PeerFrame | RouterFrame): string {
-  const texts = Object.entries(fields).map(([name, value]) => [name, value instanceof Uint8Array ? fromUtf8(value) : value]);
+  const texts = Object.entries(fields).map(([name, value]) => [
+    name,
+    value instanceof Uint8Array ? fromUtf8(value) : value,
+  ]);
   return `${kind} ${JSON.stringify(texts.toSorted(([a], [b]) => String(a).localeCompare(String(b))))}`;
 }
 
@@ -138,7 +148,14 @@ async function run(routers: Routers, seed: number): Promise<void> {
     if (draw < 72) return { kind: 'reply', call, id: takeHeld(from), body: pick([null, utf8(''), utf8('result')]) };
     if (draw < 83) {
       const state = pick(['active', 'active', 'active', 'active', 'paused', 'leaving'] as const);
-      return { kind: 'attach', call, slots: below(4), state, running: from.held.slice(0, 2), isResumed: below(2) === 0 };
+      return {
+        kind: 'attach',
+        call,
+        slots: below(4),
+        state,
+        running: from.held.slice(0, 2),
+        isResumed: below(2) === 0,
+      };
     }
     if (draw < 87) return { kind: 'find', call, id: recentId(), remainingMs };
     if (draw < 91) return { kind: 'claim', call, id: below(2) === 0 ? recentId() : (from.held.at(-1) ?? recentId()) };
@@ -158,10 +175,14 @@ async function run(routers: Routers, seed: number): Promise<void> {
     else if (from !== caller && below(60) === 0) {
       await routers.kill(id);
       await routers.send(caller, []);
-    } else await routers.send(from, Array.from({ length: below(4) }, () => frameOf(from)));
+    } else
+      await routers.send(
+        from,
+        Array.from({ length: below(4) }, () => frameOf(from)),
+      );
   }
   for (const id of ids) if (routers.processes.has(id)) await routers.kill(id);
-  await routers.send(caller, []);
+  await routers.send(caller, [{ kind: 'detach', call }]);
   routers.nowMs += 60_000;
   await routers.send(caller, []);
   await routers.connect('last');
@@ -197,7 +218,11 @@ describeUnless(whyLeftOut('redis-server'), 'the router of a call on Redis', () =
         const { state, index } = new Keys('tl').router(call);
         const fields = (await commands.client.hkeys(state)).toSorted();
         const members = await commands.client.zrangebylex(index, '-', '+');
-        expect({ seed, fields, members }).toEqual({ seed, fields: ['pcaller', 'plast', 'r'], members: ['pcaller', 'plast'] });
+        expect({ seed, fields, members }).toEqual({
+          seed,
+          fields: ['pcaller', 'plast', 'r'],
+          members: ['pcaller', 'plast'],
+        });
       }
       const kinds = ['abort', 'attached', 'borrowing', 'deliver', 'presence', 'probe', 'reply'];
       expect(seen).toEqual(new Set([...kinds, 'absent', 'lost', 'overloaded', 'returned']));

@@ -47,7 +47,7 @@ export function writeFrame(values: Packable[], frame: PeerFrame, process: string
  */
 export function readFrames(call: string, message: Buffer): RouterFrame[] {
   const frames: RouterFrame[] = [];
-  for (let at = 0; at < message.length; ) {
+  for (let at = 0; at < message.length;) {
     const idEnd = at + 14 + message.readUInt32BE(at + 10);
     const end = idEnd + 4 + message.readUInt32BE(idEnd);
     if (end > message.length) throw new RangeError('the last frame is truncated');
