@@ -79,12 +79,12 @@ class Routers {
     if (earlier !== undefined) expect(await earlier.client.route(NEVER_SILENT_MS, [])).toBe(ROUTED.sessionEnded);
   }
 
-  /** The next script notices it. */
   async kill(id: string): Promise<void> {
     const { session, peer } = this.processes.get(id)!;
     this.processes.delete(id);
     await this.subscriber.unsubscribe(this.#keys.channel + session);
     this.#model.disconnect(peer, this.nowMs);
+    await this.send(this.processes.get('caller')!, []); // Only a script notices it.
   }
 
   async send({ id, peer, client }: Process, frames: readonly PeerFrame[]): Promise<void> {
@@ -172,10 +172,8 @@ async function run(routers: Routers, seed: number): Promise<void> {
     const id = pick([...ids, ...ids, 'caller']);
     const from = routers.processes.get(id);
     if (from === undefined || (from !== caller && below(30) === 0)) await routers.connect(id);
-    else if (from !== caller && below(60) === 0) {
-      await routers.kill(id);
-      await routers.send(caller, []);
-    } else
+    else if (from !== caller && below(60) === 0) await routers.kill(id);
+    else
       await routers.send(
         from,
         Array.from({ length: below(4) }, () => frameOf(from)),
