@@ -1,3 +1,4 @@
+import { isCallBatch } from '@trunkline/calls';
 import type { Link, Network } from '@trunkline/kernel';
 import {
   ApiVersions,
@@ -73,7 +74,8 @@ class MonitoredConnection {
     const [sent, received] = [new ReceivedFrames(), new ReceivedFrames()];
     this.connections.add(this);
     link.write = (chunks): void => {
-      const requests = [...sent.take(Buffer.concat(chunks))].map((frame) => decodeRequestHeader(frame));
+      const frames = [...sent.take(Buffer.concat(chunks))].filter((frame) => !isCallBatch(frame));
+      const requests = frames.map((frame) => decodeRequestHeader(frame));
       for (const request of requests) this.#onRequest(request);
       if (requests.length > 1) this.#onSharedWrite(requests);
       write(chunks);
@@ -81,7 +83,7 @@ class MonitoredConnection {
     link.open = (events): void =>
       open({
         data: (bytes) => {
-          for (const frame of received.take(bytes)) this.#onResponse(frame);
+          for (const frame of received.take(bytes)) if (!isCallBatch(frame)) this.#onResponse(frame);
           events.data(bytes);
         },
         drained: () => events.drained(),
