@@ -10,6 +10,7 @@ const SESSION_MS = 3_000;
 
 describeEngine('embedded, on disk', {
   features: TRUNKLINE_FEATURES,
+  routesCalls: true,
   open: async () => {
     const dataDir = await mkdtemp(join(tmpdir(), 'trunkline-embedded-'));
     const start = (): Promise<EmbeddedBroker> =>

@@ -7,6 +7,7 @@ const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) - 40;
 
 describeEngine('kafka, on a Trunkline broker', {
   features: TRUNKLINE_FEATURES,
+  routesCalls: true,
   open: async () => {
     const server = await startTrunkline(PORT);
     return {
