@@ -18,7 +18,7 @@ it('callers use the partitions that an existing inbox has', async () => {
   (await fixture.admin.topics.create([{ name: 'shop.inbox', partitions: 1 }])).check();
   const responder = fixture.bus('math');
   responder.respond(Double, (number) => 2 * number);
-  const callers = [fixture.bus(), fixture.bus(), fixture.bus()];
+  const callers = [1, 2, 3].map(() => fixture.bus('shop', { push: false })); // Routed replies need no inbox.
   await Promise.all([responder, ...callers].map((bus) => bus.start()));
   expect(await Promise.all(callers.map((bus, index) => bus.request(Double, index)))).toEqual([0, 2, 4]);
 });
@@ -26,7 +26,7 @@ it('callers use the partitions that an existing inbox has', async () => {
 it('callers move to another partition when their inbox is re-created with fewer', async () => {
   const responder = fixture.bus('math');
   responder.respond(Double, (number) => 2 * number);
-  const callers = [fixture.bus(), fixture.bus(), fixture.bus()];
+  const callers = [1, 2, 3].map(() => fixture.bus('shop', { push: false })); // Routed replies need no inbox.
   await Promise.all([responder, ...callers].map((bus) => bus.start()));
   await Promise.all(callers.map((bus) => bus.request(Double, 1)));
   (await fixture.admin.topics.delete(['shop.inbox'])).check();

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { ManualClock, until } from '@trunkline/testing';
+import { ManualClock, until, withoutRouters } from '@trunkline/testing';
 import { Bus } from './bus.js';
 import type { BusOptions } from './core/bus-options.js';
 import { bytes, json, text } from './core/codec.js';
@@ -212,7 +212,7 @@ describe('a bus', () => {
   });
 
   it('reports the health of its handlers and its inbox', async () => {
-    const shop = createBus(new MemoryEngine());
+    const shop = createBus(withoutRouters(new MemoryEngine()));
     shop.subscribe(Placed, () => {});
     shop.respond(Ask, (request) => request);
     expect(shop.health()).toMatchObject({
@@ -271,7 +271,7 @@ describe('a bus', () => {
 
   it('batches the requests that follow replies which arrived together', async () => {
     const engine = new RecordingEngine();
-    const bus = createBus(engine);
+    const bus = createBus(withoutRouters(engine));
     bus.respond(Ask, (request) => request);
     await bus.start();
     await bus.request(Ask, 'opens the inbox');
@@ -393,7 +393,7 @@ describe('a bus', () => {
       }
       await ensure(specs);
     };
-    const shop = createBus(engine);
+    const shop = createBus(withoutRouters(engine));
     shop.respond(Ask, (request) => request);
     await shop.start();
     await expect(shop.request(Ask, 'x')).rejects.toMatchObject({ code: 'ENGINE_UNAVAILABLE' });

@@ -80,9 +80,10 @@ it('exposes the native client of its engine', async () => {
 });
 
 it('has all capabilities of its engine', () => {
-  // The job store is wrapped, so that the test can wait for its workers.
+  // The job store and the routing are wrapped, so that the test can wait for workers and responders.
+  const calls = expect.objectContaining({ connect: expect.any(Function), intercept: expect.any(Function) });
   const jobs = expect.objectContaining({ open: expect.any(Function), intercept: expect.any(Function) });
-  expect(apps[0]!.get(Bus).connection.engine.capabilities).toEqual({ ...bus.engine.capabilities, jobs });
+  expect(apps[0]!.get(Bus).connection.engine.capabilities).toEqual({ ...bus.engine.capabilities, jobs, calls });
 });
 
 it('keeps delayed jobs where the same engine keeps them outside a test', async () => {
