@@ -20,6 +20,7 @@ const SHARES = {
   'node-requests': 0.0014,
   push: 0.001,
   jobs: 0.001,
+  calls: 0.002,
   sessions: 0.0003,
   client: 0.0003,
 };

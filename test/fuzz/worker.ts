@@ -2,6 +2,7 @@
 import { inspect } from 'node:util';
 import { Round } from './round.js';
 import { fuzzBatches } from './targets/batches.js';
+import { fuzzCalls } from './targets/calls.js';
 import { fuzzJobs } from './targets/jobs.js';
 import { fuzzLogin } from './targets/login.js';
 import { fuzzGroupMetadata, fuzzMessages } from './targets/messages.js';
@@ -21,6 +22,7 @@ const TARGETS: Readonly<Record<string, (round: Round) => void | Promise<void>>> 
   'node-requests': (round) => fuzzRequests(round, 'quorum'),
   push: fuzzPush,
   jobs: fuzzJobs,
+  calls: fuzzCalls,
   sessions: (round) => fuzzTraffic(round, 'requests'),
   client: (round) => fuzzTraffic(round, 'responses'),
 };

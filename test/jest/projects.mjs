@@ -151,6 +151,7 @@ const mutant = {
     '<rootDir>/libs/*/src/**/*.spec.ts',
     '<rootDir>/test/{conformance,integration,simulation}/*.spec.ts',
     '<rootDir>/test/integration/engines/*.spec.ts',
+    '<rootDir>/test/wire/calls*.spec.ts',
   ],
   transform: { [files]: ['<rootDir>/test/simulation/runner/transform.mjs', options] },
 };

@@ -1,3 +1,4 @@
+import { CALLS_STEPS_DEFAULT, simulateCalls } from './calls/simulation.js';
 import { CLUSTER_STEPS_DEFAULT, simulateCluster } from './cluster/simulation.js';
 import { JOBS_STEPS_DEFAULT, simulateJobs } from './job-store/simulation.js';
 import { PARTITIONS_STEPS_DEFAULT, simulatePartitions } from './partitions/simulation.js';
@@ -34,6 +35,7 @@ export const SIMULATIONS = {
   cluster: { steps: CLUSTER_STEPS_DEFAULT, run: simulateCluster },
   system: { steps: SYSTEM_STEPS_DEFAULT, run: simulateSystem },
   jobs: { steps: JOBS_STEPS_DEFAULT, run: simulateJobs },
+  calls: { steps: CALLS_STEPS_DEFAULT, run: simulateCalls },
 } as const satisfies Readonly<Record<string, Simulation>>;
 
 export type SimulationName = keyof typeof SIMULATIONS;

@@ -1,4 +1,5 @@
 // Known bugs of logs, quorums and clients, planted by replacing source text. ./index.d.mts describes the format.
+import { CALLS } from './calls.mjs';
 import { CLIENTS } from './clients.mjs';
 import { JOB_STORE } from './job-store.mjs';
 import { LEASES } from './leases.mjs';
@@ -21,4 +22,5 @@ export const MUTANTS = [
   ...JOB_STORE,
   ...REDIS_LUA,
   ...PUSH,
+  ...CALLS,
 ];
