@@ -50,13 +50,13 @@ export class BatchReader {
 
   /** `lengthMax` is in UTF-16 code units. */
   text(lengthMax: number = BATCH_LIMITS.integerMax): string {
-    return this.#decode(this.#skip(this.integer(UTF8_BYTES_MAX * lengthMax)), lengthMax);
+    return this.#decode(this.#skip(this.#textBytes(lengthMax)), lengthMax);
   }
 
   /** Like `text`, for a string that recurs. */
   name(lengthMax: number = BATCH_LIMITS.integerMax): string {
     const { batch } = this;
-    const length = this.integer(UTF8_BYTES_MAX * lengthMax);
+    const length = this.#textBytes(lengthMax);
     const from = this.#skip(length);
     if (length > Math.min(lengthMax, SHORT_TEXT_BYTES_MAX)) return this.#decode(from, lengthMax);
     let hash = length;
@@ -80,6 +80,10 @@ export class BatchReader {
 
   optionalBytes(): Uint8Array | null {
     return this.flag() ? this.bytes() : null;
+  }
+
+  #textBytes(lengthMax: number): number {
+    return this.integer(Math.min(UTF8_BYTES_MAX * lengthMax, BATCH_LIMITS.integerMax));
   }
 
   /** Returns the position of the skipped bytes. */

@@ -92,6 +92,10 @@ describe('a malformed batch', () => {
     }
   });
 
+  it('is rejected for a length that does not fit 31 bits', () => {
+    expect(() => readToClient(batch(18, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f))).toThrow(MalformedBatchError);
+  });
+
   it.each([
     ['a frame of the other direction', batchesOf(TO_CLIENT, writeToClient)[0]!, 'cannot send a frame of kind 17'],
     ['a long id', batchesOf([request(bytes(1), { id: 'i'.repeat(129) })], writeToBroker)[0]!, 'limit of 128'],
