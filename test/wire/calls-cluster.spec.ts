@@ -19,23 +19,26 @@ async function cluster(configOf?: (node: number) => Record<string, string>) {
   return { nodes, caller, responder, respondersOn };
 }
 
-it.each(['stops', 'crashes', 'is cut off from the other nodes'])('moves to the next leader if the router %s', async (fault) => {
-  const { nodes, caller, responder, respondersOn } = await cluster();
-  expect([1, 2, 3].map(respondersOn)).toEqual([0, 1, 0]);
-  for (const id of ['running', 'queued']) caller.request(id);
-  await caller.absentMs();
-  if (fault === 'stops') await nodes.stopNode(2);
-  else if (fault === 'crashes') await nodes.crash(2);
-  else for (const other of [1, 3]) nodes.partition(2, other);
-  await Promise.all([caller.reaches('up', 2), responder.reaches('up', 2)]);
-  if (fault === 'stops') expect(caller.all('refused')).toMatchObject([{ id: 'queued', reason: 'returned' }]);
-  expect(await caller.absentMs()).toBeGreaterThanOrEqual(0);
-  await responder.attach(1);
-  caller.request('next');
-  await responder.next('deliver', 'next');
-  expect(respondersOn(3)).toBe(1);
-  expect(caller.events.filter((event) => event === 'down ENGINE_REFUSED')).toEqual([]);
-});
+it.each(['stops', 'crashes', 'is cut off from the other nodes'])(
+  'moves to the next leader if the router %s',
+  async (fault) => {
+    const { nodes, caller, responder, respondersOn } = await cluster();
+    expect([1, 2, 3].map(respondersOn)).toEqual([0, 1, 0]);
+    for (const id of ['running', 'queued']) caller.request(id);
+    await caller.absentMs();
+    if (fault === 'stops') await nodes.stopNode(2);
+    else if (fault === 'crashes') await nodes.crash(2);
+    else for (const other of [1, 3]) nodes.partition(2, other);
+    await Promise.all([caller.reaches('up', 2), responder.reaches('up', 2)]);
+    if (fault === 'stops') expect(caller.all('refused')).toMatchObject([{ id: 'queued', reason: 'returned' }]);
+    expect(await caller.absentMs()).toBeGreaterThanOrEqual(0);
+    await responder.attach(1);
+    caller.request('next');
+    await responder.next('deliver', 'next');
+    expect(respondersOn(3)).toBe(1);
+    expect(caller.events.filter((event) => event === 'down ENGINE_REFUSED')).toEqual([]);
+  },
+);
 
 it('is unrouted while a node without the extension leads', async () => {
   let isEnabled = true;

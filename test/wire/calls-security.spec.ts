@@ -46,13 +46,18 @@ describe('rights', () => {
     await bob.next('deliver');
     bob.send({ kind: 'cancel', call: CALL, id: 'a' });
     bob.request('b');
-    expect(await bob.next('denied', 'b')).toMatchObject({ code: 'ENGINE_REFUSED', message: expect.stringContaining('Write') });
+    expect(await bob.next('denied', 'b')).toMatchObject({
+      code: 'ENGINE_REFUSED',
+      message: expect.stringContaining('Write'),
+    });
     const attach = { kind: 'attach', call: CALL, slots: 1, state: 'active', running: [], isResumed: false } as const;
     alice.send(attach);
     expect((await alice.next('denied', '')).message).toContain('GROUP_AUTHORIZATION_FAILED');
     await createAcls(test, [acl('alice', 'Group:Read', GROUP)]);
     alice.send(attach);
-    expect((await until('the second denial', () => alice.all('denied')[1])).message).toContain('TOPIC_AUTHORIZATION_FAILED');
+    expect((await until('the second denial', () => alice.all('denied')[1])).message).toContain(
+      'TOPIC_AUTHORIZATION_FAILED',
+    );
     expect(stats()).toMatchObject({ responders: 1, unanswered: 1 });
   });
 
@@ -69,7 +74,7 @@ describe('rights', () => {
     expect({ aborts: bob.all('abort'), replies: carol.all('reply') }).toEqual({ aborts: [], replies: [] });
   });
 
-  it("treats a link id under another login as another responder", async () => {
+  it('treats a link id under another login as another responder', async () => {
     const { alice, test, stats } = await secured();
     await createAcls(test, [acl('alice', 'Group:Read', GROUP), acl('alice', 'Topic:Read', CALL)]);
     await alice.attach(1);
@@ -128,9 +133,14 @@ describe('quotas', () => {
     ['consumer_byte_rate', 'responder'],
   ])('delays the %s of a %s, and keeps its connection', async (key, clientId) => {
     const { up, test } = await start({ 'quota.window.num': '2' });
-    const entries = [{ entity: [{ entityType: 'client-id', entityName: clientId }], ops: [{ key, value: 100_000, remove: false }] }];
+    const entries = [
+      { entity: [{ entityType: 'client-id', entityName: clientId }], ops: [{ key, value: 100_000, remove: false }] },
+    ];
     await test.send(AlterClientQuotas, 1, { entries, validateOnly: false });
-    const [caller, responder] = [await up({ clientId: 'caller' }), await (await up({ clientId: 'responder' })).attach(1)];
+    const [caller, responder] = [
+      await up({ clientId: 'caller' }),
+      await (await up({ clientId: 'responder' })).attach(1),
+    ];
     responder.onFrame = (frame) => frame.kind === 'deliver' && responder.reply(frame.id);
     const startedMs = performance.now();
     caller.request('large', { body: new Uint8Array(250_000) });

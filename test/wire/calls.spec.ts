@@ -1,7 +1,14 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { describe, expect, it } from '@jest/globals';
 import { fromUtf8 } from '@trunkline/kernel';
-import { ApiVersions, DeleteTopics, IncrementalAlterConfigs, JoinGroup, OpenCalls, errorName } from '@trunkline/protocol';
+import {
+  ApiVersions,
+  DeleteTopics,
+  IncrementalAlterConfigs,
+  JoinGroup,
+  OpenCalls,
+  errorName,
+} from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
 import { newTopic } from './authorization/fixture.js';
 import { CALL, callFixture } from './calls-fixture.js';
@@ -16,7 +23,10 @@ describe('negotiation', () => {
       const { apiKeys } = await test.send(ApiVersions, 3, { clientSoftwareName, clientSoftwareVersion: '1' });
       return apiKeys.some(({ apiKey }) => apiKey === OpenCalls.key);
     };
-    expect({ ours: await offersTo('trunkline'), other: await offersTo('librdkafka') }).toEqual({ ours: true, other: false });
+    expect({ ours: await offersTo('trunkline'), other: await offersTo('librdkafka') }).toEqual({
+      ours: true,
+      other: false,
+    });
   });
 
   it('has no capability if the engine or the broker turns push off', async () => {
@@ -104,7 +114,10 @@ describe('routing', () => {
   });
 
   it('counts the members of a group that are not routed, also during a rebalance', async () => {
-    const { engine, test } = await start({ 'group.initial.rebalance.delay.ms': '0', 'offsets.topic.num.partitions': '1' });
+    const { engine, test } = await start({
+      'group.initial.rebalance.delay.ms': '0',
+      'offsets.topic.num.partitions': '1',
+    });
     const group = `${CALL}.responders`;
     const [routed, plain] = [await engine(), await engine()];
     const count = () => routed.capabilities.calls!.unroutedMembers(CALL, group);

@@ -58,7 +58,9 @@ export class CallSender extends BusProcess {
     const watchdog = sim.schedule((timeoutMs + TOLERANCE_MS) * 1000, 'watchdog', host.lifetime, () => {
       this.violations.push(`${request} is still pending after its timeout of ${timeoutMs} ms`);
     });
-    sim.trace(`${request} is sent to ${mayRedeliver ? 'repeatable' : 'unrepeatable'} with a timeout of ${timeoutMs} ms`);
+    sim.trace(
+      `${request} is sent to ${mayRedeliver ? 'repeatable' : 'unrepeatable'} with a timeout of ${timeoutMs} ms`,
+    );
     ledger.sent(request, { mayRedeliver, isPatient });
     this.pendingCount += 1;
     void bus

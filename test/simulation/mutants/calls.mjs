@@ -26,7 +26,8 @@ export const CALLS = [
       {
         file: ROUTER,
         find: 'this.#end(request);\n    request.caller?.send({ kind: ',
-        replace: "if (reason !== 'overloaded' || !request.frame) this.#end(request);\n    request.caller?.send({ kind: ",
+        replace:
+          "if (reason !== 'overloaded' || !request.frame) this.#end(request);\n    request.caller?.send({ kind: ",
       },
       { file: ROUTER, find: 'if (this.#isTooLate(request, nowMs)) this.#refuse', replace: 'if (false) this.#refuse' },
     ],

@@ -26,7 +26,12 @@ const TO_BROKER: FrameToBroker[] = [
 const TO_CLIENT: FrameToClient[] = [
   { kind: 'deliver', call, id, owner, remainingMs: 0, isBorrowing: true, body: bytes(9_000) },
   { kind: 'reply', call, id, body: bytes(0) },
-  ...(['absent', 'overloaded', 'returned', 'lost'] as const).map((reason) => ({ kind: 'refused' as const, call, id, reason })),
+  ...(['absent', 'overloaded', 'returned', 'lost'] as const).map((reason) => ({
+    kind: 'refused' as const,
+    call,
+    id,
+    reason,
+  })),
   { kind: 'denied', call, id: '', code: 'MESSAGE_TOO_LARGE', message: 'm'.repeat(2_000) },
   ...(['probe', 'abort'] as const).map((kind) => ({ kind, call, id, owner: 'User:alice' })),
   ...[-1, 0, 70_000].map((absentMs) => ({ kind: 'presence' as const, call, absentMs })),
@@ -36,7 +41,11 @@ const TO_CLIENT: FrameToClient[] = [
 ];
 
 /** Returns the batches without their size prefixes. */
-function batchesOf<F>(frames: readonly F[], write: (writer: BatchWriter, frame: F) => void, writer = new BatchWriter()) {
+function batchesOf<F>(
+  frames: readonly F[],
+  write: (writer: BatchWriter, frame: F) => void,
+  writer = new BatchWriter(),
+) {
   for (const frame of frames) write(writer, frame);
   const all = concatBytes(writer.take());
   const batches: Uint8Array[] = [];
@@ -71,7 +80,9 @@ it('needs no more than the stated overhead for the longest names', () => {
   const longest = '€'.repeat(128);
   const fields = { call: 'c'.repeat(249), id: longest, parent: longest, key: bytes(3e6), remainingMs: 2 ** 31 };
   const frame = request(bytes(3e6), fields);
-  expect(batchesOf([frame], writeToBroker)[0]!.length - payloadBytesOf(frame)).toBeLessThan(BATCH_LIMITS.overheadBytesMax);
+  expect(batchesOf([frame], writeToBroker)[0]!.length - payloadBytesOf(frame)).toBeLessThan(
+    BATCH_LIMITS.overheadBytesMax,
+  );
 });
 
 it('limits numbers that are out of range instead of wrapping them', () => {

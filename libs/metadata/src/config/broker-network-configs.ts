@@ -88,7 +88,7 @@ const LIMITS: readonly ConfigDefinition[] = [
     'trunkline.push.enable',
     'BOOLEAN',
     'true',
-    "Whether Trunkline's client may subscribe to partitions instead of fetching them. If false, it uses the plain Kafka protocol.",
+    "Whether Trunkline's client may subscribe to partitions instead of fetching them, and have its calls routed. If false, it uses the plain Kafka protocol.",
   ),
   define(
     'trunkline.relay.max.connections',
