@@ -3,6 +3,7 @@ export * from './limits.js';
 export { QueueBudget } from './queue-budget.js';
 export { keyHash } from './responders.js';
 export type { CallPeer } from './routed-request.js';
+export { RunTimes } from './run-times.js';
 export { CallRouter, type CallRouterOptions } from './router.js';
 export { MalformedBatchError } from './wire/batch-reader.js';
 export { BatchWriter } from './wire/batch-writer.js';

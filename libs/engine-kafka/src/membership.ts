@@ -29,6 +29,8 @@ export interface MembershipOptions extends StartPolicy, GroupSessionOptions {
   readonly topics: readonly string[];
   /** How long a revoked partition waits for its running handlers. */
   readonly revokeDeadlineMs: number;
+  /** See `SubscriptionOptions`. */
+  readonly isRequests?: boolean | undefined;
   /** How long finished messages wait for their commit. */
   readonly commitMs: number;
   /** If set, transactions commit the finished messages instead of the member. */
@@ -177,6 +179,11 @@ export class Membership implements TransactionalMember {
     this.moved();
   }
 
+  /** Passes its partitions to the other members. It remains a member, so that callers still find a responder. */
+  unsubscribe(): void {
+    this.#member.unsubscribe();
+  }
+
   /** Commits once more and leaves the group. The caller must have stopped the reader and drained its work. */
   async close(deadlineMs: number): Promise<void> {
     this.#isClosing = true;
@@ -275,7 +282,8 @@ export class Membership implements TransactionalMember {
     const { transactions, crashTracker } = this.options;
     crashTracker?.revoke([partition]);
     const assigned = await this.reader.release(partition, this.options.revokeDeadlineMs);
-    if (assigned?.busy === true && this.#committed.has(nameOfPartition(partition)) && !this.#isClosing) {
+    const isInterrupted = assigned?.busy === true && this.options.isRequests !== true;
+    if (isInterrupted && this.#committed.has(nameOfPartition(partition)) && !this.#isClosing) {
       const cause = `handlers were still running after revokeDeadlineMs (${this.options.revokeDeadlineMs})`;
       const text = `${nameOfPartition(partition)} revoked: ${cause}; uncommitted messages will be redelivered`;
       this.cluster.ports.logger.warn(text, { group: this.options.group });

@@ -1,5 +1,6 @@
 import {
   BEST_EFFORT_CLOSE_MS,
+  HEADER,
   KeylessRotation,
   type MessageHeaders,
   type OutgoingMessage,
@@ -37,7 +38,7 @@ interface TopicState {
   isOs: boolean;
   /** It is a queue of the job store. */
   isQueue: boolean;
-  readonly keyless: KeylessRotation;
+  keyless: KeylessRotation | undefined;
   /** Messages that are not acknowledged yet. */
   pending: number;
 }
@@ -147,7 +148,7 @@ export class Publisher {
     const state = this.#stateOf(channel);
     // Apart from jobs, only replies name a partition. Their caller has a timeout, so they need not be durable.
     const producer = (partition !== undefined && !state.isQueue) || state.isOs ? this.#os : this.#flushed;
-    const chosen = partition ?? (key === undefined ? this.#nextPartition(channel, state) : undefined);
+    const chosen = partition ?? (key === undefined ? this.#nextPartition(message, state) : undefined);
     if (this.#mustShed(channel, chosen, key)) {
       const detail = `${channel}: the partition's leader is unreachable, and the send buffer is nearly full`;
       return call.done(index, new TrunklineError('OVERLOADED', detail));
@@ -222,16 +223,19 @@ export class Publisher {
   }
 
   /** Picks a partition round-robin. Returns undefined while the topic is unknown; the producer then chooses. */
-  #nextPartition(channel: string, state: TopicState): number | undefined {
+  #nextPartition({ channel, headers }: OutgoingMessage, state: TopicState): number | undefined {
     const count = this.#partitionCount(channel);
     if (count === 0) return undefined;
+    const { clock, random } = this.cluster.ports;
+    // Otherwise the first requests of all callers would go to the same responder.
+    state.keyless ??= new KeylessRotation(clock, headers.has(HEADER.replyTo) ? random.below(count) : 0);
     return reachablePartition(this.cluster, channel, state.keyless.next(count), count);
   }
 
   #stateOf(topic: string): TopicState {
     let state = this.#topics.get(topic);
     if (state === undefined) {
-      state = { isOs: false, isQueue: false, keyless: new KeylessRotation(this.cluster.ports.clock), pending: 0 };
+      state = { isOs: false, isQueue: false, keyless: undefined, pending: 0 };
       this.#topics.set(topic, state);
     }
     return state;

@@ -47,6 +47,8 @@ interface ReadState extends TopicPartition {
   assigned: AssignedPartition;
   /** The next offset to fetch. */
   nextOffset: number;
+  /** For requests: the end of the log when it was first read. An earlier owner may have started those before it. */
+  inheritedEnd?: number;
   /** Why the partition cannot be read. */
   lastError: string | undefined;
   retry: Timer | undefined;
@@ -225,19 +227,29 @@ export class PartitionReader {
     return (names[partition] ??= nameOfPartition({ topic, partition }));
   }
 
-  #onRecords({ topic, partition, batches, nextOffset, sizeBytes, lastStableOffset }: FetchedPartition): void {
+  #onRecords({
+    topic,
+    partition,
+    batches,
+    nextOffset,
+    sizeBytes,
+    highWatermark,
+    lastStableOffset,
+  }: FetchedPartition): void {
     const state = this.#states.get(this.#nameOf(topic, partition));
     if (state === undefined) return;
     // The dispatcher limits buffered messages by count and size, and pauses the partition itself.
     this.#fetcher.drained(topic, partition, sizeBytes);
     const { assigned } = state;
     const end = this.history === undefined ? Infinity : (this.history.endOf(topic, partition) ?? 0);
+    const inheritedEnd = this.dispatcher.isRequests ? (state.inheritedEnd ??= highWatermark) : 0;
     try {
       for (const batch of batches) {
         const records = batch.reader();
         for (let record = records.next(); record !== undefined; record = records.next()) {
           if (record.offset >= end) break;
-          assigned.offer(deliveryOf(record));
+          const delivery = deliveryOf(record);
+          assigned.offer(record.offset < inheritedEnd ? { ...delivery, isInherited: true } : delivery);
           state.nextOffset = record.offset + 1;
         }
       }

@@ -21,8 +21,10 @@ import { asTrunklineError } from './errors.js';
 import { joinClassicGroup } from './leases/group-type.js';
 import { Membership } from './membership.js';
 import type { KafkaSettings } from './options.js';
+import type { Publisher } from './publisher.js';
 import { PartitionReader } from './reader.js';
 import { READY_TIMEOUT_MS, awaitReady } from './readiness.js';
+import { RequestHandover } from './request-handover.js';
 import type { ExclusiveRun } from './exclusive-run.js';
 import { coveredPartitions } from './start-offsets.js';
 import { TopicWatch, missingTopicError, reportRecreated } from './topic-watch.js';
@@ -51,6 +53,7 @@ export class KafkaSubscription implements Subscription {
   readonly #reader: PartitionReader;
   readonly #transactions: TransactionalDeliveries | undefined;
   readonly #crashTracker: CrashTracker | undefined;
+  readonly #handover: RequestHandover | undefined;
   #member: Membership | undefined;
   #topics: TopicWatch | undefined;
   #state: 'starting' | 'running' | 'paused' | 'closed' = 'starting';
@@ -64,6 +67,7 @@ export class KafkaSubscription implements Subscription {
     private readonly options: SubscriptionOptions,
     deliver: Deliver,
     private readonly shared: SharedState,
+    publisher: Publisher | undefined,
   ) {
     const { order, concurrency, mode, from } = options;
     const history = mode.kind === 'history' ? new HistoryWatch(() => void this.close(0)) : undefined;
@@ -75,10 +79,13 @@ export class KafkaSubscription implements Subscription {
     const run: Deliver = transactions === undefined ? deliver : (delivery) => transactions.run(delivery);
     const crashTracker = countsCrashes(options) && mode.kind === 'group' ? this.#createCrashTracker(run) : undefined;
     this.#crashTracker = crashTracker;
+    if (options.isRequests === true && publisher !== undefined)
+      this.#handover = new RequestHandover(cluster.ports, publisher);
     this.#dispatcher = new PartitionDispatcher({
       order,
       concurrency,
       finishing: options.isRequests === true ? options.finishing : undefined,
+      requeue: this.#handover?.requeue,
       preferred: options.preferred ?? [],
       skipsInheritedDelays: options.skipsInheritedDelays,
       clock: cluster.ports.clock,
@@ -113,7 +120,7 @@ export class KafkaSubscription implements Subscription {
 
   /**
    * Resolves once the subscription is consuming. It stays in `shared.open` until it is closed. On failure it cleans up
-   * and rejects with `ENGINE_UNAVAILABLE` or `ENGINE_REFUSED`.
+   * and rejects with `ENGINE_UNAVAILABLE` or `ENGINE_REFUSED`. Only a group needs the `publisher`.
    */
   static async open(
     cluster: Cluster,
@@ -121,8 +128,9 @@ export class KafkaSubscription implements Subscription {
     options: SubscriptionOptions,
     deliver: Deliver,
     shared: SharedState,
+    publisher?: Publisher,
   ): Promise<KafkaSubscription> {
-    const subscription = new KafkaSubscription(cluster, settings, options, deliver, shared);
+    const subscription = new KafkaSubscription(cluster, settings, options, deliver, shared, publisher);
     shared.open.add(subscription);
     if (options.paused === true) subscription.pause();
     try {
@@ -214,6 +222,7 @@ export class KafkaSubscription implements Subscription {
       isNew: (partition) =>
         this.#topics!.isNew(partition) || partition.partition >= (covered?.get(partition.topic) ?? Infinity),
       revokeDeadlineMs: isWork === true ? jobDeadlineMs : revokeDeadlineMs,
+      isRequests: this.options.isRequests,
       commitMs: this.options.commitsImmediately === true ? 0 : this.settings.commitMs,
       transactions: this.#transactions,
       resumed: this.options.resumed,
@@ -333,8 +342,11 @@ export class KafkaSubscription implements Subscription {
     this.#topics?.close();
     this.#crashTracker?.revoke();
     try {
-      await this.#dispatcher.drain(deadlineMs);
+      const drained = this.#dispatcher.drain(deadlineMs);
+      await this.#handover?.whileDraining(drained, () => this.#member?.unsubscribe());
+      await drained;
       this.#dispatcher.close(); // Handlers that still run are abandoned; finished messages are committed.
+      await this.#handover?.flush();
       await this.#transactions?.close();
       await this.#member?.close(LEAVE_TIMEOUT_MS);
     } finally {

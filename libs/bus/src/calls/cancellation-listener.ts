@@ -6,19 +6,9 @@ import type { Delivery, Subscription, SubscriptionStatus } from '../core/engine.
 import { HEADER } from '../core/headers.js';
 import { headerText } from '../core/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
+import { CancelledRequests } from './cancelled-requests.js';
 
-/**
- * Cancellations that arrived before their requests. Past the limit the oldest is dropped, and its request runs
- * needlessly.
- */
-const CANCELLED_MAX = 1_000;
-
-/**
- * How far back cancellations are read at start-up. Older requests have expired, unless their timeout is unusually long.
- */
-const CATCH_UP_MS = 600_000;
-
-type ListenerDependencies = Pick<BusContext, 'engine' | 'clock'>;
+type ListenerDependencies = Pick<BusContext, 'engine' | 'clock' | 'logger'>;
 
 /**
  * Receives cancellations on `<call>.control` for each call that this process responds to. It subscribes in broadcast
@@ -26,10 +16,12 @@ type ListenerDependencies = Pick<BusContext, 'engine' | 'clock'>;
  */
 export class CancellationListener {
   readonly #watched = new InFlightMap<string, () => void>();
-  readonly #cancelled = new Set<string>();
+  readonly #cancelled: CancelledRequests;
   readonly #subscriptions = new Set<Subscription>();
 
-  constructor(private readonly deps: ListenerDependencies) {}
+  constructor(private readonly deps: ListenerDependencies) {
+    this.#cancelled = new CancelledRequests(deps);
+  }
 
   /** Starts listening for these calls. Their control channels must exist. */
   async listen(calls: readonly string[]): Promise<void> {
@@ -52,9 +44,9 @@ export class CancellationListener {
     }
   }
 
+  /** Reads all that is retained, because a request's timeout may be of any length. */
   async #catchUp(channel: string): Promise<void> {
-    const since = { timeMs: Math.max(0, this.deps.clock.nowMs() - CATCH_UP_MS) };
-    for await (const delivery of readHistory(this.deps, channel, { since })) await this.#receive(delivery);
+    for await (const delivery of readHistory(this.deps, channel)) await this.#receive(delivery);
   }
 
   /** Calls `cancel` when the request with this id is cancelled. */
@@ -66,9 +58,9 @@ export class CancellationListener {
     this.#watched.delete(id);
   }
 
-  /** Whether the cancellation arrived before the request. The check removes the entry. */
-  wasCancelled(id: string): boolean {
-    return this.#cancelled.size > 0 && this.#cancelled.delete(id);
+  /** Whether a request must not start, because its cancellation has arrived. */
+  wasCancelled(id: string, request: Delivery): boolean {
+    return this.#cancelled.includes(id, request);
   }
 
   /** The status of the first subscription that is not running, if there is one. */
@@ -81,19 +73,12 @@ export class CancellationListener {
     await Promise.all([...this.#subscriptions].map((subscription) => subscription.close(0)));
   }
 
-  #receive({ headers }: Delivery): Promise<void> {
-    const id = headerText(headers, HEADER.correlationId);
-    if (id !== undefined && id.length <= 128 && headerText(headers, HEADER.frame) === 'cancel') this.#cancel(id);
+  #receive(delivery: Delivery): Promise<void> {
+    const id = headerText(delivery.headers, HEADER.correlationId);
+    if (id === undefined || id.length > 128 || headerText(delivery.headers, HEADER.frame) !== 'cancel') return DONE;
+    this.#cancelled.add(id, delivery); // A running request may be delivered again.
+    this.#watched.get(id)?.();
     return DONE;
-  }
-
-  #cancel(id: string): void {
-    const cancel = this.#watched.get(id);
-    if (cancel !== undefined) return cancel();
-    this.#cancelled.add(id);
-    if (this.#cancelled.size <= CANCELLED_MAX) return;
-    const oldest = this.#cancelled.values().next().value;
-    if (oldest !== undefined) this.#cancelled.delete(oldest);
   }
 }
 

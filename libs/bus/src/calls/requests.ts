@@ -75,7 +75,7 @@ export class Requests {
       abandon: (pending, error) => this.#abandon(pending, error),
     };
     const waiting = (): Iterable<PendingRequest> => this.#pending.values().filter((each) => each.wasPublished);
-    this.#monitor = new ResponderMonitor(this.deps, waiting, (pending, error) => this.#abandon(pending, error));
+    this.#monitor = new ResponderMonitor(this.deps, waiting, (pending, error) => pending.fail(error));
   }
 
   get pending(): number {

@@ -1,7 +1,11 @@
 import type { Timer } from '@trunkline/kernel';
+import { controlChannel } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import { RESPONDERS } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
+import type { SendBatcher } from '../send/send-batcher.js';
+import { cancelFrame } from './frames.js';
+import { noResponder } from './refusals.js';
 
 /** How often the calls with waiting requests are checked. */
 const POLL_MS = 500;
@@ -10,17 +14,24 @@ const POLL_MS = 500;
 export interface AwaitingResponse {
   /** The call's name. */
   readonly call: string;
+  /** The correlation id. */
+  readonly id: string;
   /** On the monotonic clock. */
   readonly startedMs: number;
   readonly isBroadcast: boolean;
 }
 
-export type MonitorDependencies = Pick<BusContext, 'engine' | 'clock' | 'limits'>;
+export interface MonitorDependencies extends Pick<BusContext, 'engine' | 'clock' | 'limits'> {
+  readonly batcher: Pick<SendBatcher, 'send'>;
+}
 
 /**
  * Fails requests to a call that has no responders after `responderAbsenceMs`, instead of letting them time out. It
  * needs an engine that counts group members. Unless the limit is 0, it adds no work for a request that completes within
  * 500 ms.
+ *
+ * `NO_RESPONDER` promises that a request has not run and never will. So the group must have been empty at every check
+ * since the request was sent, and still be empty after its cancellation is stored. Otherwise it is `RESPONDER_LOST`.
  */
 export class ResponderMonitor<Pending extends AwaitingResponse> {
   #timer: Timer | undefined;
@@ -28,12 +39,15 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
   readonly #absentSinceMs = new Map<string, number>();
   /** Calls for which an immediate check is in flight. */
   readonly #checking = new Set<string>();
+  /** The requests that were waiting at a check that did not find their group empty. */
+  readonly #mayHaveRun = new WeakSet<Pending>();
 
   constructor(
     private readonly deps: MonitorDependencies,
     /** The waiting requests, oldest first. */
     readonly pending: () => Iterable<Pending>,
-    readonly abandon: (pending: Pending, error: TrunklineError) => void,
+    /** Fails a request whose cancellation has been stored. */
+    readonly fail: (pending: Pending, error: TrunklineError) => void,
   ) {}
 
   /** Call it when a request to `call` starts waiting. */
@@ -60,7 +74,7 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
     for (const call of this.#absentSinceMs.keys()) if (!calls.has(call)) this.#absentSinceMs.delete(call);
     await Promise.all(
       [...calls].map(async (call) => {
-        if (await this.#isEmpty(call)) this.#recordAbsence(call, cutoffMs);
+        if (await this.#isEmpty(call)) await this.#recordAbsence(call, cutoffMs);
         else this.#absentSinceMs.delete(call);
       }),
     );
@@ -74,7 +88,7 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
     this.#checking.add(call);
     const isEmpty = await this.#isEmpty(call);
     this.#checking.delete(call);
-    if (isEmpty) this.#failRequests(call, Infinity);
+    if (isEmpty) await this.#failRequests(call, Infinity);
   }
 
   async #isEmpty(call: string): Promise<boolean> {
@@ -82,28 +96,42 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
     const members = await this.deps.engine.capabilities
       .members!.count(call, `${call}.${RESPONDERS}`)
       .catch(() => undefined);
-    return members === 0;
+    if (members === 0) return true;
+    for (const pending of this.#pendingOf(call)) this.#mayHaveRun.add(pending);
+    return false;
   }
 
-  #recordAbsence(call: string, cutoffMs: number): void {
+  async #recordAbsence(call: string, cutoffMs: number): Promise<void> {
     const nowMs = this.deps.clock.monotonicMs();
     const sinceMs = this.#absentSinceMs.get(call) ?? nowMs;
     this.#absentSinceMs.set(call, sinceMs);
     if (nowMs - sinceMs < this.deps.limits.responderAbsenceMs - POLL_MS) return;
-    this.#failRequests(call, cutoffMs);
+    await this.#failRequests(call, cutoffMs);
   }
 
   /** Fails the requests to `call` that started at or before `untilMs`. */
-  #failRequests(call: string, untilMs: number): void {
-    for (const pending of this.pending()) {
-      if (pending.call !== call || pending.isBroadcast || pending.startedMs > untilMs) continue;
-      this.abandon(
-        pending,
-        new TrunklineError(
-          'NO_RESPONDER',
-          `${call}: no responder is running; start a service that responds to this call`,
-        ),
-      );
+  async #failRequests(call: string, untilMs: number): Promise<void> {
+    const cancelled = new Set<Pending>();
+    const cancel = async (pending: Pending): Promise<void> => {
+      await this.deps.batcher.send(cancelFrame({ channel: controlChannel(call) }, pending.id));
+      cancelled.add(pending);
+    };
+    // A request whose cancellation fails keeps waiting, and the next poll tries again.
+    const due = this.#pendingOf(call).filter(({ startedMs }) => startedMs <= untilMs);
+    await Promise.allSettled(due.map(cancel));
+    if (cancelled.size === 0) return;
+    await this.#isEmpty(call);
+    for (const pending of this.#pendingOf(call)) {
+      if (cancelled.has(pending)) this.fail(pending, this.#mayHaveRun.has(pending) ? lost(call) : noResponder(call));
     }
   }
+
+  #pendingOf(call: string): Pending[] {
+    return [...this.pending()].filter((pending) => pending.call === call && !pending.isBroadcast);
+  }
+}
+
+function lost(call: string): TrunklineError {
+  const detail = `${call}: the request was cancelled because no responder was running; one may have started it`;
+  return new TrunklineError('RESPONDER_LOST', detail);
 }

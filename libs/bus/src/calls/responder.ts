@@ -22,6 +22,7 @@ import {
 } from './accepted-request.js';
 import type { CancellationListener } from './cancellation-listener.js';
 import { errorFrame } from './frames.js';
+import { LoadShedder } from './load-shedder.js';
 import type { CallRoutes } from './routed/call-routes.js';
 import { RoutedRequest } from './routed/routed-delivery.js';
 import { UnacknowledgedReplies } from './unacknowledged-replies.js';
@@ -45,6 +46,8 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
   readonly consumer: HandlerConsumer;
   readonly #handle: Handle;
   readonly #unacknowledged = new UnacknowledgedReplies();
+  /** Undefined for a broadcast call, whose caller takes whatever replies arrive in time. */
+  readonly #shedder: LoadShedder | undefined;
 
   constructor(
     private readonly deps: ResponderDependencies,
@@ -57,6 +60,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     const timeout = HandlerTimeout.of(`respond ${call.name}`, options.timeoutMs, deps.clock);
     const timed = timeout?.wrapResponder(handler) ?? handler;
     this.#handle = withInterceptors({ kind: 'respond', channel: call.name, group }, interceptors, timed);
+    this.#shedder = isBroadcastCall(call) ? undefined : new LoadShedder(deps.clock);
     this.consumer = new HandlerConsumer(
       deps,
       {
@@ -82,7 +86,14 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     const request = acceptRequest(this.deps, this.consumer, this.call.name, delivery);
     if (request === undefined) return;
     const { message, id } = request;
-    const reply = await this.#reply(request);
+    const shedder = delivery instanceof RoutedRequest ? undefined : this.#shedder; // A router sheds its own requests.
+    const rejection = shedder?.reject(request);
+    if (rejection !== undefined) {
+      this.consumer.journal?.record(this.consumer, delivery, 'expired');
+      this.consumer.counters.expired += 1;
+      return await this.#publish(delivery, rejection);
+    }
+    const reply = await (shedder?.measure(() => this.#reply(request)) ?? this.#reply(request));
     if (message.aborted?.code === 'CLOSED') throw message.aborted; // Another responder will receive it.
     if (message.aborted !== undefined) {
       this.consumer.counters.expired += 1;
@@ -91,11 +102,12 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
         { id },
       );
     }
-    if (delivery instanceof RoutedRequest) {
-      delivery.reply = reply;
-      this.consumer.counters.handled += 1;
-      return;
-    }
+    if (delivery instanceof RoutedRequest) delivery.reply = reply;
+    else await this.#publish(delivery, reply);
+    this.consumer.counters.handled += 1;
+  }
+
+  async #publish(delivery: Delivery, reply: Reply): Promise<void> {
     const freesSlot = this.#unacknowledged.admits(reply);
     // Another request may be waiting for a slot that is held until the acknowledgement.
     reply.deferAck = freesSlot;
@@ -106,7 +118,6 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     } catch (reason) {
       this.#onReplyFailed(delivery, reply, TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
     }
-    this.consumer.counters.handled += 1;
   }
 
   /**

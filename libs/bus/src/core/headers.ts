@@ -60,6 +60,8 @@ export const HEADER = {
   sentAt: 'tl-sent-at',
   /** On an error frame: the responder has not started the request, and never will. */
   refused: 'tl-refused',
+  /** On a request that a responder had started, and has appended again because it could not finish it. */
+  requeued: 'tl-requeued',
   /** A frame's sequence number in its stream, starting at 0. */
   sequence: 'tl-sequence',
   /** On a request to drain a schedule: the queue that it shares. The workers of its other schedules report too. */

@@ -11,7 +11,7 @@ class Reader {
   readonly running = new Map<number, { readonly delivery: Delivery; readonly settle: (failure?: Error) => void }>();
   readonly events: string[] = [];
   readonly partition: AssignedPartition;
-  readonly #dispatcher: PartitionDispatcher;
+  readonly dispatcher: PartitionDispatcher;
 
   constructor(
     readonly clock: ManualClock,
@@ -19,7 +19,7 @@ class Reader {
     known?: Progress,
     options: Partial<DispatcherOptions> = {},
   ) {
-    this.#dispatcher = new PartitionDispatcher({
+    this.dispatcher = new PartitionDispatcher({
       order: 'none',
       concurrency: 10,
       clock,
@@ -39,7 +39,7 @@ class Reader {
       },
       ...options,
     });
-    this.partition = this.#dispatcher.assign('c', 0, position, known);
+    this.partition = this.dispatcher.assign('c', 0, position, known);
   }
 
   get offsets(): readonly number[] {
@@ -174,4 +174,42 @@ it('finishes every message exactly once across graceful restarts, in any order o
   };
   const gaps = fc.array(fc.nat(2), { minLength: 1, maxLength: 30 });
   await fc.assert(fc.asyncProperty(gaps, fc.array(step, { maxLength: 80 }), run), { numRuns: 200 });
+});
+
+describe('a partition of requests', () => {
+  function reading(options: Partial<DispatcherOptions> = {}) {
+    const requeued: number[] = [];
+    const requeue = ({ offset }: Delivery): void => void requeued.push(offset);
+    return { requeued, reader: new Reader(new ManualClock(), 0, undefined, { requeue, ...options }) };
+  }
+
+  it('is released immediately, at the first request that has not started', async () => {
+    const { reader } = reading({ concurrency: 2 });
+    reader.offer(0, 1, 2, 3);
+    expect(reader.partition.position).toBe(0); // After a crash, the running requests are redelivered.
+    expect(await reader.partition.release(60_000)).toBe(2);
+    await reader.end(0);
+    expect(reader.offsets).toEqual([1]);
+  });
+
+  it('requeues each released request that does not finish, once', async () => {
+    const { reader, requeued } = reading();
+    reader.offer(0, 1, 2);
+    await reader.partition.release(60_000);
+    await reader.end(0);
+    await reader.end(1, new Error('the reply was not written'));
+    reader.dispatcher.close();
+    await reader.end(2, new Error('closed'));
+    expect(requeued).toEqual([1, 2]);
+  });
+
+  it('is read on past running requests, but not past waiting ones', async () => {
+    const { reader } = reading({ concurrency: 6, lookAheadMax: 4, lookAheadSpanMax: 4 });
+    reader.offer(0, 1, 2, 3, 4, 5);
+    expect(reader.partition.full).toBe(false);
+    reader.offer(6, 7, 8, 9);
+    expect(reader.partition.full).toBe(true);
+    for (const offset of [3, 4, 5]) await reader.end(offset);
+    expect(reader.partition.full).toBe(false);
+  });
 });

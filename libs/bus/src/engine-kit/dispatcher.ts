@@ -38,6 +38,12 @@ export interface DispatcherOptions {
   readonly mayStart?: (channel: string, partition: number) => boolean;
   /** These deliveries do not count against `concurrency`. */
   readonly finishing?: FinishingDeliveries | undefined;
+  /**
+   * For requests: running deliveries do not fill the look-ahead, and `release` counts them as finished instead of waiting.
+   * They continue here. If one is then rejected, or still runs at `close`, it is passed to this function, because no
+   * owner of its partition will deliver it again. Requires the order `none`.
+   */
+  readonly requeue?: ((delivery: Delivery) => void) | undefined;
   /** The maximum number of unfinished messages per partition. Default: 1,000. */
   readonly lookAheadMax?: number;
   /** The maximum number of messages, finished or not, from a partition's first unfinished one on. Default: 100,000. */
@@ -110,6 +116,8 @@ export class PartitionDispatcher {
   readonly #ready = new ReadyList();
   readonly #preferredReady = new ReadyList();
   readonly #abandoned = new AbandonedRuns();
+  /** The deliveries that still run after their partition was handed over. */
+  readonly #detached = new Map<Entry, Delivery>();
   /** Preferred messages started since the last other message. */
   #preferredStarts = 0;
   #concurrency: number;
@@ -121,6 +129,7 @@ export class PartitionDispatcher {
 
   constructor(options: DispatcherOptions) {
     invariant(Number.isInteger(options.concurrency) && options.concurrency >= 1, 'concurrency is 1 or more');
+    invariant(options.requeue === undefined || options.order === 'none', 'requests are unordered');
     this.#concurrency = options.concurrency;
     this.#options = {
       skipsInheritedDelays: false,
@@ -133,6 +142,7 @@ export class PartitionDispatcher {
       events: {},
       mayStart: () => true,
       finishing: undefined,
+      requeue: undefined,
       ...options,
     };
     options.finishing?.onIncrease(() => this.#pump());
@@ -153,6 +163,11 @@ export class PartitionDispatcher {
     const nowMs = this.#options.clock.monotonicMs();
     const since = [...this.#partitions.keys()].map((queue) => queue.blockedSinceMs(isFull) ?? nowMs);
     return nowMs - Math.min(nowMs, this.#abandoned.blockingSinceMs, ...since);
+  }
+
+  /** Whether its messages are requests. See `DispatcherOptions.requeue`. */
+  get isRequests(): boolean {
+    return this.#options.requeue !== undefined;
   }
 
   get partitions(): Iterable<AssignedPartition> {
@@ -230,6 +245,7 @@ export class PartitionDispatcher {
   close(): void {
     this.#stopped = true;
     for (const queue of this.#partitions.keys()) this.#revoke(queue);
+    for (const entry of this.#detached.keys()) this.#requeue(entry);
   }
 
   #offer(queue: PartitionQueue, delivery: Delivery): void {
@@ -278,7 +294,9 @@ export class PartitionDispatcher {
   /** Whether a partition holds at least `fraction` of its look-ahead. */
   #exceedsLookAhead(queue: PartitionQueue, fraction: number): boolean {
     const { lookAheadMax, lookAheadSpanMax, lookAheadBytesMax } = this.#options;
-    if (queue.count >= lookAheadMax * fraction || queue.span >= lookAheadSpanMax * fraction) return true;
+    const count = this.isRequests ? queue.count - queue.running : queue.count;
+    if (count >= lookAheadMax * fraction) return true;
+    if (!this.isRequests && queue.span >= lookAheadSpanMax * fraction) return true;
     return queue.bytes >= (lookAheadBytesMax * fraction) / this.#partitions.size;
   }
 
@@ -342,6 +360,7 @@ export class PartitionDispatcher {
     entry.queue.running += 1;
     entry.startedMs = this.#options.clock.monotonicMs();
     if (entry.retry === undefined) entry.queue.progressedMs = entry.startedMs;
+    if (this.isRequests) this.#resumeIfDrained(entry.queue);
     const delivery = entry.retry === undefined ? first : redeliveryOf(first, entry.retry);
     this.#options.deliver(delivery).then(
       () => this.#acknowledged(entry),
@@ -352,7 +371,8 @@ export class PartitionDispatcher {
   #acknowledged(entry: Entry): void {
     const { queue } = entry;
     entry.startedMs = undefined;
-    if (queue.state !== 'revoked') {
+    if (queue.state === 'revoked') this.#detached.delete(entry);
+    else {
       const before = queue.position;
       const next = queue.finish(entry);
       if (queue.full && queue.ready === 0) queue.progressedMs = this.#options.clock.monotonicMs();
@@ -366,6 +386,7 @@ export class PartitionDispatcher {
   #rejected(entry: Entry, reason: unknown): void {
     const { queue } = entry;
     entry.startedMs = undefined;
+    this.#requeue(entry);
     const requested = reason instanceof RedeliverAfter ? reason : undefined;
     const isActive = queue.state === 'assigned' && !this.#stopped;
     // A handler failure counts as an attempt even while its partition is being released. An interruption does not.
@@ -378,6 +399,11 @@ export class PartitionDispatcher {
       this.#emit(queue, 'progressed');
     }
     this.#settled(entry);
+  }
+
+  #requeue(entry: Entry): void {
+    const delivery = this.#detached.get(entry);
+    if (this.#detached.delete(entry)) this.#options.requeue!(delivery!);
   }
 
   #retryAfter({ retry, delivery }: Entry, requested: RedeliverAfter | undefined, delayMs: number): Retry {
@@ -414,8 +440,9 @@ export class PartitionDispatcher {
   }
 
   #revoke(queue: PartitionQueue): void {
-    if (queue.running > 0 && queue.state !== 'revoked') this.#emit(queue, 'lost');
-    for (const entry of queue.runningEntries()) this.#abandoned.add(entry);
+    const running = [...queue.runningEntries()];
+    if (running.length > 0) this.#emit(queue, 'lost');
+    for (const entry of running) this.#abandoned.add(entry);
     queue.state = 'revoked';
     queue.idle.changed();
     queue.drop();
@@ -425,7 +452,8 @@ export class PartitionDispatcher {
   async #release(queue: PartitionQueue, deadlineMs: number): Promise<number> {
     if (queue.state === 'assigned') queue.state = 'releasing';
     queue.cancelTimers();
-    if (!queue.idle.isEmpty()) {
+    if (this.isRequests) this.#detach(queue);
+    else if (!queue.idle.isEmpty()) {
       const deadline = afterActiveTime(this.#options.clock, deadlineMs, () => this.#revoke(queue));
       await queue.idle.wait();
       deadline.cancel();
@@ -433,6 +461,13 @@ export class PartitionDispatcher {
     const { position } = queue;
     this.#revoke(queue);
     return position;
+  }
+
+  #detach(queue: PartitionQueue): void {
+    for (const entry of Array.from(queue.runningEntries())) {
+      this.#detached.set(entry, entry.delivery!);
+      queue.finish(entry);
+    }
   }
 }
 

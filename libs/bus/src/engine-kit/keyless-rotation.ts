@@ -10,14 +10,20 @@ const RUN_LENGTH = 32;
  * different workers. In a fast stream they take turns in runs, which makes each partition's batches larger.
  */
 export class KeylessRotation {
-  #turn = -1;
+  #turn: number;
   #leftInRun = 0;
   #group: object | undefined;
   #recent = 0;
   #wasFast = false;
   #sinceMs = -Infinity;
 
-  constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
+  /** The first message goes to partition `first`, modulo the partition count. */
+  constructor(
+    private readonly clock: Pick<Clock, 'monotonicMs'>,
+    first = 0,
+  ) {
+    this.#turn = first - 1;
+  }
 
   /** A run does not end between consecutive messages of the same `group`. */
   next(partitionCount: number, group?: object): number {

@@ -40,7 +40,7 @@ export interface StreamEvents {
   /** The request is about to be sent. Throws if too many streams are open. */
   opening(): void;
   /** The request has been published in the call's channel, instead of being routed. */
-  published(): void;
+  published(id: string): void;
   /** A responder has sent its first frame. */
   responded(): void;
   closed(): void;
@@ -79,7 +79,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
   ) {
     this.#id = this.deps.uniqueId();
     this.#cause = this.deps.flowIds.causeOf(spec.options);
-    const opener = { published: () => events.published(), fail: (error: TrunklineError) => this.fail(error) };
+    const opener = { published: () => events.published(this.#id), fail: (error: TrunklineError) => this.fail(error) };
     this.#request = new OpeningRequest(deps, call, this.#id, opener);
     this.#window = new CreditWindow(spec.creditItems);
   }

@@ -88,7 +88,7 @@ export class Streams {
   #events(call: string, stream: () => OpenStream): StreamEvents {
     return {
       opening: () => this.#opening(call, stream()),
-      published: () => this.#published(call, stream()),
+      published: (id) => this.#published(call, id, stream()),
       responded: () => this.#awaitingResponse.delete(stream()),
       closed: () => {
         this.#awaitingResponse.delete(stream());
@@ -106,8 +106,14 @@ export class Streams {
     this.#open.add(reader);
   }
 
-  #published(call: string, reader: OpenStream): void {
-    this.#awaitingResponse.set(reader, { call, startedMs: this.deps.clock.monotonicMs(), isBroadcast: false, reader });
+  #published(call: string, id: string, reader: OpenStream): void {
+    this.#awaitingResponse.set(reader, {
+      call,
+      id,
+      startedMs: this.deps.clock.monotonicMs(),
+      isBroadcast: false,
+      reader,
+    });
     this.#monitor.watch(call);
   }
 }

@@ -56,7 +56,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   ) {
     this.#id = this.deps.uniqueId();
     this.#cause = this.deps.flowIds.causeOf(spec.options);
-    const opener = { published: () => events.published(), fail: (error: TrunklineError) => this.fail(error) };
+    const opener = { published: () => events.published(this.#id), fail: (error: TrunklineError) => this.fail(error) };
     this.#request = new OpeningRequest(deps, call, this.#id, opener);
   }
 

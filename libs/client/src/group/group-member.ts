@@ -185,6 +185,14 @@ export class GroupMember {
     if (this.#lease?.extend(leaseMs) === true && this.assigned.length > 0) this.#changed('its timeouts have changed');
   }
 
+  /**
+   * Stays in the group, but gives up all partitions in a rebalance. Only for the classic protocol with a list of topics.
+   * @internal
+   */
+  unsubscribe(): void {
+    this.#topics.clear();
+  }
+
   /** Triggers a rebalance. Added partitions are detected without it. */
   rejoin(reason: string): void {
     this.#changed(reason);

@@ -53,6 +53,12 @@ export class GroupTopics {
     this.#scheduleMatch();
   }
 
+  /** Subscribes to nothing from now on. */
+  clear(): void {
+    this.#subscribed = [];
+    this.changed('it has unsubscribed');
+  }
+
   /** Loads partition counts and racks for an assignment, and watches these topics from now on. */
   async lead(topics: readonly string[]): Promise<TopicsToAssign> {
     const wanted = [...new Set(topics)];

@@ -52,7 +52,7 @@ export async function openGroup(
   for (let attempt = 1; ; attempt++) {
     try {
       const leased = wantsLeases(options) ? await openLeases(deps, group, options, deliver) : undefined;
-      return leased ?? (await KafkaSubscription.open(cluster, settings, options, deliver, shared));
+      return leased ?? (await KafkaSubscription.open(cluster, settings, options, deliver, shared, deps.publisher));
     } catch (reason) {
       const error = asTrunklineError(reason);
       const isOtherType =

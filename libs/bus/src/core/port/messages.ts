@@ -91,6 +91,8 @@ export interface Delivery {
   readonly fencingToken?: number;
   /** Set for a transactional subscription. It is open until `deliver` settles. */
   readonly transaction?: DeliveryTransaction;
+  /** With `isRequests`: it was written before this member got its partition, so a crashed owner may have started it. */
+  readonly isInherited?: boolean;
   /** @deprecated Never set: messages are delivered once they are replicated. */
   readonly replication?: Replication;
   /** @deprecated Use {@link crashes}. */

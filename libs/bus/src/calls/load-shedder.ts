@@ -1,0 +1,55 @@
+import { RunTimes } from '@trunkline/calls';
+import { type Clock, EMPTY_BYTES } from '@trunkline/kernel';
+import type { Delivery, OutgoingMessage } from '../core/engine.js';
+import { TrunklineError } from '../core/error.js';
+import { HEADER, headerNumber } from '../core/headers.js';
+import { type AcceptedRequest, replyHeaders } from './accepted-request.js';
+import { errorFrame } from './frames.js';
+
+/** A request that is younger than this share of its timeout has only travelled, not waited. */
+const TRAVEL_SHARE = 0.1;
+
+/**
+ * Rejects the requests of a call's channel that have waited too long to finish. They arrive oldest first, so under
+ * overload every one would otherwise start just before its deadline, and none would succeed.
+ */
+export class LoadShedder {
+  readonly #runTimes = new RunTimes();
+  /** When a run last ended, in milliseconds since the epoch. */
+  #lastRunMs = -Infinity;
+
+  constructor(private readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>) {}
+
+  /** Returns the response for a request that must not start. */
+  reject({ message, idBytes, to }: AcceptedRequest): OutgoingMessage | undefined {
+    const { delivery } = message;
+    if (!this.#isTooLate(delivery)) return undefined;
+    const headers = replyHeaders(message, idBytes);
+    if (!mayHaveRun(delivery)) headers.set(HEADER.refused, EMPTY_BYTES);
+    const error = new TrunklineError('OVERLOADED', 'the request waited too long to finish before its deadline');
+    return errorFrame(to, headers, error);
+  }
+
+  /** Runs a request and records its duration. `run` must not reject. */
+  async measure<T>(run: () => Promise<T>): Promise<T> {
+    const startedMs = this.clock.monotonicMs();
+    const result = await run();
+    this.#runTimes.add(this.clock.monotonicMs() - startedMs);
+    this.#lastRunMs = this.clock.nowMs();
+    return result;
+  }
+
+  #isTooLate({ headers, timestampMs }: Delivery): boolean {
+    // An idle responder always runs a request. That renews its estimate, even if the caller's clock is behind.
+    if (this.#lastRunMs <= timestampMs) return false;
+    const deadlineMs = headerNumber(headers, HEADER.deadline);
+    if (deadlineMs === undefined) return false;
+    const nowMs = this.clock.nowMs();
+    const timeoutMs = deadlineMs - timestampMs;
+    return nowMs - timestampMs > timeoutMs * TRAVEL_SHARE && deadlineMs - nowMs < this.#runTimes.neededMs(timeoutMs);
+  }
+}
+
+function mayHaveRun({ attempt, isInherited, headers }: Delivery): boolean {
+  return attempt > 1 || isInherited === true || headers.has(HEADER.requeued);
+}

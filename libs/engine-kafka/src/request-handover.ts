@@ -1,0 +1,42 @@
+import { type Delivery, HEADER, waitAtMost } from '@trunkline/bus/engine';
+import type { ClientPorts } from '@trunkline/client';
+import { EMPTY_BYTES, asError } from '@trunkline/kernel';
+import type { Publisher } from './publisher.js';
+
+/** Most requests finish within this time. Their responder then just leaves, which takes one rebalance instead of three. */
+const CLOSE_GRACE_MS = 250;
+const FLUSH_TIMEOUT_MS = 5_000;
+
+/** Lets a responder give up its partitions while requests are running. See `SubscriptionOptions.isRequests`. */
+export class RequestHandover {
+  readonly #writes = new Set<Promise<void>>();
+
+  constructor(
+    private readonly ports: Pick<ClientPorts, 'clock' | 'logger'>,
+    private readonly publisher: Pick<Publisher, 'publish'>,
+  ) {}
+
+  /** Appends a request again that cannot finish here, because the group has already committed past it. */
+  readonly requeue = ({ channel, partition, offset, key, value, headers }: Delivery): void => {
+    const marked = new Map(headers).set(HEADER.requeued, EMPTY_BYTES);
+    const copy = { channel, partition, ...(key !== null && { key }), value, headers: marked, isCopy: true };
+    const write = this.publisher
+      .publish([copy])
+      .catch((reason: unknown) => {
+        const text = `${channel}: failed to pass an unfinished request to another responder; its caller will time out`;
+        this.ports.logger.warn(text, { partition, offset, error: asError(reason).message });
+      })
+      .finally(() => this.#writes.delete(write));
+    this.#writes.add(write);
+  };
+
+  /** Calls `unsubscribe` if the drain takes long, since the requests in this member's partitions wait meanwhile. */
+  async whileDraining(drained: Promise<unknown>, unsubscribe: () => void): Promise<void> {
+    if (!(await waitAtMost(this.ports.clock, CLOSE_GRACE_MS, drained))) unsubscribe();
+  }
+
+  /** Waits for the requeued requests to be written. */
+  async flush(): Promise<void> {
+    if (this.#writes.size > 0) await waitAtMost(this.ports.clock, FLUSH_TIMEOUT_MS, Promise.all(this.#writes));
+  }
+}
