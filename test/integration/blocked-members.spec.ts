@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import type { BusEngine, SubscriptionOptions } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
-import { GroupHeartbeat } from '@trunkline/protocol';
+import { GroupHeartbeat, decodeRequestBody, decodeRequestHeader } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
 import { HoldingNetwork } from './holding-network.js';
 
@@ -98,5 +98,10 @@ it('a run is aborted while the coordinator is silent, and its success still coun
 it('a responder gets no lease', async () => {
   const network = new HoldingNetwork();
   await handle(overTcp(network), async () => {}, { isRequests: true, order: 'none', countsCrashes: false });
-  expect(network.requestedApiKeys).not.toContain(GroupHeartbeat.key);
+  await until('a heartbeat is sent', () => network.requestedApiKeys.has(GroupHeartbeat.key));
+  const heartbeats = network.requests
+    .map((frame) => decodeRequestHeader(frame))
+    .filter(({ api }) => api.key === GroupHeartbeat.key);
+  const members = heartbeats.flatMap(({ body }) => decodeRequestBody(GroupHeartbeat, 0, body).members);
+  expect(new Set(members.map(({ leaseMs }) => leaseMs))).toEqual(new Set([0]));
 });

@@ -5,6 +5,8 @@ import { NodeNetwork } from '@trunkline/platform';
 export class HoldingNetwork implements Network {
   /** The API keys of all requests written so far. */
   readonly requestedApiKeys = new Set<number>();
+  /** Those requests, without their size prefix. */
+  readonly requests: Uint8Array[] = [];
   readonly #inner = new NodeNetwork();
   readonly #held = new Map<number, (() => void)[]>();
 
@@ -35,6 +37,7 @@ export class HoldingNetwork implements Network {
         const key = bytes.readInt16BE(SIZE_BYTES);
         const waiting = this.#held.get(key);
         this.requestedApiKeys.add(key);
+        this.requests.push(bytes.subarray(SIZE_BYTES, SIZE_BYTES + bytes.readInt32BE(0)));
         if (waiting === undefined) link.write([bytes]);
         else waiting.push(() => link.write([bytes]));
       },

@@ -1,6 +1,7 @@
-import { OwnershipGuard, StallDetector } from '@trunkline/bus/engine';
+import { OwnershipGuard, type StallDetector } from '@trunkline/bus/engine';
 import { type Cluster, type GroupMember, type TopicPartition, nameOfPartition } from '@trunkline/client';
 import type { PartitionReader } from './reader.js';
+import { type SharedStallDetector, shareStallDetector } from './shared-stall-detector.js';
 
 export interface GroupSessionOptions {
   readonly group: string;
@@ -17,6 +18,7 @@ const LAST_RUN_LEASE_MS = 300_000;
 
 /** Decides what a group member's handlers may do while it is uncertain whether the member still owns their partitions. */
 export class GroupSession {
+  readonly #shared: SharedStallDetector;
   readonly #stalls: StallDetector;
   readonly #guard: OwnershipGuard;
   /** Partitions of a lost membership. Their results count if they return before another member has read them. */
@@ -29,7 +31,8 @@ export class GroupSession {
     private readonly reader: PartitionReader,
     private readonly options: GroupSessionOptions,
   ) {
-    this.#stalls = new StallDetector(cluster.ports.clock, timeoutMs);
+    this.#shared = shareStallDetector(cluster, timeoutMs);
+    this.#stalls = this.#shared.detector;
     this.#guard = new OwnershipGuard(this.#stalls);
   }
 
@@ -87,7 +90,7 @@ export class GroupSession {
   }
 
   close(): void {
-    this.#stalls.close();
+    this.#shared.release();
   }
 
   #warn(text: string): void {

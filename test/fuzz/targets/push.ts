@@ -49,7 +49,8 @@ export async function fuzzPush(round: Round): Promise<void> {
 /** Connects through the network, because an in-process link never defers a response. */
 async function openPush(fuzzed: FuzzedBroker, round: Round): Promise<RawConnection> {
   const connection = new RawConnection(await fuzzed.network.connect({ host: '127.0.0.1', port: 9092 }));
-  connection.link.write([framed(requestFrame(apis.OpenPush, 0, { windowBytes: round.pick(WINDOWS_BYTES) }))]);
+  const terms = { windowBytes: round.pick(WINDOWS_BYTES), acceptsIdleFrames: round.chance(70) };
+  connection.link.write([framed(requestFrame(apis.OpenPush, 0, terms))]);
   await fuzzed.until('push mode is open', () => connection.responses.length > 0);
   deepStrictEqual(apis.decodeResponse(apis.OpenPush, 0, connection.responses.pop()!).body.errorCode, 0);
   return connection;
@@ -88,6 +89,11 @@ class FuzzedSession {
     for (const frame of this.connection.responses.splice(0)) {
       const id = apis.correlationIdOf(frame);
       if (id >= 0 || !this.isIntact) continue;
+      if (id === apis.IDLE_FRAME_ID) {
+        const isKnown = apis.decodeIdleFrame(frame)?.every((idle) => this.#subscriptions.has(idle));
+        ok(isKnown, 'received an idle frame for a subscription that does not exist');
+        continue;
+      }
       const subscription = this.#subscriptions.get(id);
       ok(subscription !== undefined, `received a frame of subscription ${id}, which does not exist`);
       if (frame.byteLength === apis.SUBSCRIPTION_END_BYTES) this.#subscriptions.delete(id);
@@ -122,7 +128,7 @@ class FuzzedSession {
     const { round } = this;
     const partitions = [{ partition: 0, fetchOffset: 0n, partitionMaxBytes: round.pick([1, 10_000]) }];
     const topics = [{ topic: round.pick(['a', 'b']), partitions }];
-    return { maxWaitMs: round.pick([0, 1, 50, 500]), minBytes: round.pick([0, 1, 1, 1_000]), topics };
+    return { maxWaitMs: round.pick([0, 1, 50, 100, 500]), minBytes: round.pick([0, 1, 1, 1_000]), topics };
   }
 
   #sendGenerated(handler: AnyHandler, correlationId: number): void {

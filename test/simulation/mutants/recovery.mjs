@@ -83,8 +83,8 @@ export const RECOVERY = [
     changes: [
       {
         file: 'libs/broker/src/handlers/groups/30070-group-heartbeat.ts',
-        find: 'isInProcess ? Infinity : request.leaseMs',
-        replace: 'request.leaseMs',
+        find: 'isInProcess ? Infinity : leaseMs',
+        replace: 'leaseMs',
       },
     ],
   },

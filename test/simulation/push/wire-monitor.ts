@@ -6,11 +6,13 @@ import {
   type Decoded,
   Fetch,
   OffsetCommit,
+  IDLE_FRAME_ID,
   OpenPush,
   PushControl,
   type ReceivedRequest,
   SUBSCRIPTION_END_BYTES,
   correlationIdOf,
+  decodeIdleFrame,
   decodeRequestBody,
   decodeRequestHeader,
   decodeResponse,
@@ -153,6 +155,11 @@ class MonitoredConnection {
       this.#handshake = undefined;
     }
     if (id >= 0) return;
+    if (id === IDLE_FRAME_ID) {
+      if (decodeIdleFrame(frame)?.every((idle) => this.#subscriptions.has(idle)) !== true)
+        this.findings.violate('received an idle frame for a subscription that does not exist');
+      return;
+    }
     const subscription = this.#subscriptions.get(id);
     if (subscription === undefined)
       this.findings.violate(`received a frame of subscription ${id}, which does not exist`);

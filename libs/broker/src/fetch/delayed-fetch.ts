@@ -25,7 +25,11 @@ export interface FetchServices {
   readonly memory: MemoryBudget;
   /** Default: parked fetches may watch any number of partitions. */
   readonly parked?: ParkedFetches;
+  readonly onParked?: ((fetch: DelayedFetch) => void) | undefined;
 }
+
+/** Partitions report what concerns their records. ACLs, log starts and nearer replicas are polled, and less often. */
+const SKIPPED_IDLE_CHECKS = 9;
 
 /**
  * One fetch, from its first read to its response (KIP-74, Kafka's DelayedFetch).
@@ -37,6 +41,7 @@ export interface FetchServices {
 export class DelayedFetch extends DelayedRequest {
   readonly #reads: readonly PartitionRead[];
   #readableBytes = 0;
+  #checksToSkip = 0;
   #resolve: ((reads: readonly PartitionRead[] | Promise<readonly PartitionRead[]>) => void) | undefined;
 
   constructor(
@@ -58,6 +63,14 @@ export class DelayedFetch extends DelayedRequest {
   /** A request that repeats or forgets partitions holds more than it watches, and counts by its size. */
   get partitionCount(): number {
     return Math.max(this.#reads.length, Math.floor((this.connection.heapBytes ?? 0) / PARKED_PARTITION_BYTES));
+  }
+
+  /** Whether it is parked, and a new fetch of its session would have nothing to report. Call it periodically. */
+  checkIdle(): boolean {
+    if (this.list === undefined) return false;
+    if (this.#checksToSkip-- > 0) return true;
+    this.#checksToSkip = SKIPPED_IDLE_CHECKS;
+    return this.#reads.every((partitionRead) => partitionRead.isIdle(this.services.find));
   }
 
   expire(): void {
@@ -110,11 +123,13 @@ export class DelayedFetch extends DelayedRequest {
     const isFollower = this.params.reader.replica !== undefined;
     for (const partitionRead of this.#reads) partitionRead.partition?.watch(partitionRead, isFollower);
     this.services.parked?.add(this);
+    this.services.onParked?.(this);
     return new Promise((resolve) => (this.#resolve = resolve));
   }
 
   /** Responds after the current tick's appends, so that one response includes all of them. */
   readonly #moved = (partitionRead: PartitionRead): void => {
+    this.#checksToSkip = 0;
     if (!partitionRead.isStale && !partitionRead.isUrgent) {
       this.#count(partitionRead);
       if (!this.#isEnough()) return;

@@ -80,6 +80,7 @@ export class Fetches {
     { partitions }: FetchContext,
     requested: FetchParameters,
     connection: WaitingConnection,
+    onParked?: (fetch: DelayedFetch) => void,
   ): readonly PartitionRead[] | Promise<readonly PartitionRead[]> {
     const bytesMax = Math.max(0, Math.min(requested.maxBytes, this.options.bytesMax));
     const params = {
@@ -96,7 +97,12 @@ export class Fetches {
     const { delayed, memory } = this.options;
     const { access } = requested;
     const find = access === undefined ? this.#find : this.#authorizedFind(access);
-    return new DelayedFetch(partitions, params, { find, delayed, memory, parked: this.#parked }, connection).run();
+    return new DelayedFetch(
+      partitions,
+      params,
+      { find, delayed, memory, parked: this.#parked, onParked },
+      connection,
+    ).run();
   }
 
   /** Every read checks the ACLs, so a revocation also stops sessions and parked fetches. */

@@ -131,6 +131,20 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
     return Math.min(bytes, Math.max(this.of.bytesMax, this.sizeBytes, 1));
   }
 
+  /** Whether the client knows this empty result, and a consumer's new read would neither fail nor be redirected. */
+  isIdle(find: FindPartition): boolean {
+    const { partition, of, reader } = this;
+    if (partition === undefined || !this.isUnchanged || of.mustSend(this) || find(of) !== partition) return false;
+    try {
+      this.#requireRole(partition);
+      partition.mustNotBeIsolated();
+    } catch (reason) {
+      if (reason instanceof ApiError) return false;
+      throw reason;
+    }
+    return !partition.isLeader || reader.nearest(partition, of.fetchOffset) === undefined;
+  }
+
   /** Reads the partition. Returns a promise if the disk is needed. A failure becomes `errorCode`. */
   read(find: FindPartition, budget: ReadBudget): Promise<void> | undefined {
     this.#clear();
@@ -159,11 +173,16 @@ export class PartitionRead implements PartitionFetchResult, PartitionWatcher {
     this.onMoved(this);
   }
 
-  #readFrom(partition: Partition, budget: ReadBudget): Batches | Promise<Batches> | undefined {
+  #requireRole(partition: Partition): void {
     const { of, reader } = this;
     const leaderEpoch = Math.max(of.currentLeaderEpoch, NO_EPOCH); // As in Kafka, any negative epoch means none.
     if (reader.leaderOnly || reader.replica !== undefined) partition.mustLead(leaderEpoch);
     else partition.mustServe(leaderEpoch);
+  }
+
+  #readFrom(partition: Partition, budget: ReadBudget): Batches | Promise<Batches> | undefined {
+    const { of, reader } = this;
+    this.#requireRole(partition);
     this.#captureOffsets(partition);
     if (of.lastFetchedEpoch !== UNKNOWN && this.#checkDivergence(partition)) return undefined;
     if (reader.replica !== undefined) this.#recordFollowerFetch(partition, reader.replica);

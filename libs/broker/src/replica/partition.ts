@@ -252,11 +252,13 @@ export class Partition implements IsrProposer {
       this.#isolation = undefined;
       return;
     }
+    const wasIsolated = this.#isolation !== undefined;
     this.#isolation ??= new ApiError(
       'NOT_LEADER_OR_FOLLOWER',
       `the leader of ${this.name} is cut off from the cluster`,
     );
     this.#commits.failClients(this.#isolation);
+    if (!wasIsolated) this.#notifyAll(this.#watchers);
   }
 
   /** Throws ApiError NOT_LEADER_OR_FOLLOWER while this leader is isolated. Call it before a client waits for a commit. */

@@ -3,10 +3,24 @@ import type { Access } from '../authorization/access.js';
 import type { CallChannel } from './call-channel.js';
 import type { CloseReason } from './metrics.js';
 
-/** The push mode of a connection, as the handlers of OpenPush and PushControl see it. */
+/** A run of a subscription that waits for longer than its client asked, because it has nothing to send. */
+export interface IdleRun {
+  /** How often the client expects a sign of life. */
+  readonly intervalMs: number;
+  /** Whether the run is still waiting, and a new one would have nothing to send either. */
+  isIdle(): boolean;
+  /** Ends the wait, if it has not ended. */
+  respond(): void;
+}
+
+/** The push mode of a connection, as handlers see it. */
 export interface PushControls {
   readonly isOpen: boolean;
-  open(windowBytes: number): void;
+  /** How long an {@link IdleRun} may wait. 0 if the client does not accept idle frames. */
+  readonly idleWaitMs: number;
+  open(windowBytes: number, acceptsIdleFrames?: boolean): void;
+  /** Lists a subscription in idle frames until its current run responds. */
+  addIdleRun(subscriptionId: number, run: IdleRun): void;
   addCredit(subscriptionId: number, bytes: number): void;
   stop(subscriptionId: number): void;
 }

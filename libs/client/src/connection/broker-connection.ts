@@ -307,7 +307,7 @@ export class BrokerConnection {
     const version = this.versions.pick(OpenPush, 0, OpenPush.versions[1]);
     if (version === undefined) return;
     const windowBytes = this.config.pushWindowBytes ?? CLIENT_DEFAULTS.pushWindowBytes;
-    const { body } = await this.#sendHandshake(OpenPush, version, { windowBytes }, deadlineMs);
+    const { body } = await this.#sendHandshake(OpenPush, version, { windowBytes, acceptsIdleFrames: true }, deadlineMs);
     if (body.errorCode !== 0) return;
     const hasBackground = version >= BACKGROUND_SINCE;
     this.#connection.enterPushMode({ windowBytes, subscriptionsMax: body.maxSubscriptions, hasBackground });

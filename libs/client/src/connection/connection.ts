@@ -5,10 +5,12 @@ import {
   DEFERRABLE_BIT,
   type Encodable,
   FrameAssembler,
+  IDLE_FRAME_ID,
   PushControl,
   READ_LIMITS,
   type ReadLimits,
   SUBSCRIPTION_END_BYTES,
+  decodeIdleFrame,
   encodeRequest,
 } from '@trunkline/protocol';
 import { KafkaError } from '../error.js';
@@ -243,6 +245,7 @@ export class Connection {
 
   /** A throttle in a pushed response delays the subscriptions, which the broker enforces, but no other request. */
   #onPushedFrame(subscriptions: PushSubscriptions, id: number, frame: Uint8Array): void {
+    if (id === IDLE_FRAME_ID) return this.#onIdleFrame(subscriptions, frame);
     const request = subscriptions.get(id);
     if (request === undefined)
       return this.#protocolViolation(undefined, `received a frame for unknown subscription ${id}`);
@@ -256,6 +259,12 @@ export class Connection {
     request.sentMs = this.#nowMs;
     request.listener.response({ version: request.version, nodeId: this.identity.nodeId, body });
     subscriptions.consumed(request, frame.length, this.#nowMs);
+  }
+
+  #onIdleFrame(subscriptions: PushSubscriptions, frame: Uint8Array): void {
+    const ids = frame.length <= 4 + 4 * subscriptions.size ? decodeIdleFrame(frame) : undefined;
+    if (ids === undefined || !subscriptions.idle(ids, this.#nowMs))
+      this.#protocolViolation(undefined, 'received an idle frame that is malformed or lists an unknown subscription');
   }
 
   /** Returns undefined, and closes the connection, if the response is malformed. */

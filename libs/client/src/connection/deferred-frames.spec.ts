@@ -6,6 +6,7 @@ import {
   Heartbeat,
   OffsetCommit,
   decodeRequestHeader,
+  encodeIdleFrame,
   encodeResponse,
 } from '@trunkline/protocol';
 import { Connection } from './connection.js';
@@ -59,6 +60,31 @@ function subscribed() {
     },
   };
 }
+
+describe('an idle frame', () => {
+  it('counts as a response of the subscriptions that it lists, and needs no credit', () => {
+    const { connection, writes } = subscribed();
+    connection.received(400, encodeIdleFrame([]));
+    expect(connection.expectedAtMs).toBe(0);
+    connection.received(500, encodeIdleFrame([-1]));
+    connection.wake(TIMEOUT_MS + 499);
+    expect({ expectedAtMs: connection.expectedAtMs, ended: connection.ended, writes }).toEqual({
+      expectedAtMs: 500,
+      ended: undefined,
+      writes: [],
+    });
+  });
+
+  it.each([
+    ['an unknown subscription', encodeIdleFrame([-2])],
+    ['more subscriptions than exist', encodeIdleFrame([-1, -1])],
+    ['part of an id', Uint8Array.of(0, 0, 0, 5, 0x80, 0, 0, 0, 0xff)],
+  ])('closes the connection if it has %s', (_, frame) => {
+    const { connection } = subscribed();
+    connection.received(500, frame);
+    expect(connection.ended?.code).toBe('PROTOCOL_VIOLATION');
+  });
+});
 
 describe('credit', () => {
   it('is written with the next frame if it is only periodic', () => {

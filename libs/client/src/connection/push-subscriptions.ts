@@ -1,4 +1,4 @@
-import { type Encodable, FRAME_SIZE_BYTES, type PushControl } from '@trunkline/protocol';
+import { type Encodable, FRAME_SIZE_BYTES, IDLE_FRAME_ID, type PushControl } from '@trunkline/protocol';
 import { holdMsOf } from './request-kinds.js';
 import type { SubscriptionRequest } from './subscription-request.js';
 
@@ -6,7 +6,7 @@ import type { SubscriptionRequest } from './subscription-request.js';
 const CREDIT_INTERVAL_MS = 250;
 /** A client that was throttled is likely to be throttled again, so it sends no background request for this long. */
 const AFTER_THROTTLE_MS = 60_000;
-const LOWEST_ID = -(2 ** 31);
+const LOWEST_ID = IDLE_FRAME_ID + 1;
 
 /** The result of OpenPush. */
 export interface PushTerms {
@@ -79,6 +79,16 @@ export class PushSubscriptions {
     this.#control({ subscriptionId: request.correlationId, creditBytes: request.owedBytes, stop: false }, !isUrgent);
     request.owedBytes = 0;
     request.creditedMs = nowMs;
+  }
+
+  /** Counts an idle frame as a response of each subscription that it lists. Returns false if one is unknown. */
+  idle(ids: readonly number[], nowMs: number): boolean {
+    for (const id of ids) {
+      const request = this.#byId.get(id);
+      if (request === undefined) return false;
+      request.respondedMs = request.sentMs = nowMs;
+    }
+    return true;
   }
 
   /** The broker has ended a subscription. */

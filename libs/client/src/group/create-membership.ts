@@ -24,7 +24,7 @@ interface MembershipRuntime {
   readonly lease?: SessionLease | undefined;
 }
 
-/** Creates a classic-protocol membership. It has its own connection, because the coordinator holds its joins. */
+/** Creates a classic-protocol membership. It joins on its own connection, because the coordinator holds joins. */
 export function createClassicMembership(
   cluster: Cluster,
   settings: GroupSettings,
@@ -35,15 +35,14 @@ export function createClassicMembership(
   const isCooperative = settings.assignors.every(({ protocol }) => protocol === 'cooperative');
   const machine = new ClassicMembership({ ...settings, isCooperative });
   const lease = settings.leaseMs === undefined ? undefined : new SessionLease(settings, settings.leaseMs);
-  const requester = new ClassicRequester(cluster, settings, topics, connectionName, lease);
-  const driver = new MembershipDriver<ClassicRequest, ClassicResponse>(
-    cluster,
-    settings.groupId,
-    machine,
-    requester,
-    owner,
-    connectionName,
-  );
+  const offerBatch = (): void => {
+    if (machine.mayHeartbeatEarly(driver.nowMs)) driver.step({ kind: 'wake', nowMs: driver.nowMs, isEarly: true });
+  };
+  const requester = new ClassicRequester(cluster, settings, topics, connectionName, { offerBatch }, lease);
+  const driver: MembershipDriver<ClassicRequest, ClassicResponse> = new MembershipDriver<
+    ClassicRequest,
+    ClassicResponse
+  >(cluster, settings.groupId, machine, requester, owner, connectionName);
   return { machine, driver, lease };
 }
 

@@ -32,7 +32,7 @@ export class MembershipDriver<Request, Response> {
     private readonly cluster: Cluster,
     private readonly groupId: string,
     private readonly machine: Membership<Request, Response>,
-    private readonly requester: { send(request: Request): Promise<Response> },
+    private readonly requester: { send(request: Request): Promise<Response>; close?(): void },
     private readonly owner: MembershipOwner,
     private readonly connectionName: ConnectionName,
   ) {}
@@ -59,6 +59,7 @@ export class MembershipDriver<Request, Response> {
     this.#isOver = true;
     this.#timer?.cancel();
     this.cluster.closeConnections(this.connectionName);
+    this.requester.close?.();
   }
 
   #perform(effect: MembershipEffect<Request>): void {
@@ -127,7 +128,8 @@ export class MembershipDriver<Request, Response> {
     this.#timer = undefined;
     const { wakeAtMs } = this.machine;
     if (this.#isOver || wakeAtMs === Infinity) return;
-    this.#timer = this.cluster.after(Math.max(0, wakeAtMs - this.nowMs), () =>
+    // Node rounds a delay down, and a timer that fires early would have to be set again.
+    this.#timer = this.cluster.after(Math.max(0, Math.ceil(wakeAtMs - this.nowMs)), () =>
       this.step({ kind: 'wake', nowMs: this.nowMs }),
     );
   }

@@ -1,18 +1,32 @@
 import { api } from '../api.js';
-import { int16, int32, nullable, string, struct } from '../schema.js';
+import { array, int16, int32, nullable, string, struct } from '../schema.js';
 
-const request = struct({
+/** The members that one request may name. */
+export const GROUP_HEARTBEAT_MEMBERS_MAX = 1_000;
+
+const member = struct({
+  /** Identifies the member's result, because results may be in any order. */
+  index: int32,
   groupId: string,
   generationId: int32,
   memberId: string,
   groupInstanceId: nullable(string),
-  /** How long the member may be silent while this connection is open. It never shortens the session. */
+  /** How long the member may be silent while this connection is open. It never shortens the session. 0: no lease. */
   leaseMs: int32,
 });
 
-const response = struct({ throttleTimeMs: int32, errorCode: int16 });
+const request = struct({
+  /** A member whose result is not ready after this time gets REQUEST_TIMED_OUT, so that it does not delay the others. */
+  timeoutMs: int32,
+  members: array(member),
+});
 
-/** GroupHeartbeat (30070): a Heartbeat (12) that also keeps a member in its classic group while its process is blocked. */
+const response = struct({ throttleTimeMs: int32, results: array(struct({ index: int32, errorCode: int16 })) });
+
+/**
+ * GroupHeartbeat (30070): the Heartbeat (12) of any number of classic group members. It can also keep a member in its
+ * group while its process is blocked.
+ */
 export const GroupHeartbeat = api({
   key: 30070,
   name: 'GroupHeartbeat',

@@ -2,6 +2,7 @@ import { ApiError, nodeId, type Clock, type Logger, type Crc32c } from '@trunkli
 import type { MetadataManager, QuorumMetadataLog } from '@trunkline/metadata';
 import { ERROR_CODES, errorCode, Fetch, type FetchRequest, type FetchResponse } from '@trunkline/protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
+import type { DelayedFetch } from '../../fetch/delayed-fetch.js';
 import type { FetchContext } from '../../fetch/fetch-sessions.js';
 import type { Fetches } from '../../fetch/fetches.js';
 import type { FetchingReplica, PartitionRead } from '../../fetch/partition-read.js';
@@ -75,6 +76,7 @@ const NO_BYTES: readonly Uint8Array[] = [];
  * `aborted_transactions` lists the aborted transactions among the batches (null for `read_uncommitted`).
  *
  * As a subscription, it ignores the session fields, and each run continues after the records of the previous one.
+ * After an empty run, idle frames may replace further empty responses (docs/internals/push.md).
  */
 export const fetch = handler<typeof Fetch, Dependencies>({
   api: Fetch,
@@ -91,8 +93,10 @@ export const fetch = handler<typeof Fetch, Dependencies>({
     if (fetching.error !== 'NONE') return sessionError(fetching.error);
     const allowedBytes = replica === undefined ? fetchAllowanceBytes(components.quotas, context) : Infinity;
     if (allowedBytes === 0) return withheld(request, fetching);
+    const idleWaitMs = subscribed?.mayIdle === true ? (context.push?.idleWaitMs ?? 0) : 0;
+    const isIdle = idleWaitMs > 0 && idleWaitMs > request.maxWaitMs;
     const requested = {
-      maxWaitMs: request.maxWaitMs,
+      maxWaitMs: isIdle ? idleWaitMs : request.maxWaitMs,
       minBytes: request.minBytes,
       maxBytes: Math.min(request.maxBytes, allowedBytes),
       readCommitted: request.isolationLevel === READ_COMMITTED,
@@ -102,10 +106,15 @@ export const fetch = handler<typeof Fetch, Dependencies>({
       rack: request.rackId,
     };
     const startedMs = subscribed === undefined ? 0 : components.clock.monotonicMs();
-    const reads = components.fetches.run(fetching, requested, context);
+    const reads = components.fetches.run(
+      fetching,
+      requested,
+      context,
+      isIdle ? reportAsIdle(request, context) : undefined,
+    );
     const response = (done: readonly PartitionRead[]): FetchResponse => {
       if (subscribed !== undefined) {
-        context.subscription!.repeats = subscribed.advance(done, components.clock.monotonicMs() - startedMs);
+        context.subscription!.repeats = subscribed.advance(done, components.clock.monotonicMs() - startedMs, isIdle);
       }
       return buildResponse(fetching, done, { request, components, context, replica });
     };
@@ -117,6 +126,18 @@ export const fetch = handler<typeof Fetch, Dependencies>({
     responses: failedInEach(request, errorCode(error.code)),
   }),
 });
+
+function reportAsIdle(
+  { maxWaitMs }: FetchRequest,
+  { push, correlationId }: RequestContext,
+): (parked: DelayedFetch) => void {
+  return (parked) =>
+    push?.addIdleRun(correlationId, {
+      intervalMs: maxWaitMs,
+      isIdle: () => parked.checkIdle(),
+      respond: () => parked.stop(),
+    });
+}
 
 function subscribedFetchOf(
   request: FetchRequest,

@@ -1,11 +1,15 @@
 import { type Clock, type Timer, takeFirst } from '@trunkline/kernel';
-import { DEFERRABLE_BIT, PushControl, encodeSubscriptionEnd } from '@trunkline/protocol';
-import type { PushControls } from '../request-context.js';
+import { DEFERRABLE_BIT, PushControl, encodeIdleFrame, encodeSubscriptionEnd } from '@trunkline/protocol';
+import type { ServerLimits } from '../../config/server-limits.js';
+import type { IdleRun, PushControls } from '../request-context.js';
 import { apiKeyOf, type ConnectionInfo, type Outcome, type Routing, type SubscribedRequest } from '../routing.js';
 import type { Scheduler } from '../scheduler.js';
+import { IdleReporter } from './idle-reporter.js';
 
 /** The subscriptions that one connection may have at a time. */
 export const SUBSCRIPTIONS_MAX = 500;
+
+const IDLE_WAIT_MS_MAX = 150_000;
 
 /** Passed to `abort`, which would otherwise create an exception with a stack trace. */
 const STOPPED = 'the subscription has ended';
@@ -15,6 +19,7 @@ export interface PushHost {
   readonly router: Routing;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
+  readonly limits: Pick<ServerLimits, 'idleMsMax'>;
   nextConnectionId(): number;
 }
 
@@ -50,6 +55,8 @@ export class PushSession implements PushControls {
   /** The estimated heap that the subscriptions hold between runs. */
   heapBytes = 0;
   #windowBytes = 0;
+  /** Set if the client accepts idle frames. */
+  #idle: IdleReporter | undefined;
   readonly #subscriptions = new Map<number, Subscription>();
   /** The subscriptions that have credit and are not running, in the order in which they got there. */
   #ready: Subscription[] = [];
@@ -71,8 +78,25 @@ export class PushSession implements PushControls {
     return false;
   }
 
-  open(windowBytes: number): void {
+  /** Only the credit for a response shows that the client is alive, so one is sent well within the idle timeout. */
+  get idleWaitMs(): number {
+    return this.#idle === undefined ? 0 : Math.min(IDLE_WAIT_MS_MAX, Math.floor(this.host.limits.idleMsMax / 4));
+  }
+
+  open(windowBytes: number, acceptsIdleFrames = false): void {
     this.#windowBytes = windowBytes;
+    if (!acceptsIdleFrames) return;
+    this.#idle = new IdleReporter(this.host.clock, {
+      mayRun: (id) => this.#mute === undefined && this.connection.mayRun(this.#subscriptions.get(id)!.frame),
+      report: (ids) => {
+        const frame = encodeIdleFrame(ids);
+        this.connection.write([frame], frame.byteLength, false);
+      },
+    });
+  }
+
+  addIdleRun(id: number, run: IdleRun): void {
+    if (this.#subscriptions.has(id)) this.#idle?.add(id, run);
   }
 
   /** Whether this frame starts or controls a subscription, and so must go to {@link accept}. */
@@ -126,6 +150,7 @@ export class PushSession implements PushControls {
   /** Call when the connection has closed. */
   close(): void {
     this.#mute?.timer.cancel();
+    this.#idle?.close();
     for (const subscription of this.#subscriptions.values()) this.#remove(subscription);
   }
 
@@ -168,6 +193,7 @@ export class PushSession implements PushControls {
   #onOutcome(subscription: Subscription, outcome: Outcome): void {
     subscription.isRunning = false;
     if (this.#subscriptions.get(subscription.id) !== subscription) return;
+    this.#idle?.remove(subscription.id);
     if (outcome.kind === 'close') return this.connection.reject(outcome.why);
     if (outcome.muteMs) this.#muteFor(outcome.muteMs);
     if (outcome.kind === 'none') return this.#end(subscription);
@@ -196,6 +222,7 @@ export class PushSession implements PushControls {
 
   #remove(subscription: Subscription): void {
     this.#subscriptions.delete(subscription.id);
+    this.#idle?.remove(subscription.id);
     this.#ready = this.#ready.filter((other) => other !== subscription);
     this.heapBytes -= subscription.request.heapBytes;
     this.host.router.heap.give(subscription.request.heapBytes);

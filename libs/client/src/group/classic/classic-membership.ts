@@ -109,6 +109,11 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
     }
   }
 
+  /** Of any two members, one is due within half an interval when the other is due, so their heartbeats align. */
+  mayHeartbeatEarly(nowMs: number): boolean {
+    return this.#isMember && !this.hasRequestInFlight && this.heartbeatAtMs - nowMs <= this.options.heartbeatMs / 2;
+  }
+
   protected override get sessionExpiresAtMs(): number {
     return Math.max(super.sessionExpiresAtMs, this.#reportedOverdueMs + this.options.heartbeatMs);
   }
@@ -125,7 +130,8 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
         this.#join('the member is starting');
         break;
       case 'wake':
-        this.#onWake(input.nowMs);
+        if (input.isEarly !== true) this.#onWake(input.nowMs);
+        else if (this.mayHeartbeatEarly(input.nowMs)) this.#heartbeat();
         break;
       case 'response':
         if (!this.isCurrent(input.id)) return;

@@ -3,6 +3,7 @@ import type { BrokerResponse, BodyOf, Cluster, ConnectionName } from '../../clus
 import { KafkaError } from '../../error.js';
 import type { ClassicRequest, ClassicResponse } from './classic-requests.js';
 import type { GroupSettings } from '../group-options.js';
+import { type BatchedMember, HeartbeatBatcher, type MemberHeartbeat, errorCodeAt } from './heartbeat-batcher.js';
 import type { SessionLease } from './session-lease.js';
 import { assignedIn, peersOf, protocolsOf, runAssignor } from './subscription.js';
 import type { GroupTopics } from '../group-topics.js';
@@ -15,18 +16,38 @@ export const LOOKUP_TIMEOUT_MS = 3_000;
 /** A short timeout for LeaveGroup, so that it does not delay shutdown. */
 const LEAVE_TIMEOUT_MS = 5_000;
 
+type HeartbeatRequest = Extract<ClassicRequest, { api: 'heartbeat' | 'sync' }>;
+
 /** Sends a classic member's requests and translates the responses for its state machine. It makes no decisions. */
 export class ClassicRequester {
+  readonly #batcher: HeartbeatBatcher;
+  /** Whether the coordinator served GroupHeartbeat at the last check. */
+  #hasGroupHeartbeat = false;
+  #hasOwnConnection = false;
+  #requestCount = 0;
+  #hasLeft = false;
+  #isClosed = false;
+
   constructor(
     private readonly cluster: Cluster,
     private readonly settings: GroupSettings,
     private readonly topics: GroupTopics,
-    /** A dedicated connection: the coordinator holds joins and syncs, which would block other requests. */
+    /** For the requests that the coordinator holds, which would block others. It closes once heartbeats are batched. */
     private readonly connectionName: ConnectionName,
+    private readonly member: BatchedMember,
     private readonly lease?: SessionLease,
-  ) {}
+  ) {
+    this.#batcher = HeartbeatBatcher.of(cluster);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#requestCount += 1;
+    this.#batcher.remove(this.member, this.lease !== undefined && !this.#hasLeft);
+  }
 
   send(request: ClassicRequest): Promise<ClassicResponse> {
+    this.#requestCount += 1;
     switch (request.api) {
       case 'join':
         return this.#join(request);
@@ -43,7 +64,7 @@ export class ClassicRequester {
 
   async #join(request: Extract<ClassicRequest, { api: 'join' }>): Promise<ClassicResponse> {
     const { groupId, assignors, rack } = this.settings;
-    if (this.lease !== undefined) await this.#negotiate(this.lease, request.timeoutMs);
+    await this.#negotiate(request.timeoutMs);
     const { sessionTimeoutMs, rebalanceTimeoutMs } = this.lease?.timeouts ?? this.settings;
     const body = {
       groupId,
@@ -98,38 +119,67 @@ export class ClassicRequester {
     return { api: 'sync', assigned: assignedIn(response.assignment) };
   }
 
-  async #heartbeat(request: Extract<ClassicRequest, { api: 'heartbeat' }>): Promise<ClassicResponse> {
-    this.#check(await this.#sendHeartbeat(request), 'heartbeat');
+  async #heartbeat(request: HeartbeatRequest): Promise<ClassicResponse> {
+    const requestNumber = this.#requestCount;
+    if (this.#hasGroupHeartbeat) this.#batcher.offerBatch(this.member);
+    const nodeId = await this.#coordinator(request.timeoutMs);
+    const batchedCode = await this.#sendBatchedHeartbeat(nodeId, request);
+    // Otherwise the member has ended, or a join is using its connection. The state machine ignores the result.
+    if (requestNumber !== this.#requestCount) throw new KafkaError('ABORTED', 'the heartbeat was superseded');
+    if (batchedCode === 0 && this.#hasOwnConnection) {
+      this.#hasOwnConnection = false;
+      this.cluster.closeConnections(this.connectionName);
+    }
+    const needsOwn = batchedCode === undefined || batchedCode === REQUEST_TIMED_OUT;
+    this.#check(needsOwn ? await this.#sendHeartbeat(request) : batchedCode, 'heartbeat');
     return { api: 'heartbeat' };
   }
 
-  /** Returns the error code. */
-  async #sendHeartbeat(request: Extract<ClassicRequest, { api: 'heartbeat' | 'sync' }>): Promise<number> {
-    const { groupId, instanceId = null } = this.settings;
+  /** Returns the error code, or undefined if the coordinator does not serve GroupHeartbeat. */
+  async #sendBatchedHeartbeat(nodeId: number, request: HeartbeatRequest): Promise<number | undefined> {
+    if (!this.#hasGroupHeartbeat || this.#isClosed) return undefined;
+    try {
+      return await this.#batcher.send(this.member, nodeId, this.#heartbeatOf(request), request.timeoutMs);
+    } catch (reason) {
+      if (!isUnsupported(reason)) throw reason; // Otherwise an earlier release has just taken over.
+      return undefined;
+    }
+  }
+
+  /** Sends a heartbeat on the member's own connection, and returns the error code. */
+  async #sendHeartbeat(request: HeartbeatRequest): Promise<number> {
     const { generation, memberId, timeoutMs } = request;
-    const body = { groupId, generationId: generation, memberId, ...this.#instance };
-    if (this.lease !== undefined) await this.#negotiate(this.lease, timeoutMs);
-    if (this.lease?.isSupported === true) {
-      const leased = { ...body, groupInstanceId: instanceId, leaseMs: this.lease.leaseMs };
+    await this.#negotiate(timeoutMs);
+    if (this.#hasGroupHeartbeat) {
+      const body = { timeoutMs, members: [{ index: 0, ...this.#heartbeatOf(request) }] };
       try {
-        return (await this.#call(GroupHeartbeat, leased, timeoutMs, 0)).body.errorCode;
+        return errorCodeAt((await this.#call(GroupHeartbeat, body, timeoutMs, 0)).body.results, 0);
       } catch (reason) {
-        if (!isUnsupported(reason)) throw reason; // Otherwise an earlier release has just taken over.
+        if (!isUnsupported(reason)) throw reason;
       }
     }
+    const body = { groupId: this.settings.groupId, generationId: generation, memberId, ...this.#instance };
     return (await this.#call(Heartbeat, body, timeoutMs, STATIC_SINCE.heartbeat)).body.errorCode;
   }
 
+  #heartbeatOf({ generation, memberId }: HeartbeatRequest): MemberHeartbeat {
+    const { groupId, instanceId: groupInstanceId = null } = this.settings;
+    return { groupId, generationId: generation, memberId, groupInstanceId, leaseMs: this.lease?.leaseMs ?? 0 };
+  }
+
   /** Support changes during a rolling upgrade. On an open connection, this check sends nothing. */
-  async #negotiate(lease: SessionLease, timeoutMs: number): Promise<void> {
+  async #negotiate(timeoutMs: number): Promise<void> {
     const nodeId = await this.#coordinator(timeoutMs);
+    this.#hasOwnConnection = true;
     try {
       await this.cluster.versionOf(nodeId, GroupHeartbeat, { timeoutMs, connectionName: this.connectionName });
-      lease.isSupported = true;
+      this.#hasGroupHeartbeat = true;
     } catch (reason) {
       if (!isUnsupported(reason)) throw reason;
-      lease.isSupported = false;
+      this.#hasGroupHeartbeat = false;
+      this.#batcher.remove(this.member, false);
     }
+    if (this.lease !== undefined) this.lease.isSupported = this.#hasGroupHeartbeat;
   }
 
   /** The timeout of a join or sync, plus the time that the lease adds to a rebalance. */
@@ -147,6 +197,7 @@ export class ClassicRequester {
     });
     this.#check(response.errorCode, 'leave');
     for (const { errorCode } of response.members) this.#check(errorCode, 'leave');
+    this.#hasLeft = true;
     return { api: 'leave' };
   }
 
@@ -166,6 +217,7 @@ export class ClassicRequester {
     staticSince: number,
   ): Promise<BrokerResponse<A>> {
     const nodeId = await this.#coordinator(timeoutMs);
+    this.#hasOwnConnection = true;
     const versionMin = this.settings.instanceId === undefined ? {} : { versionMin: staticSince };
     return await this.cluster.request({ kind: 'node', nodeId }, api, body, {
       timeoutMs,
@@ -191,6 +243,7 @@ export class ClassicRequester {
   }
 }
 
+const REQUEST_TIMED_OUT = 7;
 const INVALID_SESSION_TIMEOUT = 26;
 const MEMBER_ID_REQUIRED = 79;
 const FENCED_INSTANCE_ID = 82;

@@ -113,6 +113,11 @@ export class CommitQueue {
     return { memberId, generation, instanceId, offsets: [...values.values()].map(({ offset }) => offset) };
   }
 
+  /** Whether `next` has nothing to send or settle. */
+  get isEmpty(): boolean {
+    return this.#values.size === 0 && this.#waiting.length === 0;
+  }
+
   /** When to call `next` again if nothing else happens. */
   get wakeAtMs(): number {
     let wakeAtMs = Infinity;

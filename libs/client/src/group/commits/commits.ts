@@ -66,6 +66,7 @@ export class Commits {
 
   /** Sends whatever is due. Call it whenever the membership changes. */
   pump(): void {
+    if (this.#queue.isEmpty && this.#leaving.length === 0) return this.#scheduleWake();
     const batch = this.#queue.next(this.membership(), this.#nowMs());
     if (batch !== undefined) void this.#send(batch);
     this.#leaving = this.#leaving.filter(({ partitions, resolve }) => {

@@ -27,7 +27,9 @@ export const GROUP_RULES: readonly Rule[] = [
   requires(JoinGroup, requireMembership),
   requires(SyncGroup, requireMembership),
   requires(Heartbeat, requireMembership),
-  requires(GroupHeartbeat, requireMembership),
+  rule(GroupHeartbeat, (request, call) =>
+    handleAllowed(request, call, 'members', 'results', ({ groupId }) => call.access.check('Read', 'Group', groupId)),
+  ),
   requires(LeaveGroup, requireMembership),
   // The handler filters the topics that a regular expression matches.
   requires(ConsumerGroupHeartbeat, requireSubscription),

@@ -1,0 +1,37 @@
+import { StallDetector } from '@trunkline/bus/engine';
+import type { Cluster } from '@trunkline/client';
+
+/** One user's hold on a detector. */
+export interface SharedStallDetector {
+  readonly detector: StallDetector;
+  /** The last release stops the detector's timer. */
+  release(): void;
+}
+
+interface Entry {
+  readonly detector: StallDetector;
+  readonly users: Set<SharedStallDetector>;
+}
+
+const entriesByCluster = new WeakMap<Cluster, Map<number, Entry>>();
+
+/** A stall affects the whole process, so the members of a client that have the same timeout need only one timer. */
+export function shareStallDetector(cluster: Cluster, timeoutMs: number): SharedStallDetector {
+  const entries = entriesByCluster.get(cluster) ?? new Map<number, Entry>();
+  entriesByCluster.set(cluster, entries);
+  const entry = entries.get(timeoutMs) ?? {
+    detector: new StallDetector(cluster.ports.clock, timeoutMs),
+    users: new Set(),
+  };
+  entries.set(timeoutMs, entry);
+  const user: SharedStallDetector = {
+    detector: entry.detector,
+    release: () => {
+      if (!entry.users.delete(user) || entry.users.size > 0) return;
+      entry.detector.close();
+      entries.delete(timeoutMs);
+    },
+  };
+  entry.users.add(user);
+  return user;
+}
