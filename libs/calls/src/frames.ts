@@ -12,7 +12,7 @@ export interface RequestFrame extends OfRequest {
   readonly remainingMs: number;
   /** The id of the running request to the same call whose handler sends this one, or `''`. */
   readonly parent: string;
-  /** It has waited before, so it goes to the front of the queue. */
+  /** It has waited before, so it is queued ahead of the requests that have not. */
   readonly isResent: boolean;
   /** The message, which only the bus reads. */
   readonly body: Uint8Array;

@@ -6,13 +6,15 @@ import type { RoutedRequest } from './routed-request.js';
 
 /** Accounts for the router's own objects, so that empty requests are bounded too. */
 const OVERHEAD_BYTES = 512;
+/** Resent requests count up from 0, and the others from here. */
+const FIRST_ORDER = 2 ** 52;
 
 /** Who may start a request: any responder, the owner of its key, or nobody until its key has an owner. */
 export type Destination = 'any' | AttachedResponder | 'nobody';
 
 /** The requests of one call that wait for a slot, oldest first. A removed request leaves its line lazily. */
 export class RequestQueue {
-  #lines = new Map<Destination, Deque<RoutedRequest>>();
+  #lines = new Map<Destination, Line>();
   #size = 0;
   #lastOrder = 0;
 
@@ -34,9 +36,8 @@ export class RequestQueue {
     request.frame = { ...frame, body: new Uint8Array(frame.body), key: frame.key && new Uint8Array(frame.key) };
     this.#size += 1;
     this.#lastOrder += 1;
-    request.order = frame.isResent ? -this.#lastOrder : this.#lastOrder;
-    if (frame.isResent) this.#line(destination).unshift(request);
-    else this.#line(destination).push(request);
+    request.order = frame.isResent ? this.#lastOrder : FIRST_ORDER + this.#lastOrder;
+    this.#line(destination).push(request);
     return true;
   }
 
@@ -51,17 +52,14 @@ export class RequestQueue {
   /** The oldest request that this responder may start. */
   firstFor(responder: AttachedResponder): RoutedRequest | undefined {
     if (this.#size === 0) return undefined;
-    const shared = this.#first('any');
-    const own = this.#first(responder);
+    const shared = this.#lines.get('any')?.first();
+    const own = this.#lines.get(responder)?.first();
     return shared === undefined || (own !== undefined && own.order < shared.order) ? own : shared;
   }
 
   /** All requests with their destinations. */
   snapshot(): (readonly [Destination, readonly RoutedRequest[]])[] {
-    return [...this.#lines].map(([destination, line]) => {
-      line.retain(({ frame }) => frame !== undefined);
-      return [destination, [...line]];
-    });
+    return [...this.#lines].map(([destination, line]) => [destination, line.snapshot()]);
   }
 
   /** Assigns every request again, after the owners of keys have changed. */
@@ -73,17 +71,39 @@ export class RequestQueue {
     }
   }
 
-  #first(destination: Destination): RoutedRequest | undefined {
-    const line = this.#lines.get(destination);
-    while (line?.isEmpty === false && line.peek()!.frame === undefined) line.shift();
-    return line?.peek();
-  }
-
-  #line(destination: Destination): Deque<RoutedRequest> {
+  #line(destination: Destination): Line {
     let line = this.#lines.get(destination);
-    if (line === undefined) this.#lines.set(destination, (line = new Deque()));
+    if (line === undefined) this.#lines.set(destination, (line = new Line()));
     return line;
   }
+}
+
+/** The requests for one destination. The resent ones come first, and each kind keeps its order of arrival. */
+class Line {
+  readonly #resent = new Deque<RoutedRequest>();
+  readonly #others = new Deque<RoutedRequest>();
+
+  get length(): number {
+    return this.#resent.length + this.#others.length;
+  }
+
+  push(request: RoutedRequest): void {
+    (request.order < FIRST_ORDER ? this.#resent : this.#others).push(request);
+  }
+
+  first(): RoutedRequest | undefined {
+    return firstQueued(this.#resent) ?? firstQueued(this.#others);
+  }
+
+  snapshot(): RoutedRequest[] {
+    for (const requests of [this.#resent, this.#others]) requests.retain(({ frame }) => frame !== undefined);
+    return [...this.#resent, ...this.#others];
+  }
+}
+
+function firstQueued(requests: Deque<RoutedRequest>): RoutedRequest | undefined {
+  while (!requests.isEmpty && requests.peek()!.frame === undefined) requests.shift();
+  return requests.peek();
 }
 
 function bytesOf({ body, key }: RequestFrame): number {

@@ -53,10 +53,8 @@ export class CallRouter {
     if (frame.kind === 'find') return this.#find(peer, frame, nowMs);
     if (frame.kind === 'cancel') return this.#cancel(peer, frame.id);
     if (frame.kind === 'attach') return this.#attach(peer, frame, nowMs);
-    if (frame.kind === 'check') {
-      const absentMs = this.#absentSinceMs === undefined ? -1 : Math.max(0, Math.floor(nowMs - this.#absentSinceMs));
-      return peer.send({ kind: 'presence', call: this.call, absentMs });
-    }
+    if (frame.kind === 'check')
+      return peer.send({ kind: 'presence', call: this.call, absentMs: this.#absentMs(nowMs) });
     const responder = this.#responders.of(peer);
     if (responder === undefined) return;
     if (frame.kind === 'reply') return this.#reply(responder, frame, nowMs);
@@ -275,12 +273,18 @@ export class CallRouter {
 
   #respondersChanged(nowMs: number): void {
     if (!this.#responders.isAnyPresent) {
-      this.#absentSinceMs ??= nowMs;
+      this.#absentSinceMs = nowMs;
       return this.#refuseQueued('absent');
     }
     this.#absentSinceMs = undefined;
     this.#queue.reassign((frame) => this.#destinationOf(frame));
     for (const responder of this.#responders.all) this.#fill(responder, nowMs);
+  }
+
+  /** The count starts when the last responder has stopped, because its successor may start only then. */
+  #absentMs(nowMs: number): number {
+    if (this.#absentSinceMs === undefined) return -1;
+    return this.#responders.all.length > 0 ? 0 : Math.max(0, Math.floor(nowMs - this.#absentSinceMs));
   }
 
   get #isFull(): boolean {

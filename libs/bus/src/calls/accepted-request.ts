@@ -46,7 +46,8 @@ export function acceptRequest(
   }
   const id = delivery instanceof RoutedRequest ? delivery.route.id : fromUtf8(idBytes);
   const isExpired = (remainingMsOf(clock, delivery) ?? Infinity) <= 0;
-  if (isExpired || cancellations.wasCancelled(id, delivery)) {
+  const isAborted = delivery instanceof RoutedRequest && delivery.isCancelled;
+  if (isExpired || isAborted || cancellations.wasCancelled(id, delivery)) {
     consumer.journal?.record(consumer, delivery, isExpired ? 'expired' : 'cancelled');
     consumer.counters.expired += 1;
     return undefined;

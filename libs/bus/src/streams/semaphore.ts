@@ -2,11 +2,22 @@
 export class Semaphore {
   #inUse = 0;
   readonly #waiting = new Set<() => void>();
+  readonly #listeners = new Set<() => void>();
 
   constructor(readonly max: number) {}
 
   get inUse(): number {
     return this.#inUse;
+  }
+
+  get available(): number {
+    return this.max - this.#inUse;
+  }
+
+  /** Calls `listener` after each release. Returns a function that removes it. */
+  onRelease(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
   }
 
   /** Resolves with a function that releases the permit, or with undefined if `signal` is aborted first. */
@@ -34,6 +45,7 @@ export class Semaphore {
       isReleased = true;
       this.#inUse -= 1;
       this.#wakeNext();
+      for (const listener of this.#listeners) listener();
     };
   }
 

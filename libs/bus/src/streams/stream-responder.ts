@@ -79,7 +79,7 @@ class StreamResponder {
         order: 'none',
         concurrency: options.concurrency ?? this.deps.limits.concurrency,
         from: 'earliest',
-        route: deps.routes.subscription,
+        route: (subscription, deliver) => deps.routes.subscription(subscription, deliver, deps.streamSlots),
         finishing: this.#unacknowledged,
         channels: channelsOf(call),
         control: [call.name],

@@ -10,6 +10,8 @@ import {
   wrapEngine,
 } from '@trunkline/bus/engine';
 
+type RouterFrame = Parameters<CallLinkListener['receive']>[0];
+
 /** An engine whose requests travel through their channels, as on Apache Kafka or in an earlier release. */
 export function withoutRouters(engine: AnyEngine): AdaptedEngine {
   return withRouting(engine, () => undefined);
@@ -20,7 +22,11 @@ export class CuttableLink {
   readonly engine: AdaptedEngine;
   /** While true, the frames from the routers are lost. */
   isDroppingFrames = false;
+  /** While true, a lookup of a call's other responders never ends, as with a frozen coordinator. */
+  areLookupsHanging = false;
   readonly #calls = new Set<string>();
+  readonly #received = new Map<RouterFrame['kind'], number>();
+  #unread: RouterFrame[] | undefined;
   #link: CallLink | undefined;
   #listener: CallLinkListener | undefined;
   #connect: (() => CallLink) | undefined;
@@ -28,9 +34,15 @@ export class CuttableLink {
   constructor(engine: AnyEngine) {
     this.engine = withRouting(engine, (routing) => ({
       ...routing,
+      unroutedMembers: (call, group) =>
+        this.areLookupsHanging ? new Promise(() => {}) : routing.unroutedMembers(call, group),
       connect: (id, listener) => {
         this.#listener = listener;
-        const receive: CallLinkListener['receive'] = (frame) => void (this.isDroppingFrames || listener.receive(frame));
+        const receive = (frame: RouterFrame): void => {
+          this.#received.set(frame.kind, this.received(frame.kind) + 1);
+          if (this.#unread !== undefined) this.#unread.push(frame);
+          else if (!this.isDroppingFrames) listener.receive(frame);
+        };
         this.#connect = () => routing.connect(id, { ...listener, receive });
         this.#link = this.#connect();
         return {
@@ -40,6 +52,22 @@ export class CuttableLink {
         };
       },
     }));
+  }
+
+  /** How many frames of a kind have arrived from the routers. */
+  received(kind: RouterFrame['kind']): number {
+    return this.#received.get(kind) ?? 0;
+  }
+
+  /** Until `thaw`, the frames from the routers stay unread, as in the socket of a stopped process. */
+  freeze(): void {
+    this.#unread = [];
+  }
+
+  thaw(): void {
+    const frames = this.#unread ?? [];
+    this.#unread = undefined;
+    for (const frame of frames) this.#listener?.receive(frame);
   }
 
   /** To the routers, the process has died. */

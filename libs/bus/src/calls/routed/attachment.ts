@@ -80,6 +80,12 @@ export class Attachment {
     this.#answered.changed();
   }
 
+  /** Another attachment of this process takes over, and receives the router's answers. */
+  release(): void {
+    this.#reset();
+    this.#answered.changed();
+  }
+
   detach(): void {
     this.#reset();
     this.connection.send({ kind: 'detach', call: this.connection.call });

@@ -15,6 +15,7 @@ import { CallConnection } from './call-connection.js';
 import { CallRecorder } from './call-recorder.js';
 import { MessageEncoder } from './message-codec.js';
 import { RecentReplies } from './recent-replies.js';
+import type { SharedLimit } from './responder-slots.js';
 import { RoutedCaller, type RoutedCallerDependencies } from './routed-caller.js';
 import type { OutgoingRequest, RequestRoute } from './routed-exchange.js';
 import { RoutedSubscription, type RoutedSubscriptionDependencies } from './routed-subscription.js';
@@ -68,10 +69,16 @@ export class CallRoutes {
   }
 
   /** Returns undefined if the engine has no routers. Call `open` on the result. */
-  readonly subscription = (options: SubscriptionOptions, deliver: Deliver): RoutedSubscription | undefined => {
+  readonly subscription = (
+    options: SubscriptionOptions,
+    deliver: Deliver,
+    shared?: SharedLimit,
+  ): RoutedSubscription | undefined => {
     const call = this.#open(options.channels[0]!);
     if (call === undefined) return undefined;
-    return (call.responder = new RoutedSubscription(this.#deps, call.connection, options, deliver));
+    const responder = new RoutedSubscription(this.#deps, call.connection, options, deliver, shared);
+    if (call.responder?.isClosed === false) responder.replace(call.responder);
+    return (call.responder = responder);
   };
 
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {

@@ -1,6 +1,13 @@
 import { Deque } from '@trunkline/kernel';
 import type { Deliver, Delivery, FinishingDeliveries } from '../../core/engine.js';
 
+/** A limit that several responders share, such as the open streams of a process. */
+export interface SharedLimit {
+  readonly available: number;
+  /** Returns a function that removes the listener. */
+  onRelease(listener: () => void): () => void;
+}
+
 /** Shares one responder's concurrency between its router and the requests that it reads from the call's channel. */
 export class ResponderSlots {
   /** The routed requests in a slot of their own, which the router counts too. */
@@ -11,13 +18,16 @@ export class ResponderSlots {
   readonly finishing: FinishingDeliveries;
   readonly #fromChannel = new Set<Delivery>();
   readonly #waiting = new Deque<() => void>();
+  readonly #stopListening: (() => void) | undefined;
   #starting = 0;
 
   constructor(
     private readonly concurrency: number,
     private readonly finished: FinishingDeliveries | undefined,
+    private readonly shared: SharedLimit | undefined,
     private readonly onFreed: () => void,
   ) {
+    this.#stopListening = shared?.onRelease(onFreed);
     let listener = (): void => {};
     finished?.onIncrease(() => {
       this.freed();
@@ -33,7 +43,17 @@ export class ResponderSlots {
 
   /** The slots that are left for the router. The channel's requests come first, because they have no other responder. */
   get forRouter(): number {
+    if (this.shared?.available === 0) return 0;
     return Math.max(0, this.concurrency - this.overdue - this.#channelRuns - this.#waiting.length);
+  }
+
+  /** Whether a further routed request can start. `unstarted` of the routed ones have yet to take from the shared limit. */
+  admits(unstarted: number): boolean {
+    return this.routed < this.forRouter && unstarted < (this.shared?.available ?? Infinity);
+  }
+
+  get areAllTaken(): boolean {
+    return this.routed + this.overdue + this.#channelRuns >= this.concurrency;
   }
 
   isRunning(delivery: Delivery): boolean {
@@ -42,7 +62,7 @@ export class ResponderSlots {
 
   /** Runs a request from the channel once a slot is free. */
   async run(delivery: Delivery, deliver: Deliver): Promise<void> {
-    if (!this.#waiting.isEmpty || !this.#hasFreeSlot) {
+    if (!this.#waiting.isEmpty || this.areAllTaken) {
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
       this.#starting -= 1;
     }
@@ -57,18 +77,18 @@ export class ResponderSlots {
 
   /** Call it after lowering a count. */
   freed(): void {
-    while (!this.#waiting.isEmpty && this.#hasFreeSlot) {
+    while (!this.#waiting.isEmpty && !this.areAllTaken) {
       this.#starting += 1;
       this.#waiting.shift()!();
     }
     this.onFreed();
   }
 
-  get #channelRuns(): number {
-    return this.#starting + Math.max(0, this.#fromChannel.size - (this.finished?.count ?? 0));
+  close(): void {
+    this.#stopListening?.();
   }
 
-  get #hasFreeSlot(): boolean {
-    return this.routed + this.overdue + this.#channelRuns < this.concurrency;
+  get #channelRuns(): number {
+    return this.#starting + Math.max(0, this.#fromChannel.size - (this.finished?.count ?? 0));
   }
 }

@@ -28,6 +28,8 @@ export interface RoutedCallerDependencies extends Pick<BusContext, 'clock' | 'lo
 /** Sends the requests of one call to its router. It owns them: after a loss it finds them again, or sends them again. */
 export class RoutedCaller implements ExchangeOwner {
   readonly #exchanges = new InFlightMap<string, RoutedExchange>();
+  /** The requests that were given up while the connection was down. */
+  readonly #unsentCancels: string[] = [];
   readonly #call: string;
   #absenceTimer: Timer | undefined;
   #isCheckingAbsence = false;
@@ -60,12 +62,15 @@ export class RoutedCaller implements ExchangeOwner {
   end(exchange: RoutedExchange, isCancelled: boolean): void {
     const { id } = exchange.request;
     if (isCancelled && exchange.state === 'sent') this.connection.send({ kind: 'cancel', call: this.#call, id });
+    if (isCancelled && exchange.state === 'unknown' && this.#remainingMs(exchange) > 0) this.#unsentCancels.push(id);
     exchange.state = 'ended';
     this.#exchanges.delete(id);
   }
 
   connectionChanged(): void {
     const { state, error } = this.connection;
+    if (state !== 'down')
+      for (const id of this.#unsentCancels.splice(0)) this.connection.send({ kind: 'cancel', call: this.#call, id });
     for (const exchange of this.#exchanges.values()) {
       if (exchange.state === 'ended') continue;
       if (exchange.state === 'sent') exchange.state = 'unknown';
@@ -181,19 +186,26 @@ export class RoutedCaller implements ExchangeOwner {
   }
 
   async #checkAbsence(): Promise<void> {
+    this.#absenceTimer ??= this.deps.clock.after(ABSENCE_POLL_MS, this.#pollAbsence);
     if (this.#isCheckingAbsence) return;
     this.#isCheckingAbsence = true;
-    this.#absenceTimer?.cancel();
     const hasUnrouted = await this.unrouted.check();
     this.#isCheckingAbsence = false;
     this.#isGroupEmpty = hasUnrouted === false;
     if (hasUnrouted === true) for (const exchange of this.#absent()) this.#useChannel(exchange);
     this.connection.send({ kind: 'check', call: this.#call });
-    if (this.#absent().length === 0) return;
-    this.#absenceTimer = this.deps.clock.after(ABSENCE_POLL_MS, () => {
-      if (this.#absent().length > 0) void this.#checkAbsence();
-    });
   }
+
+  readonly #pollAbsence = (): void => {
+    this.#absenceTimer = undefined;
+    if (this.#absent().length === 0) return;
+    if (this.#isCheckingAbsence) {
+      // A slow lookup of the group must not hide a responder that has attached.
+      this.#isGroupEmpty = false;
+      this.connection.send({ kind: 'check', call: this.#call });
+    }
+    void this.#checkAbsence();
+  };
 
   #absent(): RoutedExchange[] {
     return this.#exchanges.values().filter(({ state }) => state === 'absent');

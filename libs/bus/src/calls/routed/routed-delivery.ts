@@ -28,7 +28,8 @@ export interface ReplyRoute {
   readonly id: string;
   readonly owner: string;
   readonly isBorrowing: boolean;
-  /** On this process's monotonic clock. */
+  /** Both times are on this process's monotonic clock. */
+  readonly arrivedMs: number;
   readonly deadlineMs: number;
   /** Sends `reply` before the run has ended. The run keeps its slot. */
   readonly replyEarly: (request: RoutedRequest) => void;

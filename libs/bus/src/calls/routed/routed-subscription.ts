@@ -1,5 +1,5 @@
 import type { AbortFrame, DeliverFrame, ProbeFrame } from '@trunkline/calls';
-import { InFlightMap } from '@trunkline/kernel';
+import { InFlightMap, soon } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { Deliver, Delivery, Subscription, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
 import { HEADER } from '../../core/headers.js';
@@ -9,7 +9,7 @@ import type { CallConnection } from './call-connection.js';
 import type { CallRecorder } from './call-recorder.js';
 import { type MessageEncoder, decodeMessage } from './message-codec.js';
 import type { RecentReplies } from './recent-replies.js';
-import { ResponderSlots } from './responder-slots.js';
+import { ResponderSlots, type SharedLimit } from './responder-slots.js';
 import { RoutedRequest } from './routed-delivery.js';
 
 const ATTACH_TIMEOUT_MS = 30_000;
@@ -31,10 +31,15 @@ export class RoutedSubscription implements Subscription {
   readonly ended: Promise<void>;
   readonly attachment: Attachment;
   readonly #runs = new InFlightMap<string, RoutedRequest>();
-  readonly #idle = new IdleWaiter(() => this.#runs.size === 0);
+  readonly #idle = new IdleWaiter(() => this.#runs.size === 0 && this.#predecessor === undefined);
   readonly #slots: ResponderSlots;
   readonly #deliver: Deliver;
   readonly #deliverIsolated: Deliver;
+  /** The requests that arrived together, and start together. */
+  #arrived: RoutedRequest[] = [];
+  /** The handler that this one has replaced, while that is closing. To the router, both are one responder. */
+  #predecessor: RoutedSubscription | undefined;
+  #isReplaced = false;
   #markEnded = (): void => {};
   #channel: Subscription | undefined;
   #isPaused: boolean;
@@ -48,6 +53,7 @@ export class RoutedSubscription implements Subscription {
     private readonly connection: CallConnection,
     private readonly options: SubscriptionOptions,
     deliver: Deliver,
+    shared: SharedLimit | undefined,
   ) {
     const { runtime, calls } = deps.engine.capabilities;
     const observed = calls?.intercept?.(options, deliver) ?? deliver;
@@ -56,13 +62,24 @@ export class RoutedSubscription implements Subscription {
     this.#deliver = deliver;
     this.#deliverIsolated = runtime?.isolated?.(observed) ?? observed;
     this.attachment = new Attachment(connection, deps.clock, () => this.#offer());
-    this.#slots = new ResponderSlots(options.concurrency, options.finishing, () => {
+    this.#slots = new ResponderSlots(options.concurrency, options.finishing, shared, () => {
       if ((this.attachment.reportedSlots ?? Infinity) < this.#slots.forRouter) this.#report();
     });
   }
 
   get isClosed(): boolean {
     return this.#isDetached;
+  }
+
+  /** Takes over the attachment of a handler that is closing. Its requests finish there. */
+  replace(predecessor: RoutedSubscription): void {
+    predecessor.#isReplaced = true;
+    predecessor.attachment.release();
+    this.#predecessor = predecessor;
+    void predecessor.ended.then(() => {
+      this.#predecessor = undefined;
+      this.#idle.changed();
+    });
   }
 
   /** It serves routed requests before this resolves, because joining the group may wait for a dead member. */
@@ -81,10 +98,11 @@ export class RoutedSubscription implements Subscription {
   }
 
   status(): SubscriptionStatus {
-    const status = this.#channel?.status() ?? { state: 'starting', inFlight: 0, assigned: [] };
-    const inFlight = status.inFlight + this.#runs.size;
+    const channel = this.#channel?.status() ?? { state: 'starting', inFlight: 0, assigned: [] };
+    const inFlight = channel.inFlight + this.#runs.size;
+    const status = { ...channel, inFlight, stalledMs: Math.max(channel.stalledMs ?? 0, this.#stalledMs) };
     const reason = status.state === 'failed' || status.state === 'closed' ? undefined : this.attachment.problem;
-    return reason === undefined ? { ...status, inFlight } : { ...status, inFlight, state: 'failed', reason };
+    return reason === undefined ? status : { ...status, state: 'failed', reason };
   }
 
   pause(): void {
@@ -105,7 +123,7 @@ export class RoutedSubscription implements Subscription {
 
   /** Whether a request still holds one of its slots. */
   isRunning(delivery: Delivery): boolean {
-    if (delivery instanceof RoutedRequest) return this.#runs.get(delivery.route.id) === delivery;
+    if (delivery instanceof RoutedRequest) return this.#runOf(delivery.route.id) === delivery;
     return this.#slots.isRunning(delivery);
   }
 
@@ -114,43 +132,70 @@ export class RoutedSubscription implements Subscription {
     const { clock, logger, recentReplies } = this.deps;
     const recent = recentReplies.find(frame);
     if (recent !== undefined) return this.connection.send({ kind: 'reply', call, id, body: recent.body });
-    const running = this.#runs.get(id);
+    const running = this.#runOf(id);
     if (running?.route.owner === owner) return;
     const message = running === undefined ? decodeMessage(frame.body) : undefined;
     if (message === undefined) {
       logger.warn(`${call}: dropped a routed request that is malformed or reuses the id of another login`, { id });
       return this.connection.send({ kind: 'reply', call, id, body: null });
     }
-    const hasSlot = isBorrowing || (!this.#isLeaving && this.#slots.routed < this.#slots.forRouter);
+    const hasSlot = isBorrowing || (!this.#isLeaving && this.#slots.admits(this.#arrived.length));
     if (!hasSlot || this.#isPaused) {
       this.#report(); // First, so that the router does not send it here again.
       return this.connection.send({ kind: 'decline', call, id, hasStarted: false });
     }
-    const deadlineMs = clock.monotonicMs() + frame.remainingMs;
-    const route = { id, owner, isBorrowing, deadlineMs, replyEarly: this.#replyEarly };
+    const arrivedMs = clock.monotonicMs();
+    const deadlineMs = arrivedMs + frame.remainingMs;
+    const route = { id, owner, isBorrowing, arrivedMs, deadlineMs, replyEarly: this.#replyEarly };
     const request = new RoutedRequest(call, message, this.#count++, clock.nowMs(), route);
     this.#runs.set(id, request);
     if (!isBorrowing) this.#slots.routed += 1;
-    this.#deliverIsolated(request).then(
-      () => this.#finish(request, true),
-      () => this.#finish(request, false),
-    );
+    // After a freeze or a blocked event loop, the request's `abort` may be among the frames that follow.
+    if (this.#arrived.push(request) === 1) soon(this.#startArrived);
   }
 
   probe(frame: ProbeFrame): void {
     const { call, id, owner } = frame;
     const recent = this.deps.recentReplies.find(frame);
-    if (recent === undefined && this.#runs.get(id)?.route.owner !== owner) return;
+    if (recent === undefined && this.#runOf(id)?.route.owner !== owner) return;
     this.connection.send({ kind: 'claim', call, id });
     if (recent !== undefined) this.connection.send({ kind: 'reply', call, id, body: recent.body });
   }
 
   abort({ id, owner }: AbortFrame): void {
-    const request = this.#runs.get(id);
+    const request = this.#runOf(id);
     if (request?.route.owner !== owner) return;
     request.isCancelled = true;
     request.onCancel?.();
   }
+
+  /** The router does not report what waits, so a stall is a run that has outlasted its caller while no slot is free. */
+  get #stalledMs(): number {
+    if (!this.#slots.areAllTaken) return 0;
+    const nowMs = this.deps.clock.monotonicMs();
+    const oldest = this.#runs.values().find(({ route, isCancelled }) => isCancelled || route.deadlineMs <= nowMs);
+    return oldest === undefined ? 0 : nowMs - oldest.route.arrivedMs;
+  }
+
+  #runOf(id: string): RoutedRequest | undefined {
+    return this.#runs.get(id) ?? (this.#predecessor && this.#predecessor.#runOf(id));
+  }
+
+  #unansweredIds(): string[] {
+    const own = this.#runs.values().flatMap(({ isAnswered, route }) => (isAnswered ? [] : route.id));
+    return this.#predecessor === undefined ? own : [...this.#predecessor.#unansweredIds(), ...own];
+  }
+
+  readonly #startArrived = (): void => {
+    const requests = this.#arrived;
+    this.#arrived = [];
+    for (const request of requests) {
+      this.#deliverIsolated(request).then(
+        () => this.#finish(request, true),
+        () => this.#finish(request, false),
+      );
+    }
+  };
 
   #finish(request: RoutedRequest, isDone: boolean): void {
     const { id, isBorrowing } = request.route;
@@ -159,9 +204,13 @@ export class RoutedSubscription implements Subscription {
     if (wasAnswered) this.#slots.overdue -= 1;
     else if (!isBorrowing) this.#slots.routed -= 1;
     if (!wasAnswered && isDone) this.#answer(request);
-    else if (!wasAnswered) this.connection.send({ kind: 'decline', call: request.channel, id, hasStarted: true });
+    else if (!wasAnswered && !this.#isDetached) this.#giveUp(id);
     this.#slots.freed();
     this.#idle.changed();
+  }
+
+  #giveUp(id: string): void {
+    this.connection.send({ kind: 'decline', call: this.connection.call, id, hasStarted: true });
   }
 
   readonly #replyEarly = (request: RoutedRequest): void => {
@@ -187,13 +236,11 @@ export class RoutedSubscription implements Subscription {
 
   #offer(): Offer {
     const state = this.#isLeaving ? 'leaving' : this.#isPaused ? 'paused' : 'active';
-    const running = (): string[] =>
-      this.#runs.values().flatMap(({ isAnswered, route }) => (isAnswered ? [] : route.id));
-    return { slots: this.#slots.forRouter, state, running };
+    return { slots: this.#slots.forRouter, state, running: () => this.#unansweredIds() };
   }
 
   #report(): void {
-    if (!this.#isDetached) this.attachment.report();
+    if (!this.#isDetached && !this.#isReplaced) this.attachment.report();
   }
 
   async #close(deadlineMs: number): Promise<void> {
@@ -205,7 +252,9 @@ export class RoutedSubscription implements Subscription {
       const told = isUp ? this.attachment.confirmed(LEAVE_TIMEOUT_MS).catch(() => {}) : DONE;
       await Promise.all([told, waitAtMost(clock, deadlineMs, this.#idle.wait())]);
       this.#isDetached = true;
-      this.attachment.detach();
+      this.#slots.close();
+      if (this.#isReplaced) for (const id of this.#unansweredIds()) this.#giveUp(id);
+      else this.attachment.detach();
     };
     try {
       await Promise.all([leave(), this.#channel?.close(deadlineMs)]);

@@ -175,6 +175,130 @@ export function describeRouting(kit: Kit): void {
       expect({ same: new Set(await same).size, spread: new Set(spread).size }).toEqual({ same: 1, spread: 3 });
     });
 
+    it('start in their order after waiting for a responder', async () => {
+      const contract = rpc();
+      const link = new CuttableLink(kit.world.engine());
+      const bus = await caller({ engine: link.engine, limits: { responderAbsenceMs: WAIT_MS } });
+      const replies = Promise.all(range(6).map((request) => bus.request(contract, request, { key: 'ada' })));
+      await until('all are refused', () => link.received('refused') === 6, WAIT_MS);
+      const { gate, runs } = await held(contract, 1, 1);
+      gate.open();
+      await replies;
+      expect(runs.map(([, request]) => request)).toEqual(range(6));
+    });
+
+    it('reach a responder that starts while the lookup of its group hangs', async () => {
+      const contract = rpc();
+      const link = new CuttableLink(kit.world.engine());
+      link.areLookupsHanging = true;
+      const reply = (await caller({ engine: link.engine })).request(contract, 0, { timeoutMs: 10_000 });
+      await until('it is refused', () => link.received('refused') === 1, WAIT_MS);
+      await instance(contract, () => 7);
+      expect(await reply).toBe(7);
+    });
+
+    it('wait for the next instance for as long as the only one takes to stop', async () => {
+      const contract = rpc();
+      const { gate, runs, fleet } = await held(contract, 1, 1);
+      const bus = await caller({ limits: { responderAbsenceMs: 100 } });
+      const slow = bus.request(contract, 0);
+      await atLeast(1, runs);
+      const stopped = fleet[0]!.bus.drain(WAIT_MS);
+      expect(await rejection(bus.request(contract, 1, { timeoutMs: 1_000 }))).toMatchObject({ code: 'TIMED_OUT' });
+      gate.open();
+      await Promise.all([slow, stopped]);
+      expect(await rejection(bus.request(contract, 2))).toMatchObject({ code: 'NO_RESPONDER' });
+    });
+
+    it('reach a handler that replaces one which is still closing', async () => {
+      const contract = rpc({ redeliver: false });
+      const { gate, runs, fleet } = await held(contract, 1, 4);
+      const bus = await caller();
+      const slow = bus.request(contract, 0);
+      await atLeast(1, runs);
+      const closed = fleet[0]!.registered.close(WAIT_MS);
+      const next = fleet[0]!.bus.respond(contract, () => 7);
+      await next.ready();
+      expect(await bus.request(contract, 1)).toBe(7);
+      gate.open();
+      await closed;
+      expect([await slow, await bus.request(contract, 2, { timeoutMs: 5_000 })]).toEqual([0, 7]);
+    });
+
+    it('do not start if their caller gave up while the responder was frozen', async () => {
+      const contract = rpc();
+      const { gate, runs, fleet } = await held(contract, 1, 4);
+      const { link } = fleet[0]!;
+      gate.open();
+      const bus = await caller();
+      const giveUp = new AbortController();
+      link.freeze();
+      const failure = rejection(bus.request(contract, 1, { signal: giveUp.signal }));
+      await until('it is delivered', () => link.received('deliver') === 1, WAIT_MS);
+      giveUp.abort();
+      await failure;
+      await until('it is aborted', () => link.received('abort') === 1, WAIT_MS);
+      link.thaw();
+      await bus.request(contract, 2);
+      expect(runs).toEqual([[0, 2]]);
+    });
+
+    it('are cancelled after a reconnection if their caller gave up without a connection', async () => {
+      const contract = rpc();
+      const signals: AbortSignal[] = [];
+      const gate = new Gate();
+      await instance(contract, (_, { signal }) => (signals.push(signal), gate.passed.then(() => 0)));
+      const link = new CuttableLink(kit.world.engine());
+      const giveUp = new AbortController();
+      const bus = await caller({ engine: link.engine });
+      const failure = rejection(bus.request(contract, 0, { signal: giveUp.signal }));
+      const [signal] = await atLeast(1, signals);
+      await link.cut();
+      giveUp.abort();
+      await failure;
+      link.restore();
+      await until('the handler is aborted', () => signal!.aborted, WAIT_MS);
+      expect(signal!.reason).toMatchObject({ code: 'ABORTED' });
+      gate.open();
+    });
+
+    it('that outlast their deadlines in all slots make their handler stalled', async () => {
+      const contract = rpc();
+      const { gate, runs, fleet } = await held(contract, 1, 2);
+      const stalledMs = () => fleet[0]!.registered.health().stalledMs;
+      const bus = await caller();
+      await rejection(bus.request(contract, 0, { timeoutMs: 1_000 }));
+      await atLeast(1, runs);
+      expect(stalledMs()).toBe(0);
+      await rejection(bus.request(contract, 1, { timeoutMs: 1_000 }));
+      expect(stalledMs()).toBeGreaterThanOrEqual(1_000);
+      gate.open();
+      await until('it has recovered', () => stalledMs() === 0, WAIT_MS);
+    });
+
+    it('for a stream avoid an instance that has maxOpenStreams open, until one ends', async () => {
+      const contract = call.stream(kit.name('routed'), { request: json<number>(), item: json<string>() });
+      const start = async (name: string, maxOpenStreams: number): Promise<void> => {
+        const responder = kit.bus('responder', { limits: { maxOpenStreams } });
+        responder.respondStream(contract, function* () {
+          while (true) yield name;
+        });
+        await responder.start();
+      };
+      const bus = await caller();
+      const open = async () => {
+        const stream = bus.requestStream(contract, 0, { timeoutMs: 10_000 })[Symbol.asyncIterator]();
+        return { stream, from: (await stream.next()).value };
+      };
+      await start('first', 1);
+      const first = await open();
+      await start('second', 4);
+      expect((await Promise.all(range(4).map(open))).map(({ from }) => from)).toEqual(Array(4).fill('second'));
+      const waiting = open();
+      await first.stream.return?.();
+      expect((await waiting).from).toBe('first');
+    });
+
     it('wait for a paused responder, which counts as present', async () => {
       const contract = rpc();
       const { registered } = await instance(contract, (request) => request);

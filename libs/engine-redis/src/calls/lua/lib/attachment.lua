@@ -21,7 +21,7 @@ end
 function attachment.responders_changed()
   local router = state.router
   if not is_any_present() then
-    router.absent_since = router.absent_since or state.now
+    router.absent_since = state.now
     return queue.each(function(id) requests.refuse(requests.get(id), 'absent') end)
   end
   router.absent_since = nil

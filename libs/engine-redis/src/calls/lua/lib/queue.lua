@@ -10,7 +10,7 @@ local storage = require('lib.storage')
 
 -- Accounts for the router's own records, so that empty requests are bounded too.
 local OVERHEAD_BYTES = 512
--- Resent requests count down from here, and the others up.
+-- Resent requests count up from 0, and the others from here.
 local FIRST_ORDER = 2 ^ 52
 
 local queue = {}
@@ -54,7 +54,7 @@ function queue.add(request, body, destination, is_resent, lender)
   router.queued, router.bytes = router.queued + 1, router.bytes + bytes
   local number = state.next_number()
   request.state, request.line, request.bytes = 'queued', line_of(destination), bytes
-  request.order = FIRST_ORDER + (is_resent and -number or number)
+  request.order = is_resent and number or FIRST_ORDER + number
   storage.add_member(line_member(request))
   storage.add_member(deadline_member(request))
   if lender then

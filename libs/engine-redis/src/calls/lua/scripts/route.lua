@@ -49,7 +49,9 @@ local function receive(kind, id, number, flag, text, hash, body)
     local frame = { slots = number, is_resumed = flag == 1, state = text, hash = hash, running = cmsgpack.unpack(body) }
     return require('lib.attachment').attach(process, session, frame)
   elseif kind == 'check' then
+    -- The count starts when the last responder has stopped, because its successor may start only then.
     local since = state.router.absent_since
+    if since and #state.router.responders > 0 then since = state.now end
     return outbox.send(session, kinds.PRESENCE, '', 0, since and math.floor(state.now - since) or -1)
   end
   local responder = responders.of(session)
