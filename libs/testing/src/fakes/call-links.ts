@@ -24,6 +24,8 @@ export class CuttableLink {
   isDroppingFrames = false;
   /** While true, a lookup of a call's other responders never ends, as with a frozen coordinator. */
   areLookupsHanging = false;
+  /** The slots of each `attach` that the bus has sent. */
+  readonly offeredSlots: number[] = [];
   readonly #calls = new Set<string>();
   readonly #received = new Map<RouterFrame['kind'], number>();
   #unread: RouterFrame[] | undefined;
@@ -47,7 +49,10 @@ export class CuttableLink {
         this.#link = this.#connect();
         return {
           open: (call) => (this.#calls.add(call), this.#link?.open(call)),
-          send: (frame) => this.#link?.send(frame),
+          send: (frame) => {
+            if (frame.kind === 'attach') this.offeredSlots.push(frame.slots);
+            this.#link?.send(frame);
+          },
           close: async () => await this.#link?.close(),
         };
       },

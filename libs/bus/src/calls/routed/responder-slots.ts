@@ -12,6 +12,8 @@ export interface SharedLimit {
 export class ResponderSlots {
   /** The routed requests in a slot of their own, which the router counts too. */
   routed = 0;
+  /** A further limit of `routed`. */
+  routedMax = Infinity;
   /** The routed requests that have been answered, but whose handlers are still running. */
   overdue = 0;
   /** The same as the responder's, for the channel's subscription. */
@@ -44,7 +46,8 @@ export class ResponderSlots {
   /** The slots that are left for the router. The channel's requests come first, because they have no other responder. */
   get forRouter(): number {
     if (this.shared?.available === 0) return 0;
-    return Math.max(0, this.concurrency - this.overdue - this.#channelRuns - this.#waiting.length);
+    const left = this.concurrency - this.overdue - this.#channelRuns - this.#waiting.length;
+    return Math.max(0, Math.min(left, this.routedMax));
   }
 
   /** Whether a further routed request can start. `unstarted` of the routed ones have yet to take from the shared limit. */

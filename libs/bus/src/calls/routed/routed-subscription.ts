@@ -5,6 +5,7 @@ import type { Deliver, Delivery, Subscription, SubscriptionOptions, Subscription
 import { HEADER } from '../../core/headers.js';
 import { IdleWaiter, waitAtMost } from '../../core/waiting.js';
 import { Attachment, type Offer } from './attachment.js';
+import { BlockingLimit } from './blocking-limit.js';
 import type { CallConnection } from './call-connection.js';
 import type { CallRecorder } from './call-recorder.js';
 import { type MessageEncoder, decodeMessage } from './message-codec.js';
@@ -33,6 +34,7 @@ export class RoutedSubscription implements Subscription {
   readonly #runs = new InFlightMap<string, RoutedRequest>();
   readonly #idle = new IdleWaiter(() => this.#runs.size === 0 && this.#predecessor === undefined);
   readonly #slots: ResponderSlots;
+  readonly #blocking: BlockingLimit;
   readonly #deliver: Deliver;
   readonly #deliverIsolated: Deliver;
   /** The requests that arrived together, and start together. */
@@ -62,6 +64,14 @@ export class RoutedSubscription implements Subscription {
     this.#deliver = deliver;
     this.#deliverIsolated = runtime?.isolated?.(observed) ?? observed;
     this.attachment = new Attachment(connection, deps.clock, () => this.#offer());
+    this.#blocking = new BlockingLimit(deps.clock, {
+      concurrency: options.concurrency,
+      running: () => this.#slots.routed,
+      limitChanged: () => {
+        this.#slots.routedMax = this.#blocking.slots;
+        this.#report();
+      },
+    });
     this.#slots = new ResponderSlots(options.concurrency, options.finishing, shared, () => {
       if ((this.attachment.reportedSlots ?? Infinity) < this.#slots.forRouter) this.#report();
     });
@@ -149,6 +159,7 @@ export class RoutedSubscription implements Subscription {
     const route = { id, owner, isBorrowing, arrivedMs, deadlineMs, replyEarly: this.#replyEarly };
     const request = new RoutedRequest(call, message, this.#count++, clock.nowMs(), route);
     this.#runs.set(id, request);
+    this.#blocking.started(arrivedMs);
     if (!isBorrowing) this.#slots.routed += 1;
     // After a freeze or a blocked event loop, the request's `abort` may be among the frames that follow.
     if (this.#arrived.push(request) === 1) soon(this.#startArrived);
@@ -201,6 +212,7 @@ export class RoutedSubscription implements Subscription {
     const { id, isBorrowing } = request.route;
     const wasAnswered = request.isAnswered;
     this.#runs.delete(id);
+    if (!this.#isDetached) this.#blocking.finished(request.route.arrivedMs);
     if (wasAnswered) this.#slots.overdue -= 1;
     else if (!isBorrowing) this.#slots.routed -= 1;
     if (!wasAnswered && isDone) this.#answer(request);
@@ -253,6 +265,7 @@ export class RoutedSubscription implements Subscription {
       await Promise.all([told, waitAtMost(clock, deadlineMs, this.#idle.wait())]);
       this.#isDetached = true;
       this.#slots.close();
+      this.#blocking.close();
       if (this.#isReplaced) for (const id of this.#unansweredIds()) this.#giveUp(id);
       else this.attachment.detach();
     };

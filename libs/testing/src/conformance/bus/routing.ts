@@ -147,6 +147,21 @@ export function describeRouting(kit: Kit): void {
       expect(refused.filter((at) => ran.includes(at))).toEqual([]);
     });
 
+    it('get fewer slots for a while from an instance whose handlers block its event loop', async () => {
+      const contract = rpc();
+      let blockedMs = 0;
+      const monotonicMs = () => nodeClock.monotonicMs() + blockedMs;
+      const link = new CuttableLink(kit.world.engine());
+      const responder = kit.bus('responder', { engine: link.engine, clock: { ...nodeClock, monotonicMs } });
+      responder.respond(contract, async () => (await Promise.resolve(), (blockedMs += 100)));
+      await responder.start();
+      const bus = await caller();
+      await Promise.all(range(16).map((request) => bus.request(contract, request)));
+      const offered = link.offeredSlots;
+      await until('it has offered fewer slots', () => offered.some((slots) => slots < 16), WAIT_MS);
+      await until('it offers all slots again', () => offered.at(-1) === 64, WAIT_MS);
+    });
+
     it.each([true, false])('borrow the slot of their parent, with flowIds: %s', async (flowIds) => {
       const contract = rpc();
       const bus = kit.bus('tree', { flowIds });
