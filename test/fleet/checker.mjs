@@ -1,20 +1,25 @@
 // Judges the events of a day. Their time, `at`, is in microseconds.
-
-/** A kill this soon after a handler has returned may prevent its acknowledgement. */
-const ACKNOWLEDGEMENT_US = 1_000_000;
+import { checkCalls } from './call-checker.mjs';
+import { ACKNOWLEDGEMENT_US, describeRuns, runsOf } from './runs.mjs';
 
 const groupsOf = (items, keyOf) => [...Map.groupBy(items, keyOf).values()];
 const pairsOf = (items) => items.flatMap((later, index) => items.slice(0, index).map((earlier) => [earlier, later]));
 const hasKey = ({ key }) => key !== undefined;
-const describeRun = ({ id, run, outcome }) => `${id} in ${run} (${outcome})`;
-const describeRuns = (runs) => runs.map(describeRun).join(', then ');
 
 /**
  * Returns `counts`, and `problems`: a list of descriptions for each rule. A peer promises neither key order nor
  * warnings, so those are not checked with `isPeer`.
  */
-export function check(events, { hasKills, isPeer = false }) {
-  const all = (type) => events.filter((event) => event.type === type);
+export function check(events, options) {
+  const callIds = new Set(events.filter(({ pattern }) => pattern === 'call').map(({ id }) => id));
+  const items = checkItems((type) => events.filter((event) => event.type === type && !callIds.has(event.id)), options);
+  if (callIds.size === 0) return items;
+  const calls = checkCalls((type) => events.filter((event) => event.type === type));
+  return { counts: { ...items.counts, ...calls.counts }, problems: { ...items.problems, ...calls.problems } };
+}
+
+/** Judges jobs, events and schedules. `all` returns the events of a type. */
+function checkItems(all, { hasKills, isPeer = false }) {
   const runs = runsOf(all);
   const runsByItem = groupsOf(runs, ({ id }) => id);
   const repeats = runsByItem.flatMap((ofItem) => ofItem.slice(1).map((run, index) => [ofItem[index], run]));
@@ -45,23 +50,6 @@ export function check(events, { hasKills, isPeer = false }) {
     ...Object.fromEntries(Object.entries(problems).map(([rule, { length }]) => [rule, length])),
   };
   return { counts, problems };
-}
-
-/** Each `start`, with its `outcome` and the times at which it ended and its process was killed. */
-function runsOf(all) {
-  const timesOf = (events, field) => new Map(events.map((event) => [event[field], event.at]));
-  const kills = all('signal').filter(({ signal }) => signal === 'SIGKILL');
-  const [ended, aborted] = [timesOf(all('end'), 'run'), timesOf(all('abort'), 'run')];
-  const [killed, exited] = [timesOf(kills, 'instance'), timesOf(all('exit'), 'instance')];
-  return all('start').map((start) => {
-    const { run, source } = start;
-    return {
-      ...start,
-      outcome: ended.has(run) ? 'succeeded' : aborted.has(run) ? 'aborted' : 'unfinished',
-      endedAt: ended.get(run) ?? aborted.get(run) ?? killed.get(source) ?? exited.get(source) ?? Infinity,
-      killedAt: killed.get(source) ?? Infinity,
-    };
-  });
 }
 
 /** A graceful exit does not explain the repeat of a success, because the process had the time to acknowledge it. */

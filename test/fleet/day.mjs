@@ -6,7 +6,7 @@ import { History } from './history.mjs';
 import { Load } from './load.mjs';
 import { scriptOf } from './script.mjs';
 import { waitForNone, withDeadline } from './wait.mjs';
-import { SENT_WORKLOADS, WORKLOADS } from './workloads/index.mjs';
+import { LIBRARIES } from './workloads/index.mjs';
 
 /** Runs one day in `directory`, and returns its events. An error ends the day early, as an event of the type `error`. */
 export async function runDay({ system, programs, directory, seed, hasKills, isShort }) {
@@ -14,21 +14,23 @@ export async function runDay({ system, programs, directory, seed, hasKills, isSh
   const log = new EventLog(logPath, 'day');
   const history = new History(logPath);
   const server = await system.startServer(programs.broker, directory);
-  const fleet = new Fleet(programs[system.library], { address: server.address, logPath }, log);
+  const { library } = system;
+  const { workloads, blocking } = LIBRARIES[library];
+  const fleet = new Fleet(programs[library], { library, address: server.address, logPath }, log);
   let load;
   try {
     for (let count = 0; count < INSTANCES; count++) await fleet.forEachService((service) => fleet.start(service));
     const sender = await fleet.start('web');
-    load = new Load(sender, seed);
-    await waitForEveryWorkload(fleet, history);
+    load = new Load(sender, workloads, seed);
+    await waitForEveryWorkload(fleet, history, workloads);
     for (const { run, afterMs, ...step } of scriptOf({ seed, hasKills, isShort })) {
       await sleep(afterMs);
       log.write('step', { name: run.name, ...step });
-      await run({ fleet, server, load, history, hasKills }, step);
-      await waitForEveryWorkload(fleet, history);
+      await run({ fleet, server, load, blocking, history, log, hasKills }, step);
+      await waitForEveryWorkload(fleet, history, workloads);
     }
     load.stop();
-    await finishWork(sender, history, log);
+    await finishWork(sender, history, log, workloads);
     await Promise.all(fleet.running.map((instance) => instance.stop()));
   } catch (error) {
     log.write('error', { text: error.message });
@@ -43,19 +45,20 @@ export async function runDay({ system, programs, directory, seed, hasKills, isSh
 }
 
 /** Waits until the fleet is healthy, and every handler has started another run. This also detects a lost schedule. */
-async function waitForEveryWorkload(fleet, history) {
+async function waitForEveryWorkload(fleet, history, workloads) {
   const earlier = history.read().length;
   await fleet.waitUntilUp();
   await waitForNone('a new run of each workload', () => {
     const starts = history.read().filter(({ type }, index) => index >= earlier && type === 'start');
-    return WORKLOADS.map(({ name }) => name).filter((name) => !starts.some(({ workload }) => workload === name));
+    return workloads.map(({ name }) => name).filter((name) => !starts.some(({ workload }) => workload === name));
   });
 }
 
 /** The server decides when the work is done, because an item that has succeeded may still be about to run again. */
-async function finishWork(sender, history, log) {
+async function finishWork(sender, history, log, workloads) {
+  const stored = workloads.filter(({ pattern }) => pattern === 'queue' || pattern === 'topic');
   async function countsOf(command) {
-    const counts = SENT_WORKLOADS.map(async ({ name }) => ({ workload: name, count: await sender.run(command, name) }));
+    const counts = stored.map(async ({ name }) => ({ workload: name, count: await sender.run(command, name) }));
     return (await Promise.all(counts)).filter(({ count }) => count !== 0);
   }
   await sender.run('health'); // Commands start in order, so every send has now been recorded.

@@ -1,5 +1,5 @@
 import { seededBetween } from './script.mjs';
-import { SENT_WORKLOADS } from './workloads/index.mjs';
+import { isSent } from './workloads/index.mjs';
 
 /** Sends each workload's items at a steady rate, whatever happens to the earlier ones. */
 export class Load {
@@ -7,9 +7,9 @@ export class Load {
   #timers;
   #count = 0;
 
-  constructor(sender, seed) {
+  constructor(sender, workloads, seed) {
     this.#sender = sender;
-    this.#timers = SENT_WORKLOADS.map(({ name, everyMs, item }, index) => {
+    this.#timers = workloads.filter(isSent).map(({ name, everyMs, item }, index) => {
       const between = seededBetween(seed * 1_000 + index);
       return setInterval(() => this.send(name, item(between)), everyMs);
     });

@@ -6,6 +6,7 @@ import { freePort } from '../../libs/testing/dist/ports.js';
 import { startProcess } from '../../libs/testing/dist/process-fixture.js';
 import { startRedis } from '../../libs/testing/dist/redis-server.js';
 import { ClusterClient } from '../bench/lib/cluster-wire.mjs';
+import { startNats } from '../bench/lib/servers.mjs';
 import { trunklineNodes } from '../bench/lib/three-nodes.mjs';
 import { TIMEOUT_MS } from './wait.mjs';
 
@@ -60,10 +61,23 @@ async function redisServer() {
   return { address: { url: server.url }, nodes: [node], close: () => server.close() };
 }
 
+async function natsServer() {
+  const port = await freePort();
+  let server;
+  const node = {
+    start: async () => (server = await startNats([], port)),
+    stop: () => server.stop(),
+    kill: () => server.kill(),
+  };
+  await node.start();
+  return { address: { servers: [`nats://127.0.0.1:${port}`] }, nodes: [node], close: node.kill };
+}
+
 /** `library` names a program in service/. A peer's day is counted, but not judged. */
 export const SYSTEMS = {
   broker: { library: 'trunkline', startServer: oneBroker },
   cluster: { library: 'trunkline', startServer: threeBrokers },
   redis: { library: 'trunkline', startServer: redisServer },
   bullmq: { library: 'bullmq', startServer: redisServer, isPeer: true },
+  nats: { library: 'nats', startServer: natsServer, isPeer: true },
 };

@@ -1,5 +1,5 @@
-// A disturbance is a function of the day, `{ fleet, server, load, history, hasKills }`, and of its step in the script,
-// `{ durationMs, instance }`. It resolves when it is over.
+// A disturbance is a function of the day, `{ fleet, server, load, blocking, history, log, hasKills }`, and of its step
+// in the script, `{ durationMs, instance }`. It resolves when it is over.
 import { deploy, scale } from './deploys.mjs';
 import { kill } from './kill.mjs';
 import { restart } from './restart.mjs';

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitForNone } from '../wait.mjs';
 
-/** Sends a job and an event whose handlers block the event loop. */
-export async function block({ load, history }, { durationMs }) {
-  const ids = ['render', 'orders'].map((workload) => load.send(workload, { habit: 'blocks', durationMs }));
+/** Sends each service an item whose handler blocks the event loop. */
+export async function block({ load, blocking, history }, { durationMs }) {
+  const ids = blocking.map((workload) => load.send(workload, { habit: 'blocks', durationMs }));
   await waitForNone('the blocking handlers to return', () => {
     const ends = history.read().filter(({ type }) => type === 'end');
     return ids.filter((id) => !ends.some((end) => end.id === id));

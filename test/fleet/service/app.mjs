@@ -4,13 +4,14 @@ import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { EventLog } from '../../soak/bus/event-log.mjs';
 import { serveCommands } from '../../upgrade/rolling/serve-commands.mjs';
-import { WORKLOADS } from '../workloads/index.mjs';
+import { LIBRARIES } from '../workloads/index.mjs';
 import { Handler } from './handler.mjs';
 
 export const settings = JSON.parse(process.argv[2]);
 const log = new EventLog(settings.logPath, settings.name);
 export const handler = new Handler(log);
-export const handledWorkloads = WORKLOADS.filter(({ service }) => service === settings.service);
+export const { workloads } = LIBRARIES[settings.library];
+export const handledWorkloads = workloads.filter(({ service }) => service === settings.service);
 
 export const warn = (text) => log.write('warning', { text: String(text) });
 
@@ -18,10 +19,14 @@ export function decorateMethod({ prototype }, name, decorator) {
   decorator(prototype, name, Object.getOwnPropertyDescriptor(prototype, name));
 }
 
-export async function startApp({ imports, providers }) {
+/** With the options of a `transport`, the app is a microservice. */
+export async function startApp({ imports, providers = [], controllers, transport }) {
   class AppModule {}
-  Module({ imports, providers: [...providers, { provide: Handler, useValue: handler }] })(AppModule);
-  const app = await NestFactory.createApplicationContext(AppModule, { logger: { log() {}, warn, error: warn } });
+  Module({ imports, controllers, providers: [...providers, { provide: Handler, useValue: handler }] })(AppModule);
+  const logger = { log() {}, warn, error: warn };
+  const app = await (transport === undefined
+    ? NestFactory.createApplicationContext(AppModule, { logger })
+    : NestFactory.createMicroservice(AppModule, { ...transport, logger }));
   return app.enableShutdownHooks();
 }
 
@@ -29,12 +34,14 @@ export async function startApp({ imports, providers }) {
 export function serve({ send, health, backlog, failures }) {
   async function sendAndRecord(workload, item) {
     const { id, key, priority } = item;
-    log.write('send', { workload, id, key, priority });
+    const { pattern, service, options } = workloads.find(({ name }) => name === workload);
+    log.write('send', { workload, pattern, service, id, key, priority, redeliver: options?.redeliver });
     try {
-      await send(workload, item);
+      const result = await send(workload, item);
+      if (pattern === 'call' && result !== id) throw new Error(`received the reply to ${result}`);
       log.write('sent', { id });
     } catch (error) {
-      log.write('rejected', { id, text: String(error) });
+      log.write('rejected', { id, code: error.code, text: String(error) });
     }
   }
   serveCommands({ send: sendAndRecord, health, backlog, failures });

@@ -1,7 +1,7 @@
 // One process of a service on @nestjs/bullmq. Every workload is a queue, and keys have no effect.
 import { BullModule, OnWorkerEvent, Processor, WorkerHost, getQueueToken } from '@nestjs/bullmq';
-import { SENT_WORKLOADS } from '../workloads/index.mjs';
-import { decorateMethod, handledWorkloads, handler, serve, settings, startApp, warn } from './app.mjs';
+import { isSent } from '../workloads/index.mjs';
+import { decorateMethod, handledWorkloads, handler, serve, settings, startApp, warn, workloads } from './app.mjs';
 
 /** Trunkline's default. With BullMQ's default of 1, the workers could not keep up with the load. */
 const CONCURRENCY = 16;
@@ -22,17 +22,17 @@ function providerOf(workload) {
   return Provider;
 }
 
-const workloads = handledWorkloads.length > 0 ? handledWorkloads : SENT_WORKLOADS;
+const queues = handledWorkloads.length > 0 ? handledWorkloads : workloads.filter(isSent);
 const app = await startApp({
   imports: [
     BullModule.forRoot({ connection: settings.address }),
-    BullModule.registerQueue(...workloads.map(({ name }) => ({ name }))),
+    BullModule.registerQueue(...queues.map(({ name }) => ({ name }))),
   ],
   providers: handledWorkloads.map(providerOf),
 });
 const queueOf = (name) => app.get(getQueueToken(name));
 
-for (const { name, pattern, everyMs } of workloads) {
+for (const { name, pattern, everyMs } of queues) {
   queueOf(name).on('error', warn);
   if (pattern === 'schedule') await queueOf(name).upsertJobScheduler(name, { every: everyMs });
 }
@@ -40,7 +40,7 @@ for (const { name, pattern, everyMs } of workloads) {
 serve({
   send: (name, item) => queueOf(name).add(name, item, { priority: item.priority }),
   health: () =>
-    Promise.all(workloads.map(({ name }) => queueOf(name).count())).then(
+    Promise.all(queues.map(({ name }) => queueOf(name).count())).then(
       () => ({ status: 'up' }),
       (error) => ({ status: 'down', reason: String(error) }),
     ),

@@ -33,7 +33,8 @@ export class Handler {
 
   async #run({ name, pattern }, { id, key, habit, durationMs }, message) {
     const run = `${this.#log.source}/${++this.#count}`;
-    this.#log.write('start', { run, id, workload: name, pattern, key, messageId: message.id });
+    const blocksMs = habit === 'blocks' ? durationMs : undefined;
+    this.#log.write('start', { run, id, workload: name, pattern, key, blocksMs, messageId: message.id });
     try {
       await HABITS[habit](durationMs, message);
     } catch (error) {

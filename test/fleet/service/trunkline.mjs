@@ -1,9 +1,8 @@
 // One process of a service on Trunkline, with default settings.
-import { Bus, Schedule, Subscribe, TrunklineModule, Work, every, json, queue, topic } from 'trunkline';
+import { Bus, Respond, Schedule, Subscribe, TrunklineModule, Work, call, every, json, queue, topic } from 'trunkline';
 import { kafka } from 'trunkline/kafka';
 import { redis } from 'trunkline/redis';
-import { WORKLOADS } from '../workloads/index.mjs';
-import { decorateMethod, handledWorkloads, handler, serve, settings, startApp } from './app.mjs';
+import { decorateMethod, handledWorkloads, handler, serve, settings, startApp, workloads } from './app.mjs';
 
 const PATTERNS = {
   queue({ name, options }) {
@@ -25,18 +24,23 @@ const PATTERNS = {
       backlog: () => engine.capabilities.lag(name, group),
     };
   },
+  call({ name, options }) {
+    const contract = call(name, { request: json(), reply: json(), ...options });
+    return { decorator: Respond(contract), send: (item) => bus.request(contract, item), replyTo: ({ id }) => id };
+  },
   schedule: ({ name, everyMs, item }) => ({
     decorator: Schedule(name, every(everyMs)),
     itemOf: ({ atMs }) => ({ id: `${name}-${atMs}`, ...item() }),
   }),
 };
-const bindings = new Map(WORKLOADS.map((workload) => [workload.name, PATTERNS[workload.pattern](workload)]));
+const bindings = new Map(workloads.map((workload) => [workload.name, PATTERNS[workload.pattern](workload)]));
 
 function providerOf(workload) {
-  const { decorator, itemOf = (payload) => payload } = bindings.get(workload.name);
+  const { decorator, itemOf = (payload) => payload, replyTo } = bindings.get(workload.name);
   class Provider {
-    [workload.name](payload, message) {
-      return handler.run(workload, itemOf(payload), message);
+    async [workload.name](payload, message) {
+      await handler.run(workload, itemOf(payload), message);
+      return replyTo?.(payload);
     }
   }
   decorateMethod(Provider, workload.name, decorator);

@@ -1,13 +1,22 @@
 // A workload is one handler and its traffic:
 //   name, service   the channel, and the service that handles it
-//   pattern         `queue`, `topic` or `schedule`; service/trunkline.mjs and service/bullmq.mjs implement each
+//   pattern         `queue`, `topic`, `schedule` or `call`; the programs in service/ implement them
 //   options         the options of its contract
 //   everyMs         the time between two items
 //   item(between)   the next item, as `{ habit, durationMs, key?, priority? }`; service/handler.mjs has the habits
+import { CALLS } from './calls.mjs';
 import { EVENTS } from './events.mjs';
 import { JOBS } from './jobs.mjs';
 import { SCHEDULES } from './schedules.mjs';
 
-export const WORKLOADS = [...JOBS, ...EVENTS, ...SCHEDULES];
-export const SENT_WORKLOADS = WORKLOADS.filter(({ pattern }) => pattern !== 'schedule');
+const STORED = [...JOBS, ...EVENTS, ...SCHEDULES];
+const WORKLOADS = [...STORED, ...CALLS];
+
+/** What each library runs, and the workloads through which a disturbance blocks an instance of each service. */
+export const LIBRARIES = {
+  trunkline: { workloads: WORKLOADS, blocking: ['render', 'orders'] },
+  bullmq: { workloads: STORED, blocking: ['render', 'orders'] },
+  nats: { workloads: CALLS, blocking: ['preview', 'quote'] },
+};
+export const isSent = ({ pattern }) => pattern !== 'schedule';
 export const SERVICES = [...new Set(WORKLOADS.map(({ service }) => service))];

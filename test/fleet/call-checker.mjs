@@ -1,0 +1,90 @@
+// Judges the calls of a day. README.md has the rules. Times are in microseconds.
+import { ACKNOWLEDGEMENT_US, describeRuns, runsOf } from './runs.mjs';
+
+const NOT_RUN = new Set(['NO_RESPONDER', 'OVERLOADED']);
+const UNANSWERED = new Set(['TIMED_OUT', 'RESPONDER_LOST']);
+/** The time for clients to reconnect after their server is back. */
+const RECONNECT_US = 3_000_000;
+/** A request that started this soon after its send was not held by a frozen instance before. */
+const PROMPT_US = 1_000_000;
+/** A shorter block is an ordinary handler, and explains no timeout. */
+const FROZEN_MS = 5_000;
+
+const serviceOf = (instance) => instance.replace(/-\d+$/, '');
+const overlap = (one, other) => one.from <= other.to && other.from <= one.to;
+
+/** Returns `counts` and `problems`. `all` returns the events of a type. */
+export function checkCalls(all) {
+  const runs = runsOf(all);
+  const calls = callsOf(all, runs);
+  const periods = periodsOf(all, runs);
+  const failed = calls.filter(({ failure }) => failure !== undefined);
+  const repeated = calls.filter((call) => call.runs.length > 1);
+  const describeFailure = ({ id, failure }) => `${id}: ${failure.text}`;
+  const problems = {
+    'unexplained failed calls': failed.filter((call) => !isFailureExplained(call, periods)).map(describeFailure),
+    'unexplained repeated calls': repeated
+      .filter((call) => !isRepeatExplained(call, periods))
+      .map((call) => describeRuns(call.runs)),
+    'refused but run': failed
+      .filter((call) => NOT_RUN.has(call.failure.code) && call.runs.length > 0)
+      .map(describeFailure),
+  };
+  const counts = {
+    calls: calls.length,
+    'failed calls': failed.length,
+    'repeated calls': repeated.length,
+    ...Object.fromEntries(Object.entries(problems).map(([rule, { length }]) => [rule, length])),
+  };
+  return { counts, problems };
+}
+
+/** Each call with its runs. One that failed was pending `from` its send `to` its failure. */
+function callsOf(all, runs) {
+  const runsById = Map.groupBy(runs, ({ id }) => id);
+  const failures = new Map(all('rejected').map((event) => [event.id, event]));
+  return all('send')
+    .filter(({ pattern }) => pattern === 'call')
+    .map(({ id, at, service, redeliver = true }) => {
+      const failure = failures.get(id);
+      return { id, service, redeliver, failure, from: at, to: failure?.at, runs: runsById.get(id) ?? [] };
+    });
+}
+
+/** When instances were frozen or being killed, and when a node of the server was down. */
+function periodsOf(all, runs) {
+  const signals = (name) => all('signal').filter(({ signal }) => signal === name);
+  const untilNext = (starts, ends) =>
+    starts.map((start) => {
+      const end = ends.find(({ at, instance }) => at >= start.at && instance === start.instance);
+      return { ...start, from: start.at, to: end?.at ?? Infinity };
+    });
+  const blocks = runs
+    .filter(({ blocksMs }) => blocksMs >= FROZEN_MS)
+    .map(({ source, at, endedAt }) => ({ instance: source, from: at, to: endedAt }));
+  return {
+    freezes: [...untilNext(signals('SIGSTOP'), signals('SIGCONT')), ...blocks],
+    kills: untilNext(signals('SIGKILL'), all('exit')),
+    outages: untilNext(all('down'), all('up')).map((outage) => ({ ...outage, to: outage.to + RECONNECT_US })),
+  };
+}
+
+function isFailureExplained(call, periods) {
+  const { code } = call.failure;
+  const hitsService = (period) => serviceOf(period.instance) === call.service && overlap(period, call);
+  const outages = periods.outages.filter((outage) => overlap(outage, call));
+  if (outages.some(({ isOnlyNode }) => isOnlyNode)) return true;
+  if (code === 'RESPONDER_LOST' && !call.redeliver && (outages.length > 0 || periods.kills.some(hitsService)))
+    return true;
+  const startedElsewhere = ({ instance }) =>
+    call.runs.some(({ source, at }) => source !== instance && at <= call.from + PROMPT_US);
+  return UNANSWERED.has(code) && periods.freezes.some((freeze) => hitsService(freeze) && !startedElsewhere(freeze));
+}
+
+function isRepeatExplained({ redeliver, runs }, { outages }) {
+  if (!redeliver || runs.length > 2) return false;
+  const [first, second] = runs;
+  const atRisk = { from: first.at - PROMPT_US, to: Math.min(first.endedAt + ACKNOWLEDGEMENT_US, second.at) };
+  const kills = [first.killedAt, ...outages.filter(({ isKill }) => isKill).map(({ from }) => from)];
+  return kills.some((at) => overlap({ from: at, to: at }, atRisk));
+}

@@ -1,0 +1,79 @@
+import { expect, it } from '@jest/globals';
+import { check } from './checker.mjs';
+
+const event = (seconds, type, fields) => ({ at: seconds * 1e6, type, ...fields });
+const send = (fields) => event(10, 'send', { id: 'a', pattern: 'call', service: 'shop', ...fields });
+const failed = (code, fields) => [send(fields), event(18, 'rejected', { id: 'a', code, text: code })];
+const answered = (fields) => [send(fields), event(17, 'sent', { id: 'a' })];
+const signal = (seconds, instance, name) => event(seconds, 'signal', { instance, signal: name });
+const stopped = (instance, from, to) => [signal(from, instance, 'SIGSTOP'), signal(to, instance, 'SIGCONT')];
+const killed = (instance, at) => [signal(at, instance, 'SIGKILL'), event(at, 'exit', { instance, status: 'SIGKILL' })];
+const down = (from, to, fields) => [event(from, 'down', fields), event(to, 'up')];
+
+function run(source, from, to, fields) {
+  const common = { source, id: 'a', run: `${source}/${from}`, ...fields };
+  return [event(from, 'start', { pattern: 'call', ...common }), to === undefined ? [] : event(to, 'end', common)];
+}
+
+const blocked = (blocksMs) => run('shop-1', 9, 9 + blocksMs / 1e3, { id: 'b', blocksMs });
+const checked = (events) =>
+  check(
+    events.flat(Infinity).toSorted((a, b) => a.at - b.at),
+    { hasKills: true },
+  );
+const brokenRules = (events) =>
+  Object.entries(checked(events).problems).flatMap(([rule, found]) => found.map(() => rule));
+const ONCE = { redeliver: false };
+const ONLY = { isOnlyNode: true };
+
+it.each([
+  ['a timeout while an instance is stopped', [failed('TIMED_OUT'), stopped('shop-1', 9, 23)]],
+  ['a timeout while an instance is blocked', [failed('TIMED_OUT'), blocked(14_000)]],
+  ['an error while the only server is down', [failed('ENGINE_UNAVAILABLE'), down(1, 13, ONLY)]],
+  ['a lost responder without redelivery', [failed('RESPONDER_LOST', ONCE), run('shop-1', 10), killed('shop-1', 11)]],
+  [
+    'a repeat after its responder was killed',
+    [answered(), run('shop-1', 10), killed('shop-1', 11), run('shop-2', 12, 13)],
+  ],
+  [
+    'a repeat after a broker was killed',
+    [answered(), run('shop-1', 10, 11), down(11, 15, { isKill: true }), run('shop-2', 12, 13)],
+  ],
+])('accepts %s', (_, events) => {
+  expect(brokenRules(events)).toEqual([]);
+});
+
+it.each([
+  ['nothing', [failed('TIMED_OUT')]],
+  ['a kill', [failed('TIMED_OUT'), killed('shop-1', 11)]],
+  ['a kill, with redelivery', [failed('RESPONDER_LOST'), killed('shop-1', 11)]],
+  ['an earlier kill, without redelivery', [failed('RESPONDER_LOST', ONCE), killed('shop-1', 5)]],
+  ['the outage of one of three brokers', [failed('TIMED_OUT'), down(9, 13)]],
+  ['an earlier outage', [failed('TIMED_OUT'), down(1, 6, ONLY)]],
+  ['a short block', [failed('TIMED_OUT'), blocked(2_000)]],
+  ['an earlier stop', [failed('TIMED_OUT'), stopped('shop-1', 1, 9)]],
+  ['a stop in another service', [failed('TIMED_OUT'), stopped('documents-3', 9, 23)]],
+  [
+    'a stop, if another instance had the request',
+    [failed('TIMED_OUT'), stopped('shop-1', 9, 23), run('shop-2', 10, 11)],
+  ],
+  ['a stop, if it was refused', [failed('NO_RESPONDER'), stopped('shop-1', 9, 23)]],
+])('does not explain a failed call by %s', (_, events) => {
+  expect(brokenRules(events)).toEqual(['unexplained failed calls']);
+});
+
+it.each([
+  ['nothing', [answered(), run('shop-1', 10, 11)]],
+  ['a stop', [answered(), run('shop-1', 10, 24), stopped('shop-1', 10.5, 23)]],
+  ['a graceful restart of a broker', [answered(), run('shop-1', 10, 11), down(11, 15)]],
+  ['a kill, without redelivery', [answered(ONCE), run('shop-1', 10), killed('shop-1', 11)]],
+  ['two kills', [answered(), run('shop-1', 10), killed('shop-1', 11), run('shop-3', 12), killed('shop-3', 13)]],
+])('does not explain a repeated call by %s', (_, events) => {
+  expect(brokenRules([events, run('shop-2', 15, 16)])).toEqual(['unexplained repeated calls']);
+});
+
+it.each(['NO_RESPONDER', 'OVERLOADED'])('counts a request that runs after %s, even in an outage', (code) => {
+  const events = [failed(code), down(9, 21, ONLY), run('shop-1', 22, 23)];
+  expect(brokenRules(events)).toEqual(['refused but run']);
+  expect(checked(events).counts).toMatchObject({ items: 0, calls: 1, 'failed calls': 1, 'repeated calls': 0 });
+});
