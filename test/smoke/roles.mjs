@@ -117,6 +117,15 @@ async function library(fixture) {
     assert.equal((await fixture.start('nest-start.mjs', { workload, port })).message, 'up');
 }
 
+async function calls(fixture) {
+  const { port } = await fixture.broker();
+  await fixture.start('overloaded-call.mjs', { port, role: 'responder', slots: 1, runMs: 10 });
+  const load = { perSecond: 200, timeoutMs: 500, warmUpMs: 0, measuredMs: 500 };
+  await fixture.measure('overloaded-call.mjs', { port, role: 'caller', ...load }, 'successesPerSecond');
+  const { role } = await fixture.start('idle-service.mjs', { port, calls: ['idle.call'], topics: ['idle.topic'] });
+  assert.equal(await role.request('wait until up'), 'up');
+}
+
 async function jobs(fixture) {
   const { port } = await fixture.broker();
   await fixture.measure('job-app.mjs', { port, queues: 2, schedules: 1, isFirstStart: true }, 'startMs');
@@ -213,6 +222,7 @@ export const roleChecks = [
   ['the raw protocol roles report results', withFixture(rawProtocol)],
   ['the client roles report results', withFixture(clients)],
   ['the library roles report results', withFixture(library)],
+  ['the call roles report results', withFixture(calls)],
   ['the job roles report results', withFixture(jobs)],
   ['the tenant and set roles report results', withFixture(tenantsAndSets)],
   ['the schedule and watcher roles report results', withFixture(schedulesAndWatchers)],
