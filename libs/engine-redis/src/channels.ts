@@ -1,5 +1,8 @@
 import { type ChannelSpec, TrunklineError } from '@trunkline/bus/engine';
 import type { Logger, Timer } from '@trunkline/kernel';
+import { alignedClock } from './aligned-clock.js';
+import { CHECK_CHANNELS } from './batched-scripts.js';
+import { BatchedScript } from './connection/batched-script.js';
 import type { Connection } from './connection/connection.js';
 import type { Keys } from './keys.js';
 import type { RedisSettings } from './options.js';
@@ -33,6 +36,8 @@ export interface ChannelConfig {
 export type GrowthListener = (channel: string, config: ChannelConfig) => void;
 
 const MAX_CACHED_CHANNELS = 100_000;
+/** How many channels are checked concurrently. */
+const MAX_CHECKED_CHANNELS = 250;
 /** A hundred years. This retention marks a channel as compacted. */
 const FOREVER_MS = 36_525 * 86_400_000;
 
@@ -41,10 +46,16 @@ export function streamTtlMs({ isWork, retentionMs }: ChannelConfig): number {
   return isWork ? 0 : retentionMs;
 }
 
+/** The optional fields that {@link RESTORE} gives to a channel. */
+function optionalFields({ isWork, isStored, isMoved }: ChannelConfig): string {
+  return (isWork ? 'work ' : '') + (isStored ? 'store ' : '') + (isMoved ? 'move' : '');
+}
+
 /** Creates channels and caches their settings. */
 export class Channels {
   readonly #known = new Map<string, ChannelConfig>();
   readonly #growthListeners = new Set<GrowthListener>();
+  readonly #checks: BatchedScript;
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -53,13 +64,15 @@ export class Channels {
     private readonly keys: Keys,
     private readonly settings: RedisSettings,
     private readonly logger: Logger,
-  ) {}
+  ) {
+    this.#checks = new BatchedScript(connection, CHECK_CHANNELS);
+  }
 
   /** Starts to check twice per `leaseMs` whether a known channel was deleted or re-created. */
   start(): void {
     if (this.#isClosed) return;
     const { clock, leaseMs } = this.settings;
-    this.#timer = clock.after(leaseMs / 2, () => void this.restore().then(() => this.start()));
+    this.#timer = alignedClock(clock).after(leaseMs / 2, () => void this.restore().then(() => this.start()));
   }
 
   close(): void {
@@ -118,14 +131,45 @@ export class Channels {
    * Never rejects: the next check tries again.
    */
   async restore(channels: readonly string[] = [...this.#known.keys()]): Promise<void> {
-    for (const channel of channels) {
-      const config = this.#known.get(channel);
-      if (config === undefined) continue;
-      const flags = [config.isEphemeral, config.isWork, config.isStored, config.isMoved].map(Number);
-      const args = [config.partitions, config.retentionMs, ...flags];
-      const partitions = await this.connection.run(RESTORE, [this.keys.config(channel)], args).catch(() => 0);
-      this.#grow(channel, Number(partitions));
+    for (let at = 0; at < channels.length; at += MAX_CHECKED_CHANNELS) {
+      const changed = await this.#changed(channels.slice(at, at + MAX_CHECKED_CHANNELS));
+      await Promise.allSettled(changed.map((channel) => this.#restore(channel)));
     }
+  }
+
+  /** Resolves with the channels whose stored settings may differ from the known ones. Skips those that are unreachable. */
+  #changed(channels: readonly string[]): Promise<readonly string[]> {
+    const changed: string[] = [];
+    let left = channels.length;
+    return new Promise((resolve) => {
+      const done = (): void => {
+        left -= 1;
+        if (left === 0) resolve(changed);
+      };
+      for (const channel of channels) {
+        const config = this.#known.get(channel);
+        const onResult = (partitions: unknown): void => {
+          if (partitions !== config?.partitions) changed.push(channel);
+          done();
+        };
+        if (config === undefined) done();
+        else
+          this.#checks.add({
+            key: this.keys.config(channel),
+            argument: optionalFields(config),
+            onResult,
+            onError: done,
+          });
+      }
+    });
+  }
+
+  async #restore(channel: string): Promise<void> {
+    const config = this.#known.get(channel);
+    if (config === undefined) return;
+    const flags = [config.isEphemeral, config.isWork, config.isStored, config.isMoved].map(Number);
+    const args = [config.partitions, config.retentionMs, ...flags];
+    this.#grow(channel, Number(await this.connection.run(RESTORE, [this.keys.config(channel)], args)));
   }
 
   #grow(channel: string, partitions: number): void {

@@ -1,8 +1,11 @@
 import type { Logger } from '@trunkline/kernel';
 import type { Channels } from './channels.js';
+import type { BatchedScript } from './connection/batched-script.js';
 import type { Connection } from './connection/connection.js';
+import type { Heartbeat } from './group/heartbeat.js';
 import type { Keys } from './keys.js';
 import type { RedisSettings } from './options.js';
+import type { SharedInterval } from './shared-interval.js';
 import type { Trimmer } from './trimmer.js';
 import type { Notifications } from './connection/notifications.js';
 
@@ -16,6 +19,9 @@ export interface RedisContext {
   readonly writes: Connection;
   /** Used for everything else. */
   readonly reads: Connection;
+  /** Polls the partitions of all readers together. */
+  readonly polls: { readonly interval: SharedInterval; readonly batch: BatchedScript };
+  readonly heartbeat: Heartbeat;
   readonly notifications: Notifications;
   /**
    * Holds the subscriptions by which other processes see that a worker is alive. It carries no payloads, because Redis

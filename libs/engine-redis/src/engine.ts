@@ -20,10 +20,13 @@ import type { Cluster, Redis } from 'ioredis';
 import { RedisCallLink } from './calls/link.js';
 import { countUnroutedMembers, withRoutedIfPermitted } from './calls/routed-members.js';
 import { RouterServers } from './calls/router-servers.js';
+import { POLL_PARTITIONS, READER_POLL_MS } from './batched-scripts.js';
 import { Channels } from './channels.js';
+import { BatchedScript } from './connection/batched-script.js';
 import { Connection } from './connection/connection.js';
 import { acquireRatePermit, updatePermits } from './global-limits.js';
 import { countLag, countMembers, hasPosition, oldestUnfinished } from './group-stats.js';
+import { Heartbeat } from './group/heartbeat.js';
 import { inspectChannels } from './inspection.js';
 import { jobStoreCapability } from './jobs/capability.js';
 import { RedisJobStore } from './jobs/store.js';
@@ -39,6 +42,7 @@ import { checkPermissions } from './connection/permissions.js';
 import { Publisher } from './publisher.js';
 import { RedisSubscription } from './subscription.js';
 import { ServerCheck } from './connection/server-check.js';
+import { SharedInterval } from './shared-interval.js';
 import { Trimmer } from './trimmer.js';
 import { Notifications } from './connection/notifications.js';
 
@@ -222,6 +226,11 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       channels,
       writes,
       reads,
+      polls: {
+        interval: new SharedInterval(settings.clock, READER_POLL_MS),
+        batch: new BatchedScript(reads, POLL_PARTITIONS),
+      },
+      heartbeat: new Heartbeat(reads, settings),
       notifications,
       presence,
       trimmer: new Trimmer(writes, settings, logger),
@@ -282,8 +291,9 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
   }
 }
 
-function closeAll({ channels, writes, reads, notifications, presence }: RedisContext): void {
+function closeAll({ channels, heartbeat, writes, reads, notifications, presence }: RedisContext): void {
   channels.close();
+  heartbeat.close();
   writes.close();
   reads.close();
   notifications.close();

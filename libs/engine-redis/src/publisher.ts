@@ -7,6 +7,7 @@ import {
   TrunklineError,
 } from '@trunkline/bus/engine';
 import { JOB_HEADER } from '@trunkline/jobs';
+import { alignedClock } from './aligned-clock.js';
 import type { ChannelConfig } from './channels.js';
 import { CURRENT_MARK } from './connection/release-mark.js';
 import { FIXED_FIELDS, fieldsOf } from './delivery.js';
@@ -43,7 +44,7 @@ export class Publisher {
   #idle: (() => void) | undefined;
 
   constructor(private readonly context: RedisContext) {
-    this.#stalls = new StallDetector(context.settings.clock, context.settings.requestTimeoutMs);
+    this.#stalls = new StallDetector(alignedClock(context.settings.clock), context.settings.requestTimeoutMs);
   }
 
   publish(messages: readonly OutgoingMessage[]): Promise<void> {

@@ -1,5 +1,7 @@
 import { type AssignedPartition, type Delivery } from '@trunkline/bus/engine';
 import { type Timer, asError, ExponentialBackoff, sleep } from '@trunkline/kernel';
+import { DUE_SOON_MS, READER_POLL_MS } from './batched-scripts.js';
+import type { BatchItem } from './connection/batched-script.js';
 import { RETRY_BACKOFF } from './connection/client.js';
 import { type ChannelConfig, streamTtlMs } from './channels.js';
 import { type Cursor, reportTruncation } from './cursor.js';
@@ -16,8 +18,6 @@ const TARGET_READ_BYTES = 4_194_304;
 /** The limit on buffered pushed batches. Further ones are read from the stream. */
 const MAX_PUSHED_BATCHES = 100;
 const DELAYED = Buffer.from('delayed');
-/** A message that is due later than this needs no timer, because the next poll comes first. */
-const MAX_TIMER_MS = 1_500;
 
 export interface ReaderOptions {
   readonly assigned: AssignedPartition;
@@ -49,6 +49,8 @@ export class PartitionReader {
   readonly #backoff = new ExponentialBackoff(RETRY_BACKOFF);
   readonly #stopped = new AbortController();
   readonly #cursor: Cursor;
+  readonly #pollItem: BatchItem;
+  readonly #idleCheckMs: number;
   #assigned: AssignedPartition;
   /** The number of rewinds: see `Delivery.epoch`. */
   #epoch = 0;
@@ -57,6 +59,10 @@ export class PartitionReader {
   #isRewinding = false;
   /** The end of the partition at the last check. */
   #end: Cursor = { offset: 0, timeMs: 0 };
+  /** The time since the last check, counted in polls. */
+  #uncheckedMs = 0;
+  /** The dispatcher's position at the last poll. */
+  #polledPosition: number;
   /** Messages were written since the last read started, or did not fit in its reply. */
   #hasMore = false;
   /** Batches that arrived inside notifications. */
@@ -68,6 +74,7 @@ export class PartitionReader {
   #isStopped = false;
   #timer: Timer | undefined;
   #unlisten: () => void = () => {};
+  #endPolls: () => void = () => {};
   #lastError: string | undefined;
 
   constructor(
@@ -76,9 +83,12 @@ export class PartitionReader {
   ) {
     const { channel, partition } = options.assigned;
     this.#keys = context.keys.partition(channel, partition);
+    this.#pollItem = { key: this.#keys.end, onResult: (end) => this.#polled(end), onError: () => this.read(true) };
+    this.#idleCheckMs = context.trimmer.idleIntervalMs(options.config);
     this.#cursor = options.cursor;
     this.#until = options.until ?? Infinity;
     this.#assigned = options.assigned;
+    this.#polledPosition = options.assigned.position;
     this.#firstRunnable = options.firstRunnable;
   }
 
@@ -88,10 +98,12 @@ export class PartitionReader {
 
   /** Resolves once the reader is subscribed to notifications. */
   async start(): Promise<void> {
-    this.#unlisten = await this.context.notifications.listen(this.#keys.log, (notification) =>
-      this.#onNotification(notification),
-    );
-    if (this.#isStopped) this.#unlisten();
+    const { notifications, polls } = this.context;
+    const listener = (notification: Buffer | undefined): void =>
+      notification === undefined ? this.read(true) : this.#onNotification(notification);
+    this.#unlisten = await notifications.listen(this.#keys.log, listener);
+    if (this.#isStopped) return this.#unlisten();
+    this.#endPolls = polls.interval.onTick(() => this.#poll());
     this.read(true);
   }
 
@@ -100,10 +112,11 @@ export class PartitionReader {
     this.#timer?.cancel();
     this.#stopped.abort();
     this.#unlisten();
+    this.#endPolls();
   }
 
   /**
-   * Reads until the stream is exhausted or the dispatcher is full. With `check`, it first polls for new and delayed
+   * Reads until the stream is exhausted or the dispatcher is full. With `check`, it first checks for new and delayed
    * messages.
    */
   read(check = false): void {
@@ -113,13 +126,32 @@ export class PartitionReader {
     void this.#readAll();
   }
 
-  /** A notification is a batch, `delayed`, or empty if there are new messages to read. Undefined is a periodic poll. */
-  #onNotification(notification: Buffer | undefined): void {
-    const needsCheck = notification === undefined || notification.equals(DELAYED);
-    const batch = notification && pushedBatch(notification, this.context.reads.database);
+  /** A notification is a batch, `delayed`, or empty if there are new messages to read. */
+  #onNotification(notification: Buffer): void {
+    const needsCheck = notification.equals(DELAYED);
+    const batch = pushedBatch(notification, this.context.reads.database);
     if (batch !== undefined && this.#pushed.length < MAX_PUSHED_BATCHES) this.#pushed.push(batch);
     else if (!needsCheck) this.#hasMore = true;
     this.read(needsCheck);
+  }
+
+  #poll(): void {
+    const { polls, trimmer } = this.context;
+    const { position } = this.#assigned;
+    if (position !== this.#polledPosition) trimmer.used(this.#keys, this.options.config, 0, 0);
+    this.#polledPosition = position;
+    polls.batch.add(this.#pollItem);
+  }
+
+  /**
+   * Starts a check unless the partition ends where this reader expects, and no delayed message is due soon. A log with
+   * entries also gets a rare check, which has it trimmed, and reveals whether one of equal length has replaced it.
+   */
+  #polled(end: unknown): void {
+    this.#uncheckedMs += READER_POLL_MS;
+    const isCheckDue = end !== 0 && this.#uncheckedMs >= this.#idleCheckMs;
+    if (isCheckDue || end !== Math.max(this.#cursor.offset, this.#end.offset)) this.read(true);
+    else if (this.#hasMore) this.read();
   }
 
   async #readAll(): Promise<void> {
@@ -185,6 +217,7 @@ export class PartitionReader {
   /** Moves due messages into the stream, gets the end of the partition, and checks the cursor for truncation. */
   async #check(): Promise<void> {
     this.#needsCheck = false;
+    this.#uncheckedMs = 0;
     const { log, end, due, groups } = this.#keys;
     const { config } = this.options;
     const { offset, timeMs } = this.#cursor;
@@ -200,7 +233,7 @@ export class PartitionReader {
     if (endOffset > offset || this.#isHistory()) this.#hasMore = true;
     this.context.trimmer.used(this.#keys, config, 0, 0);
     this.#timer?.cancel();
-    if (dueInMs < 0 || dueInMs > MAX_TIMER_MS || this.#isStopped) return;
+    if (dueInMs < 0 || dueInMs > DUE_SOON_MS || this.#isStopped) return;
     this.#timer = this.context.settings.clock.after(dueInMs, () => this.read(true));
   }
 

@@ -11,6 +11,8 @@ import { CHECK_MEMORY, TRIM } from './scripts.js';
 
 /** How often the partitions that this process uses are trimmed. */
 const TRIM_INTERVAL_MS = 10_000;
+/** The longest time for which a partition that is being read stays untrimmed. */
+const MAX_IDLE_MS = 300_000;
 /** A partition that grows by this many messages is trimmed immediately. */
 const TRIM_AFTER_MESSAGES = 5_000;
 /** The replay limits for requests and replies. */
@@ -76,6 +78,13 @@ export class Trimmer {
     void this.trim(keys, config);
   }
 
+  /** How often a reader reports a partition as used although nothing changes, because its entries expire with time. */
+  idleIntervalMs({ isCompact, isEphemeral, retentionMs }: ChannelConfig): number {
+    // Compaction may also be waiting for a group.
+    if (isCompact) return TRIM_INTERVAL_MS;
+    return Math.min(MAX_IDLE_MS, retentionMs, isEphemeral ? EPHEMERAL_MS : this.settings.replayMs);
+  }
+
   async #trimUsed(): Promise<void> {
     const used = [...this.#used.values()];
     this.#used.clear();
@@ -94,6 +103,7 @@ export class Trimmer {
       if (config.isCompact) await this.#compactor.compact(keys, config);
     } catch (reason) {
       const { code, message } = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+      if (code === 'ENGINE_UNAVAILABLE') this.used(keys, config, 0, 0);
       // Senders and subscriptions report an outage themselves.
       if (code !== 'ENGINE_REFUSED' || this.#hasWarned) return;
       this.#hasWarned = true;

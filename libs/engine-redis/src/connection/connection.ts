@@ -130,6 +130,15 @@ export class Connection {
     }
   }
 
+  /** Sends the commands of this event-loop tick in one write, so that Redis and this process each wake up once. */
+  combineWrites(): void {
+    const { client } = this;
+    if (!('stream' in client) || client.status !== 'ready') return;
+    const { stream } = client;
+    stream.cork();
+    process.nextTick(() => stream.uncork());
+  }
+
   /** Waits until as many copies as the option `waitAof` requires have this connection's writes on disk. */
   async waitForAof(): Promise<void> {
     const { waitAof: copies, requestTimeoutMs, where } = this.settings;

@@ -1,5 +1,6 @@
 import type { OutageLog } from '@trunkline/bus/engine';
 import type { Timer } from '@trunkline/kernel';
+import { alignedClock } from '../aligned-clock.js';
 import { Connection } from './connection.js';
 import { CURRENT_MARK } from './release-mark.js';
 import { isOutOfMemory } from '../errors.js';
@@ -18,6 +19,8 @@ export type NotificationListener = (notification: Buffer | undefined) => void;
 export class Notifications {
   readonly #connection: Connection;
   readonly #listeners = new Map<string, Set<NotificationListener>>();
+  /** The listeners that poll periodically. */
+  readonly #polling = new Set<NotificationListener>();
   readonly #reconnectListeners: (() => void)[] = [];
   /** The subscriptions that Redis rejected at `maxmemory`, as newer versions do. Polls stand in for them. */
   readonly #postponed = new Set<string>();
@@ -67,12 +70,17 @@ export class Notifications {
     this.#connection.close();
   }
 
-  /** Subscribes to a pub/sub channel. Resolves with a function that unsubscribes. */
-  async listen(name: string, listener: NotificationListener): Promise<() => void> {
+  /**
+   * Subscribes to a pub/sub channel. Resolves with a function that unsubscribes. The listener is asked to poll after
+   * a reconnect; with `polls`, also periodically.
+   */
+  async listen(name: string, listener: NotificationListener, { polls = false } = {}): Promise<() => void> {
     const listeners = this.#listeners.get(name) ?? new Set();
     this.#listeners.set(name, listeners);
     listeners.add(listener);
+    if (polls) this.#polling.add(listener);
     const stop = (): void => {
+      this.#polling.delete(listener);
       if (!listeners.delete(listener) || listeners.size > 0 || this.#listeners.get(name) !== listeners) return;
       this.#listeners.delete(name);
       this.#postponed.delete(name);
@@ -125,20 +133,16 @@ export class Notifications {
         if (isOutOfMemory(reason)) for (const name of names) this.#postpone(name);
       });
     }
-    this.#pollAll();
+    for (const listeners of this.#listeners.values()) for (const listener of listeners) listener(undefined);
     for (const listener of this.#reconnectListeners) listener();
   }
 
   #tick(): void {
-    this.#timer = this.settings.clock.after(POLL_INTERVAL_MS, () => {
+    this.#timer = alignedClock(this.settings.clock).after(POLL_INTERVAL_MS, () => {
       this.#retryPostponed();
-      this.#pollAll();
+      for (const listener of this.#polling) listener(undefined);
       this.#tick();
     });
-  }
-
-  #pollAll(): void {
-    for (const listeners of this.#listeners.values()) for (const listener of listeners) listener(undefined);
   }
 }
 

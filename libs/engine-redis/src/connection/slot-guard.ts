@@ -1,9 +1,13 @@
 import { type Script, withExtraKey } from '../script.js';
 
-/** A key up to the end of its hash tag. */
 const TAGGED = /^[^{]*\{[^}]+\}/;
 
 const variants = new WeakMap<Script, Script>();
+
+/** A key up to the end of its hash tag. Keys with the same one are in the same slot. */
+export function slotPrefix(key: string): string | undefined {
+  return TAGGED.exec(key)?.[0];
+}
 
 /**
  * Keeps a script from starting while a cluster moves its slot.
@@ -16,7 +20,7 @@ const variants = new WeakMap<Script, Script>();
  * A key without a hash tag has no other key in its slot. Its script must not use it again after deleting it.
  */
 export function withSlotGuard(script: Script, keys: readonly string[]): [Script, readonly string[]] {
-  const tagged = TAGGED.exec(keys[0] ?? '')?.[0];
+  const tagged = slotPrefix(keys[0] ?? '');
   if (tagged === undefined) return [script, keys];
   let variant = variants.get(script);
   if (variant === undefined) variants.set(script, (variant = withExtraKey(script)));

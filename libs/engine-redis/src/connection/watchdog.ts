@@ -1,4 +1,6 @@
+import { nodeClock } from '@trunkline/platform';
 import type { Cluster, Redis } from 'ioredis';
+import { SharedInterval } from '../shared-interval.js';
 
 const CHECKS_PER_TIMEOUT = 10;
 
@@ -16,19 +18,19 @@ interface Silence {
  */
 export class Watchdog {
   readonly #silences = new WeakMap<Redis['stream'], Silence>();
-  readonly #timer: NodeJS.Timeout;
+  readonly #stop: () => void;
 
   constructor(
     private readonly client: Redis | Cluster,
     private readonly timeoutMs: number,
   ) {
-    this.#timer = setInterval(() => {
+    this.#stop = new SharedInterval(nodeClock, timeoutMs / CHECKS_PER_TIMEOUT).onTick(() => {
       for (const node of nodesOf(this.client)) this.#check(node);
-    }, timeoutMs / CHECKS_PER_TIMEOUT).unref();
+    });
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    this.#stop();
   }
 
   #check(node: Redis): void {

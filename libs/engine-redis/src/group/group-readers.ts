@@ -4,7 +4,7 @@ import {
   type DeliveryOrder,
   OwnershipGuard,
   type PartitionDispatcher,
-  StallDetector,
+  type StallDetector,
 } from '@trunkline/bus/engine';
 import { Lease, type Acquired, type LeaseLoss } from './lease.js';
 import { Membership, type MembershipOptions, type PartitionOwner } from './membership.js';
@@ -36,7 +36,7 @@ export class GroupReaders implements PartitionOwner {
   ) {
     this.#membership = new Membership(context, options, this);
     this.#redeliveries = new Redeliveries(options.group, context.logger);
-    this.#stalls = new StallDetector(context.settings.clock, context.settings.leaseMs);
+    this.#stalls = context.heartbeat.stalls;
   }
 
   get lastError(): string | undefined {
@@ -64,7 +64,6 @@ export class GroupReaders implements PartitionOwner {
       trimmer.used(keys.partition(channel, partition), this.options.channels.get(channel)!, 0, 0);
     }
     this.#leases.clear();
-    this.#stalls.close();
     await this.#membership.leave();
   }
 
@@ -148,8 +147,8 @@ export class GroupReaders implements PartitionOwner {
     this.#forget(name, lease);
   }
 
-  renew(): void {
-    for (const lease of this.#leases.values()) void lease.renew();
+  renew(nowMs: number): void {
+    for (const lease of this.#leases.values()) lease.renew(nowMs);
   }
 
   #interrupted(assigned: AssignedPartition, cause: LeaseLoss): void {

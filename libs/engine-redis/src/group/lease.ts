@@ -1,5 +1,6 @@
 import type { AssignedPartition, OwnershipGuard, Progress } from '@trunkline/bus/engine';
 import { asError } from '@trunkline/kernel';
+import type { BatchItem } from '../connection/batched-script.js';
 import { withoutSubscriber } from '../connection/subscribers.js';
 import { type Cursor, reportTruncation } from '../cursor.js';
 import { type PartitionKeys, leaseKey } from '../keys.js';
@@ -8,12 +9,6 @@ import { leasingGroupError } from '../leases/sharing.js';
 import { LEASED } from '../script.js';
 import { decodeProgress, encodeProgress } from '../progress-codec.js';
 import { COMMIT, ACQUIRE_LEASE } from '../scripts.js';
-
-/** A lease lasts for this fraction of `leaseMs`, so that a takeover completes within `leaseMs`. */
-const LEASE_FRACTION = 0.75;
-
-/** How many times a lease is renewed per `leaseMs`. */
-export const RENEWALS_PER_LEASE = 5;
 
 /** Why a member no longer owns a partition. */
 export type LeaseLoss = 'taken-over' | 'truncated';
@@ -40,11 +35,6 @@ export interface Acquired {
   readonly progress: Progress;
   /** The number of consecutive takeovers from expired leases while the position did not advance. */
   readonly takeovers: number;
-}
-
-/** How long a lease lasts in Redis, ms. */
-export function leaseDurationMs(leaseMs: number): number {
-  return Math.floor(leaseMs * LEASE_FRACTION);
 }
 
 export interface LeaseTerms {
@@ -78,7 +68,7 @@ export async function acquire(
   { group, member }: LeaseOwner,
   { connectedMs, mayTakeOver }: LeaseTerms,
 ): Promise<Acquired | undefined> {
-  const durationMs = leaseDurationMs(context.settings.leaseMs);
+  const { durationMs } = context.heartbeat;
   const request = async (disconnected: string): Promise<AcquireReply> => {
     const args = [group, member, durationMs, Math.max(0, connectedMs - durationMs), disconnected, mayTakeOver ? 0 : 1];
     return (await context.reads.run(
@@ -109,12 +99,15 @@ export async function acquire(
 }
 
 /**
- * A member's lease on a partition. One script both renews it and commits the finished messages. Each call carries the
- * fencing number, so a member whose lease was taken over finds that out, and its commit is ignored.
+ * A member's lease on a partition. A commit also renews it. Each commit and renewal carries the fencing number, so a
+ * member whose lease was taken over finds that out, and its commit is ignored.
  */
 export class Lease {
   /** The first message that could run when the lease was acquired. Takeovers are charged to it. */
   suspectOffset: number | undefined;
+  readonly #renewal: BatchItem;
+  /** When the renewal that is in flight was sent. */
+  #renewalSentMs: number | undefined;
   #committedPosition: number;
   /** The encoded progress that Redis has. */
   #committedProgress: string;
@@ -133,6 +126,15 @@ export class Lease {
     readonly guard: OwnershipGuard,
     private readonly events: LeaseEvents,
   ) {
+    this.#renewal = {
+      key: leaseKey(keys, owner.group),
+      argument: acquired.fence,
+      onResult: (result) => this.#onRenewal(result),
+      onError: ({ message }) => {
+        this.#renewalSentMs = undefined;
+        this.#lastError = message;
+      },
+    };
     this.#committedPosition = acquired.position;
     this.#committedProgress = encodeProgress(acquired.position, acquired.progress);
     this.#renewedMs = context.settings.clock.monotonicMs();
@@ -150,14 +152,15 @@ export class Lease {
     this.context.settings.clock.after(this.context.settings.commitMs, () => void this.#commit());
   }
 
-  /** Call `RENEWALS_PER_LEASE` times per `leaseMs`. */
-  async renew(): Promise<void> {
-    const { clock, leaseMs } = this.context.settings;
+  /** Call at every heartbeat, with its time. */
+  renew(nowMs: number): void {
+    const { durationMs, leases } = this.context.heartbeat;
     if (this.#hasEnded) return;
-    const isOverdue = clock.monotonicMs() - this.#renewedMs > leaseDurationMs(leaseMs);
-    if (isOverdue && this.guard.suspend()) this.events.suspended();
+    if (nowMs - this.#renewedMs > durationMs && this.guard.suspend()) this.events.suspended();
     // The fencing number shows whether another member has taken over meanwhile.
-    await this.#commitAndRenew(leaseDurationMs(leaseMs));
+    if (this.#renewalSentMs !== undefined || !this.#isCommitted()) return void this.#commitAndRenew(durationMs);
+    this.#renewalSentMs = nowMs;
+    leases.add(this.#renewal);
   }
 
   /** Commits and releases the lease. If the commit fails, the next owner handles those messages again. */
@@ -176,9 +179,29 @@ export class Lease {
     await released;
   }
 
+  /** Whether Redis has all that a commit would send. */
+  #isCommitted(): boolean {
+    const { position, progress } = this.assigned;
+    if (this.#lastError !== undefined || position !== this.#committedPosition) return false;
+    return encodeProgress(position, progress) === this.#committedProgress && !this.#isSuspectCleared(progress);
+  }
+
+  #onRenewal(result: unknown): void {
+    const sentMs = this.#renewalSentMs!;
+    this.#renewalSentMs = undefined;
+    if (this.#hasEnded) return;
+    if (result === 1) this.#renewed(sentMs);
+    else void this.#commitAndRenew(this.context.heartbeat.durationMs); // It finds the reason.
+  }
+
+  #renewed(sentMs: number): void {
+    this.#renewedMs = Math.max(this.#renewedMs, sentMs);
+    if (this.guard.confirm(sentMs)) this.events.confirmed();
+  }
+
   async #commit(): Promise<void> {
     this.#isChanged = false;
-    if (!this.#hasEnded) await this.#commitAndRenew(leaseDurationMs(this.context.settings.leaseMs));
+    if (!this.#hasEnded) await this.#commitAndRenew(this.context.heartbeat.durationMs);
     this.#isCommitScheduled = false;
     // During an outage, the next renewal retries.
     if (this.#isChanged && this.#lastError === undefined) this.changed();
@@ -205,15 +228,14 @@ export class Lease {
     const { cursor } = this.acquired;
     args.push(cursor.offset, cursor.timeMs);
     try {
-      const result = await this.context.reads.run(COMMIT, [log, leaseKey(this.keys, group), end, groups], args);
+      const result = await this.context.reads.run(COMMIT, [log, this.#renewal.key, end, groups], args);
       this.#lastError = undefined;
       if (result === TRUNCATED && !this.#hasEnded) reportTruncation(this.context, this.assigned, cursor);
       if (result !== COMMITTED) return this.#lose(result === TRUNCATED ? 'truncated' : 'taken-over');
       this.#committedPosition = Math.max(this.#committedPosition, position);
       if (isCleared || position > (this.suspectOffset ?? Infinity)) this.suspectOffset = undefined;
       this.#committedProgress = encoded;
-      this.#renewedMs = sentMs;
-      if (leaseMs > 0 && this.guard.confirm(sentMs)) this.events.confirmed();
+      if (leaseMs > 0) this.#renewed(sentMs);
     } catch (reason) {
       this.#lastError = asError(reason).message;
     }

@@ -2,12 +2,17 @@ import { randomUUID } from 'node:crypto';
 import { fnv1a } from '@trunkline/bus/engine';
 import { type Timer, asError, ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { ROUTED_MARK } from '../calls/routed-members.js';
+import { alignedClock } from '../aligned-clock.js';
 import type { ChannelConfig } from '../channels.js';
-import { RENEWALS_PER_LEASE, type Acquired, leaseDurationMs, acquire } from './lease.js';
+import { type Acquired, acquire } from './lease.js';
+import type { BatchItem } from '../connection/batched-script.js';
 import { RETRY_BACKOFF } from '../connection/client.js';
 import type { RedisContext } from '../context.js';
 import { JOIN, MEMBERS } from '../scripts.js';
 import { shareOf } from './share.js';
+
+/** How often a channel is rebalanced while this member does not have its share, or another one is about to expire. */
+const REBALANCE_INTERVAL_MS = 1_000;
 
 export interface MembershipOptions {
   readonly group: string;
@@ -27,7 +32,14 @@ export interface PartitionOwner {
   /** Waits for the partition's running handlers, then releases it. */
   revoke(channel: string, partition: number): Promise<void>;
   /** Renews all leases. */
-  renew(): void;
+  renew(nowMs: number): void;
+}
+
+/** What the last rebalance of a channel was based on, and its result. */
+interface Assignment {
+  readonly members: ReadonlySet<string>;
+  readonly partitions: number;
+  readonly share: number;
 }
 
 /**
@@ -40,12 +52,16 @@ export class Membership {
   readonly member: string;
   readonly #balancing = new Map<string, Promise<void>>();
   readonly #pending = new Set<string>();
+  readonly #assignments = new Map<string, Assignment>();
+  /** The channels whose members had changed at the last heartbeat, or were about to expire. */
+  readonly #changing = new Set<string>();
   #unlisten: (() => void)[] = [];
   /** By channel, the time on the monotonic clock before which expired leases stay with their owners. */
   readonly #graceUntilMs = new Map<string, number>();
   #connectedMs: number;
   #endPresence: (() => void) | undefined;
-  #timer: Timer | undefined;
+  #endHeartbeat: (() => void) | undefined;
+  #rebalanceTimer: Timer | undefined;
   #isStopped = false;
   #lastError: string | undefined;
 
@@ -65,7 +81,7 @@ export class Membership {
   /** Resolves when the group exists in every partition and this member has acquired the free part of its share. */
   async start(): Promise<void> {
     const { group, from, channels } = this.options;
-    const { keys, reads, notifications, presence } = this.context;
+    const { keys, reads, notifications, presence, heartbeat } = this.context;
     const joining = [...channels].flatMap(([channel, { partitions }]) =>
       Array.from({ length: partitions }, async (_, partition) => {
         const { log, end, groups } = keys.partition(channel, partition);
@@ -76,10 +92,17 @@ export class Membership {
     if (this.options.leaseMs !== undefined)
       this.#endPresence = await presence.listen(keys.member(this.member), () => {});
     if (this.#isStopped) return this.#endPresence?.();
+    const renewals = [...channels.keys()].map((channel) => this.#renewal(channel));
+    this.#endHeartbeat = heartbeat.interval.onTick((nowMs) => {
+      this.owner.renew(nowMs);
+      if (!this.#isStopped) for (const renewal of renewals) heartbeat.members.add(renewal);
+    });
     for (const channel of channels.keys()) {
-      this.#unlisten.push(await notifications.listen(keys.members(channel, group), () => void this.#balance(channel)));
+      const rebalance = (): void => void this.#balance(channel);
+      const unlisten = await notifications.listen(keys.members(channel, group), rebalance);
+      if (this.#isStopped) return unlisten();
+      this.#unlisten.push(unlisten);
     }
-    this.#scheduleHeartbeat();
     await Promise.all([...channels.keys()].map((channel) => this.#balance(channel)));
   }
 
@@ -91,6 +114,7 @@ export class Membership {
   /** Stops acquiring partitions. The current leases are still renewed. */
   async stop(): Promise<void> {
     this.#isStopped = true;
+    this.#rebalanceTimer?.cancel();
     for (const unlisten of this.#unlisten) unlisten();
     this.#unlisten = [];
     await Promise.all(this.#balancing.values());
@@ -98,21 +122,39 @@ export class Membership {
 
   /** Announces that this member has left. The caller must have released its partitions. */
   async leave(): Promise<void> {
-    this.#timer?.cancel();
+    this.#endHeartbeat?.();
     this.#endPresence?.();
     // If this fails, the membership expires by itself.
-    await Promise.all([...this.options.channels.keys()].map((channel) => this.#heartbeat(channel, 0).catch(() => {})));
+    await Promise.all([...this.options.channels.keys()].map((channel) => this.#register(channel, 0).catch(() => {})));
   }
 
-  #scheduleHeartbeat(): void {
-    this.#timer = this.context.settings.clock.after(this.context.settings.leaseMs / RENEWALS_PER_LEASE, () => {
-      this.owner.renew();
-      for (const channel of this.options.channels.keys()) void this.#balance(channel);
-      this.#scheduleHeartbeat();
-    });
+  /** Renews the membership of a channel, and rebalances if the group has changed. */
+  #renewal(channel: string): BatchItem {
+    const onResult = (result: unknown): void => {
+      const members = (result ?? []) as readonly string[];
+      const known = this.#assignments.get(channel)?.members;
+      if (known?.size === members.length && members.every((member) => known.has(member)))
+        this.#changing.delete(channel);
+      else this.#changing.add(channel);
+      if (!this.#isStopped && !this.#isBalanced(channel)) void this.#balance(channel);
+    };
+    const onError = (error: Error): void => {
+      this.#failed(channel, error);
+      onResult(undefined);
+    };
+    return { key: this.context.keys.members(channel, this.options.group), argument: this.member, onResult, onError };
   }
 
-  async #heartbeat(channel: string, leaseMs: number): Promise<readonly string[]> {
+  /** Whether a rebalance would change nothing. */
+  #isBalanced(channel: string): boolean {
+    const assignment = this.#assignments.get(channel);
+    if (assignment === undefined || this.#changing.has(channel)) return false;
+    const { partitions } = this.options.channels.get(channel)!;
+    return assignment.partitions === partitions && assignment.share === this.owner.held(channel).length;
+  }
+
+  /** Joins, stays in or, with 0, leaves the group. Resolves with its members. */
+  async #register(channel: string, leaseMs: number): Promise<readonly string[]> {
     const { keys, reads } = this.context;
     const reply = await reads.run(MEMBERS, [keys.members(channel, this.options.group)], [this.member, leaseMs]);
     return reply as readonly string[];
@@ -135,17 +177,26 @@ export class Membership {
         await this.#balanceOnce(channel);
         this.#lastError = undefined;
       } catch (reason) {
-        this.#lastError = asError(reason).message;
-        this.#startGrace(channel);
+        this.#failed(channel, reason);
         this.#pending.add(channel);
         await sleep(this.context.settings.clock, backoff.next());
       }
     }
     this.#balancing.delete(channel);
+    if (!this.#isStopped && !this.#isBalanced(channel)) this.#scheduleRebalance();
   }
 
-  /** Leases expire during an outage of Redis. Their owners get time to reconnect, and then to renew them. */
-  #startGrace(channel: string): void {
+  /** No notification announces that a member or a lease has expired. */
+  #scheduleRebalance(): void {
+    this.#rebalanceTimer ??= alignedClock(this.context.settings.clock).after(REBALANCE_INTERVAL_MS, () => {
+      this.#rebalanceTimer = undefined;
+      for (const channel of this.options.channels.keys()) if (!this.#isBalanced(channel)) void this.#balance(channel);
+    });
+  }
+
+  /** Records an error. Leases expire during an outage, so their owners get time to reconnect and to renew them. */
+  #failed(channel: string, reason: unknown): void {
+    this.#lastError = asError(reason).message;
     if (this.options.leaseMs === undefined) return;
     const { clock, leaseMs } = this.context.settings;
     this.#graceUntilMs.set(channel, clock.monotonicMs() + 2 * RETRY_BACKOFF.maxMs + leaseMs);
@@ -153,9 +204,10 @@ export class Membership {
 
   async #balanceOnce(channel: string): Promise<void> {
     const { partitions } = this.options.channels.get(channel)!;
-    const members = (await this.#heartbeat(channel, leaseDurationMs(this.context.settings.leaseMs))).toSorted();
+    const members = (await this.#register(channel, this.context.heartbeat.durationMs)).toSorted();
     const memberIndex = members.indexOf(this.member);
     const share = shareOf(memberIndex, members.length, partitions, fnv1a(Buffer.from(channel)));
+    this.#assignments.set(channel, { members: new Set(members), partitions, share });
     const held = this.owner.held(channel);
     // Not awaited: handlers may take long, and heartbeats must continue meanwhile.
     for (const partition of held.slice(share)) void this.owner.revoke(channel, partition);

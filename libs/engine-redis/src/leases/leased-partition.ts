@@ -102,7 +102,7 @@ export class LeasedPartition {
       this.#announce();
     };
     const onReady = (notification: Buffer | undefined): void => notification && this.#announce();
-    this.#unlisten.push(await notifications.listen(this.#keys.log, onAppend));
+    this.#unlisten.push(await notifications.listen(this.#keys.log, onAppend, { polls: true }));
     this.#unlisten.push(await notifications.listen(this.#leasing.ready, onReady));
     if (this.#isStopped) this.stop();
     this.#schedule({ delays: true, index: true });
