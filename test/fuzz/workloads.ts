@@ -18,7 +18,6 @@ const produce: Workload = async (client, attempt, round) => {
   const compression = round.pick(['none', 'none', 'gzip', 'snappy', 'lz4'] as const);
   const usesPush = round.chance(50);
   const producer = client.producer({ ...PRODUCER, compression, ...(usesPush && { connectionName: PUSH_CONNECTION }) });
-  producer.defersAcks = usesPush;
   await repeat(async (at) => {
     await attempt(() => producer.sendAll(['a', 'b'].map((topic) => ({ topic, key: `key-${at % 3}`, value: 'value' }))));
     await sleep(client.cluster.ports.clock, WAIT_MS);

@@ -56,7 +56,7 @@ export class PushClient {
     return decodeResponse(api, version, await until(`${api.name} has a response`, () => this.framesOf(id)[0])).body;
   }
 
-  /** Sends a request whose response may be deferred, and returns its correlation id. */
+  /** Sends a request with the mark of an earlier client, and returns its correlation id. */
   sendDeferrable<A extends AnyApi>(api: A, version: number, body: Encodable<A['request']>): number {
     const id = this.#nextId++ | DEFERRABLE_BIT;
     this.write(id, api, version, body);

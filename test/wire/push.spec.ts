@@ -119,53 +119,21 @@ describe('a subscription', () => {
   });
 });
 
-describe('a deferrable acknowledgement', () => {
-  async function withDeferred() {
-    const broker = await subscribed();
-    broker.clock.hold();
-    const other = await createTopic(broker.test, 'other');
-    const observer = await broker.connect().open();
-    observer.subscribe(-1, other);
-    const id = broker.client.sendDeferrable(apis.Produce, 9, produceRequest(other, batchOf(['request'])));
-    await observer.waitForValues(-1, 1);
-    await roundTrip(observer);
-    expect(broker.client.framesOf(id)).toEqual([]);
-    return { ...broker, id };
-  }
-
-  it('is sent with the next pushed batch', async () => {
-    const { client, test, topic, id } = await withDeferred();
-    await produce(test, topic, batchOf(['reply']));
-    await client.waitForValues(-1, 1);
-    expect(client.frames.slice(-2).map(apis.correlationIdOf)).toEqual([id, -1]);
-  });
-
-  it('is sent by the timer if no frame follows', async () => {
-    const { client, clock, id } = await withDeferred();
-    clock.release();
-    await until('the acknowledgement has arrived', () => client.framesOf(id).length === 1);
-  });
-
-  it('is sent before the broker closes', async () => {
-    const { connect, test, topic, clock, client: observer } = await subscribed();
-    clock.hold();
-    const client = await connect().open();
-    const id = client.sendDeferrable(apis.Produce, 9, produceRequest(topic, batchOf(['request'])));
-    await observer.waitForValues(-1, 1);
-    await test.broker.close();
-    await until('the connection is closed', () => client.isClosed);
-    expect(client.framesOf(id)).toHaveLength(1);
-  });
-
-  it('is sent immediately if it is an error, after the earlier ones', async () => {
-    const { client, topic, id } = await withDeferred();
-    const failed = client.sendDeferrable(apis.Produce, 9, produceRequest(topic, batchOf(['x']), { partition: 9 }));
-    await until('the error has arrived', () => client.framesOf(failed).length === 1);
-    expect(client.frames.slice(-2).map(apis.correlationIdOf)).toEqual([id, failed]);
-  });
-});
-
 describe('push mode', () => {
+  it('acknowledges immediately although an earlier client allows a delay', async () => {
+    const { client, test, clock } = await subscribed();
+    const other = await createTopic(test, 'other');
+    clock.hold();
+    const id = client.sendDeferrable(apis.Produce, 9, produceRequest(other, batchOf(['request'])));
+    const frame = await until('the acknowledgement has arrived', () => client.framesOf(id)[0]);
+    expect(errorsIn(apis.decodeResponse(apis.Produce, 9, frame).body)).toEqual([]);
+  });
+
+  it('ends at version 1, so that earlier clients read only replicated records', async () => {
+    const { apiKeys } = await roundTrip((await start()).connect());
+    expect(apiKeys.find(({ apiKey }) => apiKey === apis.OpenPush.key)).toMatchObject({ maxVersion: 1 });
+  });
+
   it('does not change what correlation ids mean on other connections', async () => {
     const { connect, test, clock } = await start();
     const topic = await createTopic(test, 'plain');

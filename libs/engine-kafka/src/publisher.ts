@@ -48,8 +48,7 @@ interface TopicState {
  * evenly.
  *
  * Topics that are not flushed to disk have their own producer and connection. On a shared connection their
- * acknowledgements would wait for the other topics' disk syncs. In push mode, subscriptions use that connection too, and
- * carry the deferred acknowledgements.
+ * acknowledgements would wait for the other topics' disk syncs. In push mode, subscriptions use that connection too.
  */
 export class Publisher {
   /** Set if the brokers have a job store. */
@@ -59,8 +58,6 @@ export class Publisher {
   readonly #dedupe: DedupeSender;
   readonly #topics = new Map<string, TopicState>();
   readonly #unsubscribe: () => void;
-  /** The pending messages of `#os` whose acknowledgement must not be deferred. */
-  #awaited = 0;
   #pending = 0;
   #pendingBytes = 0;
   #bestEffort: Producer | undefined;
@@ -104,9 +101,7 @@ export class Publisher {
   publish(messages: readonly OutgoingMessage[], onStored?: (index: number) => void): Promise<void> {
     if (this.#isClosed) return Promise.reject(new TrunklineError('CLOSED', 'the engine is closed'));
     const call = new PublishCall(messages.length, this.cluster.image.brokers.size > 1 ? onStored : undefined);
-    // The call settles as a whole, so one awaited message makes all of them awaited.
-    const isAwaited = messages.some(({ deferAck }) => deferAck !== true);
-    for (let index = 0; index < messages.length; index++) this.#publish(messages[index]!, call, index, isAwaited);
+    for (let index = 0; index < messages.length; index++) this.#publish(messages[index]!, call, index);
     return call.settled;
   }
 
@@ -121,12 +116,12 @@ export class Publisher {
     await this.admissions?.flush();
   }
 
-  #publish(message: OutgoingMessage, call: PublishCall, index: number, isAwaited: boolean): void {
+  #publish(message: OutgoingMessage, call: PublishCall, index: number): void {
     const invalid = this.#validate(message);
     if (invalid !== undefined) return call.done(index, invalid);
     if (message.isBestEffort === true) this.#produceBestEffort(message, call, index);
     else if (message.dedupe !== undefined || this.#dedupe.isBusy) this.#publishInOrder(message, call, index);
-    else this.#produce(message, call, index, isAwaited);
+    else this.#produce(message, call, index);
   }
 
   /** Deduplicated messages bypass the producer, so plain messages with their key must wait for them. */
@@ -143,7 +138,7 @@ export class Publisher {
     else this.#dedupe.inOrder(channel, key, () => this.#produce(message, call, index), partition);
   }
 
-  #produce(message: OutgoingMessage, call: PublishCall, index: number, isAwaited = true): void {
+  #produce(message: OutgoingMessage, call: PublishCall, index: number): void {
     const { channel, partition, key, value, headers, onAdmission } = message;
     const state = this.#stateOf(channel);
     // Apart from jobs, only replies name a partition. Their caller has a timeout, so they need not be durable.
@@ -155,16 +150,13 @@ export class Publisher {
     }
     const sizeBytes = value?.byteLength ?? 0;
     const record = { topic: channel, partition: chosen, key: key ?? null, value, headers: headersOf(headers) };
-    const awaited = isAwaited && producer === this.#os ? 1 : 0;
     state.pending += 1;
     this.#pending += 1;
     this.#pendingBytes += sizeBytes;
-    this.#countAwaited(awaited);
     producer.enqueue(record, (error, storedIn, offset, _timestampMs, isJobAdded) => {
       state.pending -= 1;
       this.#pending -= 1;
       this.#pendingBytes -= sizeBytes;
-      this.#countAwaited(-awaited);
       if (error !== undefined) return call.done(index, this.#translateError(error, channel));
       if (onAdmission !== undefined && isJobAdded !== true) {
         return this.#admit(message, { partition: storedIn, offset }, call, index);
@@ -193,11 +185,6 @@ export class Publisher {
       onAdmission?.(admission ?? 'unknown');
       call.done(index);
     });
-  }
-
-  #countAwaited(change: number): void {
-    this.#awaited += change;
-    this.#os.defersAcks = this.#awaited === 0;
   }
 
   #produceBestEffort({ channel, key, value, headers }: OutgoingMessage, call: PublishCall, index: number): void {

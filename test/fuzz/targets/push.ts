@@ -18,7 +18,7 @@ const CLIENT_HANDLERS = HANDLERS.filter(({ between }) => between !== 'nodes');
 const PRODUCE = HANDLERS.find(({ api }) => api.key === apis.Produce.key)!;
 
 /**
- * Connections in push mode: subscriptions to any API, credit, stops and deferrable produces, valid and mutated. Pushed
+ * Connections in push mode: subscriptions to any API, credit, stops and produces, valid and mutated. Pushed
  * frames must be well-formed, every stopped subscription must end, and the broker must release everything.
  */
 export async function fuzzPush(round: Round): Promise<void> {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { Bus, bytes, call, json, topic } from '@trunkline/bus';
+import { Bus, bytes, call, json } from '@trunkline/bus';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import type { Link } from '@trunkline/kernel';
 import { NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
@@ -7,7 +7,6 @@ import { pushBrokers } from '../../wire/push-fixture.js';
 
 const start = pushBrokers();
 const Echo = call('push.echo', { request: json<number>(), reply: json<number>() });
-const Noted = topic('push.noted', json<number>());
 const Count = call.stream('push.count', { request: json<number>(), item: json<number>() });
 const Sizes = call.upload('push.sizes', { request: json<number>(), part: bytes(), reply: json<number>() });
 const CALLS = 100;
@@ -38,7 +37,7 @@ class CountingNetwork extends NodeNetwork {
   }
 }
 
-/** The broker's timer for deferred acknowledgements never fires here, so anything that waits for it hangs. */
+/** The broker's timer for deferred frames never fires here, so anything that waits for it hangs. */
 async function startCalls({ push = true, concurrency = 64, streamCreditItems = 32 } = {}) {
   const network = new CountingNetwork();
   const { port, clock, onEnd } = await start({ network, config: { 'offsets.topic.num.partitions': '1' } });
@@ -94,22 +93,10 @@ describe('calls over the push path', () => {
     expect(await writesPerCall(false)).toBeGreaterThan(8);
   });
 
-  it.each([1, 3, 64])('do not wait for a deferred acknowledgement at concurrency %i', async (concurrency) => {
+  it.each([1, 3, 64])('do not wait for a timer at concurrency %i', async (concurrency) => {
     const { caller } = await startCalls({ concurrency });
     const values = Array.from({ length: CALLS }, (_, value) => value);
     expect(await Promise.all(values.map((value) => caller.request(Echo, value)))).toEqual(values);
-  });
-
-  it('do not delay a publish that is batched with a request', async () => {
-    const { caller } = await startCalls();
-    const Unanswered = call('push.unanswered', { request: json<number>(), reply: json<number>() });
-    await caller.publish(Noted, 0);
-    await caller.request(Unanswered, 0, { timeoutMs: 50 }).catch(() => {});
-    const abort = new AbortController();
-    const pending = caller.request(Unanswered, 1, { signal: abort.signal, timeoutMs: 60_000 });
-    await caller.publish(Noted, 1);
-    abort.abort();
-    await expect(pending).rejects.toMatchObject({ code: 'ABORTED' });
   });
 });
 
@@ -128,15 +115,15 @@ describe('streams over the push path', () => {
   it.each([
     ['an item', countTo],
     ['a part', upload],
-  ])('take four socket writes for %s and its credit', async (_name, run) => {
+  ])('take six socket writes for %s, its credit and their acknowledgements', async (_name, run) => {
     const { caller, network } = await startCalls({ streamCreditItems: 1 });
     await run(caller, 1);
     const before = network.writes;
     expect(await run(caller, CALLS)).toBe(CALLS);
-    expect((network.writes - before) / CALLS).toBeLessThan(5);
+    expect((network.writes - before) / CALLS).toBeLessThan(7);
   });
 
-  it('do not wait for a deferred acknowledgement to start, continue or fail', async () => {
+  it('do not wait for a timer to start, continue or fail', async () => {
     const { caller } = await startCalls({ concurrency: 1 });
     const counts = [0, 1, 500];
     expect(await Promise.all(counts.map((count) => countTo(caller, count)))).toEqual(counts);

@@ -184,7 +184,6 @@ describe('a fetcher in push mode', () => {
     const { client, fetcher, values, count, waitFor } = await startReader(cluster.bootstrap, { network });
     (await client.admin().topics.create([{ name: 'orders', assignments: [[2, 3, 1]] }])).check();
     const producer = client.producer({ connectionName: PUSH_CONNECTION });
-    producer.defersAcks = true;
     fetcher.add('orders', 0, 0);
     await producer.send({ topic: 'orders', value: '0' });
     await waitFor('0');

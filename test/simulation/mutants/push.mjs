@@ -49,15 +49,6 @@ export const PUSH = [
     ],
   },
   {
-    name: 'a push response overtakes the second half of the one before',
-    source: 'the second half of a split response is dispatched before any later event',
-    foundBy: 'cluster',
-    changes: [
-      { file: FETCHER, find: 'void {\n    this.#dispatchDeferred();\n    while', replace: 'void {\n    while' },
-      { file: FETCHER, find: 'defer(() => this.#pump());', replace: 'defer(() => this.#dispatchDeferred());' },
-    ],
-  },
-  {
     name: 'a push subscription ignores exhausted credit',
     source: 'a subscription runs while its credit is positive',
     foundBy: 'cluster',

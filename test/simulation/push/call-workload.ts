@@ -7,7 +7,7 @@ const RECOVERY_REPLIES = 3;
 /** One call in this many also starts a stream. */
 const CALLS_PER_STREAM = 8;
 
-/** A caller and a responder on a cluster, whose requests, replies, streams and deferred acknowledgements meet leader changes. */
+/** A caller and a responder on a cluster, whose requests, replies and streams meet leader changes. */
 export class CallWorkload {
   readonly #caller: SimCaller;
   readonly #responder: SimResponder;

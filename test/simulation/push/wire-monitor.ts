@@ -2,7 +2,6 @@ import { isCallBatch } from '@trunkline/calls';
 import type { Link, Network } from '@trunkline/kernel';
 import {
   ApiVersions,
-  DEFERRABLE_BIT,
   type Decoded,
   Fetch,
   OffsetCommit,
@@ -62,7 +61,6 @@ class MonitoredConnection {
   #handshake: ReceivedRequest | undefined;
   #brokerHasPush = false;
   #windowBytes = 0;
-  #hasDeferred = false;
   #hasFetched = false;
 
   constructor(
@@ -138,9 +136,6 @@ class MonitoredConnection {
         deliveries: 0,
         hasFailed: false,
       });
-    } else if ((correlationId & DEFERRABLE_BIT) !== 0 && !this.#hasDeferred) {
-      this.#hasDeferred = true;
-      this.findings.record('deferrable acknowledgement');
     } else if (api.key === Fetch.key && !this.#brokerHasPush && !this.#hasFetched) {
       this.#hasFetched = [...this.connections].some((other) => other.#isStreaming);
       if (this.#hasFetched) this.findings.record('pushed by one broker and fetching from another');

@@ -26,7 +26,6 @@ const LEASE_EVENTS = [
 
 const PUSH_EVENTS = [
   'records pushed without a new fetch',
-  'deferrable acknowledgement',
   'subscription stopped mid-stream',
   'connection lost mid-stream',
   'response after exhausted credit',

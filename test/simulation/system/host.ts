@@ -66,11 +66,9 @@ export class SimHost {
     return new KafkaClient(options, this.ports);
   }
 
-  /** A producer that, with the push path, lets the broker defer its acknowledgements. */
+  /** A producer that, with the push path, shares the connection of its subscriptions. */
   producer(options: ProducerOptions): Producer {
-    const producer = this.client().producer({ ...options, ...(this.usesPush && { connectionName: PUSH_CONNECTION }) });
-    producer.defersAcks = this.usesPush;
-    return producer;
+    return this.client().producer({ ...options, ...(this.usesPush && { connectionName: PUSH_CONNECTION }) });
   }
 
   /** Never resolves if the process exits first. */

@@ -51,7 +51,6 @@ export interface HoardedBytes {
 interface InFlightRequest {
   readonly bytes: number;
   readonly overlaps: boolean;
-  readonly isDeferrable: boolean;
   readonly startedMs: number;
   heapBytes: number;
   outcome: Outcome | undefined;
@@ -107,7 +106,7 @@ export class Connection {
     this.#writer = new ResponseWriter(link, host);
     this.#push = new PushSession(host, {
       mayRun: (frame) => this.#mayRunSubscription(frame),
-      write: (chunks, bytes, mayDefer) => this.#write({ kind: 'response', chunks, bytes, mayDefer }, true),
+      write: (chunks, bytes, mayDefer) => this.#write(chunks, bytes, mayDefer),
       flush: () => this.#writer.flush(),
       reject: (why) => this.#reject('refused-request', why),
     });
@@ -125,7 +124,7 @@ export class Connection {
       },
     });
     this.#calls = createCallChannel(link, authenticator, {
-      write: (chunks, bytes) => this.#write({ kind: 'response', chunks, bytes }, false),
+      write: (chunks, bytes) => this.#write(chunks, bytes),
       mute: (ms) => this.#muteFor(ms),
       drop: (reason, why) => this.drop(reason, why),
     });
@@ -297,7 +296,7 @@ export class Connection {
       this.info = { ...this.info, principal: authenticator?.principal };
     if (this.#isForCalls(frame) || this.#push.accepts(frame)) return this.#startUnordered(frame);
     if (this.#isTooLargeForHeap && router.heap.isSpent) return this.#waitForHeap();
-    const request = this.#track(frame, router.overlaps(frame), this.#push.isDeferrable(frame));
+    const request = this.#track(frame, router.overlaps(frame));
     const heapBytes = router.route(frame, this.info, (outcome) => {
       request.outcome = outcome;
       this.#writeResponses();
@@ -316,9 +315,9 @@ export class Connection {
   }
 
   /** Turns the held frame into a request in flight. */
-  #track(frame: Uint8Array, overlaps: boolean, isDeferrable: boolean): InFlightRequest {
+  #track(frame: Uint8Array, overlaps: boolean): InFlightRequest {
     const startedMs = this.#host.clock.monotonicMs();
-    const request = { bytes: frame.byteLength, overlaps, isDeferrable, startedMs, heapBytes: 0, outcome: undefined };
+    const request = { bytes: frame.byteLength, overlaps, startedMs, heapBytes: 0, outcome: undefined };
     this.#inFlight.push(request);
     this.#held = undefined;
     return request;
@@ -365,7 +364,7 @@ export class Connection {
 
   /** Starts the held frame as a step of a login. */
   #authenticate(frame: Uint8Array, authenticator: Authenticator): true {
-    const request = this.#track(frame, false, false);
+    const request = this.#track(frame, false);
     void authenticator.handle(frame).then(({ outcome, failure }) => {
       request.outcome = outcome;
       this.#writeResponses();
@@ -386,11 +385,11 @@ export class Connection {
   #writeResponses(): void {
     let { outcome } = this.#inFlight[0] ?? {};
     while (outcome !== undefined) {
-      const { bytes, isDeferrable } = takeFirst(this.#inFlight)!;
+      const { bytes } = takeFirst(this.#inFlight)!;
       this.#host.budget.give(bytes);
       this.#host.budget.endOverdraft(this.#retry);
       if (outcome.kind !== 'close' && outcome.muteMs) this.#muteFor(outcome.muteMs);
-      if (outcome.kind === 'response') this.#write(outcome, isDeferrable);
+      if (outcome.kind === 'response') this.#write(outcome.chunks, outcome.bytes);
       else if (outcome.kind === 'close') this.#reject('refused-request', outcome.why);
       outcome = this.#inFlight[0]?.outcome;
     }
@@ -415,9 +414,9 @@ export class Connection {
     return this.#endedMs === undefined && !this.#closesAfterProduces;
   }
 
-  #write({ chunks, bytes, mayDefer }: Extract<Outcome, { kind: 'response' }>, isDeferrable: boolean): void {
+  #write(chunks: readonly Uint8Array[], bytes: number, mayDefer = false): void {
     if (!this.#isWritable()) return;
-    if (isDeferrable && mayDefer === true) this.#writer.defer(chunks, bytes);
+    if (mayDefer) this.#writer.defer(chunks, bytes);
     else this.#writer.write(chunks, bytes);
   }
 

@@ -39,7 +39,7 @@ export interface ApiHandler<A extends AnyApi, Dependencies = unknown> {
   readonly elementHeapBytes?: number;
   /** Whether a connection in push mode may subscribe to this API. See `RequestContext.subscription`. */
   readonly subscribable?: true;
-  /** Whether a response reports plain success, so that it may be deferred if the client allows. Default: never. */
+  /** Whether a subscription's response reports plain success, so that it may be deferred. Default: never. */
   mayDefer?(response: ResponseOf<A>): boolean;
   /**
    * Handles a request, synchronously or with a promise. Hot paths are synchronous, so an append and the fetches that it

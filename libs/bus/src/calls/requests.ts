@@ -178,10 +178,7 @@ export class Requests {
       this.#address(headers, id, deadline);
       const key = keyBytes(options.key);
       const { name: channel } = call;
-      const message =
-        key === undefined
-          ? { channel, value, headers, deferAck: true }
-          : { channel, key, value, headers, deferAck: true };
+      const message = key === undefined ? { channel, value, headers } : { channel, key, value, headers };
       checkMessage(message, deps.limits);
       deps.flowIds.addTo(message, cause);
       const pending = new PendingRequest(

@@ -39,8 +39,6 @@ export interface ResponderDependencies
   readonly routes: CallRoutes;
 }
 
-type Reply = Omit<OutgoingMessage, 'deferAck'> & { deferAck?: boolean };
-
 /** The responder's side of calls with one reply. The reply is written before the request is acknowledged. */
 export class Responder<Req, Rep, ReqIn, RepIn> {
   readonly consumer: HandlerConsumer;
@@ -107,12 +105,9 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     this.consumer.counters.handled += 1;
   }
 
-  async #publish(delivery: Delivery, reply: Reply): Promise<void> {
-    const freesSlot = this.#unacknowledged.admits(reply);
-    // Another request may be waiting for a slot that is held until the acknowledgement.
-    reply.deferAck = freesSlot;
+  async #publish(delivery: Delivery, reply: OutgoingMessage): Promise<void> {
     const sent = this.deps.batcher.send(reply);
-    if (freesSlot) this.#unacknowledged.add(sent);
+    if (this.#unacknowledged.admits(reply)) this.#unacknowledged.add(sent);
     try {
       await sent;
     } catch (reason) {
@@ -130,7 +125,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
   }
 
   /** The reply, or an error frame. Never rejects. */
-  async #reply(request: AcceptedRequest): Promise<Reply> {
+  async #reply(request: AcceptedRequest): Promise<OutgoingMessage> {
     const { idBytes, to, message } = request;
     const { call } = this;
     const headers = replyHeaders(message, idBytes);
@@ -151,7 +146,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       const packed = this.deps.encoder.pack(call.reply, call.name, checked ?? (result as RepIn), headers);
       const value = isPromise(packed) ? await watched(packed) : packed;
       this.consumer.responded(message, startedMs);
-      return { channel: to.channel, partition: to.partition, value, headers, deferAck: false };
+      return { channel: to.channel, partition: to.partition, value, headers };
     } catch (thrown) {
       const reason = caught(thrown);
       this.consumer.responded(message, startedMs, reason);

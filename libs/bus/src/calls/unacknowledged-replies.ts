@@ -1,15 +1,10 @@
 import { FinishingCount } from '../consume/finishing-count.js';
 import type { OutgoingMessage } from '../core/engine.js';
 
-/** Beside a larger frame an acknowledgement costs little, and deferring it would keep the send buffers full. */
-const DEFERRED_ACK_BYTES_MAX = 16 * 1024;
+/** A larger reply keeps its slot, so that replies cannot fill the send buffers. */
+const REPLY_BYTES_MAX = 16 * 1024;
 /** With the size limit, this bounds the send buffer that one responder's replies hold beyond its concurrency. */
 const REPLIES_MAX = 1_000;
-
-/** Whether the acknowledgement of a frame with this value may be deferred, provided that nothing waits for it. */
-export function mayDeferAck(value: Uint8Array): boolean {
-  return value.byteLength <= DEFERRED_ACK_BYTES_MAX;
-}
 
 /**
  * The requests of one responder that wait only for the acknowledgement of their reply or first frame. They stay
@@ -18,7 +13,7 @@ export function mayDeferAck(value: Uint8Array): boolean {
 export class UnacknowledgedReplies extends FinishingCount {
   /** Whether the request of this reply may free its slot. */
   admits({ value }: Pick<OutgoingMessage, 'value'>): boolean {
-    return this.count < REPLIES_MAX && (value === null || mayDeferAck(value));
+    return this.count < REPLIES_MAX && (value?.byteLength ?? 0) <= REPLY_BYTES_MAX;
   }
 
   /** Frees a slot until `sent` settles. Call it before anything else waits for `sent`. */

@@ -54,7 +54,7 @@ export function creditFrame(to: ReplyAddress, streamId: string, credit: number):
     [HEADER.frame as string, FRAME.credit],
     [HEADER.credit as string, utf8(String(credit))],
   ]);
-  return { channel: to.channel, partition: to.partition, value: NOTHING, headers, deferAck: true };
+  return { channel: to.channel, partition: to.partition, value: NOTHING, headers };
 }
 
 const NOTHING = new Uint8Array(0);

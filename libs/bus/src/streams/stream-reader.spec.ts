@@ -20,12 +20,12 @@ interface Frame {
 }
 
 /** A real caller, and a fake responder that the test controls. */
-async function setUp(creditItems = 4, deferredAcks = Promise.resolve()) {
+async function setUp(creditItems = 4, requestAcks = Promise.resolve()) {
   const engine = new MemoryEngine();
   const publish = engine.publish.bind(engine);
   engine.publish = async (messages) => {
     await publish(messages);
-    if (messages.every(({ deferAck }) => deferAck === true)) await deferredAcks;
+    if (messages.every(({ channel }) => channel === 'rows')) await requestAcks;
   };
   const limits = { responderAbsenceMs: 60_000 }; // The fake responder is not in the responder group.
   const bus = new Bus({
@@ -85,7 +85,7 @@ describe('a stream reader', () => {
   it.each([
     ['item', { value: { value: 'row 0' } }],
     ['error', { reason: { code: 'REMOTE' } }],
-  ])('reports a first %s before the deferred acknowledgement of its request', async (kind, outcome) => {
+  ])('reports a first %s before the acknowledgement of its request', async (kind, outcome) => {
     let acknowledge = (): void => {};
     const { bus, items, first, send } = await setUp(4, new Promise((resolve) => (acknowledge = resolve)));
     await send({ ...item(0), kind });

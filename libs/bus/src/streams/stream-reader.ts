@@ -2,7 +2,6 @@ import { type Timer, utf8 } from '@trunkline/kernel';
 import { CallDeadline } from '../calls/call-deadline.js';
 import { cancelFrame, remoteError } from '../calls/frames.js';
 import type { CallerDependencies } from '../calls/requests.js';
-import { mayDeferAck } from '../calls/unacknowledged-replies.js';
 import { isPromise } from '../core/codec.js';
 import type { StreamCall } from '../core/contract.js';
 import { decodePayload } from '../core/decoding.js';
@@ -173,13 +172,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     headers.set(HEADER.silenceMs, utf8(String(Math.ceil(spec.timeoutMs))));
     headers.set(HEADER.credit, utf8(String(spec.creditItems)));
     const key = keyBytes(spec.options.key);
-    const message = {
-      channel: call.name,
-      ...(key !== undefined && { key }),
-      value,
-      headers,
-      deferAck: mayDeferAck(value),
-    };
+    const message = { channel: call.name, ...(key !== undefined && { key }), value, headers };
     checkMessage(message, this.deps.limits);
     this.deps.flowIds.addTo(message, this.#cause);
     this.#request.send(message, deadline);

@@ -2,7 +2,6 @@ import { type Timer, utf8 } from '@trunkline/kernel';
 import { type AcceptedRequest, replyHeaders } from '../calls/accepted-request.js';
 import { FRAME, errorFrame } from '../calls/frames.js';
 import type { Inbox } from '../calls/inbox.js';
-import { mayDeferAck } from '../calls/unacknowledged-replies.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { Handle } from '../consume/intercepted-handler.js';
 import { isPromise } from '../core/codec.js';
@@ -186,7 +185,7 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
           [HEADER.streamId as string, utf8(this.#id)],
         ]);
         const { channel, partition } = this.request.to;
-        const frame = { channel, partition, value: NOTHING, headers, deferAck: true };
+        const frame = { channel, partition, value: NOTHING, headers };
         this.deps.batcher.send(frame).catch(() => {}); // A failing engine is reported by the next item.
       }
       this.#hasSentFrame = false;
@@ -197,8 +196,7 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
   #send(frame: Uint8Array, value: Uint8Array, headers: Map<string, Uint8Array>): void {
     headers.set(HEADER.frame, frame);
     const { channel, partition } = this.request.to;
-    // The request stays unfinished, and its deadline applies, until the first frame is acknowledged.
-    this.#publish({ channel, partition, value, headers, deferAck: this.#sequence > 0 && mayDeferAck(value) });
+    this.#publish({ channel, partition, value, headers });
   }
 
   /** Frames are not awaited individually: the credit bounds how many are in flight. */

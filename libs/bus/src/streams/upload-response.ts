@@ -51,7 +51,7 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     message.signal.addEventListener('abort', onAbort, { once: true });
     this.deps.inbox.receive(this.#id, (frame) => this.#receive(frame));
     // The request stays unfinished, and its deadline applies, until the first frame is acknowledged.
-    const opening = this.#sendCredit({ deferAck: false });
+    const opening = this.#sendCredit();
     this.onFirstFrame({ value: EMPTY_BYTES }, opening);
     opening.catch((reason: unknown) => message.abort(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE')));
     this.#scheduleHeartbeat();
@@ -114,16 +114,16 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     });
   }
 
-  #sendCredit({ deferAck }: { readonly deferAck: boolean }): Promise<void> {
+  #sendCredit(): Promise<void> {
     const { channel, partition } = this.request.to;
     const headers = this.#headers();
     headers.set(HEADER.frame, FRAME.credit);
     headers.set(HEADER.credit, utf8(String(this.#parts.window.granted)));
-    return this.deps.batcher.send({ channel, partition, value: EMPTY_BYTES, headers, deferAck });
+    return this.deps.batcher.send({ channel, partition, value: EMPTY_BYTES, headers });
   }
 
   #refreshCredit(): void {
-    this.#sendCredit({ deferAck: true }).catch((reason: unknown) => {
+    this.#sendCredit().catch((reason: unknown) => {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
       this.deps.logger.debug(`${this.consumer.name}: failed to send credit to the caller`, { error });
     });

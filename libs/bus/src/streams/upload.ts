@@ -1,7 +1,6 @@
 import { type Timer, EMPTY_BYTES, utf8 } from '@trunkline/kernel';
 import type { CallDeadline } from '../calls/call-deadline.js';
 import { FRAME, cancelFrame, errorFrame, remoteError } from '../calls/frames.js';
-import { mayDeferAck } from '../calls/unacknowledged-replies.js';
 import { isPromise } from '../core/codec.js';
 import type { UploadCall } from '../core/contract.js';
 import { decodePayload } from '../core/decoding.js';
@@ -185,7 +184,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     this.#sequence += 1;
     headers.set(HEADER.frame, kind);
     const { channel, partition } = this.#responder;
-    this.deps.batcher.post({ channel, partition, value, headers, deferAck: mayDeferAck(value) }, this.#onSent);
+    this.deps.batcher.post({ channel, partition, value, headers }, this.#onSent);
   }
 
   readonly #onSent = (error?: TrunklineError): void => {

@@ -79,7 +79,7 @@ export interface SendOptions extends RequestOptions {
   readonly noResponse?: boolean;
   /** @deprecated Use `noResponse`. */
   readonly noAnswer?: boolean;
-  /** In push mode, lets the broker hold a successful response briefly, to send it together with its next frame. */
+  /** @deprecated Has no effect. */
   readonly deferResponse?: boolean;
   /** Set if the broker recognises a second copy, so that a silent connection may be replaced on suspicion. */
   readonly isIdempotent?: boolean;

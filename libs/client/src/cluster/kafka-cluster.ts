@@ -125,7 +125,6 @@ export class KafkaCluster extends DeprecatedClusterMethods implements Cluster {
   ): void {
     const { failsOnConnectError = false } = options;
     const request = this.#createRequest(api, body, options, this.#deadlineMs(options), failsOnConnectError, callback);
-    request.isDeferrable = options.deferResponse === true;
     request.isIdempotent = options.isIdempotent === true;
     this.#enqueue(this.#nodes.get(nodeId), nodeId, request, connectionNameOf(options));
   }

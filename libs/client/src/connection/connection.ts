@@ -143,7 +143,7 @@ export class Connection {
       queueMicrotask(() => request.written());
       return undefined;
     }
-    const correlationId = isSubscription ? this.subscriptions!.nextId() : this.#correlationIdFor(request);
+    const correlationId = isSubscription ? this.subscriptions!.nextId() : this.#nextCorrelationId;
     const { api, body } = request;
     let chunks: Uint8Array[];
     try {
@@ -277,11 +277,6 @@ export class Connection {
       this.#protocolViolation(request, `the response to ${api.name} version ${version} is malformed: ${reason.detail}`);
       return undefined;
     }
-  }
-
-  #correlationIdFor({ isDeferrable }: Request): number {
-    const id = this.#nextCorrelationId;
-    return isDeferrable && this.subscriptions !== undefined ? id | DEFERRABLE_BIT : id;
   }
 
   /** Deferred frames go first, so a stop follows its request, and nothing is interleaved with a login. */

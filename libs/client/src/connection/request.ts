@@ -9,8 +9,6 @@ export class Request<A extends AnyApi = AnyApi> {
   sentMs = 0;
   sentBytes = 0;
   settled = false;
-  /** Whether a broker in push mode may defer a successful response. */
-  isDeferrable = false;
   /** Whether the broker recognises a second copy of it. */
   isIdempotent = false;
   /** Whether its sender tries another broker if the response is overdue, and whether that has happened. */

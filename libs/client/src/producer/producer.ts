@@ -40,10 +40,7 @@ const CUT_OFF_CHECK_MS = 500;
  */
 export class Producer {
   readonly settings: ProducerSettings;
-  /**
-   * While set, a broker in push mode may delay the acknowledgements of new requests by a few milliseconds, to send them
-   * together with its next frame. Errors are not delayed. It applies only on the connection named `PUSH_CONNECTION`.
-   */
+  /** @deprecated Has no effect: acknowledgements are sent immediately. */
   defersAcks = false;
   /** @deprecated Has no effect: `maxInFlightRequests` always applies. */
   widensWindow = false;
@@ -333,8 +330,6 @@ export class Producer {
       versionMax,
       noResponse: settings.acks === 0,
       isIdempotent: settings.idempotent,
-      // With no free slot, the next request would have to wait for the deferred response.
-      deferResponse: this.defersAcks && this.#machine.requestCount < settings.maxInFlightRequests,
     };
     const body = produceBody(request, settings, ids);
     const sentMs = observer.batchCompleted === undefined && observer.batchAnswered === undefined ? 0 : this.#nowMs();

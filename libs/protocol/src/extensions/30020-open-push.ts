@@ -16,13 +16,13 @@ const response = struct({
 
 /**
  * OpenPush (30020): switches the connection to push mode. From then on, a request with a negative correlation id starts
- * a subscription, and {@link DEFERRABLE_BIT} marks a request whose response may be deferred.
+ * a subscription.
  *
  * Version 1 has the same fields. A broker that offers it also accepts subscriptions to OffsetCommit, which run once.
  */
 export const OpenPush = api({ key: 30020, name: 'OpenPush', versions: [0, 1], flexibleFrom: 0, request, response });
 
-/** Set in a correlation id if a successful response may wait for the next frame on the connection. */
+/** Brokers of an earlier release delay the response to a correlation id with this bit, so a client's ids stay below it. */
 export const DEFERRABLE_BIT = 0x4000_0000;
 
 /** The size of the frame that ends a subscription. It holds only the subscription's id. */

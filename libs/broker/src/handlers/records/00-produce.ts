@@ -111,7 +111,6 @@ class PartitionOutcome extends ProducedPartition implements PartitionResponse {
 export const produce = handler<typeof Produce, Dependencies>({
   api: Produce,
   overlaps: true,
-  mayDefer: ({ responses }) => responses.every(({ partitionResponses }) => partitionResponses.every(isSuccess)),
   handle(request, components, context) {
     const pending = new PendingProduce();
     const requested = request.topicData.filter(({ partitionData }) => partitionData.length > 0);
@@ -336,10 +335,6 @@ function buildResponse(responses: readonly TopicOutcome[], state: ProduceState):
     }
   }
   return { responses, nodeEndpoints: endpoints.list() };
-}
-
-function isSuccess(response: PartitionResponse): boolean {
-  return response.errorCode === 0;
 }
 
 function hasNoErrors({ partitionResponses }: TopicOutcome): boolean {

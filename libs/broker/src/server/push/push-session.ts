@@ -1,5 +1,5 @@
 import { type Clock, type Timer, takeFirst } from '@trunkline/kernel';
-import { DEFERRABLE_BIT, PushControl, encodeIdleFrame, encodeSubscriptionEnd } from '@trunkline/protocol';
+import { PushControl, encodeIdleFrame, encodeSubscriptionEnd } from '@trunkline/protocol';
 import type { ServerLimits } from '../../config/server-limits.js';
 import type { IdleRun, PushControls } from '../request-context.js';
 import { apiKeyOf, type ConnectionInfo, type Outcome, type Routing, type SubscribedRequest } from '../routing.js';
@@ -102,11 +102,6 @@ export class PushSession implements PushControls {
   /** Whether this frame starts or controls a subscription, and so must go to {@link accept}. */
   accepts(frame: Uint8Array): boolean {
     return this.isOpen && (correlationIdOf(frame) < 0 || apiKeyOf(frame) === PushControl.key);
-  }
-
-  /** Whether the client allows the response to this frame to be deferred. */
-  isDeferrable(frame: Uint8Array): boolean {
-    return this.isOpen && (correlationIdOf(frame) & DEFERRABLE_BIT) !== 0;
   }
 
   /** Handles such a frame. Call `resume` afterwards. */

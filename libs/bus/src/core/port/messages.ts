@@ -29,7 +29,7 @@ export interface OutgoingMessage {
    * because its original sender may have had a higher limit. The server may still reject it.
    */
   readonly isCopy?: boolean;
-  /** Nothing waits for its success, so the engine may report that a few milliseconds late. Errors must not be delayed. */
+  /** @deprecated Has no effect, and the bus never sets it. */
   readonly deferAck?: boolean;
   /**
    * Telemetry, which may be lost. Its failure must not affect other messages, and `close` waits for it only briefly. It
