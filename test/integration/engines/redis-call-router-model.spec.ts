@@ -132,6 +132,8 @@ async function run(routers: Routers, seed: number): Promise<void> {
   const pick = <T>(values: readonly T[]): T => values[below(values.length)]!;
   const { call } = routers;
   const ids = ['a', 'b', 'c', 'd'].slice(0, 1 + (seed % 4));
+  // With many slots and single frames, most requests take the script's shortcut.
+  const isCalm = seed % 3 === 0;
   let requests = 0;
   const recentId = () => `é${requests - below(12)}`;
   const takeHeld = ({ held }: Process) => held.splice(below(Math.min(3, held.length)), 1)[0] ?? recentId();
@@ -139,7 +141,7 @@ async function run(routers: Routers, seed: number): Promise<void> {
   const frameOf = (from: Process): PeerFrame => {
     const draw = below(100);
     const remainingMs = pick([40, 300, 1_000, 5_000, 30_000]);
-    if (draw < 42) {
+    if (draw < (isCalm ? 30 : 42)) {
       const id = below(12) === 0 ? recentId() : `é${++requests}`;
       const key = below(3) === 0 ? utf8(`key ${below(6)}`) : null;
       const parent = below(4) === 0 ? (from.held[0] ?? '') : '';
@@ -151,13 +153,13 @@ async function run(routers: Routers, seed: number): Promise<void> {
       return {
         kind: 'attach',
         call,
-        slots: below(4),
+        slots: isCalm ? 4 + below(20) : below(4),
         state,
         running: from.held.slice(0, 2),
         isResumed: below(2) === 0,
       };
     }
-    if (draw < 87) return { kind: 'find', call, id: recentId(), remainingMs };
+    if (draw < (isCalm ? 84 : 87)) return { kind: 'find', call, id: recentId(), remainingMs };
     if (draw < 91) return { kind: 'claim', call, id: below(2) === 0 ? recentId() : (from.held.at(-1) ?? recentId()) };
     if (draw < 94) return { kind: 'cancel', call, id: recentId() };
     if (draw < 97) return { kind: 'decline', call, id: takeHeld(from), hasStarted: below(2) === 0 };
@@ -176,7 +178,7 @@ async function run(routers: Routers, seed: number): Promise<void> {
     else
       await routers.send(
         from,
-        Array.from({ length: below(4) }, () => frameOf(from)),
+        Array.from({ length: isCalm ? 1 : below(4) }, () => frameOf(from)),
       );
   }
   for (const id of ids) if (routers.processes.has(id)) await routers.kill(id);

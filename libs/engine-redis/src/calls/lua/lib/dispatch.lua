@@ -7,9 +7,6 @@ local responders = require('lib.responders')
 local state = require('lib.state')
 local storage = require('lib.storage')
 
--- The last 32 run times, as doubles.
-local SAMPLE_BYTES = 32 * 8
-
 local dispatch = {}
 local pass_slot
 
@@ -118,7 +115,7 @@ function dispatch.reply(responder, id, has_body, body)
   if not slot then return end
   if slot.started_at then
     local router = state.router
-    router.samples = string.sub(router.samples .. struct.pack('>d', state.now - slot.started_at), -SAMPLE_BYTES)
+    router.samples = string.sub(router.samples .. struct.pack('>d', state.now - slot.started_at), -limits.SAMPLE_BYTES)
   end
   release_slot(responder, id, slot)
 end

@@ -11,6 +11,8 @@
 --   cancel, claim: an id. check, detach: nothing.
 --
 -- Returns 0 if the session has ended and nothing was applied, 2 if the router needs ticks, and otherwise 1.
+if require('lib.shortcut').route() then return 1 end
+
 local dispatch = require('lib.dispatch')
 local input = require('lib.input')
 local kinds = require('kinds')
