@@ -79,12 +79,13 @@ class Routers {
     if (earlier !== undefined) expect(await earlier.client.route(NEVER_SILENT_MS, [])).toBe(ROUTED.sessionEnded);
   }
 
-  async kill(id: string): Promise<void> {
+  /** Only a script notices it, so the caller then sends `frames`. */
+  async kill(id: string, frames: readonly PeerFrame[] = []): Promise<void> {
     const { session, peer } = this.processes.get(id)!;
     this.processes.delete(id);
     await this.subscriber.unsubscribe(this.#keys.channel + session);
     this.#model.disconnect(peer, this.nowMs);
-    await this.send(this.processes.get('caller')!, []); // Only a script notices it.
+    await this.send(this.processes.get('caller')!, frames);
   }
 
   async send({ id, peer, client }: Process, frames: readonly PeerFrame[]): Promise<void> {
@@ -174,7 +175,7 @@ async function run(routers: Routers, seed: number): Promise<void> {
     const id = pick([...ids, ...ids, 'caller']);
     const from = routers.processes.get(id);
     if (from === undefined || (from !== caller && below(30) === 0)) await routers.connect(id);
-    else if (from !== caller && below(60) === 0) await routers.kill(id);
+    else if (from !== caller && below(isCalm ? 20 : 60) === 0) await routers.kill(id, [frameOf(caller)]);
     else
       await routers.send(
         from,

@@ -6,6 +6,7 @@ import { LEASES } from './leases.mjs';
 import { PUSH } from './push.mjs';
 import { QUORUM } from './quorum.mjs';
 import { RECOVERY } from './recovery.mjs';
+import { REDIS_CALLS } from './redis-calls.mjs';
 import { REDIS_LUA } from './redis-lua.mjs';
 import { REPLICATION } from './replication.mjs';
 import { STORAGE } from './storage.mjs';
@@ -21,6 +22,7 @@ export const MUTANTS = [
   ...LEASES,
   ...JOB_STORE,
   ...REDIS_LUA,
+  ...REDIS_CALLS,
   ...PUSH,
   ...CALLS,
 ];

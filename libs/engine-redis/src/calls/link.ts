@@ -27,7 +27,7 @@ interface Route {
   isDamaged: boolean;
 }
 
-/** Keeps one session open for each call of a bus. */
+/** Keeps one session open for each call of a bus. See docs/internals/calls-redis.md. */
 export class RedisCallLink implements CallLink {
   readonly #routes = new Map<string, Route>();
   readonly #isolated = withIsolatedContext((run: () => void) => run());

@@ -1,0 +1,30 @@
+// Bugs in the Lua router of calls on Redis. They need redis-server. See ./index.d.mts for the format.
+
+const MODEL = 'test/integration/engines/redis-call-router-model.spec.ts';
+const LINKS = 'test/integration/engines/redis-call-links.spec.ts';
+
+const mutants = (foundBy, source, rows) =>
+  rows.map(([name, module, find, replace]) => ({
+    name: `the Redis router ${name}`,
+    source,
+    foundBy,
+    changes: [{ file: `libs/engine-redis/src/calls/lua/${module}.lua`, find, replace }],
+  }));
+
+export const REDIS_CALLS = [
+  ...mutants(MODEL, 'the scripts follow CallRouter', [
+    ['puts a resent request last', 'lib/queue', 'is_resent and -number or number', 'number'],
+    ['hashes keys differently', 'lib/responders', '0xc2b2, 0xae35', '0xc2b2, 0xae37'],
+    ['admits every request', 'lib/run_times', 'margin(timeout) <= timeout', 'margin(timeout) >= 0'],
+    ['does not rotate in its shortcut', 'lib/shortcut', '= best_at, router.sequence', '= 0, router.sequence'],
+    ['leaks a slot in its shortcut', 'lib/shortcut', 'sender.held = sender.held - 1', ''],
+    ['overlooks a crash in its shortcut', 'lib/shortcut', 'counts[at] == 0', 'false'],
+  ]),
+  ...mutants(LINKS, 'a request runs once, on a live responder', [
+    ["continues a lagging replica's state", 'scripts/open', 'if not is_current then return false end', ''],
+    ['does not announce itself', 'scripts/open', 'outbox.ping()', ''],
+    ['waits for a frozen responder', 'lib/liveness', 'now - responder.pinged_at < silence_max', 'true'],
+    ['publishes large messages', 'lib/outbox', '#message > limits.INLINE_BYTES_MAX', 'false'],
+    ['queues on a full Redis', 'lib/queue', ' or storage.is_full()', ''],
+  ]),
+];
