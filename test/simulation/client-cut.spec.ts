@@ -18,8 +18,8 @@ const Echo = call('echo', { request: json<number>(), reply: json<number>(), time
 let cluster: ProbedCluster;
 afterEach(() => cluster.close());
 
-async function startCluster(): Promise<void> {
-  cluster = await ProbedCluster.start({ 'trunkline.relay.max.connections': '0', 'offsets.topic.num.partitions': '1' });
+async function startCluster(settings: Record<string, string> = {}): Promise<void> {
+  cluster = await ProbedCluster.start({ 'trunkline.relay.max.connections': '0', 'offsets.topic.num.partitions': '1', ...settings });
 }
 
 /** `inbox` is the inbox partition that the bus starts with. */
@@ -79,7 +79,7 @@ describe('a bus that is cut from one broker', () => {
   describe('that leads its inbox partition', () => {
     /** Returns the node, its inbox partition, and a key whose requests avoid the node. */
     async function startResponder(handler: (value: number) => number | Promise<number>, concurrency = 64) {
-      await startCluster();
+      await startCluster({ 'trunkline.push.enable': 'false' }); // A routed reply does not pass through the inbox.
       await startBus('responder', (bus) => bus.respond(Echo, handler, { concurrency }));
       const first = await startBus('caller', () => {});
       await cluster.sim.settle('the inbox is created', first.request(Echo, 0), START_MS);

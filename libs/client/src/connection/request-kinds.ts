@@ -39,6 +39,8 @@ export const canMove = ({ api, mayMove, settled, version }: Request): boolean =>
 export const isForCoordinator = ({ api }: Request): boolean =>
   TO_COORDINATOR.has(api.name) || REBALANCING.has(api.name);
 
+export const isForCalls = ({ api }: Request): boolean => api.name === 'OpenCalls';
+
 export const isForShareSession = ({ api }: Request): boolean => SHARE_SESSION.has(api.name);
 
 /** Whether sending it again costs nothing but the work. */

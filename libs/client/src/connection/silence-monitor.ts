@@ -5,7 +5,7 @@ import type { ClientPorts } from '../ports.js';
 import type { ManagedConnection } from './managed-connection.js';
 import type { Node } from './node.js';
 import type { Nodes } from './nodes.js';
-import { canMove, isForCoordinator, isForShareSession, isRecoverable, isRepeatable } from './request-kinds.js';
+import { canMove, isForCalls, isForCoordinator, isForShareSession, isRecoverable, isRepeatable } from './request-kinds.js';
 import { moveFromRelay, moveToRelay } from './reroute.js';
 
 /** A response or a connection attempt is overdue this long after it was expected. */
@@ -137,6 +137,8 @@ export class SilenceMonitor {
       return 'the broker is reachable again, but the connection has stayed silent';
     // The session would end with the outage anyway, and its member's other leaders wait for this request.
     if (isConnected && node.isCutOff && requests.every(isForShareSession)) return 'the broker is unreachable';
+    // Further requests of calls must stay with their callers, because nobody can tell later whether they have arrived.
+    if (isConnected && node.isCutOff && requests.every(isForCalls)) return 'the broker is unreachable';
     if (!isConnected || (isUnreachable && !connection.isRelayed) || !requests.every(isRepeatable)) return undefined;
     // A firewall or a NAT may have dropped this one connection, which looks the same as a slow broker.
     if (nowMs - connection.replacedMs > PATIENCE_RESET_MS) connection.replacements = 0;
