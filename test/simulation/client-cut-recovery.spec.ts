@@ -36,7 +36,8 @@ function hideExtensions(): void {
   const prototype = Object.getPrototypeOf(new SimHost(cluster.sim, cluster.network, 'unused').client().cluster);
   const { versionOf } = prototype;
   jest.spyOn(prototype, 'versionOf').mockImplementation(function (this: unknown, ...args: unknown[]) {
-    if (![DedupeProduce, JobExchange, LeaseFetch, OpenCalls].some((api) => api === args[1])) return versionOf.apply(this, args);
+    if (![DedupeProduce, JobExchange, LeaseFetch, OpenCalls].some((api) => api === args[1]))
+      return versionOf.apply(this, args);
     return Promise.reject(new KafkaError('UNSUPPORTED_BROKER', 'hidden by the test'));
   });
 }

@@ -19,7 +19,11 @@ let cluster: ProbedCluster;
 afterEach(() => cluster.close());
 
 async function startCluster(settings: Record<string, string> = {}): Promise<void> {
-  cluster = await ProbedCluster.start({ 'trunkline.relay.max.connections': '0', 'offsets.topic.num.partitions': '1', ...settings });
+  cluster = await ProbedCluster.start({
+    'trunkline.relay.max.connections': '0',
+    'offsets.topic.num.partitions': '1',
+    ...settings,
+  });
 }
 
 /** `inbox` is the inbox partition that the bus starts with. */

@@ -5,7 +5,14 @@ import type { ClientPorts } from '../ports.js';
 import type { ManagedConnection } from './managed-connection.js';
 import type { Node } from './node.js';
 import type { Nodes } from './nodes.js';
-import { canMove, isForCalls, isForCoordinator, isForShareSession, isRecoverable, isRepeatable } from './request-kinds.js';
+import {
+  canMove,
+  isForCalls,
+  isForCoordinator,
+  isForShareSession,
+  isRecoverable,
+  isRepeatable,
+} from './request-kinds.js';
 import { moveFromRelay, moveToRelay } from './reroute.js';
 
 /** A response or a connection attempt is overdue this long after it was expected. */
