@@ -142,6 +142,7 @@ export const BROKER_FOLDERS = [
   'server',
   'security',
   'quotas',
+  'calls',
   'directories',
   'replica',
   'fetch',

@@ -2,7 +2,7 @@ export * from './frames.js';
 export * from './limits.js';
 export { QueueBudget } from './queue-budget.js';
 export { keyHash } from './responders.js';
-export type { CallPeer } from './routed-request.js';
+export type { CallPeer } from './call-peer.js';
 export { RunTimes } from './run-times.js';
 export { CallRouter, type CallRouterOptions } from './router.js';
 export { MalformedBatchError } from './wire/batch-reader.js';

@@ -1,6 +1,6 @@
 import { InFlightMap, stringHash } from '@trunkline/kernel';
+import type { CallPeer } from './call-peer.js';
 import type { ResponderState } from './frames.js';
-import type { CallPeer } from './routed-request.js';
 
 /** A request in a responder's slot. It stays until the responder ends it, even if its caller has long given up. */
 export interface HeldRequest {

@@ -1,17 +1,6 @@
-import type { RequestFrame, RouterFrame } from './frames.js';
+import type { CallPeer } from './call-peer.js';
+import type { RequestFrame } from './frames.js';
 import type { AttachedResponder } from './responders.js';
-
-/** One connection of a process to a router's host. */
-export interface CallPeer {
-  /** Identifies the process across connections and routers. Two logins must not be able to share one. */
-  readonly id: string;
-  /** The login, or `''`. */
-  readonly owner: string;
-  /** True while it has too much to read. It then gets no requests, and its host calls `drained` afterwards. */
-  readonly isBackedUp?: boolean;
-  /** Must not call the router. */
-  send(frame: RouterFrame): void;
-}
 
 /** What a router knows about an unanswered request. */
 export class RoutedRequest {

@@ -1,10 +1,11 @@
 import { Deque, InFlightMap } from '@trunkline/kernel';
+import type { CallPeer } from './call-peer.js';
 import type { AttachFrame, FindFrame, PeerFrame, Refusal, ReplyFrame, RequestFrame } from './frames.js';
 import { CALL_LIMITS } from './limits.js';
 import type { QueueBudget } from './queue-budget.js';
 import { type Destination, RequestQueue } from './request-queue.js';
 import { type AttachedResponder, Responders } from './responders.js';
-import { type CallPeer, RoutedRequest } from './routed-request.js';
+import { RoutedRequest } from './routed-request.js';
 import { RunTimes } from './run-times.js';
 
 export interface CallRouterOptions {
