@@ -13,7 +13,7 @@ const mutants = (foundBy, source, rows) =>
 
 export const REDIS_CALLS = [
   ...mutants(MODEL, 'the scripts follow CallRouter', [
-    ['puts a resent request last', 'lib/queue', 'is_resent and -number or number', 'number'],
+    ['puts a resent request last', 'lib/queue', 'is_resent and number or ', ''],
     ['hashes keys differently', 'lib/responders', '0xc2b2, 0xae35', '0xc2b2, 0xae37'],
     ['admits every request', 'lib/run_times', 'margin(timeout) <= timeout', 'margin(timeout) >= 0'],
     ['does not rotate in its shortcut', 'lib/shortcut', '= best_at, router.sequence', '= 0, router.sequence'],

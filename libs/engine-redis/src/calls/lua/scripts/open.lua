@@ -27,7 +27,8 @@ end
 
 local function create_router()
   -- After an outage, the absence counts from now, because responders are reconnecting too.
-  local absent_for = not is_resumed and state.router and state.router.absent_since and state.now - state.router.absent_since
+  local earlier = not is_resumed and state.router
+  local absent_for = earlier and #earlier.responders == 0 and state.now - earlier.absent_since
   storage.clear()
   state.create()
   if absent_for then state.router.absent_since = state.now - absent_for end
