@@ -23,6 +23,7 @@ import { logDisabled, logWhenBound } from './handler-log.js';
 import type { HandlerRunner } from '../pipeline/handler-runner.js';
 import { checkSettingNames, applySettings } from './handler-settings.js';
 import { payloadIndex } from '../decorators/parameter-decorators.js';
+import { drainMsOf } from '../module/drain-option.js';
 import type { TrunklineModuleOptions } from '../module/module-options.js';
 import type { RunHandler, TestHooks } from '../module/test-hooks.js';
 
@@ -46,7 +47,7 @@ export class HandlerBinder {
   }
 
   get drainMs(): number | undefined {
-    return this.options.drainMs;
+    return drainMsOf(this.options);
   }
 
   /** Registers the handlers that belong to this bus, and ignores the others. */

@@ -59,6 +59,17 @@ it.each([
   expect({ events, result }).toEqual({ events: order, result: 'first run' });
 });
 
+it.each([NaN, -1, 'soon'])(
+  "rejects a module's drainMs of %p, which would abort every run immediately",
+  async (drainMs) => {
+    @Module({ imports: [TrunklineModule.forRoot({ service: 'wiki', engine: memory(), drainMs: drainMs as never })] })
+    class App {}
+    await expect(NestFactory.createApplicationContext(App, { logger: false, abortOnError: false })).rejects.toThrow(
+      `drainMs must be 0 or more, or Infinity, got ${drainMs}`,
+    );
+  },
+);
+
 it('closes while a client follows a job on a kept-alive connection', async () => {
   @Controller()
   class Events {

@@ -1,6 +1,7 @@
 import { Bus, type BusOptions, TrunklineError } from '@trunkline/bus';
 import { nodeClock, nodeRandom, nodeVersionFault } from '@trunkline/platform';
 import { withIsolatedBatches } from './async-context.js';
+import { drainMsOf } from './drain-option.js';
 import { exposeMetrics, registryFor } from '../metrics/prometheus.js';
 import type { TrunklineModuleOptions } from './module-options.js';
 import { nestLogger } from './nest-logger.js';
@@ -14,6 +15,7 @@ import { BusTracer } from '../traces/bus-tracer.js';
 export function createBus(options: TrunklineModuleOptions): Bus {
   const versionError = nodeVersionFault(); // An old Node would otherwise fail later with an obscure error.
   if (versionError !== undefined) throw new TrunklineError('MISUSE', versionError);
+  drainMsOf(options); // An invalid value would otherwise show only during a shutdown.
   const { name: _name, drainMs: _drainMs, handlers: _handlers, asyncApi: _page, traces, metrics, ...given } = options;
   const { globalEnhancers: _globals, logger = nestLogger(), clock = nodeClock, random = nodeRandom, ...rest } = given;
   const all: BusOptions = { ...rest, engine: sharedEngine(rest.engine), clock, random, logger };

@@ -29,6 +29,7 @@ import { types } from 'node:util';
 import { type Observable, lastValueFrom } from 'rxjs';
 import { misuse } from '../errors.js';
 import { createBus } from '../module/create-bus.js';
+import { drainMsOf } from '../module/drain-option.js';
 import { type RpcResponse, ResponseSender, asError } from './response-sender.js';
 import { checkNoWildcard, routeOptions } from './route-options.js';
 import { hasJsonValue, jsonError, jsonPacket, markAsJson, parseJson, usesJsonValues } from './json-values.js';
@@ -113,14 +114,14 @@ export class TrunklineServer
   /** Stops fetching, lets running handlers finish, acknowledges their messages and closes the bus. */
   async close(): Promise<void> {
     this.startupGate.cancel();
-    await this.bus.handlerControl.finishShutdown(this.#options.drainMs);
+    await this.bus.handlerControl.finishShutdown(drainMsOf(this.#options));
     this._status$?.next('disconnected');
   }
 
   /** Stops fetching and lets running handlers finish. `TrunklineModule` calls it before the first destroy hook. */
   stopConsuming(): Promise<void> {
     this.startupGate.cancel();
-    return this.bus.handlerControl.stop(this.#options.drainMs);
+    return this.bus.handlerControl.stop(drainMsOf(this.#options));
   }
 
   health(): BusHealth {
