@@ -1,6 +1,7 @@
 import { MemoryEngine } from '@trunkline/engine-memory';
 import type { BusWorld } from '@trunkline/testing';
 import { wrapEngine } from '../src/core/deprecated-port/adapter.js';
+import type { EngineCapabilities } from '../src/core/engine.js';
 import { TrunklineError } from '../src/core/error.js';
 import type { JobStore, JobWorker, JobWorkerOptions, StoredQueue } from '../src/core/job-store.js';
 
@@ -21,12 +22,13 @@ export function patched<T extends object>(target: T, members: Partial<Record<key
 export interface Faults {
   readonly queue?: (inner: StoredQueue) => Partial<StoredQueue>;
   readonly worker?: (inner: JobWorker, options: JobWorkerOptions) => Partial<JobWorker>;
+  readonly capabilities?: Partial<EngineCapabilities>;
   readonly open?: () => Promise<void>;
   readonly beforePublish?: () => Promise<void> | undefined;
 }
 
 /** A bus whose workers behave like those of a remote store. */
-export function createRemoteBus(world: BusWorld, { queue, worker, open, beforePublish }: Faults = {}) {
+export function createRemoteBus(world: BusWorld, { queue, worker, capabilities, open, beforePublish }: Faults = {}) {
   const inner = new MemoryEngine({ store: world.store, clock: world.clock, jobStore: true });
   const store = inner.capabilities.jobs!;
   const remote = {
@@ -51,6 +53,9 @@ export function createRemoteBus(world: BusWorld, { queue, worker, open, beforePu
     disown: (channel) => store.disown(channel),
   };
   const publish: typeof inner.publish = async (...args) => (await beforePublish?.(), inner.publish(...args));
-  const overrides = { capabilities: { ...inner.capabilities, jobs }, ...(beforePublish && { publish }) };
+  const overrides = {
+    capabilities: { ...inner.capabilities, ...capabilities, jobs },
+    ...(beforePublish && { publish }),
+  };
   return world.bus('app', { engine: wrapEngine(inner, overrides) });
 }

@@ -193,6 +193,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     const settings = this.#settings;
     return {
       maxMessageBytes: settings.maxMessageBytes,
+      defaultLeaseMs: settings.leaseMs,
       durable: true,
       multiProcess: true,
       members: {

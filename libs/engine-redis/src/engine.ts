@@ -92,6 +92,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     this.#ownLogger = options.logger;
     this.capabilities = {
       maxMessageBytes: this.#settings.maxMessageBytes,
+      defaultLeaseMs: this.#settings.blockMs,
       durable: true,
       multiProcess: true,
       nativeDelay: true,

@@ -1,4 +1,3 @@
-import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
 import type { Clock, Logger, PermitUpdate, Timer } from '@trunkline/kernel';
 import { localStateOf } from '../core/deprecated-port/renamed-fields.js';
 import { RedeliverAfter } from '../core/engine-errors.js';
@@ -111,7 +110,7 @@ export class ConcurrencyLimiter {
   #leaseMs(): number {
     const { lease, running } = this.options;
     if (this.#isClosed && [...running()].every(({ isAbandoned }) => isAbandoned)) return LEASE_MS.min;
-    return Math.max(LEASE_MS.min, Math.min(LEASE_MS.max, (lease.leaseMs ?? DEFAULT_LEASE_MS) + 2 * RENEW_MS));
+    return Math.max(LEASE_MS.min, Math.min(LEASE_MS.max, lease.effectiveMs + 2 * RENEW_MS));
   }
 
   #wanted(): number {

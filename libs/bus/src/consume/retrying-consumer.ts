@@ -65,7 +65,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const name = `${kind} ${contract.name}`;
   const order = checkedOrder(deps, name, spec);
   const by = { kind, channel: contract.name, group: mode.kind === 'group' ? group : undefined };
-  const lease = new SharedLease(runTimesOf(kind, spec).leaseMs);
+  const lease = new SharedLease(runTimesOf(kind, spec).leaseMs, deps.engine.capabilities.defaultLeaseMs);
   const first = prepareHandler(deps, name, by, spec, lease);
   const { timeoutMs, timeout } = first;
   const running = (): RunningMessages => consumer.running;

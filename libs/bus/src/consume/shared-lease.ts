@@ -5,13 +5,20 @@ import { TrunklineError } from '../core/error.js';
 export class SharedLease {
   #isFixed = false;
 
-  /** Undefined leaves the choice to the engine. */
-  constructor(public leaseMs: number | undefined) {}
+  /** An undefined `leaseMs` leaves the choice to the engine, whose default is `defaultMs`. */
+  constructor(
+    public leaseMs: number | undefined,
+    private readonly defaultMs = DEFAULT_LEASE_MS,
+  ) {}
+
+  get effectiveMs(): number {
+    return this.leaseMs ?? this.defaultMs;
+  }
 
   /** Adds a handler. Throws `MISUSE` if it needs a longer lease than the engine was given. */
   include(handlerName: string, leaseMs: number | undefined): void {
     if (leaseMs === this.leaseMs) return;
-    const [currentMs, wantedMs] = [this.leaseMs ?? DEFAULT_LEASE_MS, leaseMs ?? DEFAULT_LEASE_MS];
+    const [currentMs, wantedMs] = [this.effectiveMs, leaseMs ?? this.defaultMs];
     if (!this.#isFixed) this.leaseMs = Math.max(currentMs, wantedMs);
     else if (wantedMs > currentMs) {
       const detail = `leaseMs (${wantedMs}) exceeds that of the queue's running worker (${currentMs}); set it on the queue`;

@@ -202,6 +202,25 @@ describe('leaseMs', () => {
     expect(new Set(joined)).toEqual(new Set([undefined, 1_000, 2_000, 3_000, 6_000]));
     expect(() => bus.work(Media.jobKind('crop', text()), () => {}, { leaseMs: 7_000 })).toThrow('set it on the queue');
   });
+
+  it("is the engine's for a kind and for the permits of a handler without one", async () => {
+    const leases = new Set<unknown>();
+    const bus = createRemoteBus(world, {
+      worker: (_inner, { leaseMs }) => (leases.add(leaseMs), {}),
+      capabilities: {
+        defaultLeaseMs: 300_000,
+        permits: { update: async ({ leaseMs, wanted }) => (leases.add(leaseMs), wanted) },
+      },
+    });
+    const Media = queue('media', text());
+    bus.work(Media.jobKind('resize', text(), { leaseMs: 5_000 }), () => {});
+    bus.work(Media, () => {});
+    bus.work(Import, () => {}, { globalConcurrency: 1 });
+    await bus.start();
+    await bus.enqueue(Import, 'pages');
+    await world.pass(1_000);
+    expect(leases).toEqual(new Set([300_000, undefined, 304_000]));
+  });
 });
 
 it.each<object>([

@@ -25,6 +25,8 @@ export interface EngineCapabilities {
   readonly transactions?: true;
   /** `LeaseMode` in the orders `key` and `none`. */
   readonly leases?: true;
+  /** The `leaseMs` that it applies to a handler without one. Default: 60,000. */
+  readonly defaultLeaseMs?: number | undefined;
   /** The server keeps the state of each job. Without it, the bus builds queues from logs. */
   readonly jobs?: JobStore;
   /** The server routes requests. Without it, a request belongs to the responder that owns its partition. */
