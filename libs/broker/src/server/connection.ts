@@ -92,8 +92,8 @@ export class Connection {
   #working = false;
   /** Starts no more requests, and closes when those in flight have their responses. */
   #draining = false;
-  /** When closing started. Nothing is written or read after that. */
   #dropReason: CloseReason | undefined;
+  /** When closing started. Nothing is written or read after that. */
   #endedMs: number | undefined;
   /** Set while the client is over a quota. No request starts until the timer fires. */
   #mute: { readonly untilMs: number; readonly timer: Timer } | undefined;

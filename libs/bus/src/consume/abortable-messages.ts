@@ -36,7 +36,7 @@ export class AbortableMessages extends InFlight<DeliveredMessage> {
       this.#abandon(
         message,
         new TrunklineError('ABORTED', `${this.handler.name}: ${detail}`),
-        'its partition was revoked',
+        'its partition was revoked, or the server did not confirm it in time',
       );
     }
   }

@@ -49,7 +49,7 @@ export class FailureLog {
 
   /** The message goes back to the engine while its handler is still running. */
   abandoned(message: DeliveredMessage, reason: string): void {
-    const line = `${this.handler}: gave up a running ${this.#noun}, which will run again`;
+    const line = `${this.handler}: gave up a running ${this.#noun}, which may run again`;
     this.logger.warn(line, { ...this.#fields(message), reason });
   }
 

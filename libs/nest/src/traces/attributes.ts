@@ -19,8 +19,9 @@ export const ATTRIBUTE = {
   errorType: 'error.type',
   /** The delivery attempt. It is omitted for the first one. */
   attempt: 'trunkline.attempt',
-  /** The delay before the message is redelivered. */
+  /** Why a message runs again although no attempt failed. */
   repeatReason: 'trunkline.repeat_reason',
+  /** The delay before the message is redelivered. */
   retryAfterMs: 'trunkline.retry_after_ms',
 } as const;
 
