@@ -23,12 +23,16 @@ export interface Faults {
   readonly queue?: (inner: StoredQueue) => Partial<StoredQueue>;
   readonly worker?: (inner: JobWorker, options: JobWorkerOptions) => Partial<JobWorker>;
   readonly capabilities?: Partial<EngineCapabilities>;
+  readonly joinOptions?: Partial<JobWorkerOptions>;
   readonly open?: () => Promise<void>;
   readonly beforePublish?: () => Promise<void> | undefined;
 }
 
 /** A bus whose workers behave like those of a remote store. */
-export function createRemoteBus(world: BusWorld, { queue, worker, capabilities, open, beforePublish }: Faults = {}) {
+export function createRemoteBus(
+  world: BusWorld,
+  { queue, worker, capabilities, joinOptions, open, beforePublish }: Faults = {},
+) {
   const inner = new MemoryEngine({ store: world.store, clock: world.clock, jobStore: true });
   const store = inner.capabilities.jobs!;
   const remote = {
@@ -43,7 +47,7 @@ export function createRemoteBus(world: BusWorld, { queue, worker, capabilities, 
     patched(stored, {
       ...queue?.(stored),
       async join(options: JobWorkerOptions) {
-        const joined = await stored.join(options);
+        const joined = await stored.join({ ...options, ...joinOptions });
         return patched(joined, { ...remote, ...worker?.(joined, options) });
       },
     });

@@ -1,6 +1,6 @@
 import { type JobDemand, JOB_LIMITS } from '@trunkline/jobs';
 import type { Clock } from '@trunkline/kernel';
-import type { JobWorker, LeaseReference, StoredQueue } from '../core/job-store.js';
+import type { ClaimedJob, JobWorker, LeaseReference, StoredQueue } from '../core/job-store.js';
 import type { ClaimRequest, LeaseSource, Settlement } from '../engine-kit/leases/lease-source.js';
 import type { BacklogProbe } from './backlog-probe.js';
 import { HeldJobs } from './held-jobs.js';
@@ -19,6 +19,8 @@ const TRUSTED_LEASE_SHARE = 0.97;
 const SETTLE_BYTES_MAX = 4_194_304;
 /** How long a claim waits for further internal jobs. */
 const INTERNAL_CLAIM_MS = 5;
+/** A response to a claim that is older than this has probably waited for a blocked event loop. */
+const LATE_CLAIM_MS = 250;
 
 export interface JobLeasesDependencies {
   readonly clock: Clock;
@@ -86,7 +88,9 @@ export class JobLeases implements LeaseSource<LeasedJob> {
       if (this.#hasFailed && jobs.length === 0) await stored.stats();
       this.#hasFailed = false;
       // The bus and its engine may have different clocks.
-      const grantedMs = sinceMs >= calledMs && sinceMs <= clock.monotonicMs() ? sinceMs : calledMs;
+      const nowMs = clock.monotonicMs();
+      let grantedMs = sinceMs >= calledMs && sinceMs <= nowMs ? sinceMs : calledMs;
+      if (nowMs - grantedMs > LATE_CLAIM_MS && (await this.#renewLateClaim(jobs))) grantedMs = nowMs;
       const granted = jobs.map((job) => new LeasedJob(worker, job, grantedMs));
       const checking = this.#splitKeys?.check(granted);
       if (checking !== undefined) await checking;
@@ -190,6 +194,20 @@ export class JobLeases implements LeaseSource<LeasedJob> {
       internal.take((await worker.claim({ ...ONLY_INTERNAL, count: internal.capacity }, claiming.signal)).jobs);
     } finally {
       timer.cancel();
+    }
+  }
+
+  /** Finds the jobs that were cancelled meanwhile, before they start. Resolves with true if every lease was renewed. */
+  async #renewLateClaim(jobs: readonly ClaimedJob[]): Promise<boolean> {
+    if (jobs.every(({ id }) => id === undefined)) return false;
+    try {
+      const renewal = await this.deps.worker.renew(
+        jobs.map(({ record: { partition }, token }) => ({ partition, token })),
+      );
+      this.#revokedEarly.push(...renewal.revoked);
+      return renewal.lost.length === 0;
+    } catch {
+      return false; // The regular renewals report an outage.
     }
   }
 

@@ -63,3 +63,21 @@ it.each([
   expect({ runs: tokens.length, state }).toEqual({ runs: 1, state: 'completed' });
   await Promise.all([bus.close(), world.pass(1_000)]);
 });
+
+it('a job does not start if it was cancelled while the response to its claim was unread', async () => {
+  const bus = createRemoteBus(world, {
+    worker: (inner) => ({
+      claim: (...args) => inner.claim(...args).then((claimed) => wait(1_000).then(() => claimed)),
+    }),
+    joinOptions: { onRevoked: () => {} }, // The notification is unread too.
+  });
+  const started: unknown[] = [];
+  bus.work(Imports, (ms, { jobId }) => (started.push(jobId), ms));
+  await bus.start();
+  await Promise.all([bus.enqueue(Imports, 0, { id: 'cancelled' }), bus.enqueue(Imports, 0, { id: 'kept' })]);
+  await world.pass(500);
+  expect(await bus.job(Imports, 'cancelled').cancel()).toBe(true);
+  await world.pass(2 * LEASE_MS);
+  expect(started).toEqual(['kept']);
+  await Promise.all([bus.close(), world.pass(2_000)]);
+});

@@ -78,6 +78,17 @@ describe('prefetch', () => {
     expect(dispatcher.stalledMs).toBeGreaterThan(200);
   });
 
+  it.each([
+    ['one job', (offset: number) => (offset === 100 ? 1_000 : 0)],
+    ['a series of jobs', (offset: number) => (offset >= 100 && offset < 130 ? 40 : 0)],
+  ])('releases the jobs that %s has held up by blocking, because they may have been cancelled', async (_, blockMs) => {
+    const cluster = new Cluster();
+    cluster.add(200);
+    const { stall } = cluster.member(async ({ offset }) => stall(blockMs(offset)));
+    await cluster.finish();
+    expect(cluster.kinds()).toContain('release 110');
+  });
+
   it('stops at the byte limit', async () => {
     const cluster = new Cluster();
     for (let index = 0; index < 10; index++) cluster.store.add(undefined, { value: new Uint8Array(100) });

@@ -77,6 +77,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   /** Suspects come in groups, so the claim after one takes a single message. */
   #expectsSuspect = false;
   #staleCheck: Timer | undefined;
+  #staleCheckedMs = -Infinity;
   #isPaused: boolean;
   #isClosing = false;
   #isDrained = false;
@@ -285,7 +286,11 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     this.#claimer.claim(this.#demand(), this.#bytesFree());
     this.#flushed.changed();
     if (this.#held.counts.ready + this.#held.counts.behind === 0) return;
-    this.#staleCheck ??= this.#options.clock.after(this.#window.staleMs / 2, () => this.#giveBackStale());
+    this.#staleCheck ??= this.#options.clock.after(this.#window.staleMs / 2, () => {
+      this.#staleCheck = undefined;
+      this.#giveBackStale();
+      this.#pump();
+    });
   };
 
   /** The number of messages to claim now. */
@@ -332,6 +337,8 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   }
 
   #finished(held: HeldLease<L>, isAccepted: boolean, reason: unknown): void {
+    // Handlers that block keep the timer from running, and the cancellations of prefetched messages from being read.
+    if (this.#options.clock.monotonicMs() - this.#staleCheckedMs >= this.#window.staleMs / 2) this.#giveBackStale();
     if (held.orderKey !== undefined) this.#runningKeys.delete(held.orderKey);
     if (held.state === 'ended') this.#abandoned.delete(held);
     else if (isAccepted) this.#accepted(held);
@@ -408,12 +415,11 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   }
 
   #giveBackStale(): void {
-    this.#staleCheck = undefined;
-    const beforeMs = this.#options.clock.monotonicMs() - this.#window.staleMs;
+    this.#staleCheckedMs = this.#options.clock.monotonicMs();
+    const beforeMs = this.#staleCheckedMs - this.#window.staleMs;
     const isPrefetched = (held: HeldLease<L>): boolean =>
       (held.state === 'ready' || held.state === 'behind') && !isRetriedHere(held);
     if (this.#giveBack((held) => isPrefetched(held) && held.sinceMs <= beforeMs) > 0) this.#window.reset();
-    this.#pump();
   }
 
   /** Releases the matching messages that are not running, and returns their number. */
