@@ -37,6 +37,14 @@ describe('an expired lease', () => {
     expect(machine.renew(tokens, LATE).lost).toEqual(tokens);
   });
 
+  it('stays lost behind a released job, although a cancelled one of its claim still has the key', () => {
+    const { machine, tokens } = expiredRun('a', 'b', 'c');
+    machine.renew([tokens[0]], LATE);
+    machine.change('a', 'cancel', LATE);
+    machine.settle({ kind: 'release', token: tokens[1], hasStarted: false }, LATE);
+    expect(machine.renew(tokens.slice(2), LATE).lost).toEqual(tokens.slice(2));
+  });
+
   it.each([1_500, 2_500, 9_000])('lets two workers finish a job that always blocks for %i ms', (blockMs) => {
     const machine = new JobMachine();
     add(machine, { id: 'slow' });

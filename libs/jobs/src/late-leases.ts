@@ -1,5 +1,5 @@
 import type { JobTable } from './table/job-table.js';
-import { type ExpiredLease, type Lease, RUNNING } from './table/rows.js';
+import { type ExpiredLease, type Lease, RUNNING, isFinished } from './table/rows.js';
 import type { MachineSettlement, Transitions } from './transitions.js';
 import type { Now } from './types.js';
 
@@ -60,7 +60,9 @@ export function revivable(table: JobTable, token: number): Lease | undefined {
 function holdsFirstOfKey(table: JobTable, lease: Lease): boolean {
   const key = table.rows.key[lease.slot]!;
   if (key === 0) return true;
-  const first = table.keys.first(key);
+  let first = table.keys.first(key);
+  // A cancelled job stays in its key until its lease ends.
+  while (isFinished(table.rows.state[first]!)) first = table.keys.next(first);
   const holder = table.rows.details.get(first)?.lease ?? latestExpired(table, first);
   return holder !== undefined && isSameClaim(holder, lease);
 }

@@ -78,7 +78,8 @@ export class QueueModel {
     const lease = latestLease(job)!;
     if (this.#withKeyOf(job).some((each) => each.lease !== undefined && each.lease.claim !== lease.claim))
       return undefined;
-    if (!isSettling && latestLease(this.#queueOf(job)[0]!)?.claim !== lease.claim) return undefined;
+    const first = this.#queueOf(job).find((each) => !isFinished(each))!;
+    if (!isSettling && latestLease(first)?.claim !== lease.claim) return undefined;
     job.expired.pop();
     lease.untilMs = nowMs + lease.leaseMs;
     return Object.assign(job, { lease, state: 'running', crashes: 0 });

@@ -148,5 +148,6 @@ async function compareRun(seed: number) {
 }
 
 describeUnless(whyLeftOut('redis-server'), 'a small queue of the job store on Redis', () => {
-  it.each(seedsToRun(4))('behaves like JobMachine with seed %d', compareRun);
+  // Seed 1001 resumes a job behind a cancelled and a released one, which few seeds do.
+  it.each([...seedsToRun(4), 1001])('behaves like JobMachine with seed %d', compareRun);
 });
