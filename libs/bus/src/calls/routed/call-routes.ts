@@ -148,7 +148,7 @@ export class CallRoutes {
       case 'denied':
         return frame.id === '' ? responder?.attachment.denied(frame) : caller.denied(frame);
       case 'deliver':
-        return responder?.deliver(frame);
+        return responder?.deliver(frame, frame.isBorrowing ? caller.parentOf(frame.id) : undefined);
       case 'attached':
         return responder?.attachment.attached();
       case 'probe':

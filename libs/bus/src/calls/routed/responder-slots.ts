@@ -1,5 +1,6 @@
 import { Deque } from '@trunkline/kernel';
 import type { Deliver, Delivery, FinishingDeliveries } from '../../core/engine.js';
+import type { RoutedRequest } from './routed-delivery.js';
 
 /** A limit that several responders share, such as the open streams of a process. */
 export interface SharedLimit {
@@ -14,13 +15,13 @@ export class ResponderSlots {
   routed = 0;
   /** A further limit of `routed`. */
   routedMax = Infinity;
-  /** The routed requests that have been answered, but whose handlers are still running. */
-  overdue = 0;
   /** The same as the responder's, for the channel's subscription. */
   readonly finishing: FinishingDeliveries;
   readonly #fromChannel = new Set<Delivery>();
   readonly #waiting = new Deque<() => void>();
   readonly #stopListening: (() => void) | undefined;
+  /** The routed requests in a slot that the router does not count: answered early, or running without their parent. */
+  #uncounted = 0;
   #starting = 0;
 
   constructor(
@@ -46,7 +47,7 @@ export class ResponderSlots {
   /** The slots that are left for the router. The channel's requests come first, because they have no other responder. */
   get forRouter(): number {
     if (this.shared?.available === 0) return 0;
-    const left = this.concurrency - this.overdue - this.#channelRuns - this.#waiting.length;
+    const left = this.concurrency - this.#uncounted - this.#channelRuns - this.#waiting.length;
     return Math.max(0, Math.min(left, this.routedMax));
   }
 
@@ -56,7 +57,14 @@ export class ResponderSlots {
   }
 
   get areAllTaken(): boolean {
-    return this.routed + this.overdue + this.#channelRuns >= this.concurrency;
+    return this.routed + this.#uncounted + this.#channelRuns >= this.concurrency;
+  }
+
+  /** Call {@link freed} after taking a request's slot away. */
+  assign(request: RoutedRequest, slot: RoutedRequest['slot']): void {
+    this.routed += Number(slot === 'counted') - Number(request.slot === 'counted');
+    this.#uncounted += Number(slot === 'uncounted') - Number(request.slot === 'uncounted');
+    request.slot = slot;
   }
 
   isRunning(delivery: Delivery): boolean {

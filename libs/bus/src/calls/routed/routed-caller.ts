@@ -67,6 +67,10 @@ export class RoutedCaller implements ExchangeOwner {
     this.#exchanges.delete(id);
   }
 
+  parentOf(id: string): string | undefined {
+    return this.#exchanges.get(id)?.request.parent;
+  }
+
   connectionChanged(): void {
     const { state, error } = this.connection;
     if (state !== 'down')

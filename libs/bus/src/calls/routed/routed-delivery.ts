@@ -27,7 +27,8 @@ export class RoutedMessage implements Delivery {
 export interface ReplyRoute {
   readonly id: string;
   readonly owner: string;
-  readonly isBorrowing: boolean;
+  /** The id of its parent, if it runs in that slot. */
+  readonly lender: string | undefined;
   /** Both times are on this process's monotonic clock. */
   readonly arrivedMs: number;
   readonly deadlineMs: number;
@@ -39,6 +40,8 @@ export interface ReplyRoute {
 export class RoutedRequest extends RoutedMessage {
   /** Set by the responder, and sent when the delivery resolves. */
   reply: OutgoingMessage | undefined;
+  /** Whether the router counts its slot. Undefined if it holds none. */
+  slot: 'counted' | 'uncounted' | undefined;
   isAnswered = false;
   isCancelled = false;
   /** Called when the caller cancels. */

@@ -1,9 +1,9 @@
 import type { AbortFrame, DeliverFrame, ProbeFrame } from '@trunkline/calls';
-import { InFlightMap, soon } from '@trunkline/kernel';
+import { soon } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { Deliver, Delivery, Subscription, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
 import { HEADER } from '../../core/headers.js';
-import { IdleWaiter, waitAtMost } from '../../core/waiting.js';
+import { waitAtMost } from '../../core/waiting.js';
 import { Attachment, type Offer } from './attachment.js';
 import { BlockingLimit } from './blocking-limit.js';
 import type { CallConnection } from './call-connection.js';
@@ -12,6 +12,7 @@ import { type MessageEncoder, decodeMessage } from './message-codec.js';
 import type { RecentReplies } from './recent-replies.js';
 import { ResponderSlots, type SharedLimit } from './responder-slots.js';
 import { RoutedRequest } from './routed-delivery.js';
+import { RoutedRuns } from './routed-runs.js';
 
 const ATTACH_TIMEOUT_MS = 30_000;
 /** How long a closing responder waits for the requests that are already on their way to it. */
@@ -31,16 +32,13 @@ export interface RoutedSubscriptionDependencies extends Pick<BusContext, 'engine
 export class RoutedSubscription implements Subscription {
   readonly ended: Promise<void>;
   readonly attachment: Attachment;
-  readonly #runs = new InFlightMap<string, RoutedRequest>();
-  readonly #idle = new IdleWaiter(() => this.#runs.size === 0 && this.#predecessor === undefined);
+  readonly #runs = new RoutedRuns();
   readonly #slots: ResponderSlots;
   readonly #blocking: BlockingLimit;
   readonly #deliver: Deliver;
   readonly #deliverIsolated: Deliver;
   /** The requests that arrived together, and start together. */
   #arrived: RoutedRequest[] = [];
-  /** The handler that this one has replaced, while that is closing. To the router, both are one responder. */
-  #predecessor: RoutedSubscription | undefined;
   #isReplaced = false;
   #markEnded = (): void => {};
   #channel: Subscription | undefined;
@@ -81,15 +79,11 @@ export class RoutedSubscription implements Subscription {
     return this.#isDetached;
   }
 
-  /** Takes over the attachment of a handler that is closing. Its requests finish there. */
+  /** Takes over the attachment of a handler that is closing. To the router, both are one responder. */
   replace(predecessor: RoutedSubscription): void {
     predecessor.#isReplaced = true;
     predecessor.attachment.release();
-    this.#predecessor = predecessor;
-    void predecessor.ended.then(() => {
-      this.#predecessor = undefined;
-      this.#idle.changed();
-    });
+    this.#runs.inherit(predecessor.#runs, predecessor.ended);
   }
 
   /** It serves routed requests before this resolves, because joining the group may wait for a dead member. */
@@ -133,16 +127,17 @@ export class RoutedSubscription implements Subscription {
 
   /** Whether a request still holds one of its slots. */
   isRunning(delivery: Delivery): boolean {
-    if (delivery instanceof RoutedRequest) return this.#runOf(delivery.route.id) === delivery;
+    if (delivery instanceof RoutedRequest) return this.#runs.get(delivery.route.id) === delivery;
     return this.#slots.isRunning(delivery);
   }
 
-  deliver(frame: DeliverFrame): void {
+  /** `parent` is set for a borrowing request that this process has sent. */
+  deliver(frame: DeliverFrame, parent: string | undefined): void {
     const { call, id, owner, isBorrowing } = frame;
     const { clock, logger, recentReplies } = this.deps;
     const recent = recentReplies.find(frame);
     if (recent !== undefined) return this.connection.send({ kind: 'reply', call, id, body: recent.body });
-    const running = this.#runOf(id);
+    const running = this.#runs.get(id);
     if (running?.route.owner === owner) return;
     const message = running === undefined ? decodeMessage(frame.body) : undefined;
     if (message === undefined) {
@@ -156,11 +151,12 @@ export class RoutedSubscription implements Subscription {
     }
     const arrivedMs = clock.monotonicMs();
     const deadlineMs = arrivedMs + frame.remainingMs;
-    const route = { id, owner, isBorrowing, arrivedMs, deadlineMs, replyEarly: this.#replyEarly };
+    const lender = parent !== undefined && this.#runs.get(parent) !== undefined ? parent : undefined;
+    const route = { id, owner, lender, arrivedMs, deadlineMs, replyEarly: this.#replyEarly };
     const request = new RoutedRequest(call, message, this.#count++, clock.nowMs(), route);
-    this.#runs.set(id, request);
+    this.#runs.add(request);
     this.#blocking.started(arrivedMs);
-    if (!isBorrowing) this.#slots.routed += 1;
+    if (lender === undefined) this.#slots.assign(request, isBorrowing ? 'uncounted' : 'counted');
     // After a freeze or a blocked event loop, the request's `abort` may be among the frames that follow.
     if (this.#arrived.push(request) === 1) soon(this.#startArrived);
   }
@@ -168,13 +164,13 @@ export class RoutedSubscription implements Subscription {
   probe(frame: ProbeFrame): void {
     const { call, id, owner } = frame;
     const recent = this.deps.recentReplies.find(frame);
-    if (recent === undefined && this.#runOf(id)?.route.owner !== owner) return;
+    if (recent === undefined && this.#runs.get(id)?.route.owner !== owner) return;
     this.connection.send({ kind: 'claim', call, id });
     if (recent !== undefined) this.connection.send({ kind: 'reply', call, id, body: recent.body });
   }
 
   abort({ id, owner }: AbortFrame): void {
-    const request = this.#runOf(id);
+    const request = this.#runs.get(id);
     if (request?.route.owner !== owner) return;
     request.isCancelled = true;
     request.onCancel?.();
@@ -182,19 +178,7 @@ export class RoutedSubscription implements Subscription {
 
   /** The router does not report what waits, so a stall is a run that has outlasted its caller while no slot is free. */
   get #stalledMs(): number {
-    if (!this.#slots.areAllTaken) return 0;
-    const nowMs = this.deps.clock.monotonicMs();
-    const oldest = this.#runs.values().find(({ route, isCancelled }) => isCancelled || route.deadlineMs <= nowMs);
-    return oldest === undefined ? 0 : nowMs - oldest.route.arrivedMs;
-  }
-
-  #runOf(id: string): RoutedRequest | undefined {
-    return this.#runs.get(id) ?? (this.#predecessor && this.#predecessor.#runOf(id));
-  }
-
-  #unansweredIds(): string[] {
-    const own = this.#runs.values().flatMap(({ isAnswered, route }) => (isAnswered ? [] : route.id));
-    return this.#predecessor === undefined ? own : [...this.#predecessor.#unansweredIds(), ...own];
+    return this.#slots.areAllTaken ? this.#runs.longestAbandonedMs(this.deps.clock.monotonicMs()) : 0;
   }
 
   readonly #startArrived = (): void => {
@@ -209,16 +193,22 @@ export class RoutedSubscription implements Subscription {
   };
 
   #finish(request: RoutedRequest, isDone: boolean): void {
-    const { id, isBorrowing } = request.route;
-    const wasAnswered = request.isAnswered;
-    this.#runs.delete(id);
-    if (!this.#isDetached) this.#blocking.finished(request.route.arrivedMs);
-    if (wasAnswered) this.#slots.overdue -= 1;
-    else if (!isBorrowing) this.#slots.routed -= 1;
-    if (!wasAnswered && isDone) this.#answer(request);
-    else if (!wasAnswered && !this.#isDetached) this.#giveUp(id);
+    const { id, arrivedMs } = request.route;
+    this.#runs.delete(request);
+    this.#slots.assign(request, undefined);
+    if (this.#isDetached) return this.#slots.freed();
+    this.#blocking.finished(arrivedMs);
+    const child = this.#runs.borrowerOf(request);
+    if (child !== undefined) this.#keepSlot(child);
+    if (!request.isAnswered && isDone) this.#answer(request);
+    else if (!request.isAnswered) this.#giveUp(id);
     this.#slots.freed();
-    this.#idle.changed();
+  }
+
+  /** Call it before the reply with which the router frees a slot that a run still needs. */
+  #keepSlot(request: RoutedRequest): void {
+    this.#slots.assign(request, 'uncounted');
+    this.#report();
   }
 
   #giveUp(id: string): void {
@@ -226,9 +216,7 @@ export class RoutedSubscription implements Subscription {
   }
 
   readonly #replyEarly = (request: RoutedRequest): void => {
-    this.#slots.overdue += 1;
-    if (!request.route.isBorrowing) this.#slots.routed -= 1;
-    this.#report();
+    this.#keepSlot(request);
     this.#answer(request);
   };
 
@@ -248,7 +236,7 @@ export class RoutedSubscription implements Subscription {
 
   #offer(): Offer {
     const state = this.#isLeaving ? 'leaving' : this.#isPaused ? 'paused' : 'active';
-    return { slots: this.#slots.forRouter, state, running: () => this.#unansweredIds() };
+    return { slots: this.#slots.forRouter, state, running: () => this.#runs.unansweredIds() };
   }
 
   #report(): void {
@@ -262,11 +250,11 @@ export class RoutedSubscription implements Subscription {
     const leave = async (): Promise<void> => {
       const isUp = this.connection.state === 'up';
       const told = isUp ? this.attachment.confirmed(LEAVE_TIMEOUT_MS).catch(() => {}) : DONE;
-      await Promise.all([told, waitAtMost(clock, deadlineMs, this.#idle.wait())]);
+      await Promise.all([told, waitAtMost(clock, deadlineMs, this.#runs.idle())]);
       this.#isDetached = true;
       this.#slots.close();
       this.#blocking.close();
-      if (this.#isReplaced) for (const id of this.#unansweredIds()) this.#giveUp(id);
+      if (this.#isReplaced) for (const id of this.#runs.unansweredIds()) this.#giveUp(id);
       else this.attachment.detach();
     };
     try {

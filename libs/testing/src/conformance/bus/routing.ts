@@ -176,6 +176,24 @@ export function describeRouting(kit: Kit): void {
       expect(await Promise.all(range(5).map(() => front.request(contract, 3)))).toEqual([8, 8, 8, 8, 8]);
     });
 
+    it('that outlive their parent keep its slot', async () => {
+      const contract = rpc();
+      const [gate, runs] = [new Gate(), [] as number[]];
+      const children: Promise<number>[] = [];
+      const handler = async (request: number): Promise<number> => {
+        runs.push(request);
+        if (request === 0) return await gate.passed.then(() => 0);
+        if (request === 1) children.push(responder.bus.request(contract, 0));
+        return await atLeast(2, runs).then(() => request);
+      };
+      const responder = await instance(contract, handler, 1);
+      const bus = await caller();
+      await bus.request(contract, 1);
+      expect(await rejection(bus.request(contract, 2, { timeoutMs: 500 }))).toMatchObject({ retriable: true });
+      gate.open();
+      expect([await children[0], await bus.request(contract, 3), runs]).toEqual([0, 3, [1, 0, 3]]);
+    });
+
     it('with one key reach one instance, and wait for it', async () => {
       const contract = rpc();
       const { gate, runs } = await held(contract, 3, 1);
@@ -286,7 +304,7 @@ export function describeRouting(kit: Kit): void {
       await atLeast(1, runs);
       expect(stalledMs()).toBe(0);
       await rejection(bus.request(contract, 1, { timeoutMs: 1_000 }));
-      expect(stalledMs()).toBeGreaterThanOrEqual(1_000);
+      await until('it is stalled', () => stalledMs() >= 1_000, WAIT_MS);
       gate.open();
       await until('it has recovered', () => stalledMs() === 0, WAIT_MS);
     });
