@@ -5,6 +5,7 @@ import { REDIS_FEATURES } from './redis-features.js';
 describeUnless(whyLeftOut('redis-server'), 'the bus', () =>
   describeEngine('redis, on a cluster of three masters', {
     features: REDIS_FEATURES,
+    routesCalls: true,
     open: async () => {
       const servers = await startRedisCluster();
       const nodes = servers.map(({ port }) => `127.0.0.1:${port}`);

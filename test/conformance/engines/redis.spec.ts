@@ -5,6 +5,7 @@ import { REDIS_FEATURES } from './redis-features.js';
 describeUnless(whyLeftOut('redis-server'), 'the bus', () =>
   describeEngine('redis, on one server', {
     features: REDIS_FEATURES,
+    routesCalls: true,
     open: async () => {
       const server = await startRedis();
       return {
