@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { CreateTopics } from '@trunkline/protocol';
+import { AlterPartitionReassignments, CreateTopics } from '@trunkline/protocol';
 import { startTestCluster, until } from '@trunkline/testing';
 import { CALL, callFixture } from './calls-fixture.js';
 
@@ -51,4 +51,15 @@ it('is unrouted while a node without the extension leads', async () => {
   await caller.reaches('unrouted');
   await nodes.stopNode(3);
   await caller.reaches('up', 2);
+});
+
+it('leaves a router that has not learned of its successor, although it is not fenced', async () => {
+  const { nodes, responder, respondersOn } = await cluster(() => ({ 'broker.session.timeout.ms': '60000' }));
+  nodes.partition(2, 1);
+  const topics = [{ name: CALL, partitions: [{ partitionIndex: 0, replicas: [3, 1] }] }];
+  await nodes.send(1, AlterPartitionReassignments, 0, { timeoutMs: 10_000, topics });
+  await responder.reaches('up', 2);
+  await responder.attach(1);
+  await until('only the new router has the responder', () => respondersOn(2) === 0 && respondersOn(3) === 1);
+  nodes.heal();
 });
