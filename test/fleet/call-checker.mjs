@@ -3,14 +3,15 @@ import { ACKNOWLEDGEMENT_US, describeRuns, runsOf } from './runs.mjs';
 
 const NOT_RUN = new Set(['NO_RESPONDER', 'OVERLOADED']);
 const UNANSWERED = new Set(['TIMED_OUT', 'RESPONDER_LOST']);
-/** The time for clients to reconnect after their server is back. */
-const RECONNECT_US = 3_000_000;
+/** The time for clients to reconnect after their server is back, and for a router to notice an exit. */
+const NOTICE_US = 3_000_000;
 /** A request that started this soon after its send was not held by a frozen instance before. */
 const PROMPT_US = 1_000_000;
 /** A shorter block is an ordinary handler, and explains no timeout. */
 const FROZEN_MS = 5_000;
 
 const serviceOf = (instance) => instance.replace(/-\d+$/, '');
+const untilNoticed = (period) => ({ ...period, to: period.to + NOTICE_US });
 const overlap = (one, other) => one.from <= other.to && other.from <= one.to;
 
 /** Returns `counts` and `problems`. `all` returns the events of a type. */
@@ -64,8 +65,8 @@ function periodsOf(all, runs) {
     .map(({ source, at, endedAt }) => ({ instance: source, from: at, to: endedAt }));
   return {
     freezes: [...untilNext(signals('SIGSTOP'), signals('SIGCONT')), ...blocks],
-    kills: untilNext(signals('SIGKILL'), all('exit')),
-    outages: untilNext(all('down'), all('up')).map((outage) => ({ ...outage, to: outage.to + RECONNECT_US })),
+    kills: untilNext(signals('SIGKILL'), all('exit')).map(untilNoticed),
+    outages: untilNext(all('down'), all('up')).map(untilNoticed),
   };
 }
 

@@ -28,6 +28,7 @@ const ONLY = { isOnlyNode: true };
 
 it.each([
   ['a timeout while an instance is stopped', [failed('TIMED_OUT'), stopped('shop-1', 9, 23)]],
+  ['a responder that was lost just before', [failed('RESPONDER_LOST', ONCE), killed('shop-1', 9)]],
   ['a timeout while an instance is blocked', [failed('TIMED_OUT'), blocked(14_000)]],
   ['an error while the only server is down', [failed('ENGINE_UNAVAILABLE'), down(1, 13, ONLY)]],
   ['a lost responder without redelivery', [failed('RESPONDER_LOST', ONCE), run('shop-1', 10), killed('shop-1', 11)]],
