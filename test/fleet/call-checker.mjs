@@ -9,6 +9,8 @@ const NOTICE_US = 3_000_000;
 const PROMPT_US = 1_000_000;
 /** A shorter block is an ordinary handler, and explains no timeout. */
 const FROZEN_MS = 5_000;
+/** A failover that delays jobs and events this long, as on a starved machine, leaves a call too little of its timeout. */
+const SLOW_SEND_US = 3_000_000;
 
 const serviceOf = (instance) => instance.replace(/-\d+$/, '');
 const untilNoticed = (period) => ({ ...period, to: period.to + NOTICE_US });
@@ -52,7 +54,7 @@ function callsOf(all, runs) {
     });
 }
 
-/** When instances were frozen or being killed, and when a node of the server was down. */
+/** When instances were frozen or being killed, when a node of the server was down, and when sends were slow. */
 function periodsOf(all, runs) {
   const signals = (name) => all('signal').filter(({ signal }) => signal === name);
   const untilNext = (starts, ends) =>
@@ -63,7 +65,12 @@ function periodsOf(all, runs) {
   const blocks = runs
     .filter(({ blocksMs }) => blocksMs >= FROZEN_MS)
     .map(({ source, at, endedAt }) => ({ instance: source, from: at, to: endedAt }));
+  const sentAt = new Map(all('sent').map(({ id, at }) => [id, at]));
+  const slowSends = all('send')
+    .filter(({ pattern, id, at }) => pattern !== 'call' && sentAt.get(id) - at >= SLOW_SEND_US)
+    .map(({ id, at }) => ({ from: at, to: sentAt.get(id) }));
   return {
+    slowSends,
     freezes: [...untilNext(signals('SIGSTOP'), signals('SIGCONT')), ...blocks],
     kills: untilNext(signals('SIGKILL'), all('exit')).map(untilNoticed),
     outages: untilNext(all('down'), all('up')).map(untilNoticed),
@@ -75,6 +82,7 @@ function isFailureExplained(call, periods) {
   const hitsService = (period) => serviceOf(period.instance) === call.service && overlap(period, call);
   const outages = periods.outages.filter((outage) => overlap(outage, call));
   if (outages.some(({ isOnlyNode }) => isOnlyNode)) return true;
+  if (code === 'TIMED_OUT' && outages.length > 0 && periods.slowSends.some((send) => overlap(send, call))) return true;
   if (code === 'RESPONDER_LOST' && !call.redeliver && (outages.length > 0 || periods.kills.some(hitsService)))
     return true;
   const startedElsewhere = ({ instance }) =>

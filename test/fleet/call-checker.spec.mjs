@@ -23,12 +23,18 @@ const checked = (events) =>
   );
 const brokenRules = (events) =>
   Object.entries(checked(events).problems).flatMap(([rule, found]) => found.map(() => rule));
+const jobSentAt = (at) => [
+  event(10, 'send', { id: 'job' }),
+  event(at, 'sent', { id: 'job' }),
+  run('shop-1', 20, 21, { id: 'job', pattern: 'queue' }),
+];
 const ONCE = { redeliver: false };
 const ONLY = { isOnlyNode: true };
 
 it.each([
   ['a timeout while an instance is stopped', [failed('TIMED_OUT'), stopped('shop-1', 9, 23)]],
   ['a responder that was lost just before', [failed('RESPONDER_LOST', ONCE), killed('shop-1', 9)]],
+  ['a timeout in a failover that delays jobs too', [failed('TIMED_OUT'), down(9, 13), jobSentAt(15)]],
   ['a timeout while an instance is blocked', [failed('TIMED_OUT'), blocked(14_000)]],
   ['an error while the only server is down', [failed('ENGINE_UNAVAILABLE'), down(1, 13, ONLY)]],
   ['a lost responder without redelivery', [failed('RESPONDER_LOST', ONCE), run('shop-1', 10), killed('shop-1', 11)]],
@@ -49,7 +55,8 @@ it.each([
   ['a kill', [failed('TIMED_OUT'), killed('shop-1', 11)]],
   ['a kill, with redelivery', [failed('RESPONDER_LOST'), killed('shop-1', 11)]],
   ['an earlier kill, without redelivery', [failed('RESPONDER_LOST', ONCE), killed('shop-1', 5)]],
-  ['the outage of one of three brokers', [failed('TIMED_OUT'), down(9, 13)]],
+  ['the outage of one of three brokers', [failed('TIMED_OUT'), down(9, 13), jobSentAt(11)]],
+  ['a slow send without an outage', [failed('TIMED_OUT'), jobSentAt(15)]],
   ['an earlier outage', [failed('TIMED_OUT'), down(1, 6, ONLY)]],
   ['a short block', [failed('TIMED_OUT'), blocked(2_000)]],
   ['an earlier stop', [failed('TIMED_OUT'), stopped('shop-1', 1, 9)]],
