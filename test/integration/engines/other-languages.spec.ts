@@ -134,7 +134,11 @@ except RuntimeError as error:
       return [...new Set(replies.map((reply) => reply.split(' from ')[1]!))];
     }
     const reader = await startBus('audit', () => {});
-    const recorded = async () => (await Array.fromAsync(reader.history(topic(Greet.name, json())))).length;
+    async function recorded(): Promise<number> {
+      const requests: unknown[] = [];
+      for await (const request of reader.history(topic(Greet.name, json()))) requests.push(request);
+      return requests.length;
+    }
 
     expect(await greetAll('before')).toEqual(['Trunkline']);
     const responder = python(RESPOND);
