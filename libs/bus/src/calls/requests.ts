@@ -25,6 +25,7 @@ import { responseError } from './refusals.js';
 import { RequestTimeouts } from './request-timeouts.js';
 import { ResponderMonitor } from './responder-monitor.js';
 import type { CallRoutes } from './routed/call-routes.js';
+import type { ParentRequest } from './routed/routed-exchange.js';
 
 export interface CallerDependencies extends Pick<
   BusContext,
@@ -49,8 +50,7 @@ interface Collector {
 /** The handler run that sends a request. */
 interface Origin {
   readonly cause: Identified | undefined;
-  /** See `CallRoutes.parentIn`. */
-  readonly parent: string;
+  readonly parent: ParentRequest | undefined;
 }
 
 /** The caller's side of calls with one reply. */

@@ -2,7 +2,7 @@ import type { CallDeadline } from '../calls/call-deadline.js';
 import { cancelFrame } from '../calls/frames.js';
 import { responseError } from '../calls/refusals.js';
 import type { CallerDependencies } from '../calls/requests.js';
-import type { RequestRoute } from '../calls/routed/routed-exchange.js';
+import type { ParentRequest, RequestRoute } from '../calls/routed/routed-exchange.js';
 import { controlChannel } from '../core/channels.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
@@ -16,7 +16,7 @@ interface Opener {
 
 /** The request of a stream or upload. It is routed like any other, but the frames that follow go through the inboxes. */
 export class OpeningRequest {
-  readonly #parent: string;
+  readonly #parent: ParentRequest | undefined;
   #route: RequestRoute | undefined;
   #wasSent = false;
 

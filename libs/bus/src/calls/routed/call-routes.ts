@@ -17,7 +17,7 @@ import { MessageEncoder } from './message-codec.js';
 import { RecentReplies } from './recent-replies.js';
 import type { SharedLimit } from './responder-slots.js';
 import { RoutedCaller, type RoutedCallerDependencies } from './routed-caller.js';
-import type { OutgoingRequest, RequestRoute } from './routed-exchange.js';
+import type { OutgoingRequest, ParentRequest, RequestRoute } from './routed-exchange.js';
 import { RoutedSubscription, type RoutedSubscriptionDependencies } from './routed-subscription.js';
 import { UnroutedMembers } from './unrouted-members.js';
 
@@ -59,13 +59,14 @@ export class CallRoutes {
     return this.#open(request.message.channel)?.caller.send(request);
   }
 
-  /** The correlation id of the request to this call whose handler is the current caller, or `''`. */
-  parentIn(call: string): string {
+  /** The request to this call whose handler is the current caller, if any. */
+  parentIn(call: string): ParentRequest | undefined {
     const responder = this.#calls.get(call)?.responder;
-    if (responder === undefined) return '';
+    if (responder === undefined) return undefined;
     const handled = this.#deps.engine.capabilities.runtime?.handling.current() as Delivery | undefined;
-    if (handled === undefined || !responder.isRunning(handled)) return '';
-    return headerText(handled.headers, HEADER.correlationId) ?? '';
+    if (handled === undefined || !responder.isRunning(handled)) return undefined;
+    const id = headerText(handled.headers, HEADER.correlationId) ?? '';
+    return { id, isRunning: () => responder.isRunning(handled) };
   }
 
   /** Returns undefined if the engine has no routers. Call `open` on the result. */

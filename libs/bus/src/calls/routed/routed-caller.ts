@@ -68,7 +68,7 @@ export class RoutedCaller implements ExchangeOwner {
   }
 
   parentOf(id: string): string | undefined {
-    return this.#exchanges.get(id)?.request.parent;
+    return this.#exchanges.get(id)?.request.parent?.id;
   }
 
   connectionChanged(): void {
@@ -146,7 +146,8 @@ export class RoutedCaller implements ExchangeOwner {
     exchange.state = 'held';
     const remainingMs = this.#remainingMs(exchange);
     if (this.connection.state === 'down' || remainingMs === 0) return;
-    const { id, message, parent } = exchange.request;
+    const { id, message } = exchange.request;
+    const parent = exchange.request.parent?.isRunning() === true ? exchange.request.parent.id : '';
     const { body, wasSent: isResent } = exchange;
     exchange.state = 'sent';
     exchange.wasSent = true;

@@ -2,6 +2,13 @@ import type { Delivery, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/error.js';
 import type { PendingCopy } from './call-recorder.js';
 
+/** The request to the same call whose handler sends a request. */
+export interface ParentRequest {
+  readonly id: string;
+  /** Once it has ended, it has no slot to lend. */
+  isRunning(): boolean;
+}
+
 /** A request, as the caller's side of a call, stream or upload hands it over. One of its callbacks ends the routing. */
 export interface OutgoingRequest {
   readonly id: string;
@@ -10,8 +17,7 @@ export interface OutgoingRequest {
   readonly deadlineMs: number;
   /** Whether it may go to a second process. */
   readonly mayRedeliver: boolean;
-  /** See `RequestFrame.parent`. */
-  readonly parent: string;
+  readonly parent: ParentRequest | undefined;
   readonly onReply: (frame: Delivery) => void;
   readonly onFailure: (error: TrunklineError) => void;
   /** Its responders read only the call's channel, so it must be published there. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Bus, type BusOptions, type Message, call, json, topic } from '@trunkline/bus';
+import { type Bus, type BusOptions, type Message, type SendInterceptor, call, json, topic } from '@trunkline/bus';
 import { readHistory } from '@trunkline/bus/engine';
 import { nodeClock } from '@trunkline/platform';
 import { CuttableLink, withoutRouters } from '../../fakes/call-links.js';
@@ -192,6 +192,27 @@ export function describeRouting(kit: Kit): void {
       expect(await rejection(bus.request(contract, 2, { timeoutMs: 500 }))).toMatchObject({ retriable: true });
       gate.open();
       expect([await children[0], await bus.request(contract, 3), runs]).toEqual([0, 3, [1, 0, 3]]);
+    });
+
+    it('cannot borrow from a parent that ended before they were sent', async () => {
+      const contract = rpc();
+      const [sending, gate, runs] = [new Gate(), new Gate(), [] as number[]];
+      const delayed: SendInterceptor = (next) => async (send) => (await sending.passed, await next(send));
+      const bus = kit.bus('responder', { sendInterceptors: [delayed] });
+      const children: Promise<unknown>[] = [];
+      const handler = async (request: number): Promise<number> => {
+        if (request >= 0) children.push(rejection(bus.request(contract, -1, { timeoutMs: 2_000 })));
+        else await (runs.push(request), gate.passed);
+        return request;
+      };
+      bus.respond(contract, handler, { concurrency: 1 });
+      await bus.start();
+      const front = await caller();
+      await Promise.all(range(4).map((request) => front.request(contract, request)));
+      sending.open();
+      await Promise.all(children);
+      expect(runs).toEqual([-1]);
+      gate.open();
     });
 
     it('with one key reach one instance, and wait for it', async () => {
