@@ -26,7 +26,12 @@ const PATTERNS = {
   },
   call({ name, options }) {
     const contract = call(name, { request: json(), reply: json(), ...options });
-    return { decorator: Respond(contract), send: (item) => bus.request(contract, item), replyTo: ({ id }) => id };
+    return {
+      contract,
+      decorator: Respond(contract),
+      send: (item) => bus.request(contract, item),
+      replyTo: ({ id }) => id,
+    };
   },
   schedule: ({ name, everyMs, item }) => ({
     decorator: Schedule(name, every(everyMs)),
@@ -49,8 +54,10 @@ function providerOf(workload) {
 
 const { service, address } = settings;
 const engine = address.brokers === undefined ? redis(address) : kafka(address);
+// The sender declares its calls, so that creating its inbox does not count against the timeout of the first ones.
+const calls = handledWorkloads.length > 0 ? [] : [...bindings.values()].flatMap(({ contract }) => contract ?? []);
 const app = await startApp({
-  imports: [TrunklineModule.forRoot({ service, engine })],
+  imports: [TrunklineModule.forRoot({ service, engine }), TrunklineModule.forFeature(calls)],
   providers: handledWorkloads.map(providerOf),
 });
 const bus = app.get(Bus);
