@@ -195,7 +195,7 @@ export function describeChangedTopics(bootstrap: () => string): void {
 
     it('a caller restores its inbox', async () => {
       const Double = call(`double-${id}`, { request: json<number>(), reply: json<number>() });
-      const [caller, responder] = [createBus(), createBus({}, 'math')];
+      const [caller, responder] = [createBus({ push: false }), createBus({}, 'math')]; // Routed replies need no inbox.
       responder.respond(Double, (number) => 2 * number);
       await Promise.all([caller.start(), responder.start()]);
       expect(await caller.request(Double, 1)).toBe(2);
