@@ -105,8 +105,8 @@ export interface PresenceFrame {
 }
 
 /**
- * The host rejected a frame, for lack of a right or because it exceeds a limit. For a request, that means that it has
- * not run. The id is `''` for an `attach`, and for a responder that the host has detached.
+ * The host rejected a frame, for lack of a right or because it exceeds a limit. A request has not run, unless the
+ * frame was its oversized reply. The id is `''` for an `attach`, and for a responder that the host has detached.
  */
 export interface DeniedFrame extends OfRequest {
   readonly kind: 'denied';

@@ -13,7 +13,7 @@ export const CALL_LIMITS = {
   /** How long a disconnected responder keeps its requests and keys. A live process reconnects well within it. */
   reattachMs: 1_000,
   /** How long a request that a caller looks for waits for a claim. It covers responders that find a new router later. */
-  findMs: 2_000,
+  findMs: 5_000,
   /** How often a host calls `tick` while a router needs that. */
   tickMs: 25,
 } as const;
