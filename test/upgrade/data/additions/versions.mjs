@@ -21,6 +21,7 @@ import * as paddedIndex from './scenarios/padded-index.mjs';
 import * as partitionedQueue from './scenarios/partitioned-queue.mjs';
 import * as pattern from './scenarios/pattern.mjs';
 import * as patternNote from './scenarios/pattern-note.mjs';
+import * as recordedCalls from './scenarios/recorded-calls.mjs';
 import * as schedule from './scenarios/schedule.mjs';
 import * as security from './scenarios/security.mjs';
 import * as segmentMarkers from './scenarios/segment-markers.mjs';
@@ -74,4 +75,5 @@ export const VERSIONS = {
   },
   v8: { stores: { 'single-node': { jobPayloads } } },
   v9: { stores: { ...onBrokers({ slowLeases }), redis: { slowLeases } } },
+  v10: { stores: { 'single-node': { recordedCalls }, redis: { recordedCalls } } },
 };
