@@ -1,17 +1,39 @@
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { AnnouncedHandler, AnnouncedOutcomes } from '../core/announcement.js';
+import type { HandlerHealth } from '../core/health.js';
 import type { HandlerKind } from '../core/interceptor.js';
 import { DETAILED_BOUNDS_MS, type Outcomes } from '../core/metrics.js';
 import { reportedText } from '../telemetry/reported-text.js';
 import { definedSettings } from './announced-contracts.js';
 
-/** Describes a handler of `service`, with its health and counts. */
-export function announcedHandler(consumer: HandlerConsumer, service: string, nowMs: number): AnnouncedHandler {
+/** Describes the handlers of a service. The description of an idle handler is built only once. */
+export class HandlerDescriptions {
+  readonly #latest = new WeakMap<HandlerConsumer, { readonly inputs: string; readonly handler: AnnouncedHandler }>();
+
+  constructor(private readonly service: string) {}
+
+  of(consumer: HandlerConsumer, health: HandlerHealth, nowMs: number): AnnouncedHandler {
+    const { recurrence, concurrency, outcomes } = consumer;
+    const nextAtMs = recurrence?.next(nowMs);
+    // Everything in a description that can change.
+    const inputs = JSON.stringify([health, concurrency, nextAtMs, outcomes.succeeded, [...outcomes.failed]]);
+    const latest = this.#latest.get(consumer);
+    if (latest?.inputs === inputs) return latest.handler;
+    const handler = announcedHandler(consumer, health, this.service, nextAtMs);
+    this.#latest.set(consumer, { inputs, handler });
+    return handler;
+  }
+}
+
+function announcedHandler(
+  consumer: HandlerConsumer,
+  { assigned: _assigned, ...health }: HandlerHealth,
+  service: string,
+  nextAtMs: number | undefined,
+): AnnouncedHandler {
   const { spec, recurrence, concurrency } = consumer;
-  const { assigned: _assigned, ...health } = consumer.health();
   const { order, transactional, isTable } = spec;
   const [verb] = spec.name.split(' '); // The name of a spec starts with its kind.
-  const nextAtMs = recurrence?.next(nowMs);
   const schedule = recurrence && {
     name: spec.channel.slice(`${service}.`.length, -'.schedule'.length),
     when: recurrence.text,

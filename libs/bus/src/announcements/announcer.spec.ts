@@ -53,6 +53,27 @@ describe('announcements', () => {
     expect(bus.metrics().handlers[1]!.outcomes.succeeded.counts.slice(0, 3)).toEqual([2, 1, 0]);
   });
 
+  it('follow each change of a handler that was idle', async () => {
+    const bus = createBus({ announcements: true });
+    const handler = bus.subscribe(Orders, () => {});
+    bus.subscribe(topic('notes', text()), () => {});
+    await bus.start();
+    await world.pass(6_000);
+    await bus.publish(Orders, 1);
+    await world.pass(5_000);
+    handler.pause();
+    await world.pass(5_000);
+    const seen = announced().map(({ handlers }) =>
+      handlers.map(({ channel, state, attempts }) => `${channel} ${state} ${attempts.succeeded}`).join(', '),
+    );
+    expect(seen).toEqual([
+      'orders running 0, notes running 0',
+      'orders running 0, notes running 0',
+      'orders running 1, notes running 0',
+      'orders paused 1, notes running 0',
+    ]);
+  });
+
   it('leave out schemas that fail or are too large, and then what else does not fit', async () => {
     engine = new TelemetryRecorder({ store: world.store, clock: world.clock, maxMessageBytes: 4_000 });
     const withSchema = (name: string, jsonSchema: () => Record<string, unknown>) =>

@@ -11,7 +11,7 @@ import { reportedText } from '../telemetry/reported-text.js';
 import type { TelemetrySettings } from '../telemetry/telemetry-options.js';
 import { TelemetryWriter } from '../telemetry/telemetry-writer.js';
 import { definedSettings } from './announced-contracts.js';
-import { announcedHandler, announcedOutcomes } from './announced-handlers.js';
+import { HandlerDescriptions, announcedOutcomes } from './announced-handlers.js';
 import { encodeAnnouncement } from './announcement-encoder.js';
 
 /** The time from a successful start to the first announcement. A process that ends sooner announces nothing. */
@@ -28,12 +28,14 @@ interface AnnouncerDependencies extends BusContext {
 /** The bus that is announced. */
 interface AnnouncedBus {
   readonly contracts: readonly Contract[];
+  /** Its `lanes` are in the order of the consumers. */
   health(): BusHealth;
 }
 
 /** Reports a bus periodically, from its first connection until it closes. Does nothing if announcements are off. */
 export class Announcer {
   readonly #writer: TelemetryWriter;
+  readonly #handlers: HandlerDescriptions;
   #timer: Timer | undefined;
   #startedAtMs: number | undefined;
   #isClosed = false;
@@ -46,6 +48,7 @@ export class Announcer {
     private readonly consumers: ReadonlyMap<string, HandlerConsumer>,
   ) {
     this.#writer = new TelemetryWriter(deps, deps.shared.announcements, 'announcements');
+    this.#handlers = new HandlerDescriptions(deps.service);
   }
 
   /** A bus whose handlers cannot start is announced too, after a full interval. */
@@ -107,7 +110,9 @@ export class Announcer {
       status: this.#isClosed ? 'closed' : health.status,
       ...(reason !== undefined && { reason: reportedText(reason) }),
       settings: this.#settings(),
-      handlers: [...this.consumers.values()].map((consumer) => announcedHandler(consumer, service, sentAtMs)),
+      handlers: [...this.consumers.values()].map((consumer, at) =>
+        this.#handlers.of(consumer, health.lanes[at]!, sentAtMs),
+      ),
       sends: sendPipeline.metrics.map(({ kind, channel, outcomes }) => ({
         kind,
         contract: channel,
