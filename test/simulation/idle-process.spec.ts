@@ -22,10 +22,10 @@ async function startCluster(): Promise<void> {
   cluster = await ProbedCluster.start({ 'trunkline.push.enable': 'true', 'offsets.topic.num.partitions': '1' });
 }
 
-/** A host that counts its connections, requests, received frames and fired timers. It drops requests of `dropped` APIs. */
+/** A host that counts its connections, requests, received frames and timers. It drops requests of `dropped` APIs. */
 function countedHost(name: string) {
   const host = new SimHost(cluster.sim, cluster.network, name, undefined, true);
-  const counts = { connections: 0, requests: [] as string[], frames: 0, timers: 0 };
+  const counts = { connections: 0, requests: [] as string[], frames: 0, timers: 0, timersSet: 0 };
   const dropped = new Set<number>();
   const watch = (link: Link): Link => {
     const [open, write] = [link.open.bind(link), link.write.bind(link)];
@@ -58,11 +58,13 @@ function countedHost(name: string) {
     listen: (address, accept) => inner.listen(address, accept),
     connect: async (address, timeoutMs) => watch(await inner.connect(address, timeoutMs)),
   };
-  const after = (delayMs: number, run: () => void) =>
-    innerClock.after(delayMs, () => {
+  const after = (delayMs: number, run: () => void) => {
+    counts.timersSet += 1;
+    return innerClock.after(delayMs, () => {
       counts.timers += 1;
       run();
     });
+  };
   return { host, counts, dropped, ports: { ...host.ports, network, clock: { ...innerClock, after } } };
 }
 
@@ -105,15 +107,16 @@ async function memberCounts(groups: string[]): Promise<number[]> {
 it('holds as many connections with 20 handlers as with 2, and is about as quiet', async () => {
   await startCluster();
   const [small, large] = [await startBus('small', 1), await startBus('large', 10)];
-  Object.assign(large.counts, { requests: [], frames: 0, timers: 0 });
+  Object.assign(large.counts, { requests: [], frames: 0, timers: 0, timersSet: 0 });
   await cluster.sim.run(10_000);
-  const { connections, requests, frames, timers } = large.counts;
+  const { connections, requests, frames, timers, timersSet } = large.counts;
   // Each of three brokers may have a control, a push and an admin connection, and any of them is opened on demand.
   expect(connections).toBeLessThanOrEqual(small.counts.connections + 4);
   expect(requests.filter((name) => name.includes('Heartbeat')).length).toBeLessThanOrEqual(11);
   expect(requests.length).toBeLessThan(30);
   expect(frames).toBeLessThan(100);
   expect(timers).toBeLessThan(60);
+  expect(timersSet).toBeLessThan(120);
   expect(large.bus.health().status).toBe('up');
 }, 120_000);
 

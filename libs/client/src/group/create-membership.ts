@@ -36,7 +36,8 @@ export function createClassicMembership(
   const machine = new ClassicMembership({ ...settings, isCooperative });
   const lease = settings.leaseMs === undefined ? undefined : new SessionLease(settings, settings.leaseMs);
   const offerBatch = (): void => {
-    if (machine.mayHeartbeatEarly(driver.nowMs)) driver.step({ kind: 'wake', nowMs: driver.nowMs, isEarly: true });
+    const { nowMs } = driver;
+    if (machine.mayHeartbeatEarly(nowMs)) driver.step({ kind: 'wake', nowMs, isEarly: true });
   };
   const requester = new ClassicRequester(cluster, settings, topics, connectionName, { offerBatch }, lease);
   const driver: MembershipDriver<ClassicRequest, ClassicResponse> = new MembershipDriver<

@@ -79,7 +79,7 @@ export class GroupTopics {
 
   /** Stops watching, because another member is the leader. */
   follow(): void {
-    this.#led = new Map();
+    if (this.#led.size > 0) this.#led = new Map();
     this.#watched?.release();
     this.#watched = undefined;
   }

@@ -1,6 +1,7 @@
-import { type Timer, asError } from '@trunkline/kernel';
+import { asError } from '@trunkline/kernel';
 import type { Cluster, ConnectionName } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
+import { MemberTimers } from './member-timers.js';
 import type { Membership, MembershipEffect, MembershipInput } from './membership.js';
 import type { TopicPartition } from '../topic-partition.js';
 
@@ -23,7 +24,8 @@ export interface MembershipOwner {
 
 /** Performs a membership state machine's effects: requests, timers and owner callbacks. It makes no decisions. */
 export class MembershipDriver<Request, Response> {
-  #timer: Timer | undefined;
+  readonly #timers: MemberTimers;
+  readonly #wake = (): void => this.step({ kind: 'wake', nowMs: this.nowMs });
   #isOver = false;
   #inputs: MembershipInput<Response>[] = [];
   #isStepping = false;
@@ -35,7 +37,9 @@ export class MembershipDriver<Request, Response> {
     private readonly requester: { send(request: Request): Promise<Response>; close?(): void },
     private readonly owner: MembershipOwner,
     private readonly connectionName: ConnectionName,
-  ) {}
+  ) {
+    this.#timers = MemberTimers.of(cluster);
+  }
 
   get nowMs(): number {
     return this.cluster.ports.clock.monotonicMs();
@@ -43,21 +47,20 @@ export class MembershipDriver<Request, Response> {
 
   /** An input caused by a step's own effects is queued until that step has finished. */
   step(input: MembershipInput<Response>): void {
-    this.#inputs.push(input);
-    if (this.#isStepping) return;
+    if (this.#isStepping) return void this.#inputs.push(input);
     this.#isStepping = true;
-    for (let next = this.#inputs.shift(); next !== undefined; next = this.#inputs.shift()) {
+    for (let next: typeof input | undefined = input; next !== undefined; next = this.#inputs.shift()) {
       for (const effect of this.machine.step(next)) this.#perform(effect);
       this.owner.stepped();
     }
     this.#isStepping = false;
-    this.#scheduleWake();
+    this.#timers.set(this.#wake, this.#isOver ? Infinity : this.machine.wakeAtMs);
   }
 
   /** Stops in any state. No more requests are sent and no more responses are handled. */
   abandon(): void {
     this.#isOver = true;
-    this.#timer?.cancel();
+    this.#timers.set(this.#wake, Infinity);
     this.cluster.closeConnections(this.connectionName);
     this.requester.close?.();
   }
@@ -121,16 +124,5 @@ export class MembershipDriver<Request, Response> {
     };
     await this.owner.revoke(partitions, released);
     released();
-  }
-
-  #scheduleWake(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
-    const { wakeAtMs } = this.machine;
-    if (this.#isOver || wakeAtMs === Infinity) return;
-    // Node rounds a delay down, and a timer that fires early would have to be set again.
-    this.#timer = this.cluster.after(Math.max(0, Math.ceil(wakeAtMs - this.nowMs)), () =>
-      this.step({ kind: 'wake', nowMs: this.nowMs }),
-    );
   }
 }

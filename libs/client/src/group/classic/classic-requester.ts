@@ -123,27 +123,30 @@ export class ClassicRequester {
     const requestNumber = this.#requestCount;
     if (this.#hasGroupHeartbeat) this.#batcher.offerBatch(this.member);
     const nodeId = await this.#coordinator(request.timeoutMs);
-    const batchedCode = await this.#sendBatchedHeartbeat(nodeId, request);
+    let batchedCode: number | undefined;
+    // This is not a method of its own, because each further async call is a measurable cost for an idle process.
+    if (this.#hasGroupHeartbeat && !this.#isClosed) {
+      try {
+        const { results, index } = this.#batcher.add(
+          this.member,
+          nodeId,
+          this.#heartbeatOf(request),
+          request.timeoutMs,
+        );
+        batchedCode = errorCodeAt(await results, index);
+      } catch (reason) {
+        if (!isUnsupported(reason)) throw reason; // Otherwise an earlier release has just taken over.
+      }
+    }
     // Otherwise the member has ended, or a join is using its connection. The state machine ignores the result.
     if (requestNumber !== this.#requestCount) throw new KafkaError('ABORTED', 'the heartbeat was superseded');
     if (batchedCode === 0 && this.#hasOwnConnection) {
       this.#hasOwnConnection = false;
       this.cluster.closeConnections(this.connectionName);
     }
-    const needsOwn = batchedCode === undefined || batchedCode === REQUEST_TIMED_OUT;
-    this.#check(needsOwn ? await this.#sendHeartbeat(request) : batchedCode, 'heartbeat');
+    if (batchedCode !== undefined && batchedCode !== REQUEST_TIMED_OUT) this.#check(batchedCode, 'heartbeat');
+    else this.#check(await this.#sendHeartbeat(request), 'heartbeat');
     return { api: 'heartbeat' };
-  }
-
-  /** Returns the error code, or undefined if the coordinator does not serve GroupHeartbeat. */
-  async #sendBatchedHeartbeat(nodeId: number, request: HeartbeatRequest): Promise<number | undefined> {
-    if (!this.#hasGroupHeartbeat || this.#isClosed) return undefined;
-    try {
-      return await this.#batcher.send(this.member, nodeId, this.#heartbeatOf(request), request.timeoutMs);
-    } catch (reason) {
-      if (!isUnsupported(reason)) throw reason; // Otherwise an earlier release has just taken over.
-      return undefined;
-    }
   }
 
   /** Sends a heartbeat on the member's own connection, and returns the error code. */
@@ -233,6 +236,7 @@ export class ClassicRequester {
   }
 
   #check(errorCode: number, what: string): void {
+    if (errorCode === 0) return;
     const { groupId, instanceId } = this.settings;
     const fenced =
       instanceId === undefined

@@ -2,8 +2,10 @@ import { GROUP_HEARTBEAT_MEMBERS_MAX, GroupHeartbeat, type RequestOf } from '@tr
 import type { Cluster, ConnectionName } from '../../cluster/cluster.js';
 import { KafkaError } from '../../error.js';
 
+type IndexedHeartbeat = RequestOf<typeof GroupHeartbeat>['members'][number];
+
 /** One member's part of a GroupHeartbeat. */
-export type MemberHeartbeat = Omit<RequestOf<typeof GroupHeartbeat>['members'][number], 'index'>;
+export type MemberHeartbeat = Omit<IndexedHeartbeat, 'index'>;
 
 type HeartbeatResults = readonly { readonly index: number; readonly errorCode: number }[];
 
@@ -21,7 +23,14 @@ interface SharedConnection {
   readonly timeoutMs: number;
   /** The members whose leases may be tied to it. It closes with the last one. */
   readonly members: Set<BatchedMember>;
-  unsent: { readonly heartbeats: MemberHeartbeat[]; readonly results: Promise<HeartbeatResults> } | undefined;
+  unsent: Batch | undefined;
+}
+
+/** The heartbeats of one request, and their senders. */
+interface Batch {
+  readonly senders: BatchedMember[];
+  readonly heartbeats: IndexedHeartbeat[];
+  readonly results: Promise<HeartbeatResults>;
 }
 
 /** How long the coordinator may hold a batch for a group whose writes are slow. */
@@ -53,19 +62,27 @@ export class HeartbeatBatcher {
     this.#isOffering = false;
   }
 
-  /** Returns the member's error code, which is REQUEST_TIMED_OUT if its group is slow. Rejects like `Cluster.request`. */
-  async send(member: BatchedMember, nodeId: number, heartbeat: MemberHeartbeat, timeoutMs: number): Promise<number> {
+  /**
+   * Adds a heartbeat to the next request, and returns its place in the results. Its error code is REQUEST_TIMED_OUT if
+   * its group is slow. The results reject like `Cluster.request`.
+   */
+  add(
+    member: BatchedMember,
+    nodeId: number,
+    heartbeat: MemberHeartbeat,
+    timeoutMs: number,
+  ): { readonly index: number; readonly results: Promise<HeartbeatResults> } {
     const connection = this.#connectionTo(nodeId, timeoutMs);
     connection.members.add(member);
     if (connection.unsent === undefined || connection.unsent.heartbeats.length === GROUP_HEARTBEAT_MEMBERS_MAX) {
-      const heartbeats: MemberHeartbeat[] = [];
-      connection.unsent = { heartbeats, results: Promise.resolve().then(() => this.#request(connection, heartbeats)) };
+      const results = Promise.resolve().then(() => this.#request(connection, batch));
+      const batch: Batch = { senders: [], heartbeats: [], results };
+      connection.unsent = batch;
     }
-    const index = connection.unsent.heartbeats.push(heartbeat) - 1;
-    const errorCode = errorCodeAt(await connection.unsent.results, index);
-    if (connection.members.has(member))
-      for (const other of this.#open) if (other !== connection) this.#leave(other, member);
-    return errorCode;
+    const { senders, heartbeats, results } = connection.unsent;
+    const index = senders.push(member) - 1;
+    heartbeats.push({ index, ...heartbeat });
+    return { index, results };
   }
 
   /**
@@ -91,19 +108,26 @@ export class HeartbeatBatcher {
     return connection;
   }
 
-  async #request(connection: SharedConnection, heartbeats: readonly MemberHeartbeat[]): Promise<HeartbeatResults> {
+  async #request(connection: SharedConnection, batch: Batch): Promise<HeartbeatResults> {
     const { nodeId, name: connectionName, timeoutMs } = connection;
-    if (connection.unsent?.heartbeats === heartbeats) connection.unsent = undefined;
-    const body = {
-      timeoutMs: Math.min(SLOW_GROUP_MS, Math.ceil(timeoutMs / 4)),
-      members: heartbeats.map((heartbeat, index) => ({ index, ...heartbeat })),
-    };
+    if (connection.unsent === batch) connection.unsent = undefined;
+    const body = { timeoutMs: Math.min(SLOW_GROUP_MS, Math.ceil(timeoutMs / 4)), members: batch.heartbeats };
     try {
       const options = { timeoutMs, connectionName };
-      return (await this.cluster.request({ kind: 'node', nodeId }, GroupHeartbeat, body, options)).body.results;
+      const response = await this.cluster.request({ kind: 'node', nodeId }, GroupHeartbeat, body, options);
+      this.#leaveOthers(connection, batch.senders);
+      return response.body.results;
     } finally {
       // The request opens the connection again if the last member has left meanwhile.
       if (!this.#open.has(connection)) this.cluster.closeConnections(connectionName);
+    }
+  }
+
+  /** The leases of these members are now tied to this connection. */
+  #leaveOthers(connection: SharedConnection, members: readonly BatchedMember[]): void {
+    for (const other of this.#open) {
+      if (other === connection) continue;
+      for (const member of members) if (connection.members.has(member)) this.#leave(other, member);
     }
   }
 
