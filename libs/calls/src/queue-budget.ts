@@ -10,9 +10,12 @@ export class QueueBudget {
     return this.#usedBytes;
   }
 
-  /** Returns false, and takes nothing, if the bytes do not fit. */
-  acquire(bytes: number): boolean {
-    if (this.#usedBytes + bytes > this.maxBytes) return false;
+  /**
+   * Returns false, and takes nothing, if the bytes do not fit. A queue that already has `heldBytes` must leave as many
+   * free, so that one call cannot use up the budget of the others.
+   */
+  acquire(bytes: number, heldBytes: number): boolean {
+    if (this.#usedBytes + bytes + heldBytes > this.maxBytes) return false;
     this.#usedBytes += bytes;
     return true;
   }

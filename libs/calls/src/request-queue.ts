@@ -16,6 +16,7 @@ export type Destination = 'any' | AttachedResponder | 'nobody';
 export class RequestQueue {
   #lines = new Map<Destination, Line>();
   #size = 0;
+  #bytes = 0;
   #lastOrder = 0;
 
   constructor(private readonly budget: QueueBudget) {}
@@ -31,7 +32,8 @@ export class RequestQueue {
 
   /** Returns false if the budget is used up. */
   add(request: RoutedRequest, frame: RequestFrame, destination: Destination): boolean {
-    if (!this.budget.acquire(bytesOf(frame))) return false;
+    if (!this.budget.acquire(bytesOf(frame), this.#bytes)) return false;
+    this.#bytes += bytesOf(frame);
     // The frame's bytes may be views of a far larger buffer, which the budget does not count.
     request.frame = { ...frame, body: new Uint8Array(frame.body), key: frame.key && new Uint8Array(frame.key) };
     this.#size += 1;
@@ -44,6 +46,7 @@ export class RequestQueue {
   remove(request: RoutedRequest): void {
     if (request.frame === undefined) return;
     this.budget.release(bytesOf(request.frame));
+    this.#bytes -= bytesOf(request.frame);
     request.frame = undefined;
     this.#size -= 1;
     if (this.#size === 0) this.#lines.clear();

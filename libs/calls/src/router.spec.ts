@@ -188,6 +188,17 @@ describe('a router', () => {
     expect([caller.take(), budget.usedBytes]).toEqual([['overloaded 2', 'returned 1'], 0]);
   });
 
+  it('lets the requests of one call wait while another call has filled its queue', () => {
+    const budget = new QueueBudget(100_000);
+    const [paused, busy] = [setUp(budget), setUp(budget)];
+    paused.peer('a').attach(1, { state: 'paused' });
+    for (let at = 0; at < 200; at++) paused.caller.request(`${at}`, { body: new Uint8Array(488) });
+    expect(paused.caller.take().at(-1)).toBe('overloaded 199');
+    busy.peer('b').attach(1);
+    for (const id of ['1', '2', '3']) busy.caller.request(id);
+    expect({ refusals: busy.caller.take(), queued: busy.router.stats.queued }).toEqual({ refusals: [], queued: 2 });
+  });
+
   it('delivers a request at most once, never after refusing it, within the slots, and leaks nothing', () => {
     const action = fc.tuple(fc.integer({ min: 0, max: 11 }), fc.nat(2), fc.nat(40));
     const run = (actions: [number, number, number][]): void => {
