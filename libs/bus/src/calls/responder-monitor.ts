@@ -39,6 +39,8 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
   readonly #absentSinceMs = new Map<string, number>();
   /** Calls for which an immediate check is in flight. */
   readonly #checking = new Set<string>();
+  /** The requests that are being cancelled. */
+  readonly #cancelling = new Set<Pending>();
   /** The requests that were waiting at a check that did not find their group empty. */
   readonly #mayHaveRun = new WeakSet<Pending>();
 
@@ -74,7 +76,7 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
     for (const call of this.#absentSinceMs.keys()) if (!calls.has(call)) this.#absentSinceMs.delete(call);
     await Promise.all(
       [...calls].map(async (call) => {
-        if (await this.#isEmpty(call)) await this.#recordAbsence(call, cutoffMs);
+        if (await this.#isEmpty(call)) this.#recordAbsence(call, cutoffMs);
         else this.#absentSinceMs.delete(call);
       }),
     );
@@ -101,15 +103,15 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
     return false;
   }
 
-  async #recordAbsence(call: string, cutoffMs: number): Promise<void> {
+  #recordAbsence(call: string, cutoffMs: number): void {
     const nowMs = this.deps.clock.monotonicMs();
     const sinceMs = this.#absentSinceMs.get(call) ?? nowMs;
     this.#absentSinceMs.set(call, sinceMs);
     if (nowMs - sinceMs < this.deps.limits.responderAbsenceMs - POLL_MS) return;
-    await this.#failRequests(call, cutoffMs);
+    void this.#failRequests(call, cutoffMs); // A slow write must not stop the checks.
   }
 
-  /** Fails the requests to `call` that started at or before `untilMs`. */
+  /** Fails the requests to `call` that started at or before `untilMs`. Never rejects. */
   async #failRequests(call: string, untilMs: number): Promise<void> {
     const cancelled = new Set<Pending>();
     const cancel = async (pending: Pending): Promise<void> => {
@@ -117,10 +119,11 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
       cancelled.add(pending);
     };
     // A request whose cancellation fails keeps waiting, and the next poll tries again.
-    const due = this.#pendingOf(call).filter(({ startedMs }) => startedMs <= untilMs);
+    const due = this.#pendingOf(call).filter((each) => each.startedMs <= untilMs && !this.#cancelling.has(each));
+    for (const pending of due) this.#cancelling.add(pending);
     await Promise.allSettled(due.map(cancel));
-    if (cancelled.size === 0) return;
-    await this.#isEmpty(call);
+    if (cancelled.size > 0) await this.#isEmpty(call);
+    for (const pending of due) this.#cancelling.delete(pending);
     for (const pending of this.#pendingOf(call)) {
       if (cancelled.has(pending)) this.fail(pending, this.#mayHaveRun.has(pending) ? lost(call) : noResponder(call));
     }
