@@ -200,7 +200,7 @@ describe.each([true, false])('with jobStore: %s', (jobStore) => {
       for (const missing of rights) {
         await revoke([missing]);
         const resource = missing.replace(/^\w+ /, '').replaceAll('.', '\\.');
-        const message = expect.stringMatching(new RegExp(`^The console's principal lacks a right.* ${resource}[ /.]`));
+        const message = expect.stringMatching(new RegExp(`^The console's principal lacks a right.* ${resource}[ /.:]`));
         await expect(act()).rejects.toMatchObject({ status: 403, message });
         expect(await effects()).toEqual(before);
         await grant([missing]);

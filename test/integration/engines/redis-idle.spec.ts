@@ -83,7 +83,11 @@ describeUnless(whyLeftOut('redis-server'), 'an idle process on Redis', () => {
     const channels = ['orders', 'prices', 'refunds'];
     const { engine, pass } = await start({ nodes: nodes.map(({ port }) => `127.0.0.1:${port}`) }, channels);
     for (const channel of channels) await collect(engine, channel, GROUP);
-    await pass(20_000);
+    await pass(2_000);
+    for (const node of nodes) node.cli('config', 'resetstat');
+    await pass(18_000);
+    // The trimmer's client connects to a node on first use, which `pass` does not wait for.
+    await until('each partition has been trimmed once', () => callsOf('xinfo\\|groups', ...nodes) >= 12);
     for (const node of nodes) node.cli('config', 'resetstat');
     await pass(10_000);
     expect({
