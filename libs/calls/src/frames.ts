@@ -86,7 +86,7 @@ export type PeerFrame = CallerFrame | ResponderFrame;
  * - `absent`: no responder is attached.
  * - `overloaded`: it could not finish in time, or the queue is full.
  * - `returned`: its responder or its router is stopping; send it again.
- * - `lost`: its responder is gone, or nobody claimed it.
+ * - `lost`: its responder has disconnected, or no responder claimed it.
  */
 export type Refusal = 'absent' | 'overloaded' | 'returned' | 'lost';
 

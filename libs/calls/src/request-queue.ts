@@ -9,8 +9,8 @@ const OVERHEAD_BYTES = 512;
 /** Resent requests count up from 0, and the others from here. */
 const FIRST_ORDER = 2 ** 52;
 
-/** Who may start a request: any responder, the owner of its key, or nobody until its key has an owner. */
-export type Destination = 'any' | AttachedResponder | 'nobody';
+/** The responders that may start a request: any, the owner of its key, or none while its key has no owner. */
+export type Destination = 'any' | AttachedResponder | 'unassigned';
 
 /** The requests of one call that wait for a slot, oldest first. A removed request leaves its line lazily. */
 export class RequestQueue {

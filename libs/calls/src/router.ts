@@ -294,13 +294,13 @@ export class CallRouter {
 
   #destinationOf({ key }: RequestFrame): Destination {
     if (key === null) return 'any';
-    return (this.#keysHeldUntilMs === undefined ? this.#responders.ownerOf(key) : undefined) ?? 'nobody';
+    return (this.#keysHeldUntilMs === undefined ? this.#responders.ownerOf(key) : undefined) ?? 'unassigned';
   }
 
   /** 0 if the requests wait for something other than a slot, such as the end of a pause. That is not an overload. */
   #slotsOf(destination: Destination): number {
     if (destination === 'any') return this.#responders.servingSlots;
-    return destination !== 'nobody' && destination.isServing ? destination.slots : 0;
+    return destination !== 'unassigned' && destination.isServing ? destination.slots : 0;
   }
 
   #isTooLate({ deadlineMs, timeoutMs }: RoutedRequest, nowMs: number): boolean {

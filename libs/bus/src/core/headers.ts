@@ -54,7 +54,7 @@ export const HEADER = {
    * The type of an inbox or control message: `error`, `item`, `end`, `alive`, `credit` or `cancel`. Absent for a reply.
    */
   frame: 'tl-frame',
-  /** Marks the copy of a routed request or reply, which nobody may act on. For a request, it holds the reply address. */
+  /** Marks the copy of a routed request or reply, which a reader must not act on. For a request, it holds the reply address. */
   recorded: 'tl-recorded',
   /** On a recorded copy: when the original was sent. */
   sentAt: 'tl-sent-at',
