@@ -118,6 +118,17 @@ describe('a router', () => {
     expect(caller.take()).toEqual(['reply 1', 'lost 2']);
   });
 
+  it('waits for the responders of an earlier router, however little time a request has left', () => {
+    const { peer, pass, caller } = setUp();
+    caller.send({ kind: 'find', id: '1', remainingMs: 400 });
+    pass(300);
+    const responder = peer('a');
+    responder.attach(1, { running: ['1'], isResumed: true });
+    responder.send({ kind: 'claim', id: '1' });
+    responder.reply('1');
+    expect(caller.take()).toEqual(['reply 1']);
+  });
+
   it('holds keys while the responders of an earlier router attach', () => {
     const owners = [
       ['a', 'b', 'c'],

@@ -217,7 +217,8 @@ export class CallRouter {
     if (known !== undefined || this.#isFull) return peer.send({ kind: 'refused', call: this.call, id, reason: 'lost' });
     const request = new RoutedRequest(id, peer, remainingMs, nowMs);
     this.#requests.set(id, request);
-    this.#orphan(request, Math.min(CALL_LIMITS.findMs, remainingMs / 2), nowMs);
+    // A request with a short timeout must time out instead of running again while its responder reconnects.
+    this.#orphan(request, Math.max(CALL_LIMITS.reattachMs, Math.min(CALL_LIMITS.findMs, remainingMs / 2)), nowMs);
     for (const responder of this.#responders.all) if (responder.goneAtMs === undefined) this.#probe(responder, request);
   }
 

@@ -17,7 +17,7 @@ function recovery.find(session, id, remaining)
   end
   local request = requests.create(id, session, remaining)
   if requests.is_full() then return requests.refuse(request, 'lost') end
-  requests.orphan(request, math.min(limits.FIND_MS, remaining / 2))
+  requests.orphan(request, math.max(limits.REATTACH_MS, math.min(limits.FIND_MS, remaining / 2)))
   for _, responder in ipairs(state.router.responders) do
     if not responder.gone_at then outbox.send(responder.session, kinds.PROBE, id) end
   end
