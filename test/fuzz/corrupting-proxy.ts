@@ -27,7 +27,7 @@ export class CorruptingProxy {
       return this.#corrupts('requests') ? this.#request(frame, request) : framed(frame);
     });
     this.#forward(broker, near, (frame) =>
-      this.#corrupts('responses') ? this.#response(frame, sent.get(apis.correlationIdOf(frame))!) : framed(frame),
+      this.#corrupts('responses') ? this.#response(frame, sent.get(apis.correlationIdOf(frame))) : framed(frame),
     );
     return client;
   }
@@ -58,7 +58,10 @@ export class CorruptingProxy {
     });
   }
 
-  #response(frame: Uint8Array, { api, apiVersion, correlationId }: apis.ReceivedRequest): Uint8Array {
+  #response(frame: Uint8Array, request: apis.ReceivedRequest | undefined): Uint8Array {
+    if (request === undefined)
+      return this.#corrupt('a list of idle subscriptions', frame, () => [framed(mutateBytes(frame, this.round))]);
+    const { api, apiVersion, correlationId } = request;
     if (correlationId < 0 && frame.byteLength === apis.SUBSCRIPTION_END_BYTES) {
       const otherId = this.round.pick([correlationId - 1, correlationId + 1, 0]);
       return this.#corrupt('the end of a subscription', frame, () => [apis.encodeSubscriptionEnd(otherId)]);

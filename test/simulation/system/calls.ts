@@ -3,7 +3,14 @@ import { BusProcess, TOLERANCE_MS } from './bus-process.js';
 import type { SimHost } from './host.js';
 
 /** Errors that a request may fail with under the injected faults. */
-export const EXPECTED_ERRORS: readonly string[] = ['TIMED_OUT', 'NO_RESPONDER', 'ENGINE_UNAVAILABLE', 'CLOSED'];
+export const EXPECTED_ERRORS: readonly string[] = [
+  'TIMED_OUT',
+  'NO_RESPONDER',
+  'OVERLOADED',
+  'RESPONDER_LOST',
+  'ENGINE_UNAVAILABLE',
+  'CLOSED',
+];
 const TIMEOUT_MS = { least: 50, most: 5_000 };
 /** The responder rejects every request whose number ends in this digit. */
 const REJECTED_DIGIT = 7;
