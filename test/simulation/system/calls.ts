@@ -85,6 +85,8 @@ export class SimCaller extends BusProcess {
   #failed(request: string, reason: unknown): void {
     const code = reason instanceof TrunklineError ? reason.code : 'unexpected error';
     this.host.sim.trace(`${request} fails: ${code}`);
+    // Without a router, a late request that may have run before is shed with an ordinary error frame.
+    if (reason instanceof RemoteError && reason.remoteCode === 'OVERLOADED') return;
     if (reason instanceof RemoteError) {
       const isOwn = this.#isRejected(request) && reason.message.includes(`rejected ${request}`);
       if (!isOwn) this.violations.push(`${request} was rejected with the wrong error: ${reason.message}`);
