@@ -34,6 +34,8 @@ export interface Link {
    * event-loop tick are sent together. It never blocks: check `pendingBytes` for back-pressure.
    */
   write(chunks: readonly Uint8Array[]): void;
+  /** Sends this tick's writes now, so that the peer can start on them. It calls no event. */
+  flush?(): void;
   /** Bytes handed to `write` that the system has not taken yet. */
   readonly pendingBytes: number;
   /** Stops and resumes `data`: back-pressure towards the peer. */

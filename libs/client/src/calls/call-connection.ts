@@ -14,6 +14,11 @@ import type { BatchSink } from '../connection/batch-channel.js';
 import { KafkaError } from '../error.js';
 
 const HEARTBEAT_MS = 2_000;
+/**
+ * This many frames are sent without waiting for the end of the tick. Concurrent calls would otherwise travel as one
+ * batch, and the caller, the broker and the responder would take turns instead of working in parallel.
+ */
+const EARLY_WRITE_FRAMES = 32;
 
 export interface CallConnectionOwner {
   readonly cluster: KafkaCluster;
@@ -41,6 +46,7 @@ export class CallConnection {
   #timer: Timer | undefined;
   #isHeartbeatInFlight = false;
   #isFlushDue = false;
+  #unwrittenFrames = 0;
   #hasEnded = false;
 
   constructor(
@@ -63,6 +69,10 @@ export class CallConnection {
   send(frame: FrameToBroker): void {
     writeToBroker(this.#writer, frame);
     if (frame.kind === 'open') this.#scheduleHeartbeat();
+    if (++this.#unwrittenFrames === EARLY_WRITE_FRAMES) {
+      this.#flush();
+      return this.#sink?.flush();
+    }
     if (this.#isFlushDue) return;
     this.#isFlushDue = true;
     soon(this.#flush);
@@ -79,6 +89,7 @@ export class CallConnection {
 
   readonly #flush = (): void => {
     this.#isFlushDue = false;
+    this.#unwrittenFrames = 0;
     if (this.#writer.bufferedBytes > 0 && this.#sink?.isWritable() === true) this.#sink.write(this.#writer.take());
   };
 

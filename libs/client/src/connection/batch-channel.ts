@@ -15,6 +15,8 @@ export interface BatchSink {
   isWritable(): boolean;
   pendingBytes(): number;
   write(chunks: readonly Uint8Array[]): void;
+  /** See `Link.flush`. */
+  flush(): void;
   /** The broker reads nothing for this long, so its responses are not overdue. */
   throttle(throttleMs: number): void;
 }

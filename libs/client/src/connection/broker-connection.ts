@@ -183,6 +183,7 @@ export class BrokerConnection {
       isWritable: () => !this.#authenticating && connection.ended === undefined,
       pendingBytes: () => link.pendingBytes,
       write: (chunks) => link.write(chunks),
+      flush: () => link.flush?.(),
       throttle: (throttleMs) => {
         connection.throttle(throttleMs);
         this.config.observer.throttled?.(OpenCalls.name, connection.identity.nodeId, throttleMs);

@@ -7,7 +7,8 @@ import { decodeMessage } from './message-codec.js';
 
 /** Many copies share one write, so that recording takes little from the calls. */
 const LINGER_MS = 100;
-const BATCH_MESSAGES_MAX = 1_000;
+/** Encoding a larger batch would hold up the calls in flight. */
+const BATCH_MESSAGES_MAX = 250;
 const BATCH_BYTES_MAX = 512 * 1024;
 /** Beyond this many bytes that the engine has not acknowledged, copies are dropped. */
 const UNACKNOWLEDGED_BYTES_MAX = 16 * 1024 * 1024;
