@@ -144,7 +144,7 @@ export class SilenceMonitor {
       return 'the broker is reachable again, but the connection has stayed silent';
     // The session would end with the outage anyway, and its member's other leaders wait for this request.
     if (isConnected && node.isCutOff && requests.every(isForShareSession)) return 'the broker is unreachable';
-    // Further requests of calls must stay with their callers, because nobody can tell later whether they have arrived.
+    // Further requests of calls must stay with their callers, because their arrival cannot be established later.
     if (isConnected && node.isCutOff && requests.every(isForCalls)) return 'the broker is unreachable';
     if (!isConnected || (isUnreachable && !connection.isRelayed) || !requests.every(isRepeatable)) return undefined;
     // A firewall or a NAT may have dropped this one connection, which looks the same as a slow broker.

@@ -20,7 +20,7 @@ const MODULES = {
     SAMPLE_BYTES: 32 * 8,
     // A responder that has work and has run no script for this long is pinged.
     PING_MS: 1_000,
-    // The keys of a call that nobody uses expire after this long.
+    // The keys of an unused call expire after this long.
     IDLE_MS: 86_400_000,
     // Larger messages are fetched. A blocked process can fall a thousand messages behind before Redis disconnects it.
     INLINE_BYTES_MAX: 32 * 1024,

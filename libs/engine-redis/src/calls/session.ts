@@ -11,7 +11,7 @@ import { ROUTED, RouterClient } from './router-client.js';
 import type { RouterServer } from './router-server.js';
 import { Ticker } from './ticker.js';
 
-/** Redis serves nobody else during a script, so a larger batch is split. */
+/** Redis serves no other client during a script, so a larger batch is split. */
 const BATCH_FRAMES_MAX = 500;
 const BATCH_BYTES_MAX = 1024 * 1024;
 
