@@ -198,9 +198,11 @@ export {
 } from './queues/job-types.js';
 export { type CronOptions, cron } from './queues/cron.js';
 export type {
+  EditedSchedule,
   FinalJob,
   JobSet,
   JobSetStatus,
+  ManualRun,
   NamePage,
   NamePageOptions,
   QueueSchedules,

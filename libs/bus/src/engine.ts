@@ -18,6 +18,7 @@ export { subscribeToJobs } from './server-store/job-subscription.js';
 export { needsOnePartition } from './core/job-partitions.js';
 export { decodeResult } from './server-store/stored-result.js';
 export { SCHEDULE_PREFIX, carriedJob } from './server-store/internal-record.js';
+export { type ScheduleRecords, scheduleRecords } from './server-store/schedule-records.js';
 export { storedRecurrence } from './server-store/stored-recurrence.js';
 export { statusOf as storedJobStatus } from './server-store/stored-job.js';
 export { manualTick } from './log-store/schedules/manual-tick.js';

@@ -111,6 +111,14 @@ export function copyTraceContext(from: MessageHeaders, to: Map<string, Uint8Arra
   }
 }
 
+const VALID_NAME = /^[A-Za-z0-9_.-]{1,128}$/;
+const RESERVED_NAME = /^(tl-|ce_|content-type$)/i;
+
+/** Whether the `headers` option of a send accepts this name. */
+export function isUserHeader(name: string): boolean {
+  return VALID_NAME.test(name) && !RESERVED_NAME.test(name);
+}
+
 /** Adds the caller's headers. Throws `MISUSE` for an invalid or reserved name, or a value that is not text or bytes. */
 export function addUserHeaders(
   to: Map<string, Uint8Array>,
@@ -118,13 +126,13 @@ export function addUserHeaders(
 ): void {
   if (typeName(given) !== 'Object') throw wrongType('headers', 'a plain object', given);
   for (const [name, value] of Object.entries(given)) {
-    if (!/^[A-Za-z0-9_.-]{1,128}$/.test(name)) {
+    if (!VALID_NAME.test(name)) {
       throw new TrunklineError(
         'MISUSE',
         `header "${name.slice(0, 128)}": a name must have 1 to 128 characters from A-Z a-z 0-9 _ . -`,
       );
     }
-    if (/^(tl-|ce_|content-type$)/i.test(name)) {
+    if (RESERVED_NAME.test(name)) {
       throw new TrunklineError(
         'MISUSE',
         `header "${name}": content-type and names that start with tl- or ce_ are reserved`,

@@ -14,15 +14,21 @@ export function jobRetryHeader(queue: string, retry: JobRetry): Uint8Array {
   return utf8(JSON.stringify(known));
 }
 
-/** Applies a job's own settings over its worker's policy. The header is untrusted, and an invalid one is ignored. */
+/** Applies a job's own settings over its worker's policy. */
 export function withJobRetry(policy: HandlerRetryPolicy, headers: MessageHeaders): HandlerRetryPolicy {
+  const own = jobRetryOf(headers);
+  if (own === undefined) return policy;
+  return { ...policy, ...own, ...(own.backoff !== undefined && { backoffFunction: undefined }) };
+}
+
+/** A job's own settings. The header is untrusted, and an invalid one is ignored. */
+export function jobRetryOf(headers: MessageHeaders): JobRetry | undefined {
   const header = headers.get(HEADER.jobRetry);
-  if (header === undefined || header.length > HEADER_BYTES_MAX) return policy;
+  if (header === undefined || header.length > HEADER_BYTES_MAX) return undefined;
   try {
-    const own = checked('', JSON.parse(fromUtf8(header)) as JobRetry);
-    return { ...policy, ...own, ...(own.backoff !== undefined && { backoffFunction: undefined }) };
+    return checked('', JSON.parse(fromUtf8(header)) as JobRetry);
   } catch {
-    return policy;
+    return undefined;
   }
 }
 

@@ -1,13 +1,10 @@
-import { INTERNAL_ID_PREFIX, JOB_HEADER } from '@trunkline/jobs';
-import { bytesEqual, fromUtf8 } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
-import type { OutgoingMessage } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { HEADER, TRACE_HEADERS } from '../core/headers.js';
-import { typeName, wrongType } from '../core/input-types.js';
-import { nameInHeaders, survivesHeader } from '../core/job-names.js';
+import { isTracked } from '../core/contract.js';
+import { TRACE_HEADERS } from '../core/headers.js';
 import type { JobRecord, StoredJob } from '../core/job-store.js';
 import type {
+  EditedSchedule,
+  ManualRun,
   NamePage,
   NamePageOptions,
   QueueSchedules,
@@ -18,30 +15,21 @@ import { jobError } from '../queues/job-errors.js';
 import type { AnyQueue, OpenQueue } from '../queues/queue-store.js';
 import type { PreparedMessages } from '../send/prepared.js';
 import type { SendBatcher } from '../send/send-batcher.js';
+import { SCHEDULE_PREFIX, carriedJob } from '../server-store/internal-record.js';
+import { ScheduleRecords, internalScheduleId, scheduleName } from '../server-store/schedule-records.js';
 import { payloadOf } from '../server-store/stored-job.js';
-import { type UseQueue, nameQuery } from './feature-access.js';
-import {
-  type CarriedJob,
-  SCHEDULE_PREFIX,
-  carriedJob,
-  internalRecord,
-  sendInternal,
-} from '../server-store/internal-record.js';
 import { storedRecurrence } from '../server-store/stored-recurrence.js';
+import { type UseQueue, nameQuery } from './feature-access.js';
+import { checkedSchedule, storedOptions } from './schedule-options.js';
 
-/** It leaves space for the due time in the id of a run. */
-const ID_LENGTH_MAX = 200;
-const OPTIONS = ['key', 'headers', 'priority', 'retry', 'tenant'];
-/** These differ between two calls that set the same schedule. */
-const VOLATILE_HEADERS: readonly string[] = [HEADER.ceId, HEADER.ceTime, HEADER.ceSource];
 const CONCURRENT_READS = 20;
 
-export interface ScheduleDependencies extends Pick<BusContext, 'clock' | 'limits' | 'claims'> {
+export interface ScheduleDependencies extends Pick<BusContext, 'clock' | 'random' | 'limits' | 'claims'> {
   readonly batcher: SendBatcher;
   readonly prepared: PreparedMessages;
 }
 
-/** See {@link QueueSchedules}. Each schedule is a delayed internal job. */
+/** See {@link QueueSchedules}. */
 export class StoredQueueSchedules implements QueueSchedules {
   readonly #deps: ScheduleDependencies;
   readonly #queue: AnyQueue;
@@ -53,28 +41,26 @@ export class StoredQueueSchedules implements QueueSchedules {
     this.#use = use;
   }
 
-  async set(id: string, job: RecurringJob<unknown>): Promise<void> {
-    const subject = `${this.#queue.name}, schedule ${JSON.stringify(id)}`;
-    const internalId = this.#internalId(id);
-    checkRecurringJob(subject, job);
-    const { recurrence, payload, ...options } = job;
-    const firstMs = recurrence.next(this.#deps.clock.nowMs());
-    if (firstMs === undefined) throw new TrunklineError('MISUSE', `${subject}: ${recurrence.text} has no future time`);
+  async set(id: string, job: RecurringJob<unknown> | EditedSchedule<unknown>): Promise<void> {
+    const { name } = this.#queue;
+    const internalId = internalScheduleId(name, id);
+    const { contract, recurrence, payload, options } = checkedSchedule(scheduleName(name, id), this.#queue, job);
     await this.#inOrder(internalId, async (queue) => {
-      const { message } = await this.#deps.prepared.create(this.#queue, payload as never, {
-        ...options,
-        newFlow: true,
-      });
+      const { message } = await this.#deps.prepared.create(contract, payload as never, { ...options, newFlow: true });
       const headers = new Map(message.headers);
       for (const name of TRACE_HEADERS) headers.delete(name);
-      const wanted = { message: { ...message, headers }, recurrence: recurrence.definition };
-      // Another process may create it at the same time.
-      while (!(await this.#store(queue, internalId, wanted, firstMs)));
+      await this.#records(queue).set(id, { message: { ...message, headers }, recurrence });
     });
   }
 
+  async runNow(id: string): Promise<ManualRun | undefined> {
+    const internalId = internalScheduleId(this.#queue.name, id);
+    const tracked = isTracked(this.#queue);
+    return await this.#inOrder(internalId, (queue) => this.#records(queue).runNow(id, { tracked }));
+  }
+
   async get(id: string): Promise<ScheduleStatus | undefined> {
-    const internalId = this.#internalId(id);
+    const internalId = internalScheduleId(this.#queue.name, id);
     const job = await this.#inOrder(internalId, ({ stored }) => stored.lookup(internalId, { withRecord: true }));
     return job?.record && (await this.#statusOf(job, job.record));
   }
@@ -98,7 +84,7 @@ export class StoredQueueSchedules implements QueueSchedules {
   }
 
   async delete(id: string): Promise<boolean> {
-    const internalId = this.#internalId(id);
+    const internalId = internalScheduleId(this.#queue.name, id);
     return await this.#inOrder(internalId, ({ stored }) => stored.change(internalId, 'cancel'));
   }
 
@@ -106,95 +92,23 @@ export class StoredQueueSchedules implements QueueSchedules {
     return this.#use((queue) => queue.order.run(internalId, () => operation(queue)));
   }
 
-  #internalId(id: unknown): string {
-    const subject = `${this.#queue.name}: a schedule id`;
-    if (typeof id !== 'string') throw wrongType(subject, 'a string', id);
-    if (id !== '' && id.length <= ID_LENGTH_MAX && survivesHeader(id) && !id.startsWith(INTERNAL_ID_PREFIX))
-      return SCHEDULE_PREFIX + id;
-    throw new TrunklineError('MISUSE', `${subject} must be valid text of 1 to ${ID_LENGTH_MAX} characters`);
-  }
-
-  /** Resolves with false if the id was taken after the lookup. */
-  async #store({ stored }: OpenQueue, id: string, wanted: CarriedJob, firstMs: number): Promise<boolean> {
-    const existing = await stored.lookup(id, { withRecord: true });
-    const current = existing?.record && readable(existing.record);
-    const hasSameTimes =
-      current !== undefined && JSON.stringify(current.recurrence) === JSON.stringify(wanted.recurrence);
-    if (hasSameTimes && isSameJob(current.message, wanted.message)) return true;
-    // A new payload must not skip a run that is due. With the same message id, that run is not repeated either.
-    const keptAtMs = hasSameTimes && existing?.dueAtMs ? this.#timeToKeep(wanted, existing.dueAtMs) : undefined;
-    const messageId = current?.message.headers.get(HEADER.ceId);
-    const headers = messageId && new Map(wanted.message.headers).set(HEADER.ceId, messageId);
-    const carried = { ...wanted, keptAtMs, ...(headers && { message: { ...wanted.message, headers } }) };
-    const own = {
-      [JOB_HEADER.dueAt]: String(keptAtMs ?? firstMs),
-      ...(existing && { [JOB_HEADER.ifExists]: 'replace' }),
-    };
-    return await sendInternal(this.#deps.batcher, internalRecord(this.#queue.name, id, carried, own));
-  }
-
-  /** If the following time has passed too, it is kept instead. Frequent changes would otherwise hold a schedule back. */
-  #timeToKeep({ recurrence }: CarriedJob, dueAtMs: number): number {
-    const nowMs = this.#deps.clock.nowMs();
-    const followingMs = dueAtMs > nowMs ? undefined : storedRecurrence(recurrence).next(dueAtMs);
-    return followingMs !== undefined && followingMs <= nowMs ? followingMs : dueAtMs;
+  #records({ stored }: OpenQueue): ScheduleRecords {
+    return new ScheduleRecords(this.#deps, this.#queue.name, stored);
   }
 
   async #statusOf({ id = '', dueAtMs }: StoredJob, record: JobRecord): Promise<ScheduleStatus> {
     const common = { id: id.slice(SCHEDULE_PREFIX.length), nextRunAtMs: dueAtMs };
     try {
       const { message, recurrence } = carriedJob(record);
-      const { headers, key } = message;
-      const [kind, tenant] = [nameInHeaders(headers, 'kind'), nameInHeaders(headers, 'tenant')];
+      const options = storedOptions(this.#queue.name, message);
       return {
         ...common,
         recurrence: storedRecurrence(recurrence).text,
-        ...(kind !== undefined && { kind }),
-        ...(tenant !== undefined && { tenant }),
-        ...(key !== undefined && { key: fromUtf8(key) }),
-        ...(await payloadOf(this.#deps, this.#queue, kind ?? '', { ...record, headers })),
+        ...options,
+        ...(await payloadOf(this.#deps, this.#queue, options.kind ?? '', { ...record, headers: message.headers })),
       };
     } catch (reason) {
       return { ...common, recurrence: '', payloadError: jobError(reason) };
     }
   }
-}
-
-function checkRecurringJob(subject: string, job: RecurringJob<unknown>): void {
-  if (typeName(job) !== 'Object') throw wrongType(subject, 'an object with recurrence and payload', job);
-  const { recurrence, payload: _payload, ...options } = job;
-  if (Reflect.get(Object(recurrence), 'definition') === undefined)
-    throw new TrunklineError(
-      'MISUSE',
-      `${subject}: recurrence must come from every() or cron(), so that it can be stored`,
-    );
-  const other = Object.entries(options).find(([name, value]) => value !== undefined && !OPTIONS.includes(name));
-  if (other !== undefined)
-    throw new TrunklineError(
-      'MISUSE',
-      `${subject}: ${other[0]} does not apply to a schedule; use ${OPTIONS.join(', ')}`,
-    );
-}
-
-/** A damaged schedule can still be replaced. */
-function readable(record: JobRecord): CarriedJob | undefined {
-  try {
-    return carriedJob(record);
-  } catch {
-    return undefined;
-  }
-}
-
-function isSameJob(first: OutgoingMessage, second: OutgoingMessage): boolean {
-  const names = [...first.headers.keys(), ...second.headers.keys()].filter((name) => !VOLATILE_HEADERS.includes(name));
-  return (
-    first.channel === second.channel &&
-    isSame(first.key, second.key) &&
-    isSame(first.value, second.value) &&
-    names.every((name) => isSame(first.headers.get(name), second.headers.get(name)))
-  );
-}
-
-function isSame(first: Uint8Array | null | undefined, second: Uint8Array | null | undefined): boolean {
-  return first && second ? bytesEqual(first, second) : first === second;
 }

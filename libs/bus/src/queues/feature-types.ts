@@ -93,24 +93,53 @@ export interface RecurringJob<In> extends Pick<EnqueueOptions, 'key' | 'headers'
   readonly payload: In;
 }
 
-export interface ScheduleStatus<T = unknown> {
+/** A stored schedule. `set` accepts it, with or without changes. */
+export interface ScheduleStatus<T = unknown> extends Pick<EnqueueOptions, 'headers' | 'retry'> {
   readonly id: string;
-  /** The `text` of its recurrence. */
+  /** The `text` of its recurrence, which includes the time zone unless that is UTC. */
   readonly recurrence: string;
   /** In milliseconds since the epoch. It is in the past while no worker takes jobs. */
   readonly nextRunAtMs: number;
   readonly kind?: string;
   readonly tenant?: string;
   readonly key?: string;
+  /** The exact key, if it is not valid UTF-8. `set` uses it unless `key` was changed. */
+  readonly keyBytes?: Uint8Array;
+  /** 1 is the highest. Absent for the queue's lowest. */
+  readonly priority?: number;
   readonly payload?: T;
   /** Why the payload could not be decoded. */
   readonly payloadError?: JobError;
 }
 
+/** A result of `get` or `list` with changes. `set` ignores its `id` and `nextRunAtMs`. */
+export interface EditedSchedule<In>
+  extends
+    Omit<ScheduleStatus<In>, 'recurrence' | 'key' | 'priority' | 'tenant'>,
+    Pick<EnqueueOptions, 'key' | 'priority' | 'tenant'> {
+  /** From `every` or `cron`, or the `text` of one. */
+  readonly recurrence: Recurrence | string;
+}
+
+/** A run that `runNow` has enqueued. */
+export interface ManualRun {
+  /** Present on a tracked queue. */
+  readonly jobId?: string;
+}
+
 /** The stored schedules of a queue. Its kinds share their ids, which have 1 to 200 characters. */
 export interface QueueSchedules<T = unknown, In = T> {
-  /** Creates or replaces a schedule. Setting an identical one changes nothing. */
-  set(id: string, job: RecurringJob<In>): Promise<void>;
+  /**
+   * Creates or replaces a schedule. Setting an identical one changes nothing. The next time stays unless the recurrence
+   * has changed.
+   *
+   * @example
+   * const schedule = await schedules.get('shop-7');
+   * if (schedule) await schedules.set('shop-7', { ...schedule, payload: { format: 'pdf' } });
+   */
+  set(id: string, job: RecurringJob<In> | EditedSchedule<In>): Promise<void>;
+  /** Enqueues an additional run. The next time stays. Resolves with undefined if the id is unknown. */
+  runNow(id: string): Promise<ManualRun | undefined>;
   get(id: string): Promise<ScheduleStatus<T> | undefined>;
   list(options?: NamePageOptions): Promise<NamePage<ScheduleStatus<T>>>;
   /** Runs that were already enqueued stay. Resolves with false if the id is unknown. */

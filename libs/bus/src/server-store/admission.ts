@@ -9,7 +9,7 @@ import type { SendBatcher } from '../send/send-batcher.js';
  * id has a job either way. With `maxWaiting` there may be none, so it rejects.
  */
 export async function sendAndCheck(
-  batcher: SendBatcher,
+  batcher: Pick<SendBatcher, 'send'>,
   record: OutgoingMessage,
   maxWaiting: number | undefined,
 ): Promise<boolean | undefined> {

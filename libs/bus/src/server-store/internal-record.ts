@@ -77,7 +77,7 @@ export function carriedJob(record: JobRecord): CarriedJob {
 }
 
 /** Resolves with whether the store added it. Rejects with `QUEUE_FULL` at the limit. */
-export async function sendInternal(batcher: SendBatcher, record: OutgoingMessage): Promise<boolean> {
+export async function sendInternal(batcher: Pick<SendBatcher, 'send'>, record: OutgoingMessage): Promise<boolean> {
   try {
     return (await sendAndCheck(batcher, record, INTERNAL_JOBS_MAX)) === true;
   } catch (reason) {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { type ClaimCheck, cron, every, json, queue } from '@trunkline/bus';
+import { type ClaimCheck, cron, every, fixed, json, queue } from '@trunkline/bus';
 import { until } from '../../until.js';
 import { type Kit, WAIT_MS, atLeast } from '../kit.js';
 import { logBasedBus } from './job-kinds.js';
@@ -12,6 +12,7 @@ export function describeStoredSchedules(kit: Kit): void {
   describe('stored schedules', () => {
     describeRuns(kit);
     describeChanges(kit);
+    describeEdits(kit);
   });
 }
 
@@ -129,6 +130,7 @@ function describeChanges(kit: Kit): void {
       { recurrence: { text: 'own', next: () => 1 } },
       { recurrence: cron('0 0 31 2 *') },
       { delayMs: 1 },
+      { id: 'run' },
       { tenant: '' },
     ])
       await expect(schedules.set('b', { ...valid, ...invalid })).rejects.toMatchObject(MISUSE);
@@ -136,5 +138,55 @@ function describeChanges(kit: Kit): void {
     await expect((await logBasedBus(kit)).schedules(queue(kit.name('old'), json())).list()).rejects.toMatchObject(
       UNSUPPORTED,
     );
+  });
+}
+
+function describeEdits(kit: Kit): void {
+  it('accepts what get returns, and keeps the kind, time zone and options', async () => {
+    const jobs = queue(kit.name('jobs'), json(), { tracked: true, priorities: 3 });
+    const report = jobs.jobKind('report', json<string>());
+    const other = jobs.jobKind('other', json());
+    const bus = await started(kit, 'shop');
+    const schedules = bus.schedules(jobs);
+    const key = Uint8Array.of(0xff, 1);
+    for (const priority of [1, 2]) {
+      const retry = { attempts: 7, backoff: fixed(50) };
+      const options = { priority, retry, tenant: 't', headers: { locale: 'de', raw: key } };
+      await bus.schedules(report).set('a', { ...options, key, recurrence: YEARLY, payload: 'csv' });
+      const before = (await schedules.get('a'))!;
+      expect(before).toMatchObject({ ...options, kind: 'report', keyBytes: key, recurrence: YEARLY.text });
+      await schedules.set('a', { ...before, payload: 'pdf' });
+      expect(await schedules.get('a')).toEqual({ ...before, payload: 'pdf' });
+    }
+    const stored = (await schedules.get('a'))!;
+    const undecoded = (await bus.schedules(other).get('a'))!;
+    await expect(schedules.set('a', undecoded)).rejects.toThrow('pass a new payload');
+    await expect(bus.schedules(other).set('a', stored)).rejects.toThrow('have the kind "report"');
+    for (const recurrence of ['', 'every day', 'every 5 ms', '0 3 * * * Europe/Berln', '0 0 31 2 *'])
+      await expect(schedules.set('a', { ...stored, recurrence })).rejects.toMatchObject(MISUSE);
+    expect(await schedules.get('a')).toEqual(stored);
+    for (const recurrence of [every(31_536_000_000), cron('0 0 3 * 1 SAT'), cron('@yearly', { timeZone: 'Japan' })]) {
+      await schedules.set('a', { ...stored, recurrence: recurrence.text, key: 'text' });
+      const changed = { recurrence: recurrence.text, nextRunAtMs: recurrence.next(Date.now()), key: 'text' };
+      expect(await schedules.get('a')).toEqual({ ...stored, ...changed, keyBytes: undefined });
+    }
+  });
+
+  it.each([true, false])('runs once for each runNow, and keeps the next time (tracked: %s)', async (tracked) => {
+    const name = kit.name('jobs');
+    const jobs = tracked ? queue(name, json<number>(), { tracked }) : queue(name, json<number>());
+    const [admin, worker] = await Promise.all([started(kit, 'a'), started(kit, 'b')]);
+    const schedules = admin.schedules(jobs);
+    await schedules.set('a', { recurrence: YEARLY, payload: 7, key: 'k' });
+    const before = await schedules.get('a');
+    const runs = await Promise.all([schedules.runNow('a'), schedules.runNow('a'), schedules.runNow('unknown')]);
+    const run = tracked ? { jobId: expect.stringMatching(/^a@\d+@/) } : {};
+    expect(runs).toEqual([run, run, undefined]);
+    const seen: { payload: number; key: unknown; id: string }[] = [];
+    worker.work(jobs, (payload, { key, id }) => void seen.push({ payload, key, id }));
+    await atLeast(2, seen);
+    expect(seen).toMatchObject([0, 1].map(() => ({ payload: 7, key: 'k' })));
+    expect(seen[0]!.id).not.toBe(seen[1]!.id);
+    expect(await schedules.get('a')).toEqual(before);
   });
 }
