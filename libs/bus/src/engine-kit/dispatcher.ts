@@ -1,7 +1,14 @@
 import { type Clock, afterActiveTime, backoffDelayMs, invariant } from '@trunkline/kernel';
 import { localStateFields } from '../core/deprecated-port/renamed-fields.js';
 import { RedeliverAfter } from '../core/engine-errors.js';
-import type { Deliver, Delivery, DeliveryOrder, FinishingDeliveries, SubscriptionCapacity } from '../core/engine.js';
+import type {
+  Deliver,
+  Delivery,
+  DeliveryOrder,
+  FinishingDeliveries,
+  OwnedPartition,
+  SubscriptionCapacity,
+} from '../core/engine.js';
 import { IdleWaiter, waitAtMost } from '../core/waiting.js';
 import { AbandonedRuns } from './abandoned-runs.js';
 import { type Entry, type Retry, PartitionQueue } from './partition-queue.js';
@@ -34,6 +41,8 @@ export interface DispatcherOptions {
   readonly clock: Clock;
   readonly deliver: Deliver;
   readonly events?: DispatcherEvents;
+  /** See `SubscriptionOptions`. */
+  readonly assigned?: ((partition: OwnedPartition) => void) | undefined;
   /** Called before each start. After false, the partition starts nothing until `recheck`. Default: always true. */
   readonly mayStart?: (channel: string, partition: number) => boolean;
   /** These deliveries do not count against `concurrency`. */
@@ -140,6 +149,7 @@ export class PartitionDispatcher {
       redeliverMaxMs: 10_000,
       preferred: [],
       events: {},
+      assigned: undefined,
       mayStart: () => true,
       finishing: undefined,
       requeue: undefined,
@@ -200,6 +210,7 @@ export class PartitionDispatcher {
       truncate: ignore,
     };
     this.#partitions.set(queue, assigned);
+    this.#options.assigned?.(this.#ownedPartition(queue));
     return assigned;
   }
 
@@ -246,6 +257,21 @@ export class PartitionDispatcher {
     this.#stopped = true;
     for (const queue of this.#partitions.keys()) this.#revoke(queue);
     for (const entry of this.#detached.keys()) this.#requeue(entry);
+  }
+
+  #ownedPartition(queue: PartitionQueue): OwnedPartition {
+    const isOwned = (): boolean => queue.state === 'assigned' && !this.#stopped;
+    return {
+      partition: queue.partition,
+      get isOwned() {
+        return isOwned();
+      },
+      insert: (delivery) => {
+        const entry = isOwned() ? queue.insert(delivery) : undefined;
+        if (entry !== undefined) this.#admit(entry);
+        this.#pump();
+      },
+    };
   }
 
   #offer(queue: PartitionQueue, delivery: Delivery): void {

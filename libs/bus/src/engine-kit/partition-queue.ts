@@ -72,6 +72,7 @@ export class PartitionQueue {
   #inherited: ProgressCursor | undefined;
   /** The progress at the time it was dropped. */
   #lastKnown: Progress | undefined;
+  readonly #inserted = new Set<Entry>();
   readonly #lastByKey = new InFlightMap<number, Entry>();
 
   constructor(
@@ -131,20 +132,9 @@ export class PartitionQueue {
   /** Adds a message. Returns its entry if it may start immediately. */
   push(delivery: Delivery): Entry | undefined {
     invariant(delivery.offset >= this.#next, 'deliveries of a partition come in the order of their offsets');
-    const entry: Entry = {
-      queue: this,
-      offset: delivery.offset,
-      ordinal: this.#offered,
-      bytes: (delivery.value?.byteLength ?? 0) + (delivery.key?.byteLength ?? 0),
-      orderKey: this.#orderKeyOf(delivery.key),
-      delivery,
-      retry: this.#inherited && this.#retryOf(delivery.offset),
-      startedMs: undefined,
-      previous: this.#last,
-      next: undefined,
-      nextWithKey: undefined,
-      nextReady: undefined,
-    };
+    const entry = this.#entryOf(delivery);
+    entry.retry = this.#inherited && this.#retryOf(delivery.offset);
+    entry.previous = this.#last;
     if (this.#last === undefined) this.#first = entry;
     else this.#last.next = entry;
     this.#last = entry;
@@ -152,6 +142,34 @@ export class PartitionQueue {
     this.#offered += 1;
     this.count += 1;
     this.bytes += entry.bytes;
+    return this.#linkByKey(entry);
+  }
+
+  /** Like `push`, for a message that is not in the partition's log. It affects neither position nor look-ahead. */
+  insert(delivery: Delivery): Entry | undefined {
+    const entry = this.#entryOf(delivery);
+    this.#inserted.add(entry);
+    return this.#linkByKey(entry);
+  }
+
+  #entryOf(delivery: Delivery): Entry {
+    return {
+      queue: this,
+      offset: delivery.offset,
+      ordinal: this.#offered,
+      bytes: (delivery.value?.byteLength ?? 0) + (delivery.key?.byteLength ?? 0),
+      orderKey: this.#orderKeyOf(delivery.key),
+      delivery,
+      retry: undefined,
+      startedMs: undefined,
+      previous: undefined,
+      next: undefined,
+      nextWithKey: undefined,
+      nextReady: undefined,
+    };
+  }
+
+  #linkByKey(entry: Entry): Entry | undefined {
     if (entry.orderKey === UNORDERED) return entry;
     const before = this.#lastByKey.get(entry.orderKey);
     this.#lastByKey.set(entry.orderKey, entry);
@@ -163,17 +181,9 @@ export class PartitionQueue {
   /** Marks a message as finished. Returns the next message with its key. */
   finish(entry: Entry): Entry | undefined {
     invariant(entry.delivery !== undefined, 'a message is finished once');
-    const { previous, next } = entry;
-    if (previous === undefined) this.#first = next;
-    else previous.next = next;
-    if (next === undefined) this.#last = previous;
-    else next.previous = previous;
+    if (this.#inserted.size === 0 || !this.#inserted.delete(entry)) this.#unlink(entry);
     // A finished entry in the old generation must not keep its payload or later entries alive.
     entry.delivery = undefined;
-    entry.previous = undefined;
-    entry.next = undefined;
-    this.count -= 1;
-    this.bytes -= entry.bytes;
     if (entry.orderKey === UNORDERED) return undefined;
     const { nextWithKey } = entry;
     if (nextWithKey === undefined) this.#lastByKey.delete(entry.orderKey);
@@ -189,7 +199,7 @@ export class PartitionQueue {
     const isHeld = this.full && this.ready === 0;
     let sinceMs = this.held?.sinceMs;
     let isQueued = false;
-    for (let entry = this.#first; entry !== undefined; entry = entry.next) {
+    for (const entry of this.#entries()) {
       const { startedMs, nextWithKey, retry } = entry;
       isQueued ||= retry?.isQueued === true;
       if (this.full && retry?.isSelective === true) sinceMs = Math.min(this.fullSinceMs, sinceMs ?? Infinity);
@@ -201,8 +211,7 @@ export class PartitionQueue {
   }
 
   *runningEntries(): Iterable<Entry> {
-    for (let entry = this.#first; entry !== undefined; entry = entry.next)
-      if (entry.startedMs !== undefined) yield entry;
+    for (const entry of this.#entries()) if (entry.startedMs !== undefined) yield entry;
   }
 
   /** Cancels its timers and discards everything but its progress. */
@@ -213,13 +222,31 @@ export class PartitionQueue {
     this.#first = undefined;
     this.#last = undefined;
     this.held = undefined;
+    this.#inserted.clear();
     this.#lastByKey.clear();
     this.count = 0;
     this.bytes = 0;
   }
 
   cancelTimers(): void {
-    for (let entry = this.#first; entry !== undefined; entry = entry.next) entry.retry?.timer?.cancel();
+    for (const entry of this.#entries()) entry.retry?.timer?.cancel();
+  }
+
+  #unlink(entry: Entry): void {
+    const { previous, next } = entry;
+    if (previous === undefined) this.#first = next;
+    else previous.next = next;
+    if (next === undefined) this.#last = previous;
+    else next.previous = previous;
+    entry.previous = undefined;
+    entry.next = undefined;
+    this.count -= 1;
+    this.bytes -= entry.bytes;
+  }
+
+  *#entries(): Iterable<Entry> {
+    for (let entry = this.#first; entry !== undefined; entry = entry.next) yield entry;
+    yield* this.#inserted;
   }
 
   #retryOf(offset: number): Retry | undefined {

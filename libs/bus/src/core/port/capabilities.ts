@@ -23,6 +23,8 @@ export interface EngineCapabilities {
   readonly dedupes?: true;
   /** Transactional subscriptions. */
   readonly transactions?: true;
+  /** `SubscriptionOptions.assigned`. Without it, a redriven event returns to its topic, where other groups skip it. */
+  readonly insertsDeliveries?: true;
   /** `LeaseMode` in the orders `key` and `none`. */
   readonly leases?: true;
   /** The `leaseMs` that it applies to a handler without one. Default: 60,000. */

@@ -93,12 +93,29 @@ export interface Delivery {
   readonly transaction?: DeliveryTransaction;
   /** With `isRequests`: it was written before this member got its partition, so a crashed owner may have started it. */
   readonly isInherited?: boolean;
+  /**
+   * Set if it was passed to `OwnedPartition.insert`, and opaque to the engine. Its `offset` says nothing about the group's
+   * position, and must not be committed.
+   */
+  readonly insertion?: object;
   /** @deprecated Never set: messages are delivered once they are replicated. */
   readonly replication?: Replication;
   /** @deprecated Use {@link crashes}. */
   readonly deaths?: number;
   /** @deprecated Use {@link localState}. */
   readonly memory?: unknown;
+}
+
+/** A partition that a subscription reads, from its assignment until it is revoked. */
+export interface OwnedPartition {
+  readonly partition: number;
+  /** Permanently false once it starts no more deliveries. */
+  readonly isOwned: boolean;
+  /**
+   * Delivers a message that is stored elsewhere as if it were the partition's next one: order, concurrency, pauses,
+   * redeliveries and handovers apply to it. The engine stores nothing about it. Ignored unless `isOwned`.
+   */
+  insert(delivery: Delivery & { readonly insertion: object }): void;
 }
 
 /** @deprecated Messages are delivered once they are replicated. */
