@@ -35,8 +35,9 @@ export interface MembershipOptions extends StartPolicy, GroupSessionOptions {
   readonly commitMs: number;
   /** If set, transactions commit the finished messages instead of the member. */
   readonly transactions: TransactionalDeliveries | undefined;
+  /** Called with the first offset of each assigned partition, and whether the group had committed it. */
+  readonly started: (partition: TopicPartition, offset: number, isCommitted: boolean) => void;
   /** See `SubscriptionOptions`. */
-  readonly resumed?: ((channel: string, partition: number, offset: number) => void) | undefined;
   readonly isRouted?: boolean | undefined;
   /** Supplies the crash record of the commit metadata. */
   readonly crashTracker: CrashTracker | undefined;
@@ -241,7 +242,7 @@ export class Membership implements TransactionalMember {
       this.#topicIds.set(name, topicIds[index]!);
       const crashMetadata = this.options.crashTracker?.assign(partition, offset, metadata);
       this.options.transactions?.of(partition)?.start(offset, decodeCrashRecord(metadata).holder !== undefined);
-      if (committed[index] !== undefined) this.options.resumed?.(partition.topic, partition.partition, offset);
+      this.options.started(partition, offset, committed[index] !== undefined);
       // Committing the start pins "latest": a later owner must not skip messages by resolving it again.
       const isLatest = committed[index] === undefined && this.options.from === 'latest';
       if (crashMetadata !== undefined || isLatest) first.push(this.#offsetOf(partition, state, crashMetadata ?? ''));

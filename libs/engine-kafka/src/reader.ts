@@ -4,6 +4,7 @@ import type {
   PartitionDispatcher,
   PendingRetry,
   Progress,
+  SubscriptionOptions,
 } from '@trunkline/bus/engine';
 import {
   type Cluster,
@@ -74,6 +75,7 @@ export class PartitionReader {
     private readonly rewound: Rewound,
     private readonly history?: HistoryWatch,
     offsetCount = Infinity,
+    private readonly missed?: SubscriptionOptions['missed'],
   ) {
     const sink: FetchSink = {
       records: (fetched) => this.#onRecords(fetched),
@@ -270,18 +272,26 @@ export class PartitionReader {
     const found = this.#targetOf(error);
     if (found === undefined) return this.#retryLater(state, error.message);
     const target = resumeOffset(found, state.nextOffset, state.assigned.position);
-    // Only the start of the log was deleted, so the progress past it is still valid.
-    const isStartDeleted = error.code === 'OFFSET_OUT_OF_RANGE' && target > state.nextOffset;
-    const known = isStartDeleted ? state.assigned.progress : undefined;
+    if (error.code === 'OFFSET_OUT_OF_RANGE' && target > state.nextOffset) return this.#skipDeleted(state, target);
     const isRecreated = error.code === 'UNKNOWN_TOPIC_ID';
     const isRewound = isRecreated || target < state.assigned.position;
     state.assigned.revoke();
-    state.assigned = this.dispatcher.assign(state.topic, state.partition, target, known);
+    state.assigned = this.dispatcher.assign(state.topic, state.partition, target);
     state.nextOffset = target;
     this.#fetcher.seek(state.topic, state.partition, target);
     if (target >= (state.catchUpFrom ?? Infinity)) this.history?.reachedEnd(state.assigned, target);
     this.history?.moved(state.topic, state.partition, target);
     if (isRewound) this.rewound({ topic: state.topic, partition: state.partition }, isRecreated);
+  }
+
+  /** Continues at the start of the log. The messages that were fetched before they were deleted still run. */
+  #skipDeleted(state: ReadState, logStart: number): void {
+    const { topic, partition, assigned, nextOffset: from } = state;
+    this.missed?.({ channel: topic, partition, from, until: logStart, finished: assigned.progress.finished });
+    state.nextOffset = logStart;
+    this.#fetcher.seek(topic, partition, logStart);
+    assigned.advance(logStart);
+    if (logStart >= (state.catchUpFrom ?? Infinity)) this.history?.reachedEnd(assigned, logStart);
   }
 
   /**

@@ -97,6 +97,7 @@ export class KafkaSubscription implements Subscription {
         moved: (assigned) => {
           crashTracker?.moved(assigned);
           this.#member?.moved();
+          options.positions?.moved(assigned.channel, assigned.partition, assigned.position);
           history?.moved(assigned.channel, assigned.partition, assigned.position);
         },
         progressed: () => this.#member?.moved(),
@@ -114,6 +115,7 @@ export class KafkaSubscription implements Subscription {
       (partition, isRecreated) => this.#member?.rewound(partition, isRecreated),
       history,
       mode.kind === 'history' ? offsetCount(mode) : Infinity,
+      options.missed,
     );
     if (crashTracker !== undefined) shared.exclusiveRun.add(this.#dispatcher);
   }
@@ -225,7 +227,10 @@ export class KafkaSubscription implements Subscription {
       isRequests: this.options.isRequests,
       commitMs: this.options.commitsImmediately === true ? 0 : this.settings.commitMs,
       transactions: this.#transactions,
-      resumed: this.options.resumed,
+      started: ({ topic, partition }, offset, isCommitted) => {
+        if (isCommitted) this.options.resumed?.(topic, partition, offset);
+        this.options.positions?.started(topic, partition, offset, isCommitted);
+      },
       isRouted: this.options.isRouted,
       crashTracker: this.#crashTracker,
       leaseMs,

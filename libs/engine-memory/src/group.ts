@@ -182,7 +182,8 @@ export class MemoryGroup {
     for (const [partition, member] of wanted) {
       if (this.#owners.has(partition)) continue;
       this.#owners.set(partition, member);
-      member.take(partition, this.committed(partition));
+      // The member reports it if messages after the committed offset were dropped.
+      member.take(partition, this.#committed.get(partition) ?? partition.startOffset);
     }
   }
 

@@ -144,8 +144,11 @@ export class MemorySubscription implements Subscription, Member {
   #read(partition: MemoryPartition): void {
     const state = this.#states.get(partition);
     if (state === undefined || this.#state === 'closed') return;
-    state.next = Math.max(state.next, partition.startOffset);
-    const { channel, index } = partition;
+    const { channel, index, startOffset } = partition;
+    if (state.next < startOffset) {
+      this.options.missed?.({ channel, partition: index, from: state.next, until: startOffset });
+      state.next = startOffset;
+    }
     const end = this.#history === undefined ? Infinity : (this.#history.endOf(channel, index) ?? 0);
     if (state.next >= end) return state.assigned.advance(end); // The rest of the range was dropped.
     while (!state.assigned.full && state.next < end) {

@@ -1,4 +1,4 @@
-import { type AssignedPartition, type Delivery } from '@trunkline/bus/engine';
+import type { AssignedPartition, Delivery, SubscriptionOptions } from '@trunkline/bus/engine';
 import { type Timer, asError, ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { DUE_SOON_MS, READER_POLL_MS } from './batched-scripts.js';
 import type { BatchItem } from './connection/batched-script.js';
@@ -31,6 +31,7 @@ export interface ReaderOptions {
   /** Applied to each message until it returns one: the first that an earlier owner may have been running. */
   readonly firstRunnable?: (delivery: Delivery) => Delivery | undefined;
   readonly onTruncation: TruncationPolicy;
+  readonly missed?: SubscriptionOptions['missed'];
 }
 
 /** What a reader does when the log no longer holds what it has read. */
@@ -255,17 +256,29 @@ export class PartitionReader {
       isExhausted ||= delivery.offset >= until;
       if (delivery.offset >= until) break;
       bytes += (delivery.value?.byteLength ?? 0) + 1;
+      if (delivery.offset > cursor.offset) this.#reportGap(delivery.offset);
       this.#offer(delivery);
     }
     const perMessage = bytes / Math.max(1, entries.length);
     this.#readSize = Math.max(1, Math.min(MAX_READ_MESSAGES, 4 * count, Math.floor(TARGET_READ_BYTES / perMessage)));
     if (!isExhausted) this.#hasMore = true;
     else if (until !== Infinity) cursor.offset = until;
-    else if (this.#end.offset > cursor.offset) Object.assign(cursor, this.#end); // The missing messages were trimmed or compacted.
+    else if (this.#end.offset > cursor.offset) {
+      this.#reportGap(this.#end.offset);
+      Object.assign(cursor, this.#end);
+    }
     assigned.advance(cursor.offset);
     if (!isExhausted || this.options.reachedEnd === undefined) return;
     this.#until = cursor.offset;
     this.options.reachedEnd(cursor.offset);
+  }
+
+  /** Compaction removes only superseded messages, and a queue loses unfinished jobs only by a purge. */
+  #reportGap(until: number): void {
+    const { config, missed } = this.options;
+    if (missed === undefined || config.isCompact || config.isWork || this.#isStopped) return;
+    const { channel, partition, progress } = this.#assigned;
+    missed({ channel, partition, from: this.#cursor.offset, until, finished: progress.finished });
   }
 
   async #recover(): Promise<void> {

@@ -189,6 +189,27 @@ if created.err and not string.find(created.err, 'BUSYGROUP') then return created
 return 1`);
 
 /**
+ * Lua that chooses where a partition's new owner starts, so that the reader finds a gap exactly if the group has missed
+ * messages. `stored` is the position in the stream, and `committed` the one that the group's last progress names.
+ */
+const START_POSITION = `
+local function created_at(log, last)
+  local about = redis.pcall('XINFO', 'STREAM', log)
+  for at = 1, about.err and 0 or #about, 2 do
+    if about[at] == 'entries-added' then return last - about[at + 1] end
+  end
+end
+local function start_position(log, last, stored, committed)
+  if stored == committed then return stored end
+  local first = first_from(log, 0)
+  local start = first and seq_of(first) - 1 or last
+  -- The stream has expired, and restore_groups has moved the group past its unread messages.
+  if committed and committed < stored and stored == (created_at(log, last) or start) then return committed end
+  -- The group is new, or an operator has moved it.
+  return math.max(stored, start)
+end`;
+
+/**
  * Acquires a partition's lease unless another member has it. Keys: log, lease, end, groups. Arguments: group, member,
  * lease ms, the extra ms for which the member keeps an expired lease while it is connected, a member that is known to be
  * disconnected, `1` to leave expired leases with their owners.
@@ -197,7 +218,7 @@ return 1`);
  * since the position advanced or its message failed, and the cursor time of the position. If the owner is in its extra
  * time, returns `0` and that owner.
  */
-export const ACQUIRE_LEASE = workerScript(`
+export const ACQUIRE_LEASE = workerScript(`${START_POSITION}
 local now = now_ms()
 local member, until_ms, fence, progress, died, extra_ms =
   unpack(redis.call('HMGET', KEYS[2], 'member', 'untilMs', 'fence', 'progress', 'died', 'extraMs'))
@@ -218,12 +239,17 @@ local stored
 for _, group in ipairs(groups_of(KEYS[1])) do
   if group.name == ARGV[1] then stored = group.seq end
 end
+local committed = progress and tonumber(string.match(progress, '^%[(%d+),'))
 -- After a loss of data the group may be missing, or an older release may have committed a position past the end.
-local position = math.min(stored or 0, last)
+local position = start_position(KEYS[1], last, math.min(stored or 0, last), committed)
 if position ~= stored then set_position(KEYS[1], ARGV[1], position) end
+if not progress or committed and committed ~= position then
+  progress = '[' .. text(position) .. ',[],[]]'
+  redis.call('HSET', KEYS[2], 'progress', progress)
+end
 redis.call('HSET', KEYS[2], 'member', ARGV[2], 'untilMs', text(now + ARGV[3]), 'fence', fence, 'died', text(died),
   'extraMs', ARGV[4] or '0')
-return { fence, text(position), progress or '', tostring(died), time_at(KEYS[1], position) }`);
+return { fence, text(position), progress, tostring(died), time_at(KEYS[1], position) }`);
 
 /**
  * Commits, and renews or releases a lease. Keys: log, lease, end, groups. Arguments: group, fencing number, lease ms (0

@@ -146,6 +146,7 @@ export class RedisSubscription implements Subscription {
         isRouted: this.options.isRouted === true,
         leaseMs: partitionLeaseMs(this.options, blockMs, leaseMs),
         abort: this.options.lost,
+        missed: this.options.missed,
       };
       this.#group = new GroupReaders(this.context, group, this.#dispatcher, this.#readers);
       return await this.#group.start();
@@ -231,7 +232,7 @@ export class RedisSubscription implements Subscription {
   async #read(readerOptions: ReaderOptions): Promise<void> {
     if (this.#state === 'closed') return;
     const { channel, partition }: AssignedPartition = readerOptions.assigned;
-    const reader = new PartitionReader(this.context, readerOptions);
+    const reader = new PartitionReader(this.context, { ...readerOptions, missed: this.options.missed });
     this.#readers.set(partitionName(channel, partition), reader);
     await reader.start();
   }

@@ -5,6 +5,7 @@ import {
   OwnershipGuard,
   type PartitionDispatcher,
   type StallDetector,
+  type SubscriptionOptions,
 } from '@trunkline/bus/engine';
 import { Lease, type Acquired, type LeaseLoss } from './lease.js';
 import { Membership, type MembershipOptions, type PartitionOwner } from './membership.js';
@@ -18,6 +19,7 @@ export interface GroupOptions extends MembershipOptions {
   readonly order: DeliveryOrder;
   /** Aborts the signals of a partition's running handlers. */
   readonly abort: ((channel: string, partition: number) => void) | undefined;
+  readonly missed: SubscriptionOptions['missed'];
 }
 
 /** The partitions that a member of a group reads, each with its lease. */
@@ -122,6 +124,7 @@ export class GroupReaders implements PartitionOwner {
       cursor: acquired.cursor,
       firstRunnable,
       onTruncation,
+      missed: this.options.missed,
     });
     this.readers.set(name, reader);
     try {

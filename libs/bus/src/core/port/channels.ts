@@ -13,6 +13,11 @@ export interface ChannelSpec {
   readonly flush?: 'default' | 'os';
   /** The retention of a new channel. Default: the engine's. */
   readonly retentionMs?: number;
+  /**
+   * Each message must be kept `byMs` longer than the earlier messages of another channel. It overrides `retentionMs`.
+   * Every `ensure` raises the retention of an existing channel accordingly, and never lowers it.
+   */
+  readonly outlives?: { readonly channel: string; readonly byMs: number };
   /** The approximate size beyond which a partition of a new channel drops its oldest messages. An engine may keep less. */
   readonly retentionBytes?: number;
   /** The default size limit of a server's topics does not apply to it. `isWork` implies this. */

@@ -83,6 +83,10 @@ export interface SubscriptionOptions {
    * of an earlier owner can commit afterwards.
    */
   readonly resumed?: (channel: string, partition: number, offset: number) => void;
+  /** Called when the reader skips offsets that retention or trimming deleted before it read them. Compaction is not a gap. */
+  readonly missed?: (gap: LogGap) => void;
+  /** For a group that owns partitions. Only an engine whose server may forget a group's position calls it. */
+  readonly positions?: PositionListener;
   /** Its messages are jobs, which may run long. A rebalance waits longer for running ones. */
   readonly isWork?: boolean;
   /** A responder that also attaches to its call's router. `CallRouting.unroutedMembers` does not count it. */
@@ -109,6 +113,24 @@ export interface SubscriptionOptions {
   readonly readsEarly?: boolean;
   /** @deprecated Use {@link countsCrashes}. */
   readonly countsDeaths?: boolean;
+}
+
+/** The deleted offsets of a partition, from `from` up to but not including `until`. */
+export interface LogGap {
+  readonly channel: string;
+  readonly partition: number;
+  readonly from: number;
+  readonly until: number;
+  /** The offsets that the group had finished out of order. Those in the gap were not missed. */
+  readonly finished?: readonly { readonly from: number; readonly until: number }[];
+}
+
+/** Follows the positions of a group member. */
+export interface PositionListener {
+  /** The member starts a partition. Unless `isStored`, the server has no position, and `from` chose the offset. */
+  started(channel: string, partition: number, offset: number, isStored: boolean): void;
+  /** It may be called for every message. */
+  moved(channel: string, partition: number, offset: number): void;
 }
 
 /** The deliveries that run no more application code but have not settled. They keep their leases and their keys. */

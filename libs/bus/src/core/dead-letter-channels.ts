@@ -1,0 +1,19 @@
+import type { ChannelSpec } from './engine.js';
+
+/** How long a service may be down, or a raised retention of the letters stay unnoticed, before markers are missing. */
+const MARKER_GRACE_MS = 30 * 86_400_000;
+
+/** A dead letter may be the only copy of a failed job, so it must not be deleted before its retention has passed. */
+export function deadLetterSpec(group: string): ChannelSpec {
+  return { channel: `${group}.dead`, partitions: 1, ignoresSizeLimit: true };
+}
+
+/**
+ * The channels of a group's dead letters, and of the markers of those that are resolved. A letter would be open again
+ * if its marker expired first.
+ */
+export function deadLetterChannels(group: string): { readonly letters: ChannelSpec; readonly markers: ChannelSpec } {
+  const letters = deadLetterSpec(group);
+  const outlives = { channel: letters.channel, byMs: MARKER_GRACE_MS };
+  return { letters, markers: { channel: `${group}.redriven`, partitions: 1, ignoresSizeLimit: true, outlives } };
+}
