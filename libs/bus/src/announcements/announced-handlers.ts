@@ -15,8 +15,9 @@ export class HandlerDescriptions {
   of(consumer: HandlerConsumer, health: HandlerHealth, nowMs: number): AnnouncedHandler {
     const { recurrence, concurrency, outcomes } = consumer;
     const nextAtMs = recurrence?.next(nowMs);
+    const kinds = consumer.spec.source?.kinds?.names;
     // Everything in a description that can change.
-    const inputs = JSON.stringify([health, concurrency, nextAtMs, outcomes.succeeded, [...outcomes.failed]]);
+    const inputs = JSON.stringify([health, concurrency, kinds, nextAtMs, outcomes.succeeded, [...outcomes.failed]]);
     const latest = this.#latest.get(consumer);
     if (latest?.inputs === inputs) return latest.handler;
     const handler = announcedHandler(consumer, health, this.service, nextAtMs);
@@ -44,6 +45,7 @@ function announcedHandler(
     ...(health.reason !== undefined && { reason: reportedText(health.reason) }),
     kind: isTable === true || verb === 'onJobFailed' ? 'subscribe' : (verb as HandlerKind),
     contracts: [spec.channel],
+    ...(spec.source?.kinds !== undefined && { jobKinds: spec.source.kinds.names }),
     settings: definedSettings({ concurrency, order, transactional, table: isTable, ...spec.settings }),
     ...(schedule !== undefined && { schedule }),
     attempts: announcedOutcomes(consumer.outcomes),

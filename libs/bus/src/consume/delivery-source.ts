@@ -27,6 +27,8 @@ export interface DeliverySource {
 export interface SourceChoice {
   /** Undefined until `choose` has resolved. */
   readonly current: DeliverySource | undefined;
+  /** The kinds of job that the worker handles. Absent for a schedule. */
+  readonly kinds?: { readonly names: readonly string[] };
   /** May be called again, and then may choose differently. */
   choose(): Promise<void>;
 }

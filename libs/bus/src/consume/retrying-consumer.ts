@@ -102,7 +102,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       ...(options.transactional === true &&
         isTracked(contract) && { resumed: (...position) => commits()?.committedUpTo(...position) }),
       isRedelivered: true,
-      settings: { attempts: retry.attempts, timeoutMs, batchSize: options.batch?.size },
+      settings: { attempts: retry.attempts, timeoutMs, ...announcedLimits(options) },
       isWork: contract.kind === 'queue',
       // A finishing delivery still holds its permit, which its successor would have to wait for.
       get finishing() {
@@ -129,6 +129,20 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   consumer.onClose(() => commits()?.close());
   consumer.breaker = breaker;
   return consumer;
+}
+
+/** The console explains with these why a job waits. */
+function announcedLimits(options: HandlerDefinition['options']): Record<string, number | undefined> {
+  const { batch, globalConcurrency, rate, tenantConcurrency, tenantRate } = options;
+  return {
+    batchSize: batch?.size,
+    globalConcurrency,
+    rateCount: rate?.count,
+    ratePerMs: rate?.perMs,
+    tenantConcurrency,
+    tenantRateCount: tenantRate?.count,
+    tenantRatePerMs: tenantRate?.perMs,
+  };
 }
 
 function createPipeline(

@@ -64,6 +64,8 @@ export interface AnnouncedHandler extends Omit<HandlerHealth, 'assigned'> {
   readonly kind: HandlerKind;
   /** The names of the contracts that it reads. */
   readonly contracts: readonly string[];
+  /** For a worker: the kinds of job that it handles. The empty name stands for the jobs without a kind. */
+  readonly jobKinds?: readonly string[];
   /** Such as `concurrency`, `order` and `timeoutMs`. */
   readonly settings: AnnouncedSettings;
   /** For a schedule: its recurrence as text, and its next tick in milliseconds since the epoch. */

@@ -48,7 +48,7 @@ export function createWorker(
     if (feature !== undefined) await requireJobStore(stores, queue, feature);
     return store;
   };
-  const source = sourceChoice(storeOf, (store) => store.sourceOf(withoutKind(queue), kinds, features));
+  const source = sourceChoice(storeOf, (store) => store.sourceOf(withoutKind(queue), kinds, features), kinds);
   const consumer = createJobConsumer(deps, queue, withResults(queue, handler, options), options, source, (first, add) =>
     kinds.connect(queue, first, add),
   );
@@ -106,9 +106,11 @@ function jobStoreFeatures(queue: AnyQueue, options: WorkerOptions, kinds: KindRo
 export function sourceChoice(
   storeOf: () => Promise<QueueStore>,
   sourceOf: (store: QueueStore) => DeliverySource,
+  kinds?: KindRouter,
 ): SourceChoice {
   let chosen: QueueStore | undefined;
   const choice = {
+    ...(kinds !== undefined && { kinds }),
     current: undefined as DeliverySource | undefined,
     async choose(): Promise<void> {
       const store = await storeOf();
