@@ -1,5 +1,5 @@
 import { Bus } from '@trunkline/bus';
-import { consoleRoutes, startConsoleServer } from '@trunkline/console';
+import { type Route, consoleRoutes, startConsoleServer } from '@trunkline/console';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom, stderrLogger } from '@trunkline/platform';
 import { DEFAULT_CONSOLE_PORT, type DemoConfig } from './config.js';
@@ -15,6 +15,15 @@ export async function startConsole(config: DemoConfig, onFirstUse: () => void): 
   const engine = kafka({ brokers: [target] });
   const bus = new Bus({ service: 'console', engine, clock: nodeClock, random: nodeRandom, announcements: false });
   await bus.start();
+  let isUsed = false;
+  const reportingUse = <Each extends Route>(route: Each): Each => ({
+    ...route,
+    handle(request: Parameters<Route['handle']>[0]) {
+      if (!isUsed) onFirstUse();
+      isUsed = true;
+      return route.handle(request);
+    },
+  });
   const server = await startConsoleServer({
     bus,
     engine,
@@ -23,10 +32,7 @@ export async function startConsole(config: DemoConfig, onFirstUse: () => void): 
     port: config.consolePort ?? DEFAULT_CONSOLE_PORT,
     mayChangePort: config.consolePort === undefined,
     logger: stderrLogger(),
-    routes: (context) => {
-      onFirstUse();
-      return consoleRoutes(context);
-    },
+    routes: (context) => consoleRoutes(context).map(reportingUse),
   });
   return {
     loginUrl: server.loginUrl,

@@ -1,12 +1,14 @@
 import type { ConsoleContext } from './core/context.js';
 import type { Route } from './core/route.js';
+import { historyRoutes } from './history/routes.js';
+import { sampleWaits } from './history/wait-sampler.js';
 import { Inventory } from './inventory/inventory.js';
 import { messageRoutes } from './messages/routes.js';
 import { operationsRoutes } from './operations-routes.js';
 import { overviewRoutes } from './overview/routes.js';
 import { ServiceDirectory, totalRate } from './services/directory.js';
 
-/** The API of all screens. */
+/** The API of all screens. It records the history of the charts until the console closes. */
 export function consoleRoutes(context: ConsoleContext): readonly Route[] {
   const directory = new ServiceDirectory(context);
   const inventory = new Inventory(
@@ -21,9 +23,11 @@ export function consoleRoutes(context: ConsoleContext): readonly Route[] {
       return attempts && Math.max(0, attempts.perSecond - attempts.failedPerSecond);
     },
   );
+  void sampleWaits(context, directory, inventory);
   return [
     // Services
     ...overviewRoutes(context, directory, inventory),
+    ...historyRoutes(context, directory, inventory),
     // Messages
     ...messageRoutes(context, directory),
     // Operations

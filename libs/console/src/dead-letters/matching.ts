@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { type DeadLetter, HEADER, headerText } from '@trunkline/bus';
+import { jobOptionsOf } from '@trunkline/bus/engine';
 import { fromUtf8 } from '@trunkline/kernel';
 import type { DeadLetterSelection, DeadLetterStatus } from './api-types.js';
 
@@ -17,13 +18,14 @@ export function errorGroupId({ code, name, text }: DeadLetter['error']): string 
     .slice(0, 16);
 }
 
-/** Whether the error, key, id or payload contains `text`, ignoring case. */
+/** Whether the error, key, id, kind, tenant, set or payload contains `text`, ignoring case. */
 export function contains({ error, key, value, headers }: DeadLetter, text: string | undefined): boolean {
   if (text === undefined) return true;
   const wanted = text.toLowerCase();
   const has = (field: string | undefined): boolean => field?.toLowerCase().includes(wanted) === true;
   const ids = [headerText(headers, HEADER.ceId), headerText(headers, HEADER.jobId)];
-  if ([error.text, error.name, error.code, ...ids].some(has)) return true;
+  const { kind, tenant, set } = jobOptionsOf(headers);
+  if ([error.text, error.name, error.code, ...ids, kind, tenant, set].some(has)) return true;
   return [key, value].some((bytes) => bytes !== null && has(fromUtf8(bytes.subarray(0, SEARCHED_BYTES))));
 }
 

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { asError, printable } from '@trunkline/kernel';
+import { asError, printable, sleep } from '@trunkline/kernel';
 import type { ConsoleStatus, Outage } from '../core/api-types.js';
 import { BrokerMonitor } from '../core/broker-monitor.js';
 import type { ConsoleContext } from '../core/context.js';
@@ -19,6 +19,8 @@ import { untilAborted } from './until-aborted.js';
 
 const STREAMS_MAX = 32;
 const QUERY_TIMEOUT_MS = 30_000;
+/** This keeps the console out of the start-up of an app. It then reads the announcements that it has missed. */
+const START_DELAY_MS = 10_000;
 /** Fields of an action's body that may hold a message's content, which must stay out of the log. */
 const UNLOGGED_FIELDS = new Set(['payload', 'value', 'headers']);
 
@@ -49,6 +51,7 @@ export class Api {
     private readonly settings: ApiSettings,
   ) {
     this.#monitor = new BrokerMonitor(context);
+    void this.#startUnattended();
   }
 
   /** Rejects if it has not responded. */
@@ -100,7 +103,22 @@ export class Api {
     }
   }
 
-  /** The routes are created on first use, because they need a connected engine. */
+  /** Creates the routes even if no request arrives, because they record the history of the charts. */
+  async #startUnattended(): Promise<void> {
+    const { clock, engine, logger, signal } = this.context;
+    while (this.#routes === undefined) {
+      await sleep(clock, START_DELAY_MS, signal);
+      if (signal.aborted) return;
+      try {
+        engine.native?.(); // It throws while the engine is not connected.
+        this.#routes ??= this.settings.createRoutes(this.context);
+      } catch (reason) {
+        logger.debug('the console cannot start recording yet', { error: asError(reason).message });
+      }
+    }
+  }
+
+  /** The constructor cannot create the routes, because they need a connected engine. */
   #match(method: string, path: string): ReturnType<typeof matchRoute> {
     return matchRoute((this.#routes ??= this.settings.createRoutes(this.context)), method, path);
   }

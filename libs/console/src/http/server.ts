@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { createServer } from 'node:http';
+import { type Server, createServer } from 'node:http';
 import { type AddressInfo, isIP } from 'node:net';
 import { randomToken } from './access.js';
 import { ConsoleHandler, type HandlerOptions } from './handler.js';
@@ -26,15 +26,15 @@ export interface ConsoleServer {
 
 /** Serves the console on a port of its own. */
 export async function startConsoleServer(options: ConsoleServerOptions): Promise<ConsoleServer> {
-  const { port, host = '127.0.0.1', token = randomToken() } = options;
+  const { host = '127.0.0.1', token = randomToken() } = options;
   const allowedHosts = [...(options.allowedHosts ?? []), ...(isIP(host) === 0 ? [host] : [])];
   const handler = new ConsoleHandler({ ...options, token, allowedHosts });
   const server = createServer((request, response) => void handler.handle(request, response));
   try {
-    await once(server.listen(port, host), 'listening');
+    await listen(server, host, options);
   } catch (reason) {
-    if (options.mayChangePort !== true || (reason as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw reason;
-    await once(server.listen(0, host), 'listening');
+    handler.close();
+    throw reason;
   }
   const origin = `http://${linkHost(host)}:${(server.address() as AddressInfo).port}`;
   return {
@@ -48,6 +48,15 @@ export async function startConsoleServer(options: ConsoleServerOptions): Promise
       await closed;
     },
   };
+}
+
+async function listen(server: Server, host: string, { port, mayChangePort }: ConsoleServerOptions): Promise<void> {
+  try {
+    await once(server.listen(port, host), 'listening');
+  } catch (reason) {
+    if (mayChangePort !== true || (reason as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw reason;
+    await once(server.listen(0, host), 'listening');
+  }
 }
 
 function linkHost(host: string): string {

@@ -145,7 +145,7 @@ export class QueueStatistics {
 
 function measureStored(state: ClusterState, entry: StoredEntry | string, isDeclaredTracked = false): Measurement {
   if (typeof entry === 'string') return { isTracked: isDeclaredTracked, isStored: true, groupError: entry };
-  const { channel, summary } = entry;
+  const { channel, summary, oldestWaiting } = entry;
   if ('name' in summary) {
     const { name: _name, ...figures } = summary;
     return { ...figures, isTracked: false, isStored: true, sharing: 'leases' };
@@ -155,6 +155,7 @@ function measureStored(state: ClusterState, entry: StoredEntry | string, isDecla
   const offsetsCountJobs = state.brokers.length === 0;
   return {
     ...figures,
+    oldestWaiting,
     isStored: true,
     isTracked: isDeclaredTracked || summary.isTracked,
     nextDueAtMs: summary.nextDueAtMs ?? state.delayed?.get(channel)?.nextMs,

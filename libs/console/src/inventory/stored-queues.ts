@@ -9,6 +9,7 @@ import {
 } from '@trunkline/bus/engine';
 import { asError } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
+import type { OldestWaiting } from '../queues/api-types.js';
 import { type ClusterState, isOffline } from './source.js';
 
 export const SCHEDULE_SUFFIX = '.schedule';
@@ -19,6 +20,7 @@ export interface StoredEntry {
   readonly stored: StoredQueue;
   /** A schedule shares its channel with the others of its service. */
   readonly summary: QueueSummary | ScheduleSummary;
+  readonly oldestWaiting?: OldestWaiting | undefined;
 }
 
 export interface StoredQueues {
@@ -59,7 +61,18 @@ export async function loadStoredQueues(
 async function entriesOf(stored: StoredQueue, channel: string): Promise<(readonly [string, StoredEntry])[]> {
   if (channel.endsWith(SCHEDULE_SUFFIX)) return [];
   const service = serviceOfSchedules(channel);
-  if (service === undefined) return [[channel, { channel, stored, summary: await summarizeQueue(stored) }]];
+  if (service === undefined) {
+    const summary = await summarizeQueue(stored);
+    const oldestWaiting = summary.unfinished === 0 ? undefined : await findOldestWaiting(stored);
+    return [[channel, { channel, stored, summary, oldestWaiting }]];
+  }
   const schedules = await summarizeSchedules(stored);
   return schedules.map((summary) => [`${service}.${summary.name}${SCHEDULE_SUFFIX}`, { channel, stored, summary }]);
+}
+
+async function findOldestWaiting(stored: StoredQueue): Promise<OldestWaiting | undefined> {
+  const [job] = (await stored.list({ order: 'oldest', state: 'waiting', limit: 1 })).jobs;
+  if (job === undefined) return undefined;
+  const tenant = job.tenant === undefined ? undefined : await stored.tenants.get(job.tenant);
+  return { sinceMs: Math.max(job.enqueuedAtMs, job.dueAtMs), kind: job.kind, tenant };
 }

@@ -72,6 +72,8 @@ export interface QueueSummary {
   readonly trend?: readonly number[] | undefined;
   readonly waiting?: number | undefined;
   readonly oldestWaitingMs?: number | undefined;
+  /** Why its oldest waiting job has not started. */
+  readonly waitReason?: string | undefined;
   readonly workers?: number | undefined;
   readonly isPaused: boolean;
 }

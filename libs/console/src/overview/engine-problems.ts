@@ -15,7 +15,7 @@ export function queueProblems({
   workers,
   waiting = 0,
   oldestWaitingMs = 0,
-  isPaused,
+  waitReason,
 }: QueueSummary): readonly Problem[] {
   const action = { label: 'Open the queue', href: `/queues/${encodeURIComponent(name)}` };
   const backlog = `${counted(waiting, 'job')} ${waiting === 1 ? 'is' : 'are'} waiting`;
@@ -38,7 +38,7 @@ export function queueProblems({
   }
   if (waiting === 0 || oldestWaitingMs < OLD_JOB_MS) return [];
   const title = `The oldest job in ${name} is ${duration(oldestWaitingMs)} old`;
-  const detail = `${backlog}${isPaused ? ', and the queue is paused' : ` for ${workers === undefined ? 'workers' : counted(workers, 'worker')}`}.`;
+  const detail = waitReason === undefined ? `${backlog}.` : `${waitReason} In all, ${backlog}.`;
   return [{ id: `old ${name}`, kind: 'old-waiting-job', severity: 'warning', title, detail, action }];
 }
 

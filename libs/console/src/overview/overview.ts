@@ -1,6 +1,7 @@
 import { callList } from '../calls/call-views.js';
 import { sum } from '../inventory/source.js';
 import type { QueueStats } from '../queues/api-types.js';
+import { backlogReasons } from '../queues/wait-reasons.js';
 import { type CatalogEntry, consumerCount, isNeverRead } from '../sampling/catalog.js';
 import { reportedSteps, writeRate } from '../sampling/rates.js';
 import { type Sample, oncePerSample } from '../sampling/sample.js';
@@ -96,7 +97,16 @@ function queueSummary(
     trend,
     waiting,
     oldestWaitingMs: oldestAtMs === undefined ? undefined : Math.max(0, sample.takenAtMs - oldestAtMs),
+    waitReason: statistics && waiting !== 0 ? whyWaiting(sample, queue, statistics) : undefined,
     workers,
     isPaused: statistics?.isPaused ?? false,
   };
+}
+
+function whyWaiting({ takenAtMs }: Sample, queue: Readonly<CatalogEntry>, statistics: QueueStats): string | undefined {
+  if (statistics.unfinished === undefined) return undefined;
+  const handlers = queue.handlers.map(({ handler }) => handler);
+  const reasons = backlogReasons(statistics, handlers, takenAtMs);
+  if (reasons.length > 0) return reasons.map(({ text }) => text).join(' ');
+  return statistics.isPaused ? 'The queue is paused.' : 'It is in a backoff, or a worker has taken it.';
 }

@@ -8,6 +8,37 @@ export interface QueueLimits {
   readonly tenantRate?: { readonly count: number; readonly perMs: number };
 }
 
+/** The first of a queue's waiting jobs to be enqueued. */
+export interface OldestWaiting {
+  readonly sinceMs: number;
+  /** Empty for a job without a kind. */
+  readonly kind: string;
+  readonly tenant: TenantView | undefined;
+}
+
+/** Why a job has not started. */
+export interface WaitReason {
+  readonly code:
+    | 'queue-paused'
+    | 'tenant-paused'
+    | 'no-workers'
+    | 'no-worker-for-kind'
+    | 'workers-stopped'
+    | 'delay'
+    | 'predecessor'
+    | 'backoff'
+    | 'key'
+    | 'tenant-slowed'
+    | 'tenant-concurrency'
+    | 'tenant-rate'
+    | 'global-concurrency'
+    | 'rate'
+    | 'workers-busy'
+    | 'unknown';
+  /** One or two sentences. */
+  readonly text: string;
+}
+
 export interface QueueStats {
   readonly name: string;
   /** The group of its workers, which also names its dead letters. */
@@ -21,6 +52,8 @@ export interface QueueStats {
   readonly unfinished?: number | undefined;
   /** When the oldest unfinished job became available, in milliseconds since the epoch. */
   readonly oldestAtMs?: number | undefined;
+  /** Only in the job store. */
+  readonly oldestWaiting?: OldestWaiting | undefined;
   /** Absent if there are too many to count. */
   readonly delayed?: number | undefined;
   readonly nextDueAtMs?: number | undefined;
@@ -73,6 +106,8 @@ export interface QueueDetails {
   readonly stats: QueueStats | ScheduleStats;
   /** The workers that announce themselves. */
   readonly workers: readonly WorkerView[];
+  /** Why its oldest waiting job has not started. Empty if no job waits. */
+  readonly waitReasons: readonly WaitReason[];
 }
 
 export type JobStateName = 'delayed' | 'waiting' | 'running' | 'retrying' | 'completed' | 'failed' | 'cancelled';
@@ -91,11 +126,19 @@ export interface JobView {
   readonly set?: string;
   readonly state: JobStateName;
   readonly attempt: number;
+  /** Known once an attempt has failed. */
+  readonly maxAttempts?: number;
   readonly progress?: unknown;
   readonly error?: JobErrorView;
+  readonly stack?: string;
+  /** In lists: the beginning of its payload, if that is still stored. */
+  readonly preview?: string | undefined;
+  /** Present while it is delayed, waiting or retrying. Those that need an operator come first. */
+  readonly waitReasons?: readonly WaitReason[];
   readonly times: {
     readonly enqueuedAtMs: number;
     readonly dueAtMs?: number;
+    readonly retryAtMs?: number;
     readonly startedAtMs?: number;
     readonly finishedAtMs?: number;
   };
@@ -142,6 +185,8 @@ export interface QueuedMessages {
 export interface NamedPage<Item> {
   readonly items: readonly Item[];
   readonly hasMore: boolean;
+  /** The `after` of the next page, if a search stopped before this one was full. Default: the last item's name. */
+  readonly next?: string | undefined;
 }
 
 export interface TenantView {

@@ -5,6 +5,7 @@ import type { Inventory } from '../inventory/inventory.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import { readOutput } from './job-output.js';
 import { jobNameIn, requireJobName } from './job-names.js';
+import { searchNames } from './name-search.js';
 import { unknownJob } from './queue-actions.js';
 import type { QueueDirectory } from './queue-directory.js';
 import { StoredSchedules } from './stored-schedules.js';
@@ -45,16 +46,14 @@ export function featureRoutes({ queues, inventory, decoder }: FeatureDependencie
   });
   const schedules = ({ name, stored }: QueueRequest): StoredSchedules => new StoredSchedules(decoder, name, stored);
   return [
-    query('tenants', ({ stored, inputs }) =>
-      stored.tenants.list({ limit: PAGE_SIZE, after: jobNameIn(inputs, 'after') }),
-    ),
+    query('tenants', ({ stored, inputs }) => searchNames(stored.tenants, pageIn(inputs), inputs.optionalText('q'))),
     action('tenant/pause', true, (request) => changeTenant(request, { isPaused: true })),
     action('tenant/resume', false, (request) => changeTenant(request, { isPaused: false, holdMs: null })),
     action('tenant/limits', true, (request) => changeTenant(request, limitsIn(request.inputs))),
     action('tenant/purge', true, async ({ stored, inputs }) => {
       return { cancelled: await stored.purge({ includesDelayed: true, tenant: requireJobName(inputs, 'tenant') }) };
     }),
-    query('sets', ({ stored, inputs }) => stored.sets.list({ limit: PAGE_SIZE, after: jobNameIn(inputs, 'after') })),
+    query('sets', ({ stored, inputs }) => searchNames(stored.sets, pageIn(inputs), inputs.optionalText('q'))),
     action('set/cancel', true, cancelSet),
     query('schedules', (request) => schedules(request).list(PAGE_SIZE, request.inputs.optionalText('after'))),
     query('schedule', (request) => schedules(request).get(request.inputs.text('id'))),
@@ -69,6 +68,10 @@ export function featureRoutes({ queues, inventory, decoder }: FeatureDependencie
       return { removed: await stored.clean({ state, olderThanMs: inputs.optionalInteger('olderThanMs') ?? 0 }) };
     }),
   ];
+}
+
+function pageIn(inputs: Inputs): { readonly limit: number; readonly after: string | undefined } {
+  return { limit: PAGE_SIZE, after: jobNameIn(inputs, 'after') };
 }
 
 type TenantChange = Parameters<StoredQueue['tenants']['change']>[1];

@@ -11,6 +11,7 @@ import { LogBackend, needsJobStore } from './log-backend.js';
 import type { QueueBackend } from './queue-backend.js';
 import { QueueMessages } from './queue-messages.js';
 import { StoredBackend } from './stored-backend.js';
+import { type QueueFacts, backlogReasons } from './wait-reasons.js';
 
 /** Finds queues on either store, and combines their statistics with what their workers announce. */
 export class QueueDirectory {
@@ -63,7 +64,14 @@ export class QueueDirectory {
         perSecond: rate?.perSecond,
       };
     });
-    return { stats, workers };
+    const { handlers, nowMs } = await this.facts(name);
+    return { stats, workers, waitReasons: backlogReasons(stats, handlers, nowMs) };
+  }
+
+  async facts(name: string): Promise<QueueFacts> {
+    const stats = await this.stats(name);
+    const handlers = this.services.handlers(name).map(({ handler }) => handler);
+    return { stats, handlers, nowMs: this.context.clock.nowMs() };
   }
 
   /** Responds with 404 like {@link stats}. */

@@ -1,5 +1,6 @@
 import type { AnnouncedContract, AnnouncedHandler, AnnouncedSend, Announcement } from '@trunkline/bus/engine';
 import { asError, sleep } from '@trunkline/kernel';
+import { DayHistory } from '../history/day-history.js';
 import { AnnouncementReader, type ReaderContext } from './announcement-reader.js';
 import type { DirectoryStatus, HandlerState, Rate } from './api-types.js';
 import { handlerState, uptimeMs } from './handler-state.js';
@@ -46,6 +47,7 @@ export interface KnownSend extends Activity {
 /** The processes on the bus, from their announcements. It starts to read on first use and stops with the console. */
 export class ServiceDirectory {
   readonly history = new RateHistory();
+  readonly day = new DayHistory();
   readonly #reader: AnnouncementReader;
   /** By instance, the least recently announced first. */
   readonly #records = new Map<string, ProcessRecord>();
@@ -146,7 +148,7 @@ export class ServiceDirectory {
     const record = this.#records.get(announcement.instance) ?? new ProcessRecord(announcement);
     if (this.#records.delete(announcement.instance)) this.#retainedBytes -= record.sizeBytes;
     const sizeBytes = value.byteLength + BYTES_PER_READ * readCount(announcement.handlers);
-    record.update(announcement, { nowMs, sizeBytes, isLive }, this.history);
+    record.update(announcement, { nowMs, sizeBytes, isLive }, this);
     this.#records.set(announcement.instance, record);
     this.#retainedBytes += record.sizeBytes;
     this.#firstSentAtMs = Math.min(this.#firstSentAtMs, record.seenAtMs);

@@ -110,6 +110,7 @@ function handler(value: unknown): AnnouncedHandler {
     channel: name(fields['channel'], 'channel'),
     ...optional(fields, 'group', name),
     contracts: list(fields['contracts'], 'contracts', name),
+    ...optional(fields, 'jobKinds', (kinds, field) => list(kinds, field, text)),
     state: oneOf(fields['state'], 'state', HANDLER_STATES),
     ...optional(fields, 'reason', text),
     ...optional(fields, 'notice', text),

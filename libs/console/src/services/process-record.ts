@@ -5,6 +5,7 @@ import type {
   AnnouncedSend,
   Announcement,
 } from '@trunkline/bus/engine';
+import type { DayHistory, Subject } from '../history/day-history.js';
 import type { Rate } from './api-types.js';
 import { OutcomeSum } from './outcomes.js';
 import type { RateHistory } from './rate-history.js';
@@ -22,6 +23,11 @@ const NEW_PROCESS_MS = 15_000;
 interface Interval {
   readonly durationMs: number;
   readonly counts: ReadonlyMap<string, { readonly total: number; readonly failures: number }>;
+}
+
+interface Histories {
+  readonly history: RateHistory;
+  readonly day: DayHistory;
 }
 
 /** How an announcement arrived. Times are those of the console's clock. */
@@ -79,7 +85,7 @@ export class ProcessRecord {
     return seconds === 0 ? undefined : { perSecond: total / seconds, failedPerSecond: failures / seconds };
   }
 
-  update(next: Announcement, { nowMs, sizeBytes, isLive }: Arrival, history: RateHistory): void {
+  update(next: Announcement, { nowMs, sizeBytes, isLive }: Arrival, histories: Histories): void {
     const isSameRun = this.readAtMs > 0 && next.startedAtMs === this.announcement.startedAtMs;
     const previous = isSameRun ? this.announcement : undefined;
     const durationMs = next.sentAtMs - (previous?.sentAtMs ?? next.startedAtMs);
@@ -88,7 +94,7 @@ export class ProcessRecord {
     if (isLive) this.#offsetsMs = [...this.#offsetsMs, nowMs - next.sentAtMs].slice(-OFFSET_SAMPLES);
     const sentAtMs = Math.min(nowMs, next.sentAtMs + (isLive ? Math.min(...this.#offsetsMs) : 0));
     if (durationMs >= 0 && (previous !== undefined || durationMs <= NEW_PROCESS_MS)) {
-      this.#count(previous, next, { durationMs: Math.max(1, durationMs), untilMs: sentAtMs }, history);
+      this.#count(previous, next, { durationMs: Math.max(1, durationMs), untilMs: sentAtMs }, histories);
     }
     if (next.status === 'up') this.#lastUp = { handlers: next.handlers, sizeBytes };
     const remembered = this.#lastUp ?? { handlers: this.announcement.handlers, sizeBytes: this.#sizeBytes };
@@ -106,13 +112,16 @@ export class ProcessRecord {
     previous: Announcement | undefined,
     next: Announcement,
     { durationMs, untilMs }: { readonly durationMs: number; readonly untilMs: number },
-    history: RateHistory,
+    { history, day }: Histories,
   ): void {
     const before = previous === undefined ? undefined : countersOf(previous);
     const counts = new Map<string, { total: number; failures: number }>();
+    const subjects = subjectsOf(next);
     for (const [series, readings] of countersOf(next)) {
       const increase = new OutcomeSum();
       readings.forEach((reading, index) => increase.add(OutcomeSum.between(before?.get(series)?.[index], reading)));
+      const subject = subjects.get(series);
+      if (subject !== undefined) day.addOutcomes(subject, increase, untilMs - durationMs, untilMs);
       if (increase.total === 0) continue;
       counts.set(series, { total: increase.total, failures: increase.failures });
       history.add(series, increase, untilMs - durationMs, untilMs);
@@ -130,4 +139,17 @@ function countersOf({ service, sends, handlers }: Announcement): ReadonlyMap<str
   for (const send of sends) add(sendSeries(service, send), send.outcomes);
   for (const handler of handlers) add(handlerSeries(service, handler), handler.attempts);
   return counters;
+}
+
+/** What each series measures. Workers measure a queue, callers a call, and responders a streaming call. */
+function subjectsOf({ service, sends, handlers }: Announcement): ReadonlyMap<string, Subject> {
+  const subjects = new Map<string, Subject>();
+  for (const send of sends)
+    if (send.kind === 'request') subjects.set(sendSeries(service, send), { kind: 'call', name: send.contract });
+  for (const handler of handlers) {
+    if (handler.kind === 'subscribe' || handler.kind === 'respond') continue;
+    const kind = handler.kind === 'work' ? 'queue' : 'call';
+    subjects.set(handlerSeries(service, handler), { kind, name: handler.channel });
+  }
+  return subjects;
 }

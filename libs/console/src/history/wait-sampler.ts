@@ -1,0 +1,54 @@
+import { asError, sleep } from '@trunkline/kernel';
+import type { ConsoleContext } from '../core/context.js';
+import type { Inventory } from '../inventory/inventory.js';
+import { sum } from '../inventory/source.js';
+import type { QueueStats } from '../queues/api-types.js';
+import type { ServiceDirectory } from '../services/directory.js';
+import { OutcomeSum } from '../services/outcomes.js';
+
+const INTERVAL_MS = 20_000;
+
+/** Records the waiting time of every queue until the console closes, whether or not it has a viewer. Never rejects. */
+export async function sampleWaits(
+  { clock, logger, signal }: ConsoleContext,
+  directory: ServiceDirectory,
+  inventory: Inventory,
+): Promise<void> {
+  await directory.ready();
+  await sleep(clock, INTERVAL_MS, signal);
+  while (!signal.aborted) {
+    try {
+      await recordWaits(clock, directory, inventory);
+    } catch (reason) {
+      // The charts show a gap, and the overview reports the cause.
+      logger.debug('the console cannot measure the waiting times of jobs', { error: asError(reason).message });
+    }
+    await sleep(clock, INTERVAL_MS, signal);
+  }
+}
+
+export async function recordWaits(
+  clock: ConsoleContext['clock'],
+  directory: ServiceDirectory,
+  inventory: Inventory,
+): Promise<void> {
+  const [{ queues, schedules }, { takenAtMs }] = await Promise.all([inventory.queues(), inventory.cluster()]);
+  const nowMs = clock.nowMs();
+  for (const stats of [...queues, ...schedules]) {
+    const { name, workers } = stats;
+    const running = workers === 0 ? 0 : sum(directory.handlers(name).map(({ handler }) => handler.inFlight));
+    const waitMs = longestWaitMs(stats, running, takenAtMs);
+    if (waitMs !== undefined) directory.day.addWait(name, waitMs, nowMs);
+    // No process reports on a queue without workers, but its throughput is known.
+    if (workers === 0) directory.day.addOutcomes({ kind: 'queue', name }, new OutcomeSum(), nowMs - 1, nowMs);
+  }
+}
+
+/** Only for a queue of the job store is it known which jobs wait. Otherwise the oldest unfinished one counts. */
+function longestWaitMs(stats: QueueStats, running: number, atMs: number): number | undefined {
+  const { unfinished, isStored, oldestWaiting, oldestAtMs } = stats;
+  if (unfinished === undefined) return undefined;
+  if (isStored === true && !('title' in stats)) return atMs - (oldestWaiting?.sinceMs ?? atMs);
+  if (unfinished <= running) return 0;
+  return oldestAtMs === undefined ? undefined : atMs - oldestAtMs;
+}
