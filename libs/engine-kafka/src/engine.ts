@@ -224,6 +224,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
       ...(settings.createTopics && { createsChannels: true }),
       negotiates: true,
       retriableStart: true,
+      insertsDeliveries: true,
       runtime: nodeRuntime,
       shutdownStarted: () => this.#running?.outages.shutdownStarted(),
       admin: {

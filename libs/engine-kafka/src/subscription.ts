@@ -87,6 +87,7 @@ export class KafkaSubscription implements Subscription {
       finishing: options.isRequests === true ? options.finishing : undefined,
       requeue: this.#handover?.requeue,
       preferred: options.preferred ?? [],
+      assigned: options.assigned,
       skipsInheritedDelays: options.skipsInheritedDelays,
       clock: cluster.ports.clock,
       deliver: crashTracker === undefined ? run : (delivery) => crashTracker.deliver(delivery),

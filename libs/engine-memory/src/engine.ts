@@ -59,6 +59,7 @@ export class MemoryEngine extends EngineWithAliases implements BusEngine {
       listChannels: async () => store.listChannels(),
       hasChannel: async (channel) => store.has(channel),
       createsChannels: true,
+      insertsDeliveries: true,
       runtime: nodeRuntime,
       admin: {
         inspect: async () => inspectStore(store),

@@ -47,6 +47,7 @@ export class MemorySubscription implements Subscription, Member {
       order,
       concurrency,
       preferred: options.preferred ?? [],
+      assigned: options.assigned,
       skipsInheritedDelays: options.skipsInheritedDelays,
       clock: settings.clock,
       deliver,

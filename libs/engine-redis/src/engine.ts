@@ -117,6 +117,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       hasChannel: (channel) => this.#withContext((context) => hasChannel(context, channel)),
       createsChannels: true,
       retriableStart: true,
+      insertsDeliveries: true,
       runtime: nodeRuntime,
       shutdownStarted: () => this.#running?.outages.shutdownStarted(),
       admin: {

@@ -49,6 +49,7 @@ export class RedisSubscription implements Subscription {
       order,
       concurrency,
       preferred: options.preferred ?? [],
+      assigned: options.assigned,
       clock: context.settings.clock,
       deliver,
       mayStart: (channel, partition) => this.#group?.mayStart(channel, partition) ?? true,

@@ -5,6 +5,7 @@ import type { Queue, Topic } from '../core/contract.js';
 import { decodePayload } from '../core/decoding.js';
 import type { HistoryPoint } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
+import { HEADER } from '../core/headers.js';
 import { typeName } from '../core/input-types.js';
 import { isJobKind, kindInHeaders, payloadCodec } from '../core/job-kinds.js';
 import { isInternalRecord } from '../core/job-names.js';
@@ -59,6 +60,8 @@ export async function* decodedHistory<T, In>(
   for (const { channel } of specs) {
     for await (const delivery of readHistory(deps, channel, mode)) {
       if (contract.kind === 'queue' && isInternalRecord(delivery.headers)) continue;
+      // Earlier releases wrote a redriven event to its topic again.
+      if (contract.kind === 'topic' && delivery.headers.has(HEADER.forGroup)) continue;
       const isTombstone = delivery.value === null && contract.kind === 'topic' && contract.tombstones;
       const kind = hasKinds ? kindInHeaders(delivery.headers) : '';
       if (isJobKind(contract) && kind !== contract.kindName) continue;

@@ -1,10 +1,11 @@
+import { deadLetterSpec } from '../consume/dead-letter-writer.js';
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { sharedChannels } from '../core/shared-channels.js';
 import type { SendBatcher } from '../send/send-batcher.js';
-import { eventRecord, noticeRecord, redriveSpec } from '../topics/redrives/records.js';
+import { barrierRecord, eventRecord, noticeRecord, redriveSpec } from '../redrives/records.js';
 import type { DeadLetter } from './dead-letter.js';
 
 export interface EventRedriveDependencies extends Pick<BusContext, 'engine' | 'shared'> {
@@ -18,7 +19,7 @@ export interface RedrivenLetter {
   readonly message: OutgoingMessage;
 }
 
-/** Gives dead-lettered events back to the subscribers of one group, through `<group>.redrive`. */
+/** Gives dead-lettered events back to the subscribers of one group, through `<group>.tl-retry`. */
 export class EventRedrive {
   readonly #spec: ChannelSpec;
   #isAnnounced = false;
@@ -48,7 +49,9 @@ export class EventRedrive {
   async #announce(): Promise<void> {
     if (this.#isAnnounced) return;
     const { engine, shared } = this.deps;
-    await this.#write(this.#spec);
+    await this.#checkSubscribers();
+    // A redrive that may not write its events must not make the subscribers read the channel.
+    await this.#write(this.#spec, barrierRecord(this.#spec.channel, 'redrive'));
     await this.#write(shared.pauses, noticeRecord(shared.pauses.channel, this.group));
     // The group's service may have another `sharedTopicPrefix` than the tool that redrives.
     const suffix = sharedChannels().pauses.channel;
@@ -59,11 +62,19 @@ export class EventRedrive {
     this.#isAnnounced = true;
   }
 
-  /** Without a message, it only creates the channel. */
-  async #write(spec: ChannelSpec, message?: OutgoingMessage): Promise<void> {
+  async #checkSubscribers(): Promise<void> {
+    const [{ group }, { channel }] = [this, this.#spec];
+    const { deniedSubscribers } = this.deps.engine.capabilities.admin ?? {};
+    const denied = (await deniedSubscribers?.({ group, deadLetters: deadLetterSpec(group).channel, channel })) ?? [];
+    if (denied.length === 0) return;
+    const advice = `allow ${denied.join(', ')} Read and Write on the topic ${channel}, or apply the service's plan again`;
+    throw new TrunklineError('ENGINE_REFUSED', `${group}: its subscribers may not receive redriven events; ${advice}`);
+  }
+
+  async #write(spec: ChannelSpec, message: OutgoingMessage): Promise<void> {
     try {
       await this.deps.channels.create([spec]);
-      if (message !== undefined) await this.deps.batcher.send(message);
+      await this.deps.batcher.send(message);
     } catch (cause) {
       if (!isRefusal(cause)) throw cause;
       const [own, pauses] = [this.#spec.channel, this.deps.shared.pauses.channel];

@@ -7,6 +7,7 @@ import type {
   SubscriptionMode,
   SubscriptionOptions,
 } from '../core/engine.js';
+import type { GroupRedrives } from '../redrives/group-redrives.js';
 import type { SourceChoice } from './delivery-source.js';
 import type { HandlerLimits } from './handler-limits.js';
 import type { SharedLease } from './shared-lease.js';
@@ -53,6 +54,8 @@ export interface ConsumerSpec {
   readonly channels: readonly ChannelSpec[];
   /** The channel that it writes. If `channels` lacks it, the first dead letter creates it. */
   readonly deadLetters?: ChannelSpec;
+  /** For a subscriber. */
+  readonly redrives?: GroupRedrives | undefined;
   /** The group of its global rate or concurrency limit. */
   readonly permitGroup?: string;
   /** Calls whose cancellations it needs. */

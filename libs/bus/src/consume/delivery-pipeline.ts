@@ -14,6 +14,7 @@ import type { HandledBy } from '../core/observer.js';
 import { type HandlerRetryPolicy, exponential, retryDelayMs } from '../core/retry.js';
 import { caught } from '../core/thrown-value.js';
 import { isHandlerTimeout } from '../core/timeouts.js';
+import { RedrivenEvent } from '../redrives/redriven-event.js';
 import type { DeadLetterWriter, FinalFailure } from './dead-letter-writer.js';
 import type { DeliveryTracker } from './delivery-tracker.js';
 import type { ExpiryNotices } from './expiry-notices.js';
@@ -152,6 +153,7 @@ export class DeliveryPipeline {
     }
     postponement ??= consumer.breaker?.admit(delivery);
     if (postponement !== undefined) throw postponement;
+    if (delivery.insertion instanceof RedrivenEvent) await delivery.insertion.starting(delivery);
     if (crashes > 0 || delivery.repeatReason !== undefined) this.#reportRepeat(message, consumer);
     const startedMs = this.#deps.clock.monotonicMs();
     try {
@@ -218,7 +220,7 @@ export class DeliveryPipeline {
     return new RetryLater(retryDelayMs(OUTAGE_BACKOFF, delivery.attempt, this.#deps.random), cause.message, { cause });
   }
 
-  /** Whether it was redriven for another group. */
+  /** Whether it is a copy that was redriven through the topic for another group. */
   #isForOtherGroup({ headers }: Delivery): boolean {
     const group = headers.get(HEADER.forGroup);
     return group !== undefined && !equalsAscii(group, this.#options.deadLetters.group);

@@ -1,4 +1,4 @@
-import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { backoffDelayMs, fromUtf8, sleep, utf8 } from '@trunkline/kernel';
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import { lacksFeature } from '../core/deprecated-port/missing-features.js';
@@ -8,7 +8,9 @@ import { type LimitRecord, decodeLimitRecord } from '../core/group-limits.js';
 import { HEADER, parseReplyTo } from '../core/headers.js';
 import { type LogPosition, isNewer } from '../core/log-position.js';
 import { equalsAscii } from '../core/message.js';
+import { errorMessage } from '../core/thrown-value.js';
 import { readHistory } from '../engine-kit/read-history.js';
+import { groupOfNotice } from '../redrives/records.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import type { HandlerConsumer } from './handler-consumer.js';
 import { StoredLimits } from './stored-limits.js';
@@ -19,6 +21,7 @@ export const PAUSED = utf8('paused');
 /** The number of groups remembered for handlers that are registered later. The oldest is dropped first. */
 const GROUPS_MAX = 10_000;
 const GROUP_BYTES_MAX = 249;
+const LISTEN_BACKOFF = { initialMs: 1_000, maxMs: 60_000 };
 
 /** The latest state of a group. */
 interface PauseState extends LogPosition {
@@ -32,11 +35,15 @@ interface PauseDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logge
 
 /**
  * Pauses, resumes and limits this process's handlers when any process does that to their group. It also reads the stored
- * states, so that they survive restarts.
+ * states, so that they survive restarts. The same channel notifies subscribers that their group has a redrive channel.
  */
 export class GroupPauses {
   readonly #groups = new Map<string, PauseState>();
   readonly #limits = new StoredLimits();
+  readonly #redriven = new Set<string>();
+  readonly #closed = new AbortController();
+  /** Broadcast subscribers need the channel only for redrives, so they run without it. */
+  #need: 'none' | 'optional' | 'required' = 'none';
   #subscription: Subscription | undefined;
   #listening: Promise<void> | undefined;
 
@@ -53,23 +60,45 @@ export class GroupPauses {
   /** Applies their group's state to consumers that are about to start. Broadcast consumers have no group. */
   async apply(consumers: readonly HandlerConsumer[]): Promise<void> {
     const inGroups = consumers.filter((consumer) => groupOf(consumer) !== undefined);
-    if (inGroups.length === 0) return;
+    const redrives = consumers.flatMap(({ spec }) => spec.redrives ?? []);
+    for (const each of redrives) if (this.#redriven.has(each.group)) each.open(false);
+    if (inGroups.length === 0) {
+      const isWanted = redrives.length > 0 && this.deps.engine.capabilities.insertsDeliveries === true;
+      if (isWanted && this.#need === 'none') void this.#listenInBackground();
+      return;
+    }
+    this.#need = 'required';
     this.#listening ??= this.#listen();
     await this.#listening;
     for (const consumer of inGroups) this.#applyTo(consumer, groupOf(consumer)!);
   }
 
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
-    return this.#subscription?.status() ?? { state: 'running' };
+    return (this.#need === 'required' ? this.#subscription?.status() : undefined) ?? { state: 'running' };
   }
 
   async close(): Promise<void> {
+    this.#closed.abort();
     await this.#subscription?.close(0);
   }
 
   #applyTo(consumer: HandlerConsumer, group: string): void {
     consumer.setGroupLimits(this.#limits.of(group));
     consumer.setGroupPaused(this.#groups.get(group)?.isPaused ?? false);
+  }
+
+  async #listenInBackground(): Promise<void> {
+    const [{ clock, logger, shared }, { signal }] = [this.deps, this.#closed];
+    this.#need = 'optional';
+    for (let failures = 1; !signal.aborted; failures++) {
+      try {
+        return await (this.#listening ??= this.#listen());
+      } catch (reason) {
+        const text = `broadcast subscribers receive no redriven events until this service can read ${shared.pauses.channel}`;
+        if (failures === 1 && !signal.aborted) logger.warn(text, { error: errorMessage(reason) });
+      }
+      await sleep(clock, backoffDelayMs(LISTEN_BACKOFF, failures), signal);
+    }
   }
 
   async #listen(): Promise<void> {
@@ -86,11 +115,12 @@ export class GroupPauses {
           isQuiet: true,
           recreated: () => this.#reset(),
         },
-        (delivery) => this.#receive(delivery),
+        (delivery) => this.#receive(delivery, true),
       );
+      if (this.#closed.signal.aborted) return await this.#subscription.close(0);
       if (lacksFeature(engine, 'replay')) return;
       for await (const delivery of readHistory(this.deps, shared.pauses.channel, { catchUp: true }))
-        await this.#receive(delivery);
+        await this.#receive(delivery, false);
     } catch (reason) {
       const subscription = this.#subscription;
       this.#subscription = undefined;
@@ -100,11 +130,13 @@ export class GroupPauses {
     }
   }
 
-  #receive({ key, value, offset, epoch = 0, headers }: Delivery): Promise<void> {
+  #receive({ key, value, offset, epoch = 0, headers }: Delivery, isNew: boolean): Promise<void> {
     const limit = decodeLimitRecord(key, value);
     if (limit !== undefined) return this.#receiveLimit(limit, { offset, epoch });
     if (key === null || key.byteLength > GROUP_BYTES_MAX) return DONE;
     const group = fromUtf8(key);
+    const redriven = groupOfNotice(group);
+    if (redriven !== undefined) return value === null ? DONE : this.#receiveNotice(redriven, isNew);
     // Stored states are read while new ones arrive, so an older one may come second.
     if (!isNewer({ offset, epoch }, this.#groups.get(group))) return DONE;
     const isPaused = value !== null;
@@ -114,6 +146,14 @@ export class GroupPauses {
       if (isMember) consumer.setGroupPaused(isPaused);
       if (isMember ? consumer.isDrained : isCountedWith(consumer, headers)) this.#reportDrained(headers);
     }
+    return DONE;
+  }
+
+  #receiveNotice(group: string, isNew: boolean): Promise<void> {
+    this.#redriven.add(group);
+    const [oldest = group] = this.#redriven;
+    if (this.#redriven.size > GROUPS_MAX) this.#redriven.delete(oldest);
+    for (const { spec } of this.consumers()) if (spec.redrives?.group === group) spec.redrives.open(isNew);
     return DONE;
   }
 

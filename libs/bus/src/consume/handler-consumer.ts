@@ -406,6 +406,7 @@ export class HandlerConsumer implements RegisteredHandler {
         ...(finishing !== undefined && { finishing }),
         ...(this.spec.route !== undefined && { isRequests: true }),
         ...(this.spec.recreated !== undefined && { recreated: this.spec.recreated }),
+        ...(this.spec.redrives !== undefined && { assigned: this.spec.redrives.assigned }),
         ...(this.spec.resumed !== undefined && { resumed: this.spec.resumed }),
       };
       const options = transactional ? { ...base, transactional } : base;

@@ -6,8 +6,9 @@ import type { BusContext } from '../core/context.js';
 import { type Topic, groupName } from '../core/contract.js';
 import type { Batched, SubscribeOptions } from '../core/handler-options.js';
 import { handlerRetryPolicy } from '../core/retry.js';
+import { GroupRedrives } from '../redrives/group-redrives.js';
 
-export type SubscriberDependencies = RetryingConsumerDependencies & Pick<BusContext, 'service' | 'retry'>;
+export type SubscriberDependencies = RetryingConsumerDependencies & Pick<BusContext, 'service' | 'retry' | 'uniqueId'>;
 
 /** Creates the consumer of a topic. Each group receives every message; with `broadcast`, each process does. */
 export function createSubscriber(
@@ -30,6 +31,7 @@ export function createSubscriber(
     handler,
     options,
     limits,
+    redrives: new GroupRedrives(deps, topic.name, group, broadcast),
   });
 }
 

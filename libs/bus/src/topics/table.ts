@@ -7,6 +7,7 @@ import { lacksFeature } from '../core/deprecated-port/missing-features.js';
 import type { Delivery } from '../core/engine.js';
 import { TrunklineError, isStoreUnavailable, unsupportedFeature } from '../core/error.js';
 import type { RegisteredHandler } from '../core/handler-options.js';
+import { HEADER } from '../core/headers.js';
 import { type LogPosition, isNewer, positionOf } from '../core/log-position.js';
 import { errorMessage } from '../core/thrown-value.js';
 import { readHistory } from '../engine-kit/read-history.js';
@@ -150,7 +151,8 @@ export class Table<T> {
 
   async #apply(delivery: Delivery): Promise<void> {
     const generation = this.#generation;
-    if (delivery.key === null) return;
+    // A redriven copy, which earlier releases wrote to the topic, is older than its position suggests.
+    if (delivery.key === null || delivery.headers.has(HEADER.forGroup)) return;
     const key = fromUtf8(delivery.key);
     let value: T | null = null;
     try {

@@ -34,6 +34,11 @@ export class HandlerTransaction implements DeliveryTransaction {
   async publish(messages: readonly OutgoingMessage[]): Promise<void> {
     this.#checkOpen();
     if (this.own === undefined && this.#buffer(messages)) return;
+    await this.sendAlone(messages);
+  }
+
+  /** Sends the buffer and these messages in a transaction of its own, and resolves with that transaction's producer. */
+  async sendAlone(messages: readonly OutgoingMessage[]): Promise<Producer> {
     const sends = [...this.sends.splice(0), ...messages];
     this.own ??= this.begin();
     try {
@@ -42,6 +47,7 @@ export class HandlerTransaction implements DeliveryTransaction {
       throw asTrunklineError(reason);
     }
     for (const message of messages) this.accepted.add(message);
+    return await this.own;
   }
 
   async restart(): Promise<void> {

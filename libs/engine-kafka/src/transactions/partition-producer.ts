@@ -95,7 +95,7 @@ export class PartitionProducer {
    * coordinator complete it one way or the other, and the group's offset then shows which. It rejects only when the
    * partition is revoked.
    */
-  async recover(reason: unknown, offset: number): Promise<boolean> {
+  async recover(reason: unknown, offset: number | undefined): Promise<boolean> {
     // The broker has a lower metadata limit than Kafka's default. The offsets matter more.
     if (reason instanceof KafkaError && reason.is('OFFSET_METADATA_TOO_LARGE')) this.#withMetadata = false;
     await this.discard();

@@ -69,7 +69,8 @@ export class PartitionTransactions {
   async run(delivery: Delivery, deliver: Deliver): Promise<void> {
     if (this.#stopped !== undefined || this.#isRereading) throw revokedError();
     this.#dismissRunning();
-    const handled = this.#handled.get(delivery.offset);
+    const isInserted = delivery.insertion !== undefined;
+    const handled = isInserted ? undefined : this.#handled.get(delivery.offset);
     if (handled !== undefined) {
       this.#handled.delete(delivery.offset);
       this.#add(handled);
@@ -82,7 +83,7 @@ export class PartitionTransactions {
     try {
       await deliver({ ...delivery, transaction });
       transaction.end();
-      await this.#succeeded(delivery, transaction);
+      await (isInserted ? this.#commitInserted(transaction) : this.#succeeded(delivery, transaction));
       if (transaction.isAwaited) await transaction.reportOutcome(true);
     } catch (reason) {
       transaction.end();
@@ -149,6 +150,21 @@ export class PartitionTransactions {
   }
 
   /**
+   * It commits the unchanged offset, so that the coordinator fences a former member. That offset cannot show whether a
+   * failed commit took effect, so the delivery is rejected, and whoever inserted it finds out.
+   */
+  async #commitInserted(transaction: HandlerTransaction): Promise<void> {
+    const producer = await transaction.sendAlone([]);
+    this.#checkRunning(transaction);
+    try {
+      await this.#producer.commit(producer, this.#offset);
+    } catch (reason) {
+      await this.#producer.recover(reason, undefined);
+      throw asTrunklineError(reason);
+    }
+  }
+
+  /**
    * Records the attempt and due time in the commit metadata for the next owner. That commit is transactional too: a
    * delayed plain commit could move the offset back after a successful attempt.
    */
@@ -158,7 +174,8 @@ export class PartitionTransactions {
     if (this.#running !== transaction) return;
     await producer?.abortTransaction().catch(() => this.#producer.discard());
     if (this.#running !== transaction || !(reason instanceof RedeliverAfter) || reason.until !== undefined) return;
-    const { offset, attempt } = delivery;
+    const { offset, attempt, insertion } = delivery;
+    if (insertion !== undefined) return;
     const failures = reason.failures ?? delivery.failures;
     const retry = { offset, attempt: attempt + 1, dueMs: failedMs + reason.delayMs, ...(failures && { failures }) };
     this.#add({ offset, sends: [], bytes: 0, retry });

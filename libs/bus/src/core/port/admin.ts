@@ -3,7 +3,7 @@ import type { PlannedResources } from '../resources.js';
 import type { ChannelSpec, PartitionRange, TimeRange } from './channels.js';
 import type { SubscriptionMode, SubscriptionOptions } from './subscriptions.js';
 
-/** The operations that only tools need, such as the CLI and the console. A running bus calls none of them. */
+/** The operations that only tools need, such as the CLI and the console. A bus calls them only for redrives. */
 export interface EngineAdmin {
   /** Translates what a bus does into topics, groups and ACLs. It needs no connection. */
   readonly plan?: (
@@ -19,6 +19,13 @@ export interface EngineAdmin {
    * channel does not exist; it is never created. The console needs it to read the newest messages first.
    */
   readonly offsetRanges?: (channel: string, times?: TimeRange) => Promise<readonly PartitionRange[]>;
+  /**
+   * The principals that the ACLs show to be subscribers of `group`, but do not allow to both read and write `channel`.
+   * Empty if the ACLs cannot be read.
+   */
+  readonly deniedSubscribers?: (
+    names: Readonly<Record<'group' | 'deadLetters' | 'channel', string>>,
+  ) => Promise<readonly string[]>;
   /**
    * Moves a group that owns partitions to leases. Its unfinished messages are delivered, and its finished ones are not.
    * Rejects while the group has members. It may be called again after a failure.

@@ -1,5 +1,5 @@
 import type { TenantDefaults } from '@trunkline/jobs';
-import type { Delivery } from './messages.js';
+import type { Delivery, OwnedPartition } from './messages.js';
 
 export type SubscriptionMode =
   | { readonly kind: 'group'; readonly group: string } // Each message goes to one member.
@@ -60,6 +60,8 @@ export interface SubscriptionOptions {
   readonly preferred?: readonly string[];
   /** Where a group without a committed offset starts. */
   readonly from: 'earliest' | 'latest';
+  /** With `insertsDeliveries`: called for each partition that it starts to read. Do not insert during the call. */
+  readonly assigned?: ((partition: OwnedPartition) => void) | undefined;
   /** Called when a partition is revoked while deliveries are running. Its next owner receives those messages again. */
   readonly lost?: (channel: string, partition: number) => void;
   /** Called when this member loses the lease of a message that is running, or that waits here for a retry. Its result is

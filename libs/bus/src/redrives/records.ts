@@ -1,7 +1,7 @@
 import { EMPTY_BYTES, fromUtf8, utf8 } from '@trunkline/kernel';
-import type { DeadLetter } from '../../admin/dead-letter.js';
-import type { ChannelSpec, Delivery, Failures, OutgoingMessage } from '../../core/engine.js';
-import { HEADER, headerNumber } from '../../core/headers.js';
+import type { DeadLetter } from '../admin/dead-letter.js';
+import type { ChannelSpec, Delivery, Failures, OutgoingMessage } from '../core/engine.js';
+import { HEADER, headerNumber } from '../core/headers.js';
 
 /** What the next owner of its partition must know about an unfinished event. */
 export interface RunState {
@@ -14,18 +14,27 @@ export interface RunState {
   readonly dueMs?: number | undefined;
 }
 
-/** A record of `<group>.redrive`. Its key is `<kind>/<id>`, and a tombstone of an `event` means that it is finished. */
+/** A record of `<group>.tl-retry`. Its key is `<kind>/<id>`, and a tombstone of an `event` means that it is finished. */
 export interface RecordKey {
   readonly kind: 'event' | 'run' | 'barrier';
   readonly id: string;
 }
 
+/** The topic patterns of every release skip channels that end in `.tl-<word>`. */
+const REDRIVE_SUFFIX = '.tl-retry';
 const ORIGIN_KEY = 'tl-origin-key';
 const ORIGIN_TOMBSTONE = 'tl-origin-tombstone';
 const RUN_ATTEMPT = 'tl-run-attempt';
 const RUN_CRASHES = 'tl-run-crashes';
 const RUN_DUE = 'tl-run-due';
-const ENVELOPE = [ORIGIN_KEY, ORIGIN_TOMBSTONE, HEADER.originPartition, HEADER.originOffset, HEADER.originTimestamp];
+const ENVELOPE = [
+  ORIGIN_KEY,
+  ORIGIN_TOMBSTONE,
+  HEADER.originChannel,
+  HEADER.originPartition,
+  HEADER.originOffset,
+  HEADER.originTimestamp,
+];
 const BROADCAST_RETENTION_MS = 365 * 86_400_000;
 /** No group name contains a slash, so earlier releases read such a key as the pause of a group that cannot exist. */
 const NOTICE_SUFFIX = '/redrive';
@@ -35,8 +44,13 @@ const NOTICE_SUFFIX = '/redrive';
  * is not compacted, because its other processes still need an event that the first one has finished.
  */
 export function redriveSpec(group: string): ChannelSpec {
-  const spec = { channel: `${group}.redrive`, partitions: 1, ignoresSizeLimit: true };
+  const spec = { channel: group + REDRIVE_SUFFIX, partitions: 1, ignoresSizeLimit: true, isInternal: true };
   return group.endsWith('.broadcast') ? { ...spec, retentionMs: BROADCAST_RETENTION_MS } : { ...spec, compact: true };
+}
+
+/** The group that a channel holds the redriven events of, if any. */
+export function groupOfRedriveChannel(channel: string): string | undefined {
+  return channel.endsWith(REDRIVE_SUFFIX) ? channel.slice(0, -REDRIVE_SUFFIX.length) : undefined;
 }
 
 /** The record in a channel of pauses that says that a group has a redrive channel. */
@@ -49,11 +63,21 @@ export function groupOfNotice(key: string): string | undefined {
   return key.endsWith(NOTICE_SUFFIX) ? key.slice(0, -NOTICE_SUFFIX.length) : undefined;
 }
 
-export function record(channel: string, { kind, id }: RecordKey, value: Uint8Array | null): OutgoingMessage {
-  return { channel, key: utf8(`${kind}/${id}`), value, headers: new Map() };
+/** The tombstones of a finished event. */
+export function finishRecords(channel: string, id: string): readonly OutgoingMessage[] {
+  return [record(channel, { kind: 'event', id }, null), record(channel, { kind: 'run', id }, null)];
 }
 
-export function keyOfRecord({ key }: Delivery): RecordKey | undefined {
+/** A record that means nothing except to its writer. It is a tombstone, so compaction removes it, but not before it is read. */
+export function barrierRecord(channel: string, id: string): OutgoingMessage {
+  return record(channel, { kind: 'barrier', id }, null);
+}
+
+function record(channel: string, { kind, id }: RecordKey, value: Uint8Array | null): OutgoingMessage {
+  return { channel, partition: 0, key: utf8(`${kind}/${id}`), value, headers: new Map() };
+}
+
+export function redriveRecordKey({ key }: Delivery): RecordKey | undefined {
   const [, kind, id = ''] = /^(event|run|barrier)\/(.{1,100})$/.exec(key === null ? '' : fromUtf8(key)) ?? [];
   return kind === undefined ? undefined : { kind: kind as RecordKey['kind'], id };
 }
@@ -64,6 +88,7 @@ export function eventRecord(channel: string, letter: DeadLetter, message: Outgoi
   for (const name of ENVELOPE) headers.delete(name);
   if (message.key !== undefined) headers.set(ORIGIN_KEY, message.key);
   if (message.value === null) headers.set(ORIGIN_TOMBSTONE, utf8('1'));
+  headers.set(HEADER.originChannel, utf8(letter.origin.channel)); // Only for tools that display the record.
   setNumber(headers, HEADER.originPartition, letter.origin.partition);
   setNumber(headers, HEADER.originOffset, letter.origin.offset);
   setNumber(headers, HEADER.originTimestamp, headerNumber(letter.headers, HEADER.originTimestamp));
