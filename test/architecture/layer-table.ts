@@ -116,6 +116,7 @@ export const BUS_FOLDERS = [
   'engine-kit',
   'telemetry',
   'send',
+  'redrives',
   'consume',
   'topics',
   'queues',

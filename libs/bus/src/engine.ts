@@ -1,4 +1,5 @@
 // `@trunkline/bus/engine`: the engine port, and the building blocks that engines share.
+export { groupOfRedriveChannel, redriveRecordKey } from './redrives/records.js';
 export { busTopics, topicOfGroup } from './admin/bus-topics.js';
 export { DEFAULT_MAX_REDRIVES, deadLetterChannels } from './admin/dead-letter-box.js';
 export { highChannel } from './core/channels.js';
@@ -93,7 +94,7 @@ export type {
 } from './engine-kit/leases/lease-source.js';
 export { type LeaseDispatcherOptions, LeaseDispatcher } from './engine-kit/leases/lease-dispatcher.js';
 export type { LeaseOperation } from './engine-kit/leases/store-call.js';
-export type { ListedChannel, PartitionRange, TimeRange } from './core/engine.js';
+export type { ListedChannel, OwnedPartition, PartitionRange, TimeRange } from './core/engine.js';
 export { fnv1a } from './engine-kit/partition-queue.js';
 export type { OffsetRange, PendingRetry, Progress } from './engine-kit/progress.js';
 export { type InboxPartitionOptions, InboxPartition } from './engine-kit/inbox-partition.js';

@@ -43,6 +43,7 @@ import { countUnroutedMembers } from './calls/unrouted-members.js';
 import { Channels } from './channels.js';
 import { isVisibleTopic } from './missing-topics.js';
 import { offsetRanges } from './offset-ranges.js';
+import { deniedSubscribers } from './denied-subscribers.js';
 import { asTrunklineError } from './errors.js';
 import { MAX_NOTE_BYTES, readNote, writeNote } from './group-notes.js';
 import { countLag, countMembers, hasPosition, oldestUnfinished } from './group-stats.js';
@@ -232,6 +233,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
         plansJobStore: ({ brokerType }) => brokerType === 'trunkline' && settings.jobStore,
         offsetRanges: async (channel, times = {}) =>
           await offsetRanges(this.#requireRunning().client.cluster, channel, times),
+        deniedSubscribers: (names) => this.#withAdmin((_, admin) => deniedSubscribers(admin, names)),
         // A group moves with all its topics. Brokers other than Trunkline's reject that with `UNSUPPORTED`.
         migrateToLeases: (_, group) => this.#withAdmin((cluster, admin) => migrateToLeases(cluster, admin, group)),
         migrateToPartitions: (_, group) =>

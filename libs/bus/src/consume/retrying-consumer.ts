@@ -11,6 +11,8 @@ import { labelOf } from '../core/job-kinds.js';
 import type { HandledBy } from '../core/observer.js';
 import type { HandlerRetryPolicy } from '../core/retry.js';
 import { type RunTimes, checkedRunTimes } from '../core/run-times.js';
+import type { GroupRedrives } from '../redrives/group-redrives.js';
+import { withRedrives } from '../redrives/redriven-event.js';
 import { BatchCollector } from './batches.js';
 import { breakerPolicy } from './breaker-policy.js';
 import { CircuitBreaker } from './circuit-breaker.js';
@@ -53,6 +55,8 @@ export interface ConsumerDefinition extends HandlerDefinition {
     | undefined;
   /** For a worker. Default: the engine's `subscribe`. */
   readonly source?: SourceChoice;
+  /** For a subscriber. */
+  readonly redrives?: GroupRedrives;
   /** Default: limits of its own. */
   readonly limits?: SharedLimits | undefined;
 }
@@ -61,7 +65,7 @@ export type RetryingConsumerDependencies = ConsumerDependencies & PipelineDepend
 
 /** Creates a consumer whose failed messages are retried and then dead-lettered. */
 export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec: ConsumerDefinition): HandlerConsumer {
-  const { kind, contract, tombstones, mode, group, retry, options, source } = spec;
+  const { kind, contract, tombstones, mode, group, retry, options, source, redrives } = spec;
   const name = `${kind} ${contract.name}`;
   const order = checkedOrder(deps, name, spec);
   const by = { kind, channel: contract.name, group: mode.kind === 'group' ? group : undefined };
@@ -114,18 +118,21 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
         return isDeferred === true ? own : [...own, deadLetterSpec(group)];
       },
       source,
+      redrives,
       deadLetters: deadLetterSpec(group),
       ...(limits.permitGroup !== undefined && { permitGroup: limits.permitGroup }),
       prepare: limits.checkFeatures,
     },
-    (delivery) =>
-      source?.current?.divert?.(delivery, consumer) ??
-      limits.permits?.run(delivery, () => pipeline.deliver(delivery, consumer)) ??
-      pipeline.deliver(delivery, consumer),
+    withRedrives(
+      (delivery) =>
+        source?.current?.divert?.(delivery, consumer) ??
+        limits.permits?.run(delivery, () => pipeline.deliver(delivery, consumer)) ??
+        pipeline.deliver(delivery, consumer),
+    ),
   );
-  for (const limit of [timeout, limits]) consumer.blockers.watch(limit?.problem);
+  for (const each of [timeout, limits, redrives]) consumer.blockers.watch(each?.problem);
   consumer.blockers.watch(() => commits()?.problem());
-  for (const each of [limits, breaker]) consumer.onClose(() => each?.close());
+  for (const each of [limits, breaker, redrives]) consumer.onClose(() => each?.close());
   consumer.onClose(() => commits()?.close());
   consumer.breaker = breaker;
   return consumer;

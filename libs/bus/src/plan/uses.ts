@@ -12,6 +12,7 @@ import { delayLogSpec, forwarderSubscription } from '../log-store/delays/delay-l
 import type { Delays } from '../log-store/delays/delays.js';
 import type { AnyQueue } from '../queues/queue-store.js';
 import { type StoreSelector, schedulesChannel } from '../queues/store-selector.js';
+import { redriveSpec } from '../redrives/records.js';
 import type { TelemetrySettings } from '../telemetry/telemetry-options.js';
 import type { Declarations } from './declarations.js';
 
@@ -49,6 +50,11 @@ export function useSources(
  * function that the running bus uses for it.
  */
 export function usesOf(sources: UseSources): ResourceUse[] {
+  return [...essentialUses(sources), ...redriveUses(sources)];
+}
+
+/** The uses without which a bus does not start. */
+function essentialUses(sources: UseSources): ResourceUse[] {
   const { consumers, declarations } = sources;
   return [
     ...consumers.flatMap((spec) => handlerUses(sources, spec)),
@@ -56,6 +62,17 @@ export function usesOf(sources: UseSources): ResourceUse[] {
     ...declarations.reads.flatMap((contract) => readerUses(sources, contract)),
     ...[...declarations.manages].flatMap(([group, contract]) => managerUses(sources, group, contract)),
   ];
+}
+
+/** What redriven events need. An installation that was planned by an earlier release lacks it. */
+function redriveUses({ consumers, declarations, shared }: UseSources): ResourceUse[] {
+  const subscribers = consumers.flatMap(({ name: by, redrives }): ResourceUse[] => {
+    if (redrives === undefined) return [];
+    const own = (['read', 'write'] as const).map((kind) => ({ by, kind, spec: redrives.spec, isOnDemand: true }));
+    return [...own, ...reads(by, [shared.pauses])];
+  });
+  const managed = [...declarations.manages].filter(([, { kind }]) => kind === 'topic');
+  return [...subscribers, ...managed.flatMap(([group]) => writes(`manage ${group}`, [redriveSpec(group)]))];
 }
 
 /** The uses that a bus can do without. */
@@ -77,7 +94,7 @@ export function queuesAtStart({ engine, declarations }: UseSources): AnyQueue[] 
 export function channelsAtStart(sources: UseSources): ChannelSpec[] {
   const { engine, declarations } = sources;
   if (engine.capabilities.createsChannels) return declarations.sends.flatMap((each) => channelsUsed(sources, each));
-  return usesOf(sources).flatMap((use) => ('spec' in use ? [use.spec] : []));
+  return essentialUses(sources).flatMap((use) => ('spec' in use ? [use.spec] : []));
 }
 
 /** A queue of the engine's job store has one channel, and the schedules of a service share one. */
@@ -201,7 +218,10 @@ function managerUses(sources: UseSources, group: string, contract: Contract): Re
   else if (isTracked(contract)) uses.push({ by, kind: 'purge', group }, ...contractUses(sources, by, 'read', contract));
   if (isCall(contract)) return uses;
   const { letters, markers } = deadLetterChannels(group);
-  const redrives = [...writes(by, [markers]), ...contractUses(sources, by, 'write', contract)];
+  const redrives = [
+    ...writes(by, [markers]),
+    ...(contract.kind === 'queue' ? contractUses(sources, by, 'write', contract) : []),
+  ];
   return [...uses, ...reads(by, [letters, markers]), ...redrives];
 }
 

@@ -1,5 +1,4 @@
 import { EMPTY_BYTES, fromUtf8, utf8 } from '@trunkline/kernel';
-import type { DeadLetter } from '../admin/dead-letter.js';
 import type { ChannelSpec, Delivery, Failures, OutgoingMessage } from '../core/engine.js';
 import { HEADER, headerNumber } from '../core/headers.js';
 
@@ -18,6 +17,12 @@ export interface RunState {
 export interface RecordKey {
   readonly kind: 'event' | 'run' | 'barrier';
   readonly id: string;
+}
+
+/** The part of a dead letter that identifies it and its event. */
+interface Letter extends Pick<Delivery, 'offset' | 'headers'> {
+  readonly diedAtMs: number;
+  readonly origin: Pick<Delivery, 'partition' | 'offset'>;
 }
 
 /** The topic patterns of every release skip channels that end in `.tl-<word>`. */
@@ -77,18 +82,17 @@ function record(channel: string, { kind, id }: RecordKey, value: Uint8Array | nu
   return { channel, partition: 0, key: utf8(`${kind}/${id}`), value, headers: new Map() };
 }
 
-export function redriveRecordKey({ key }: Delivery): RecordKey | undefined {
+export function redriveRecordKey({ key }: Pick<Delivery, 'key'>): RecordKey | undefined {
   const [, kind, id = ''] = /^(event|run|barrier)\/(.{1,100})$/.exec(key === null ? '' : fromUtf8(key)) ?? [];
   return kind === undefined ? undefined : { kind: kind as RecordKey['kind'], id };
 }
 
 /** The id is that of the letter, so an event that is redriven twice before it finishes runs once. */
-export function eventRecord(channel: string, letter: DeadLetter, message: OutgoingMessage): OutgoingMessage {
+export function eventRecord(channel: string, letter: Letter, message: OutgoingMessage): OutgoingMessage {
   const headers = new Map(message.headers);
   for (const name of ENVELOPE) headers.delete(name);
   if (message.key !== undefined) headers.set(ORIGIN_KEY, message.key);
   if (message.value === null) headers.set(ORIGIN_TOMBSTONE, utf8('1'));
-  headers.set(HEADER.originChannel, utf8(letter.origin.channel)); // Only for tools that display the record.
   setNumber(headers, HEADER.originPartition, letter.origin.partition);
   setNumber(headers, HEADER.originOffset, letter.origin.offset);
   setNumber(headers, HEADER.originTimestamp, headerNumber(letter.headers, HEADER.originTimestamp));

@@ -3,6 +3,7 @@ import type { Delivery, OutgoingMessage } from '@trunkline/bus';
 import type { SubscriptionOptions } from '@trunkline/bus/engine';
 import type { Clock } from '@trunkline/kernel';
 import { ConsumerTracker } from './consumer-tracker.js';
+import { RedrivenEvents } from './redriven-events.js';
 import { hasUnfinishedJobs } from './stored-work.js';
 
 /** The number of event-loop ticks without activity after which no more is expected. */
@@ -18,6 +19,7 @@ export class ActivityTracker {
   events = 0;
   #sending = 0;
   readonly #written = new Map<string, number>();
+  readonly #redriven = new RedrivenEvents();
   readonly #groups = new Map<string, ConsumerTracker>();
   readonly #ungrouped = new Set<ConsumerTracker>();
 
@@ -40,7 +42,9 @@ export class ActivityTracker {
 
   /** Records written messages. `delta` is -1 to undo that for messages that the engine rejected. */
   recordWrites(messages: Iterable<OutgoingMessage>, delta: 1 | -1 = 1): void {
-    for (const { channel, partition } of messages) {
+    for (const message of messages) {
+      const { channel, partition } = message;
+      this.#redriven.recordWrite(message, delta);
       this.#written.set(channel, (this.#written.get(channel) ?? 0) + delta);
       for (const consumer of this.consumers())
         if (consumer.consumes(channel, partition)) consumer.unacknowledged += delta;
@@ -96,7 +100,12 @@ export class ActivityTracker {
   describePending(): readonly string[] {
     const sending = this.#sending === 0 ? [] : [`${this.#sending} sends are waiting for the engine`];
     const nowMs = this.clock.monotonicMs();
-    return [...sending, ...this.consumers().flatMap((consumer) => consumer.describePending(nowMs, this.isVirtualTime))];
+    const redriven = this.isVirtualTime ? [] : this.#redriven.describePending((group) => this.#isConsuming(group));
+    return [
+      ...sending,
+      ...redriven,
+      ...this.consumers().flatMap((consumer) => consumer.describePending(nowMs, this.isVirtualTime)),
+    ];
   }
 
   /** Describes the unfinished jobs of the engine's job store. With virtual time, all of them wait for the clock. */
@@ -124,6 +133,13 @@ export class ActivityTracker {
       if (idleTicks === 0 && shouldGiveUp(polls)) return false;
     }
     return true;
+  }
+
+  /** A broadcast subscription does not name its group, whose name starts with that of the topic. */
+  #isConsuming(group: string): boolean {
+    const isMember = ({ name }: ConsumerTracker): boolean =>
+      name === group || (group.endsWith('.broadcast') && group.startsWith(`${name}.`));
+    return this.consumers().some((consumer) => consumer.consumers > 0 && isMember(consumer));
   }
 
   private consumers(): readonly ConsumerTracker[] {

@@ -42,6 +42,7 @@ export class ConsumerTracker {
     const position = positionOf(delivery);
     if (retryAtMs !== undefined) return void this.#pending.set(position, { delivery, retryAtMs });
     this.#pending.delete(position);
+    if (delivery.insertion !== undefined) return;
     const { channel, partition, offset } = delivery;
     const done = this.#acknowledged.get(`${channel}/${partition}`) ?? new Set();
     this.#acknowledged.set(`${channel}/${partition}`, done);

@@ -12,6 +12,7 @@ import {
   type Subscription,
   type SubscriptionOptions,
   type TrunklineError,
+  groupOfRedriveChannel,
 } from '@trunkline/bus/engine';
 import type { ConsumerTracker } from './consumer-tracker.js';
 import type { Chaos } from './chaos.js';
@@ -72,7 +73,9 @@ export class TrackedEngine implements BusEngine {
   }
 
   async subscribe(options: SubscriptionOptions, deliver: Deliver): Promise<Subscription> {
-    if (options.mode.kind === 'history') return await this.inner.subscribe(options, deliver);
+    // `RedrivenEvents` tracks the work in a redrive channel.
+    const isRedrives = options.channels.some((channel) => groupOfRedriveChannel(channel) !== undefined);
+    if (options.mode.kind === 'history' || isRedrives) return await this.inner.subscribe(options, deliver);
     return await this.#subscribe((run) => this.inner.subscribe(options, run), options, deliver);
   }
 

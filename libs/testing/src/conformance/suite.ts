@@ -26,6 +26,7 @@ import { describeJobRaces } from './bus/job-races.js';
 import { describeStoredQueues } from './bus/stored-queues.js';
 import { describeTelemetry } from './bus/telemetry.js';
 import { describeTrackedJobs } from './bus/tracked-jobs.js';
+import { describeRedrivenEvents } from './bus/redriven-events.js';
 import { describeRestarts } from './bus/restarts.js';
 import { describeDuplicates } from './bus/duplicates.js';
 import { describeGroups } from './port/groups.js';
@@ -77,6 +78,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     if (tested.features.replay) describeGroupLimits(kit);
     if (tested.features.replay) describeBusHandling(kit);
     if (tested.features.replay) describeBusDeadLetters(kit);
+    if (tested.features.replay) describeRedrivenEvents(kit);
     if (tested.features.replay) describeBusTables(kit);
     if (tested.features.replay) describeTrackedJobs(kit);
     if (tested.features.replay) describeJobRaces(kit);

@@ -45,7 +45,14 @@ export interface GroupSubscription extends Pick<
 
 /** One thing that a bus does with a channel or group. `by` names the handler or declaration that does it. */
 export type ResourceUse = { readonly by: string } & (
-  | { readonly kind: 'read' | 'write'; readonly spec: ChannelSpec; readonly isStored?: boolean } // A queue of the job store.
+  | {
+      readonly kind: 'read' | 'write';
+      readonly spec: ChannelSpec;
+      /** A queue of the job store. */
+      readonly isStored?: boolean;
+      /** Another process creates the channel when it is first needed, so a plan has only the rights. */
+      readonly isOnDemand?: boolean;
+    }
   | { readonly kind: 'reply'; readonly channel: string } // It writes to a channel that another bus ensures, such as an inbox.
   | { readonly kind: 'join'; readonly subscription: GroupSubscription }
   | { readonly kind: 'count'; readonly group: string } // It counts the members or the lag.
