@@ -11,6 +11,7 @@ import type { StoredJobRouter } from '../send/prepared.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { DeadLetterMarkers, toDeadLetter } from './dead-letter-records.js';
 import type { DeadLetter, DeadLetterRange, DiscardOptions, RedriveOptions, RedriveReport } from './dead-letter.js';
+import { EventRedrive } from './event-redrive.js';
 
 /** A dead letter that was redriven this many times is not redriven again. */
 export const DEFAULT_MAX_REDRIVES = 3;
@@ -29,7 +30,7 @@ const DELAY_HEADERS = [HEADER.notBefore, HEADER.delayFor];
 
 type LetterId = Pick<DeadLetter, 'offset' | 'diedAtMs'>;
 
-interface BoxDependencies extends Pick<BusContext, 'engine' | 'clock'> {
+interface BoxDependencies extends Pick<BusContext, 'engine' | 'clock' | 'shared'> {
   readonly channels: Channels;
   readonly batcher: SendBatcher;
   readonly router: StoredJobRouter;
@@ -213,13 +214,19 @@ export class DeadLetterBox {
   async #send(letters: readonly DeadLetter[]): Promise<void> {
     const { batcher, engine, router } = this.deps;
     const messages = letters.map((letter) => this.#redrivenMessage(letter));
-    const routes = await router.routesOf(messages);
+    const isEvents = !this.group.endsWith('.workers');
+    const routes = isEvents ? [] : await router.routesOf(messages);
     // Each partition of a job store has its own ids and keys, so a job returns to the one that it came from.
-    const sends = messages.map(
-      (message, at) =>
-        routes[at]?.({ message: { ...message, partition: letters[at]!.origin.partition } }) ?? batcher.send(message),
-    );
-    const results = await Promise.allSettled(sends);
+    const sendJobs = (): Promise<unknown>[] =>
+      messages.map(
+        (message, at) =>
+          routes[at]?.({ message: { ...message, partition: letters[at]!.origin.partition } }) ?? batcher.send(message),
+      );
+    const results = isEvents
+      ? await new EventRedrive(this.deps, this.group).send(
+          letters.map((letter, at) => ({ letter, message: messages[at]! })),
+        )
+      : await Promise.allSettled(sendJobs());
     const sent = letters.filter((_, index) => results[index]?.status === 'fulfilled');
     // Not through the send buffer: if other sends had filled it, the next redrive would repeat these messages.
     if (sent.length > 0) await engine.publish(sent.map((letter) => this.#marker(letter)));
