@@ -24,6 +24,10 @@ interface TrackedPartition {
   readonly started: Set<number>;
   /** Messages below this offset are recorded in a commit before they start. */
   untilOffset: number;
+  /** The offset after the last message that the previous owner finished. */
+  readonly lastFinished: number;
+  /** So many more messages after that are recorded wherever they lie, because parked ones may separate them. */
+  remaining: number;
   running: number;
   isRevoking: boolean;
 }
@@ -77,9 +81,11 @@ export class CrashTracker {
     const { wasGraceful, crashes } = countCrashes(decodeCrashRecord(metadata), processId);
     for (const known of crashes.keys()) if (known < offset) crashes.delete(known);
     if (!wasGraceful) this.#logRedelivery(name, offset, crashes);
-    const lastFinished = decodeProgress(offset, metadata).finished.at(-1)?.until ?? offset;
+    const { finished, summary } = decodeProgress(offset, metadata);
+    const lastFinished = summary?.until ?? finished.at(-1)?.until ?? offset;
     const untilOffset = isTransactional ? Infinity : wasGraceful && crashes.size === 0 ? 0 : lastFinished + LOOK_AHEAD;
-    const tracked = { crashes, started: new Set<number>(), untilOffset, running: 0, isRevoking: false };
+    const recorded = { untilOffset, lastFinished, remaining: LOOK_AHEAD };
+    const tracked = { crashes, started: new Set<number>(), ...recorded, running: 0, isRevoking: false };
     this.#partitions.set(name, tracked);
     this.#updateFastPath();
     return isTransactional ? undefined : this.metadataOf(partition);
@@ -137,6 +143,7 @@ export class CrashTracker {
     const { exclusiveRun, deliver } = this.options;
     const { channel: topic, partition, offset } = delivery;
     const tracked = this.#partitions.get(nameOfPartition({ topic, partition }));
+    if (tracked !== undefined && delivery.attempt === 1) extendRecording(tracked, offset);
     const isAssigned = (): boolean => tracked?.isRevoking === false;
     const crashes = tracked?.crashes.get(offset) ?? 0;
     if (tracked === undefined || crashes < EXCLUSIVE_FROM_CRASHES) {
@@ -202,6 +209,12 @@ export class CrashTracker {
     this.#clearStarted(tracked, offset);
     await this.options.commit({ topic, partition }).catch(() => {});
   }
+}
+
+function extendRecording(tracked: TrackedPartition, offset: number): void {
+  if (tracked.untilOffset === 0 || offset < tracked.lastFinished || tracked.remaining === 0) return;
+  tracked.remaining -= 1;
+  tracked.untilOffset = Math.max(tracked.untilOffset, offset + 1);
 }
 
 /** An interrupted run counts as an attempt. */

@@ -121,19 +121,6 @@ describe('the next owner of a partition', () => {
   });
 });
 
-it('finished messages fill the look-ahead only at lookAheadSpanMax', async () => {
-  const reader = new Reader(new ManualClock(), 0, undefined, { lookAheadMax: 5, lookAheadSpanMax: 50 });
-  for (let offset = 0; offset < 49; offset++) {
-    reader.offer(offset);
-    if (offset > 0) await reader.end(offset);
-  }
-  expect(reader.partition.full).toBe(false);
-  reader.offer(49);
-  expect(reader.partition.full).toBe(true);
-  await reader.end(0);
-  expect(reader.partition.full).toBe(false);
-});
-
 type Step = { readonly what: 'finish' | 'fail' | 'read' | 'restart'; readonly which: number };
 const step: fc.Arbitrary<Step> = fc.record({
   what: fc.constantFrom('finish', 'finish', 'finish', 'fail', 'read', 'restart'),
@@ -204,7 +191,7 @@ describe('a partition of requests', () => {
   });
 
   it('is read on past running requests, but not past waiting ones', async () => {
-    const { reader } = reading({ concurrency: 6, lookAheadMax: 4, lookAheadSpanMax: 4 });
+    const { reader } = reading({ concurrency: 6, lookAheadMax: 4 });
     reader.offer(0, 1, 2, 3, 4, 5);
     expect(reader.partition.full).toBe(false);
     reader.offer(6, 7, 8, 9);

@@ -52,10 +52,9 @@ describe('stalledMs of a dispatcher', () => {
   });
 
   it('counts while a running message keeps the look-ahead full', async () => {
-    const { clock, dispatcher, partition, end } = setUp({ order: 'none', concurrency: 4, lookAheadSpanMax: 3 });
+    const { clock, dispatcher, partition, end } = setUp({ order: 'none', concurrency: 4, lookAheadMax: 3 });
     for (let offset = 0; offset < 3; offset++) partition.offer(delivery(offset, null));
     await end(1);
-    await end(2);
     await clock.pass(700);
     expect([partition.full, dispatcher.stalledMs]).toEqual([true, 700]);
   });

@@ -1,109 +1,17 @@
-import { type Clock, afterActiveTime, backoffDelayMs, invariant } from '@trunkline/kernel';
-import { localStateFields } from '../core/deprecated-port/renamed-fields.js';
+import { afterActiveTime, invariant } from '@trunkline/kernel';
 import { RedeliverAfter } from '../core/engine-errors.js';
-import type {
-  Deliver,
-  Delivery,
-  DeliveryOrder,
-  FinishingDeliveries,
-  OwnedPartition,
-  SubscriptionCapacity,
-} from '../core/engine.js';
+import type { Delivery, OwnedPartition, SubscriptionCapacity } from '../core/engine.js';
 import { IdleWaiter, waitAtMost } from '../core/waiting.js';
-import { AbandonedRuns } from './abandoned-runs.js';
-import { type Entry, type Retry, PartitionQueue } from './partition-queue.js';
+import { AbandonedRuns } from './dispatch/abandoned-runs.js';
+import { LookAhead } from './dispatch/look-ahead.js';
+import { ParkedReader } from './dispatch/parked-reader.js';
+import { ReadyMessages } from './dispatch/ready-list.js';
+import { backoffMs, redeliveryOf, retryAfter } from './dispatch/redelivery.js';
+import type { AssignedPartition, DispatcherEvents, DispatcherOptions } from './dispatch/types.js';
+import { type Entry, PartitionQueue } from './partition-queue.js';
 import type { Progress } from './progress.js';
-import { ReadyList } from './ready-list.js';
 
-/**
- * Notifications for the engine's partition reader. They are called synchronously by the dispatcher, so only record
- * them.
- */
-export interface DispatcherEvents {
-  /** The look-ahead is full: stop fetching this partition. Messages that were already fetched may still be offered. */
-  full?(partition: AssignedPartition): void;
-  /** The look-ahead is half empty: resume fetching. */
-  ready?(partition: AssignedPartition): void;
-  /** The position advanced and can be committed. */
-  moved?(partition: AssignedPartition): void;
-  /** The position is unchanged but `progress` has changed. An engine that stores progress can commit it. */
-  progressed?(partition: AssignedPartition): void;
-  /** The partition was revoked while deliveries were running. Their results are ignored. */
-  lost?(partition: AssignedPartition): void;
-  /** A delivery has settled, so `inFlight` decreased. */
-  settled?(): void;
-}
-
-export interface DispatcherOptions {
-  readonly order: DeliveryOrder;
-  /** Concurrent deliveries over all partitions. At least 1. */
-  readonly concurrency: number;
-  readonly clock: Clock;
-  readonly deliver: Deliver;
-  readonly events?: DispatcherEvents;
-  /** See `SubscriptionOptions`. */
-  readonly assigned?: ((partition: OwnedPartition) => void) | undefined;
-  /** Called before each start. After false, the partition starts nothing until `recheck`. Default: always true. */
-  readonly mayStart?: (channel: string, partition: number) => boolean;
-  /** These deliveries do not count against `concurrency`. */
-  readonly finishing?: FinishingDeliveries | undefined;
-  /**
-   * For requests: running deliveries do not fill the look-ahead, and `release` counts them as finished instead of waiting.
-   * They continue here. If one is then rejected, or still runs at `close`, it is passed to this function, because no
-   * owner of its partition will deliver it again. Requires the order `none`.
-   */
-  readonly requeue?: ((delivery: Delivery) => void) | undefined;
-  /** The maximum number of unfinished messages per partition. Default: 1,000. */
-  readonly lookAheadMax?: number;
-  /** The maximum number of messages, finished or not, from a partition's first unfinished one on. Default: 100,000. */
-  readonly lookAheadSpanMax?: number;
-  /** The maximum bytes of unfinished messages, divided equally among the partitions. Default: 64 MiB. */
-  readonly lookAheadBytesMax?: number;
-  /** Channels whose messages start first. Every eighth start goes to another channel, so that none starves. */
-  readonly preferred?: readonly string[];
-  /** See `SubscriptionOptions`. */
-  readonly skipsInheritedDelays?: boolean | undefined;
-  /**
-   * The first redelivery delay for a rejection that does not specify one. It doubles with each attempt. Default: 100.
-   */
-  readonly redeliverFirstMs?: number;
-  /** The upper bound of that delay. Default: 10,000. */
-  readonly redeliverMaxMs?: number;
-}
-
-/** A partition that a dispatcher runs, as returned by {@link PartitionDispatcher.assign}. */
-export interface AssignedPartition {
-  readonly channel: string;
-  readonly partition: number;
-  /** The offset to commit: every message before it is finished. It never decreases. */
-  readonly position: number;
-  /** The state of the messages after `position`, for the next `assign`. Each access builds a new object. */
-  readonly progress: Progress;
-  /** Whether fetching should pause. */
-  readonly full: boolean;
-  /** Whether one of its deliveries is running. */
-  readonly busy: boolean;
-  /**
-   * Adds the next message. Offsets must increase, and may have gaps. Ignored once the partition is released or revoked.
-   */
-  offer(delivery: Delivery): void;
-  /**
-   * Declares that nothing more will be offered before `nextOffset`, so the position can pass control and compacted
-   * records.
-   */
-  advance(nextOffset: number): void;
-  /** Drops the partition immediately: nothing more starts, late results are ignored, and the position is frozen. */
-  revoke(): void;
-  /**
-   * Starts nothing more, waits at most `deadlineMs` for running deliveries, then revokes the partition. Resolves with
-   * the position, immediately if the partition is revoked in the meantime.
-   */
-  release(deadlineMs: number): Promise<number>;
-  /** @deprecated Has no effect: offer only replicated messages. */
-  replicated(offset: number): void;
-  /** @deprecated Has no effect: offer only replicated messages. */
-  truncate(offset: number): void;
-}
+export type { AssignedPartition, DispatcherEvents, DispatcherOptions };
 
 /**
  * Runs the messages of partitions with the requested ordering, bounded concurrency and bounded look-ahead, and tracks
@@ -120,15 +28,14 @@ export interface AssignedPartition {
  * ignored. If the partition returns, messages with its key wait for it.
  */
 export class PartitionDispatcher {
-  readonly #options: Required<DispatcherOptions>;
+  readonly #options: DispatcherOptions & Required<Pick<DispatcherOptions, 'events' | 'mayStart'>>;
   readonly #partitions = new Map<PartitionQueue, AssignedPartition>();
-  readonly #ready = new ReadyList();
-  readonly #preferredReady = new ReadyList();
+  readonly #ready: ReadyMessages;
+  readonly #lookAhead: LookAhead;
+  readonly #parkedReader: ParkedReader | undefined;
   readonly #abandoned = new AbandonedRuns();
   /** The deliveries that still run after their partition was handed over. */
   readonly #detached = new Map<Entry, Delivery>();
-  /** Preferred messages started since the last other message. */
-  #preferredStarts = 0;
   #concurrency: number;
   #running = 0;
   #paused = false;
@@ -140,21 +47,11 @@ export class PartitionDispatcher {
     invariant(Number.isInteger(options.concurrency) && options.concurrency >= 1, 'concurrency is 1 or more');
     invariant(options.requeue === undefined || options.order === 'none', 'requests are unordered');
     this.#concurrency = options.concurrency;
-    this.#options = {
-      skipsInheritedDelays: false,
-      lookAheadMax: 1_000,
-      lookAheadSpanMax: 100_000,
-      lookAheadBytesMax: 67_108_864,
-      redeliverFirstMs: 100,
-      redeliverMaxMs: 10_000,
-      preferred: [],
-      events: {},
-      assigned: undefined,
-      mayStart: () => true,
-      finishing: undefined,
-      requeue: undefined,
-      ...options,
-    };
+    this.#options = { events: {}, mayStart: () => true, ...options };
+    this.#ready = new ReadyMessages(options.preferred ?? []);
+    this.#lookAhead = new LookAhead(options, this.#partitions);
+    if (options.log !== undefined && options.order !== 'partition')
+      this.#parkedReader = new ParkedReader(options.log, this.#lookAhead, options.clock, this.#loaded.bind(this));
     options.finishing?.onIncrease(() => this.#pump());
   }
 
@@ -169,10 +66,26 @@ export class PartitionDispatcher {
    * nothing is waiting: a long job on its own is not a stall.
    */
   get stalledMs(): number {
-    const isFull = !this.#hasFreeSlot() && !(this.#ready.isEmpty && this.#preferredReady.isEmpty);
+    const isFull = !this.#hasFreeSlot() && !this.#ready.isEmpty;
     const nowMs = this.#options.clock.monotonicMs();
     const since = [...this.#partitions.keys()].map((queue) => queue.blockedSinceMs(isFull) ?? nowMs);
     return nowMs - Math.min(nowMs, this.#abandoned.blockingSinceMs, ...since);
+  }
+
+  /** With `log`: why a partition cannot continue. Its retries have reached a limit, or its log cannot be read again. */
+  get failure(): string | undefined {
+    if (this.#paused || this.#stopped) return undefined;
+    const nowMs = this.#options.clock.monotonicMs();
+    const failures = [...this.#partitions.keys()].map(
+      (queue) => queue.reread?.error ?? this.#lookAhead.stallOf(queue, nowMs),
+    );
+    return failures.find((failure) => failure !== undefined);
+  }
+
+  /** Reports the parked messages, if there are any. */
+  get notice(): string | undefined {
+    const count = [...this.#partitions.keys()].reduce((sum, { parked }) => sum + parked.count, 0);
+    return count === 0 ? undefined : `${count} messages wait because an earlier one with their key has failed`;
   }
 
   /** Whether its messages are requests. See `DispatcherOptions.requeue`. */
@@ -186,7 +99,8 @@ export class PartitionDispatcher {
 
   /** Adds a partition that is read from `nextOffset`. `known` is the previous owner's progress from that offset on. */
   assign(channel: string, partition: number, nextOffset: number, known?: Progress): AssignedPartition {
-    const queue = new PartitionQueue(channel, partition, this.#options.order, nextOffset, known);
+    const canPark = this.#parkedReader !== undefined;
+    const queue = new PartitionQueue(channel, partition, this.#options.order, canPark, nextOffset, known);
     const assigned: AssignedPartition = {
       channel,
       partition,
@@ -204,6 +118,7 @@ export class PartitionDispatcher {
       },
       offer: (delivery) => this.#offer(queue, delivery),
       advance: (offset) => this.#advance(queue, offset),
+      reachedEnd: () => this.#reachedEnd(queue),
       revoke: () => this.#revoke(queue),
       release: (deadlineMs) => this.#release(queue, deadlineMs),
       replicated: ignore,
@@ -228,8 +143,7 @@ export class PartitionDispatcher {
   recheck(): void {
     for (const queue of this.#partitions.keys()) {
       if (queue.held === undefined || !this.#options.mayStart(queue.channel, queue.partition)) continue;
-      for (const entry of queue.held.entries.toReversed()) this.#readyListOf(queue).unshift(entry);
-      queue.ready += queue.held.entries.length;
+      this.#ready.putBack(queue.held.entries);
       queue.held = undefined;
     }
     this.#pump();
@@ -247,7 +161,7 @@ export class PartitionDispatcher {
    */
   async drain(deadlineMs: number): Promise<boolean> {
     this.#stopped = true;
-    for (const queue of this.#partitions.keys()) queue.cancelTimers();
+    for (const queue of this.#partitions.keys()) queue.startRelease();
     if (this.#running === 0) return true;
     return await waitAtMost(this.#options.clock, deadlineMs, this.#idle.wait());
   }
@@ -276,31 +190,60 @@ export class PartitionDispatcher {
 
   #offer(queue: PartitionQueue, delivery: Delivery): void {
     if (queue.state !== 'assigned' || this.#stopped) return;
-    const before = queue.position;
+    const { position: before, isRestoring } = queue;
     if (queue.skipIfFinished(delivery)) {
       if (queue.position !== before) this.#emit(queue, 'moved');
     } else {
       const entry = queue.push(delivery);
       if (entry !== undefined) this.#admit(entry);
     }
-    if (!queue.full && this.#exceedsLookAhead(queue, 1)) {
+    if (isRestoring) this.#releaseDeferred(queue);
+    if (!queue.full && this.#lookAhead.isFilled(queue, 1)) {
       queue.full = true;
       queue.fullSinceMs = queue.progressedMs = this.#options.clock.monotonicMs();
       this.#emit(queue, 'full');
     }
     this.#pump();
+    this.#parkIfStarved(queue);
   }
 
   #advance(queue: PartitionQueue, nextOffset: number): void {
     // A released or stopped partition has ignored the offers before this offset, so its position must not pass them.
     if (queue.state !== 'assigned' || this.#stopped) return;
-    const before = queue.position;
+    const { position: before, isRestoring } = queue;
     queue.advance(nextOffset);
     if (queue.position !== before) this.#emit(queue, 'moved');
+    if (isRestoring) this.#releaseDeferred(queue);
+  }
+
+  #reachedEnd(queue: PartitionQueue): void {
+    if (!queue.isRestoring || queue.state !== 'assigned') return;
+    queue.forgetInherited();
+    this.#releaseDeferred(queue);
+  }
+
+  #releaseDeferred(queue: PartitionQueue): void {
+    if (queue.isRestoring) return;
+    this.#ready.putBack(queue.deferred.splice(0));
+    this.#pump();
+  }
+
+  /** Parking costs a second read, so it waits until the partition has nothing else to start. */
+  #parkIfStarved(queue: PartitionQueue): void {
+    if (!queue.full || queue.ready > 0 || !queue.hasRetries || queue.state !== 'assigned') return;
+    queue.parkBlocked();
+    this.#resumeIfDrained(queue);
+  }
+
+  #loaded(queue: PartitionQueue, startable: readonly Entry[], positionBefore: number): void {
+    for (const entry of startable) this.#ready.push(entry);
+    if (queue.position !== positionBefore) this.#emit(queue, 'moved');
+    this.#resumeIfDrained(queue);
+    this.#pump();
   }
 
   #resumeIfDrained(queue: PartitionQueue): void {
-    if (!queue.full || this.#exceedsLookAhead(queue, 0.5)) return;
+    if (!queue.full || this.#lookAhead.isFilled(queue, 0.5)) return;
     queue.full = false;
     this.#emit(queue, 'ready');
   }
@@ -317,56 +260,27 @@ export class PartitionDispatcher {
     events[event](partition);
   }
 
-  /** Whether a partition holds at least `fraction` of its look-ahead. */
-  #exceedsLookAhead(queue: PartitionQueue, fraction: number): boolean {
-    const { lookAheadMax, lookAheadSpanMax, lookAheadBytesMax } = this.#options;
-    const count = this.isRequests ? queue.count - queue.running : queue.count;
-    if (count >= lookAheadMax * fraction) return true;
-    if (!this.isRequests && queue.span >= lookAheadSpanMax * fraction) return true;
-    return queue.bytes >= (lookAheadBytesMax * fraction) / this.#partitions.size;
-  }
-
   /** Makes a message ready, or waits for a retry that the partition's previous owner scheduled. */
   #admit(entry: Entry): void {
     const { retry } = entry;
     const delayMs = retry === undefined ? 0 : retry.dueMs - this.#options.clock.nowMs();
     if (retry !== undefined && delayMs > 0 && this.#options.skipsInheritedDelays !== true)
       retry.timer = this.#options.clock.after(delayMs, () => this.#redeliver(entry));
-    else this.#enqueue(entry);
+    else this.#ready.push(entry);
   }
 
   #redeliver(entry: Entry): void {
     if (entry.retry !== undefined) entry.retry.timer = undefined;
-    this.#enqueue(entry);
+    this.#ready.push(entry);
     this.#pump();
-  }
-
-  #readyListOf({ channel }: PartitionQueue): ReadyList {
-    return this.#options.preferred.includes(channel) ? this.#preferredReady : this.#ready;
-  }
-
-  #enqueue(entry: Entry): void {
-    this.#readyListOf(entry.queue).push(entry);
-    entry.queue.ready += 1;
-  }
-
-  #dequeue(): Entry | undefined {
-    const preferred = this.#preferredStarts < PREFERRED_STARTS_MAX ? this.#preferredReady.shift() : undefined;
-    if (preferred !== undefined) {
-      this.#preferredStarts += 1;
-      return preferred;
-    }
-    this.#preferredStarts = 0;
-    return this.#ready.shift() ?? this.#preferredReady.shift();
   }
 
   #pump(): void {
     if (this.#pumping) return;
     this.#pumping = true;
     while (!this.#paused && !this.#stopped && this.#hasFreeSlot()) {
-      const entry = this.#dequeue();
+      const entry = this.#ready.shift();
       if (entry === undefined) break;
-      entry.queue.ready -= 1;
       if (entry.queue.state === 'assigned' && !this.#abandoned.holdsBack(entry)) this.#startOrHold(entry);
     }
     this.#pumping = false;
@@ -374,6 +288,7 @@ export class PartitionDispatcher {
 
   #startOrHold(entry: Entry): void {
     const { queue } = entry;
+    if (this.#lookAhead.defers(entry)) return void queue.deferred.push(entry);
     if (queue.held === undefined && this.#options.mayStart(queue.channel, queue.partition)) return this.#start(entry);
     queue.held ??= { sinceMs: this.#options.clock.monotonicMs(), entries: [] };
     queue.held.entries.push(entry);
@@ -404,6 +319,8 @@ export class PartitionDispatcher {
       if (queue.full && queue.ready === 0) queue.progressedMs = this.#options.clock.monotonicMs();
       if (next !== undefined) this.#admit(next);
       this.#emit(queue, queue.position === before ? 'progressed' : 'moved');
+      if (queue.parked.count > 0) this.#parkedReader?.check(queue);
+      if (queue.deferred.length > 0) this.#releaseDeferred(queue);
       this.#resumeIfDrained(queue);
     }
     this.#settled(entry);
@@ -417,9 +334,9 @@ export class PartitionDispatcher {
     const isActive = queue.state === 'assigned' && !this.#stopped;
     // A handler failure counts as an attempt even while its partition is being released. An interruption does not.
     if (isActive || (requested !== undefined && queue.state !== 'revoked')) {
-      const delayMs = requested?.delayMs ?? this.#backoffMs(entry);
-      const retry = this.#retryAfter(entry, requested, delayMs);
-      entry.retry = retry;
+      const delayMs = requested?.delayMs ?? backoffMs(entry, this.#options);
+      const retry = retryAfter(entry, requested, delayMs, this.#options.clock.nowMs());
+      queue.setRetry(entry, retry);
       const redeliver = (): void => this.#redeliver(entry);
       if (isActive) retry.timer = requested?.until?.(redeliver) ?? this.#options.clock.after(delayMs, redeliver);
       this.#emit(queue, 'progressed');
@@ -432,37 +349,16 @@ export class PartitionDispatcher {
     if (this.#detached.delete(entry)) this.#options.requeue!(delivery!);
   }
 
-  #retryAfter({ retry, delivery }: Entry, requested: RedeliverAfter | undefined, delayMs: number): Retry {
-    const attempt = retry?.attempt ?? delivery?.attempt ?? 1;
-    const isQueued = requested?.until !== undefined;
-    const nowMs = this.#options.clock.nowMs();
-    return {
-      attempt: isQueued ? attempt : attempt + 1,
-      failures: requested?.failures ?? retry?.failures,
-      localState: requested === undefined ? retry?.localState : requested.localState,
-      dueMs: isQueued ? nowMs : nowMs + delayMs,
-      isQueued,
-      isSelective: requested?.isSelective ?? false,
-      timer: undefined,
-    };
-  }
-
-  #backoffMs({ retry, delivery }: Entry): number {
-    const { redeliverFirstMs, redeliverMaxMs } = this.#options;
-    const first = delivery?.attempt ?? 1;
-    const policy = { initialMs: redeliverFirstMs, maxMs: redeliverMaxMs };
-    return backoffDelayMs(policy, (retry?.attempt ?? first) - first + 1);
-  }
-
   #settled(entry: Entry): void {
     const { queue } = entry;
-    if (queue.state === 'revoked') for (const waiting of this.#abandoned.settled(entry)) this.#enqueue(waiting);
+    if (queue.state === 'revoked') for (const waiting of this.#abandoned.settled(entry)) this.#ready.push(waiting);
     this.#running -= 1;
     queue.running -= 1;
     queue.idle.changed();
     this.#idle.changed();
     this.#options.events.settled?.();
     this.#pump();
+    this.#parkIfStarved(queue);
   }
 
   #revoke(queue: PartitionQueue): void {
@@ -476,8 +372,7 @@ export class PartitionDispatcher {
   }
 
   async #release(queue: PartitionQueue, deadlineMs: number): Promise<number> {
-    if (queue.state === 'assigned') queue.state = 'releasing';
-    queue.cancelTimers();
+    queue.startRelease();
     if (this.isRequests) this.#detach(queue);
     else if (!queue.idle.isEmpty()) {
       const deadline = afterActiveTime(this.#options.clock, deadlineMs, () => this.#revoke(queue));
@@ -497,9 +392,4 @@ export class PartitionDispatcher {
   }
 }
 
-const PREFERRED_STARTS_MAX = 7;
 const ignore = (): void => {};
-
-function redeliveryOf(first: Delivery, { attempt, failures, localState }: Retry): Delivery {
-  return { ...first, attempt, ...localStateFields(localState), ...(failures !== undefined && { failures }) };
-}

@@ -1,56 +1,40 @@
 import { type Timer, InFlightMap, invariant } from '@trunkline/kernel';
-import type { Delivery, DeliveryOrder, Failures } from '../core/engine.js';
+import type { Delivery, DeliveryOrder } from '../core/engine.js';
 import { IdleWaiter } from '../core/waiting.js';
-import { type Progress, ProgressBuilder, ProgressCursor } from './progress.js';
+import { EntryList } from './dispatch/entry-list.js';
+import { type EntryOf, type Retry, UNORDERED, createEntry, sizeOf } from './dispatch/entry.js';
+import { ParkedKeys } from './dispatch/parked-keys.js';
+import { ProgressCursor } from './dispatch/progress-cursor.js';
+import { listProgress, summarize } from './dispatch/progress-snapshot.js';
+import { fnv1a } from './fnv1a.js';
+import { type Progress, ProgressBuilder } from './progress.js';
 
-/** An unfinished message of a partition. */
-export interface Entry {
-  readonly queue: PartitionQueue;
-  readonly offset: number;
-  /** The number of messages offered before it. */
-  readonly ordinal: number;
-  readonly bytes: number;
-  readonly orderKey: number;
-  /** Undefined once it is finished. */
-  delivery: Delivery | undefined;
-  /** Undefined until it is rejected for the first time. */
-  retry: Retry | undefined;
-  /** When it started, on the monotonic clock. Undefined while it is not running. */
-  startedMs: number | undefined;
-  /** Its neighbors in offset order. */
-  previous: Entry | undefined;
-  next: Entry | undefined;
-  /** The next message with its key, and the next one in the ready list. */
-  nextWithKey: Entry | undefined;
-  nextReady: Entry | undefined;
-}
+export { fnv1a };
+export type Entry = EntryOf<PartitionQueue>;
 
-/** The pending redelivery of a rejected message. */
-export interface Retry {
-  readonly attempt: number;
-  readonly failures: Failures | undefined;
-  /** See `Delivery.localState`. */
-  readonly localState: unknown;
-  /** Milliseconds since the epoch. */
-  readonly dueMs: number;
-  /** It waits in a rate limiter's queue, not for a time. */
-  readonly isQueued: boolean;
-  /** See `RedeliverOptions.isSelective`. */
-  readonly isSelective?: boolean;
-  timer: Timer | undefined;
-}
-
-/** The order key of messages that wait for no other. */
-export const UNORDERED = -1;
+/** Finished ranges are listed around this many parked messages, which bounds the cost of a commit. */
+const MAX_LISTED_PARKED = 4_096;
+/** Every engine can store this many ranges, so they need no summary. */
+const MAX_PLAIN_RANGES = 128;
 
 /**
- * The unfinished messages of one partition, linked by offset and by key. Finished messages between them take no localState.
+ * The unfinished messages of one partition, linked by offset and by key. Finished messages between them take no memory.
  * Timing and concurrency are the dispatcher's concern.
  */
 export class PartitionQueue {
-  /** The number and size of unfinished messages. */
-  count = 0;
-  bytes = 0;
+  readonly entries = new EntryList<PartitionQueue>();
+  readonly parked = new ParkedKeys();
+  /** With `canPark`: the number and size of the entries that have failed. */
+  retrying = 0;
+  retryingBytes = 0;
+  /** The offset after the last finished message. */
+  finishedUntil = 0;
+  /** Whether it is still finding the unfinished messages of an inherited summary. Nothing starts, so that it stays valid. */
+  isRestoring = false;
+  /** The ready messages that the look-ahead holds back. */
+  readonly deferred: Entry[] = [];
+  /** Set while parked messages are being read. */
+  reread: { error?: string; timer?: Timer } | undefined;
   running = 0;
   /** The number of messages that wait only for a concurrency slot. */
   ready = 0;
@@ -65,13 +49,11 @@ export class PartitionQueue {
   state: 'assigned' | 'releasing' | 'revoked' = 'assigned';
   /** Idle when nothing is running, or when the results no longer matter. */
   readonly idle = new IdleWaiter(() => this.running === 0 || this.state === 'revoked');
-  #first: Entry | undefined;
-  #last: Entry | undefined;
   #next: number;
-  #offered = 0;
   #inherited: ProgressCursor | undefined;
   /** The progress at the time it was dropped. */
   #lastKnown: Progress | undefined;
+  readonly #failed = new Set<Entry>();
   readonly #inserted = new Set<Entry>();
   readonly #lastByKey = new InFlightMap<number, Entry>();
 
@@ -79,70 +61,130 @@ export class PartitionQueue {
     readonly channel: string,
     readonly partition: number,
     readonly order: DeliveryOrder,
+    private readonly canPark: boolean,
     nextOffset: number,
     known?: Progress,
   ) {
     this.#next = nextOffset;
-    if (known !== undefined) this.#inherited = new ProgressCursor(known);
+    if (known === undefined) return;
+    this.#inherited = new ProgressCursor(known);
+    const { summary } = known;
+    // After a change of the order, the messages of a blocked key cannot be parked, and would not fit in memory.
+    if (canPark && summary !== undefined)
+      this.isRestoring = order === 'key' || !summary.unfinished.some(({ blocksKey }) => blocksKey);
+    this.advance(nextOffset);
   }
 
   /** The offset before which every message is finished. */
   get position(): number {
-    return this.#first === undefined ? this.#next : this.#first.offset;
+    const offset = this.entries.first?.offset ?? this.#next;
+    const { firstFreeOffset } = this.parked;
+    return firstFreeOffset !== undefined && firstFreeOffset < offset ? firstFreeOffset : offset;
   }
 
-  /** The number of messages offered since the first unfinished one, including it. */
-  get span(): number {
-    return this.#first === undefined ? 0 : this.#offered - this.#first.ordinal;
+  get nextOffset(): number {
+    return this.#next;
+  }
+
+  /** Unlike `retrying`, it includes inserted messages. */
+  get hasRetries(): boolean {
+    return this.#failed.size > 0;
   }
 
   /** The state of the messages after the position. */
   get progress(): Progress {
     if (this.#lastKnown !== undefined) return this.#lastKnown;
-    const progress = new ProgressBuilder();
-    let from = this.position;
-    for (let entry = this.#first; entry !== undefined; entry = entry.next) {
-      const { offset, retry } = entry;
-      progress.finish(from, offset);
-      from = offset + 1;
-      if (retry === undefined || retry.attempt === 1) continue;
-      const { attempt, dueMs, failures } = retry;
-      progress.retries.push({ offset, attempt, dueMs, ...(failures !== undefined && { failures }) });
-    }
-    progress.finish(from, this.#next);
-    this.#inherited?.addTo(progress, this.#next);
-    return progress;
+    const inherited = this.#inherited;
+    const maxParked = inherited === undefined ? MAX_LISTED_PARKED : Infinity;
+    const listed = this.isRestoring ? new ProgressBuilder() : listProgress(this, maxParked);
+    inherited?.addTo(listed, this.isRestoring ? this.position : this.#next);
+    const { finished, retries } = listed;
+    const isLong = this.canPark && (this.parked.count > maxParked || finished.length > MAX_PLAIN_RANGES);
+    const summary = inherited === undefined && isLong ? summarize(this) : inherited?.summaryFrom(this.position);
+    return { finished, retries, ...(summary !== undefined && { summary }) };
   }
 
   /** Skips an offered message if the partition's previous owner finished it, and returns whether it did. */
-  skipIfFinished({ offset }: Delivery): boolean {
-    if (this.#inherited === undefined) return false;
-    if (offset >= this.#inherited.end) this.#inherited = undefined;
-    if (this.#inherited?.isFinished(offset) !== true) return false;
-    this.#offered += 1;
-    this.advance(offset + 1);
+  skipIfFinished(delivery: Delivery): boolean {
+    if (this.#inherited?.isFinished(delivery) !== true) return false;
+    this.entries.noteRead(delivery.offset, sizeOf(delivery));
+    this.finishedUntil = delivery.offset + 1;
+    this.advance(delivery.offset + 1);
     return true;
   }
 
   /** Declares that nothing more will be offered before `nextOffset`. */
   advance(nextOffset: number): void {
     if (nextOffset > this.#next) this.#next = nextOffset;
+    if (this.#inherited !== undefined && this.#next >= this.#inherited.end) this.forgetInherited();
+  }
+
+  forgetInherited(): void {
+    this.#inherited = undefined;
+    this.isRestoring = false;
   }
 
   /** Adds a message. Returns its entry if it may start immediately. */
   push(delivery: Delivery): Entry | undefined {
     invariant(delivery.offset >= this.#next, 'deliveries of a partition come in the order of their offsets');
     const entry = this.#entryOf(delivery);
-    entry.retry = this.#inherited && this.#retryOf(delivery.offset);
-    entry.previous = this.#last;
-    if (this.#last === undefined) this.#first = entry;
-    else this.#last.next = entry;
-    this.#last = entry;
-    this.#next = delivery.offset + 1;
-    this.#offered += 1;
-    this.count += 1;
-    this.bytes += entry.bytes;
+    const { offset, orderKey, bytes } = entry;
+    const retry = this.#inherited && this.#retryOf(offset);
+    this.advance(offset + 1);
+    this.entries.noteRead(offset, bytes);
+    if ((this.parked.count > 0 || this.isRestoring) && this.#mustPark(orderKey)) {
+      this.parked.append(orderKey, offset, bytes);
+      return undefined;
+    }
+    if (retry !== undefined) this.setRetry(entry, retry);
+    this.entries.addAfter(this.entries.last, entry);
     return this.#linkByKey(entry);
+  }
+
+  /** Adds parked messages that were read again, in offset order. Returns those that may start immediately. */
+  load(deliveries: Iterable<Delivery>): Entry[] {
+    const startable: Entry[] = [];
+    let next = this.entries.first;
+    for (const delivery of deliveries) {
+      const entry = this.#entryOf(delivery);
+      while (next !== undefined && next.offset < entry.offset) next = next.next;
+      this.entries.addAfter(next === undefined ? this.entries.last : next.previous, entry);
+      if (this.#linkByKey(entry) !== undefined) startable.push(entry);
+    }
+    return startable;
+  }
+
+  /** A wait for a rate-limit permit is not a failure. */
+  setRetry(entry: Entry, retry: Retry): void {
+    entry.retry = retry;
+    if (!this.canPark || retry.isQueued || this.#failed.has(entry)) return;
+    this.#failed.add(entry);
+    if (this.#inserted.has(entry)) return;
+    this.retrying += 1;
+    this.retryingBytes += entry.bytes;
+  }
+
+  /** Parks the messages that wait for a failed one. The first of each key stays in memory, and so do inserted ones. */
+  parkBlocked(): void {
+    for (const failed of this.#failed) {
+      let kept = failed.nextWithKey && this.#firstFromLog(failed);
+      if (kept === undefined) continue;
+      const offsets: number[] = [];
+      let maxBytes = 0;
+      for (let entry: Entry | undefined = kept.nextWithKey; entry !== undefined; entry = entry.nextWithKey) {
+        if (this.#inserted.has(entry)) {
+          kept = entry;
+          continue;
+        }
+        kept.nextWithKey = entry.nextWithKey;
+        this.#clearFailure(entry);
+        this.entries.remove(entry);
+        offsets.push(entry.offset);
+        maxBytes = Math.max(maxBytes, entry.bytes);
+      }
+      this.#lastByKey.set(failed.orderKey, kept);
+      if (offsets.length > 0) this.parked.prepend(failed.orderKey, offsets, maxBytes);
+    }
   }
 
   /** Like `push`, for a message that is not in the partition's log. It affects neither position nor look-ahead. */
@@ -153,20 +195,7 @@ export class PartitionQueue {
   }
 
   #entryOf(delivery: Delivery): Entry {
-    return {
-      queue: this,
-      offset: delivery.offset,
-      ordinal: this.#offered,
-      bytes: (delivery.value?.byteLength ?? 0) + (delivery.key?.byteLength ?? 0),
-      orderKey: this.#orderKeyOf(delivery.key),
-      delivery,
-      retry: undefined,
-      startedMs: undefined,
-      previous: undefined,
-      next: undefined,
-      nextWithKey: undefined,
-      nextReady: undefined,
-    };
+    return createEntry<PartitionQueue>(this, delivery, this.orderKeyOf(delivery.key));
   }
 
   #linkByKey(entry: Entry): Entry | undefined {
@@ -181,7 +210,8 @@ export class PartitionQueue {
   /** Marks a message as finished. Returns the next message with its key. */
   finish(entry: Entry): Entry | undefined {
     invariant(entry.delivery !== undefined, 'a message is finished once');
-    if (this.#inserted.size === 0 || !this.#inserted.delete(entry)) this.#unlink(entry);
+    if (entry.retry !== undefined) this.#clearFailure(entry);
+    if (this.#inserted.size === 0 || !this.#inserted.delete(entry)) this.#removeFinished(entry);
     // A finished entry in the old generation must not keep its payload or later entries alive.
     entry.delivery = undefined;
     if (entry.orderKey === UNORDERED) return undefined;
@@ -200,11 +230,11 @@ export class PartitionQueue {
     let sinceMs = this.held?.sinceMs;
     let isQueued = false;
     for (const entry of this.#entries()) {
-      const { startedMs, nextWithKey, retry } = entry;
+      const { startedMs, nextWithKey, retry, orderKey } = entry;
       isQueued ||= retry?.isQueued === true;
       if (this.full && retry?.isSelective === true) sinceMs = Math.min(this.fullSinceMs, sinceMs ?? Infinity);
       if (startedMs === undefined || startedMs >= (sinceMs ?? Infinity)) continue;
-      if (isWaitedFor || isHeld || nextWithKey !== undefined) sinceMs = startedMs;
+      if (isWaitedFor || isHeld || nextWithKey !== undefined || this.parked.byKey.has(orderKey)) sinceMs = startedMs;
     }
     // A rate-limited message starts eventually, whereas retries may never succeed.
     return isHeld && !isQueued ? Math.min(this.progressedMs, sinceMs ?? Infinity) : sinceMs;
@@ -216,36 +246,56 @@ export class PartitionQueue {
 
   /** Cancels its timers and discards everything but its progress. */
   drop(): void {
-    this.cancelTimers();
+    this.#cancelTimers();
     this.#lastKnown = this.progress;
     this.#next = this.position;
-    this.#first = undefined;
-    this.#last = undefined;
+    this.entries.clear();
+    this.parked.clear();
+    this.deferred.length = 0;
+    this.#failed.clear();
     this.held = undefined;
     this.#inserted.clear();
     this.#lastByKey.clear();
-    this.count = 0;
-    this.bytes = 0;
   }
 
-  cancelTimers(): void {
+  /** Nothing more starts, and nothing more is read. */
+  startRelease(): void {
+    if (this.state === 'assigned') this.state = 'releasing';
+    this.#cancelTimers();
+  }
+
+  #cancelTimers(): void {
+    this.reread?.timer?.cancel();
     for (const entry of this.#entries()) entry.retry?.timer?.cancel();
   }
 
-  #unlink(entry: Entry): void {
-    const { previous, next } = entry;
-    if (previous === undefined) this.#first = next;
-    else previous.next = next;
-    if (next === undefined) this.#last = previous;
-    else next.previous = previous;
-    entry.previous = undefined;
-    entry.next = undefined;
-    this.count -= 1;
-    this.bytes -= entry.bytes;
+  #removeFinished(entry: Entry): void {
+    this.entries.remove(entry);
+    if (entry.offset >= this.finishedUntil) this.finishedUntil = entry.offset + 1;
+    if (this.parked.count > 0 && this.#firstFromLog(entry.nextWithKey) === undefined)
+      this.parked.markFree(entry.orderKey);
+  }
+
+  #clearFailure(entry: Entry): void {
+    if (!this.#failed.delete(entry) || this.#inserted.has(entry)) return;
+    this.retrying -= 1;
+    this.retryingBytes -= entry.bytes;
+  }
+
+  #mustPark(orderKey: number): boolean {
+    if (this.parked.byKey.has(orderKey)) return true;
+    return this.isRestoring && this.#firstFromLog(this.#lastByKey.get(orderKey)) !== undefined;
+  }
+
+  /** Follows a key's messages to the first that was not inserted. */
+  #firstFromLog(start: Entry | undefined): Entry | undefined {
+    let entry = start;
+    while (entry !== undefined && this.#inserted.has(entry)) entry = entry.nextWithKey;
+    return entry;
   }
 
   *#entries(): Iterable<Entry> {
-    for (let entry = this.#first; entry !== undefined; entry = entry.next) yield entry;
+    yield* this.entries;
     yield* this.#inserted;
   }
 
@@ -257,7 +307,7 @@ export class PartitionQueue {
   }
 
   /** Two keys with the same hash run one at a time. That reduces concurrency, but never breaks ordering. */
-  #orderKeyOf(key: Uint8Array | null): number {
+  orderKeyOf(key: Uint8Array | null): number {
     switch (this.order) {
       case 'none':
         return UNORDERED;
@@ -267,11 +317,4 @@ export class PartitionQueue {
         return key === null ? UNORDERED : fnv1a(key);
     }
   }
-}
-
-/** The 32-bit FNV-1a hash, which maps a key to a partition or an order key. */
-export function fnv1a(bytes: Uint8Array): number {
-  let hash = 0x811c9dc5;
-  for (const byte of bytes) hash = Math.imul(hash ^ byte, 0x01000193);
-  return hash >>> 0;
 }

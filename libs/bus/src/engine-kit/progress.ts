@@ -6,6 +6,33 @@ export interface Progress {
   readonly finished: readonly OffsetRange[];
   /** Rejected messages that will be redelivered, in offset order. */
   readonly retries: readonly PendingRetry[];
+  /** Set if the ranges are many. `finished` may then end early, and a message is finished if either says so. */
+  readonly summary?: ProgressSummary;
+}
+
+/**
+ * Describes the finished messages by their exceptions. A key's messages finish in order, so one entry covers all that wait
+ * for it, however many they are.
+ */
+export interface ProgressSummary {
+  /** Every message before this offset is finished, except for `unfinished`. */
+  readonly until: number;
+  /** In offset order. */
+  readonly unfinished: readonly UnfinishedMessage[];
+  /** The number of finished offsets after the position, for the group's lag. */
+  readonly finishedCount: number;
+}
+
+/** An unfinished message without a key, or the first unfinished one of its key. */
+export interface UnfinishedMessage {
+  readonly offset: number;
+  /** Whether all messages of the key from `offset` on are unfinished. */
+  readonly blocksKey: boolean;
+  /**
+   * With `blocksKey`: the key's `fnv1a`, which identifies it after the message was deleted. An engine that lacks the space
+   * may omit it, unless `offset` is the position.
+   */
+  readonly keyHash?: number;
 }
 
 /** The offsets from `from` up to, but not including, `until`. */
@@ -25,41 +52,6 @@ export interface PendingRetry {
   readonly failures?: Failures;
 }
 
-/**
- * Looks up the inherited progress of messages that have not been read yet. Offsets must be queried in ascending order.
- */
-export class ProgressCursor {
-  #range = 0;
-  #retry = 0;
-
-  /** The progress says nothing about this offset and later ones. */
-  readonly end: number;
-
-  constructor(readonly known: Progress) {
-    const { finished, retries } = known;
-    this.end = Math.max(finished.at(-1)?.until ?? 0, (retries.at(-1)?.offset ?? -1) + 1);
-  }
-
-  isFinished(offset: number): boolean {
-    const { finished } = this.known;
-    while ((finished[this.#range]?.until ?? Infinity) <= offset) this.#range += 1;
-    return (finished[this.#range]?.from ?? Infinity) <= offset;
-  }
-
-  retryOf(offset: number): PendingRetry | undefined {
-    const { retries } = this.known;
-    while ((retries[this.#retry]?.offset ?? Infinity) < offset) this.#retry += 1;
-    const retry = retries[this.#retry];
-    return retry?.offset === offset ? retry : undefined;
-  }
-
-  /** Copies the progress from `offset` on. */
-  addTo(progress: ProgressBuilder, offset: number): void {
-    for (const { from, until } of this.known.finished) progress.finish(Math.max(from, offset), until);
-    for (const retry of this.known.retries) if (retry.offset >= offset) progress.retries.push(retry);
-  }
-}
-
 /** Builds a {@link Progress} in offset order. */
 export class ProgressBuilder implements Progress {
   readonly finished: { from: number; until: number }[] = [];
@@ -72,4 +64,9 @@ export class ProgressBuilder implements Progress {
     if (last?.until === from) last.until = until;
     else this.finished.push({ from, until });
   }
+}
+
+/** Whether `finished` ends early, so that the summary must be stored too. */
+export function needsSummary({ finished, summary }: Progress): boolean {
+  return summary !== undefined && (finished.at(-1)?.until ?? 0) < summary.until;
 }

@@ -1,4 +1,5 @@
-import { type Entry, UNORDERED } from './partition-queue.js';
+import type { Entry } from '../partition-queue.js';
+import { UNORDERED } from './entry.js';
 
 /** The deliveries that still run after their partition was revoked, and the later ones that must not overlap them. */
 export class AbandonedRuns {

@@ -1,0 +1,69 @@
+import type { Entry, PartitionQueue } from '../partition-queue.js';
+import type { ParkedKey } from './parked-keys.js';
+import type { DispatcherOptions } from './types.js';
+
+/** Parked messages that were read again take this share of the look-ahead, so that fetching continues beside them. */
+const REREAD_SHARE = 0.25;
+/** A partition that is at a limit for less time is not stalled: short retries clear by themselves. */
+const STALL_AFTER_MS = 5_000;
+
+/** The limits on the unfinished messages of a dispatcher's partitions. */
+export class LookAhead {
+  readonly #maxCount: number;
+  readonly #maxTotalBytes: number;
+  readonly #maxParked: number;
+  readonly #isRequests: boolean;
+
+  constructor(
+    options: DispatcherOptions,
+    private readonly partitions: { readonly size: number },
+  ) {
+    this.#maxCount = options.lookAheadMax ?? 1_000;
+    this.#maxTotalBytes = options.lookAheadBytesMax ?? 67_108_864;
+    this.#maxParked = options.maxParkedMessages ?? 250_000;
+    this.#isRequests = options.requeue !== undefined;
+  }
+
+  /** Whether a partition uses at least `fraction` of the capacity that its retries leave. */
+  isFilled(queue: PartitionQueue, fraction: number): boolean {
+    // The previous owner held these messages within the same limits.
+    if (queue.isRestoring) return false;
+    const { entries, retrying, retryingBytes } = queue;
+    const count = this.#isRequests ? entries.count - queue.running : entries.count;
+    if (count - retrying >= (this.#maxCount - retrying) * fraction) return true;
+    if (entries.bytes - retryingBytes >= (this.#maxBytes - retryingBytes) * fraction) return true;
+    return queue.parked.count >= this.#maxParked;
+  }
+
+  /** A fetch may deliver far more than the look-ahead. Starting them all could leave more retries than a commit can name. */
+  defers({ queue, retry, offset }: Entry): boolean {
+    if (queue.isRestoring) return true;
+    return queue.retrying >= this.#maxCount && retry === undefined && offset >= queue.finishedUntil;
+  }
+
+  /** How many messages of a free key to read at a time. */
+  readCount({ parked }: PartitionQueue, { maxBytes }: ParkedKey): number {
+    const count = Math.min(this.#maxCount, this.#maxBytes / maxBytes);
+    return Math.max(1, Math.floor((count * REREAD_SHARE) / parked.byKey.size));
+  }
+
+  /** Describes the limit at which retries have stopped a partition, if they have. */
+  stallOf(queue: PartitionQueue, nowMs: number): string | undefined {
+    if (!queue.full || nowMs - queue.progressedMs < STALL_AFTER_MS) return undefined;
+    const limit = this.#reachedLimit(queue);
+    if (limit === undefined) return undefined;
+    const name = `${queue.channel}/${queue.partition}`;
+    return `${name} is stalled at the limit of ${limit}; fix the cause of the failures, which start at offset ${queue.position}`;
+  }
+
+  #reachedLimit({ retrying, retryingBytes, parked, hasRetries }: PartitionQueue): string | undefined {
+    if (retrying >= this.#maxCount) return `${this.#maxCount} messages that wait for a retry`;
+    if (retryingBytes >= this.#maxBytes) return `${Math.floor(this.#maxBytes)} bytes that wait for a retry`;
+    if (!hasRetries || parked.count < this.#maxParked) return undefined;
+    return `${this.#maxParked} messages that wait for the retry of an earlier one with their key`;
+  }
+
+  get #maxBytes(): number {
+    return this.#maxTotalBytes / this.partitions.size;
+  }
+}
