@@ -95,8 +95,20 @@ export type {
 export { type LeaseDispatcherOptions, LeaseDispatcher } from './engine-kit/leases/lease-dispatcher.js';
 export type { LeaseOperation } from './engine-kit/leases/store-call.js';
 export type { ListedChannel, OwnedPartition, PartitionRange, TimeRange } from './core/engine.js';
-export { fnv1a } from './engine-kit/partition-queue.js';
-export type { OffsetRange, PendingRetry, Progress } from './engine-kit/progress.js';
+export { fnv1a } from './engine-kit/fnv1a.js';
+export {
+  type OffsetRange,
+  type PendingRetry,
+  type Progress,
+  type ProgressSummary,
+  type UnfinishedMessage,
+  movedPosition,
+  needsSummary,
+} from './engine-kit/progress.js';
+export { copyDelivery } from './engine-kit/dispatch/entry.js';
+export { ProgressCursor } from './engine-kit/dispatch/progress-cursor.js';
+export type { PartitionLog, StoredMessages } from './engine-kit/dispatch/types.js';
+export type { GroupMove, PositionTarget } from './core/port/positions.js';
 export { type InboxPartitionOptions, InboxPartition } from './engine-kit/inbox-partition.js';
 export { locateJob, mergeJobPages, partitionQuery, positionedJob } from './engine-kit/job-positions.js';
 export { KeylessRotation } from './engine-kit/keyless-rotation.js';

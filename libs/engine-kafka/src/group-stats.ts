@@ -118,9 +118,10 @@ async function partitionLags(
         lag: Math.min(share.lag, end - start),
       };
     const { offset = start, metadata = '' } = committed.get(partition)?.value ?? {};
-    const { finished } = decodeProgress(offset, metadata);
-    const done = finished.reduce((sum, { from, until }) => sum + Math.max(0, until - Math.max(start, from)), 0);
+    const { finished, summary } = decodeProgress(offset, metadata);
+    const listed = finished.reduce((sum, { from, until }) => sum + Math.max(0, until - Math.max(start, from)), 0);
     const position = Math.max(start, offset);
+    const done = Math.max(listed, (summary?.finishedCount ?? 0) - (position - offset));
     return { ...partition, position, end, lag: end - position - done, finished };
   });
 }

@@ -306,7 +306,10 @@ export class Membership implements TransactionalMember {
 
   /** With transactions, only messages before the position are finished. */
   #stateOf({ position, progress }: Pick<AssignedPartition, 'position' | 'progress'>): PartitionState {
-    return stateAt(position, this.options.transactions === undefined ? progress : { ...progress, finished: [] });
+    return stateAt(
+      position,
+      this.options.transactions === undefined ? progress : { finished: [], retries: progress.retries },
+    );
   }
 
   /** Builds the offset to commit. Its metadata is `crashMetadata` followed by the progress. */

@@ -1,52 +1,70 @@
-import type { PendingRetry, Progress } from '@trunkline/bus/engine';
+import { type PendingRetry, type Progress, needsSummary } from '@trunkline/bus/engine';
 import { MAX_METADATA_LENGTH, PREFIX, metadataFields } from './crash-record.js';
+import { decodeSummary, encodeSummary } from './summary-codec.js';
+import { decodeNumbers, encodeNumbers } from './vlq.js';
 
 /** If there are retries to record, finished ranges get at most this share of the available length. */
 const FINISHED_SHARE = 0.75;
 /** The maximum length of the text around the encoded numbers. */
 const FRAMING_LENGTH = `${PREFIX} at=${Number.MAX_SAFE_INTEGER} done= again=.`.length;
+/** Beside a summary, ranges matter only after a change of the handler's order, when they are few. */
+const MAX_RANGES_LENGTH_WITH_SUMMARY = 512;
 export const NO_PROGRESS: Progress = { finished: [], retries: [] };
 
 /**
  * Appends the progress past `position` to `prefix`, an encoded crash record. The text names the position, so it is
  * ignored after a tool has reset the group's offset. Entries that do not fit are omitted; their messages are
  * redelivered.
+ *
+ * The summary is written only if the ranges do not suffice, because earlier releases ignore metadata that has one.
  */
-export function withProgress(prefix: string, position: number, { finished, retries }: Progress): string {
-  if (finished.length === 0 && retries.length === 0) return prefix;
-  const available = MAX_METADATA_LENGTH - prefix.length - FRAMING_LENGTH;
-  const done = encodeFinished(
-    position,
-    finished,
-    retries.length === 0 ? available : Math.floor(available * FINISHED_SHARE),
-  );
-  const again = encodeRetries(position, retries, available - done.length);
+export function withProgress(prefix: string, position: number, progress: Progress): string {
+  const { finished, retries, summary } = progress;
+  if (finished.length === 0 && retries.length === 0 && summary === undefined) return prefix;
+  let available = MAX_METADATA_LENGTH - prefix.length - FRAMING_LENGTH;
+  const share = retries.length === 0 ? 1 : FINISHED_SHARE;
+  let done = encodeFinished(position, finished, available * share);
+  let open = '';
+  if (summary !== undefined && (!done.isComplete || needsSummary(progress))) {
+    available -= ' open='.length;
+    open = encodeSummary(position, summary, available);
+    available -= open.length;
+    done = encodeFinished(position, finished, Math.min(available / 4, MAX_RANGES_LENGTH_WITH_SUMMARY));
+  }
+  const again = encodeRetries(position, retries, available - done.text.length);
   const fields = [prefix === '' ? PREFIX : prefix, `at=${position}`];
-  if (done !== '') fields.push(`done=${done}`);
+  if (done.text !== '') fields.push(`done=${done.text}`);
   if (again !== '') fields.push(`again=${again}`);
+  if (open !== '') fields.push(`open=${open}`);
   return `${fields.join(' ')}.`; // The final dot reveals truncation.
 }
 
 /** Decodes the progress past `position`. Foreign or malformed metadata has none. */
 export function decodeProgress(position: number, metadata: string): Progress {
-  const { at, done = '', again = '' } = metadataFields(metadata);
+  const { at, done = '', again = '', open = '' } = metadataFields(metadata);
   if (at === undefined || Number(at) !== position) return NO_PROGRESS;
   const finished = decodeFinished(position, decodeNumbers(done));
   const retries = decodeRetries(position, decodeNumbers(again));
-  return finished === undefined || retries === undefined ? NO_PROGRESS : { finished, retries };
+  if (finished === undefined || retries === undefined) return NO_PROGRESS;
+  const summary = decodeSummary(position, open);
+  return { finished, retries, ...(summary !== undefined && { summary }) };
 }
 
 /** Encodes each range as its gap from the previous range, and its length. */
-function encodeFinished(position: number, finished: Progress['finished'], maxLength: number): string {
+function encodeFinished(
+  position: number,
+  finished: Progress['finished'],
+  maxLength: number,
+): { readonly text: string; readonly isComplete: boolean } {
   let text = '';
   let last = position;
   for (const { from, until } of finished) {
     const next = encodeNumbers(from - last, until - from);
-    if (text.length + next.length > maxLength) break;
+    if (text.length + next.length > maxLength) return { text, isComplete: false };
     text += next;
     last = until;
   }
-  return text;
+  return { text, isComplete: true };
 }
 
 function decodeFinished(position: number, numbers: readonly number[] | undefined): Progress['finished'] | undefined {
@@ -104,32 +122,4 @@ function decodeRetries(position: number, numbers: readonly number[] | undefined)
     retries.push({ offset, attempt, dueMs: startMs + dueMs, ...failures });
   }
   return Number.isSafeInteger(offset) ? retries : undefined;
-}
-
-const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
-const BASE = 32;
-
-/** Encodes non-negative integers as base64 VLQ: five bits per character, lowest first, plus a continuation bit. */
-function encodeNumbers(...numbers: readonly number[]): string {
-  let text = '';
-  for (let rest of numbers) {
-    for (; rest >= BASE; rest = Math.floor(rest / BASE)) text += DIGITS[BASE + (rest % BASE)];
-    text += DIGITS[rest];
-  }
-  return text;
-}
-
-/** Returns undefined if the last number is incomplete. */
-function decodeNumbers(text: string): readonly number[] | undefined {
-  const numbers: number[] = [];
-  let [number, unit] = [0, 1];
-  for (const digit of text) {
-    const value = DIGITS.indexOf(digit);
-    number += (value % BASE) * unit;
-    unit *= BASE;
-    if (value >= BASE) continue;
-    numbers.push(number);
-    [number, unit] = [0, 1];
-  }
-  return unit === 1 ? numbers : undefined;
 }

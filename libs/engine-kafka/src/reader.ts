@@ -260,6 +260,7 @@ export class PartitionReader {
       const isCaughtUp = nextOffset >= Math.max(state.catchUpFrom ?? Infinity, lastStableOffset);
       if (nextOffset >= end || isCaughtUp) this.#fetcher.remove(topic, partition);
       assigned.advance(Math.min(nextOffset, end));
+      if (nextOffset >= highWatermark) assigned.reachedEnd?.();
       if (isCaughtUp) this.history?.reachedEnd(assigned, nextOffset);
     } catch (reason) {
       this.#retryLater(state, asError(reason).message);

@@ -1,15 +1,18 @@
-import type { PendingRetry, Progress } from '@trunkline/bus/engine';
+import { type PendingRetry, type Progress, type ProgressSummary, needsSummary } from '@trunkline/bus/engine';
 
 const NO_PROGRESS: Progress = { finished: [], retries: [] };
 
 /** `[position, [gap, length, …], [[distance, attempt, dueMs, failures, firstMs], …]]`; the last two may be missing. */
-type EncodedProgress = readonly [number, readonly number[], readonly (readonly number[])[]];
+type EncodedProgress = readonly [number, readonly number[], readonly (readonly number[])[], EncodedSummary?];
+/** `[finishedCount, until, [[offset, keyHash], …]]`, with a hash for each blocked key. Earlier releases ignore it. */
+type EncodedSummary = readonly [number, number, readonly (readonly number[])[]];
 
 /**
  * Encodes the progress past a position, for the lease hash. The text names the position, so it is ignored after a tool
  * has moved the group.
  */
-export function encodeProgress(position: number, { finished, retries }: Progress): string {
+export function encodeProgress(position: number, progress: Progress): string {
+  const { finished, retries, summary } = progress;
   const ranges: number[] = [];
   let last = position;
   for (const { from, until } of finished) {
@@ -20,13 +23,15 @@ export function encodeProgress(position: number, { finished, retries }: Progress
     const numbers = [offset - position, attempt, Math.ceil(dueMs)];
     return failures === undefined ? numbers : [...numbers, failures.count, Math.ceil(failures.firstMs)];
   });
-  return JSON.stringify([position, ranges, encodedRetries] satisfies EncodedProgress);
+  const listed = [position, ranges, encodedRetries] as const;
+  const encoded: EncodedProgress = needsSummary(progress) ? [...listed, encodeSummary(summary!)] : listed;
+  return JSON.stringify(encoded);
 }
 
 /** `text` is empty before the first commit. */
 export function decodeProgress(position: number, text: string): Progress {
   if (text === '') return NO_PROGRESS;
-  const [at, ranges, encodedRetries] = JSON.parse(text) as EncodedProgress;
+  const [at, ranges, encodedRetries, summary] = JSON.parse(text) as EncodedProgress;
   if (at !== position) return NO_PROGRESS;
   const finished: { from: number; until: number }[] = [];
   let last = position;
@@ -35,7 +40,23 @@ export function decodeProgress(position: number, text: string): Progress {
     last = from + ranges[index + 1]!;
     finished.push({ from, until: last });
   }
-  return { finished, retries: encodedRetries.map((numbers) => retryOf(position, numbers)) };
+  const retries = encodedRetries.map((numbers) => retryOf(position, numbers));
+  return { finished, retries, ...(summary !== undefined && { summary: decodeSummary(summary) }) };
+}
+
+function encodeSummary({ finishedCount, until, unfinished }: ProgressSummary): EncodedSummary {
+  return [
+    finishedCount,
+    until,
+    unfinished.map(({ offset, keyHash }) => (keyHash === undefined ? [offset] : [offset, keyHash])),
+  ];
+}
+
+function decodeSummary([finishedCount, until, messages]: EncodedSummary): ProgressSummary {
+  const unfinished = messages.map(([offset = 0, keyHash]) =>
+    keyHash === undefined ? { offset, blocksKey: false } : { offset, blocksKey: true, keyHash },
+  );
+  return { until, unfinished, finishedCount };
 }
 
 function retryOf(position: number, numbers: readonly number[]): PendingRetry {

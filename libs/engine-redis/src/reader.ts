@@ -1,4 +1,4 @@
-import type { AssignedPartition, Delivery, SubscriptionOptions } from '@trunkline/bus/engine';
+import type { AssignedPartition, Delivery, StoredMessages, SubscriptionOptions } from '@trunkline/bus/engine';
 import { type Timer, asError, ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { DUE_SOON_MS, READER_POLL_MS } from './batched-scripts.js';
 import type { BatchItem } from './connection/batched-script.js';
@@ -9,6 +9,7 @@ import { deliveryOf } from './delivery.js';
 import type { PartitionKeys } from './keys.js';
 import type { RedisContext } from './context.js';
 import { type PushedBatch, pushedBatch } from './batch-codec.js';
+import { readOffsets } from './read-offsets.js';
 import { PROMOTE_DELAYED, REWIND } from './scripts.js';
 
 /** The size of a read. It adapts to the size of the previous messages. */
@@ -125,6 +126,13 @@ export class PartitionReader {
     if (this.#isReading || this.#isStopped) return;
     this.#isReading = true;
     void this.#readAll();
+  }
+
+  /** See `PartitionLog.read`. */
+  async reread(offsets: readonly number[]): Promise<StoredMessages> {
+    const epoch = this.#epoch;
+    const stored = await readOffsets(this.context, this.#assigned.channel, this.#assigned.partition, offsets);
+    return epoch === 0 ? stored : { ...stored, deliveries: stored.deliveries.map((each) => ({ ...each, epoch })) };
   }
 
   /** A notification is a batch, `delayed`, or empty if there are new messages to read. */

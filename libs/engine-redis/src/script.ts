@@ -114,6 +114,7 @@ local function finished_after(lease, seq)
   if not progress then return 0 end
   local known = cjson.decode(progress)
   if known[1] ~= seq then return 0 end
+  if known[4] then return known[4][1] end
   for at = 2, #known[2], 2 do count = count + known[2][at] end
   return count
 end

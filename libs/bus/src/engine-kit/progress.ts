@@ -70,3 +70,27 @@ export class ProgressBuilder implements Progress {
 export function needsSummary({ finished, summary }: Progress): boolean {
   return summary !== undefined && (finished.at(-1)?.until ?? 0) < summary.until;
 }
+
+interface StoredPosition {
+  readonly position: number;
+  readonly progress: Progress;
+}
+
+/** What a group stores after a move to `target`. See `GroupMove`. */
+export function movedPosition(
+  { position, progress }: StoredPosition,
+  target: number,
+  skipsUnfinished: boolean,
+): StoredPosition {
+  if (skipsUnfinished || target <= position) return { position: target, progress: { finished: [], retries: [] } };
+  const isBefore = ({ offset }: { readonly offset: number }): boolean => offset < target;
+  const listed = new ProgressBuilder();
+  for (const { from, until } of progress.finished) listed.finish(from, Math.min(until, target));
+  const summary = progress.summary && {
+    until: Math.min(progress.summary.until, target),
+    unfinished: progress.summary.unfinished.filter(isBefore),
+    finishedCount: Math.max(0, progress.summary.finishedCount - Math.max(0, progress.summary.until - target)),
+  };
+  const retries = progress.retries.filter(isBefore);
+  return { position, progress: { finished: listed.finished, retries, ...(summary && { summary }) } };
+}

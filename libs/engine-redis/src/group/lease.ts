@@ -242,10 +242,12 @@ export class Lease {
   }
 
   /** Whether the suspect has finished or failed here. Either shows that it does not crash the process any more. */
-  #isSuspectCleared({ finished, retries }: Progress): boolean {
+  #isSuspectCleared({ finished, retries, summary }: Progress): boolean {
     const suspect = this.suspectOffset;
     if (suspect === undefined) return false;
     if (finished.some(({ from, until }) => suspect >= from && suspect < until)) return true;
+    // The suspect is the first unfinished message of its key, so a summary lists it until it finishes.
+    if (summary && suspect < summary.until && !summary.unfinished.some(({ offset }) => offset === suspect)) return true;
     const attemptIn = (list: Progress['retries']): number | undefined =>
       list.find(({ offset }) => offset === suspect)?.attempt;
     const attempt = attemptIn(retries);

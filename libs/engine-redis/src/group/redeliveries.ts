@@ -3,6 +3,7 @@ import {
   type Delivery,
   type DeliveryOrder,
   type Progress,
+  ProgressCursor,
   crashFields,
 } from '@trunkline/bus/engine';
 import type { Logger } from '@trunkline/kernel';
@@ -64,12 +65,13 @@ export function runnableFilter(
 ): (delivery: Delivery) => boolean {
   const waiting = new Set(progress.retries.filter(({ dueMs }) => dueMs > nowMs).map(({ offset }) => offset));
   const blockedKeys = new Set<string>();
+  const cursor = new ProgressCursor(progress);
   return ({ offset, key }) => {
     // In partition order, no later message can overtake the first.
     if (order === 'partition') return true;
+    if (cursor.isFinished({ offset, key })) return false;
     const orderKey = order === 'key' && key !== null ? Buffer.from(key).toString('latin1') : undefined;
     if (orderKey !== undefined && waiting.has(offset)) blockedKeys.add(orderKey);
-    if (waiting.has(offset) || (orderKey !== undefined && blockedKeys.has(orderKey))) return false;
-    return !progress.finished.some(({ from, until }) => offset >= from && offset < until);
+    return !waiting.has(offset) && (orderKey === undefined || !blockedKeys.has(orderKey));
   };
 }

@@ -1,0 +1,32 @@
+import { type GroupMove, TrunklineError, movedPosition } from '@trunkline/bus/engine';
+import { type Admin, type Cluster, KafkaError } from '@trunkline/client';
+import { countMembers } from './group-stats.js';
+import { decodeProgress, withProgress } from './progress-codec.js';
+
+const OPTIONS = { timeoutMs: 10_000 };
+
+/** See `EngineAdmin.moveGroup`. The coordinator accepts the commit only while the group is empty. */
+export async function moveGroup(cluster: Cluster, admin: Admin, move: GroupMove): Promise<boolean> {
+  const { group: groupId, targets, skipsUnfinished } = move;
+  // The offsets must be read after the last commit of a member.
+  if ((await countMembers(cluster, admin, groupId)) > 0) return false;
+  const partitions = targets.map(({ channel: topic, partition }) => ({ topic, partition }));
+  const committed = (await admin.groups.listOffsets([{ groupId, partitions }], OPTIONS)).value(groupId);
+  const offsets = targets.flatMap(({ channel: topic, partition, offset: target }) => {
+    const found = committed.value({ topic, partition });
+    if (found === undefined) return skipsUnfinished ? [{ topic, partition, offset: target, metadata: '' }] : [];
+    const stored = { position: found.offset, progress: decodeProgress(found.offset, found.metadata) };
+    const { position, progress } = movedPosition(stored, target, skipsUnfinished);
+    return [{ topic, partition, offset: position, metadata: withProgress('', position, progress) }];
+  });
+  try {
+    if (offsets.length > 0) (await admin.groups.alterOffsets(groupId, offsets, OPTIONS)).check();
+    return true;
+  } catch (reason) {
+    if (!(reason instanceof KafkaError)) throw reason;
+    if (reason.is('UNKNOWN_MEMBER_ID', 'NON_EMPTY_GROUP', 'REBALANCE_IN_PROGRESS')) return false;
+    if (!reason.is('GROUP_AUTHORIZATION_FAILED', 'TOPIC_AUTHORIZATION_FAILED')) throw reason;
+    const detail = `${groupId}: this login may not move the group; grant Read on the group and on its topic`;
+    throw new TrunklineError('ENGINE_REFUSED', detail, { cause: reason });
+  }
+}

@@ -1,0 +1,105 @@
+import { type Delivery, type StoredMessages, copyDelivery } from '@trunkline/bus/engine';
+import {
+  type Cluster,
+  FetchError,
+  type FetchSink,
+  type FetchedPartition,
+  Fetcher,
+  type KafkaError,
+  type TopicPartition,
+} from '@trunkline/client';
+import { type Timer, asError } from '@trunkline/kernel';
+import { deliveryOf } from './delivery.js';
+
+/** A read fails if the broker returns nothing for this long. */
+const IDLE_TIMEOUT_MS = 10_000;
+/** The offsets may lie far apart, so the fetches are small. A broker returns at least one batch. */
+const FETCH_OPTIONS = {
+  reset: 'none',
+  isolationLevel: 'read_committed',
+  maxWaitMs: 0,
+  partitionMaxBytes: 65_536,
+} as const;
+const CONNECTION = 'rereads';
+
+/** See `PartitionLog.read`. */
+export function readOffsets(
+  cluster: Cluster,
+  partition: TopicPartition,
+  offsets: readonly number[],
+): Promise<StoredMessages> {
+  return new Promise((resolve, reject) => new OffsetRead(cluster, partition, offsets, resolve, reject).start());
+}
+
+class OffsetRead implements FetchSink {
+  readonly #fetcher: Fetcher;
+  readonly #deliveries: Delivery[] = [];
+  #index = 0;
+  #logStart = 0;
+  #timeout: Timer | undefined;
+
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly source: TopicPartition,
+    private readonly offsets: readonly number[],
+    private readonly resolve: (stored: StoredMessages) => void,
+    private readonly reject: (reason: Error) => void,
+  ) {
+    this.#fetcher = new Fetcher(cluster, FETCH_OPTIONS, this, CONNECTION);
+  }
+
+  start(): void {
+    this.#fetcher.add(this.source.topic, this.source.partition, this.offsets[0]!);
+    this.#restartTimeout();
+  }
+
+  records({ batches, nextOffset }: FetchedPartition): void {
+    try {
+      for (const batch of batches) {
+        const records = batch.reader();
+        for (let record = records.next(); record !== undefined; record = records.next()) {
+          const wanted = this.#firstWantedFrom(record.offset);
+          if (wanted === undefined) return this.#finish();
+          if (wanted === record.offset) this.#deliveries.push(copyDelivery(deliveryOf(record)));
+        }
+      }
+      this.#continueFrom(nextOffset);
+    } catch (reason) {
+      this.#finish(asError(reason));
+    }
+  }
+
+  failed(_topic: string, _partition: number, error: KafkaError): void {
+    if (!(error instanceof FetchError) || error.code !== 'OFFSET_OUT_OF_RANGE') return this.#finish(error);
+    const { position, logStartOffset = 0 } = error;
+    if (position >= logStartOffset) return this.#finish(error);
+    this.#logStart = logStartOffset;
+    this.#continueFrom(logStartOffset);
+  }
+
+  #firstWantedFrom(offset: number): number | undefined {
+    while ((this.offsets[this.#index] ?? Infinity) < offset) this.#index += 1;
+    return this.offsets[this.#index];
+  }
+
+  #continueFrom(offset: number): void {
+    const wanted = this.#firstWantedFrom(offset);
+    if (wanted === undefined) return this.#finish();
+    this.#fetcher.seek(this.source.topic, this.source.partition, wanted);
+    this.#restartTimeout();
+  }
+
+  #restartTimeout(): void {
+    this.#timeout?.cancel();
+    this.#timeout = this.cluster.after(IDLE_TIMEOUT_MS, () =>
+      this.#finish(this.#fetcher.lastError ?? new Error(`no records arrived within ${IDLE_TIMEOUT_MS} ms`)),
+    );
+  }
+
+  #finish(error?: Error): void {
+    this.#timeout?.cancel();
+    this.#fetcher.stop();
+    if (error === undefined) this.resolve({ deliveries: this.#deliveries, logStart: this.#logStart });
+    else this.reject(error);
+  }
+}

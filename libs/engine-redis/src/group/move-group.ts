@@ -1,0 +1,61 @@
+import { randomUUID } from 'node:crypto';
+import { type GroupMove, type PositionTarget, TrunklineError, movedPosition } from '@trunkline/bus/engine';
+import type { RedisContext } from '../context.js';
+import { leaseKey } from '../keys.js';
+import { encodeProgress } from '../progress-codec.js';
+import { COMMIT, MEMBERS } from '../scripts.js';
+import { type Acquired, acquire } from './lease.js';
+
+const TERMS = { connectedMs: 0, mayTakeOver: true };
+
+/**
+ * See `EngineAdmin.moveGroup`. The partitions may lie on several nodes, so it acquires all their leases before it changes
+ * any. That also fences a member whose lease has expired.
+ */
+export async function moveGroup(
+  context: RedisContext,
+  { group, targets, skipsUnfinished }: GroupMove,
+): Promise<boolean> {
+  const { keys, reads } = context;
+  const member = randomUUID();
+  for (const channel of new Set(targets.map((target) => target.channel))) {
+    const members = (await reads.run(MEMBERS, [keys.members(channel, group)], [member, 0])) as readonly string[];
+    if (members.length > 0) return false;
+  }
+  const leases = new Map<PositionTarget, Acquired>();
+  for (const target of targets) {
+    const partition = keys.partition(target.channel, target.partition);
+    // Acquiring would create the group.
+    if (!skipsUnfinished && (await reads.command('exists', [leaseKey(partition, group)])) === 0) continue;
+    const lease = await acquire(
+      context,
+      partition,
+      { group, member, members: keys.members(target.channel, group) },
+      TERMS,
+    );
+    if (lease === undefined) {
+      await Promise.all([...leases].map((held) => release(context, group, held, ['', ''])));
+      return false;
+    }
+    leases.set(target, lease);
+  }
+  const commits = [...leases].map(([target, lease]) => {
+    const { position, progress } = movedPosition(lease, target.offset, skipsUnfinished);
+    return release(context, group, [target, lease], [position, encodeProgress(position, progress)]);
+  });
+  if ((await Promise.all(commits)).every(Boolean)) return true;
+  const detail = `${group}: a lease expired, so only some partitions were moved; repeat the move before you resume the group`;
+  throw new TrunklineError('ENGINE_UNAVAILABLE', detail);
+}
+
+/** Commits and releases a lease. Resolves with whether it was still held. */
+async function release(
+  { keys, reads }: RedisContext,
+  group: string,
+  [{ channel, partition }, { fence, cursor }]: readonly [PositionTarget, Acquired],
+  change: readonly [position: number | '', progress: string],
+): Promise<boolean> {
+  const own = keys.partition(channel, partition);
+  const args = [group, fence, 0, ...change, keys.members(channel, group), cursor.offset, cursor.timeMs];
+  return (await reads.run(COMMIT, [own.log, leaseKey(own, group), own.end, own.groups], args)) === 1;
+}
