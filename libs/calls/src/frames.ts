@@ -14,7 +14,7 @@ export interface RequestFrame extends OfRequest {
   readonly parent: string;
   /** It has waited before, so it is queued ahead of the requests that have not. */
   readonly isResent: boolean;
-  /** The message, which only the bus reads. */
+  /** The message. A router does not read it. */
   readonly body: Uint8Array;
 }
 

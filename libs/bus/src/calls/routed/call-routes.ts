@@ -1,4 +1,4 @@
-import type { RouterFrame } from '@trunkline/calls';
+import { MessageEncoder, type RouterFrame } from '@trunkline/calls';
 import type { BusContext } from '../../core/context.js';
 import type {
   CallLink,
@@ -13,7 +13,6 @@ import { HEADER } from '../../core/headers.js';
 import { headerText } from '../../core/message.js';
 import { CallConnection } from './call-connection.js';
 import { CallRecorder } from './call-recorder.js';
-import { MessageEncoder } from './message-codec.js';
 import { RecentReplies } from './recent-replies.js';
 import type { SharedLimit } from './responder-slots.js';
 import { RoutedCaller, type RoutedCallerDependencies } from './routed-caller.js';

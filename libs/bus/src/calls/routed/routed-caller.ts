@@ -1,4 +1,11 @@
-import type { DeniedFrame, Refusal, ReplyFrame } from '@trunkline/calls';
+import {
+  type DeniedFrame,
+  type MessageEncoder,
+  type Refusal,
+  type ReplyFrame,
+  decodeMessage,
+  withAttempt,
+} from '@trunkline/calls';
 import { InFlightMap, type Timer, soon } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { TrunklineError } from '../../core/error.js';
@@ -7,7 +14,6 @@ import { waitAtMost } from '../../core/waiting.js';
 import { noResponder, remoteOverload } from '../refusals.js';
 import type { CallConnection } from './call-connection.js';
 import type { CallRecorder } from './call-recorder.js';
-import { type MessageEncoder, decodeMessage, withAttempt } from './message-codec.js';
 import { RoutedMessage } from './routed-delivery.js';
 import { type ExchangeOwner, type OutgoingRequest, RoutedExchange, responderLost } from './routed-exchange.js';
 import type { UnroutedMembers } from './unrouted-members.js';

@@ -1,5 +1,5 @@
+import type { DecodedMessage } from '@trunkline/calls';
 import type { Delivery, OutgoingMessage } from '../../core/engine.js';
-import type { DecodedMessage } from './message-codec.js';
 
 /** A request or reply that came from a router. It has no position in a log. */
 export class RoutedMessage implements Delivery {

@@ -1,4 +1,10 @@
-import type { AbortFrame, DeliverFrame, ProbeFrame } from '@trunkline/calls';
+import {
+  type AbortFrame,
+  type DeliverFrame,
+  type MessageEncoder,
+  type ProbeFrame,
+  decodeMessage,
+} from '@trunkline/calls';
 import { soon } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { Deliver, Delivery, Subscription, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
@@ -8,7 +14,6 @@ import { Attachment, type Offer } from './attachment.js';
 import { BlockingLimit } from './blocking-limit.js';
 import type { CallConnection } from './call-connection.js';
 import type { CallRecorder } from './call-recorder.js';
-import { type MessageEncoder, decodeMessage } from './message-codec.js';
 import type { RecentReplies } from './recent-replies.js';
 import { ResponderSlots, type SharedLimit } from './responder-slots.js';
 import { RoutedRequest } from './routed-delivery.js';

@@ -1,6 +1,4 @@
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import type { OutgoingMessage } from '../../core/engine.js';
-import { HEADER } from '../../core/headers.js';
 
 /*
  * The body of a routed request or reply, with big-endian lengths:
@@ -11,17 +9,23 @@ import { HEADER } from '../../core/headers.js';
 
 /** Processes of different releases exchange these indexes, so the list must not change. */
 const NAMES: readonly string[] = [
-  HEADER.contentType,
-  HEADER.correlationId,
-  HEADER.replyTo,
-  HEADER.deadline,
-  HEADER.rootId,
-  HEADER.causeId,
-  HEADER.traceParent,
-  HEADER.frame,
+  'content-type',
+  'tl-correlation-id',
+  'tl-reply-to',
+  'tl-deadline',
+  'tl-root-id',
+  'tl-cause-id',
+  'traceparent',
+  'tl-frame',
 ];
 const CODES = new Map(NAMES.map((name, index) => [name, index + 1]));
 const SLAB_BYTES = 32 * 1024;
+
+interface EncodableMessage {
+  readonly key?: Uint8Array | undefined;
+  readonly value: Uint8Array | null;
+  readonly headers: ReadonlyMap<string, Uint8Array>;
+}
 
 /** A request or reply as it was received. */
 export interface DecodedMessage {
@@ -36,7 +40,7 @@ export class MessageEncoder {
   #slab = new ArrayBuffer(0);
   #used = 0;
 
-  encode({ key, value, headers }: Pick<OutgoingMessage, 'key' | 'value' | 'headers'>): Uint8Array {
+  encode({ key, value, headers }: EncodableMessage): Uint8Array {
     let size = 7 + (key?.byteLength ?? 0) + (value?.byteLength ?? 0);
     headers.forEach((header, name) => {
       size += 5 + header.byteLength + (CODES.has(name) ? 0 : 2 + utf8(name).byteLength);
