@@ -39,6 +39,11 @@ export interface TrunklineServerOptions
    * one handler. Default: false, so that one instance of the service receives it.
    */
   readonly broadcast?: boolean;
+  /**
+   * The topics that a request may name for its response. A request that names another is dead-lettered without running.
+   * Default: any topic except queues and the bus's internal topics.
+   */
+  readonly replyTopics?: readonly (string | RegExp)[];
   /** For patterns that are regular expressions: how often topics are listed, and how many may match each. */
   readonly patterns?: Pick<TopicPatternOptions, 'refreshMs' | 'maxTopics'>;
   /**

@@ -35,6 +35,7 @@ import { checkNoWildcard, routeOptions } from './route-options.js';
 import { hasJsonValue, jsonError, jsonPacket, markAsJson, parseJson, usesJsonValues } from './json-values.js';
 import { type KafkaPacket, outgoing, recordOf } from './packets.js';
 import { type ReplyTo, replyToOf } from './reply-to.js';
+import { ReplyTopics } from './reply-topics.js';
 import { markAsEvent, preserveRpcOutcomes } from './rpc-outcomes.js';
 import type { TrunklineServerOptions } from './server-options.js';
 import { StartupGate } from './startup-gate.js';
@@ -70,6 +71,7 @@ export class TrunklineServer
   readonly #parser: KafkaParser;
   readonly #batcher: SendBatcher;
   readonly #flowIds: FlowIds;
+  readonly #replyTopics: ReplyTopics;
   /** The regular expressions among the patterns, by route. */
   readonly #expressions = new Map<string, RegExp>();
 
@@ -89,6 +91,7 @@ export class TrunklineServer
       resolveLimits(limits, engine),
       options.flowIds ?? true,
     );
+    this.#replyTopics = new ReplyTopics(options.replyTopics, adaptEngine(engine), (text) => this.logger.warn(text));
     this.#parser = new KafkaParser({ keepBinary: parser?.keepBinary ?? false });
     this.serializer = options.serializer ?? new KafkaRequestSerializer();
     this.deserializer = options.deserializer ?? new KafkaRequestDeserializer();
@@ -195,6 +198,7 @@ export class TrunklineServer
     } catch (err) {
       const replyTo = replyToOf(message.headers);
       if (replyTo === undefined) throw err;
+      await this.#replyTopics.check(replyTo.channel);
       return void (await this.#send({ err, isDisposed: true }, replyTo, message));
     }
   }
@@ -205,6 +209,7 @@ export class TrunklineServer
     context: TrunklineContext,
     replyTo: ReplyTo,
   ): Promise<void> {
+    await this.#replyTopics.check(replyTo.channel);
     const send = (response: RpcResponse): Promise<Error | undefined> => this.#send(response, replyTo, context.message);
     if (handler === undefined) return void (await send({ err: NO_MESSAGE_HANDLER, isDisposed: true }));
     const isHandlerFailure = (error: unknown): boolean => error instanceof KafkaRetriableException;
