@@ -1,3 +1,4 @@
+import { ApiError, printable } from '@trunkline/kernel';
 import type { DecodedJobCall } from '@trunkline/protocol';
 import type { Access } from './access.js';
 
@@ -27,6 +28,7 @@ export function requireJobRights(call: DecodedJobCall, access: Access | undefine
   ) {
     access.enforce('Read', 'Group', `${topic}.workers`);
     access.enforce('Read', 'Topic', topic);
+    if (call.hold ?? call.take) requireMoveRight(topic, access);
   } else if (call.change ?? call.cancelSet) {
     access.enforce('Write', 'Topic', topic); // A sender can already discard a job, by replacing it.
   } else if (call.read !== null || lookup?.withRecord === true || (call.stats?.keys.length ?? 0) > 0) {
@@ -34,4 +36,12 @@ export function requireJobRights(call: DecodedJobCall, access: Access | undefine
   } else if (lookup ?? call.list ?? call.watchJob ?? call.updates ?? call.admissions ?? call.tenants ?? call.sets) {
     if (!access.allows('Write', 'Topic', topic)) access.enforce('Read', 'Topic', topic);
   } else access.enforce('Describe', 'Topic', topic);
+}
+
+/** A move stops the topic's senders and changes what it retains, which a reader must not do. */
+function requireMoveRight(topic: string, access: Access): void {
+  const error = access.check('Write', 'Topic', topic);
+  if (error === undefined) return;
+  const grant = `grant ${printable(access.principal)} Write on the topic ${printable(topic, 255)}`;
+  throw new ApiError(error.code, `only a writer can move a topic to the job store; ${grant}`);
 }

@@ -42,6 +42,7 @@ export class QueueMover {
   hold(holder: string, ms: number): boolean {
     const { clock, metadata } = this.components;
     if (this.stage !== 'log' && (this.stage !== 'held' || this.#holder !== holder)) return false;
+    this.#requireUncompacted();
     // The controller would reject the move, after the queue had been stopped for it.
     for (const { features } of metadata.image.brokers.values()) {
       if (!features.some(({ name }) => name === JOB_STORE_FEATURE)) return false;
@@ -74,6 +75,14 @@ export class QueueMover {
     return hold !== undefined && this.components.clock.monotonicMs() < hold.untilMs ? hold.holder : undefined;
   }
 
+  /** A queue is never compacted, so retention would delete the keys of a table. */
+  #requireUncompacted(): void {
+    const { topic, config } = this.partition;
+    if (!config.compacts) return;
+    const remedy = 'define it with topic(), or set its cleanup.policy to delete';
+    throw new ApiError('POLICY_VIOLATION', `${topic} is compacted, so it cannot become a queue; ${remedy}`);
+  }
+
   async #take(holder: string, attemptId: Uuid): Promise<void> {
     const topic = this.components.metadata.image.topics.byId(this.partition.topicId);
     if (topic === undefined) return;
@@ -83,6 +92,7 @@ export class QueueMover {
     if (ends === undefined || !(await this.#progress(topic)).isIdle) return;
     this.partition.mustLead(this.leaderEpoch);
     if (this.#holder !== holder) return;
+    this.#requireUncompacted();
     await this.#commit('take', attemptId, ends);
     this.#hold = undefined;
   }

@@ -1,4 +1,4 @@
-import type { MoveStage, QueueMoves } from '@trunkline/bus/engine';
+import { type MoveStage, type QueueMoves, TrunklineError } from '@trunkline/bus/engine';
 import type { Clock } from '@trunkline/kernel';
 import type { MemoryStore } from '../store.js';
 
@@ -30,6 +30,11 @@ export class MemoryMoves implements QueueMoves {
 
   async hold(channel: string, holder: string, ms: number): Promise<boolean> {
     if (this.#store.queueOf(channel) !== undefined || (this.#holderOf(channel) ?? holder) !== holder) return false;
+    if (this.#store.has(channel) && this.#store.partitionsOf(channel).some(({ isCompacted }) => isCompacted))
+      throw new TrunklineError(
+        'ENGINE_REFUSED',
+        `${channel} is compacted, so it cannot become a queue; define it with topic()`,
+      );
     this.#store.holds.set(channel, { holder, untilMs: this.host.clock.monotonicMs() + ms });
     return true;
   }

@@ -1,4 +1,4 @@
-import type { DelayedMessages, MoveStage, QueueMoves } from '@trunkline/bus/engine';
+import { type DelayedMessages, type MoveStage, type QueueMoves, TrunklineError } from '@trunkline/bus/engine';
 import type { RedisContext } from '../context.js';
 import { countLag } from '../group-stats.js';
 import { integerOf } from '../jobs/arguments.js';
@@ -49,7 +49,12 @@ export class RedisQueueMoves implements QueueMoves {
   }
 
   async hold(channel: string, holder: string, ms: number): Promise<boolean> {
-    const { keys, reads } = this.context;
+    const { channels, keys, reads } = this.context;
+    if ((await channels.refresh(channel))?.isCompact === true)
+      throw new TrunklineError(
+        'ENGINE_REFUSED',
+        `${channel} is compacted, so it cannot become a queue; define it with topic()`,
+      );
     const args = [holder, Math.max(1, integerOf(ms))];
     return (await reads.run(HOLD, [keys.config(channel), keys.hold(channel)], args)) === 1;
   }

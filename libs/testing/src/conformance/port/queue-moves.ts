@@ -57,6 +57,15 @@ class PlainQueue {
 /** The port `QueueMoves`. */
 export function describeQueueMoves(kit: Kit): void {
   describe('moving a queue', () => {
+    it('is rejected for a compacted channel', async () => {
+      const channel = kit.name('prices');
+      await (await kit.engine()).ensure([{ channel, partitions: PARTITIONS.length, compact: true }]);
+      const table = await PlainQueue.open(kit, channel);
+      await expect(table.holdAndTake()).rejects.toThrow('is compacted, so it cannot become a queue');
+      expect(await table.moves.take(channel, 'a')).toBe(false);
+      expect(await table.stage()).toBe('log');
+    });
+
     describeHolds(kit);
     describeTaking(kit);
     describeFollowing(kit);
