@@ -38,7 +38,7 @@ import { ioredis } from './connection/ioredis.js';
 import { type RedisOptions, type RedisSettings, redisSettings } from './options.js';
 import { type ChannelOverview, hasChannel, listChannels, overviewOf } from './overview.js';
 import type { RedisContext } from './context.js';
-import { checkPermissions } from './connection/permissions.js';
+import { checkPermissions, requireWrite } from './connection/permissions.js';
 import { Publisher } from './publisher.js';
 import { RedisSubscription } from './subscription.js';
 import { ServerCheck } from './connection/server-check.js';
@@ -115,6 +115,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       hasPosition: (channel, group) => this.#withContext((context) => hasPosition(context, channel, group)),
       listChannels: () => this.#withContext(listChannels),
       hasChannel: (channel) => this.#withContext((context) => hasChannel(context, channel)),
+      requireWrite: (channel) => this.#withContext(({ reads, keys }) => requireWrite(reads, keys, channel)),
       createsChannels: true,
       retriableStart: true,
       insertsDeliveries: true,

@@ -48,6 +48,11 @@ export class Keys {
     return `${this.prefix}:{${channel}}:about`;
   }
 
+  /** An ACL pattern for the keys of a channel and of its partitions. */
+  pattern(channel: string): string {
+    return `${this.prefix}:{${channel}[}/]*`;
+  }
+
   hold(channel: string): string {
     return `${this.prefix}:{${channel}}:hold`;
   }

@@ -1,3 +1,4 @@
+export * from './carried-headers.js';
 export type { MachineLease } from './claim.js';
 export * from './job-headers.js';
 export { jobHistoryHeader } from './job-history.js';

@@ -8,6 +8,7 @@ import {
   systemCode,
 } from '@trunkline/kernel';
 import { readInt32, writeInt32 } from './big-endian.js';
+import { type HeaderScreen, firstRejected } from './header-screen.js';
 import { ATTRIBUTES, BATCH, BATCH_HEADER_BYTES, LOG_OVERHEAD_BYTES, MAGIC, RecordBatch } from './record-batch.js';
 import { type Walk, walkRecords } from './record-walk.js';
 
@@ -35,6 +36,8 @@ export interface ProduceContext {
   readonly crc32c: Crc32c;
   readonly compression: Compression;
   readonly nowMs: number;
+  /** Its error rejects the batch. */
+  readonly screen?: HeaderScreen | undefined;
 }
 
 /** A rejected record's index in its batch and the reason, for `RecordErrors` in Produce v8 and later. */
@@ -82,6 +85,7 @@ export function validateProduced(bytes: Uint8Array | null, rules: ProduceRules, 
   const records = recordsOf(batch, rules, context.compression);
   const walk = walkOf(batch, records, rules, context.nowMs);
   checkRecordErrors(batch, walk, rules);
+  if (context.screen !== undefined) checkScreen(batch, records, context.screen);
   const wanted = rules.compressionType === 'producer' ? compression : rules.compressionType;
   const accepted = wanted === compression ? batch : recompressed(batch, records, wanted, rules, context.compression);
   if (rules.timestampType === 'LogAppendTime') accepted.stampAppendTime(context.nowMs, context.crc32c);
@@ -192,6 +196,13 @@ function checkRecordErrors(batch: RecordBatch, { withoutKey, outOfRange }: Walk,
   const code = outOfRange.some(({ index }) => !withoutKey.includes(index)) ? 'INVALID_TIMESTAMP' : 'INVALID_RECORD';
   const what = code === 'INVALID_TIMESTAMP' ? 'timestamps out of bounds' : 'records without a key';
   throw new BatchRefused(code, `the batch has ${what}, starting at record ${errors[0]!.batchIndex}`, errors);
+}
+
+function checkScreen(batch: RecordBatch, records: Uint8Array, screen: HeaderScreen): void {
+  const found = firstRejected(batch, records, screen);
+  if (found === undefined) return;
+  const { batchIndex, error } = found;
+  throw new BatchRefused(error.code, error.detail, [{ batchIndex, message: error.detail }]);
 }
 
 /** Recompresses a batch with the topic's codec. This is the only case in which a batch is rewritten. */

@@ -103,7 +103,7 @@ function filterBitOf(bytes: Uint8Array, at: number, length: number): number {
   return length === 0 ? 1 : 1 << ((2 * length + 16 * bytes[at]! + bytes[at + length - 1]!) % 29);
 }
 
-function matchesAt(bytes: Uint8Array, at: number, wanted: Uint8Array): boolean {
+export function matchesAt(bytes: Uint8Array, at: number, wanted: Uint8Array): boolean {
   for (let index = 0; index < wanted.length; index++) if (bytes[at + index] !== wanted[index]) return false;
   return true;
 }

@@ -181,7 +181,7 @@ const workForAnotherService: Feature = (prefix) => {
   const [seen, failed] = [new Set<number>(), new Set<number>()];
   return {
     client(bus) {
-      bus.declare({ sends: [jobs, done], reads: [jobs] });
+      bus.declare({ sends: [jobs], reads: [jobs], finalJobs: [done] });
       bus.onJobFailed(jobs, (job) => void failed.add(job));
     },
     server(bus) {
@@ -193,8 +193,7 @@ const workForAnotherService: Feature = (prefix) => {
       await client.enqueue(jobs, 1, { expiresAt: new Date(1) });
       await client.jobSet(jobs, 'all').seal({ queue: done, payload: 2 });
       await client.schedules(jobs).set('often', { recurrence: every(1_000), payload: 3 });
-      await client.enqueue(done, 4);
-      await probe.written(done.name, 2);
+      await probe.written(done.name);
       await probe.until('the schedule and the hook have run', () => seen.has(3) && failed.size === 2);
     },
   };

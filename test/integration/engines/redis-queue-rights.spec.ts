@@ -38,3 +38,34 @@ describeUnless(whyLeftOut('redis-server'), 'the documented ACL rule on Redis', (
     }
   });
 });
+
+describeUnless(whyLeftOut('redis-server'), 'a Redis user with rights on one queue', () => {
+  it('can seal a set only while it may write to the target, and its stored seal still fires', async () => {
+    const server = await startRedis();
+    const Refunds = queue('refunds', json<string>());
+    const restrict = (...rules: string[]): string =>
+      server.cli('acl', 'setuser', 'guest', 'reset', 'on', '>secret', '+@all', '&*', '~tl:{reports*', ...rules);
+    restrict('%R~tl:*');
+    const worker = await startBus(redis({ url: server.url }), { service: 'shop' });
+    const guest = await startBus(redis({ url: server.url, username: 'guest', password: 'secret' }));
+    try {
+      const refunds: string[] = [];
+      await worker.work(Refunds, (job) => void refunds.push(job)).ready();
+      await worker.enqueue(Reports, 'first');
+      const seal = (name: string): Promise<boolean> =>
+        guest.jobSet(Reports, name).seal({ queue: Refunds, payload: name });
+      const rule = '~tl:{refunds[}/]*';
+      await expect(seal('before')).rejects.toThrow(rule);
+      restrict(rule);
+      expect(await seal('granted')).toBe(true);
+      restrict();
+      await expect(seal('after')).rejects.toThrow(rule);
+      worker.work(Reports, () => 0);
+      await until('the final job has run', () => refunds.length > 0, WAIT_MS);
+      expect(refunds).toEqual(['granted']);
+    } finally {
+      await Promise.all([guest.close(), worker.close()]);
+      await server.close();
+    }
+  });
+});

@@ -19,7 +19,7 @@ import type { ClientQuotas } from '../quotas/client-quotas.js';
 import type { CallTraffic, CallTransport } from '../server/call-channel.js';
 import type { RequestContext } from '../server/request-context.js';
 import { CallOutput } from './call-output.js';
-import { callerDenial, responderDenial } from './call-rights.js';
+import { callerDenial, inboxDenial, responderDenial } from './call-rights.js';
 import type { CallRouters } from './call-routers.js';
 import type { Route, RoutePeer, RouteRejection } from './route.js';
 
@@ -207,7 +207,7 @@ export class CallSession implements CallTraffic, CallPeer, RoutePeer {
   }
 
   #fromCaller(route: Route, frame: CallerFrame, nowMs: number): void {
-    const denial = callerDenial(this.#access, frame.call);
+    const denial = callerDenial(this.#access, frame.call) ?? inboxDenial(this.#access, frame);
     if (denial !== undefined) {
       if (frame.kind === 'request' || frame.kind === 'find') this.#deny(frame, 'ENGINE_REFUSED', denial);
       return;

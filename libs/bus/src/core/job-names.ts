@@ -1,8 +1,8 @@
-import { INTERNAL_ID_PREFIX, JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
+import { CARRIED_HEADER, INTERNAL_ID_PREFIX, JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { TrunklineError } from './error.js';
 import { wrongType } from './input-types.js';
-import type { MessageHeaders } from './port/messages.js';
+import type { MessageHeaders, OutgoingMessage } from './port/messages.js';
 
 const BYTES_MAX = { kind: JOB_LIMITS.kindBytesMax, tenant: JOB_LIMITS.tenantBytesMax, set: JOB_LIMITS.setBytesMax };
 
@@ -33,4 +33,15 @@ export function nameInHeaders(headers: MessageHeaders, type: JobNameType): strin
 export function isInternalRecord(headers: MessageHeaders): boolean {
   const id = headers.get(JOB_HEADER.id);
   return id !== undefined && fromUtf8(id).startsWith(INTERNAL_ID_PREFIX);
+}
+
+/**
+ * Keeps a copied job from becoming a seal or a schedule. The broker would check its target against the rights of the
+ * process that copies it, instead of its author's. It stays an ordinary job.
+ */
+export function asOrdinaryJob(message: OutgoingMessage): OutgoingMessage {
+  if (!message.headers.has(CARRIED_HEADER.settings) || !isInternalRecord(message.headers)) return message;
+  const headers = new Map(message.headers);
+  headers.delete(JOB_HEADER.id);
+  return { ...message, headers };
 }

@@ -10,6 +10,8 @@ export interface NamedGroup {
 export interface ContractUsage {
   /** It publishes, enqueues or sends requests. This includes delays, `backlog` and job handles. */
   readonly sends?: readonly Contract[];
+  /** It seals sets whose final jobs go to these queues. `sends` includes this. */
+  readonly finalJobs?: readonly Contract[];
   /** It uses `table`, `history`, `backlog` or job handles. */
   readonly reads?: readonly Contract[];
   /** It pauses, resumes or drains these groups, reads and redrives their dead letters, or purges their jobs. */

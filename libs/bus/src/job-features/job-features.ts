@@ -2,6 +2,7 @@ import { type Contract, isTracked } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import { needsJobStore } from '../core/job-kinds.js';
 import { checkJobName } from '../core/job-names.js';
+import { errorMessage, propertyOf } from '../core/thrown-value.js';
 import { notTracked } from '../core/tracking-options.js';
 import { EventsAcrossMoves } from './early-job-events.js';
 import type { EarlyOutputDependencies } from '../moves/early-output.js';
@@ -96,14 +97,25 @@ export class JobFeatures implements StoredJobAccess {
   }
 
   readonly #prepareFinalJob = async (queue: AnyQueue, payload: unknown, options: object): Promise<PreparedMessage> => {
-    const { prepared, stores, channels } = this.deps;
-    const job = await prepared.create(queue, payload as never, options);
-    if ((await stores.find(queue.name, queue)) !== undefined) return job;
-    const feature = jobStoreFeature(job.message);
-    if (feature !== undefined) throw needsJobStore(queue.name, feature);
-    await channels.ready(queue);
+    const job = await this.deps.prepared.create(queue, payload as never, options);
+    try {
+      await this.#openTarget(queue, job);
+    } catch (reason) {
+      if (propertyOf(reason, 'code') !== 'ENGINE_REFUSED') throw reason;
+      const detail = `a seal needs Write on ${queue.name}, the queue of its final job: ${errorMessage(reason)}`;
+      throw new TrunklineError('ENGINE_REFUSED', detail, { cause: reason });
+    }
     return job;
   };
+
+  async #openTarget(queue: AnyQueue, { message }: PreparedMessage): Promise<void> {
+    const { engine, stores, channels } = this.deps;
+    await engine.capabilities.requireWrite?.(queue.name);
+    if ((await stores.find(queue.name, queue)) !== undefined) return;
+    const feature = jobStoreFeature(message);
+    if (feature !== undefined) throw needsJobStore(queue.name, feature);
+    await channels.ready(queue);
+  }
 }
 
 function requireQueue(contract: Contract, operation: string): AnyQueue {

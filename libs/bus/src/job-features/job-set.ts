@@ -1,4 +1,4 @@
-import { JOB_HEADER, JOB_STATES, type JobState } from '@trunkline/jobs';
+import { JOB_HEADER, JOB_STATES, type JobState, SEAL_PREFIX } from '@trunkline/jobs';
 import { TrunklineError } from '../core/error.js';
 import { typeName, wrongType } from '../core/input-types.js';
 import type { FinalJob, JobSet, JobSetStatus } from '../queues/feature-types.js';
@@ -7,7 +7,7 @@ import type { PreparedMessage } from '../send/message-builder.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { transactionOf } from '../send/sender.js';
 import type { UseQueue } from './feature-access.js';
-import { SEAL_PREFIX, internalRecord, sendInternal } from '../server-store/internal-record.js';
+import { internalRecord, sendInternal } from '../server-store/internal-record.js';
 
 export interface JobSetDependencies {
   readonly queue: string;

@@ -4,12 +4,13 @@ import { type Contract, isCall } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import type { ContractUsage, NamedGroup } from '../core/resources.js';
 
-const ROLES: readonly string[] = ['sends', 'reads', 'manages'] satisfies (keyof ContractUsage)[];
+const ROLES: readonly string[] = ['sends', 'reads', 'manages', 'finalJobs'] satisfies (keyof ContractUsage)[];
 
 /** What the application has declared with `bus.declare`. */
 export class Declarations {
   readonly sends: Contract[] = [];
   readonly reads: Contract[] = [];
+  readonly finalJobs: Contract[] = [];
   /** The contract of each group, by its full name. */
   readonly manages = new Map<string, Contract>();
 
@@ -20,13 +21,18 @@ export class Declarations {
     const usage: ContractUsage = Symbol.iterator in declared ? { sends: [...declared] } : declared;
     const unknown = Object.keys(usage).find((role) => !ROLES.includes(role));
     if (unknown !== undefined) {
-      const expected = 'an array of contracts, or an object with sends, reads or manages';
+      const expected = 'an array of contracts, or an object with sends, reads, manages or finalJobs';
       throw new TrunklineError('MISUSE', `declare: expected ${expected}, got the key "${unknown}"`);
     }
     for (const contract of usage.sends ?? []) this.sends.push(this.#claimed(contract));
     for (const contract of usage.reads ?? []) {
       if (isCall(contract)) throw new TrunklineError('MISUSE', `${contract.name}: a call cannot be read; use sends`);
       this.reads.push(this.#claimed(contract));
+    }
+    for (const contract of usage.finalJobs ?? []) {
+      if (contract.kind !== 'queue')
+        throw new TrunklineError('MISUSE', `${contract.name}: finalJobs takes queues, got a ${contract.kind}`);
+      this.finalJobs.push(this.#claimed(contract));
     }
     for (const managed of usage.manages ?? []) this.#addGroup(managed);
   }

@@ -13,6 +13,7 @@ export function storedQueues({ consumers, declarations, channels, schedules }: U
     ...consumers.flatMap(({ channel }) => channels.contractOf(channel) ?? []),
     ...declarations.sends,
     ...declarations.reads,
+    ...declarations.finalJobs,
     ...declarations.manages.values(),
   ];
   const isStored = (contract: Contract): boolean =>
@@ -22,7 +23,7 @@ export function storedQueues({ consumers, declarations, channels, schedules }: U
 
 /** Only the handlers and declarations of one queue or schedule, on the log-based store. */
 export function onLogStore(sources: UseSources, name: string): UseSources {
-  const { sends, reads, manages } = sources.declarations;
+  const { sends, reads, manages, finalJobs } = sources.declarations;
   const isOwn = (contract: Contract): boolean => contract.name === name;
   return {
     ...sources,
@@ -31,6 +32,7 @@ export function onLogStore(sources: UseSources, name: string): UseSources {
     declarations: {
       sends: sends.filter(isOwn),
       reads: reads.filter(isOwn),
+      finalJobs: finalJobs.filter(isOwn),
       manages: new Map([...manages].filter(([, contract]) => isOwn(contract))),
     },
   };

@@ -26,7 +26,7 @@ export interface UseSources extends Pick<BusContext, 'service' | 'engine' | 'sha
   readonly schedules: ReadonlySet<string>;
   readonly inbox: { readonly spec: ChannelSpec };
   readonly consumers: readonly ConsumerSpec[];
-  readonly declarations: Pick<Declarations, 'sends' | 'reads' | 'manages'>;
+  readonly declarations: Pick<Declarations, 'sends' | 'reads' | 'manages' | 'finalJobs'>;
   readonly telemetry: TelemetrySettings;
 }
 
@@ -59,6 +59,7 @@ function essentialUses(sources: UseSources): ResourceUse[] {
   return [
     ...consumers.flatMap((spec) => handlerUses(sources, spec)),
     ...declarations.sends.flatMap((contract) => senderUses(sources, contract)),
+    ...declarations.finalJobs.flatMap((queue) => contractUses(sources, `final jobs in ${queue.name}`, 'write', queue)),
     ...declarations.reads.flatMap((contract) => readerUses(sources, contract)),
     ...[...declarations.manages].flatMap(([group, contract]) => managerUses(sources, group, contract)),
   ];
@@ -83,7 +84,9 @@ export function optionalUsesOf({ telemetry, shared }: UseSources): ResourceUse[]
 
 /** The declared queues whose channels {@link channelsAtStart} includes. */
 export function queuesAtStart({ engine, declarations }: UseSources): AnyQueue[] {
-  const others = engine.capabilities.createsChannels ? [] : [...declarations.reads, ...declarations.manages.values()];
+  const others = engine.capabilities.createsChannels
+    ? []
+    : [...declarations.reads, ...declarations.finalJobs, ...declarations.manages.values()];
   return [...declarations.sends, ...others].filter((contract) => contract.kind === 'queue');
 }
 

@@ -6,6 +6,7 @@ import type { OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { needsJobStore } from '../core/job-kinds.js';
 import { HEADER } from '../core/headers.js';
+import { asOrdinaryJob } from '../core/job-names.js';
 import { needsOnePartition } from '../core/job-partitions.js';
 import type { EnqueueOptions, PublishOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import { jobStoreFeature } from './job-options.js';
@@ -86,7 +87,8 @@ export class PreparedMessages {
     // Another process may have created a queue in the job store first.
     const routes = names.size === 0 ? found : await router.routesOf(messages);
     const sent = prepared.map(async (each, at) => {
-      const { message, dueAtMs } = each;
+      const { dueAtMs } = each;
+      const message = asOrdinaryJob(each.message);
       checkPrepared(message, dueAtMs, limits);
       const feature = routes[at] === undefined ? jobStoreFeature(message) : undefined;
       if (feature !== undefined) throw needsJobStore(message.channel, feature);

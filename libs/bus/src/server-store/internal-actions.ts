@@ -1,4 +1,4 @@
-import { JOB_HEADER, type JobSettlement } from '@trunkline/jobs';
+import { JOB_HEADER, type JobSettlement, SEAL_PREFIX } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
 import { isTracked } from '../core/contract.js';
@@ -8,7 +8,7 @@ import type { ClaimedJob, StoredQueue } from '../core/job-store.js';
 import { headerText } from '../core/message.js';
 import type { AnyQueue } from '../queues/queue-store.js';
 import type { PreparedMessage } from '../send/message-builder.js';
-import { SCHEDULE_PREFIX, SEAL_PREFIX, carriedJob } from './internal-record.js';
+import { SCHEDULE_PREFIX, carriedJob } from './internal-record.js';
 import { storedRecurrence } from './stored-recurrence.js';
 
 /** For this long, the engine drops a job that is sent again after a crash. Runs are frequent, so theirs is shorter. */

@@ -1,10 +1,9 @@
-import { INTERNAL_ID_PREFIX, JOB_HEADER } from '@trunkline/jobs';
+import { CARRIED_HEADER, INTERNAL_ID_PREFIX, JOB_HEADER, carriedHeaders, carriedSettings } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
 import type { Dedupe, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { HEADER } from '../core/headers.js';
 import type { JobRecord } from '../core/job-store.js';
-import { headerText } from '../core/message.js';
 import type { RecurrenceDefinition } from '../queues/recurrence.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { sendAndCheck } from './admission.js';
@@ -14,14 +13,10 @@ import { sendAndCheck } from './admission.js';
  * headers with other names, so that the store does not apply them, and the rest is JSON in `tl-carried`.
  */
 
-export const SEAL_PREFIX = `${INTERNAL_ID_PREFIX}seal:`;
 export const SCHEDULE_PREFIX = `${INTERNAL_ID_PREFIX}schedule:`;
 /** The stored schedules and the sealed sets that have not ended, of one queue. */
 export const INTERNAL_JOBS_MAX = 1_000_000;
 
-const SETTINGS = 'tl-carried';
-const KEY = 'tl-carried-key';
-const HEADER_PREFIX = 'tl-carried.';
 /** No codec accepts it, so a reader that does not know internal jobs cannot mistake one for a job. */
 const CONTENT_TYPE = utf8('application/vnd.trunkline.internal-job');
 
@@ -53,23 +48,28 @@ export function internalRecord(
     const detail = 'the payload of a schedule or a final job cannot go to the claim store; send a reference to it';
     throw new TrunklineError('MESSAGE_TOO_LARGE', `${queue}: ${detail}`);
   }
-  const texts = { ...own, [JOB_HEADER.id]: id, [SETTINGS]: JSON.stringify({ ...settings, channel, dedupe }) };
+  const texts = {
+    ...own,
+    [JOB_HEADER.id]: id,
+    [CARRIED_HEADER.settings]: JSON.stringify({ ...settings, channel, dedupe }),
+  };
   const headers = new Map(Object.entries(texts).map(([name, text]) => [name, utf8(text)]));
   headers.set(HEADER.contentType, CONTENT_TYPE);
-  if (key !== undefined) headers.set(KEY, key);
-  for (const [name, header] of message.headers) headers.set(HEADER_PREFIX + name, header);
+  if (key !== undefined) headers.set(CARRIED_HEADER.key, key);
+  for (const [name, header] of message.headers) headers.set(CARRIED_HEADER.prefix + name, header);
   return { channel: queue, partition: 0, value, headers };
 }
 
 /** Throws `DECODE_FAILED` for a record that `internalRecord` did not build. */
 export function carriedJob(record: JobRecord): CarriedJob {
-  const { channel, dedupe, ...settings } = settingsOf(record);
+  const { channel, dedupe, ...settings }: Settings = carriedSettings(record.headers);
   if (typeof channel !== 'string')
-    throw new TrunklineError('DECODE_FAILED', `${record.channel}: the header ${SETTINGS} is missing or invalid`);
-  const headers = new Map<string, Uint8Array>();
-  for (const [name, header] of record.headers)
-    if (name.startsWith(HEADER_PREFIX)) headers.set(name.slice(HEADER_PREFIX.length), header);
-  const key = record.headers.get(KEY);
+    throw new TrunklineError(
+      'DECODE_FAILED',
+      `${record.channel}: the header ${CARRIED_HEADER.settings} is missing or invalid`,
+    );
+  const headers = carriedHeaders(record.headers);
+  const key = record.headers.get(CARRIED_HEADER.key);
   return {
     ...settings,
     message: { channel, value: record.value, headers, ...(key && { key }), ...(dedupe && { dedupe }) },
@@ -84,13 +84,5 @@ export async function sendInternal(batcher: Pick<SendBatcher, 'send'>, record: O
     if (!(reason instanceof TrunklineError && reason.code === 'QUEUE_FULL')) throw reason;
     const detail = `a queue can have at most ${INTERNAL_JOBS_MAX} schedules and sealed sets that have not ended`;
     throw new TrunklineError('QUEUE_FULL', `${record.channel}: ${detail}`);
-  }
-}
-
-function settingsOf({ headers }: JobRecord): Settings {
-  try {
-    return Object(JSON.parse(headerText(headers, SETTINGS) ?? '')) as Settings;
-  } catch {
-    return {};
   }
 }

@@ -1,6 +1,7 @@
 import { JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
 import { highChannel } from '../core/channels.js';
+import { asOrdinaryJob } from '../core/job-names.js';
 import { needsOnePartition } from '../core/job-partitions.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { HEADER, headerNumber } from '../core/headers.js';
@@ -21,9 +22,10 @@ export interface RecordOptions {
 /** The record that adds a job to the queue `channel` of a job store. A high-priority job is built for `<queue>.high`. */
 export function jobRecord(
   channel: string,
-  { message, dueAtMs }: PreparedMessage,
+  { message: given, dueAtMs }: PreparedMessage,
   { queue, ifExists = 'skip', nowMs }: RecordOptions,
 ): OutgoingMessage {
+  const message = asOrdinaryJob(given);
   const isHigh = message.channel !== channel && message.channel === highChannel(channel);
   const isDelayed = dueAtMs !== undefined && dueAtMs > nowMs;
   const record = { ...message, channel };

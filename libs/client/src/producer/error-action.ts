@@ -15,6 +15,8 @@ export type ErrorAction = 'written' | 'split' | 'retry' | 'bumpEpoch' | 'restart
 /** The state of a batch when its response arrives. */
 export interface BatchContext {
   readonly recordCount: number;
+  /** Whether the response attributes the error to individual records. */
+  readonly namesRecords?: boolean;
   readonly isIdempotent: boolean;
   readonly isTransactional: boolean;
   /** Whether a sequence error is expected, because an earlier batch has not arrived or this one was renumbered. */
@@ -25,6 +27,7 @@ export interface BatchContext {
   readonly logStartOffset: number;
 }
 
+const { code: DENIED } = ERROR_CODES.TOPIC_AUTHORIZATION_FAILED;
 const { code: DUPLICATE } = ERROR_CODES.DUPLICATE_SEQUENCE_NUMBER;
 const { code: OUT_OF_ORDER } = ERROR_CODES.OUT_OF_ORDER_SEQUENCE_NUMBER;
 const { code: UNKNOWN_PRODUCER } = ERROR_CODES.UNKNOWN_PRODUCER_ID;
@@ -41,6 +44,9 @@ export function actionFor(code: number, batch: BatchContext): ErrorAction {
     case TOO_LARGE:
     case LIST_TOO_LARGE:
       return batch.recordCount > 1 ? 'split' : 'fail';
+    case DENIED:
+      // Trunkline's broker denies single records, which must not fail the others. A transaction fails as a whole.
+      return batch.namesRecords === true && batch.recordCount > 1 && !batch.isTransactional ? 'split' : 'fail';
     case OUT_OF_ORDER:
       if (!batch.isIdempotent) return 'fail';
       if (batch.isExplained) return 'retry';

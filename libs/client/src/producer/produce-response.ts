@@ -45,6 +45,7 @@ export function decide(
   if (code === 0) return WRITTEN;
   const action = actionFor(code, {
     recordCount: batch.recordCount,
+    namesRecords: response.recordErrors !== undefined,
     isIdempotent: settings.idempotent,
     isTransactional: settings.transactionalId !== undefined,
     isExplained: writer.isExplained(batch),
@@ -56,10 +57,16 @@ export function decide(
   return { action, error, isUncertain: mayBeWritten(code), staleLeader: invalidatesLeader(code) };
 }
 
-function errorOf({ code, message }: BatchResponse, { about }: PartitionWriter, sizeBytes: number): KafkaError {
+function errorOf(
+  { code, message, recordErrors }: BatchResponse,
+  { about }: PartitionWriter,
+  sizeBytes: number,
+): KafkaError {
   const name = errorName(code);
   const detail = name.endsWith('TOO_LARGE') ? sizeText(sizeBytes, message) : message;
-  return KafkaError.ofCode(code, about, detail, ADVICE[name])!;
+  // The denial of one record is about another topic, and has its own advice.
+  const advice = name === 'TOPIC_AUTHORIZATION_FAILED' && recordErrors !== undefined ? undefined : ADVICE[name];
+  return KafkaError.ofCode(code, about, detail, advice)!;
 }
 
 function sizeText(sizeBytes: number, message: string | undefined): string {

@@ -247,7 +247,7 @@ export class ProducerMachine {
     if (!hasHint && (staleLeader || isPersistent)) this.effects.push({ kind: 'invalidateLeader', topic, partition });
     batch.isUncertain ||= isUncertain;
     if (action === 'fail') return this.#pending.fail(writer, batch, error!, response.recordErrors);
-    if (action === 'split' && !batch.isAbandoned) return this.#split(writer, batch);
+    if (action === 'split' && !batch.isAbandoned) return this.#split(writer, batch, error!);
     const isGap = writer.needsNewEpoch && writer.sent[0] === batch && rejectsSequence(response.code);
     if (action === 'bumpEpoch' || action === 'restart') writer.needsNewEpoch = true;
     if (action === 'restart') writer.mayRestart = true;
@@ -255,10 +255,10 @@ export class ProducerMachine {
     if (isGap || action === 'bumpEpoch' || action === 'restart') writer.resolve();
   }
 
-  #split(writer: PartitionWriter, batch: ProducerBatch): void {
+  #split(writer: PartitionWriter, batch: ProducerBatch, { code }: KafkaError): void {
     const parts = batch.split();
     writer.replace(batch, parts);
-    writer.maxBatchBytes = Math.max(parts[0].sizeBytes, parts[1].sizeBytes);
+    if (code.endsWith('TOO_LARGE')) writer.maxBatchBytes = Math.max(parts[0].sizeBytes, parts[1].sizeBytes);
     this.#pending.split(writer, batch, parts);
   }
 

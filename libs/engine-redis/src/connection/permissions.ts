@@ -1,3 +1,4 @@
+import { TrunklineError } from '@trunkline/bus/engine';
 import type { Logger } from '@trunkline/kernel';
 import type { Connection } from './connection.js';
 import { isPermissionError } from '../errors.js';
@@ -92,4 +93,18 @@ export async function checkPermissions(connection: Connection, settings: RedisSe
     `Redis at ${where}: the user lacks permission for ${denied}; ` +
       `the ACL rules "~${prefix}:* &${prefix}:* +@all -@dangerous" cover all that the engine needs`,
   );
+}
+
+/** Rejects with `ENGINE_REFUSED` unless the user may append to the channel's first partition. */
+export async function requireWrite(connection: Connection, keys: Keys, channel: string): Promise<void> {
+  const { log } = keys.partition(channel, 0);
+  try {
+    const denied = (await connection.run(DENIED_COMMANDS, [log], ['XADD KEY * f v'])) as readonly string[];
+    if (denied.length === 0) return;
+  } catch (reason) {
+    if (!isPermissionError(reason)) throw reason;
+  }
+  const pattern = keys.pattern(channel);
+  const detail = `the Redis user may not write to ${channel}; add the ACL rules "~${pattern} &${pattern}"`;
+  throw new TrunklineError('ENGINE_REFUSED', detail);
 }

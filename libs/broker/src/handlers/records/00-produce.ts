@@ -2,6 +2,7 @@ import { ApiError, type Uuid, type Clock, type Crc32c, type Compression } from '
 import { INTERNAL_TOPICS, type MetadataManager } from '@trunkline/metadata';
 import { errorCode, isErrorName, Produce, type ProduceRequest, type ProduceResponse } from '@trunkline/protocol';
 import { BatchRefused, isTransactionalAt, RequestRefused, validateProduced } from '@trunkline/records';
+import { namedTopicScreen } from '../../authorization/named-topics.js';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { EarlierConnections } from '../../queue-moves/earlier-connections.js';
 import type { Partition } from '../../replica/partition.js';
@@ -291,7 +292,8 @@ function append(row: PartitionOutcome, topic: TopicOutcome, records: Uint8Array 
       partition.mustHaveMinIsr();
     }
     const rules = context.apiVersion < ZSTD_SINCE ? { ...partition.rules, takesZstd: false } : partition.rules;
-    const services = { crc32c: components.crc32c, compression: state.codecs, nowMs: components.clock.nowMs() };
+    const screen = namedTopicScreen(context.access, partition.topic);
+    const services = { crc32c: components.crc32c, compression: state.codecs, nowMs: components.clock.nowMs(), screen };
     const batch = validateProduced(records, rules, services);
     if (batch.isTransactional) state.verification!.check(partition, batch);
     if (acks !== ACKS_NONE) row.expect();

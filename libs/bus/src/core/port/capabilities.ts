@@ -67,6 +67,11 @@ export interface EngineCapabilities {
   readonly listChannels?: () => Promise<readonly ListedChannel[]>;
   /** Whether `listChannels` would name the channel, at the cost of one lookup. An engine with `jobs` needs it. */
   readonly hasChannel?: (channel: string) => Promise<boolean>;
+  /**
+   * Rejects with `ENGINE_REFUSED` unless this process may write to the channel. For a server with ACLs that cannot check
+   * the target of a seal itself.
+   */
+  readonly requireWrite?: (channel: string) => Promise<void>;
   /** `ensure` creates missing channels. Otherwise it only checks them, and the bus passes all its channels at start. */
   readonly createsChannels?: true;
   /** The engine learns further capabilities from its server in `start`, so the bus checks its handlers only then. */

@@ -3,6 +3,7 @@ import { RedeliverAfter } from '../../core/engine-errors.js';
 import type { Delivery, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/error.js';
 import { HEADER, headerNumber } from '../../core/headers.js';
+import { asOrdinaryJob } from '../../core/job-names.js';
 import { headerText } from '../../core/message.js';
 import type { SendBatcher } from '../../send/send-batcher.js';
 import { copyDedupe } from './copy-dedupe.js';
@@ -56,8 +57,9 @@ export class DelayForwarder {
       return logger.warn(`${this.log}: skipped a message without a valid queue or due time`, { partition, offset });
     }
     const name = `${this.log}/${partition}`;
+    const job = asOrdinaryJob({ channel, value, headers, ...(key !== null && { key }) });
     try {
-      await this.#forward({ channel, value, headers, ...(key !== null && { key }) }, dueAtMs, delivery.timestampMs);
+      await this.#forward(job, dueAtMs, delivery.timestampMs);
     } catch (reason) {
       if (reason instanceof RedeliverAfter) throw reason;
       const failure = `a delayed job for ${channel} cannot be forwarded: ${TrunklineError.from(reason).message}`;
@@ -125,7 +127,9 @@ export class DelayForwarder {
     if (this.log !== this.deps.shared.delays) return delayLogOf(channel) === this.log;
     return (
       /^(?!__|trunkline\.)[a-zA-Z0-9._-]{1,249}$/.test(channel) &&
-      !/\.(inbox|control|tl-delays)$|trunkline\.(pauses|delays|announcements|journal)$/.test(channel)
+      !/\.(inbox|control|tl-(delays|jobs|snapshots|output|schedules)|workers\.(dead|redriven|expired))$|trunkline\.(pauses|delays|announcements|journal)$/.test(
+        channel,
+      )
     );
   }
 }

@@ -15,6 +15,7 @@ import {
   RatePermit,
   errorCode,
 } from '@trunkline/protocol';
+import { enforceNamedTopics } from '../../../authorization/named-topics.js';
 import { type Rule, clusterAction, mapResponse, requires, rule, screen } from '../rule.js';
 
 const NO_BYTES = new Uint8Array(0);
@@ -48,7 +49,10 @@ export const EXTENSION_RULES: readonly Rule[] = [
 
   requires(RatePermit, ({ groupId }, access) => access.enforce('Read', 'Group', groupId)),
   requires(ConcurrencyPermits, ({ groupId }, access) => access.enforce('Read', 'Group', groupId)),
-  requires(DedupeProduce, ({ topic }, access) => access.enforce('Write', 'Topic', topic)),
+  requires(DedupeProduce, ({ topic, records }, access) => {
+    access.enforce('Write', 'Topic', topic);
+    for (const { headers } of records) enforceNamedTopics(access, topic, headers);
+  }),
 
   // Calls outlive their request, so the session judges each with `requireJobRights`, and again after a wait.
   rule(JobExchange, (request, call) => call.handle(request)),
