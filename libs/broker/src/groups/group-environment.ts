@@ -8,6 +8,7 @@ import {
 } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { type GroupMemory, NEW_GROUP_SHARE } from './group-memory.js';
+import { extraOffsetRetentionMs } from './position-retention.js';
 
 /** Gives the group shards access to the current metadata and to the memory limit. */
 export function createGroupEnvironment(
@@ -28,6 +29,7 @@ export function createGroupEnvironment(
       const own = configs.of(CONFIG_RESOURCE_TYPES.group, groupId).get(name);
       return own ?? inheritedText(configs, statics, definition) ?? '';
     },
+    extraOffsetRetentionMs: (groupId, topic) => extraOffsetRetentionMs(metadata.image, statics, groupId, topic),
     admits(groupId, growthBytes, isNewGroup) {
       const { bytesMax, memberBytes, storedBytes } = memory;
       const fits = isNewGroup

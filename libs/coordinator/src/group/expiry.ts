@@ -1,4 +1,5 @@
 import type { Reply } from '../state-machine.js';
+import type { GroupEnvironment } from './group-environment.js';
 import type { StoredOffset } from './group-records.js';
 import type { LiveGroup } from './live-group.js';
 import type { DeleteOffsetsAnswer, DeleteOffsetsRequest, GroupError } from './requests.js';
@@ -94,15 +95,22 @@ export function decideForgetTopics(
  * expires counted from its commit. The same holds in a stable consumer group, for topics it no longer subscribes to.
  * A pending offset keeps its partition's committed offset and its group.
  */
-export function decideExpire(context: DecisionContext, groupId: string, group: GroupView | undefined): void {
+export function decideExpire(
+  context: DecisionContext,
+  groupId: string,
+  group: GroupView | undefined,
+  environment?: GroupEnvironment,
+): void {
   const entry = context.stored.get(groupId);
   if (entry === undefined) return;
   const { pending } = context.stored;
   let left = entry.offsetCount + pending.countOf(groupId);
   for (const [topic, partitions] of entry.offsets) {
     if (group?.isSubscribedTo(topic) === true) continue;
+    const retentionMs =
+      context.config.offsetsRetentionMs + (environment?.extraOffsetRetentionMs?.(groupId, topic) ?? 0);
     for (const [partition, stored] of partitions) {
-      if (!isExpired(context, group, stored) || pending.has(groupId, topic, partition)) continue;
+      if (!isExpired(context, group, stored, retentionMs) || pending.has(groupId, topic, partition)) continue;
       removeOffset(context, groupId, topic, partition);
       left -= 1;
     }
@@ -111,11 +119,16 @@ export function decideExpire(context: DecisionContext, groupId: string, group: G
   if (left === 0 && isEmpty && entry.group !== null) context.record({ kind: 'group', groupId, value: null });
 }
 
-function isExpired(context: DecisionContext, group: GroupView | undefined, stored: StoredOffset): boolean {
+function isExpired(
+  context: DecisionContext,
+  group: GroupView | undefined,
+  stored: StoredOffset,
+  retentionMs: number,
+): boolean {
   const fromMs = retentionStartsMs(group, stored);
   if (fromMs === undefined) return false;
   const { wallMs } = context.now;
-  return stored.expiresMs === -1 ? wallMs - fromMs >= context.config.offsetsRetentionMs : wallMs >= stored.expiresMs;
+  return stored.expiresMs === -1 ? wallMs - fromMs >= retentionMs : wallMs >= stored.expiresMs;
 }
 
 /** Returns when the offset's retention period started, or undefined if the group's offsets cannot expire now. */

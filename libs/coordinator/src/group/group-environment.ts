@@ -15,13 +15,15 @@ export interface TopicCatalog {
   byId(id: Uuid): AssignableTopic | undefined;
 }
 
-/** What groups with server-side assignment read from their broker. Every method returns the current value. */
+/** What groups read from their broker. Every method returns the current value. */
 export interface GroupEnvironment {
   topics(): TopicCatalog;
   /** The value of a GROUP config such as `consumer.session.timeout.ms`: the group's own, or else the broker's. */
   groupConfig(groupId: string, name: string): string;
   /** Whether the memory for groups allows a group to grow by this estimate. A rejection is logged. */
   admits(groupId: string, growthBytes: number, isNewGroup: boolean): boolean;
+  /** How much longer than `offsetsRetentionMs` a classic group keeps its offsets of a topic. Default: 0. */
+  extraOffsetRetentionMs?(groupId: string, topic: string): number;
 }
 
 const NO_TOPICS: TopicCatalog = { version: 0, byName: () => undefined, byId: () => undefined };

@@ -47,7 +47,7 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
   constructor(
     readonly config: GroupConfig,
     private readonly isDead: (member: MemberOrigin) => boolean = () => false,
-    environment: GroupEnvironment = EMPTY_GROUP_ENVIRONMENT,
+    private readonly environment: GroupEnvironment = EMPTY_GROUP_ENVIRONMENT,
   ) {
     const host: GroupTypeHost = {
       config,
@@ -241,7 +241,7 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
       case 'forget-topics':
         return decideForgetTopics(context, groupId, input.request.topics, input.reply);
       case 'expire':
-        return decideExpire(context, groupId, group);
+        return decideExpire(context, groupId, group, this.environment);
       case 'tick':
         return group && decideTick(context, group);
       default:
