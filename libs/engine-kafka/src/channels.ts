@@ -3,6 +3,7 @@ import { Admin, type Cluster, JOB_STORE_CONFIG, type KafkaError, type TopicImage
 import { type Logger, asError, backoffDelayMs, sleep } from '@trunkline/kernel';
 import { BrokerShortage } from './broker-shortage.js';
 import { createPlannedTopics, isOptionalConfig } from './create-topics.js';
+import { LinkedRetention } from './linked-retention.js';
 import { requireTopics } from './missing-topics.js';
 import type { KafkaSettings } from './options.js';
 import { checkTopicConfigs } from './topic-config-check.js';
@@ -33,6 +34,7 @@ export class Channels {
   /** Whether the brokers support the `trunkline.flush` topic config. Undefined until it was checked. */
   #supportsFlush: boolean | undefined;
   readonly #admin: Admin;
+  readonly #retention: LinkedRetention;
   /** The specs of the topics that `ensure` has created or found. */
   readonly #ensured = new Map<string, ChannelSpec>();
   /** Topics that were created here with configs that are known to keep their messages. */
@@ -48,6 +50,7 @@ export class Channels {
     private readonly logger: Logger,
   ) {
     this.#admin = new Admin(cluster);
+    this.#retention = new LinkedRetention(this.#admin, logger, settings.createTopics);
   }
 
   /** Its admin client, which is closed with it. */
@@ -100,6 +103,7 @@ export class Channels {
       this.logger,
       this.settings.createTopics,
     );
+    await Promise.all(specs.map((spec) => this.#retention.raise(spec)));
   }
 
   /**
@@ -177,7 +181,8 @@ export class Channels {
   async #create(specs: readonly ChannelSpec[], shortage: BrokerShortage): Promise<string | undefined> {
     for (const spec of specs)
       if (this.#supportsFlush === undefined && spec.flush === 'os') await this.#detectFlush(spec);
-    const topics = specs.map((spec) => this.#newTopic(spec));
+    const resolved = await Promise.all(specs.map((spec) => this.#retention.resolve(spec)));
+    const topics = resolved.map((spec) => this.#newTopic(spec));
     const created = await createPlannedTopics(this.#admin, topics, { timeoutMs: this.settings.requestTimeoutMs });
     let problem: string | undefined;
     const shortRetention: string[] = [];

@@ -10,6 +10,7 @@ export const NO_SIZE_LIMIT = '-1';
 /** Space for the key, headers and framing in addition to the largest value. */
 export const OVERHEAD_BYTES = 131_072;
 const KAFKA_DEFAULT_MESSAGE_BYTES = 1_048_588;
+const KAFKA_DEFAULT_RETENTION_MS = 604_800_000;
 const KAFKA_DEFAULT_SEGMENT_MS = 604_800_000;
 /** Shorter segments would mean many small files. */
 const MIN_SEGMENT_MS = 600_000;
@@ -32,7 +33,9 @@ export interface TopicConfigOptions {
 export function topicConfigs(spec: ChannelSpec, options: TopicConfigOptions): Record<string, string> {
   const { flush, compact, isWork } = spec;
   const { 'retention.ms': defaultRetention, 'retention.bytes': retentionBytes, ...overrides } = options.overrides ?? {};
-  const retentionMs = spec.retentionMs ?? (defaultRetention === undefined ? undefined : Number(defaultRetention));
+  const ownMs =
+    spec.outlives === undefined ? spec.retentionMs : messageLifetimeMs(options.overrides ?? {}) + spec.outlives.byMs;
+  const retentionMs = ownMs ?? (defaultRetention === undefined ? undefined : Number(defaultRetention));
   const configs: Record<string, string> = {};
   const maxMessageBytes = options.maxMessageBytes + OVERHEAD_BYTES;
   if (maxMessageBytes > KAFKA_DEFAULT_MESSAGE_BYTES) configs['max.message.bytes'] = String(maxMessageBytes);
@@ -57,6 +60,12 @@ export function topicConfigs(spec: ChannelSpec, options: TopicConfigOptions): Re
   if (needsNoSizeLimit(spec)) configs['retention.bytes'] = NO_SIZE_LIMIT;
   else if (retentionBytes !== undefined) configs['retention.bytes'] ??= retentionBytes;
   return { ...configs, ...overrides };
+}
+
+/** How long a topic may keep a message. A segment is deleted when its newest message expires. */
+export function messageLifetimeMs(configs: Readonly<Record<string, string | undefined>>): number {
+  const retentionMs = Number(configs['retention.ms'] ?? KAFKA_DEFAULT_RETENTION_MS);
+  return retentionMs < 0 ? Infinity : retentionMs + Number(configs['segment.ms'] ?? KAFKA_DEFAULT_SEGMENT_MS);
 }
 
 /** A size limit would delete unfinished jobs or recent dead letters, and the brokers may have one by default. */

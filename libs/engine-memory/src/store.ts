@@ -20,6 +20,8 @@ export interface StoreOptions extends DeprecatedStoreOptions {
 
 /** A starting bus calls its engine at least once within this many ticks. */
 const QUIET_TICKS = 10;
+/** Messages do not expire here, so a channel outlives another by holding several records for each of the other's. */
+const OUTLIVING_CAPACITY = 8;
 const MAX_CHANNELS = 10_000;
 /** Beyond this many dedupe IDs, the oldest are forgotten. */
 const MAX_DEDUPE_IDS = 100_000;
@@ -58,7 +60,8 @@ export class MemoryStore {
   /** Creates a channel if it is missing. */
   ensure(spec: ChannelSpec): void {
     const { channel, isWork = false } = spec;
-    if (!this.#channels.has(channel)) this.#create(spec);
+    if (!this.#channels.has(channel))
+      this.#create(spec, this.#limitsOf(spec.outlives === undefined ? 1 : OUTLIVING_CAPACITY));
     if (!isWork || this.#queues.has(channel)) return;
     for (const partition of this.partitionsOf(channel)) partition.doneBefore ??= () => this.#doneBefore(partition);
   }
@@ -111,7 +114,7 @@ export class MemoryStore {
     return queue;
   }
 
-  #create(spec: ChannelSpec, capacity: PartitionLimits = this.#limits): void {
+  #create(spec: ChannelSpec, capacity: PartitionLimits): void {
     const { channel, partitions = this.#partitions, compact = false, retentionBytes = Infinity } = spec;
     if (!/^[a-zA-Z0-9._-]{1,249}$/.test(channel)) {
       throw new TrunklineError(

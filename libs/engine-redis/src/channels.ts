@@ -5,6 +5,7 @@ import { CHECK_CHANNELS } from './batched-scripts.js';
 import { BatchedScript } from './connection/batched-script.js';
 import type { Connection } from './connection/connection.js';
 import type { Keys } from './keys.js';
+import { raiseRetention } from './linked-retention.js';
 import type { RedisSettings } from './options.js';
 import { CONFIG_FIELDS, CREATE_CHANNEL, DISOWN_CHANNEL, RESTORE } from './scripts.js';
 
@@ -92,7 +93,14 @@ export class Channels {
   }
 
   async ensure(specs: readonly ChannelSpec[]): Promise<void> {
-    await Promise.all(specs.map((spec) => this.#create(spec)));
+    const configs = await Promise.all(specs.map((spec) => this.#create(spec)));
+    const { connection, keys, settings } = this;
+    for (const [at, { channel, outlives }] of specs.entries()) {
+      if (outlives === undefined) continue;
+      const { partitions } = configs[at]!;
+      await raiseRetention({ connection, keys }, { channel, partitions, outlives }, settings.retentionMs);
+      await this.refresh(channel);
+    }
   }
 
   /** Like `ensure`, but a new channel belongs to the job store. */
