@@ -114,3 +114,11 @@ export function withPageOptions(command: Command, key: 'id' | 'name'): Command {
     .option('-n, --limit <number>', 'maximum number of rows', integer(1, 1_000), 100)
     .option(`--after <${key}>`, `start after this ${key}`);
 }
+
+/** Adds the options that replace the payload of a job or a schedule. */
+export function withPayloadOptions(command: Command): Command {
+  return command
+    .option('--payload <value>', 'the new payload')
+    .addOption(new Option('--payload-file <path>', 'read the new payload from a file').conflicts('payload'))
+    .addOption(contractsOption());
+}

@@ -1,10 +1,12 @@
-import type { Command } from 'commander';
-import { lazyAction, withPageOptions } from './run.js';
+import { type Command, Option } from 'commander';
+import { duration, lazyAction, withPageOptions, withPayloadOptions } from './run.js';
 
 const load = () => import('../jobs/schedules.js');
 
 export function addSchedules(program: Command): void {
-  const schedules = program.command('schedules').description('list schedules, and show or delete stored ones');
+  const schedules = program
+    .command('schedules')
+    .description('list schedules, and show, edit, run or delete stored ones');
   withPageOptions(schedules.command('list [queue]', { isDefault: true }), 'id')
     .description("list the services' schedules with their last and next run, or the stored schedules of a queue")
     .action(lazyAction(async () => (await load()).list));
@@ -12,6 +14,18 @@ export function addSchedules(program: Command): void {
     .command('show <queue> <id>')
     .description('print a stored schedule with its payload')
     .action(lazyAction(async () => (await load()).show));
+  withPayloadOptions(schedules.command('edit <queue> <id>'))
+    .description("change a stored schedule's times or payload; everything else stays")
+    .option('--cron <expression>', "run at these times, in the schedule's time zone")
+    .option('--time-zone <name>', 'an IANA name such as Europe/Berlin')
+    .addOption(
+      new Option('--every <duration>', 'run at this interval').argParser(duration).conflicts(['cron', 'timeZone']),
+    )
+    .action(lazyAction(async () => (await load()).edit));
+  schedules
+    .command('run-now <queue> <id>')
+    .description('enqueue an additional run of a stored schedule; its next time stays')
+    .action(lazyAction(async () => (await load()).runNow));
   schedules
     .command('delete <queue> <id>')
     .description('delete a stored schedule; runs that were already enqueued stay')

@@ -1,0 +1,50 @@
+import type { MessageHeaders } from '@trunkline/bus';
+import { HEADER, jobOptionsOf } from '@trunkline/bus/engine';
+import { asError, utf8 } from '@trunkline/kernel';
+import { readFile } from 'node:fs/promises';
+import { type ContractsOption, isTextType, messageConverter } from '../contracts/payloads.js';
+import { CliError, UsageError } from '../core/errors.js';
+import { textOf } from '../core/payload.js';
+import { escapeControls } from '../core/table.js';
+
+export interface PayloadOptions extends ContractsOption {
+  readonly payload?: string;
+  readonly payloadFile?: string;
+}
+
+export function hasNewPayload({ payload, payloadFile }: PayloadOptions): boolean {
+  return (payload ?? payloadFile) !== undefined;
+}
+
+/** Encodes the payload that replaces that of the job with these headers, and checks it as far as its format is known. */
+export async function newPayload(queue: string, headers: MessageHeaders, options: PayloadOptions): Promise<Uint8Array> {
+  const { payload = '', payloadFile } = options;
+  const input = payloadFile === undefined ? utf8(payload) : await readPayload(payloadFile);
+  const converter = await messageConverter(queue, { ...options, kind: jobOptionsOf(headers).kind });
+  if (converter !== undefined) return await converter.encode(input);
+  const header = headers.get(HEADER.contentType);
+  const contentType = header && textOf(header);
+  if (contentType === undefined) return input;
+  if (/[/+]json\s*(;|$)/i.test(contentType)) requireJson(input);
+  if (isTextType(contentType) || payloadFile !== undefined) return input;
+  const advice = 'pass --contracts to convert JSON, or the encoded bytes with --payload-file';
+  throw new UsageError(`the payload has the content type ${escapeControls(contentType)}; ${advice}`);
+}
+
+async function readPayload(path: string): Promise<Uint8Array> {
+  try {
+    return await readFile(path);
+  } catch (reason) {
+    throw new CliError(`cannot read --payload-file: ${asError(reason).message}`, { cause: reason });
+  }
+}
+
+function requireJson(input: Uint8Array): void {
+  const text = textOf(input);
+  if (text === undefined) throw new UsageError('the payload is not valid JSON: it is not UTF-8');
+  try {
+    JSON.parse(text);
+  } catch (reason) {
+    throw new UsageError(`the payload is not valid JSON: ${escapeControls(asError(reason).message)}`);
+  }
+}
