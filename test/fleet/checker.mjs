@@ -23,6 +23,9 @@ function checkItems(all, { hasKills, isPeer = false }) {
   const runs = runsOf(all);
   const runsByItem = groupsOf(runs, ({ id }) => id);
   const repeats = runsByItem.flatMap((ofItem) => ofItem.slice(1).map((run, index) => [ofItem[index], run]));
+  const doubled = doubledByKill(all);
+  const firstRuns = new Set(runsByItem.map(([first]) => first));
+  const judgedRepeats = repeats.filter(([earlier]) => !(doubled.has(earlier.id) && firstRuns.has(earlier)));
   const successes = runs.filter(({ outcome }) => outcome === 'succeeded');
   const successesById = Map.groupBy(successes, ({ id }) => id);
   const twice = [...successesById.values()].filter(({ length }) => length > 1);
@@ -34,22 +37,39 @@ function checkItems(all, { hasKills, isPeer = false }) {
     'rejected sends': all('rejected').map(({ id, text }) => `${id}: ${text}`),
     lost: [...owed].filter((id) => !successesById.has(id)),
     failed: all('failed').flatMap(({ workload, count }) => Array(count).fill(`an item of ${workload}`)),
-    'unexplained repeats': repeats.filter((pair) => !isExplained(pair, warnings)).map(describeRuns),
-    'overlapping runs': runsByItem.flatMap(overlaps).map(describeRuns),
+    'unexplained repeats': judgedRepeats.filter((pair) => !isExplained(pair, warnings)).map(describeRuns),
+    'overlapping runs': runsByItem
+      .filter(([first]) => hasKey(first) || !doubled.has(first.id))
+      .flatMap(overlaps)
+      .map(describeRuns),
     ...(!hasKills && { 'succeeded twice': twice.map(describeRuns) }),
     ...(!isPeer && {
-      'silent repeats': repeats.filter(isSilent).map(describeRuns),
+      'silent repeats': judgedRepeats.filter(isSilent).map(describeRuns),
       'overlapping keys': overlappingKeys(runs).map(describeRuns),
+      'redrives in the topic': all('copy').map(({ id }) => id),
       'out of order': outOfOrder(all, successesById).map(describeRuns),
     }),
   };
   const counts = {
     items: new Set([...owed, ...runs.map(({ id }) => id)]).size,
+    ...(all('dead-letter').length > 0 && { redriven: new Set(all('dead-letter').map(({ id }) => id)).size }),
     repeats: repeats.length,
     'succeeded twice': twice.length,
     ...Object.fromEntries(Object.entries(problems).map(([rule, { length }]) => [rule, length])),
   };
   return { counts, problems };
+}
+
+/** The items whose process may have been killed between their dead letter and its acknowledgement, so that both return. */
+function doubledByKill(all) {
+  const kills = all('signal').filter(({ signal }) => signal === 'SIGKILL');
+  const isCutOff = ({ source, at }) =>
+    kills.some((kill) => kill.instance === source && kill.at <= at + ACKNOWLEDGEMENT_US);
+  return new Set(
+    all('dead-letter')
+      .filter(isCutOff)
+      .map(({ id }) => id),
+  );
 }
 
 /** A graceful exit does not explain the repeat of a success, because the process had the time to acknowledge it. */
@@ -77,9 +97,10 @@ function overlappingKeys(runs) {
     .filter(([earlier, later]) => earlier.id !== later.id);
 }
 
-/** The items of one key and priority must first succeed in the order of their sends. A rejected send has no order. */
+/** The items of one key and priority must first succeed in the order of their sends. A rejected send or a redrive has no order. */
 function outOfOrder(all, successesById) {
   const acknowledged = new Set(all('sent').map(({ id }) => id));
+  for (const { id } of all('dead-letter')) acknowledged.delete(id);
   const sends = all('send').filter((send) => hasKey(send) && acknowledged.has(send.id) && successesById.has(send.id));
   return groupsOf(sends, ({ workload, key, priority }) => `${workload} ${key} ${priority}`).flatMap((ofKey) => {
     const runs = ofKey.map(({ id }) => successesById.get(id)[0]);

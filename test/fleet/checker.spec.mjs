@@ -36,6 +36,22 @@ const checked = (events, options) =>
 const brokenRules = (events, options) =>
   Object.entries(checked(events, options).problems).flatMap(([rule, found]) => found.map(() => rule));
 
+const deadLetter = event(1, 'dead-letter', { source: 'p', id: 'a' });
+
+it.each([
+  ['runs after a later item of its key', [sent('b', { key: 'k' }), run('q', 2, 3, { id: 'b' }), run('q', 4, 5)], []],
+  ['never runs', [], ['lost']],
+  ['is written to its topic', [run('q', 4, 5), event(9, 'copy', { id: 'a' })], ['redrives in the topic']],
+  ['runs twice', [exit(3, 'p', 'SIGKILL'), run('q', 4, 5), repeat('q', 6, 7)], [UNEXPLAINED]],
+  [
+    'runs twice after a kill just after its dead letter',
+    [exit(1.5, 'p', 'SIGKILL'), run('q', 4, 5), run('q', 6, 7)],
+    [],
+  ],
+])('judges a redriven item that %s', (_, events, rules) => {
+  expect(brokenRules([sent('a', { key: 'k' }), deadLetter, events])).toEqual(rules);
+});
+
 it.each([
   ['a kill during the run', [run('p', 1), exit(2, 'p', 'SIGKILL')]],
   ['a graceful exit during the run', [run('p', 1), exit(2, 'p', 'SIGTERM')]],

@@ -67,6 +67,11 @@ async function finishWork(sender, history, log, workloads) {
     const settled = new Set([...sent, ...rejected].map(({ id }) => id));
     return send.filter(({ id }) => !settled.has(id));
   });
+  await waitForNone('the broken items to be redriven', () => {
+    const { send = [], rejected = [], end = [] } = Object.groupBy(history.read(), ({ type }) => type);
+    const finished = new Set([...rejected, ...end].map(({ id }) => id));
+    return send.filter(({ id, isBroken }) => isBroken === true && !finished.has(id));
+  });
   await waitForNone('the backlogs to empty', () => countsOf('backlog'));
   for (const failures of await withDeadline(() => 'the failures', countsOf('failures'))) log.write('failed', failures);
 }

@@ -9,9 +9,11 @@ export class Load {
 
   constructor(sender, workloads, seed) {
     this.#sender = sender;
-    this.#timers = workloads.filter(isSent).map(({ name, everyMs, item }, index) => {
+    this.#timers = workloads.filter(isSent).map(({ name, everyMs, item, brokenEvery = Infinity }, index) => {
       const between = seededBetween(seed * 1_000 + index);
-      return setInterval(() => this.send(name, item(between)), everyMs);
+      let count = 0;
+      const next = () => ({ ...item(between), ...(++count % brokenEvery === 0 && { isBroken: true }) });
+      return setInterval(() => this.send(name, next()), everyMs);
     });
   }
 

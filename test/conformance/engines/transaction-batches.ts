@@ -162,6 +162,30 @@ export function describeTransactionBatches(bootstrap: () => string): void {
     WAIT_MS,
   );
 
+  it.each([
+    ['before', [0, 1, 0, 0, 2]],
+    ['after', [0, 1, 0, 2]],
+  ])(
+    'publishes the sends of a redriven event once if the connection fails %s its commit',
+    async (when, runs) => {
+      await start(2);
+      await pipeline.forward(() => {
+        if (pipeline.runs.length === 1) throw new Reject('a bug');
+      });
+      await pipeline.expectVisible([1]);
+      spyOnCommits().mockImplementationOnce(async function (this: Producer) {
+        if (when === 'after') await commit.call(this);
+        throw new KafkaError('DISCONNECTED', 'the connection was lost');
+      });
+      await pipeline.watcher.deadLetters(pipeline.group).redrive();
+      await pipeline.expectVisible([1, 0]);
+      await pipeline.send([2]);
+      await pipeline.expectVisible([1, 0, 2]);
+      expect(pipeline.runs).toEqual(runs);
+    },
+    WAIT_MS,
+  );
+
   it(
     'reports a transaction that keeps failing, and recovers from being fenced',
     async () => {

@@ -8,7 +8,7 @@ import { LIBRARIES } from '../workloads/index.mjs';
 import { Handler } from './handler.mjs';
 
 export const settings = JSON.parse(process.argv[2]);
-const log = new EventLog(settings.logPath, settings.name);
+export const log = new EventLog(settings.logPath, settings.name);
 export const handler = new Handler(log);
 export const { workloads } = LIBRARIES[settings.library];
 export const handledWorkloads = workloads.filter(({ service }) => service === settings.service);
@@ -33,9 +33,9 @@ export async function startApp({ imports, providers = [], controllers, transport
 /** `backlog` and `failures` take the name of a workload, and return its numbers of unfinished and failed items. */
 export function serve({ send, health, backlog, failures }) {
   async function sendAndRecord(workload, item) {
-    const { id, key, priority } = item;
+    const { id, key, priority, isBroken } = item;
     const { pattern, service, options } = workloads.find(({ name }) => name === workload);
-    log.write('send', { workload, pattern, service, id, key, priority, redeliver: options?.redeliver });
+    log.write('send', { workload, pattern, service, id, key, priority, isBroken, redeliver: options?.redeliver });
     try {
       const result = await send(workload, item);
       if (pattern === 'call' && result !== id) throw new Error(`received the reply to ${result}`);

@@ -3,6 +3,7 @@ import { Bus, Respond, Schedule, Subscribe, TrunklineModule, Work, call, every, 
 import { kafka } from 'trunkline/kafka';
 import { redis } from 'trunkline/redis';
 import { decorateMethod, handledWorkloads, handler, serve, settings, startApp, workloads } from './app.mjs';
+import { Operator, recordCopies, rejectIfBroken } from './repairs.mjs';
 
 const PATTERNS = {
   queue({ name, options }) {
@@ -22,6 +23,7 @@ const PATTERNS = {
       group,
       send: (item) => bus.publish(contract, item, { key: item.key }),
       backlog: () => engine.capabilities.lag(name, group),
+      audit: () => recordCopies(engine, name),
     };
   },
   call({ name, options }) {
@@ -44,6 +46,7 @@ function providerOf(workload) {
   const { decorator, itemOf = (payload) => payload, replyTo } = bindings.get(workload.name);
   class Provider {
     async [workload.name](payload, message) {
+      rejectIfBroken(payload);
       await handler.run(workload, itemOf(payload), message);
       return replyTo?.(payload);
     }
@@ -62,9 +65,19 @@ const app = await startApp({
 });
 const bus = app.get(Bus);
 
+const operators = new Map();
+for (const { name, brokenEvery } of handledWorkloads.length > 0 ? [] : workloads) {
+  const { group } = bindings.get(name);
+  if (group !== undefined) operators.set(name, new Operator(bus.deadLetters(group)));
+  if (brokenEvery !== undefined) operators.get(name).start();
+}
+
 serve({
   send: (name, item) => bindings.get(name).send(item),
   health: () => bus.health(),
   backlog: (name) => bindings.get(name).backlog(),
-  failures: async (name) => (await Array.fromAsync(bus.deadLetters(bindings.get(name).group).list())).length,
+  async failures(name) {
+    await bindings.get(name).audit?.();
+    return await operators.get(name).failures();
+  },
 });

@@ -3,6 +3,7 @@
 //   pattern         `queue`, `topic`, `schedule` or `call`; the programs in service/ implement them
 //   options         the options of its contract
 //   everyMs         the time between two items
+//   brokenEvery     every such item is dead-lettered and redriven; peers run it like any other
 //   item(between)   the next item, as `{ habit, durationMs, key?, priority? }`; service/handler.mjs has the habits
 import { CALLS } from './calls.mjs';
 import { EVENTS } from './events.mjs';

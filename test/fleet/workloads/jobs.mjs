@@ -3,6 +3,7 @@ export const JOBS = [
     name: 'mail',
     service: 'shop',
     everyMs: 300,
+    brokenEvery: 10,
     item: (between) => ({ habit: 'ignores', durationMs: between(0, 600) }),
   },
   {
@@ -10,6 +11,7 @@ export const JOBS = [
     service: 'shop',
     options: { priorities: 3, tracked: true },
     everyMs: 400,
+    brokenEvery: 10,
     item: (between) => ({
       habit: 'ignores',
       durationMs: between(50, 900),

@@ -170,7 +170,11 @@ describe.each([true, false])('with jobStore: %s', (jobStore) => {
       'a redrive',
       '/dead-letters/redrive',
       firstLetter('orders.shop'),
-      ['create topic orders.shop.redriven', ...write('orders', 'orders.shop.redriven')],
+      [
+        'create topic orders.shop.redriven',
+        'create topic orders.shop.tl-retry',
+        ...write('orders.shop.tl-retry', 'trunkline.pauses', 'orders.shop.redriven'),
+      ],
     ],
     [
       'a discard',

@@ -1,5 +1,14 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { Bus, type PlannedAcl, type ResourcePlan, every, json, queue } from '@trunkline/bus';
+import {
+  Bus,
+  type PlannedAcl,
+  Reject,
+  type ResourcePlan,
+  every,
+  json,
+  queue,
+  topic as defineTopic,
+} from '@trunkline/bus';
 import type { AclBinding } from '@trunkline/client';
 import { type KafkaEngine, kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
@@ -200,6 +209,48 @@ async function expectToWork(trial: Trial): Promise<string | undefined> {
   }
 }
 
+/** An installation that an earlier release has planned has neither the redrive channel nor rights on it. */
+async function expectRedrivesAfterUpgrade(cluster: SecuredCluster): Promise<void> {
+  const prefix = cluster.nextPrefix();
+  const events = defineTopic(`${prefix}events`, json<number>());
+  const options = { clock: nodeClock, random: nodeRandom, sharedTopicPrefix: prefix, announcements: false };
+  const busOf = (service: string): Bus => new Bus({ ...options, service, engine: cluster.engine(service) });
+  const [server, manager, admin] = [busOf(`${prefix}server`), busOf(`${prefix}client`), busOf('admin')];
+  const group = `${events.name}.${server.service}`;
+  const channel = `${group}.tl-retry`;
+  let runs = 0;
+  const handler = server.subscribe(events, () => (++runs === 1 ? Promise.reject(new Reject('poison')) : undefined));
+  manager.declare({ manages: [{ contract: events, group: server.service }] });
+  const provision = async (bus: Bus, isNew: boolean): Promise<void> => {
+    const { topics, acls } = bus.plan();
+    await cluster.admin.topics.create(topics.filter(({ name }) => (name === channel) === isNew));
+    await cluster.grant(
+      bus.service,
+      acls.filter(({ resourceName }) => (resourceName === channel) === isNew),
+    );
+  };
+  try {
+    expect(server.plan().topics.map(({ name }) => name)).not.toContain(channel);
+    for (const bus of [server, manager]) await provision(bus, false);
+    await Promise.all([server, manager, admin].map((bus) => bus.start()));
+    await admin.publish(events, 1);
+    await until('the dead letter', () => handler.health().deadLettered === 1, WAIT_MS);
+    await expect(manager.deadLetters(group).retry(0)).rejects.toThrow(`needs Write on ${channel}`);
+    await expect(admin.deadLetters(group).retry(0)).rejects.toThrow(`allow User:${server.service} Read and Write`);
+    expect(server.health().status).toBe('up');
+
+    // The manager may not read ACLs, so only the subscriber can report its missing rights.
+    await provision(manager, true);
+    await manager.deadLetters(group).retry(0);
+    await until('health is down', () => server.health().status === 'down', WAIT_MS);
+    expect(handler.health().reason).toContain('allow this service Read and Write');
+    await provision(server, true);
+    await until('the event runs', () => runs === 2 && server.health().status === 'up', WAIT_MS);
+  } finally {
+    await Promise.all([server, manager, admin].map((bus) => bus.close()));
+  }
+}
+
 /** A bus whose start is still being retried takes up to a minute to close, so the next trial does not wait. */
 const closing: Promise<void>[] = [];
 
@@ -225,6 +276,10 @@ describeUnless(ownKafkaSkipReason, 'the planned topics and rights on Apache Kafk
 
   it.each(Object.entries(FEATURES))('suffice for %s', async (_, feature) => {
     await expectToWork(new Trial(cluster(), feature));
+  });
+
+  it('of an earlier release let subscribers start, and a redrive names the missing ones', async () => {
+    await expectRedrivesAfterUpgrade(cluster());
   });
 
   it('suffice to clean up large payloads', async () => {
@@ -267,6 +322,10 @@ describe('the planned topics and rights on our broker', () => {
 
   it.each(['default', 'log-store'] as const)('suffice to clean up large payloads (%s)', async (setup) => {
     await expectToWork(new Trial(cluster(), largePayloads, setup));
+  });
+
+  it('of an earlier release let subscribers start, and a redrive names the missing ones', async () => {
+    await expectRedrivesAfterUpgrade(cluster());
   });
 
   it('include Read on the dead letters, without which a worker warns that it cannot clean up large payloads', async () => {
@@ -337,8 +396,15 @@ describe('the planned topics and rights on our broker', () => {
     const isChecked = ({ neededBy }: PlannedAcl): boolean =>
       feature === TRUNKLINE_FEATURES['a stored schedule, a set and a failure hook'] ||
       neededBy.some((by) => !/^(stored schedules|failure hooks) of /.test(by));
+    // Likewise, every subscriber has the rights for redriven events.
+    const isRedriven = plans.client.topics.some(({ name }) => name.endsWith('.tl-retry'));
+    const isForRedrives = (role: Role, { resourceName }: PlannedAcl): boolean =>
+      resourceName.endsWith('.tl-retry') ||
+      (resourceName.endsWith('.pauses') && plans[role].topics.some(({ name }) => name.endsWith('.broadcast.dead')));
     const pending = ROLES.flatMap((role) =>
-      plans[role].acls.flatMap((acl, at) => (isChecked(acl) ? { role, at } : [])),
+      plans[role].acls.flatMap((acl, at) =>
+        isChecked(acl) && (isRedriven || !isForRedrives(role, acl)) ? { role, at } : [],
+      ),
     );
     const unneeded: string[] = [];
     const work = async (): Promise<void> => {

@@ -24,7 +24,7 @@ class Shop {
   @Subscribe(OrderPaid, { transactional: true })
   async paid(id: number, message: Message): Promise<void> {
     await this.bus.enqueue(SendEmail, `receipt ${id}`, { cause: message });
-    if (id === 2) throw new Reject('refunded');
+    if (id === 2 && message.header('tl-redrives') === undefined) throw new Reject('refunded');
   }
 }
 
@@ -66,12 +66,15 @@ it('two services on one broker are idle once the last email is sent, including t
   expect(await bus.deadLetters(SendEmail)).toEqual([]);
 });
 
-it('they are idle once the committed sends of a transactional handler are handled', async () => {
+it('they are idle once the committed sends of a transactional handler are handled, also after a redrive', async () => {
   const { sent } = apps[1]!.get(Mailer);
   sent.length = 0;
   await Promise.all([1, 2, 3].map((id) => apps[0]!.get(Bus).publish(OrderPaid, id)));
   await bus.idle({ timeoutMs: 20_000 });
   expect(sent.toSorted()).toEqual(['receipt 1', 'receipt 3']);
+  await apps[0]!.get(Bus).deadLetters('orders.paid.shop').redrive();
+  await bus.idle({ timeoutMs: 20_000 });
+  expect(sent.slice(2)).toEqual(['receipt 2']);
 });
 
 it('exposes the native client of its engine', async () => {

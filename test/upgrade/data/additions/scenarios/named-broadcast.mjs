@@ -35,6 +35,7 @@ export async function read(store) {
     for await (const { error } of box.list()) found[group].errors.push(error.text);
     await box.redrive();
   }
+  await waitFor('the redriven events', () => GROUPS.every((group) => found[group].events.length > 0));
   await bus.publish(Changes, 'last');
   await waitFor('the last event', () => GROUPS.every((group) => found[group].events.includes('last')));
   return found;
