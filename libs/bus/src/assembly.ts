@@ -12,6 +12,7 @@ import type { PlanOptions, ResourcePlan } from './core/resources.js';
 import { JobFeatures } from './job-features/job-features.js';
 import { JobAccess } from './queues/job-access.js';
 import { Lifecycle } from './lifecycle/lifecycle.js';
+import { LossMonitor } from './losses/loss-monitor.js';
 import { Declarations } from './plan/declarations.js';
 import { planResources } from './plan/plan.js';
 import { type UseSources, channelsAtStart, queuesAtStart, useSources } from './plan/uses.js';
@@ -37,7 +38,12 @@ export function assemble(
   bus: ConstructorParameters<typeof Announcer>[1],
   options: Pick<BusOptions, 'connectInBackground'>,
 ): Assembly {
-  const registry: HandlerRegistry = new HandlerRegistry(components.service, () => lifecycle);
+  const losses = new LossMonitor(components);
+  const registry: HandlerRegistry = new HandlerRegistry(
+    components.service,
+    () => lifecycle,
+    (consumer) => losses.watch(consumer),
+  );
   const { consumers } = registry;
   const beforeSend: Assembly['beforeSend'] = (contract, deadline) => {
     components.channels.claim(contract);
@@ -60,6 +66,7 @@ export function assemble(
     channelsAtStart: (unopened?: readonly string[]) => channelsAtStart(sources(unopened)),
     cancellations: components.cancellations,
     pauses,
+    losses,
     inbox: components.inbox,
     routes: components.routes,
     callers: [requests, streams],

@@ -10,7 +10,7 @@ export function formatPlan({ topics, groups, acls, optional }: ResourcePlan, isC
   const format = (...tables: TableView[]): string[] => tables.map((table) => formatTable(table, isColored));
   const sections = format(topicTable(topics), groupTable, rightsTable(acls));
   if (optional !== undefined) {
-    sections.push('optional, for the console:', ...format(topicTable(optional.topics), rightsTable(optional.acls)));
+    sections.push('optional, for monitoring:', ...format(topicTable(optional.topics), rightsTable(optional.acls)));
   }
   return sections.join('\n\n');
 }

@@ -86,6 +86,8 @@ export class DeadLetterWriter {
     const { transaction } = delivery;
     if (transaction === undefined) return await this.deps.batcher.send(letter);
     await transaction.restart(); // Discards what the handler sent before it failed.
+    // A listener makes it commit before the next message. `DeadLetterWatch` relies on one transaction for each letter.
+    transaction.onOutcome?.(() => Promise.resolve());
     await transaction.publish([letter]);
   }
 

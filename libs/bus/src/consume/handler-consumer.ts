@@ -1,7 +1,7 @@
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import { crashOptions } from '../core/deprecated-port/renamed-fields.js';
-import type { Delivery, Subscription, SubscriptionCapacity } from '../core/engine.js';
+import type { Delivery, PositionListener, Subscription, SubscriptionCapacity } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { CONCURRENCY_MAX, type GroupLimits } from '../core/group-limits.js';
 import type { RegisteredHandler } from '../core/handler-options.js';
@@ -22,6 +22,7 @@ import { ConsumerDrain } from './consumer-drain.js';
 import { lagOfConsumer } from './consumer-lag.js';
 import type { ConsumerSpec } from './consumer-spec.js';
 import { FailureLog } from './failure-log.js';
+import { HandlerLosses } from './handler-losses.js';
 import type { SkippedRuns } from './skipped-runs.js';
 
 /** A handler's counts since the process started. */
@@ -57,6 +58,9 @@ export class HandlerConsumer implements RegisteredHandler {
   breaker: CircuitBreaker | undefined;
   /** Deliveries that its handler acknowledges without running application code. They do not count as handled. */
   ignored: WeakSet<Delivery> | undefined;
+  /** Set if its positions are checkpointed. */
+  positions: PositionListener | undefined;
+  readonly losses: HandlerLosses;
   readonly journal: Journal | undefined;
   readonly counters: HandlerCounters = { handled: 0, retried: 0, repeated: 0, deadLettered: 0, expired: 0 };
   /** The durations and outcomes of its handler. */
@@ -67,7 +71,7 @@ export class HandlerConsumer implements RegisteredHandler {
     if (this.spec.isRedelivered === true && this.spec.mode.kind === 'group') this.failureLog.abandoned(message, reason);
   });
   readonly #closeListeners: (() => void)[] = [];
-  #subscribedListener: (() => void) | undefined;
+  readonly #subscribedListeners: ((subscription: Subscription) => void)[] = [];
   #subscription: Subscription | undefined;
   /** The concurrency that the subscription has been given. */
   #concurrency: number;
@@ -98,6 +102,7 @@ export class HandlerConsumer implements RegisteredHandler {
     this.name = spec.name;
     this.journal = deps.journal;
     this.outcomes = new Outcomes(deps.clock);
+    this.losses = new HandlerLosses(deps, this);
     this.blockers = new Blockers(deps.clock);
     const { concurrency, name, mode } = spec;
     this.#concurrency = concurrency;
@@ -205,9 +210,9 @@ export class HandlerConsumer implements RegisteredHandler {
     return this.#failure !== undefined && this.#subscription === undefined;
   }
 
-  /** Sets the function that is called once it has subscribed. */
-  onSubscribed(listener: () => void): void {
-    this.#subscribedListener = listener;
+  /** Calls `listener` once it has subscribed. */
+  onSubscribed(listener: (subscription: Subscription) => void): void {
+    this.#subscribedListeners.push(listener);
   }
 
   /** Calls `listener` when closing starts. */
@@ -294,7 +299,7 @@ export class HandlerConsumer implements RegisteredHandler {
     const reason = failure ?? status?.reason ?? pausedBy;
     const notice = this.#limitsNotice() ?? status?.notice;
     const limits = this.spec.limits?.stored ?? {};
-    return {
+    return this.losses.addTo({
       name: this.name,
       channel,
       ...(mode.kind === 'group' && { group: mode.group }),
@@ -309,7 +314,7 @@ export class HandlerConsumer implements RegisteredHandler {
       ...(this.breaker !== undefined && { breaker: this.breaker.state }),
       ...this.counters,
       ...this.skippedRuns?.health(),
-    };
+    });
   }
 
   metrics(): HandlerMetrics {
@@ -399,6 +404,8 @@ export class HandlerConsumer implements RegisteredHandler {
         from,
         paused,
         ...redelivery,
+        ...(isRedelivered && { missed: this.losses.deleted }),
+        ...(this.positions !== undefined && { positions: this.positions }),
         ...(isWork && { leaseLost: this.#onLeaseLost }),
         ...('leases' in mode && waitingMax !== undefined && { waitingMax }),
         ...(leaseMs !== undefined && { leaseMs }),
@@ -419,7 +426,7 @@ export class HandlerConsumer implements RegisteredHandler {
       if (JSON.stringify(this.#capacity) !== JSON.stringify(capacity)) this.#resize();
       if (this.#mustPause()) this.#subscription.pause();
       else if (paused) this.#subscription.resume();
-      this.#subscribedListener?.();
+      for (const listener of this.#subscribedListeners) listener(this.#subscription);
     } catch (reason) {
       if (this.spec.route !== undefined) this.#subscription = undefined;
       this.#failure = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');

@@ -17,6 +17,7 @@ export class HandlerRegistry {
   constructor(
     private readonly service: string,
     private readonly lifecycle: () => Lifecycle,
+    private readonly onRegistered: (consumer: HandlerConsumer) => void,
   ) {}
 
   has(name: string): boolean {
@@ -44,6 +45,7 @@ export class HandlerRegistry {
     const sameName = [...this.consumers].filter(([, other]) => other.spec.name === consumer.spec.name);
     if (sameName.length > 1) for (const [registered, other] of sameName) other.name = registered;
     consumer.onClose(() => this.consumers.delete(name));
+    this.onRegistered(consumer);
     this.lifecycle().add(consumer);
     return consumer;
   }

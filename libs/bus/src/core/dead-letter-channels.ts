@@ -1,4 +1,5 @@
-import type { ChannelSpec } from './engine.js';
+import { fromUtf8 } from '@trunkline/kernel';
+import type { ChannelSpec, Delivery } from './engine.js';
 
 /** How long a service may be down, or a raised retention of the letters stay unnoticed, before markers are missing. */
 const MARKER_GRACE_MS = 30 * 86_400_000;
@@ -16,4 +17,10 @@ export function deadLetterChannels(group: string): { readonly letters: ChannelSp
   const letters = deadLetterSpec(group);
   const outlives = { channel: letters.channel, byMs: MARKER_GRACE_MS };
   return { letters, markers: { channel: `${group}.redriven`, partitions: 1, ignoresSizeLimit: true, outlives } };
+}
+
+/** The offset of the dead letter that a record of `<group>.redriven` resolves. Undefined if it is not a marker. */
+export function markedOffset({ value }: Pick<Delivery, 'value'>): number | undefined {
+  const text = value === null ? '' : fromUtf8(value);
+  return /^\d+$/.test(text) ? Number(text) : undefined;
 }

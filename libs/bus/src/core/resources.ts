@@ -74,7 +74,7 @@ export interface LogStoreFallback extends PlannedResources {
 /** The result of `bus.plan`. */
 export interface ResourcePlan extends PlannedResources {
   readonly service: string;
-  /** The topics and rights for announcements and the journal. The service works without them. Absent if both are off. */
+  /** The topics and rights for announcements, the journal and loss detection, if any. The service works without them. */
   readonly optional?: PlannedResources;
   /** For installations with queues from before the job store. Absent if nothing is planned for the job store. */
   readonly fallbacks?: readonly LogStoreFallback[];

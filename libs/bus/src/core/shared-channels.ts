@@ -7,6 +7,8 @@ export interface SharedChannels {
   readonly pauses: ChannelSpec;
   /** The shared delay log. Engines without `partitionCount` use no other. */
   readonly delays: string;
+  /** The offsets by which lost positions and expired dead letters are detected. */
+  readonly checkpoints: ChannelSpec;
   /** What each process reports about itself. */
   readonly announcements: ChannelSpec;
   /** The sampled attempts of handlers. */
@@ -29,6 +31,8 @@ export function sharedChannels(prefix: unknown = ''): SharedChannels {
   return {
     pauses: { channel: `${prefix}trunkline.pauses`, partitions: 1, compact: true, isInternal: true },
     delays: `${prefix}trunkline.delays`,
+    // The patterns of every release exclude a name with this kind of suffix.
+    checkpoints: { channel: `${prefix}trunkline.tl-checkpoints`, partitions: 1, compact: true, isInternal: true },
     announcements: {
       channel: `${prefix}trunkline.announcements`,
       ...TELEMETRY,

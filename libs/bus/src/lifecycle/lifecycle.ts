@@ -61,6 +61,7 @@ export interface ManagedComponents {
   readonly routes: { close(): Promise<void> };
   readonly discovery: TopicDiscovery;
   readonly announcer: Announcer;
+  readonly losses: { close(): Promise<void> };
   readonly jobs: { close(): void; endWatches(): void };
   /** The caller's side of requests and streams. */
   readonly callers: readonly { idle(): Promise<void>; close(): void }[];
@@ -356,7 +357,7 @@ export class Lifecycle implements HandlerControl {
   /** Waits at most `deadlineMs` for handlers and callers, and then for the messages that they sent. */
   async #drain(deadlineMs: number, stopped?: Promise<unknown>): Promise<void> {
     const { clock, delays, batcher, stores, logStore } = this.#deps;
-    const { cancellations, pauses, inbox, routes, callers, jobs } = this.#components;
+    const { cancellations, pauses, inbox, routes, callers, jobs, losses } = this.#components;
     const consumers = [...this.#components.consumers.values()];
     const untilMs = clock.monotonicMs() + deadlineMs;
     const remainingMs = (): number => Math.max(0, untilMs - clock.monotonicMs());
@@ -376,7 +377,9 @@ export class Lifecycle implements HandlerControl {
       }),
     );
     jobs.close();
-    await Promise.allSettled([cancellations, pauses, inbox, routes, logStore.tracked].map((each) => each.close()));
+    await Promise.allSettled(
+      [cancellations, pauses, inbox, routes, logStore.tracked, losses].map((each) => each.close()),
+    );
     await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), batcher.idle());
   }
 

@@ -1,4 +1,3 @@
-import { deadLetterChannels } from '../admin/dead-letter-box.js';
 import { expirySpec } from '../consume/expiry-notices.js';
 import type { ConsumerSpec } from '../consume/consumer-spec.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
@@ -6,10 +5,12 @@ import { type Channels, channelsOf } from '../core/channels.js';
 import { keepsJobPayloads } from '../core/claims.js';
 import type { BusContext } from '../core/context.js';
 import { type Contract, RESPONDERS, WORKERS, groupName, isBroadcastCall, isCall, isTracked } from '../core/contract.js';
+import { deadLetterChannels } from '../core/dead-letter-channels.js';
 import type { ChannelSpec, ResourceUse } from '../core/engine.js';
 import { stateChannels } from '../log-store/jobs/state-writer.js';
 import { delayLogSpec, forwarderSubscription } from '../log-store/delays/delay-log.js';
 import type { Delays } from '../log-store/delays/delays.js';
+import { checkpointedGroupOf, deadLetterGroupOf } from '../losses/loss-monitor.js';
 import type { AnyQueue } from '../queues/queue-store.js';
 import { type StoreSelector, schedulesChannel } from '../queues/store-selector.js';
 import { redriveSpec } from '../redrives/records.js';
@@ -77,9 +78,23 @@ function redriveUses({ consumers, declarations, shared }: UseSources): ResourceU
 }
 
 /** The uses that a bus can do without. */
-export function optionalUsesOf({ telemetry, shared }: UseSources): ResourceUse[] {
+export function optionalUsesOf({ telemetry, shared, consumers }: UseSources): ResourceUse[] {
   const features = ['announcements', 'journal'] as const;
-  return features.flatMap((feature) => (telemetry[feature] === undefined ? [] : writes(feature, [shared[feature]])));
+  const enabled = features.filter((feature) => telemetry[feature] !== undefined);
+  return [
+    ...enabled.flatMap((feature) => writes(feature, [shared[feature]])),
+    ...lossUses(shared.checkpoints, consumers),
+  ];
+}
+
+/** See `LossMonitor`. */
+function lossUses(checkpoints: ChannelSpec, consumers: readonly ConsumerSpec[]): ResourceUse[] {
+  const by = 'loss detection';
+  const markers = consumers
+    .flatMap((spec) => deadLetterGroupOf(spec) ?? [])
+    .map((group) => deadLetterChannels(group).markers);
+  if (markers.length === 0 && consumers.every((spec) => checkpointedGroupOf(spec) === undefined)) return [];
+  return [...reads(by, [checkpoints, ...markers]), ...writes(by, [checkpoints])];
 }
 
 /** The declared queues whose channels {@link channelsAtStart} includes. */

@@ -55,8 +55,10 @@ export class SubscriberSet implements RegisteredHandler {
   health(): HandlerHealth {
     const all = [...this.members.values()].map((member) => member.health());
     const worst = STATE_PRECEDENCE.map((state) => all.find((each) => each.state === state)).find(Boolean);
-    const sum = (count: 'inFlight' | 'handled' | 'retried' | 'repeated' | 'deadLettered' | 'expired'): number =>
-      all.reduce((total, each) => total + (each[count] ?? 0), 0);
+    const sum = (
+      count:
+        'inFlight' | 'handled' | 'retried' | 'repeated' | 'deadLettered' | 'expired' | 'missed' | 'expiredDeadLetters',
+    ): number => all.reduce((total, each) => total + (each[count] ?? 0), 0);
     return {
       name: this.name,
       channel: this.topics,
@@ -71,6 +73,8 @@ export class SubscriberSet implements RegisteredHandler {
       repeated: sum('repeated'),
       deadLettered: sum('deadLettered'),
       expired: sum('expired'),
+      ...(sum('missed') > 0 && { missed: sum('missed') }),
+      ...(sum('expiredDeadLetters') > 0 && { expiredDeadLetters: sum('expiredDeadLetters') }),
     };
   }
 

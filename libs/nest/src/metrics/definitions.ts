@@ -70,6 +70,18 @@ export const METRICS: readonly MetricDefinition[] = [
   ),
   handlerMetric(
     'counter',
+    'trunkline_messages_missed_total',
+    'Messages deleted before the handler read them, or skipped because its position was lost',
+    ({ missed }) => missed ?? 0,
+  ),
+  handlerMetric(
+    'counter',
+    'trunkline_dead_letters_expired_total',
+    'Dead letters that expired without being redriven or discarded',
+    ({ expiredDeadLetters }) => expiredDeadLetters ?? 0,
+  ),
+  handlerMetric(
+    'counter',
     'trunkline_schedule_skipped_total',
     'Scheduled times skipped because the previous run was still in progress',
     ({ skipped }) => skipped,

@@ -3,9 +3,9 @@ import { Injectable } from '@nestjs/common';
 import { Test } from '@nestjs/testing';
 import { afterEach, expect, it } from '@jest/globals';
 import { Registry, register } from 'prom-client';
-import { memory } from '@trunkline/engine-memory';
+import { MemoryStore, memory } from '@trunkline/engine-memory';
 import { until } from '@trunkline/testing';
-import { Bus, Respond, TrunklineModule, Work, call, fixed, json, queue } from '../index.js';
+import { Bus, Respond, TrunklineModule, Work, call, fixed, json, queue, topic } from '../index.js';
 
 const Send = queue('email.send', json<string>(), { retry: { attempts: 2, backoff: fixed(1) } });
 const Price = call('price.of', { request: json<string>(), reply: json<number>(), timeoutMs: 5_000 });
@@ -27,8 +27,8 @@ afterEach(async () => {
   for (const close of closing.splice(0)) await close();
 });
 
-async function start(service: string, metrics?: boolean | Registry): Promise<Bus> {
-  const options = { service, engine: memory(), ...(metrics !== undefined && { metrics }) };
+async function start(service: string, metrics?: boolean | Registry, engine = memory()): Promise<Bus> {
+  const options = { service, engine, ...(metrics !== undefined && { metrics }) };
   const module = Test.createTestingModule({ imports: [TrunklineModule.forRoot(options)], providers: [Shop] });
   const app = await module.compile();
   await app.init();
@@ -71,6 +71,26 @@ it('counts repeats', async () => {
   const second = bus.work(Exports, () => {});
   await until('it has run again', () => second.health().handled === 1);
   expect(await value('trunkline_messages_repeated_total', '"exports"')).toBe(1);
+});
+
+it('counts missed events and expired dead letters', async () => {
+  const bus = await start('shop', true, memory({ store: new MemoryStore({ maxMessages: 2 }) }));
+  const Orders = topic('orders', json<number>(), { partitions: 1 });
+  const first = bus.subscribe(Orders, () => Promise.reject(new Error('invalid')), { retry: { attempts: 1 } });
+  await first.ready();
+  for (const order of [1, 2, 3]) {
+    await bus.publish(Orders, order);
+    await until('the dead letter', () => first.health().deadLettered === order);
+  }
+  expect(await value('trunkline_messages_missed_total', '"orders"')).toBe(0);
+  await first.close(1_000);
+  for (const order of [4, 5, 6, 7, 8]) await bus.publish(Orders, order);
+  bus.subscribe(Orders, () => {});
+  await until(
+    'the expired letter',
+    async () => (await value('trunkline_dead_letters_expired_total', '"orders"')) === 1,
+  );
+  expect(await value('trunkline_messages_missed_total', '"orders"')).toBe(3);
 });
 
 it('reports the backlog of the queues that it works on or declares', async () => {

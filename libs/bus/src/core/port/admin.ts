@@ -3,7 +3,7 @@ import type { PlannedResources } from '../resources.js';
 import type { ChannelSpec, PartitionRange, TimeRange } from './channels.js';
 import type { SubscriptionMode, SubscriptionOptions } from './subscriptions.js';
 
-/** The operations that only tools need, such as the CLI and the console. A bus calls them only for redrives. */
+/** The operations that only tools need, such as the CLI and the console. A bus calls them only for dead letters. */
 export interface EngineAdmin {
   /** Translates what a bus does into topics, groups and ACLs. It needs no connection. */
   readonly plan?: (
