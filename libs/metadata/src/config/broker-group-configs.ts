@@ -28,9 +28,15 @@ const GROUPS: readonly ConfigDefinition[] = [
   define('offsets.commit.timeout.ms', 'INT', '5000', 'Milliseconds a commit may wait for its replicas.', {
     check: atLeast(1),
   }),
-  define('offsets.retention.minutes', 'INT', '10080', 'Minutes an empty group’s offsets are kept.', {
-    check: atLeast(1),
-  }),
+  define(
+    'offsets.retention.minutes',
+    'INT',
+    '10080',
+    'Minutes an empty group’s offsets are kept. A group of the bus also gets the retention of its topic.',
+    {
+      check: atLeast(1),
+    },
+  ),
   define('offsets.retention.check.interval.ms', 'LONG', '600000', 'Interval between checks for expired offsets.', {
     check: atLeast(1),
   }),
