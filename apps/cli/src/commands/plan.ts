@@ -29,7 +29,7 @@ export function addPlan(program: Command): void {
     .description('create the missing topics and ACLs of a plan; changes and removes nothing')
     .argument('<file>', 'the output of "trunkline plan --output json"')
     .option('--principal <name>', "the application's principal; without it, only topics are created")
-    .option('--optional', 'include the topics and ACLs for announcements and the journal')
+    .option('--optional', 'include the topics and ACLs for announcements, the journal and loss detection')
     .option('--dry-run', 'only list what is missing')
     .action(lazyAction(async () => (await import('../plan/apply.js')).apply));
 }
