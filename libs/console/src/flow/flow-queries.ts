@@ -56,8 +56,8 @@ export function markerChannelOf({ message }: FlowRecord): string {
   return message.channel.replace(/\.dead$/, '.redriven');
 }
 
-/** Finds the markers of these dead letters that say they were discarded. A marker holds an offset and a time. */
-export function discardsQuery(letters: readonly FlowRecord[]): ScanQuery<LinkedStep> {
+/** Finds the markers of these dead letters, which were redriven or discarded. A marker holds an offset and a time. */
+export function markersQuery(letters: readonly FlowRecord[]): ScanQuery<LinkedStep> {
   const letterOf = ({ channel, value, headers }: StoredMessage): FlowRecord | undefined =>
     letters.find(
       (letter) =>
@@ -68,12 +68,13 @@ export function discardsQuery(letters: readonly FlowRecord[]): ScanQuery<LinkedS
   return {
     order: 'oldest',
     matcher: {
-      mayMatch: (_, records) => records.includes(HEADER.discarded),
-      matches: (marker) => marker.headers.has(HEADER.discarded) && letterOf(marker) !== undefined,
+      mayMatch: () => true,
+      matches: (marker) => letterOf(marker) !== undefined,
     },
     keep: (marker) => {
       const { id, step } = letterOf(marker)!;
-      return { id, step: { type: 'discard', atMs: marker.timestampMs, group: step.group ?? '' } };
+      const type = marker.headers.has(HEADER.discarded) ? 'discard' : 'redrive';
+      return { id, step: { type, atMs: marker.timestampMs, group: step.group ?? '' } };
     },
   };
 }

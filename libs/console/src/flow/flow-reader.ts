@@ -10,7 +10,7 @@ import type { ScanOrder, ScanQuery } from '../scan/partition-scan.js';
 import { Scan, type ScanBudget, type ScanContext } from '../scan/scan.js';
 import type { ChannelRange, Matcher } from '../scan/window-reader.js';
 import type { FlowEvent } from './api-types.js';
-import { attemptsQuery, discardsQuery, flowMatcher, idMatcher, markerChannelOf } from './flow-queries.js';
+import { attemptsQuery, flowMatcher, idMatcher, markerChannelOf, markersQuery } from './flow-queries.js';
 import { type FlowRecord, flowRecord, positionOf, rangeOfId } from './flow-record.js';
 import { buildTree } from './flow-tree.js';
 import { hidesDelayedJobs } from './hidden-delays.js';
@@ -82,7 +82,7 @@ export class FlowReader {
     const members = this.#collect('oldest', flowMatcher(rootId));
     yield* this.#scan({ ...members, subject: 'effects', channels: channels.messages, times });
     yield* this.#findReplies(channels.messages, times);
-    yield* this.#findDiscards(channels, times);
+    yield* this.#findMarkers(channels, times);
     this.#phase = 'attempts';
     yield* this.#findAttempts(channels, rootId, times);
     if (!this.#hasOriginal(rootId)) {
@@ -140,11 +140,11 @@ export class FlowReader {
     yield* this.#scan({ ...pass, subject: 'replies', channels: inboxes, times });
   }
 
-  async *#findDiscards({ internal }: ChannelList, times: TimeRange): Events {
+  async *#findMarkers({ internal }: ChannelList, times: TimeRange): Events {
     const letters = [...this.#records.values()].filter(({ message }) => message.kind === 'dead-letter');
     const channels = internal.filter((channel) => letters.some((letter) => markerChannelOf(letter) === channel));
     const found = (step: LinkedStep): boolean => this.#link([step]);
-    yield* this.#scan({ ...discardsQuery(letters), found, subject: 'discards', channels, times });
+    yield* this.#scan({ ...markersQuery(letters), found, subject: 'redrives and discards', channels, times });
   }
 
   async *#findAttempts({ internal }: ChannelList, rootId: string, times: TimeRange): Events {

@@ -48,7 +48,10 @@ function nodeOf(id: string, records: readonly FlowRecord[], linked: readonly Lin
     records[0]!;
   const { destination: channel, destinationKind: kind, source, jobId, message, inbox, causeId } = first;
   const sender = source ?? inbox?.replace(/\.inbox$/, '');
-  const steps = [...stepsOf(records), ...linked.map(({ step }) => step)];
+  // A redrive that wrote a copy of the message would otherwise appear again for its marker.
+  const isShown = ({ type, group }: FlowStep): boolean =>
+    type === 'redrive' && records.some(({ step }) => step.type === type && step.group === group);
+  const steps = [...stepsOf(records), ...linked.map(({ step }) => step).filter((step) => !isShown(step))];
   return {
     id,
     depth: 0,
