@@ -145,6 +145,10 @@ export class CrashTracker {
     const tracked = this.#partitions.get(nameOfPartition({ topic, partition }));
     if (tracked !== undefined && delivery.attempt === 1) extendRecording(tracked, offset);
     const isAssigned = (): boolean => tracked?.isRevoking === false;
+    if (delivery.insertion !== undefined) {
+      await exclusiveRun.admit(isAssigned, () => true);
+      return await deliver(delivery); // The bus counts its crashes.
+    }
     const crashes = tracked?.crashes.get(offset) ?? 0;
     if (tracked === undefined || crashes < EXCLUSIVE_FROM_CRASHES) {
       const hasCapacity = (): boolean =>
