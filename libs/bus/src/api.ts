@@ -8,6 +8,7 @@ export type {
   RedriveReport,
 } from './admin/dead-letter.js';
 export type { HistoryOptions, PastMessage } from './admin/decoded-history.js';
+export type { MoveOptions, MoveTarget } from './admin/group-mover.js';
 export { type DrainOptions, HandlerGroup } from './admin/handler-group.js';
 export type { ClassOf } from './admin/native.js';
 export { breakingChanges } from './async-api/changes.js';

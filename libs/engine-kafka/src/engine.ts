@@ -42,6 +42,7 @@ import { CallLinks } from './calls/call-links.js';
 import { countUnroutedMembers } from './calls/unrouted-members.js';
 import { Channels } from './channels.js';
 import { isVisibleTopic } from './missing-topics.js';
+import { moveGroup } from './move-group.js';
 import { offsetRanges } from './offset-ranges.js';
 import { deniedSubscribers } from './denied-subscribers.js';
 import { asTrunklineError } from './errors.js';
@@ -234,6 +235,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
         offsetRanges: async (channel, times = {}) =>
           await offsetRanges(this.#requireRunning().client.cluster, channel, times),
         deniedSubscribers: (names) => this.#withAdmin((_, admin) => deniedSubscribers(admin, names)),
+        moveGroup: (move) => this.#withAdmin((cluster, admin) => moveGroup(cluster, admin, move)),
         // A group moves with all its topics. Brokers other than Trunkline's reject that with `UNSUPPORTED`.
         migrateToLeases: (_, group) => this.#withAdmin((cluster, admin) => migrateToLeases(cluster, admin, group)),
         migrateToPartitions: (_, group) =>

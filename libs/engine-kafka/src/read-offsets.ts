@@ -1,4 +1,10 @@
-import { type Delivery, type StoredMessages, copyDelivery } from '@trunkline/bus/engine';
+import {
+  type Delivery,
+  type PartitionLog,
+  type StoredMessages,
+  type SubscriptionOptions,
+  copyDelivery,
+} from '@trunkline/bus/engine';
 import {
   type Cluster,
   FetchError,
@@ -22,13 +28,11 @@ const FETCH_OPTIONS = {
 } as const;
 const CONNECTION = 'rereads';
 
-/** See `PartitionLog.read`. */
-export function readOffsets(
-  cluster: Cluster,
-  partition: TopicPartition,
-  offsets: readonly number[],
-): Promise<StoredMessages> {
-  return new Promise((resolve, reject) => new OffsetRead(cluster, partition, offsets, resolve, reject).start());
+/** Returns undefined for a subscription that parks no messages. */
+export function partitionLog(cluster: Cluster, { isEvents, missed }: SubscriptionOptions): PartitionLog | undefined {
+  const read: PartitionLog['read'] = (topic, partition, offsets) =>
+    new Promise((resolve, reject) => new OffsetRead(cluster, { topic, partition }, offsets, resolve, reject).start());
+  return isEvents === true ? { read, missed } : undefined;
 }
 
 class OffsetRead implements FetchSink {

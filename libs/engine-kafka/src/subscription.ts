@@ -22,6 +22,7 @@ import { joinClassicGroup } from './leases/group-type.js';
 import { Membership } from './membership.js';
 import type { KafkaSettings } from './options.js';
 import type { Publisher } from './publisher.js';
+import { partitionLog } from './read-offsets.js';
 import { PartitionReader } from './reader.js';
 import { READY_TIMEOUT_MS, awaitReady } from './readiness.js';
 import { RequestHandover } from './request-handover.js';
@@ -89,6 +90,7 @@ export class KafkaSubscription implements Subscription {
       preferred: options.preferred ?? [],
       assigned: options.assigned,
       skipsInheritedDelays: options.skipsInheritedDelays,
+      log: partitionLog(cluster, options),
       clock: cluster.ports.clock,
       deliver: crashTracker === undefined ? run : (delivery) => crashTracker.deliver(delivery),
       mayStart: (channel, partition) => this.#member?.session.mayStart(channel, partition) ?? true,
@@ -153,9 +155,9 @@ export class KafkaSubscription implements Subscription {
     const assigned = this.#reader.names;
     const lastError =
       this.#member?.lastError ?? this.#reader.lastError ?? this.#transactions?.lastError ?? this.#missingTopicError();
-    const reason = this.#state === 'closed' ? undefined : lastError;
+    const reason = this.#state === 'closed' ? undefined : (lastError ?? this.#dispatcher.failure);
     if (reason !== undefined) return { state: 'failed', reason, inFlight, stalledMs, assigned };
-    const notice = this.#idleNotice(assigned);
+    const notice = this.#idleNotice(assigned) ?? this.#dispatcher.notice;
     return { state: this.#state, ...(notice !== undefined && { notice }), inFlight, stalledMs, assigned };
   }
 

@@ -64,6 +64,7 @@ export class MemoryEngine extends EngineWithAliases implements BusEngine {
       admin: {
         inspect: async () => inspectStore(store),
         offsetRanges: (channel, times) => this.#offsetRanges(channel, times),
+        moveGroup: async (move) => store.group(move.group).movePositions(move),
         migrateToLeases: (_, group) => this.#migrateToLeases(group),
       },
     };

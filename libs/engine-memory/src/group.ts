@@ -1,4 +1,10 @@
-import { type OffsetRange, type SubscriptionOptions, TrunklineError } from '@trunkline/bus/engine';
+import {
+  type GroupMove,
+  type Progress,
+  type SubscriptionOptions,
+  TrunklineError,
+  movedPosition,
+} from '@trunkline/bus/engine';
 import { soon } from '@trunkline/kernel';
 import { LeasedChannel } from './leased-channel.js';
 import type { MemoryPartition } from './partition.js';
@@ -33,8 +39,8 @@ export class MemoryGroup {
   readonly #leaseMembers: LeaseMember[] = [];
   readonly #leased = new Map<string, LeasedChannel>();
   #isWakeDue = false;
-  /** The finished messages after each committed offset, as of the last member that closed. A migration skips them. */
-  readonly finished = new Map<MemoryPartition, readonly OffsetRange[]>();
+  /** The state after each committed offset, as its last owner left it. */
+  readonly progress = new Map<MemoryPartition, Progress>();
 
   constructor(readonly store: PartitionSource) {}
 
@@ -136,12 +142,26 @@ export class MemoryGroup {
     });
   }
 
+  /** See `EngineAdmin.moveGroup`. */
+  movePositions({ targets, skipsUnfinished }: GroupMove): boolean {
+    if (this.size > 0 || this.#owners.size > 0) return false;
+    for (const { channel, partition: index, offset } of targets) {
+      const partition = this.store.partitionsOf(channel)[index];
+      if (partition === undefined || !(skipsUnfinished || this.#committed.has(partition))) continue;
+      const progress = this.progress.get(partition) ?? { finished: [], retries: [] };
+      const moved = movedPosition({ position: this.#committed.get(partition) ?? 0, progress }, offset, skipsUnfinished);
+      this.#committed.set(partition, moved.position);
+      this.progress.set(partition, moved.progress);
+    }
+    return true;
+  }
+
   /** Drops its position in a channel. It must have no members. */
   forget(channel: string): void {
     this.#leased.delete(channel);
     for (const partition of this.store.partitionsOf(channel)) {
       this.#committed.delete(partition);
-      this.finished.delete(partition);
+      this.progress.delete(partition);
     }
   }
 
@@ -152,7 +172,7 @@ export class MemoryGroup {
     for (const channel of new Set([...this.#committed.keys()].map((partition) => partition.channel))) {
       const startOf = (partition: MemoryPartition): number => this.committed(partition);
       const isFinished = (partition: MemoryPartition, offset: number): boolean =>
-        this.finished.get(partition)?.some(({ from, until }) => from <= offset && offset < until) === true;
+        this.progress.get(partition)?.finished.some(({ from, until }) => from <= offset && offset < until) === true;
       this.#leased.set(channel, new LeasedChannel(this.store.partitionsOf(channel), startOf, isFinished));
     }
     this.#committed.clear();
@@ -170,7 +190,7 @@ export class MemoryGroup {
       for (const partition of this.store.partitionsOf(channel))
         this.#committed.set(partition, this.committed(partition));
     this.#leased.clear();
-    this.finished.clear();
+    this.progress.clear();
   }
 
   /** Each partition moves independently, so none waits for another partition's long job. */

@@ -4,6 +4,7 @@ import {
   type HistoryMode,
   HistoryWatch,
   PartitionDispatcher,
+  type StoredMessages,
   type Subscription,
   type SubscriptionCapacity,
   type SubscriptionOptions,
@@ -49,6 +50,7 @@ export class MemorySubscription implements Subscription, Member {
       preferred: options.preferred ?? [],
       assigned: options.assigned,
       skipsInheritedDelays: options.skipsInheritedDelays,
+      log: options.isEvents === true ? { read: this.#reread.bind(this), missed: options.missed } : undefined,
       clock: settings.clock,
       deliver,
       events: {
@@ -66,8 +68,9 @@ export class MemorySubscription implements Subscription, Member {
 
   status(): SubscriptionStatus {
     const assigned = [...this.#states.keys()].map(({ channel, index }) => `${channel}/${index}`);
-    const { inFlight, stalledMs } = this.#dispatcher;
-    return { state: this.#state, inFlight, stalledMs, assigned };
+    const { inFlight, stalledMs, failure, notice } = this.#dispatcher;
+    if (failure !== undefined) return { state: 'failed', reason: failure, inFlight, stalledMs, assigned };
+    return { state: this.#state, ...(notice !== undefined && { notice }), inFlight, stalledMs, assigned };
   }
 
   pause(): void {
@@ -89,8 +92,7 @@ export class MemorySubscription implements Subscription, Member {
     this.#state = 'closed';
     for (const { stop } of this.#states.values()) stop();
     await this.#dispatcher.drain(deadlineMs);
-    for (const [partition, { assigned }] of this.#states)
-      this.group?.finished.set(partition, assigned.progress.finished);
+    for (const [partition, { assigned }] of this.#states) this.group?.progress.set(partition, assigned.progress);
     this.#dispatcher.close();
     this.group?.leave(this);
     this.closed(this);
@@ -98,7 +100,8 @@ export class MemorySubscription implements Subscription, Member {
   }
 
   take(partition: MemoryPartition, offset: number): void {
-    const assigned = this.#dispatcher.assign(partition.channel, partition.index, offset);
+    const known = this.options.isEvents === true ? this.group?.progress.get(partition) : undefined;
+    const assigned = this.#dispatcher.assign(partition.channel, partition.index, offset, known);
     let isQueued = false;
     const wake = (): void => {
       if (isQueued) return;
@@ -137,6 +140,7 @@ export class MemorySubscription implements Subscription, Member {
     state.stop();
     const deadlineMs = this.options.isWork === true ? JOB_DEADLINE_MS : REVOKE_DEADLINE_MS;
     if (this.#state !== 'closed') await state.assigned.release(deadlineMs);
+    this.group?.progress.set(partition, state.assigned.progress);
     this.#states.delete(partition);
     this.#byAssigned.delete(state.assigned);
   }
@@ -147,7 +151,8 @@ export class MemorySubscription implements Subscription, Member {
     if (state === undefined || this.#state === 'closed') return;
     const { channel, index, startOffset } = partition;
     if (state.next < startOffset) {
-      this.options.missed?.({ channel, partition: index, from: state.next, until: startOffset });
+      const { finished } = state.assigned.progress;
+      this.options.missed?.({ channel, partition: index, from: state.next, until: startOffset, finished });
       state.next = startOffset;
     }
     const end = this.#history === undefined ? Infinity : (this.#history.endOf(channel, index) ?? 0);
@@ -162,6 +167,15 @@ export class MemorySubscription implements Subscription, Member {
       state.next = delivery.offset + 1;
       state.assigned.offer(delivery);
     }
+  }
+
+  async #reread(channel: string, index: number, offsets: readonly number[]): Promise<StoredMessages> {
+    const partition = this.settings.store.partitionsOf(channel)[index]!;
+    const deliveries = offsets.flatMap((offset) => {
+      const found = partition.from(offset);
+      return found?.offset === offset ? [found] : [];
+    });
+    return { deliveries, logStart: partition.startOffset };
   }
 
   #readMore(assigned: AssignedPartition): void {

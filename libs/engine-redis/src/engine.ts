@@ -27,6 +27,7 @@ import { Connection } from './connection/connection.js';
 import { acquireRatePermit, updatePermits } from './global-limits.js';
 import { countLag, countMembers, hasPosition, oldestUnfinished } from './group-stats.js';
 import { Heartbeat } from './group/heartbeat.js';
+import { moveGroup } from './group/move-group.js';
 import { inspectChannels } from './inspection.js';
 import { jobStoreCapability } from './jobs/capability.js';
 import { RedisJobStore } from './jobs/store.js';
@@ -124,6 +125,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       admin: {
         inspect: () => this.#withContext(inspectChannels),
         offsetRanges: (channel, times = {}) => this.#withContext((context) => offsetRanges(context, channel, times)),
+        moveGroup: (move) => this.#withContext((context) => moveGroup(context, move)),
         migrateToLeases: async (channels, group) => await (await this.#sharingOf(channels, group)).migrateToLeases(),
         // It also rejects while the group has unfinished jobs that its workers have seen.
         migrateToPartitions: async (channels, group) =>

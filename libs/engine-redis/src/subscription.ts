@@ -5,6 +5,7 @@ import {
   type HistoryPoint,
   HistoryWatch,
   PartitionDispatcher,
+  type StoredMessages,
   type Subscription,
   type SubscriptionCapacity,
   type SubscriptionOptions,
@@ -50,6 +51,7 @@ export class RedisSubscription implements Subscription {
       concurrency,
       preferred: options.preferred ?? [],
       assigned: options.assigned,
+      log: options.isEvents === true ? { read: this.#reread.bind(this), missed: options.missed } : undefined,
       clock: context.settings.clock,
       deliver,
       mayStart: (channel, partition) => this.#group?.mayStart(channel, partition) ?? true,
@@ -89,11 +91,11 @@ export class RedisSubscription implements Subscription {
   }
 
   status(): SubscriptionStatus {
-    const { inFlight, stalledMs } = this.#dispatcher;
+    const { inFlight, stalledMs, failure, notice } = this.#dispatcher;
     const assigned = [...this.#readers.keys()];
-    const reason = this.#state === 'closed' ? undefined : this.#lastError();
+    const reason = this.#state === 'closed' ? undefined : (this.#lastError() ?? failure);
     if (reason !== undefined) return { state: 'failed', reason, inFlight, stalledMs, assigned };
-    return { state: this.#state, inFlight, stalledMs, assigned };
+    return { state: this.#state, ...(notice !== undefined && { notice }), inFlight, stalledMs, assigned };
   }
 
   pause(): void {
@@ -115,6 +117,10 @@ export class RedisSubscription implements Subscription {
   close(deadlineMs: number): Promise<void> {
     this.#closing ??= this.#close(deadlineMs);
     return this.#closing;
+  }
+
+  async #reread(channel: string, partition: number, offsets: readonly number[]): Promise<StoredMessages> {
+    return await this.#readers.get(partitionName(channel, partition))!.reread(offsets);
   }
 
   #lastError(): string | undefined {

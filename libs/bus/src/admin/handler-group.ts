@@ -28,6 +28,7 @@ import { TENANT_LIMIT_NAMES } from '../core/tenant-limits.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { StoreSelector } from '../queues/store-selector.js';
 import type { SendBatcher } from '../send/send-batcher.js';
+import { GroupMover, type MoveOptions, type MoveTarget } from './group-mover.js';
 
 export interface DrainOptions {
   /** Default: 30,000. */
@@ -82,6 +83,23 @@ export class HandlerGroup {
       if (key !== null && equalsAscii(key, this.name)) isPaused = value !== null;
     }
     return isPaused;
+  }
+
+  /**
+   * Moves the paused subscribers of a topic, which may keep running. After `resume`, they handle every retained event from
+   * the target on, once more if they had finished it. The move waits for running handlers.
+   *
+   * @throws {TrunklineError} `MISUSE` if the group is not paused or the target is invalid; `TIMED_OUT` if a handler keeps
+   *   running or an instance runs an earlier release; `UNSUPPORTED` if the engine cannot move groups. Nothing has moved
+   *   then. After another error, repeat the move before you resume the group.
+   * @example
+   * const group = bus.group(OrderPlaced, 'billing');
+   * await group.pause();
+   * await group.moveTo(new Date(Date.now() - 3_600_000));
+   * await group.resume();
+   */
+  async moveTo(target: MoveTarget, options: MoveOptions = {}): Promise<void> {
+    await new GroupMover(this.deps, this).move(target, options);
   }
 
   /**

@@ -17,6 +17,8 @@ import { StoredLimits } from './stored-limits.js';
 
 /** The value of a paused group in `SharedChannels.pauses`. */
 export const PAUSED = utf8('paused');
+/** A record whose key is a group's name and this asks the members to leave for a move. Its tombstone lets them rejoin. */
+export const MOVE_SUFFIX = '/move';
 
 /** The number of groups remembered for handlers that are registered later. The oldest is dropped first. */
 const GROUPS_MAX = 10_000;
@@ -135,6 +137,8 @@ export class GroupPauses {
     if (limit !== undefined) return this.#receiveLimit(limit, { offset, epoch });
     if (key === null || key.byteLength > GROUP_BYTES_MAX) return DONE;
     const group = fromUtf8(key);
+    if (group.endsWith(MOVE_SUFFIX))
+      return isNew ? this.#receiveMove(group.slice(0, -MOVE_SUFFIX.length), value) : DONE;
     const redriven = groupOfNotice(group);
     if (redriven !== undefined) return value === null ? DONE : this.#receiveNotice(redriven, isNew);
     // Stored states are read while new ones arrive, so an older one may come second.
@@ -146,6 +150,11 @@ export class GroupPauses {
       if (isMember) consumer.setGroupPaused(isPaused);
       if (isMember ? consumer.isDrained : isCountedWith(consumer, headers)) this.#reportDrained(headers);
     }
+    return DONE;
+  }
+
+  #receiveMove(group: string, value: Uint8Array | null): Promise<void> {
+    for (const consumer of this.consumers()) if (groupOf(consumer) === group) consumer.setGroupMoving(value !== null);
     return DONE;
   }
 

@@ -89,6 +89,11 @@ export interface SubscriptionOptions {
   readonly missed?: (gap: LogGap) => void;
   /** For a group that owns partitions. Only an engine whose server may forget a group's position calls it. */
   readonly positions?: PositionListener;
+  /**
+   * Its messages are an application's events. Those that wait for the retry of an earlier one with their key should not
+   * stop other keys: see `DispatcherOptions.log`. An engine may ignore it.
+   */
+  readonly isEvents?: boolean;
   /** Its messages are jobs, which may run long. A rebalance waits longer for running ones. */
   readonly isWork?: boolean;
   /** A responder that also attaches to its call's router. `CallRouting.unroutedMembers` does not count it. */
