@@ -23,6 +23,7 @@ import { lagOfConsumer } from './consumer-lag.js';
 import type { ConsumerSpec } from './consumer-spec.js';
 import { FailureLog } from './failure-log.js';
 import { HandlerLosses } from './handler-losses.js';
+import { RejoiningSubscription, subscribe } from './rejoining-subscription.js';
 import type { SkippedRuns } from './skipped-runs.js';
 
 /** A handler's counts since the process started. */
@@ -167,6 +168,16 @@ export class HandlerConsumer implements RegisteredHandler {
     this.#applyPause();
   }
 
+  /** A subscriber leaves its paused group during a move, as soon as it has nothing running. */
+  setGroupMoving(isMoving: boolean): void {
+    if (!isMoving) this.#member?.rejoin();
+    else if (this.#isGroupPaused && (this.isDrained || this.#member?.hasLeft === true)) this.#member?.leave();
+  }
+
+  get #member(): RejoiningSubscription | undefined {
+    return this.#subscription instanceof RejoiningSubscription ? this.#subscription : undefined;
+  }
+
   /** Applies the stored limits of its group. Responders and schedules have none. */
   setGroupLimits(limits: GroupLimits): void {
     if (this.spec.limits === undefined || this.recurrence !== undefined || this.#closed) return;
@@ -191,6 +202,7 @@ export class HandlerConsumer implements RegisteredHandler {
 
   /** Whether it is subscribed, paused, and has nothing running. */
   get isDrained(): boolean {
+    if (this.#member?.hasLeft === true) return false;
     const status = this.#subscription?.status();
     return status?.state === 'paused' && status.inFlight === 0 && this.#running.size === 0;
   }
@@ -392,7 +404,6 @@ export class HandlerConsumer implements RegisteredHandler {
       const capacity = this.#capacity;
       const { concurrency, waitingMax, tenants } = capacity;
       this.#concurrency = concurrency;
-      const { engine } = this.deps;
       this.checkTransactions();
       const leaseMs = this.spec.lease?.fix();
       const base = {
@@ -413,13 +424,14 @@ export class HandlerConsumer implements RegisteredHandler {
         ...(finishing !== undefined && { finishing }),
         ...(this.spec.route !== undefined && { isRequests: true }),
         ...(this.spec.recreated !== undefined && { recreated: this.spec.recreated }),
-        ...(this.spec.redrives !== undefined && { assigned: this.spec.redrives.assigned }),
+        ...(this.spec.redrives !== undefined && { isEvents: true, assigned: this.spec.redrives.assigned }),
         ...(this.spec.resumed !== undefined && { resumed: this.spec.resumed }),
       };
       const options = transactional ? { ...base, transactional } : base;
       const deliver = this.deps.flowIds.tracking(this.deliver, this.spec.route !== undefined);
       const routed = this.spec.route?.(options, deliver);
-      this.#subscription = routed ?? (await (source?.current ?? engine).subscribe(options, deliver));
+      this.#subscription =
+        routed ?? (await (source?.current?.subscribe(options, deliver) ?? subscribe(this.deps, options, deliver)));
       if (routed !== undefined) await routed.open();
       if (this.#retries?.signal.aborted === true) return await this.#subscription.close(0); // `close` did not wait for it.
       this.#failure = undefined;

@@ -1,5 +1,12 @@
 import { type Clock, type Timer, ExponentialBackoff, sleep } from '@trunkline/kernel';
-import type { Subscription, SubscriptionCapacity, SubscriptionStatus } from '../core/engine.js';
+import type { BusContext } from '../core/context.js';
+import type {
+  Deliver,
+  Subscription,
+  SubscriptionCapacity,
+  SubscriptionOptions,
+  SubscriptionStatus,
+} from '../core/engine.js';
 import { errorMessage } from '../core/thrown-value.js';
 
 /** A member rejoins this long after the last request to leave, in case the process that moves the group has crashed. */
@@ -7,6 +14,18 @@ const LEAVE_MS = 10_000;
 /** Rejoining for less time than this counts as an ordinary rebalance. */
 const REBALANCE_MS = 5_000;
 const REJOIN_BACKOFF = { initialMs: 200, maxMs: 5_000 };
+
+/** Subscribes to the engine. A member of a group that can be moved gets a {@link RejoiningSubscription}. */
+export async function subscribe(
+  { engine, clock }: Pick<BusContext, 'engine' | 'clock'>,
+  options: SubscriptionOptions,
+  deliver: Deliver,
+): Promise<Subscription> {
+  const first = await engine.subscribe(options, deliver);
+  const { isEvents = false, mode, paused = false } = options;
+  if (!isEvents || mode.kind !== 'group' || engine.capabilities.admin?.moveGroup === undefined) return first;
+  return new RejoiningSubscription(clock, first, paused, () => engine.subscribe({ ...options, paused: true }, deliver));
+}
 
 /** A subscription that can leave its paused group for a while, so that the group's positions can be changed. */
 export class RejoiningSubscription implements Subscription {

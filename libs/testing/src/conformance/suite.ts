@@ -37,6 +37,8 @@ import { describeLeases } from './port/leases.js';
 import { describePoison } from './bus/poison-messages.js';
 import { describePublishing } from './port/publishing.js';
 import { describeRetries } from './port/retries.js';
+import { describeBlockedKeys } from './bus/blocked-keys.js';
+import { describeGroupMoves } from './bus/group-moves.js';
 import { describeSlowHandlers } from './bus/slow-handlers.js';
 
 export type { EngineUnderTest, EngineWorld } from './kit.js';
@@ -95,6 +97,8 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     describeBusOptions(kit);
     describeDuplicates(kit);
     describeSlowHandlers(kit);
+    describeBlockedKeys(kit);
+    describeGroupMoves(kit);
     if (tested.features.replay) describePoison(kit);
     if (tested.features.replay) describeRestarts(kit);
   });

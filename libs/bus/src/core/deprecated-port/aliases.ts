@@ -41,7 +41,8 @@ const METHODS = {
   offsetRanges: ifPresent(({ admin }) => admin?.offsetRanges),
   migrateToLeases: ifPresent(({ admin }) => admin?.migrateToLeases),
   migrateToPartitions: ifPresent(({ admin }) => admin?.migrateToPartitions),
-} satisfies Aliases & Record<Exclude<Exclude<keyof EngineAdmin, 'deniedSubscribers'>, 'plansJobStore'>, unknown>;
+} satisfies Aliases &
+  Record<Exclude<Exclude<keyof EngineAdmin, 'deniedSubscribers'>, 'plansJobStore' | 'moveGroup'>, unknown>;
 
 /** Computes each deprecated member from an engine's capabilities. The same capabilities give the identical value. */
 export const ALIASES: Required<Aliases> = { ...VALUES, ...METHODS };

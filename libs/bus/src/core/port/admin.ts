@@ -1,6 +1,7 @@
 import type { InspectedChannel } from '../inspection.js';
 import type { PlannedResources } from '../resources.js';
 import type { ChannelSpec, PartitionRange, TimeRange } from './channels.js';
+import type { GroupMove } from './positions.js';
 import type { SubscriptionMode, SubscriptionOptions } from './subscriptions.js';
 
 /** The operations that only tools need, such as the CLI and the console. A bus calls them only for dead letters. */
@@ -26,6 +27,8 @@ export interface EngineAdmin {
   readonly deniedSubscribers?: (
     names: Readonly<Record<'group' | 'deadLetters' | 'channel', string>>,
   ) => Promise<readonly string[]>;
+  /** Changes the positions of a group. Resolves with false, and changes nothing, if the group has members. */
+  readonly moveGroup?: (move: GroupMove) => Promise<boolean>;
   /**
    * Moves a group that owns partitions to leases. Its unfinished messages are delivered, and its finished ones are not.
    * Rejects while the group has members. It may be called again after a failure.
