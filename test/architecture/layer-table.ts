@@ -129,6 +129,7 @@ export const BUS_FOLDERS = [
   'streams',
   'admin',
   'async-api',
+  'losses',
   'announcements',
   'plan',
   'lifecycle',

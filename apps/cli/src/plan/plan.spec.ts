@@ -305,7 +305,9 @@ describe('apply', () => {
     expect(await cli.json('topics', 'list', '--internal')).toEqual([[]]);
     expect(await cli.output(...apply)).toContain(`created topics: 9, ACLs: ${plan.acls.length}`);
     expect(await cli.output(...apply)).toBe('created topics: 0, ACLs: 0\n');
-    expect(await cli.output(...apply, '--optional')).toMatch(/shop.trunkline.announcements[^]*topics: 1, ACLs: 1\n$/);
+    expect(await cli.output(...apply, '--optional')).toMatch(
+      /shop.trunkline.announcements[^]*shop.trunkline.tl-checkpoints[^]*created topics/,
+    );
     expect(await cli.output('topics', 'describe', 'shop.prices')).toContain('compact');
     expect(await cli.output('topics', 'describe', Mail.name)).toMatch(/trunkline.job.store\W+true/);
 
