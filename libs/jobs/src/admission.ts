@@ -1,7 +1,7 @@
 import { utf8 } from '@trunkline/kernel';
 import { INTERNAL_ID_PREFIX } from './limits.js';
 import type { JobTable } from './table/job-table.js';
-import { DELAYED, NONE, RETRYING, RUNNING, WAITING, isFinished } from './table/rows.js';
+import { DELAYED, FAILED, NONE, RETRYING, RUNNING, WAITING, isFinished } from './table/rows.js';
 import type { NewJob } from './types.js';
 
 const PREFIX = utf8(INTERNAL_ID_PREFIX);
@@ -18,10 +18,15 @@ export function asInternal({ offset, bytes, timestampMs, id, replaces, maxWaitin
 
 /** Decides what becomes of a record. `existing` is the slot of the job with its id, or `NONE`. */
 export function admit(table: JobTable, job: NewJob, existing: number): 'added' | 'follows' | 'taken' | 'full' {
+  if (job.corrects !== undefined && !isFailedAt(table, existing, job.corrects)) return 'taken';
   const isSeal = job.priority === 0 && job.set !== undefined;
   if (isSeal && (table.sets.byName.get(job.set)?.state ?? 'open') !== 'open') return 'taken';
   const outcome = existing === NONE ? 'added' : resolveConflict(table, job, existing);
   return outcome !== 'taken' && isFull(table, job, existing) ? 'full' : outcome;
+}
+
+export function isFailedAt({ rows }: JobTable, slot: number, offset: number): boolean {
+  return slot !== NONE && rows.state[slot] === FAILED && rows.offset[slot] === offset;
 }
 
 function resolveConflict({ rows }: JobTable, job: NewJob, existing: number): 'added' | 'follows' | 'taken' {

@@ -2,11 +2,11 @@ import { truncated } from './job-history.js';
 import { JOB_LIMITS } from './limits.js';
 import type { JobTable } from './table/job-table.js';
 import { type Details, RUNNING } from './table/rows.js';
-import type { JobSettlement } from './types.js';
+import type { FailureDetails, JobSettlement } from './types.js';
 
 // What a job remembers of its attempts.
 
-type RetrySettlement = Extract<JobSettlement, { readonly kind: 'retry' }>;
+type RetrySettlement = Extract<JobSettlement<unknown, unknown>, { readonly kind: 'retry' }>;
 
 export function countStart(table: JobTable, slot: number, nowMs: number): Details {
   table.leave(slot);
@@ -44,4 +44,13 @@ export function recordRetry(
     details.failedAttempts = attempts.slice(-JOB_LIMITS.failedAttemptsMax);
     table.charge(details);
   }
+}
+
+/** Call it once the job has the error that the details belong to. */
+export function recordFailureDetails(table: JobTable, slot: number, { stack, maxAttempts }: FailureDetails<string | number>): void {
+  const details = table.rows.detailsOf(slot);
+  if (details.error === undefined || table.rows.idAt[slot] === 0) return;
+  if (maxAttempts) table.rows.maxAttempts[slot] = Math.min(maxAttempts, JOB_LIMITS.attemptsMax);
+  details.stack = typeof stack === 'string' ? stack.slice(0, JOB_LIMITS.stackLengthMax) : stack;
+  table.charge(details);
 }

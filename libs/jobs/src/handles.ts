@@ -1,12 +1,16 @@
 import type { JobTable } from './table/job-table.js';
 import { NONE } from './table/rows.js';
 
+const HANDLE_FIELDS = ['result', 'stack'] as const;
+
 /** `held` are the handles that only watchers still need. */
 export function handlesBefore({ rows, outputs }: JobTable, limit: number, held: readonly number[]): number[] {
   const payloads = rows.select((slot) => rows.payloadOf(slot) !== NONE && rows.payloadOf(slot) < limit);
   const handles = payloads.map((slot) => rows.payloadOf(slot)).concat(held.filter((handle) => handle < limit));
-  for (const { result } of rows.details.values())
+  for (const { result, stack } of rows.details.values()) {
     if (typeof result === 'number' && result < limit) handles.push(result);
+    if (typeof stack === 'number' && stack < limit) handles.push(stack);
+  }
   for (const offset of outputs.offsets()) {
     for (const { value } of outputs.of(offset)) if (typeof value === 'number' && value < limit) handles.push(value);
   }
@@ -23,9 +27,12 @@ export function relocate({ rows, outputs, changes }: JobTable, moves: ReadonlyMa
   }
   for (const slot of rows.details.keys()) {
     const details = rows.detailsOf(slot);
-    if (typeof details.result !== 'number' || !moves.has(details.result)) continue;
-    details.result = moves.get(details.result);
-    changes.changed(slot);
+    for (const field of HANDLE_FIELDS) {
+      const handle = details[field];
+      if (typeof handle !== 'number' || !moves.has(handle)) continue;
+      details[field] = moves.get(handle);
+      changes.changed(slot);
+    }
   }
   for (const offset of outputs.offsets()) {
     for (const [position, item] of outputs.of(offset).entries()) {

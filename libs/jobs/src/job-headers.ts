@@ -1,4 +1,4 @@
-import { fromUtf8 } from '@trunkline/kernel';
+import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { parseJobHistory } from './job-history.js';
 import { JOB_LIMITS } from './limits.js';
 import type { JobOptions } from './types.js';
@@ -16,14 +16,20 @@ export const JOB_HEADER = {
   set: 'tl-set',
   /** Only for a sender that checks the record's admission. A redriven dead letter ignores it. */
   maxWaiting: 'tl-max-waiting',
-  /** Marks a redriven dead letter, which never replaces a job and has no history. */
+  /** Marks a redriven dead letter, which never replaces or corrects a job and has no history. */
   redrives: 'tl-redrives',
   /** The JSON of a `JobHistory`. */
   history: 'tl-job-history',
+  /** The offset of the failed job that this record corrects. */
+  corrects: 'tl-corrects',
+  /** The JSON of the job's retry settings. A store reads only `attempts`, and only as the first field. */
+  retry: 'tl-retry',
 } as const;
 
 const DIGITS_MAX = 15;
 const ZERO = 0x30;
+const ATTEMPTS_PREFIX = utf8('{"attempts":');
+const FIELD_ENDS = utf8(',}');
 
 /** Reads a job's options. Headers are untrusted: an unusable one is ignored, so that the job still runs. */
 export function jobOptionsOf(headers: { get(name: string): Uint8Array | null | undefined }): JobOptions {
@@ -35,19 +41,31 @@ export function jobOptionsOf(headers: { get(name: string): Uint8Array | null | u
   const tenant = bounded(headers.get(JOB_HEADER.tenant), JOB_LIMITS.tenantBytesMax);
   const set = bounded(headers.get(JOB_HEADER.set), JOB_LIMITS.setBytesMax);
   const maxWaiting = decimal(headers.get(JOB_HEADER.maxWaiting));
+  const corrects = id && decimal(headers.get(JOB_HEADER.corrects));
   const policy = ifExists && !headers.get(JOB_HEADER.redrives) ? fromUtf8(ifExists) : undefined;
   return {
     id,
     replaces: policy === 'replace',
     follows: policy === 'after',
+    corrects: corrects === undefined || headers.get(JOB_HEADER.redrives) ? undefined : corrects,
+    maxAttempts: id && attemptsIn(headers.get(JOB_HEADER.retry)),
     maxWaiting: maxWaiting === undefined || headers.get(JOB_HEADER.redrives) ? undefined : maxWaiting,
     tenant: tenant && fromUtf8(tenant),
     set: set && fromUtf8(set),
     dueAtMs: decimal(headers.get(JOB_HEADER.dueAt)),
     priority: priority >= 1 && priority <= JOB_LIMITS.priorityLevels ? priority : undefined,
     kind: kind && fromUtf8(kind),
-    history: history && !headers.get(JOB_HEADER.redrives) ? parseJobHistory(history) : undefined,
+    history: history && corrects === undefined && !headers.get(JOB_HEADER.redrives) ? parseJobHistory(history) : undefined,
   };
+}
+
+/** It runs for every record, so it does not parse the JSON. */
+function attemptsIn(retry: Uint8Array | null | undefined): number | undefined {
+  if (!retry || !ATTEMPTS_PREFIX.every((byte, at) => retry[at] === byte)) return undefined;
+  const rest = retry.subarray(ATTEMPTS_PREFIX.length, ATTEMPTS_PREFIX.length + DIGITS_MAX + 1);
+  const end = rest.findIndex((byte) => FIELD_ENDS.includes(byte));
+  const attempts = decimal(rest.subarray(0, Math.max(0, end))) ?? 0;
+  return attempts >= 1 && attempts <= JOB_LIMITS.attemptsMax ? attempts : undefined;
 }
 
 function bounded(value: Uint8Array | null | undefined, bytesMax: number): Uint8Array | undefined {

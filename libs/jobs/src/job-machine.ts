@@ -1,5 +1,5 @@
 import { invariant, utf8 } from '@trunkline/kernel';
-import { admit, asInternal, isInternalId } from './admission.js';
+import { admit, asInternal, isFailedAt, isInternalId } from './admission.js';
 import { cancelMembers, purgeJobs } from './cancellation.js';
 import { type MachineLease, claimJobs } from './claim.js';
 import { handlesBefore, relocate } from './handles.js';
@@ -12,12 +12,12 @@ import { MachineView } from './machine-view.js';
 import { applyRetention, cleanJobs, forgetAtMs, setRetention } from './retention.js';
 import { JobTable, type JobTableOptions } from './table/job-table.js';
 import type { NewOutput } from './table/outputs.js';
-import { CANCELLED, DELAYED, FAILED, type Lease, NONE, isFinished } from './table/rows.js';
+import { CANCELLED, DELAYED, FAILED, type Lease, NONE, RETRYING, isFinished } from './table/rows.js';
 import { checkSetName, checkTenantChange, checkTenantDefaults } from './tenant-settings.js';
 import type { TenantChange, TenantDefaults } from './tenant-types.js';
 import { type JobListener, type MachineSettlement, Transitions } from './transitions.js';
 import type { JobChange, JobClaim, JobCleaning, JobPurge, JobRenewal, JobRetention } from './types.js';
-import type { LeasedState, NewJob, Now } from './types.js';
+import type { FinishedJobChange, JobScope, LeasedState, NewJob, Now } from './types.js';
 import type { JobSighting, JobUpdates } from './watch-types.js';
 import { Observers } from './watch/observers.js';
 import type { MachineReport } from './watch/reports.js';
@@ -69,6 +69,7 @@ export class JobMachine extends MachineView {
       return false;
     }
     const replaced = admission === 'follows' ? (successors.get(rows.offset[existing]!) ?? NONE) : existing;
+    if (job.corrects !== undefined) this.#transitions.handOver(existing, job.offset);
     if (replaced !== NONE) this.#transitions.discard(replaced, now.wallMs, job.set);
     this.#transitions.insert(job, now.wallMs, admission === 'follows' ? existing : NONE);
     if ((job.history?.state ?? job.set) !== undefined) this.#applyRetention(now);
@@ -212,14 +213,16 @@ export class JobMachine extends MachineView {
     return this.#transitions.observers.watchUpdates(notify);
   }
 
-  /** Returns false if the job is not in a state that the change applies to. */
-  change(id: string, change: JobChange, now: Now): boolean {
+  /** Returns false if the job is not in a state that the change applies to, or is not a failed one at `ifFailedAt`. */
+  change(id: string, change: JobChange | FinishedJobChange, now: Now, ifFailedAt?: number): boolean {
     const { ids, rows, counters } = this.table;
     const slot = ids.find(utf8(id));
-    if (slot === NONE) return false;
+    if (slot === NONE || (ifFailedAt !== undefined && !isFailedAt(this.table, slot, ifFailedAt))) return false;
     const state = rows.state[slot]!;
     if (change === 'cancel' && !isFinished(state)) this.#cancel(slot, now);
     else if (change === 'retry' && state === FAILED) this.#transitions.restart(slot, now.wallMs);
+    else if (change === 'remove' && isFinished(state)) this.#transitions.forget(slot);
+    else if (change === 'runNow' && state === RETRYING) this.#transitions.makeAvailable(slot, now.wallMs);
     else if (change === 'runNow' && state === DELAYED) {
       rows.dueAtMs[slot] = 0;
       rows.enqueuedAtMs[slot] = now.wallMs;
@@ -238,7 +241,7 @@ export class JobMachine extends MachineView {
   }
 
   /** Removes finished jobs, and returns their number. With `countMax` a host can do that in slices. */
-  clean(cleaning: JobCleaning, now: Now, countMax = Infinity): number {
+  clean(cleaning: JobCleaning & JobScope, now: Now, countMax = Infinity): number {
     return cleanJobs(this.#transitions, cleaning, now.wallMs, countMax);
   }
 
@@ -268,7 +271,7 @@ export class JobMachine extends MachineView {
     setRetention(this.table, retention);
   }
 
-  /** The handles of the payloads, results and output that are still needed, in ascending order. Scans all jobs. */
+  /** The handles of the payloads, results, stacks and output that are still needed, in ascending order. Scans all jobs. */
   handlesBefore(limit: number): number[] {
     return handlesBefore(this.table, limit, this.#transitions.observers.holds.handles());
   }

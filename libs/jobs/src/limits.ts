@@ -13,6 +13,8 @@ export const JOB_LIMITS = {
   progressLengthMax: 1_024,
   errorCodeLengthMax: 64,
   errorLengthMax: 500,
+  stackLengthMax: 4_000,
+  attemptsMax: 100,
   failedAttemptsMax: 10,
   /** The expired leases that an unfinished job remembers. */
   expiredLeasesMax: 8,

@@ -1,13 +1,13 @@
 import { utf8 } from '@trunkline/kernel';
 import { kindNumbers } from './claim.js';
 import { JOB_LIMITS } from './limits.js';
-import { type MachineJob, type MachinePage, describeJob, isVisible, keyTimes, listJobs, statsOf } from './queries.js';
+import { type MachineJob, type MachinePage, countJobs, describeJob, isVisible, keyTimes, listJobs, statsOf } from './queries.js';
 import type { JobSetInfo } from './set-types.js';
 import type { JobTable } from './table/job-table.js';
 import type { NamePage } from './table/name-order.js';
 import { NONE } from './table/rows.js';
 import type { NameQuery, TenantInfo } from './tenant-types.js';
-import type { JobAdmission, JobQuery, JobStats, KeyTimes, Now } from './types.js';
+import type { JobAdmission, JobScope, JobStats, KeyTimes, MultiStateQuery, Now } from './types.js';
 
 /** The operations of a `JobMachine` that change nothing. */
 export class MachineView {
@@ -72,8 +72,13 @@ export class MachineView {
   }
 
   /** Scans all jobs. */
-  list(query: JobQuery): MachinePage {
+  list(query: MultiStateQuery): MachinePage {
     return listJobs(this.table, { ...query, limit: Math.min(query.limit, JOB_LIMITS.pageSizeMax) });
+  }
+
+  /** Scans all jobs, unless the scope is empty. */
+  counts(scope: JobScope): JobStats['counts'] {
+    return countJobs(this.table, scope);
   }
 
   stats(now: Now): JobStats {

@@ -17,6 +17,7 @@ export function allocateRow(table: JobTable, job: NewJob): number {
   rows.bytes[slot] = job.bytes;
   rows.enqueuedAtMs[slot] = history?.enqueuedAtMs ?? job.timestampMs;
   rows.priority[slot] = priority;
+  if (job.maxAttempts !== undefined) rows.maxAttempts[slot] = job.maxAttempts;
   rows.setOptional(slot, dueAtMs, key, kinds.acquire(job.kind ?? ''));
   if (job.key !== null && priority !== JOB_LIMITS.priorityLevels) {
     rows.baseKey[slot] = hashKey(job.key, JOB_LIMITS.priorityLevels, tenant.salt);

@@ -3,14 +3,16 @@ import { JOB_STATES, type JobState } from './job-states.js';
 import { INTERNAL_ID_PREFIX, JOB_LIMITS } from './limits.js';
 import { hashKey } from './table/hashes.js';
 import type { JobTable } from './table/job-table.js';
-import { Details, FREE, NONE, PARKED, isFinished, reportedState } from './table/rows.js';
-import type { JobInfo, JobQuery, JobStats, KeyTimes } from './types.js';
+import { Details, FREE, NONE, PARKED, RETRYING, isFinished, reportedState } from './table/rows.js';
+import type { JobInfo, JobQuery, JobScope, JobStats, KeyTimes, MultiStateQuery } from './types.js';
 
 /** A job, with what only the machine's host can resolve. */
 export interface MachineJob extends JobInfo {
-  /** The handle of its record. A completed or cancelled job has none. */
+  /** The handle of its record. A completed or cancelled job has none, unless the queue keeps payloads. */
   readonly payload: number | undefined;
   readonly result: Uint8Array | number | undefined;
+  /** The stack trace of its error, or a handle. */
+  readonly stack?: string | number;
 }
 
 export interface MachinePage {
@@ -47,6 +49,9 @@ export function describeJob(table: JobTable, slot: number): MachineJob {
   };
   if (rows.tenant[slot] !== 0) Object.assign(job, { tenant: table.tenants.at(rows.tenant[slot]!).name });
   if (rows.set[slot] !== 0) Object.assign(job, { set: table.sets.names.nameOf(rows.set[slot]!) });
+  if (rows.state[slot] === RETRYING) Object.assign(job, { retryAtMs: rows.rank[slot] });
+  if (rows.maxAttempts[slot] !== 0) Object.assign(job, { maxAttempts: rows.maxAttempts[slot] });
+  if (details.stack !== undefined) Object.assign(job, { stack: details.stack });
   return job;
 }
 
@@ -62,8 +67,34 @@ export function statsOf(table: JobTable, nowMs: number): JobStats {
     const availableAtMs = rows.details.get(slot)?.availableAtMs ?? 0;
     oldestMs = Math.min(oldestMs, Math.max(rows.enqueuedAtMs[slot]!, rows.dueAtMs[slot]!, availableAtMs));
   }
-  const byState = Object.fromEntries(JOB_STATES.map((state, code) => [state, counts[code]!]));
-  return { counts: byState as Record<JobState, number>, oldestWaitingMs: nowMs - oldestMs };
+  return { counts: byState(counts), oldestWaitingMs: nowMs - oldestMs };
+}
+
+export function countJobs(table: JobTable, scope: JobScope): JobStats['counts'] {
+  if ((scope.kind ?? scope.tenant ?? scope.set) === undefined) return byState(table.counts);
+  const { rows } = table;
+  const isInScope = scopeTest(table, scope);
+  const counts = JOB_STATES.map(() => 0);
+  for (let slot = 0; slot < rows.end; slot++) {
+    if (rows.state[slot] === FREE || !isInScope(slot) || rows.isInternal(slot) || !isVisible(table, slot)) continue;
+    counts[reportedState(rows.state[slot]!)]! += 1;
+  }
+  return byState(counts);
+}
+
+function byState(counts: readonly number[]): JobStats['counts'] {
+  return Object.fromEntries(JOB_STATES.map((state, code) => [state, counts[code]!])) as Record<JobState, number>;
+}
+
+/** A name that the table does not know matches no job. */
+export function scopeTest({ rows, kinds, tenants, sets }: JobTable, scope: JobScope): (slot: number) => boolean {
+  const kind = scope.kind === undefined ? NONE : kinds.find(scope.kind);
+  const tenant = scope.tenant === undefined ? NONE : tenants.find(scope.tenant)?.number;
+  const set = scope.set === undefined ? NONE : sets.names.find(scope.set);
+  return (slot) =>
+    (kind === NONE || rows.kind[slot] === kind) &&
+    (tenant === NONE || rows.tenant[slot] === tenant) &&
+    (set === NONE || rows.set[slot] === set);
 }
 
 export function keyTimes({ rows, keys, tenants }: JobTable, key: Uint8Array): KeyTimes {
@@ -75,13 +106,17 @@ export function keyTimes({ rows, keys, tenants }: JobTable, key: Uint8Array): Ke
   return { anyMs: Math.min(...firsts.map(timeOf)), normalMs: normal === NONE ? 0 : timeOf(normal) };
 }
 
+/** The states that a query selects. */
+export function statesOf({ state, states }: Pick<MultiStateQuery, 'state' | 'states'>): readonly JobState[] {
+  return JOB_STATES.filter((each) => states?.includes(each) ?? (state === undefined || state === each));
+}
+
 /** Scans the rows once, and keeps at most two pages of them. */
-export function listJobs(table: JobTable, query: JobQuery): MachinePage {
-  const { rows, kinds } = table;
-  const state = query.state === undefined ? NONE : JOB_STATES.indexOf(query.state);
-  const kind = query.kind === undefined ? NONE : kinds.find(query.kind);
-  const tenant = query.tenant === undefined ? NONE : table.tenants.find(query.tenant)?.number;
-  const set = query.set === undefined ? NONE : table.sets.names.find(query.set);
+export function listJobs(table: JobTable, query: MultiStateQuery): MachinePage {
+  const { rows } = table;
+  const states = statesOf(query);
+  const isListed = JOB_STATES.map((state) => states.includes(state));
+  const isInScope = scopeTest(table, query);
   const isInternal = query.order === 'id' && query.prefix?.startsWith(INTERNAL_ID_PREFIX) === true;
   const { isAfterCursor, compare } = orderingOf(table, query);
   const wanted = query.limit + 1;
@@ -90,9 +125,8 @@ export function listJobs(table: JobTable, query: JobQuery): MachinePage {
   for (let index = 0; index < rows.end; index++) {
     // Newer jobs tend to have higher slots, and most rows are rejected sooner if the best come first.
     const slot = query.order === 'newest' ? rows.end - 1 - index : index;
-    if (rows.state[slot] === FREE || (state !== NONE && reportedState(rows.state[slot]!) !== state)) continue;
-    if ((tenant !== NONE && rows.tenant[slot] !== tenant) || (set !== NONE && rows.set[slot] !== set)) continue;
-    if ((kind !== NONE && rows.kind[slot] !== kind) || rows.isInternal(slot) !== isInternal || !isAfterCursor(slot))
+    if (rows.state[slot] === FREE || !isListed[reportedState(rows.state[slot]!)]) continue;
+    if (!isInScope(slot) || rows.isInternal(slot) !== isInternal || !isAfterCursor(slot))
       continue;
     if ((bound !== NONE && compare(slot, bound) > 0) || slots.push(slot) < 2 * wanted) continue;
     slots = slots.sort(compare).slice(0, wanted);

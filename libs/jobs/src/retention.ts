@@ -1,12 +1,15 @@
 import { JOB_STATES } from './job-states.js';
 import { STEPS_MAX } from './limits.js';
+import { scopeTest } from './queries.js';
 import type { JobTable } from './table/job-table.js';
 import { NONE, isFinished } from './table/rows.js';
 import type { Transitions } from './transitions.js';
-import type { JobCleaning, JobRetention } from './types.js';
+import type { JobCleaning, JobRetention, JobScope } from './types.js';
 
-export function setRetention(table: JobTable, { keepFinishedMs, keepFinishedCount, failed }: JobRetention): void {
+export function setRetention(table: JobTable, retention: JobRetention): void {
+  const { keepFinishedMs, keepFinishedCount, failed, keepsPayloads = false } = retention;
   const { counters, changes, failedRetention } = table;
+  table.keepsPayloads = keepsPayloads;
   const previous = failedRetention.get('');
   if (previous?.keepMs !== failed?.keepMs || previous?.keepCount !== failed?.keepCount) {
     failedRetention.set('', failed && { keepMs: failed.keepMs, keepCount: failed.keepCount });
@@ -30,11 +33,12 @@ export function applyRetention(transitions: Transitions, nowMs: number): void {
   }
 }
 
-export function cleanJobs(transitions: Transitions, cleaning: JobCleaning, nowMs: number, countMax: number): number {
+export function cleanJobs(transitions: Transitions, cleaning: JobCleaning & JobScope, nowMs: number, countMax: number): number {
   const { rows } = transitions.table;
   const state = JOB_STATES.indexOf(cleaning.state);
   const isOld = (slot: number): boolean => rows.detailsOf(slot).finishedAtMs + cleaning.olderThanMs <= nowMs;
-  const matches = (slot: number): boolean => rows.state[slot] === state && rows.idAt[slot] !== 0 && isOld(slot);
+  const isInScope = scopeTest(transitions.table, cleaning);
+  const matches = (slot: number): boolean => rows.state[slot] === state && rows.idAt[slot] !== 0 && isInScope(slot) && isOld(slot);
   const slots = isFinished(state) ? rows.select(matches, countMax) : [];
   for (const slot of slots) transitions.forget(slot);
   return slots.length;

@@ -1,4 +1,4 @@
-import { countStart, recordRetry, resetUnstarted } from './attempts.js';
+import { countStart, recordFailureDetails, recordRetry, resetUnstarted } from './attempts.js';
 import { truncated } from './job-history.js';
 import { allocateRow, importOutcome } from './new-rows.js';
 import { type MachineJob, describeJob } from './queries.js';
@@ -19,8 +19,8 @@ export interface JobListener {
   freed?(handle: number): void;
 }
 
-/** A result is its bytes, which the machine keeps and journals, or a handle of the host's. */
-export type MachineSettlement = JobSettlement<Uint8Array | number>;
+/** A result or a stack trace is its content, which the machine keeps and journals, or a handle of the host's. */
+export type MachineSettlement = JobSettlement<Uint8Array | number, string | number>;
 
 /** The changes of one job's state. Each leaves the table consistent. */
 export class Transitions {
@@ -49,7 +49,7 @@ export class Transitions {
     }
     this.observers.updated(table, slot);
     if (set === undefined) return;
-    if (set.isCancelled && !rows.isInternal(slot) && !isFinished(rows.state[slot]!))
+    if (set.isCancelled && job.corrects === undefined && !rows.isInternal(slot) && !isFinished(rows.state[slot]!))
       this.finish(slot, CANCELLED, nowMs);
     else this.review(set, nowMs);
   }
@@ -63,15 +63,15 @@ export class Transitions {
     this.table.sets.rest(set, nowMs);
   }
 
-  /** Ends the wait of a delayed, retrying or postponed job, or of a seal. */
-  makeAvailable(slot: number): void {
+  /** Ends the wait of a delayed, retrying or postponed job, or of a seal. `earlyAtMs` is for a backoff that is cut short. */
+  makeAvailable(slot: number, earlyAtMs?: number): void {
     const { table } = this;
     const state = table.rows.state[slot]!;
     table.leave(slot);
     if (state === RETRYING) {
       const details = table.rows.detailsOf(slot);
-      details.availableAtMs = table.rows.rank[slot]!;
-      details.error = undefined;
+      details.availableAtMs = earlyAtMs ?? table.rows.rank[slot]!;
+      details.error = details.stack = undefined;
       table.charge(details);
     }
     if (reportedState(state) === DELAYED) this.#enqueue(slot);
@@ -95,6 +95,16 @@ export class Transitions {
     table.countUnfinished(slot, 1);
     this.#enqueue(slot);
     this.observers.updated(table, slot);
+  }
+
+  /** Passes the checkpoint and the output of a failed job on to the record that corrects it. */
+  handOver(slot: number, offset: number): void {
+    const { rows, checkpoints, outputs } = this.table;
+    const from = rows.offset[slot]!;
+    this.observers.forgetting(this.table, slot); // Its watchers can still read all of its output.
+    checkpoints.set(offset, checkpoints.get(from));
+    for (const [position, item] of outputs.of(from).entries()) outputs.set(offset, position, item);
+    outputs.delete(from);
   }
 
   /** Takes a waiting job that is not ready out of its key's order. */
@@ -200,9 +210,11 @@ export class Transitions {
         return this.finish(slot, COMPLETED, nowMs);
       case 'fail':
         details.error = truncated(settlement.error);
+        recordFailureDetails(this.table, slot, settlement);
         return this.finish(slot, FAILED, nowMs);
       case 'retry':
         recordRetry(this.table, slot, settlement, nowMs);
+        recordFailureDetails(this.table, slot, settlement);
         return this.#suspend(slot, RETRYING, nowMs + settlement.delayMs);
       case 'release':
         if (!settlement.hasStarted && !this.#undoStart(lease, nowMs)) return;
@@ -240,8 +252,8 @@ export class Transitions {
     const details = table.rows.detailsOf(slot);
     details.finishedAtMs = nowMs;
     if (table.rows.state[slot] !== FAILED) {
-      details.error = undefined;
-      this.#freePayload(slot);
+      details.error = details.stack = undefined;
+      if (!table.keepsPayloads) this.#freePayload(slot);
       table.checkpoints.set(table.rows.offset[slot]!, undefined);
     }
     table.charge(details);

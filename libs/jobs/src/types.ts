@@ -25,6 +25,13 @@ export interface JobOptions {
    */
   readonly follows?: boolean | undefined;
   /**
+   * The offset of a `failed` job with this id, whose checkpoint and output the new one takes over. The record is
+   * discarded if the id has any other job, or none.
+   */
+  readonly corrects?: number | undefined;
+  /** The attempt limit that its sender chose. The store only reports it, and only with an id. */
+  readonly maxAttempts?: number | undefined;
+  /**
    * The job is refused if this many others are `delayed`, `waiting` or `retrying`, unless it replaces one. For an
    * internal job, the unfinished internal jobs count instead.
    */
@@ -84,7 +91,7 @@ export interface NewJob extends JobOptions {
  * What the store did with a record.
  *
  * - `added`: it became a job, or is not one that the store could have discarded.
- * - `taken`: its id was in use, or its set was sealed already.
+ * - `taken`: its id was in use, its set was sealed already, or the job that it corrects had changed.
  * - `full`: it exceeded its `maxWaiting`.
  * - `unknown`: `JOB_LIMITS.discardedMax` later records were discarded, so the store no longer knows.
  */
@@ -96,6 +103,8 @@ export interface JobRetention {
   readonly keepFinishedCount: number;
   /** Limits of their own for failed jobs, which then do not count towards the other two. */
   readonly failed?: { readonly keepMs: number; readonly keepCount: number } | undefined;
+  /** Tracked jobs that are completed or cancelled from now on keep their records. It needs `StoredQueue.admin`. */
+  readonly keepsPayloads?: boolean | undefined;
 }
 
 /** What a worker can take. */
@@ -156,18 +165,26 @@ export interface JobLease {
   readonly dueAtMs?: number | undefined;
 }
 
+/** What a worker reports with an error. A store keeps it for a tracked job, or ignores it. */
+export interface FailureDetails<Stack = string> {
+  /** Up to `JOB_LIMITS.stackLengthMax` characters. */
+  readonly stack?: Stack | undefined;
+  /** The limit of the worker's retry policy, from 1 to `JOB_LIMITS.attemptsMax`. */
+  readonly maxAttempts?: number | undefined;
+}
+
 /** The end of a lease. If the job was cancelled or replaced meanwhile, every kind only ends the lease. */
-export type JobSettlement<Result = Uint8Array> = { readonly token: number } & (
+export type JobSettlement<Result = Uint8Array, Stack = string> = { readonly token: number } & (
   | { readonly kind: 'complete'; readonly result?: Result | undefined }
-  | { readonly kind: 'fail'; readonly error: JobError }
+  | ({ readonly kind: 'fail'; readonly error: JobError } & FailureDetails<Stack>)
   /** The job is `retrying` for `delayMs`, and later jobs with its key wait for it. */
-  | {
+  | ({
       readonly kind: 'retry';
       readonly delayMs: number;
       readonly attempt: number;
       readonly failures?: JobFailures | undefined;
       readonly error?: JobError | undefined;
-    }
+    } & FailureDetails<Stack>)
   /**
    * The job is available again, and keeps its turn. Unless it has started, the lease does not count as a start, and a
    * purge during the lease cancels a job that has an id.
@@ -217,6 +234,10 @@ export interface JobInfo {
   readonly dueAtMs: number;
   readonly startedAtMs: number;
   readonly finishedAtMs: number;
+  /** When the backoff of a `retrying` job ends. */
+  readonly retryAtMs?: number | undefined;
+  /** The attempt limit that its worker reported last, or else that of its record. */
+  readonly maxAttempts?: number | undefined;
   /** The JSON that its latest attempt reported last. */
   readonly progress: string | undefined;
   /** Present while a tracked job is `retrying` or `failed`. */
@@ -225,28 +246,42 @@ export interface JobInfo {
   readonly failedAttempts: readonly FailedAttempt[];
 }
 
-/** Selects a page of jobs. */
-export interface JobQuery {
-  /** `id` lists only tracked jobs, by the UTF-8 bytes of their ids. The others list all jobs by offset. */
-  readonly order: 'id' | 'oldest' | 'newest';
-  readonly state?: JobState | undefined;
+/** Selects the jobs that match every given name. `''` selects those without one. */
+export interface JobScope {
   readonly kind?: string | undefined;
   readonly tenant?: string | undefined;
   readonly set?: string | undefined;
+}
+
+/** Selects a page of jobs. */
+export interface JobQuery extends JobScope {
+  /** `id` lists only tracked jobs, by the UTF-8 bytes of their ids. The others list all jobs by offset. */
+  readonly order: 'id' | 'oldest' | 'newest';
+  readonly state?: JobState | undefined;
   /** Only with the order `id`: the start of the ids. */
   readonly prefix?: string | undefined;
   /** At most `JOB_LIMITS.pageSizeMax`. */
   readonly limit: number;
   /** The id, or for the other orders the offset, of the previous page's last job. */
   readonly after?: string | number | undefined;
+  /** Includes stack traces, if the store keeps them. */
+  readonly withStacks?: boolean | undefined;
+}
+
+export interface MultiStateQuery extends JobQuery {
+  /** Takes the place of `state`. */
+  readonly states?: readonly JobState[] | undefined;
 }
 
 /**
  * - `cancel` finishes an unfinished job.
- * - `runNow` makes a `delayed` job available.
+ * - `runNow` makes a `delayed` job available. In a store with `admin`, it also ends the backoff of a `retrying` one.
  * - `retry` enqueues a `failed` job again, with all its attempts.
  */
 export type JobChange = 'cancel' | 'runNow' | 'retry';
+
+/** `remove` forgets a finished job. */
+export type FinishedJobChange = 'retry' | 'remove';
 
 /** Which unfinished jobs to cancel. Internal jobs never are. */
 export interface JobPurge {

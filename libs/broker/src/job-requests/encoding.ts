@@ -1,4 +1,4 @@
-import { JOB_STATES, type JobSetInfo, type JobSettlement, type JobUpdates, type TenantInfo } from '@trunkline/jobs';
+import { JOB_STATES, type JobScope, type JobSetInfo, type JobSettlement, type JobUpdates, type TenantInfo } from '@trunkline/jobs';
 import { type Crc32c, utf8 } from '@trunkline/kernel';
 import {
   type DecodedJobCall,
@@ -51,9 +51,14 @@ export function leaseOf(lease: LeasedJob, { timestampMs }: LogRecord): WireLease
 export function jobOf(job: HostedJob, result: Uint8Array | null = null): WireJob {
   const { id = null, progress = null, error = null, tenant = null, set = null } = job;
   const { offset, priority, kind, starts, enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs, failedAttempts } = job;
-  const times = { enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs };
+  const times = { enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs, retryAtMs: job.retryAtMs ?? 0 };
+  const attempts = { starts, failedAttempts, maxAttempts: job.maxAttempts ?? 0 };
   const state = JOB_STATES.indexOf(job.state);
-  return { id, offset, state, priority, kind, tenant, set, starts, ...times, progress, error, failedAttempts, result };
+  return { id, offset, state, priority, kind, tenant, set, ...attempts, ...times, progress, error, result };
+}
+
+export function scopeOf({ kind, tenant, set }: NonNullable<DecodedJobCall['countScope']>): JobScope {
+  return { kind: kind ?? undefined, tenant: tenant ?? undefined, set: set ?? undefined };
 }
 
 export function tenantOf({ name, counts, settings }: TenantInfo): WireTenant {
@@ -93,16 +98,17 @@ function optionalNumber(value: number | undefined): { readonly value: number } |
 
 /** The settlement must have been validated. */
 export function settlementOf(body: NonNullable<DecodedJobCall['settle']>[number]): JobSettlement {
-  const { token, result, error, retry, postpone } = body;
+  const { token, result, error, retry, postpone, maxAttempts } = body;
+  const stack = body.stack || undefined;
   const kind = JOB_SETTLEMENT_KINDS[body.kind]!;
   switch (kind) {
     case 'complete':
       return { token, kind, result: result ?? undefined };
     case 'fail':
-      return { token, kind, error: error! };
+      return { token, kind, error: error!, stack, maxAttempts };
     case 'retry': {
       const { delayMs, attempt, failures } = retry!;
-      return { token, kind, delayMs, attempt, failures: failures ?? undefined, error: error ?? undefined };
+      return { token, kind, delayMs, attempt, failures: failures ?? undefined, error: error ?? undefined, stack, maxAttempts };
     }
     case 'release':
     case 'releaseStarted':

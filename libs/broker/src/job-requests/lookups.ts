@@ -1,24 +1,31 @@
-import { JOB_STATES, type JobQuery } from '@trunkline/jobs';
+import { JOB_LIMITS, JOB_STATES, type MultiStateQuery } from '@trunkline/jobs';
 import { ApiError } from '@trunkline/kernel';
 import { type DecodedJobCall, JOB_ORDERS } from '@trunkline/protocol';
 import type { HostedJob } from '../jobs/job-partition.js';
-import { batchOf, jobOf, setOf, tenantOf } from './encoding.js';
+import { batchOf, jobOf, scopeOf, setOf, tenantOf } from './encoding.js';
 import type { CallResult, JobCall } from './job-call.js';
 import type { ServedQueue } from './served-queue.js';
 import { withinBudget } from './within-budget.js';
 
 type Body<Name extends keyof DecodedJobCall> = NonNullable<DecodedJobCall[Name]>;
 
-export function lookUp(call: JobCall, queue: ServedQueue, { id, withRecord }: Body<'lookup'>): Promise<CallResult> {
+export async function lookUp(call: JobCall, queue: ServedQueue, { id, withRecord }: Body<'lookup'>): Promise<CallResult> {
+  const find = (): HostedJob | undefined | Promise<HostedJob | undefined> => queue.jobs.run((jobs) => jobs.lookup(id));
+  if (!withRecord) {
+    const job = await find();
+    // Only a result that has to be read from the log waits for the budget.
+    if (job?.stack === undefined) {
+      await call.committed(queue.jobs);
+      return job === undefined ? {} : { jobs: [jobOf(job)] };
+    }
+  }
   const read = async (): Promise<CallResult> => {
-    const job = await queue.jobs.run((jobs) => jobs.lookup(id));
-    return job === undefined ? {} : { jobs: [jobOf(job)], ...(withRecord && (await recordOf(call, queue, job))) };
+    const job = await find();
+    if (job === undefined) return {};
+    const [jobs, record] = await Promise.all([withStacks(queue, [job]), withRecord ? recordOf(call, queue, job) : {}]);
+    return { jobs, ...record };
   };
-  if (withRecord) return withinBudget(call, queue, read);
-  return read().then(async (result) => {
-    await call.committed(queue.jobs);
-    return result;
-  });
+  return await withinBudget(call, queue, read, withRecord ? undefined : JOB_LIMITS.stackLengthMax);
 }
 
 export function readRecord(call: JobCall, queue: ServedQueue, { offset }: Body<'read'>): Promise<CallResult> {
@@ -28,22 +35,21 @@ export function readRecord(call: JobCall, queue: ServedQueue, { offset }: Body<'
   });
 }
 
-export function listJobs(call: JobCall, queue: ServedQueue, body: Body<'list'>): Promise<CallResult> {
+export function listJobs(call: JobCall, queue: ServedQueue, body: Body<'list' | 'listStates'>): Promise<CallResult> {
   const order = JOB_ORDERS[body.order]!;
   const after = order === 'id' ? (body.afterId ?? undefined) : body.afterOffset < 0 ? undefined : body.afterOffset;
-  const query: JobQuery = {
+  const query: MultiStateQuery = {
     order,
-    state: JOB_STATES[body.state],
-    kind: body.kind ?? undefined,
-    tenant: body.tenant ?? undefined,
-    set: body.set ?? undefined,
+    ...('states' in body ? { states: body.states.map((code) => JOB_STATES[code]!) } : { state: JOB_STATES[body.state] }),
+    ...scopeOf(body),
     prefix: body.prefix ?? undefined,
     limit: body.limit,
     after,
   };
   return withinBudget(call, queue, async () => {
     const page = await queue.jobs.run((jobs) => jobs.list(query));
-    return { jobs: page.jobs.map((job) => jobOf(job)), value: page.hasMore ? 1 : 0 };
+    const jobs = body.withStacks ? await withStacks(queue, page.jobs) : page.jobs.map((job) => jobOf(job));
+    return { jobs, value: page.hasMore ? 1 : 0 };
   });
 }
 
@@ -71,6 +77,11 @@ export function listSets(call: JobCall, queue: ServedQueue, { name, limit, after
 
 function pageOf<Item>(item: Item | undefined): { readonly items: readonly Item[]; readonly hasMore: boolean } {
   return { items: item === undefined ? [] : [item], hasMore: false };
+}
+
+async function withStacks(queue: ServedQueue, jobs: readonly HostedJob[]): Promise<ReturnType<typeof jobOf>[]> {
+  const stacks = await queue.jobs.readStacks(jobs);
+  return jobs.map((job, at) => ({ ...jobOf(job), stack: stacks[at] ?? '' }));
 }
 
 async function recordOf(call: JobCall, { jobs }: ServedQueue, { payload, offset }: HostedJob): Promise<CallResult> {

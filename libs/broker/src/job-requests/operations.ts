@@ -1,9 +1,9 @@
 import { JOB_STATES, type JobCleaning, type JobSettlement, type Now } from '@trunkline/jobs';
 import { fromUtf8 } from '@trunkline/kernel';
-import { type DecodedJobCall, JOB_CHANGES, JOB_OUTPUT_ADMISSIONS } from '@trunkline/protocol';
+import { type DecodedJobCall, FINISHED_JOB_CHANGES, JOB_CHANGES, JOB_OUTPUT_ADMISSIONS } from '@trunkline/protocol';
 import type { JobOperations } from '../jobs/job-partition.js';
 import { claimJobs } from './claim.js';
-import { countsOf, settlementOf } from './encoding.js';
+import { countsOf, scopeOf, settlementOf } from './encoding.js';
 import type { CallResult, JobCall } from './job-call.js';
 import { listJobs, listSets, listTenants, lookUp, readRecord } from './lookups.js';
 import type { ServedQueue } from './served-queue.js';
@@ -18,7 +18,14 @@ const RESULT_OVERHEAD_BYTES = 128;
 type Operation = (jobs: JobOperations, now: Now) => CallResult;
 
 /** Runs the operation of a validated call. Unless it has to wait, the machine runs before this returns. Never throws. */
-export async function runOperation(call: JobCall, queue: ServedQueue): Promise<CallResult> {
+export function runOperation(call: JobCall, queue: ServedQueue): Promise<CallResult> {
+  const { changeFinished, listStates, countScope, cleanScope } = call.body;
+  const running = dispatch(call, queue);
+  if ((changeFinished ?? listStates ?? countScope ?? cleanScope) === null) return running;
+  return running.then((result) => ({ ...result, isAdmin: true }));
+}
+
+async function dispatch(call: JobCall, queue: ServedQueue): Promise<CallResult> {
   const { body } = call;
   const { join, claim, lookup, read, list, tenants, sets, updates, disown } = body;
   if (claim !== null) return await claimJobs(call, queue, claim);
@@ -26,6 +33,7 @@ export async function runOperation(call: JobCall, queue: ServedQueue): Promise<C
   if (lookup !== null) return await (lookup.waits ? waitForJob : lookUp)(call, queue, lookup);
   if (read !== null) return await readRecord(call, queue, read);
   if (list !== null) return await listJobs(call, queue, list);
+  if (body.listStates !== null) return await listJobs(call, queue, body.listStates);
   if (tenants !== null) return await listTenants(call, queue, tenants);
   if (sets !== null) return await listSets(call, queue, sets);
   if (updates !== null) return await waitForUpdates(call, queue, updates);
@@ -44,9 +52,11 @@ export async function runOperation(call: JobCall, queue: ServedQueue): Promise<C
 
 /** Starts a change of any number of jobs, if the call is one. */
 function changeInSlices(
-  { body: { purge, clean, cancelSet } }: JobCall,
+  { body }: JobCall,
   queue: ServedQueue,
 ): Promise<number> | undefined {
+  const { purge, cleanScope, cancelSet } = body;
+  const clean = body.clean ?? cleanScope;
   if (purge !== null) {
     const options = { includesDelayed: purge.includesDelayed, tenant: purge.tenant ?? undefined };
     const { endOffset } = queue.jobs.partition.log;
@@ -54,11 +64,12 @@ function changeInSlices(
   }
   if (clean !== null) {
     const state = JOB_STATES[clean.state] as JobCleaning['state'];
+    const scope = cleanScope && scopeOf(cleanScope);
     let startedMs: number | undefined;
     // The age grows with each slice, so that jobs that finish meanwhile cannot prolong the call.
     return queue.onceInSlices(clean.attemptId, (jobs, now, countMax) => {
       const elapsedMs = Math.max(0, now.wallMs - (startedMs ??= now.wallMs));
-      return jobs.clean({ state, olderThanMs: clean.olderThanMs + elapsedMs }, now, countMax);
+      return jobs.clean({ ...scope, state, olderThanMs: clean.olderThanMs + elapsedMs }, now, countMax);
     });
   }
   if (cancelSet === null) return undefined;
@@ -73,7 +84,7 @@ function leaseOperationOf(call: JobCall, queue: ServedQueue): Operation | undefi
     return (jobs, now) => {
       let bytes = 0;
       for (const one of settle)
-        if (jobs.settle(storable(settlementOf(one), queue), now)) bytes += one.result?.length ?? 0;
+        if (jobs.settle(storable(settlementOf(one), queue), now)) bytes += (one.result?.length ?? 0) + one.stack.length;
       call.charge('producer_byte_rate', bytes);
       return {};
     };
@@ -111,7 +122,16 @@ function leaseOperationOf(call: JobCall, queue: ServedQueue): Operation | undefi
 }
 
 function queueOperationOf(call: JobCall, queue: ServedQueue): Operation | undefined {
-  const { stats, changeTenant, tenantDefaults, change } = call.body;
+  const { stats, changeTenant, tenantDefaults, change, changeFinished, countScope } = call.body;
+  if (countScope !== null) return (jobs) => ({ counts: countsOf(jobs.counts(scopeOf(countScope))) });
+  if (changeFinished !== null) {
+    const { attemptId, id, kind, ifFailedAt } = changeFinished;
+    return (jobs, now) => ({
+      value: queue.once(attemptId, () =>
+        jobs.lookup(id) === undefined ? -1 : Number(jobs.change(id, FINISHED_JOB_CHANGES[kind]!, now, ifFailedAt?.value)),
+      ),
+    });
+  }
   if (stats !== null) {
     return (jobs, now) => {
       const { counts, oldestWaitingMs } = jobs.stats(now);

@@ -17,8 +17,8 @@ export function callBytes(call: DecodedJobCall): number {
   bytes += (checkpoint?.json.length ?? 0) + 2 * ((watchJob?.id.length ?? 0) + (watchJob?.seen?.progress?.length ?? 0));
   for (const item of emit?.items ?? []) bytes += ELEMENT_BYTES + item.length;
   for (const kind of claim?.kinds ?? []) bytes += ELEMENT_BYTES + 4 * kind.length;
-  for (const { result, error } of settle ?? []) {
-    bytes += ELEMENT_BYTES + (result?.length ?? 0) + 2 * (error?.text.length ?? 0);
+  for (const { result, error, stack } of settle ?? []) {
+    bytes += ELEMENT_BYTES + (result?.length ?? 0) + 2 * ((error?.text.length ?? 0) + stack.length);
   }
   return bytes;
 }
@@ -34,7 +34,8 @@ export function resultBytes(all: CallResult): number {
   for (const { value } of outputs ?? []) bytes += OUTPUT_BYTES + value.length;
   for (const { id, kind, progress } of updates?.items ?? [])
     bytes += OUTPUT_BYTES + id.length + kind.length + (progress?.length ?? 0);
-  for (const { id, progress, error, failedAttempts, result } of jobs) {
+  for (const { id, progress, error, failedAttempts, result, stack = '' } of jobs) {
+    bytes += stack.length;
     bytes +=
       JOB_BYTES + (id?.length ?? 0) + (progress?.length ?? 0) + (error?.text.length ?? 0) + (result?.length ?? 0);
     for (const attempt of failedAttempts) bytes += ELEMENT_BYTES + attempt.error.text.length;

@@ -9,6 +9,7 @@ import {
 import { ApiError, fromUtf8, utf8 } from '@trunkline/kernel';
 import {
   type DecodedJobCall,
+  FINISHED_JOB_CHANGES,
   JOB_CHANGES,
   JOB_EXCHANGE_LIMITS,
   JOB_OPERATION_NAMES,
@@ -58,6 +59,22 @@ export function validateCall(call: DecodedJobCall): void {
   }
   validateOutputCall(call);
   validateQueueCall(call);
+  validateAdminCall(call);
+}
+
+function validateAdminCall({ changeFinished, listStates, countScope, cleanScope }: DecodedJobCall): void {
+  if (changeFinished !== null) {
+    requireText('a job id', changeFinished.id, JOB_LIMITS.idBytesMax);
+    requireRange('the kind of a change', changeFinished.kind, 0, FINISHED_JOB_CHANGES.length - 1);
+    requireInteger('an offset', changeFinished.ifFailedAt?.value ?? 0);
+  }
+  if (listStates !== null) {
+    validateList({ ...listStates, state: -1 });
+    requireRange('the number of states', listStates.states.length, 0, JOB_STATES.length);
+    for (const state of listStates.states) requireRange('state', state, 0, JOB_STATES.length - 1);
+  }
+  const scope = countScope ?? cleanScope;
+  if (scope !== null) validateScope(scope);
 }
 
 function validateOutputCall({ checkpoint, emit, watchJob, updates }: DecodedJobCall): void {
@@ -86,7 +103,8 @@ function validateOutputCall({ checkpoint, emit, watchJob, updates }: DecodedJobC
 }
 
 function validateQueueCall(call: DecodedJobCall): void {
-  const { admissions, purge, clean, tenants, sets, changeTenant, tenantDefaults, cancelSet } = call;
+  const { admissions, purge, tenants, sets, changeTenant, tenantDefaults, cancelSet } = call;
+  const clean = call.clean ?? call.cleanScope;
   if (call.stats !== null) requireRange('the number of keys', call.stats.keys.length, 0, JOB_LIMITS.batchSizeMax);
   if (admissions !== null) {
     requireRange('the number of offsets', admissions.length, 0, JOB_LIMITS.batchSizeMax);
@@ -149,7 +167,7 @@ function validateClaim({ number, count, maxBytes, perKeyMax, kinds }: Body<'clai
 
 function validateSettlements(settlements: Body<'settle'>): void {
   requireRange('the number of settlements', settlements.length, 0, JOB_LIMITS.batchSizeMax);
-  for (const { token, kind, error, retry, postpone, repeat } of settlements) {
+  for (const { token, kind, error, retry, postpone, repeat, stack, maxAttempts } of settlements) {
     requireInteger('a token', token);
     requireRange('the kind of a settlement', kind, 0, JOB_SETTLEMENT_KINDS.length - 1);
     const name = JOB_SETTLEMENT_KINDS[kind];
@@ -159,6 +177,8 @@ function validateSettlements(settlements: Body<'settle'>): void {
       throw new ApiError('INVALID_REQUEST', 'a repetition must have a due time');
     if (repeat !== null) requireInteger('dueAtMs', repeat.dueAtMs);
     if (error !== null) validateError(error);
+    requireRange('the length of a stack trace', stack.length, 0, JOB_LIMITS.stackLengthMax);
+    requireRange('maxAttempts', maxAttempts, 0, JOB_LIMITS.attemptsMax);
     if (postpone !== null) requireRange('delayMs', postpone.delayMs, 0, JOB_EXCHANGE_LIMITS.delayMsMax);
     if (retry === null) continue;
     requireRange('delayMs', retry.delayMs, 0, JOB_EXCHANGE_LIMITS.delayMsMax);
@@ -184,12 +204,16 @@ function validateList({ order, state, kind, tenant, set, prefix, limit, afterId,
   requireRange('order', order, 0, JOB_ORDERS.length - 1);
   requireRange('state', state, -1, JOB_STATES.length - 1);
   requireRange('limit', limit, 0, JOB_LIMITS.pageSizeMax);
-  requireText('a kind', kind ?? '', JOB_LIMITS.kindBytesMax);
-  requireText('a tenant', tenant ?? '', JOB_LIMITS.tenantBytesMax);
-  requireText('a set', set ?? '', JOB_LIMITS.setBytesMax);
+  validateScope({ kind, tenant, set });
   requireText('a prefix', prefix ?? '', JOB_LIMITS.idBytesMax);
   requireText('a job id', afterId ?? '', JOB_LIMITS.idBytesMax);
   requireInteger('an offset', afterOffset, -1);
+}
+
+function validateScope({ kind, tenant, set }: Body<'countScope'>): void {
+  requireText('a kind', kind ?? '', JOB_LIMITS.kindBytesMax);
+  requireText('a tenant', tenant ?? '', JOB_LIMITS.tenantBytesMax);
+  requireText('a set', set ?? '', JOB_LIMITS.setBytesMax);
 }
 
 /** A check of the machine, which would otherwise throw inside an operation and be taken for a defect. */

@@ -6,14 +6,14 @@ import type { JobEvents } from './job-events.js';
 import { JobIndexer } from './job-indexer.js';
 import { JobJournal } from './job-journal.js';
 import { jobOperations } from './job-operations.js';
-import type { JobOperations, JobPartition, JobWatcher } from './job-partition.js';
+import type { HostedJob, JobOperations, JobPartition, JobWatcher } from './job-partition.js';
 import type { JobServices } from './job-services.js';
 import type { JournalExtent } from './load-journal.js';
 import { decodeCopy } from './queue-records.js';
 import { QueueRetention } from './queue-retention.js';
 import { RecordReader } from './record-reader.js';
 import type { StoredRecord } from './stored-record.js';
-import { readValues } from './stored-values.js';
+import { readStacks, readValues } from './stored-values.js';
 
 export interface JobLeaderOptions {
   readonly partition: Partition;
@@ -151,6 +151,10 @@ export class JobLeader implements JobPartition {
 
   readValues(values: readonly (Uint8Array | number)[]): Promise<Uint8Array[] | undefined> {
     return readValues(this.#reader, this.partition, values);
+  }
+
+  readStacks(jobs: readonly HostedJob[]): Promise<(string | undefined)[]> {
+    return readStacks(this.#reader, jobs);
   }
 
   async inSlices(slice: (jobs: JobOperations, now: Now, countMax: number) => number): Promise<number> {

@@ -1,7 +1,7 @@
 import type { JobMachine } from '@trunkline/jobs';
 import type { JobJournal } from './job-journal.js';
 import type { JobOperations } from './job-partition.js';
-import { INLINE_BYTES_MAX, storeValue } from './stored-values.js';
+import { INLINE_BYTES_MAX, storeStack, storeValue } from './stored-values.js';
 
 /** The operations of a machine that requests may use. */
 export function jobOperations(
@@ -18,6 +18,10 @@ export function jobOperations(
     },
     // Values are exempt from the disk reserve, so none is appended unless the machine will keep it.
     settle: (settlement, now) => {
+      if ((settlement.kind === 'fail' || settlement.kind === 'retry') && settlement.stack !== undefined) {
+        const stack = machine.acceptsOutcome(settlement.token) ? storeStack(journal, settlement.stack) : undefined;
+        return machine.settle({ ...settlement, stack }, now);
+      }
       if (settlement.kind !== 'complete' || settlement.result === undefined) return machine.settle(settlement, now);
       const isLost = !machine.acceptsOutcome(settlement.token);
       return machine.settle(
@@ -52,6 +56,7 @@ export function jobOperations(
     at: machine.at.bind(machine),
     list: machine.list.bind(machine),
     stats: machine.stats.bind(machine),
+    counts: machine.counts.bind(machine),
     change: machine.change.bind(machine),
     setRetention: machine.setRetention.bind(machine),
     checkpoint: machine.checkpoint.bind(machine),

@@ -50,6 +50,9 @@ export interface JobPartition {
    */
   readValues(values: readonly (Uint8Array | number)[]): Promise<Uint8Array[] | undefined>;
 
+  /** The stack trace of each job. It is undefined if the job has none, or if it is unreadable, which shows in health. */
+  readStacks(jobs: readonly HostedJob[]): Promise<(string | undefined)[]>;
+
   /**
    * Runs `slice` until it changes fewer than `countMax` jobs, and resolves with their total. Other operations run between
    * the slices. Await `committed` afterwards.
@@ -82,6 +85,7 @@ type UnchangedOperation =
   | 'at'
   | 'list'
   | 'stats'
+  | 'counts'
   | 'change'
   | 'setRetention'
   | 'checkpoint'
@@ -103,7 +107,7 @@ type UnchangedOperation =
 
 /** The operations of `JobMachine` that requests use. They are valid only inside {@link JobPartition.run}. */
 export interface JobOperations extends Pick<JobMachine, UnchangedOperation> {
-  /** Copies the result, into the journal or into a record of its own. */
+  /** Copies the result, into the journal or into a record of its own. A stack trace always gets a record. */
   settle(settlement: JobSettlement, now: Now): boolean;
   /** Copies the items likewise. */
   emit(token: number, index: number, items: readonly Uint8Array[]): OutputAdmission;

@@ -46,7 +46,7 @@ export class QueueRetention {
       const { machine, partition, nextSlice } = this.options;
       await nextSlice();
       const indexed = segments.filter(({ endOffset }) => endOffset <= machine.nextOffset);
-      const handles = machine.handlesBefore(indexed.at(-1)?.endOffset ?? 0);
+      const handles = this.#handlesBefore(indexed.at(-1)?.endOffset ?? 0);
       const averageBytes = await this.#averageBytes(handles);
       const plan = this.#plan(indexed, handles, averageBytes);
       if (plan === undefined) return;
@@ -75,7 +75,13 @@ export class QueueRetention {
 
   #firstNeeded(limit: number): number {
     const { machine } = this.options;
-    return Math.min(limit, machine.nextOffset, machine.handlesBefore(limit)[0] ?? limit);
+    return Math.min(limit, machine.nextOffset, this.#handlesBefore(limit)[0] ?? limit);
+  }
+
+  /** A leader of an earlier release may have deleted stack traces, which it does not know. They must not block retention. */
+  #handlesBefore(limit: number): number[] {
+    const { machine, partition } = this.options;
+    return machine.handlesBefore(limit).filter((handle) => handle >= partition.log.startOffset);
   }
 
   /** Commits a journal that needs nothing below `offset`. The machine must have no handle below it. */

@@ -1,4 +1,5 @@
 import type {
+  FinishedJobChange,
   JobChange,
   JobCleaning,
   JobDemand,
@@ -9,6 +10,7 @@ import type {
   JobQuery,
   JobRenewal,
   JobRetention,
+  JobScope,
   JobSetInfo,
   JobSettlement,
   JobSighting,
@@ -16,6 +18,7 @@ import type {
   JobUpdates,
   KeyTimes,
   LeasedState,
+  MultiStateQuery,
   NameQuery,
   OutputAdmission,
   TenantChange,
@@ -77,10 +80,12 @@ export type JobRecord = Pick<
 >;
 
 export interface StoredJob extends JobInfo {
-  /** On request. A completed or cancelled job no longer has its record. */
+  /** On request. A completed or cancelled job has its record only with `keepsPayloads`. */
   readonly record?: JobRecord;
   /** On request: the bytes of its `complete` settlement. */
   readonly result?: Uint8Array;
+  /** The stack trace of its `error`: from `lookup`, and from `list` on request. */
+  readonly stack?: string;
 }
 
 export interface QueueStats extends JobStats {
@@ -114,6 +119,8 @@ export interface StoredQueue {
   purge(options: JobPurge): Promise<number>;
   /** Removes finished jobs, and resolves with their number. */
   clean(cleaning: JobCleaning): Promise<number>;
+  /** Without it, the features that need it reject with `UNSUPPORTED`. */
+  readonly admin?: StoredAdmin;
   readonly tenants: StoredTenants;
   readonly sets: StoredSets;
   /** Absent if the store itself orders a key across partitions. */
@@ -130,6 +137,25 @@ export interface StoredQueue {
    * outlasts outages and shares connections.
    */
   updates(after: string | undefined, signal: AbortSignal): Promise<JobUpdates>;
+}
+
+/**
+ * The operations for repairs. They are no options of `StoredQueue`, because a store that ignored one would change the
+ * wrong jobs. A store that has them also applies `JobRetention.keepsPayloads` and `JobOptions.corrects`, and ends a
+ * backoff on `runNow`. If its server turns out to lack them, they reject with `MissingJobAdmin`.
+ */
+export interface StoredAdmin {
+  /** Resolves with false if the change does not apply to the job's state, or if the condition does not hold. */
+  change(id: string, change: FinishedJobChange, condition?: JobCondition): Promise<boolean>;
+  list(query: MultiStateQuery): ReturnType<StoredQueue['list']>;
+  /** It may scan all jobs, unless the scope is empty. */
+  counts(scope: JobScope): Promise<JobStats['counts']>;
+  clean(cleaning: JobCleaning & JobScope): Promise<number>;
+}
+
+export interface JobCondition {
+  /** The id's job must be `failed`, and have this record. */
+  readonly ifFailedAt?: Pick<JobRecord, 'partition' | 'offset'> | undefined;
 }
 
 export interface JobReport {

@@ -1,4 +1,4 @@
-import { JOB_LIMITS, type JobQuery } from '@trunkline/jobs';
+import { JOB_LIMITS, JOB_STATES, type JobQuery, type JobStats } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
 import type { StoredJob, StoredQueue } from '../core/job-store.js';
 
@@ -46,6 +46,12 @@ export function mergeJobPages(query: JobQuery, pages: readonly (Page | undefined
     .flatMap((page, partition) => page?.jobs.map((job) => positionedJob(job, partition)) ?? [])
     .sort(ORDERS[query.order]);
   return { jobs: jobs.slice(0, limit), hasMore: jobs.length > limit || pages.some((page) => page?.hasMore === true) };
+}
+
+/** Adds up the counts of several partitions, or other parts of a queue. */
+export function sumJobCounts(parts: readonly JobStats['counts'][]): JobStats['counts'] {
+  const sums = JOB_STATES.map((state) => [state, parts.reduce((sum, counts) => sum + counts[state], 0)]);
+  return Object.fromEntries(sums) as JobStats['counts'];
 }
 
 function compareBytes(left: Uint8Array, right: Uint8Array): number {

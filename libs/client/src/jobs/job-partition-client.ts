@@ -1,23 +1,27 @@
 import {
+  type FinishedJobChange,
   JOB_LIMITS,
   JOB_STATES,
   type JobAdmission,
   type JobChange,
   type JobCleaning,
   type JobPurge,
-  type JobQuery,
   type JobRenewal,
+  type JobScope,
   type JobSettlement,
   type JobSighting,
   type KeyTimes,
   type JobStats,
   type JobUpdates,
   type LeasedState,
+  type MultiStateQuery,
   type OutputAdmission,
+  statesOf,
 } from '@trunkline/jobs';
 import { type Uuid, utf8 } from '@trunkline/kernel';
 import {
   type DecodedJobResult,
+  FINISHED_JOB_CHANGES,
   JOB_ADMISSIONS,
   JOB_CHANGES,
   JOB_EXCHANGE_LIMITS,
@@ -26,12 +30,13 @@ import {
   JOB_OUTPUT_ADMISSIONS,
 } from '@trunkline/protocol';
 import { KafkaError } from '../error.js';
-import type { TopicPartition } from '../topic-partition.js';
+import { type TopicPartition, nameOfPartition } from '../topic-partition.js';
 import type { JobClient } from './job-client.js';
 import {
   type ReceivedJob,
   type ReceivedJobRecord,
   type ReceivedReport,
+  countsOf,
   jobOf,
   nameOfCode,
   recordOf,
@@ -119,21 +124,21 @@ export class JobPartitionClient implements TopicPartition {
     return recordOf(await this.#request({ read: { offset } }), offset, this, this.client.cluster.ports.crc32c);
   }
 
-  async list(query: JobQuery): Promise<{ readonly jobs: readonly ReceivedJob[]; readonly hasMore: boolean }> {
+  async list(query: MultiStateQuery): Promise<{ readonly jobs: readonly ReceivedJob[]; readonly hasMore: boolean }> {
     const { state, after } = query;
     if (typeof after === 'string') requireFit('after', after, JOB_LIMITS.idBytesMax);
-    const list = {
+    const page = {
       order: JOB_ORDERS.indexOf(query.order),
-      state: state === undefined ? -1 : JOB_STATES.indexOf(state),
-      kind: optionalText('kind', query.kind, JOB_LIMITS.kindBytesMax),
-      tenant: optionalText('tenant', query.tenant, JOB_LIMITS.tenantBytesMax),
-      set: optionalText('set', query.set, JOB_LIMITS.setBytesMax),
+      ...scopeOf(query),
       prefix: optionalText('prefix', query.prefix, JOB_LIMITS.idBytesMax),
       limit: clamp(query.limit, 0, JOB_LIMITS.pageSizeMax),
       afterId: typeof after === 'string' ? after : null,
       afterOffset: typeof after === 'number' ? after : -1,
+      withStacks: query.withStacks === true,
     };
-    const { jobs, value } = await this.#request({ list });
+    const { jobs, value } = await (query.states === undefined
+      ? this.#request({ list: { ...page, state: state === undefined ? -1 : JOB_STATES.indexOf(state) } })
+      : this.#requestAdmin({ listStates: { ...page, states: statesOf(query).map((each) => JOB_STATES.indexOf(each)) } }));
     return { jobs: jobs.map(jobOf), hasMore: value === 1 };
   }
 
@@ -149,14 +154,32 @@ export class JobPartitionClient implements TopicPartition {
     return value < 0 ? undefined : value === 1;
   }
 
+  /** Resolves with undefined if the id is unknown. */
+  async changeFinished(id: string, change: FinishedJobChange, ifFailedAt?: number): Promise<boolean | undefined> {
+    if (!fits(id, JOB_LIMITS.idBytesMax)) return undefined;
+    const changeFinished = {
+      attemptId: this.#newId(),
+      id,
+      kind: FINISHED_JOB_CHANGES.indexOf(change),
+      ifFailedAt: ifFailedAt === undefined ? null : { value: ifFailedAt },
+    };
+    const { value } = await this.#requestAdmin({ changeFinished });
+    return value < 0 ? undefined : value === 1;
+  }
+
+  async counts(scope: JobScope): Promise<JobStats['counts']> {
+    return countsOf((await this.#requestAdmin({ countScope: scopeOf(scope) })).counts);
+  }
+
   async purge({ includesDelayed, tenant }: JobPurge): Promise<number> {
     const purge = { includesDelayed, tenant: optionalText('tenant', tenant, JOB_LIMITS.tenantBytesMax) };
     return (await this.#request({ purge: { attemptId: this.#newId(), ...purge } })).value;
   }
 
-  async clean({ state, olderThanMs }: JobCleaning): Promise<number> {
+  async clean({ state, olderThanMs, ...scope }: JobCleaning & JobScope): Promise<number> {
     const clean = { attemptId: this.#newId(), state: JOB_STATES.indexOf(state), olderThanMs };
-    return (await this.#request({ clean })).value;
+    if ((scope.kind ?? scope.tenant ?? scope.set) === undefined) return (await this.#request({ clean })).value;
+    return (await this.#requestAdmin({ cleanScope: { ...clean, ...scopeOf(scope) } })).value;
   }
 
   async disown(): Promise<boolean> {
@@ -258,9 +281,24 @@ export class JobPartitionClient implements TopicPartition {
     return result;
   }
 
+  /** Rejects with UNSUPPORTED_VERSION if the leader has skipped the operation. */
+  async #requestAdmin(operation: JobOperation): Promise<DecodedJobResult> {
+    const result = await this.#request(operation);
+    if (result.isAdmin) return result;
+    throw new KafkaError('UNSUPPORTED_VERSION', 'its leader is a broker of an earlier release', { about: nameOfPartition(this) });
+  }
+
   #newId(): Uuid {
     return this.client.cluster.ports.random.uuid();
   }
+}
+
+function scopeOf({ kind, tenant, set }: JobScope): NonNullable<JobOperation['countScope']> {
+  return {
+    kind: optionalText('kind', kind, JOB_LIMITS.kindBytesMax),
+    tenant: optionalText('tenant', tenant, JOB_LIMITS.tenantBytesMax),
+    set: optionalText('set', set, JOB_LIMITS.setBytesMax),
+  };
 }
 
 function sightingOf({ offset, outputs, state, starts = -1, progress }: JobSighting): WireSighting {

@@ -38,6 +38,7 @@ export interface ReceivedLease extends JobLease {
 export interface ReceivedJob extends JobInfo {
   readonly record?: ReceivedJobRecord;
   readonly result?: Uint8Array;
+  readonly stack?: string;
 }
 
 /** @internal */
@@ -87,13 +88,17 @@ export function recordOf(
   return recordsOf(result, [{ offset, timestampMs: result.value }], at, crc32c)[0];
 }
 
-export function jobOf({ result, tenant, set, ...job }: DecodedJobResult['jobs'][number]): ReceivedJob {
+export function jobOf(received: DecodedJobResult['jobs'][number]): ReceivedJob {
+  const { result, tenant, set, stack, maxAttempts, retryAtMs, ...job } = received;
   const state = nameOfCode('the state of a job', JOB_STATES, job.state);
   const info = { ...job, state, id: job.id ?? undefined, progress: job.progress ?? undefined };
   const present = {
     ...(tenant !== null && { tenant }),
     ...(set !== null && { set }),
     ...(result !== null && { result }),
+    ...(stack !== '' && { stack }),
+    ...(maxAttempts > 0 && { maxAttempts }),
+    ...(retryAtMs > 0 && { retryAtMs }),
   };
   return { ...info, error: job.error ?? undefined, ...present };
 }

@@ -1,4 +1,4 @@
-import { JOB_LIMITS, type JobError, type JobSettlement } from '@trunkline/jobs';
+import { type FailureDetails, JOB_LIMITS, type JobError, type JobSettlement } from '@trunkline/jobs';
 import { JOB_EXCHANGE_LIMITS, JOB_SETTLEMENT_KINDS } from '@trunkline/protocol';
 import { type JobOperation, REQUEST_BYTES } from './job-session.js';
 
@@ -22,7 +22,8 @@ export function* settlementCalls(
     while (at < settlements.length && sizeBytes < REQUEST_BYTES) {
       const encoded = encode(settlements[at++]!);
       settle.push(encoded);
-      sizeBytes += SETTLEMENT_BYTES + (encoded.result?.length ?? 0) + 3 * (encoded.error?.text.length ?? 0);
+      const textLength = (encoded.error?.text.length ?? 0) + (encoded.stack?.length ?? 0);
+      sizeBytes += SETTLEMENT_BYTES + (encoded.result?.length ?? 0) + 3 * textLength;
     }
     yield { settle, sizeBytes };
   }
@@ -35,7 +36,7 @@ function encode(settlement: JobSettlement): WireSettlement {
     case 'complete':
       return { token, kind: KIND.complete, result: settlement.result ?? null };
     case 'fail':
-      return { token, kind: KIND.fail, error: truncated(settlement.error) };
+      return { token, kind: KIND.fail, error: truncated(settlement.error), ...detailsOf(settlement) };
     case 'retry': {
       const { error, failures } = settlement;
       const retry = {
@@ -49,7 +50,7 @@ function encode(settlement: JobSettlement): WireSettlement {
                 firstMs: clamp(failures.firstMs, 0, Number.MAX_SAFE_INTEGER),
               },
       };
-      return { token, kind: KIND.retry, retry, error: error === undefined ? null : truncated(error) };
+      return { token, kind: KIND.retry, retry, error: error === undefined ? null : truncated(error), ...detailsOf(settlement) };
     }
     case 'release': {
       const delayMs = clamp(settlement.delayMs ?? 0, 0, JOB_EXCHANGE_LIMITS.delayMsMax);
@@ -61,6 +62,10 @@ function encode(settlement: JobSettlement): WireSettlement {
     case 'repeat':
       return { token, kind: KIND.repeat, repeat: { dueAtMs: clamp(settlement.dueAtMs, 0, Number.MAX_SAFE_INTEGER) } };
   }
+}
+
+function detailsOf({ stack = '', maxAttempts = 0 }: FailureDetails): Pick<WireSettlement, 'stack' | 'maxAttempts'> {
+  return { stack: stack.slice(0, JOB_LIMITS.stackLengthMax), maxAttempts: clamp(maxAttempts, 0, JOB_LIMITS.attemptsMax) };
 }
 
 function truncated({ code, text }: JobError): JobError {

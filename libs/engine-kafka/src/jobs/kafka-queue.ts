@@ -6,6 +6,7 @@ import {
   type JobWorker,
   type JobWorkerOptions,
   type QueueStats,
+  type StoredAdmin,
   type StoredJob,
   type StoredKeys,
   type StoredQueue,
@@ -15,6 +16,7 @@ import {
   mergeJobPages,
   partitionQuery,
   positionedJob,
+  sumJobCounts,
 } from '@trunkline/bus/engine';
 import { type JobClient, JobPartitionClient, JobSetClient, JobTenantClient, partitionOfKey } from '@trunkline/client';
 import type { JobCleaning, JobPurge, JobSighting, JobUpdates } from '@trunkline/jobs';
@@ -33,6 +35,16 @@ export class KafkaQueue implements StoredQueue {
     partitionOf: (key) => partitionOfKey(key, this.#knownPartitions()),
     times: (partition, keys) =>
       new JobPartitionClient(this.client, this.topic, partition).keyTimes(keys).catch(rethrow),
+  };
+  readonly admin: StoredAdmin = {
+    change: async (id, change, { ifFailedAt: at } = {}) => {
+      const apply = async (client: JobPartitionClient): Promise<boolean | undefined> =>
+        at === undefined || at.partition === client.partition ? await client.changeFinished(id, change, at?.offset) : undefined;
+      return (await this.#find(apply).catch(rethrow)) === true;
+    },
+    list: (query) => this.list(query),
+    counts: async (scope) => sumJobCounts(await this.#onAll((partition) => partition.counts(scope))),
+    clean: (cleaning) => this.clean(cleaning),
   };
   readonly #first: JobPartitionClient;
 
@@ -113,9 +125,7 @@ export class KafkaQueue implements StoredQueue {
 
   async stats(): Promise<QueueStats> {
     const all = await this.#onAll((partition) => partition.stats());
-    const counts = { ...all[0]!.counts };
-    const states = Object.keys(counts) as (keyof typeof counts)[];
-    for (const other of all.slice(1)) for (const state of states) counts[state] += other.counts[state];
+    const counts = sumJobCounts(all.map((stats) => stats.counts));
     const oldestWaitingMs = Math.max(...all.map((stats) => stats.oldestWaitingMs));
     return { counts, oldestWaitingMs, workers: all[0]!.workers };
   }

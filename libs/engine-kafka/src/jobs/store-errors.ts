@@ -1,4 +1,4 @@
-import { TrunklineError } from '@trunkline/bus/engine';
+import { MissingJobAdmin, TrunklineError } from '@trunkline/bus/engine';
 import { KafkaError } from '@trunkline/client';
 import { asTrunklineError } from '../errors.js';
 
@@ -9,6 +9,10 @@ export function isPlainTopic(reason: unknown): boolean {
 
 /** Throws the failure of a call on the job store as a `TrunklineError`. */
 export function rethrow(reason: unknown): never {
+  if (reason instanceof KafkaError && reason.is('UNSUPPORTED_VERSION')) {
+    const detail = `${reason.about}: the broker is of an earlier release, which lacks this job feature; upgrade all brokers`;
+    throw new MissingJobAdmin(detail, { cause: reason });
+  }
   if (!isPlainTopic(reason)) throw asTrunklineError(reason);
   const detail = `${(reason as KafkaError).about}: the topic is no longer a queue of the job store`;
   throw new TrunklineError('UNSUPPORTED', detail, { cause: reason });

@@ -59,7 +59,7 @@ export class MemoryQueue implements JobSink {
     });
   }
 
-  /** The unfinished jobs, and the failed ones that can be retried. */
+  /** The unfinished jobs, and the finished ones that keep their records. */
   get count(): number {
     return this.#records.size;
   }
@@ -137,6 +137,10 @@ export class MemoryQueue implements JobSink {
   }
 }
 
-export function storedJob({ payload: _payload, result, ...info }: MachineJob, withResult = false): StoredJob {
+export function storedJob({ payload: _payload, stack: _stack, result, ...info }: MachineJob, withResult = false): StoredJob {
   return withResult && typeof result === 'object' ? { ...info, result } : info;
+}
+
+export function storedJobWithStack(job: MachineJob): StoredJob {
+  return typeof job.stack === 'string' ? { ...storedJob(job), stack: job.stack } : storedJob(job);
 }

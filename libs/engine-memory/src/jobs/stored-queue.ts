@@ -3,6 +3,7 @@ import {
   type JobWorker,
   type JobWorkerOptions,
   type QueueStats,
+  type StoredAdmin,
   type StoredJob,
   type StoredQueue,
   TrunklineError,
@@ -11,7 +12,7 @@ import type { JobChange, JobCleaning, JobMachine, JobPurge, JobQuery, JobSightin
 import type { MachineReport, Now } from '@trunkline/jobs';
 import type { Clock, Timer } from '@trunkline/kernel';
 import type { MemoryStore } from '../store.js';
-import { type MemoryQueue, nowOf, storedJob, timerFor } from './queue.js';
+import { type MemoryQueue, nowOf, storedJob, storedJobWithStack, timerFor } from './queue.js';
 import { MemoryWorker } from './worker.js';
 
 /** Starts a wait, and returns a function that ends it. */
@@ -42,6 +43,21 @@ export class MemoryStoredQueue implements StoredQueue {
     cancel: async (name) => this.#change((machine, now) => machine.cancelSet(name, now)),
   };
 
+  readonly admin: StoredAdmin = {
+    change: async (id, change, { ifFailedAt: at } = {}) =>
+      this.#change((machine, now) => {
+        if (at === undefined) return machine.change(id, change, now);
+        // One machine serves all partitions, so its offsets differ from those of the records.
+        const job = machine.lookup(id);
+        const record = this.queue.record(job?.payload);
+        if (record?.partition !== at.partition || record.offset !== at.offset) return false;
+        return machine.change(id, change, now, job!.offset);
+      }),
+    list: (query) => this.list(query),
+    counts: async (scope) => this.#machine().counts(scope),
+    clean: (cleaning) => this.clean(cleaning),
+  };
+
   constructor(
     private readonly queue: MemoryQueue,
     private readonly host: JobStoreHost,
@@ -60,7 +76,7 @@ export class MemoryStoredQueue implements StoredQueue {
   async lookup(id: string, { withRecord = false } = {}): Promise<StoredJob | undefined> {
     const job = this.#machine().lookup(id);
     const record = withRecord ? this.queue.record(job?.payload) : undefined;
-    return job && { ...storedJob(job), ...(record !== undefined && { record }) };
+    return job && { ...storedJobWithStack(job), ...(record !== undefined && { record }) };
   }
 
   async finished(id: string, signal: AbortSignal): Promise<StoredJob | undefined> {
@@ -96,7 +112,7 @@ export class MemoryStoredQueue implements StoredQueue {
 
   async list(query: JobQuery): Promise<{ readonly jobs: readonly StoredJob[]; readonly hasMore: boolean }> {
     const { jobs, hasMore } = this.#machine().list(query);
-    return { jobs: jobs.map((job) => storedJob(job)), hasMore };
+    return { jobs: jobs.map((job) => (query.withStacks === true ? storedJobWithStack(job) : storedJob(job))), hasMore };
   }
 
   async record(offset: number): Promise<JobRecord | undefined> {

@@ -1,8 +1,10 @@
 import {
+  type FailureDetails,
   JOB_LIMITS,
   JOB_STATES,
   type JobDemand,
   type JobError,
+  type JobScope,
   type JobSettlement,
   type JobSighting,
   type NameQuery,
@@ -38,7 +40,7 @@ export function settlementArguments(settlements: readonly JobSettlement[]): Pack
         else args.push(2, settlement.result);
         break;
       case 'fail':
-        args.push(3, ...errorArguments(settlement.error));
+        args.push(3, ...errorArguments(settlement.error, settlement));
         break;
       case 'release':
         args.push(4, settlement.hasStarted ? 1 : 0, integerOf(settlement.delayMs ?? 0));
@@ -53,7 +55,7 @@ export function settlementArguments(settlements: readonly JobSettlement[]): Pack
         const { delayMs, attempt, failures, error } = settlement;
         args.push(6, integerOf(delayMs), integerOf(attempt));
         args.push(...(failures === undefined ? ['', ''] : [integerOf(failures.count), integerOf(failures.firstMs)]));
-        args.push(...(error === undefined ? [0, 0] : errorArguments(error)));
+        args.push(...(error === undefined ? [0, 0, 0, 0] : errorArguments(error, settlement)));
       }
     }
   }
@@ -79,6 +81,11 @@ export function pageArguments({ after = '', limit }: NameQuery): Packable[] {
   return [after, Math.min(integerOf(limit), JOB_LIMITS.pageSizeMax)];
 }
 
-function errorArguments({ code, text }: JobError): Packable[] {
-  return [code.slice(0, JOB_LIMITS.errorCodeLengthMax), text.slice(0, JOB_LIMITS.errorLengthMax)];
+/** The arguments of `is_in_scope` in reading.lua. */
+export function scopeArguments({ kind, tenant, set }: JobScope): Packable[] {
+  return [kind ?? 0, tenant ?? 0, set ?? 0];
+}
+
+function errorArguments({ code, text }: JobError, { stack, maxAttempts = 0 }: FailureDetails): Packable[] {
+  return [code.slice(0, JOB_LIMITS.errorCodeLengthMax), text.slice(0, JOB_LIMITS.errorLengthMax), stack?.slice(0, JOB_LIMITS.stackLengthMax) ?? 0, Math.min(integerOf(maxAttempts), JOB_LIMITS.attemptsMax)];
 }

@@ -1,9 +1,9 @@
-import type { StoredJob } from '@trunkline/bus/engine';
-import { JOB_LIMITS, JOB_STATES, type JobQuery } from '@trunkline/jobs';
+import { type StoredJob, sumJobCounts } from '@trunkline/bus/engine';
+import { JOB_LIMITS, JOB_STATES, type JobQuery, type JobScope, type JobStats, type MultiStateQuery, statesOf } from '@trunkline/jobs';
 import type { Packable } from '../pack-values.js';
-import { integerOf } from './arguments.js';
+import { integerOf, scopeArguments } from './arguments.js';
 import type { JobPartition } from './job-partition.js';
-import { readJob, readList } from './replies.js';
+import { readCounts, readJob, readList } from './replies.js';
 import { partitionStats } from './stats.js';
 
 /** The index by id has no states. It is faster to sort the jobs of a state that has at most this share and number. */
@@ -12,7 +12,7 @@ const RARE_STATE_JOBS = 20_000;
 
 export async function listJobs(
   partition: JobPartition,
-  query: JobQuery,
+  query: MultiStateQuery,
 ): Promise<{ readonly jobs: readonly StoredJob[]; readonly hasMore: boolean }> {
   const limit = Math.min(integerOf(query.limit), JOB_LIMITS.pageSizeMax);
   const isSorted = query.order === 'id' && !query.prefix && (await hasRareState(partition, query));
@@ -20,14 +20,29 @@ export async function listJobs(
   return { jobs: jobs.slice(0, limit), hasMore: jobs.length > limit };
 }
 
-async function hasRareState(partition: JobPartition, { state }: JobQuery): Promise<boolean> {
-  if (state === undefined) return false;
-  const { counts } = await partitionStats(partition);
-  const total = Object.values(counts).reduce((sum, count) => sum + count, 0);
-  return counts[state] <= Math.min(RARE_STATE_JOBS, RARE_STATE_SHARE * total);
+/** A scope takes one step for about 1,000 jobs of the partition. */
+export async function countJobs(partition: JobPartition, scope: JobScope): Promise<JobStats['counts']> {
+  if ((scope.kind ?? scope.tenant ?? scope.set) === undefined) return (await partitionStats(partition)).counts;
+  const steps: JobStats['counts'][] = [];
+  for (let [from, last] = [1, 0]; from > 0;) {
+    const reader = await partition.request('count', [...scopeArguments(scope), from, last]);
+    reader.count();
+    steps.push(readCounts(reader));
+    [from, last] = [reader.integer(), reader.integer()];
+  }
+  return sumJobCounts(steps);
 }
 
-async function sortById(partition: JobPartition, query: JobQuery): Promise<StoredJob[]> {
+async function hasRareState(partition: JobPartition, query: MultiStateQuery): Promise<boolean> {
+  const states = statesOf(query);
+  if (states.length === JOB_STATES.length) return false;
+  const { counts } = await partitionStats(partition);
+  const total = Object.values(counts).reduce((sum, count) => sum + count, 0);
+  const listed = states.reduce((sum, state) => sum + counts[state], 0);
+  return listed <= Math.min(RARE_STATE_JOBS, RARE_STATE_SHARE * total);
+}
+
+async function sortById(partition: JobPartition, query: MultiStateQuery): Promise<StoredJob[]> {
   const after = Buffer.from(String(query.after ?? ''));
   const jobs = await scan(partition, { ...query, order: 'oldest', after: undefined }, 2 * RARE_STATE_JOBS);
   return jobs
@@ -37,9 +52,10 @@ async function sortById(partition: JobPartition, query: JobQuery): Promise<Store
     .map(({ job }) => job);
 }
 
-async function scan(partition: JobPartition, query: JobQuery, limit: number): Promise<StoredJob[]> {
-  const { order, state, kind = 0, tenant = 0, set = 0, prefix = '' } = query;
-  const filter = [order, state === undefined ? 0 : JOB_STATES.indexOf(state) + 1, kind, tenant, set, prefix];
+async function scan(partition: JobPartition, query: MultiStateQuery, limit: number): Promise<StoredJob[]> {
+  const { order, prefix = '', withStacks = false } = query;
+  const states = Uint8Array.from(statesOf(query), (state) => JOB_STATES.indexOf(state) + 1);
+  const filter = [order, states, ...scopeArguments(query), prefix, Number(withStacks)];
   const jobs: StoredJob[] = [];
   for (let from = startOf(query); from !== 0 && jobs.length < limit;) {
     const reader = await partition.request('list', [...filter, limit - jobs.length, from]);

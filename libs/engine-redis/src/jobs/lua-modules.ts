@@ -15,6 +15,7 @@ export const LUA_MODULES: LuaFiles = {
     LOWER_PRIORITY_EVERY: JOB_LIMITS.lowerPriorityEvery,
     MAX_ID_BYTES: JOB_LIMITS.idBytesMax,
     MAX_KIND_BYTES: JOB_LIMITS.kindBytesMax,
+    MAX_ATTEMPTS: JOB_LIMITS.attemptsMax,
     MAX_FAILED_ATTEMPTS: JOB_LIMITS.failedAttemptsMax,
   }),
   headers: luaConstants({
@@ -28,6 +29,8 @@ export const LUA_MODULES: LuaFiles = {
     TENANT: JOB_HEADER.tenant,
     SET: JOB_HEADER.set,
     MAX_WAITING: JOB_HEADER.maxWaiting,
+    CORRECTS: JOB_HEADER.corrects,
+    RETRY: JOB_HEADER.retry,
   }),
   limits: luaConstants({
     MAX_HISTORY_BYTES: JOB_LIMITS.historyBytesMax,

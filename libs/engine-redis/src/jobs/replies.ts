@@ -98,12 +98,17 @@ export function readJob(reader: ValueReader, channel: string, partition = 0): St
   const set = readOptional(reader, () => reader.text());
   const result = readOptional(reader, () => reader.string());
   const record = readOptional(reader, () => readRecord(reader, channel, partition));
+  const [retryAtMs, maxAttempts] = [reader.integer(), reader.integer()];
+  const stack = readOptional(reader, () => reader.text());
   return {
     ...job,
     ...(tenant && { tenant }),
     ...(set && { set }),
     ...(result && { result }),
     ...(record && { record }),
+    ...(retryAtMs > 0 && { retryAtMs }),
+    ...(maxAttempts > 0 && { maxAttempts }),
+    ...(stack && { stack }),
   };
 }
 

@@ -4,28 +4,32 @@ import {
   type JobWorker,
   type JobWorkerOptions,
   type QueueStats,
+  type StoredAdmin,
   type StoredJob,
   type StoredKeys,
   type StoredQueue,
   locateJob,
   mergeJobPages,
   partitionQuery,
+  sumJobCounts,
 } from '@trunkline/bus/engine';
 import {
+  type FinishedJobChange,
   JOB_STATES,
   type JobChange,
   type JobCleaning,
   type JobPurge,
   type JobQuery,
+  type JobScope,
   type JobSighting,
   type JobUpdates,
 } from '@trunkline/jobs';
 import { partitionOfKey } from '../partitioning.js';
-import { integerOf, sightingArguments } from './arguments.js';
+import { integerOf, scopeArguments, sightingArguments } from './arguments.js';
 import { JobLookups } from './job-lookups.js';
 import type { JobPartition } from './job-partition.js';
 import { JobWaits } from './job-waits.js';
-import { listJobs } from './listing.js';
+import { countJobs, listJobs } from './listing.js';
 import { QueueMonitor } from './queue-monitor.js';
 import type { QueuePartitions } from './queue-partitions.js';
 import { readJob, readList, readOptional, readRecord, readReport } from './replies.js';
@@ -54,6 +58,15 @@ export class RedisStoredQueue implements StoredQueue {
         return { anyMs: reader.integer(), normalMs: reader.integer() };
       });
     },
+  };
+  readonly admin: StoredAdmin = {
+    change: async (id, change, { ifFailedAt: at } = {}) => {
+      const partition = at === undefined ? await this.#partitionOf(id) : this.partitions.all[at.partition];
+      return partition !== undefined && (await this.#change(partition, id, change, at?.offset));
+    },
+    list: (query) => this.list(query),
+    counts: async (scope) => sumJobCounts(await Promise.all(this.partitions.all.map((each) => countJobs(each, scope)))),
+    clean: (cleaning) => this.clean(cleaning),
   };
   readonly #workers = new Set<RedisJobWorker>();
   readonly #monitor: QueueMonitor;
@@ -126,12 +139,7 @@ export class RedisStoredQueue implements StoredQueue {
   }
 
   async change(id: string, change: JobChange): Promise<boolean> {
-    const { all } = this.partitions;
-    const jobs = all.length > 1 ? await this.#lookupAll(id, false) : [undefined];
-    const partition = all[jobs.indexOf(latestOf(jobs))]!;
-    const isChanged = (await partition.requestDurably('change', [id, change])).integer() === 1;
-    if (isChanged) this.partitions.freed(partition, 1);
-    return isChanged;
+    return await this.#change(await this.#partitionOf(id), id, change);
   }
 
   purge(options: JobPurge): Promise<number> {
@@ -171,6 +179,19 @@ export class RedisStoredQueue implements StoredQueue {
     return this.#waits;
   }
 
+  async #partitionOf(id: string): Promise<JobPartition> {
+    const { all } = this.partitions;
+    const jobs = all.length > 1 ? await this.#lookupAll(id, false) : [undefined];
+    return all[jobs.indexOf(latestOf(jobs))]!;
+  }
+
+  async #change(partition: JobPartition, id: string, change: JobChange | FinishedJobChange, ifFailedAt?: number): Promise<boolean> {
+    const condition = ifFailedAt === undefined ? [] : [integerOf(ifFailedAt + 1)];
+    const isChanged = (await partition.requestDurably('change', [id, change, ...condition])).integer() === 1;
+    if (isChanged) this.partitions.freed(partition, 1);
+    return isChanged;
+  }
+
   /** A sender that does not know the store may have written a tracked job to any partition. */
   #lookupAll(id: string, withRecord: boolean): Promise<(StoredJob | undefined)[]> {
     const lookups = this.partitions.all.map((partition, at) => (this.#lookups[at] ??= new JobLookups(partition, at)));
@@ -196,8 +217,8 @@ function purgePartition(partition: JobPartition, { includesDelayed, tenant }: Jo
   return partition.removeInSteps('purge', [includesDelayed ? 1 : 0, tenant ?? 0]);
 }
 
-function cleanPartition(partition: JobPartition, { state, olderThanMs }: JobCleaning): Promise<number> {
-  return partition.removeInSteps('clean', [JOB_STATES.indexOf(state) + 1, integerOf(olderThanMs)]);
+function cleanPartition(partition: JobPartition, { state, olderThanMs, ...scope }: JobCleaning & JobScope): Promise<number> {
+  return partition.removeInSteps('clean', [JOB_STATES.indexOf(state) + 1, integerOf(olderThanMs), ...scopeArguments(scope)]);
 }
 
 /** Of the jobs that have one id in different partitions, the first unfinished one, or else the last to finish. */

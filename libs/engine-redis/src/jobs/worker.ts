@@ -73,10 +73,9 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
   async configure(): Promise<void> {
     const { retention } = this.options;
     if (retention === undefined) return;
-    const { keepFinishedMs, keepFinishedCount, failed } = retention;
-    const args = [keepFinishedMs, keepFinishedCount, ...(failed ? [failed.keepMs, failed.keepCount] : [])].map(
-      integerOf,
-    );
+    const { keepFinishedMs, keepFinishedCount, failed, keepsPayloads = false } = retention;
+    const limits = [keepFinishedMs, keepFinishedCount, ...(failed ? [failed.keepMs, failed.keepCount] : [])];
+    const args = [Number(keepsPayloads), ...limits.map(integerOf)];
     await Promise.all(this.queue.all.map((partition) => partition.request('configure', args)));
   }
 

@@ -1,6 +1,6 @@
 import { JOB_LIMITS } from '../limits.js';
 import type { Counters, JobTable } from '../table/job-table.js';
-import { type Details, FREE } from '../table/rows.js';
+import { Details, FREE } from '../table/rows.js';
 import { type EntryReader, type EntryWriter, InvalidJournal } from './entry-bytes.js';
 
 /*
@@ -51,7 +51,14 @@ export const COUNTER_NAMES = [
 ] as const satisfies readonly (keyof Counters)[];
 
 /** JSON, so a broker of an earlier version skips the fields that it does not know. */
-type Notes = Pick<Details, 'progress' | 'error' | 'failedAttempts' | 'expired'> & { minLeaseMs: number | undefined };
+interface Notes extends Pick<Details, 'progress' | 'error' | 'failedAttempts' | 'expired' | 'stack'> {
+  minLeaseMs: number | undefined;
+  maxAttempts: number | undefined;
+  /** The job has no details. Its image has empty ones, because only they can carry `maxAttempts`. */
+  isBare: true | undefined;
+}
+
+const NO_DETAILS = new Details();
 
 /** Writes everything but the offset. */
 export function writeImage(writer: EntryWriter, { rows, ids, kinds, tenants, sets }: JobTable, slot: number): void {
@@ -71,8 +78,9 @@ export function writeImage(writer: EntryWriter, { rows, ids, kinds, tenants, set
   else writer.bytes(id);
   const details = rows.details.get(slot);
   const owners = rows.tenant[slot] === 0 && rows.set[slot] === 0 ? 0 : PART.owners;
-  if (details === undefined) writer.number(owners);
-  else writeDetails(writer, details, owners);
+  const maxAttempts = rows.maxAttempts[slot] || undefined;
+  if (details === undefined && maxAttempts === undefined) writer.number(owners);
+  else writeDetails(writer, details ?? NO_DETAILS, owners, maxAttempts);
   if (owners === 0) return;
   writer.bytes(tenants.at(rows.tenant[slot]!).bytes);
   writer.bytes(sets.names.bytesOf(rows.set[slot]!));
@@ -102,15 +110,15 @@ export function readImage(reader: EntryReader, table: JobTable, slot: number): v
   const idLength = reader.number();
   if (idLength > 0) ids.load(slot, reader.entry, reader.skip(idLength), idLength);
   const parts = reader.number();
-  if ((parts & PART.details) !== 0) table.charge(readDetails(reader, parts, rows.detailsOf(slot), slot));
+  if ((parts & PART.details) !== 0) readDetails(reader, parts, table, slot);
   if ((parts & PART.owners) === 0) rows.setOwners(slot, 0, 0);
   else rows.setOwners(slot, table.tenants.acquire(reader.text()).number, table.sets.names.acquire(reader.text()));
 }
 
-function writeDetails(writer: EntryWriter, details: Details, owners: number): void {
-  const { lease, progress, error, failedAttempts, result, expired } = details;
+function writeDetails(writer: EntryWriter, details: Details, owners: number, maxAttempts: number | undefined): void {
+  const { lease, progress, error, failedAttempts, result, expired, stack } = details;
   const minLeaseMs = details.minLeaseMs || undefined;
-  const hasNotes = (progress ?? error ?? failedAttempts ?? expired ?? minLeaseMs) !== undefined;
+  const hasNotes = (progress ?? error ?? failedAttempts ?? expired ?? minLeaseMs ?? maxAttempts) !== undefined;
   const resultPart = result === undefined ? 0 : typeof result === 'number' ? PART.resultHandle : PART.resultBytes;
   const parts = (details.isRestarted ? PART.restarted : 0) | (lease ? PART.lease : 0) | (hasNotes ? PART.notes : 0);
   writer.number(PART.details | parts | resultPart | owners | (lease?.isPurged === true ? PART.purged : 0));
@@ -128,12 +136,17 @@ function writeDetails(writer: EntryWriter, details: Details, owners: number): vo
     writer.number(lease.claim);
     writer.number(lease.leaseMs);
   }
-  if (hasNotes) writer.text(JSON.stringify({ progress, error, failedAttempts, expired, minLeaseMs } satisfies Notes));
+  if (hasNotes) {
+    const isBare = details === NO_DETAILS || undefined;
+    const notes: Notes = { progress, error, failedAttempts, expired, minLeaseMs, stack, maxAttempts, isBare };
+    writer.text(JSON.stringify(notes));
+  }
   if (typeof result === 'number') writer.number(result);
   else if (result !== undefined) writer.bytes(result);
 }
 
-function readDetails(reader: EntryReader, parts: number, details: Details, slot: number): Details {
+function readDetails(reader: EntryReader, parts: number, table: JobTable, slot: number): void {
+  const details = table.rows.detailsOf(slot);
   details.isRestarted = (parts & PART.restarted) !== 0;
   details.starts = reader.number();
   details.retries = reader.number();
@@ -149,6 +162,9 @@ function readDetails(reader: EntryReader, parts: number, details: Details, slot:
   }
   if ((parts & PART.notes) !== 0) {
     const notes = readNotes(reader);
+    if (notes.maxAttempts !== undefined) table.rows.maxAttempts[slot] = notes.maxAttempts;
+    if (notes.isBare === true) return table.dropDetails(slot);
+    details.stack = notes.stack;
     ({ progress: details.progress, error: details.error, failedAttempts: details.failedAttempts } = notes);
     details.minLeaseMs = notes.minLeaseMs ?? 0;
     // JSON has `null` for a lease without a limit.
@@ -156,7 +172,7 @@ function readDetails(reader: EntryReader, parts: number, details: Details, slot:
   }
   if ((parts & PART.resultHandle) !== 0) details.result = reader.number();
   if ((parts & PART.resultBytes) !== 0) details.result = Uint8Array.from(reader.bytes());
-  return details;
+  table.charge(details);
 }
 
 function readNotes(reader: EntryReader): Notes {

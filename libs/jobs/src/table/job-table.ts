@@ -49,6 +49,12 @@ const EXPIRED_LEASE_BYTES = 200;
 const CHECKPOINT_BYTES = 100;
 
 /**
+ * The presence of this key in `failedRetention` stores `keepsPayloads`. A broker from before format version 11 keeps an
+ * unknown key, whereas it could not load a journal with a new type of item.
+ */
+const PAYLOADS_KEY = 'payloads';
+
+/**
  * The jobs of a queue and their indexes. Each state has one home:
  *
  * - `delayed`, `retrying` and postponed jobs are in `due`.
@@ -78,7 +84,7 @@ export class JobTable {
   readonly outputs: Outputs;
   /** By the offsets of their jobs. They are no part of an image, which is journaled at each change of its job. */
   readonly checkpoints: JournaledMap<number, string>;
-  /** Its only key is `''`. */
+  /** The limits of failed jobs have the key `''`. See also `PAYLOADS_KEY`. */
   readonly failedRetention: JournaledMap<string, NonNullable<JobRetention['failed']>>;
   /** The unfinished internal jobs. */
   internalCount = 0;
@@ -96,6 +102,14 @@ export class JobTable {
     this.outputs = new Outputs(this.changes);
     this.checkpoints = new JournaledMap(this.changes, (json) => CHECKPOINT_BYTES + 2 * json.length);
     this.failedRetention = new JournaledMap(this.changes);
+  }
+
+  get keepsPayloads(): boolean {
+    return this.failedRetention.get(PAYLOADS_KEY) !== undefined;
+  }
+
+  set keepsPayloads(keeps: boolean) {
+    if (keeps !== this.keepsPayloads) this.failedRetention.set(PAYLOADS_KEY, keeps ? { keepMs: 0, keepCount: 0 } : undefined);
   }
 
   get sizeBytes(): number {
@@ -197,9 +211,10 @@ export class JobTable {
 
   /** Must follow each change of a job's progress, errors or result. */
   charge(details: Details): void {
-    const { progress, error, failedAttempts, result } = details;
+    const { progress, error, failedAttempts, result, stack } = details;
     let bytes = 2 * (progress?.length ?? 0) + (typeof result === 'object' ? result.length : 0);
     if (error !== undefined) bytes += ERROR_BYTES + 2 * error.text.length;
+    if (typeof stack === 'string') bytes += 2 * stack.length;
     if (failedAttempts !== undefined)
       for (const each of failedAttempts) bytes += ERROR_BYTES + 2 * each.error.text.length;
     this.#chargedBytes += bytes - details.chargedBytes;

@@ -22,7 +22,7 @@ export const NONE = -1;
 
 const CAPACITY_MIN = 16;
 /** The width of all columns. */
-const SLOT_BYTES = 8 * 8 + 8 * 4 + 5;
+const SLOT_BYTES = 8 * 8 + 8 * 4 + 6;
 /** Unused pages of a large array take no memory, whereas the array that it replaces does until it is collected. */
 export const GROWTH_FACTOR = 4;
 
@@ -66,7 +66,9 @@ export class Details {
   error: JobError | undefined;
   failedAttempts: readonly FailedAttempt[] | undefined;
   result: Uint8Array | number | undefined;
-  /** The size of the four fields above, as last counted. */
+  /** The stack trace of `error`, or a handle of the host's. */
+  stack: string | number | undefined;
+  /** The size of the five fields above, as last counted. */
   chargedBytes = 0;
 }
 
@@ -105,6 +107,8 @@ export class Rows {
   isInKey = new Uint8Array(0);
   /** How often other priorities of its key have overtaken it since its last lease. Not journaled. */
   overtakes = new Uint8Array(0);
+  /** Its attempt limit, or 0 if that is unknown. */
+  maxAttempts = new Uint8Array(0);
   state = new Uint8Array(0);
   /** 0 for an internal job. */
   priority = new Uint8Array(0);
@@ -133,6 +137,7 @@ export class Rows {
     this.details.delete(slot);
     if (this.baseKey[slot] !== 0) this.baseKey[slot] = 0;
     if (this.overtakes[slot] !== 0) this.overtakes[slot] = 0;
+    if (this.maxAttempts[slot] !== 0) this.maxAttempts[slot] = 0;
     this.state[slot] = FREE;
     this.heapIndex[slot] = this.#free;
     this.#free = slot;
@@ -218,6 +223,7 @@ export class Rows {
     this.nextInKey = moved(this.nextInKey, Int32Array);
     this.isInKey = moved(this.isInKey, Uint8Array);
     this.overtakes = moved(this.overtakes, Uint8Array);
+    this.maxAttempts = moved(this.maxAttempts, Uint8Array);
     this.state = moved(this.state, Uint8Array);
     this.priority = moved(this.priority, Uint8Array);
     this.flags = moved(this.flags, Uint8Array);

@@ -43,6 +43,7 @@ export const JOB_SETTLEMENT_KINDS = [
   'repeat',
 ] as const;
 export const JOB_CHANGES = ['cancel', 'runNow', 'retry'] as const;
+export const FINISHED_JOB_CHANGES = ['retry', 'remove'] as const;
 export const JOB_ORDERS = ['id', 'oldest', 'newest'] as const;
 export const JOB_MOVE_STAGES = ['log', 'held', 'importing', 'stored'] as const;
 export const JOB_ADMISSIONS = ['added', 'taken', 'full', 'unknown'] as const;
@@ -62,6 +63,29 @@ const optionalNumber = optional(struct({ value: float64 }));
 const tenantLimits = { concurrency: optionalNumber, rate: optional(struct({ count: float64, perMs: float64 })) };
 /** With a `name`, only that one. Otherwise a page, and `value` says whether there are more. */
 const nameQuery = struct({ name: nullable(string), limit: int32, after: nullable(string) });
+
+const scope = { kind: nullable(string), tenant: optional(string), set: optional(string) };
+const page = {
+  ...scope,
+  prefix: optional(string),
+  limit: int32,
+  afterId: nullable(string),
+  afterOffset: float64,
+  withStacks: tagged(0, bool),
+};
+
+/**
+ * An earlier broker skips a tagged operation as a whole, and so changes nothing. The client can tell, because the result
+ * then lacks `isAdmin`.
+ */
+const adminOperations = {
+  /** Like `change`, with one of `FINISHED_JOB_CHANGES`. With `ifFailedAt`, only for a failed job at that offset. */
+  changeFinished: tagged(0, optional(struct({ attemptId: uuid, id: string, kind: int8, ifFailedAt: optionalNumber }))),
+  listStates: tagged(1, optional(struct({ order: int8, states: array(int8), ...page }))),
+  /** Returns `counts`. */
+  countScope: tagged(2, optional(struct(scope))),
+  cleanScope: tagged(3, optional(struct({ attemptId: uuid, state: int8, olderThanMs: float64, ...scope }))),
+};
 
 /** At most one is set. A call without an operation only checks that the partition belongs to the job store. */
 const operations = {
@@ -83,6 +107,7 @@ const operations = {
           keepFinishedMs: float64,
           keepFinishedCount: float64,
           failed: optional(struct({ keepMs: float64, keepCount: float64 })),
+          keepsPayloads: tagged(0, bool),
         }),
       ),
     }),
@@ -114,6 +139,9 @@ const operations = {
         /** For a release. */
         postpone: optional(struct({ delayMs: float64 })),
         repeat: optional(struct({ dueAtMs: float64 })),
+        // With an error. Empty or 0 if unknown.
+        stack: tagged(0, string),
+        maxAttempts: tagged(1, int32),
       }),
     ),
   ),
@@ -148,19 +176,7 @@ const operations = {
   /** Returns the record of the job at this offset. */
   read: optional(struct({ offset: float64 })),
   /** A state of -1 is any state. */
-  list: optional(
-    struct({
-      order: int8,
-      state: int8,
-      kind: nullable(string),
-      tenant: optional(string),
-      set: optional(string),
-      prefix: optional(string),
-      limit: int32,
-      afterId: nullable(string),
-      afterOffset: float64,
-    }),
-  ),
+  list: optional(struct({ order: int8, state: int8, ...page })),
   /** Also returns `keyTimes` for these keys, unless the broker is of an earlier release. */
   stats: optional(struct({ keys: tagged(0, array(bytes)) })),
   tenants: optional(nameQuery),
@@ -197,6 +213,7 @@ const operations = {
   /** `value` says whether the topic has moved because of this `attemptId`. */
   take: optional(struct({ attemptId: uuid, holder: string })),
   finish: optional(struct({})),
+  ...adminOperations,
 };
 
 const call = struct({ callId: int32, topic: string, partition: int32, ...operations });
@@ -249,6 +266,10 @@ const job = struct({
   error: nullable(jobError),
   failedAttempts: array(struct({ attempt: int32, startedAtMs: float64, failedAtMs: float64, error: jobError })),
   result: optional(bytes),
+  // Empty or 0 if absent.
+  stack: tagged(0, string),
+  maxAttempts: tagged(1, int32),
+  retryAtMs: tagged(2, float64),
 });
 
 // `counts` is by state.
@@ -296,6 +317,10 @@ const result = struct({
   sets: withDefault(array(set), []),
   outputs: withDefault(array(struct({ attempt: float64, value: bytes })), []),
   updates: optional(struct({ items: array(update), cursor: string, hasGap: bool })),
+  /** The call had one of `adminOperations`, and the broker has run it. */
+  isAdmin: tagged(0, bool),
+  /** By state. */
+  counts: tagged(1, array(float64)),
 });
 
 const response = struct({

@@ -21,6 +21,7 @@ local read_options = {}
 -- Returns the table for the options of the next record. All records share it.
 function admitting.empty_options()
   read_options.tenant, read_options.set, read_options.max_waiting, read_options.history = false, false, false, false
+  read_options.corrects = false
   return read_options
 end
 
@@ -31,6 +32,8 @@ function admitting.check_options(options, id, lane, key, redrives, fields)
     and string.sub(id, 1, #constants.INTERNAL_PREFIX) == constants.INTERNAL_PREFIX
   options.set, options.is_plain = set and set ~= '' and #set <= limits.MAX_SET_BYTES and set, false
   options.max_waiting = options.max_waiting and not redrives and indexing.decimal(options.max_waiting)
+  local has_past = id ~= '' and not redrives and not is_internal
+  options.corrects = options.corrects and has_past and indexing.decimal(options.corrects)
   if is_internal then
     options.tenant, options.history = false, false
     return records.INTERNAL_LANE, ''
@@ -39,18 +42,23 @@ function admitting.check_options(options, id, lane, key, redrives, fields)
     and options.tenant ~= ''
     and #options.tenant <= limits.MAX_TENANT_BYTES
     and options.tenant
-  local history = options.history and id ~= '' and not redrives and features.imports.parse_history(options.history)
+  local history = options.history
+    and has_past
+    and not options.corrects
+    and features.imports.parse_history(options.history)
   if history then history.value = fields[2] end
   if tenant and key ~= '' then
     key = 'K' .. string.sub(ordering.key_name(lane, struct.pack('>Hc0', #tenant, tenant) .. fields[4]), 2)
   end
-  options.tenant, options.history, options.is_plain = tenant, history, not (tenant or history or options.max_waiting)
+  options.tenant, options.history = tenant, history
+  options.is_plain = not (tenant or history or options.max_waiting or options.corrects)
   return lane, key
 end
 
 function admitting.set_options(job, options)
   if options.tenant then job.extra = extension.with(job.extra, 'tenant', options.tenant) end
   if options.set then job.extra = extension.with(job.extra, 'set', options.set) end
+  if options.corrects then job.corrected_seq = options.corrects + 1 end
   if options.history or options.max_waiting then
     job.history, job.max_waiting = options.history, options.max_waiting
   end
@@ -68,6 +76,7 @@ end
 local function is_taken(job, holder, policy)
   local is_internal = job.lane == records.INTERNAL_LANE
   if is_internal and features.sets.is_sealed(records.extra_of(job).set) then return true end
+  if job.corrected_seq then return not (holder and holder.seq == job.corrected_seq and holder.state == states.FAILED) end
   if not holder then return false end
   if job.history then return not features.imports.is_newer_import(job.history, holder) end
   if holder.state >= states.COMPLETED or policy == 'replace' then return false end
@@ -78,6 +87,7 @@ local function insert_with_id(job, holder)
   if holder and holder.state >= states.COMPLETED and records.extra_of(job).set then
     features.sets.superseded(holder, job)
   end
+  if job.corrected_seq then features.output.hand_over(holder, job) end
   if holder then transitions.supersede(holder, job) end
   if job.id ~= '' then transitions.index_id(job.id, job.seq) end
   if job.history then
@@ -94,7 +104,10 @@ function admitting.add(job, policy)
   local unfinished = holder and holder.state < states.COMPLETED and holder
   if is_taken(job, holder, policy) then return transitions.discard(job, 't') end
   if exceeds_max_waiting(job, unfinished) then return transitions.discard(job, 'f') end
-  local is_cancelled = set and job.lane ~= records.INTERNAL_LANE and features.sets.is_cancelled(set)
+  local is_cancelled = set
+    and job.lane ~= records.INTERNAL_LANE
+    and not job.corrected_seq
+    and features.sets.is_cancelled(set)
   -- An overdue job is cancelled before it becomes available.
   if is_cancelled and job.extra.due_at then job.state = states.DELAYED end
   -- A replacement must not end the set.

@@ -32,6 +32,14 @@ function output.remove(job)
   if records.extra_of(job).output then storage.write('UNLINK', output_key(job)) end
 end
 
+-- Gives the checkpoint and the output of a failed job to the one that corrects it. Watchers may still read the original.
+function output.hand_over(failed, job)
+  output.set_checkpoint(job, output.checkpoint_of(failed))
+  if not records.extra_of(failed).output then return end
+  storage.write('COPY', output_key(failed), output_key(job), 'REPLACE')
+  records.set_extra(job, 'output', failed.extra.output)
+end
+
 function output.count_of(job) return records.extra_of(job).output and job.extra.output.count or 0 end
 
 -- Appends the items that the job's lease has not stored yet. Returns false if they would exceed a limit.

@@ -22,10 +22,7 @@ local function run_timers(prefix)
       records.set_state(job, states.WAITING)
       transitions.enqueue(job)
     elseif job.state == states.RETRYING then
-      records.set_state(job, states.WAITING)
-      records.set_extra(job, 'error', nil)
-      job.turn = 0
-      ordering.offer(job)
+      transitions.end_backoff(job)
     elseif job.state == states.WAITING then
       records.set_extra(job, 'postponed_until', nil)
       ordering.offer(job)

@@ -20,6 +20,7 @@ local OPTION_NAMES = {
   [headers.SET] = 'set',
   [headers.MAX_WAITING] = 'max_waiting',
   [headers.HISTORY] = 'history',
+  [headers.CORRECTS] = 'corrects',
 }
 
 -- The jobs and spans that were read and not added yet, the fields that adding them reads, and by seq what a job does
@@ -31,6 +32,11 @@ local open_span, span_end, is_span_keyed
 local has_options = false
 
 local function decimal(value) return value and #value <= 15 and string.find(value, '^%d+$') and tonumber(value) end
+
+local function attempts_in(retry)
+  local attempts = decimal(string.match(retry, '^{"attempts":(%d+)[,}]')) or 0
+  return attempts >= 1 and attempts <= constants.MAX_ATTEMPTS and attempts
+end
 
 local function lane_of(priority, kind)
   if not priority and not kind then return DEFAULT_LANE end
@@ -59,7 +65,7 @@ end
 -- Reads the first `count` fields of an entry: value, key, then the headers.
 local function read_job(seq, time, fields, count)
   local id = ''
-  local if_exists, due_at, priority, kind, redrives, options
+  local if_exists, due_at, priority, kind, redrives, retry, options
   for at = 5, count - 1, 2 do
     local name = fields[at]
     if name == headers.ID then
@@ -74,6 +80,8 @@ local function read_job(seq, time, fields, count)
       kind = fields[at + 1]
     elseif name == headers.REDRIVES then
       redrives = true
+    elseif name == headers.RETRY then
+      retry = fields[at + 1]
     elseif OPTION_NAMES[name] then
       options = options or features.admitting.empty_options()
       options[OPTION_NAMES[name]] = fields[at + 1]
@@ -94,6 +102,7 @@ local function read_job(seq, time, fields, count)
   if has_options and span_end and (options and options.set or nil) ~= (span.extra and span.extra.set or nil) then
     span_end = nil
   end
+  local max_attempts = retry and id ~= '' and lane ~= records.INTERNAL_LANE and attempts_in(retry) or nil
   local bytes = #fields[2] + #(fields[4] or '')
   if key ~= '' then new_fields[#new_fields + 1] = key end
   if
@@ -104,6 +113,7 @@ local function read_job(seq, time, fields, count)
     and time == span.written_at
     and (id == '') == (span.id == '')
     and (key ~= '') == is_span_keyed
+    and max_attempts == (span.extra and span.extra.max_attempts or nil)
   then
     return extend_span(span, id, key, bytes)
   end
@@ -127,6 +137,10 @@ local function read_job(seq, time, fields, count)
       key = key,
       extra = due_at > 0 and { due_at = due_at },
     }, is_plain and seq + 1
+  if max_attempts then
+    open_span.extra = open_span.extra or {}
+    open_span.extra.max_attempts = max_attempts
+  end
   if options then features.admitting.set_options(open_span, options) end
   new_jobs[#new_jobs + 1], is_span_keyed = open_span, key ~= ''
 end

@@ -10,8 +10,22 @@ local function result_of(job)
   return extra.result or extra.has_large_result and storage.get_field(records.result_field(job))
 end
 
+-- The scripts of earlier releases replace an error and leave its stack trace, so that names its attempt.
+local function stack_of(job)
+  local extra = records.extra_of(job)
+  return extra.error and extra.stack and extra.stack[1] == job.started_at and extra.stack[2]
+end
+
+-- Whether a job or span has a kind, tenant and set. 0 stands for any.
+local function is_in_scope(job, kind, tenant, set)
+  local extra = records.extra_of(job)
+  return (kind == 0 or records.kind_of(job) == kind)
+    and (tenant == 0 or (extra.tenant or '') == tenant)
+    and (set == 0 or (extra.set or '') == set)
+end
+
 -- The form in which `readJob` reads a job. An absent value is 0.
-local function describe(job, with_result, with_record)
+local function describe(job, with_result, with_record, with_stack)
   local extra, seq, priority = records.extra_of(job), storage.text(job.seq), string.byte(job.lane)
   return {
     job.seq - 1,
@@ -31,6 +45,9 @@ local function describe(job, with_result, with_record)
     extra.set or 0,
     with_result and result_of(job) or 0,
     with_record and records.needs_record(job) and redis.call('XRANGE', storage.log_key, seq, seq)[1] or 0,
+    job.state == states.RETRYING and job.since or 0,
+    extra.max_attempts or 0,
+    with_stack and stack_of(job) or 0,
   }
 end
 
@@ -118,6 +135,7 @@ end
 
 return {
   result_of = result_of,
+  is_in_scope = is_in_scope,
   describe = describe,
   scan = scan,
   lane_heads = lane_heads,

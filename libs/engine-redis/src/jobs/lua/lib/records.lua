@@ -10,6 +10,7 @@
 --   key              the name of its key
 --   previous, next   its neighbours in its key
 --   extra            what most jobs lack, or false: due_at, attempt, failures, crashes, is_restarted, progress, error,
+--                    stack (the started_at of its attempt, and the trace), max_attempts, keeps_record,
 --                    failed_attempts, result or has_large_result, is_awaited, enqueued_at if that differs from
 --                    written_at, postponed_until for a waiting job that was released with a delay, and is_dropped for
 --                    a job that is kept only for its lease or its waiters. The files in ../features add more.
@@ -126,7 +127,9 @@ local function kind_of(job)
 end
 
 local function needs_record(job)
-  return job.state ~= states.COMPLETED and job.state ~= states.CANCELLED and not extra_of(job).is_dropped
+  local extra = extra_of(job)
+  if extra.is_dropped then return false end
+  return extra.keeps_record or job.state ~= states.COMPLETED and job.state ~= states.CANCELLED
 end
 
 local function count_job(job, sign)

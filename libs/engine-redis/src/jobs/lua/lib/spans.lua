@@ -4,7 +4,7 @@
 -- the job off.
 --
 -- Its `extra` has the lists `sizes`, `ids` (if tracked), `keys` (if any) and `results` (if any; false for none), the
--- name of their `set` (if any), and nothing else.
+-- `set`, `max_attempts` and `keeps_record` that they share (if any), and nothing else.
 local pending = require('lib.pending')
 local records = require('lib.records')
 local states = require('lib.states')
@@ -31,9 +31,10 @@ local function slice(span, from, to)
   elseif results and results[from] then
     extra = { result = results[from] }
   end
-  if span.extra.set then
+  local shared = span.extra
+  if shared.set or shared.max_attempts or shared.keeps_record then
     extra = extra or {}
-    extra.set = span.extra.set
+    extra.set, extra.max_attempts, extra.keeps_record = shared.set, shared.max_attempts, shared.keeps_record
   end
   return {
     seq = span.seq + skipped,

@@ -33,7 +33,7 @@ local function reset_attempts(job)
   if extra.expired then require('lib.expired_leases').clear(job) end
   extra.min_lease_ms = nil
   extra.attempt, extra.failures, extra.crashes, extra.is_restarted = nil, nil, nil, nil
-  extra.progress, extra.error, extra.failed_attempts = nil, nil, nil
+  extra.progress, extra.error, extra.stack, extra.failed_attempts = nil, nil, nil, nil
   job.starts, job.started_at, job.extra = 0, 0, extra
 end
 
@@ -41,6 +41,20 @@ end
 local function enqueue(job)
   job.order, job.turn = partition.next_turns(records.size_of(job)), 0
   if job.key ~= '' then ordering.join_key(job) end
+  ordering.offer(job)
+end
+
+local function clear_error(job)
+  if not job.extra then return end
+  records.set_extra(job, 'error', nil)
+  records.set_extra(job, 'stack', nil)
+end
+
+-- Makes a retrying job available. The caller removes its timer.
+local function end_backoff(job)
+  records.set_state(job, states.WAITING)
+  clear_error(job)
+  job.turn = 0
   ordering.offer(job)
 end
 
@@ -71,7 +85,7 @@ end
 
 -- Removes a finished job from all counts, lists and lookups.
 local function drop(job)
-  if job.state == states.FAILED then free_record(job) end
+  if records.needs_record(job) then free_record(job) end
   records.count_job(job, -1)
   local extra = records.extra_of(job)
   if job.id ~= '' then
@@ -142,8 +156,12 @@ local function finish(job, final_state)
     if was_first or before == states.RUNNING then ordering.open_key(job.key) end
   end
   if final_state ~= states.FAILED then
-    free_record(job)
-    records.set_extra(job, 'error', nil)
+    clear_error(job)
+    if state.extension and state.extension.keeps_payloads then
+      records.set_extra(job, 'keeps_record', true)
+    else
+      free_record(job)
+    end
   end
   if records.extra_of(job).is_awaited then
     pending.job_events[#pending.job_events + 1], pending.job_events[#pending.job_events + 2] = job.id, job.seq
@@ -191,6 +209,7 @@ return {
   set_timer = set_timer,
   reset_attempts = reset_attempts,
   enqueue = enqueue,
+  end_backoff = end_backoff,
   free_record = free_record,
   discard = discard,
   delete_if_unused = delete_if_unused,

@@ -1,5 +1,6 @@
 -- Changes a tracked job.
--- Arguments: id; `cancel`, `runNow` or `retry`. Result: 1, or 0 if the change does not apply to its state.
+-- Arguments: id; `cancel`, `runNow`, `retry` or `remove`; optionally a seq, at which the job must be and have failed.
+-- Result: 1, or 0 if the change does not apply.
 local features = require('lib.features')
 local pending = require('lib.pending')
 local records = require('lib.records')
@@ -34,12 +35,18 @@ local function restart(job)
 end
 
 return request.respond(function()
-  local job, change = spans.job_with_id(args[1]), args[2]
-  if not job then return 0 end
+  local job, change, failed_seq = spans.job_with_id(args[1]), args[2], args[3]
+  if not job or failed_seq and (job.seq ~= failed_seq or job.state ~= states.FAILED) then return 0 end
   if change == 'cancel' and job.state < states.COMPLETED then
     transitions.finish(job, states.CANCELLED)
   elseif change == 'runNow' and job.state == states.DELAYED and not records.extra_of(job).is_parked then
     run_now(job)
+  elseif change == 'runNow' and job.state == states.RETRYING then
+    pending.members[transitions.timer_member(job, job.since)] = false
+    job.since = now
+    transitions.end_backoff(job)
+  elseif change == 'remove' and job.state >= states.COMPLETED then
+    transitions.drop(job)
   elseif change == 'retry' and job.state == states.FAILED then
     restart(job)
   else

@@ -1,5 +1,6 @@
 -- Removes the finished jobs of one state, as far as one step reaches.
--- Arguments: the state, their least age in ms, the first seq, the time of the first step or 0.
+-- Arguments: the state; their least age in ms; the kind, tenant and set, each 0 for all; the first seq; the time of the
+-- first step or 0.
 -- Result: { the number of removed jobs, the seq to continue from or 0, the time of the first step }.
 local reading = require('lib.reading')
 local records = require('lib.records')
@@ -7,14 +8,15 @@ local request = require('lib.request')
 local spans = require('lib.spans')
 local transitions = require('lib.transitions')
 
-local args = request.args
 local now = require('lib.storage').now
 
+local job_state, age_ms, kind, tenant, set, first, started_at = unpack(request.args)
+
 return request.respond(function()
-  local count, time = 0, args[4] > 0 and args[4] or now
-  local from = reading.scan({ args[1] }, args[3], false, function(seq)
+  local count, time = 0, started_at > 0 and started_at or now
+  local from = reading.scan({ job_state }, first, false, function(seq)
     local job = spans.find_stored(seq)
-    if job.since + args[2] > time then return false end
+    if job.since + age_ms > time or not reading.is_in_scope(job, kind, tenant, set) then return false end
     count = count + records.size_of(job)
     transitions.drop(job)
   end)

@@ -1,36 +1,33 @@
 -- Lists jobs, as far as one step reaches.
--- Arguments: `id`, `oldest` or `newest`; the state, kind, tenant and set, each 0 for all; the start of the ids; the limit;
--- where to continue. That is the previous id ('' at first) for the order `id`, and otherwise the first seq.
+-- Arguments: `id`, `oldest` or `newest`; the states, one byte each; the kind, tenant and set, each 0 for all; the start of
+-- the ids; 1 to include stack traces; the limit; where to continue. That is the previous id ('' at first) for the order
+-- `id`, and otherwise the first seq.
 -- Result: { the jobs, where to continue or 0 }.
 local constants = require('constants')
 local reading = require('lib.reading')
-local records = require('lib.records')
 local request = require('lib.request')
 local spans = require('lib.spans')
 local storage = require('lib.storage')
 
 local args = request.args
 
-local order, wanted_state, kind, tenant, set, prefix, limit, from = unpack(args)
-local found = {}
+local order, state_bytes, kind, tenant, set, prefix, with_stacks, limit, from = unpack(args)
+local job_states, is_wanted, found = { string.byte(state_bytes, 1, -1) }, {}, {}
+for _, job_state in ipairs(job_states) do
+  is_wanted[job_state] = true
+end
 
 -- Returns true when the list is full.
 local function collect(seq)
   local job = spans.find_stored(seq)
-  local extra = records.extra_of(job)
-  if
-    (wanted_state == 0 or job.state == wanted_state)
-    and (kind == 0 or records.kind_of(job) == kind)
-    and (tenant == 0 or (extra.tenant or '') == tenant)
-    and (set == 0 or (extra.set or '') == set)
-  then
-    found[#found + 1] = reading.describe(spans.view_job(seq))
+  if is_wanted[job.state] and reading.is_in_scope(job, kind, tenant, set) then
+    found[#found + 1] = reading.describe(spans.view_job(seq), false, false, with_stacks == 1)
   end
   return #found == limit
 end
 
 local function scan_ids()
-  local count = wanted_state == 0 and kind == 0 and tenant == 0 and set == 0 and math.min(limit, storage.STEP_JOBS)
+  local count = #job_states == 7 and kind == 0 and tenant == 0 and set == 0 and math.min(limit, storage.STEP_JOBS)
     or storage.STEP_JOBS
   local first, after =
     from == '' and '[n' .. prefix or '(n' .. from, prefix == '' and constants.INTERNAL_PREFIX or prefix .. '\255'
@@ -45,6 +42,5 @@ local function scan_ids()
 end
 
 return request.respond(function()
-  local job_states = wanted_state > 0 and { wanted_state } or { 1, 2, 3, 4, 5, 6, 7 }
   return { found, order == 'id' and scan_ids() or reading.scan(job_states, from, order == 'newest', collect) }
 end)

@@ -13,7 +13,7 @@ return request.respond(function()
   for at = 1, #args / 2 do
     local seq, with_record = spans.seq_with_id(args[2 * at - 1]), args[2 * at] == 1
     local job = seq and spans.view_job(seq)
-    result[at] = job and reading.describe(job, true, with_record) or 0
+    result[at] = job and reading.describe(job, true, with_record, true) or 0
     if job then bytes = bytes + #(reading.result_of(job) or '') + (with_record and job.bytes or 0) end
     if bytes >= storage.STEP_BYTES then break end
   end

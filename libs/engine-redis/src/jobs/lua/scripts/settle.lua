@@ -1,7 +1,8 @@
 -- Ends leases in order. It revives an expired one first, and skips those that have ended.
 -- Arguments: for each settlement its token, its kind and its values:
---   1 complete; 2 complete, result; 3 fail, code, text; 4 release, 1 if it has started, delay ms; 5 expire;
---   6 retry, delay ms, attempt, failure count and first time ('' if none), code and text (0 if none); 7 repeat, due time.
+--   1 complete; 2 complete, result; 3 fail, error; 4 release, 1 if it has started, delay ms; 5 expire;
+--   6 retry, delay ms, attempt, failure count and first time ('' if none), error; 7 repeat, due time.
+-- An error is its code, text, stack trace and attempt limit, each 0 if there is none.
 -- Result: 1.
 local constants = require('constants')
 local features = require('lib.features')
@@ -20,21 +21,28 @@ local args = request.args
 local now = storage.now
 
 local COMPLETE, COMPLETE_WITH_RESULT, RELEASE, EXPIRE = 1, 2, 4, 5
-local VALUE_COUNTS = { 0, 1, 2, 2, 0, 6, 1 }
+local VALUE_COUNTS = { 0, 1, 4, 2, 0, 8, 1 }
 
 local function complete(job, result)
   if result and job.id ~= '' then transitions.set_result(job, result) end
   transitions.finish(job, states.COMPLETED)
 end
 
-local function fail(job, code, message)
+local function set_details(job, stack, max_attempts)
+  records.set_extra(job, 'stack', stack ~= 0 and { job.started_at, stack } or nil)
+  if max_attempts > 0 then records.set_extra(job, 'max_attempts', max_attempts) end
+end
+
+local function fail(job, code, message, stack, max_attempts)
+  set_details(job, stack, max_attempts)
   records.set_extra(job, 'error', { code, message })
   transitions.finish(job, states.FAILED)
 end
 
-local function retry(job, delay_ms, attempt, failure_count, first_failure_at, code, message)
+local function retry(job, delay_ms, attempt, failure_count, first_failure_at, code, message, stack, max_attempts)
   local failure = job.id ~= '' and code ~= 0 and { code, message } or nil
   if failure then
+    set_details(job, stack, max_attempts)
     local attempts = records.extra_of(job).failed_attempts or {}
     attempts[#attempts + 1] = { job.starts, job.started_at, now, failure }
     if #attempts > constants.MAX_FAILED_ATTEMPTS then table.remove(attempts, 1) end

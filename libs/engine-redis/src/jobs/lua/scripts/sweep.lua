@@ -37,12 +37,17 @@ local function delete_between(from, to)
   end)
 end
 
+-- The states in which a job may need its record.
+local function states_with_records()
+  local job_states = { 0, states.DELAYED, states.WAITING, states.RUNNING, states.RETRYING, states.FAILED }
+  if not state.extension or state.extension.keeps_payloads == nil then return job_states end
+  return { states.COMPLETED, states.CANCELLED, unpack(job_states) }
+end
+
 return request.respond(function()
   local first = stream.first_from(storage.log_key, '0')
   if not first then return 0 end
-  local acknowledged, needed =
-    acknowledged_seq(),
-    reading.lowest_seq({ 0, states.DELAYED, states.WAITING, states.RUNNING, states.RETRYING, states.FAILED })
+  local acknowledged, needed = acknowledged_seq(), reading.lowest_seq(states_with_records())
   if needed == storage.NEVER and acknowledged == partition.last_seq and redis.call('EXISTS', storage.due_key) == 0 then
     if redis.call('PTTL', storage.log_key) < 0 then
       storage.write('PEXPIRE', storage.log_key, storage.text(retention_ms))
