@@ -133,11 +133,11 @@ export class Bus implements BusApi {
    * @example
    * const report = await bus.job(Reports, id).result({ timeoutMs: 60_000 });
    */
-  job<Result, T = unknown, Output = unknown>(
-    queue: TrackedQueue<T, never, Result, never, Output>,
+  job<Result, T = unknown, Output = unknown, In = never>(
+    queue: TrackedQueue<T, In, Result, never, Output>,
     id: string,
-  ): JobHandle<Result, T, Output> {
-    return this.#assembly.jobs.job(queue, id) as JobHandle<Result, T, Output>;
+  ): JobHandle<Result, T, Output, In> {
+    return this.#assembly.jobs.job(queue, id) as JobHandle<Result, T, Output, In>;
   }
 
   /** Counts, lists and purges the jobs of a queue. Throws `MISUSE` for an untracked queue or a kind. */

@@ -110,7 +110,7 @@ export { ProgressCursor } from './engine-kit/dispatch/progress-cursor.js';
 export type { PartitionLog, StoredMessages } from './engine-kit/dispatch/types.js';
 export type { GroupMove, PositionTarget } from './core/port/positions.js';
 export { type InboxPartitionOptions, InboxPartition } from './engine-kit/inbox-partition.js';
-export { locateJob, mergeJobPages, partitionQuery, positionedJob } from './engine-kit/job-positions.js';
+export { locateJob, mergeJobPages, partitionQuery, positionedJob, sumJobCounts } from './engine-kit/job-positions.js';
 export { KeylessRotation } from './engine-kit/keyless-rotation.js';
 export { OutageLog } from './engine-kit/outage-log.js';
 export { PublishCall } from './engine-kit/publish-call.js';
@@ -131,6 +131,9 @@ export type { JournalEntry } from './core/journal-entry.js';
 export { BEST_EFFORT_CLOSE_MS, type SharedChannels, sharedChannels } from './core/shared-channels.js';
 export { FlowIds } from './telemetry/flow-ids.js';
 export type * from './core/job-store.js';
+export { MissingJobAdmin, adminOf } from './core/job-admin.js';
+export { retryWithValue } from './server-store/corrected-job.js';
+export { listJobsFrom } from './server-store/job-list.js';
 export type * from './core/queue-moves.js';
 export {
   INTERNAL_ID_PREFIX,
@@ -142,6 +145,7 @@ export {
 } from '@trunkline/jobs';
 export type {
   FailedAttempt,
+  FinishedJobChange,
   JobChange,
   JobDemand,
   JobHistory,
@@ -150,7 +154,9 @@ export type {
   JobQuery,
   JobRenewal,
   JobRetention,
+  JobScope,
   JobSettlement,
   JobStats,
+  MultiStateQuery,
 } from '@trunkline/jobs';
 export { checkKindName, isJobKind, kindInHeaders, kindNameOf, kindsOf, withoutKind } from './core/job-kinds.js';

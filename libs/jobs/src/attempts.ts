@@ -47,7 +47,11 @@ export function recordRetry(
 }
 
 /** Call it once the job has the error that the details belong to. */
-export function recordFailureDetails(table: JobTable, slot: number, { stack, maxAttempts }: FailureDetails<string | number>): void {
+export function recordFailureDetails(
+  table: JobTable,
+  slot: number,
+  { stack, maxAttempts }: FailureDetails<string | number>,
+): void {
   const details = table.rows.detailsOf(slot);
   if (details.error === undefined || table.rows.idAt[slot] === 0) return;
   if (maxAttempts) table.rows.maxAttempts[slot] = Math.min(maxAttempts, JOB_LIMITS.attemptsMax);

@@ -8,7 +8,7 @@ export * from './job-states.js';
 export { InvalidJournal } from './journal/entry-bytes.js';
 export type { Emission } from './lease-writes.js';
 export { DEFAULT_JOB_RETENTION, INTERNAL_ID_PREFIX, JOB_LIMITS } from './limits.js';
-export type { MachineJob, MachinePage } from './queries.js';
+export { type MachineJob, type MachinePage, statesOf } from './queries.js';
 export type * from './set-types.js';
 export type { NamePage } from './table/name-order.js';
 export type { NewOutput } from './table/outputs.js';

@@ -55,7 +55,8 @@ export function jobOptionsOf(headers: { get(name: string): Uint8Array | null | u
     dueAtMs: decimal(headers.get(JOB_HEADER.dueAt)),
     priority: priority >= 1 && priority <= JOB_LIMITS.priorityLevels ? priority : undefined,
     kind: kind && fromUtf8(kind),
-    history: history && corrects === undefined && !headers.get(JOB_HEADER.redrives) ? parseJobHistory(history) : undefined,
+    history:
+      history && corrects === undefined && !headers.get(JOB_HEADER.redrives) ? parseJobHistory(history) : undefined,
   };
 }
 

@@ -1,7 +1,16 @@
 import { utf8 } from '@trunkline/kernel';
 import { kindNumbers } from './claim.js';
 import { JOB_LIMITS } from './limits.js';
-import { type MachineJob, type MachinePage, countJobs, describeJob, isVisible, keyTimes, listJobs, statsOf } from './queries.js';
+import {
+  type MachineJob,
+  type MachinePage,
+  countJobs,
+  describeJob,
+  isVisible,
+  keyTimes,
+  listJobs,
+  statsOf,
+} from './queries.js';
 import type { JobSetInfo } from './set-types.js';
 import type { JobTable } from './table/job-table.js';
 import type { NamePage } from './table/name-order.js';

@@ -126,8 +126,7 @@ export function listJobs(table: JobTable, query: MultiStateQuery): MachinePage {
     // Newer jobs tend to have higher slots, and most rows are rejected sooner if the best come first.
     const slot = query.order === 'newest' ? rows.end - 1 - index : index;
     if (rows.state[slot] === FREE || !isListed[reportedState(rows.state[slot]!)]) continue;
-    if (!isInScope(slot) || rows.isInternal(slot) !== isInternal || !isAfterCursor(slot))
-      continue;
+    if (!isInScope(slot) || rows.isInternal(slot) !== isInternal || !isAfterCursor(slot)) continue;
     if ((bound !== NONE && compare(slot, bound) > 0) || slots.push(slot) < 2 * wanted) continue;
     slots = slots.sort(compare).slice(0, wanted);
     bound = slots.at(-1)!;

@@ -33,12 +33,18 @@ export function applyRetention(transitions: Transitions, nowMs: number): void {
   }
 }
 
-export function cleanJobs(transitions: Transitions, cleaning: JobCleaning & JobScope, nowMs: number, countMax: number): number {
+export function cleanJobs(
+  transitions: Transitions,
+  cleaning: JobCleaning & JobScope,
+  nowMs: number,
+  countMax: number,
+): number {
   const { rows } = transitions.table;
   const state = JOB_STATES.indexOf(cleaning.state);
   const isOld = (slot: number): boolean => rows.detailsOf(slot).finishedAtMs + cleaning.olderThanMs <= nowMs;
   const isInScope = scopeTest(transitions.table, cleaning);
-  const matches = (slot: number): boolean => rows.state[slot] === state && rows.idAt[slot] !== 0 && isInScope(slot) && isOld(slot);
+  const matches = (slot: number): boolean =>
+    rows.state[slot] === state && rows.idAt[slot] !== 0 && isInScope(slot) && isOld(slot);
   const slots = isFinished(state) ? rows.select(matches, countMax) : [];
   for (const slot of slots) transitions.forget(slot);
   return slots.length;

@@ -18,6 +18,7 @@ export function requireJobRights(call: DecodedJobCall, access: Access | undefine
     call.adopt ??
     call.purge ??
     call.clean ??
+    call.cleanScope ??
     call.changeTenant ??
     call.tenantDefaults ??
     call.disown ??
@@ -29,11 +30,21 @@ export function requireJobRights(call: DecodedJobCall, access: Access | undefine
     access.enforce('Read', 'Group', `${topic}.workers`);
     access.enforce('Read', 'Topic', topic);
     if (call.hold ?? call.take) requireMoveRight(topic, access);
-  } else if (call.change ?? call.cancelSet) {
+  } else if (call.change ?? call.changeFinished ?? call.cancelSet) {
     access.enforce('Write', 'Topic', topic); // A sender can already discard a job, by replacing it.
   } else if (call.read !== null || lookup?.withRecord === true || (call.stats?.keys.length ?? 0) > 0) {
     access.enforce('Read', 'Topic', topic);
-  } else if (lookup ?? call.list ?? call.watchJob ?? call.updates ?? call.admissions ?? call.tenants ?? call.sets) {
+  } else if (
+    lookup ??
+    call.list ??
+    call.listStates ??
+    call.countScope ??
+    call.watchJob ??
+    call.updates ??
+    call.admissions ??
+    call.tenants ??
+    call.sets
+  ) {
     if (!access.allows('Write', 'Topic', topic)) access.enforce('Read', 'Topic', topic);
   } else access.enforce('Describe', 'Topic', topic);
 }

@@ -1,4 +1,11 @@
-import { JOB_STATES, type JobScope, type JobSetInfo, type JobSettlement, type JobUpdates, type TenantInfo } from '@trunkline/jobs';
+import {
+  JOB_STATES,
+  type JobScope,
+  type JobSetInfo,
+  type JobSettlement,
+  type JobUpdates,
+  type TenantInfo,
+} from '@trunkline/jobs';
 import { type Crc32c, utf8 } from '@trunkline/kernel';
 import {
   type DecodedJobCall,
@@ -108,7 +115,16 @@ export function settlementOf(body: NonNullable<DecodedJobCall['settle']>[number]
       return { token, kind, error: error!, stack, maxAttempts };
     case 'retry': {
       const { delayMs, attempt, failures } = retry!;
-      return { token, kind, delayMs, attempt, failures: failures ?? undefined, error: error ?? undefined, stack, maxAttempts };
+      return {
+        token,
+        kind,
+        delayMs,
+        attempt,
+        failures: failures ?? undefined,
+        error: error ?? undefined,
+        stack,
+        maxAttempts,
+      };
     }
     case 'release':
     case 'releaseStarted':

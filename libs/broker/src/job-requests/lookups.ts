@@ -9,7 +9,11 @@ import { withinBudget } from './within-budget.js';
 
 type Body<Name extends keyof DecodedJobCall> = NonNullable<DecodedJobCall[Name]>;
 
-export async function lookUp(call: JobCall, queue: ServedQueue, { id, withRecord }: Body<'lookup'>): Promise<CallResult> {
+export async function lookUp(
+  call: JobCall,
+  queue: ServedQueue,
+  { id, withRecord }: Body<'lookup'>,
+): Promise<CallResult> {
   const find = (): HostedJob | undefined | Promise<HostedJob | undefined> => queue.jobs.run((jobs) => jobs.lookup(id));
   if (!withRecord) {
     const job = await find();
@@ -40,7 +44,9 @@ export function listJobs(call: JobCall, queue: ServedQueue, body: Body<'list' | 
   const after = order === 'id' ? (body.afterId ?? undefined) : body.afterOffset < 0 ? undefined : body.afterOffset;
   const query: MultiStateQuery = {
     order,
-    ...('states' in body ? { states: body.states.map((code) => JOB_STATES[code]!) } : { state: JOB_STATES[body.state] }),
+    ...('states' in body
+      ? { states: body.states.map((code) => JOB_STATES[code]!) }
+      : { state: JOB_STATES[body.state] }),
     ...scopeOf(body),
     prefix: body.prefix ?? undefined,
     limit: body.limit,

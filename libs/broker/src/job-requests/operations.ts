@@ -51,10 +51,7 @@ async function dispatch(call: JobCall, queue: ServedQueue): Promise<CallResult> 
 }
 
 /** Starts a change of any number of jobs, if the call is one. */
-function changeInSlices(
-  { body }: JobCall,
-  queue: ServedQueue,
-): Promise<number> | undefined {
+function changeInSlices({ body }: JobCall, queue: ServedQueue): Promise<number> | undefined {
   const { purge, cleanScope, cancelSet } = body;
   const clean = body.clean ?? cleanScope;
   if (purge !== null) {
@@ -128,7 +125,9 @@ function queueOperationOf(call: JobCall, queue: ServedQueue): Operation | undefi
     const { attemptId, id, kind, ifFailedAt } = changeFinished;
     return (jobs, now) => ({
       value: queue.once(attemptId, () =>
-        jobs.lookup(id) === undefined ? -1 : Number(jobs.change(id, FINISHED_JOB_CHANGES[kind]!, now, ifFailedAt?.value)),
+        jobs.lookup(id) === undefined
+          ? -1
+          : Number(jobs.change(id, FINISHED_JOB_CHANGES[kind]!, now, ifFailedAt?.value)),
       ),
     });
   }

@@ -98,7 +98,9 @@ export class JobIndexer {
   #add(cursor: RecordCursor, now: Now): void {
     const { bytes, headersAt, offset, timestampMs, key } = cursor;
     const headers = bytes[headersAt] === 0 ? NO_HEADERS : new NamedHeaders(bytes, headersAt, cursor.end);
-    const { id, replaces, follows, maxWaiting, tenant, set, dueAtMs, priority, kind, history } = jobOptionsOf(headers);
+    const options = jobOptionsOf(headers);
+    const { id, replaces, follows, corrects, maxAttempts, maxWaiting, tenant, set, dueAtMs, priority, kind, history } =
+      options;
     const result = history?.state === 'completed' && cursor.valueBytes > 0 ? offset : undefined;
     const size = Math.max(0, cursor.keyBytes) + Math.max(0, cursor.valueBytes);
     const enqueuedAtMs = timestampMs < 0 ? now.wallMs : timestampMs;
@@ -110,6 +112,8 @@ export class JobIndexer {
       id,
       replaces,
       follows,
+      corrects,
+      maxAttempts,
       maxWaiting,
       tenant,
       set,

@@ -44,6 +44,7 @@ function settingsOf(contract: Contract): AnnouncedSettings {
     keepFinishedCount: contract.keepFinishedCount,
     keepFailedMs: contract.keepFailedMs,
     keepFailedCount: contract.keepFailedCount,
+    keepPayloads: contract.keepPayloads,
   };
   const jobs = {
     tracked: isTracked(contract),

@@ -269,7 +269,8 @@ export class DeliveryPipeline {
     const delayMs = requestedDelayMs ?? breakerDelayMs ?? this.#retries.delayMs(retry, attempts, reason);
     consumer.failureLog.retrying(message, reason, delayMs);
     this.#deps.observer?.retried(this.#options.by, delivery, reason, delayMs);
-    if (this.#options.tracker !== undefined) await this.#options.tracker.retrying(delivery, reason);
+    if (this.#options.tracker !== undefined)
+      await this.#options.tracker.retrying(delivery, reason, retry.attempts, delayMs);
     throw new RedeliverAfter(delayMs, { cause: reason, failures, ...(isOutage && { localState: IN_OUTAGE }) });
   }
 
@@ -279,7 +280,7 @@ export class DeliveryPipeline {
     try {
       if (!isWritten) await this.#options.deadLetters.write(delivery, failure);
       isWritten = true;
-      await this.#options.tracker?.failed(delivery, failure.reason);
+      await this.#options.tracker?.failed(delivery, failure.reason, this.#retries.policyOf(delivery).attempts);
       consumer.blockers.clear(position);
     } catch (reason) {
       const localState: RedeliveryState = { failure, isWritten };

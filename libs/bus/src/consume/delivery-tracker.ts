@@ -22,8 +22,8 @@ export interface DeliveryTracker {
   /** Whether the store confirms that this process still has the job. Never rejects. */
   holds?(delivery: Delivery): Promise<boolean>;
   /** Never rejects. */
-  retrying(delivery: Delivery, reason: unknown): Promise<void>;
+  retrying(delivery: Delivery, reason: unknown, maxAttempts: number, delayMs: number): Promise<void>;
   expired(delivery: Delivery): Promise<void>;
   /** Called after the dead letter is written. */
-  failed(delivery: Delivery, reason: unknown): Promise<void>;
+  failed(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void>;
 }

@@ -166,6 +166,8 @@ export interface TrackedQueueOptions<
   readonly keepFailedMs?: number;
   /** See `keepFailedMs`. Default: 10,000. */
   readonly keepFailedCount?: number;
+  /** Completed and cancelled jobs keep their payloads for as long as they are kept. The workers' value applies. Default: false. */
+  readonly keepPayloads?: boolean;
 }
 
 /** A queue defined with `tracked: true`. */
@@ -185,6 +187,7 @@ export interface TrackedQueue<
   /** Both are present if failed jobs have limits of their own. */
   readonly keepFailedMs?: number;
   readonly keepFailedCount?: number;
+  readonly keepPayloads?: true;
 }
 
 export interface CallOptions<Request, Reply, RequestIn, ReplyIn> extends ChannelOptions {

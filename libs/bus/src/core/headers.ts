@@ -36,7 +36,7 @@ export const HEADER = {
   /** Distinguishes the tracked jobs that have had one id. */
   jobRun: 'tl-job-run',
   /** The `retry` option of a job, as JSON. */
-  jobRetry: 'tl-retry',
+  jobRetry: JOB_HEADER.retry,
   /** For a delayed message: its due time, its destination, when it leaves its tier, and how late it may be. */
   notBefore: 'tl-not-before',
   delayFor: 'tl-delay-for',
@@ -169,6 +169,7 @@ const UNCOUNTED_HEADERS = [
   JOB_HEADER.set,
   JOB_HEADER.maxWaiting,
   JOB_HEADER.history,
+  JOB_HEADER.corrects,
 ];
 
 /** Describes how the headers of a received message exceed the limits. Undefined if they do not. */

@@ -20,6 +20,6 @@ export function wrongType(subject: string, expected: string, value: unknown): Tr
 export function checkOptionNames(subject: string, options: object, known: readonly string[]): void {
   const [unknown] = Object.entries(options).find(([name, value]) => value !== undefined && !known.includes(name)) ?? [];
   if (unknown === undefined) return;
-  const names = `${known.slice(0, -1).join(', ')} or ${known.at(-1)}`;
+  const names = known.length === 1 ? known[0] : `${known.slice(0, -1).join(', ')} or ${known.at(-1)}`;
   throw new TrunklineError('MISUSE', `${subject} has no option ${JSON.stringify(unknown)}; use ${names}`);
 }

@@ -17,6 +17,7 @@ const TRACKING_OPTIONS = [
   'keepFinishedCount',
   'keepFailedMs',
   'keepFailedCount',
+  'keepPayloads',
 ] as const;
 
 type TrackingOptions = { readonly [Name in 'tracked' | (typeof TRACKING_OPTIONS)[number]]?: unknown };
@@ -34,7 +35,10 @@ export function trackingOptions(name: string, given: object): object {
   const codecs = { ...codecOption(name, 'result', options), ...codecOption(name, 'output', options) };
   checkInteger(`queue ${name}: keepFinishedMs`, keepFinishedMs, KEEP_MS_MAX, 0);
   checkInteger(`queue ${name}: keepFinishedCount`, keepFinishedCount, KEEP_COUNT_MAX, 0);
-  return { tracked, keepFinishedMs, keepFinishedCount, ...failedRetention(name, options), ...codecs };
+  const { keepPayloads = false } = options;
+  if (typeof keepPayloads !== 'boolean') throw wrongType(`queue ${name}: keepPayloads`, 'true or false', keepPayloads);
+  const kept = { keepFinishedMs, keepFinishedCount, ...(keepPayloads && { keepPayloads }) };
+  return { tracked, ...kept, ...failedRetention(name, options), ...codecs };
 }
 
 function codecOption(name: string, option: 'result' | 'output', { [option]: codec }: TrackingOptions): object {

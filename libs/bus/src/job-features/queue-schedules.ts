@@ -17,7 +17,7 @@ import type { PreparedMessages } from '../send/prepared.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { SCHEDULE_PREFIX, carriedJob } from '../server-store/internal-record.js';
 import { ScheduleRecords, internalScheduleId, scheduleName } from '../server-store/schedule-records.js';
-import { payloadOf } from '../server-store/stored-job.js';
+import { payloadOf } from '../queues/job-payload.js';
 import { storedRecurrence } from '../server-store/stored-recurrence.js';
 import { type UseQueue, nameQuery } from './feature-access.js';
 import { checkedSchedule, storedOptions } from './schedule-options.js';

@@ -29,8 +29,8 @@ export interface PayloadScanDependencies extends Pick<BusContext, 'engine' | 'cl
 type Records = AsyncGenerator<JobRecord, void, undefined>;
 
 /**
- * The keys of the large payloads that a queue's unfinished jobs, failed jobs and dead letters refer to. It may include
- * those of finished jobs. It throws rather than end early.
+ * The keys of the large payloads that a queue's unfinished jobs, failed jobs, kept payloads and dead letters refer to.
+ * It may include those of finished jobs. It throws rather than end early.
  */
 export async function* payloadKeysInUse(
   deps: PayloadScanDependencies,
@@ -48,6 +48,7 @@ export async function* payloadKeysInUse(
 async function* recordsInUse(deps: PayloadScanDependencies, queue: AnyQueue, signal: AbortSignal): Records {
   const { engine, stores, delays, shared, logStore } = deps;
   const group = groupName(queue, WORKERS);
+  const keepsAll = isTracked(queue) && queue.keepPayloads === true;
   const store = await stores.find(queue.name, queue);
   // The other logs may have jobs too: a sender's contract can have priorities, and a move leaves jobs behind.
   const high = highChannel(queue.name);
@@ -60,28 +61,28 @@ async function* recordsInUse(deps: PayloadScanDependencies, queue: AnyQueue, sig
     for (const log of logs) yield* read(log, forwarderSubscription(log).mode.group);
   }
   yield* read(high, group);
-  yield* store === undefined ? read(queue.name, group) : storedRecords(store.open.stored, signal);
-  if (store === undefined && isTracked(queue)) yield* failedMessages(logStore.tracked.readerOf(queue), signal);
+  yield* store === undefined ? read(queue.name, group) : storedRecords(store.open.stored, keepsAll, signal);
+  if (store === undefined && isTracked(queue)) yield* keptMessages(logStore.tracked.readerOf(queue), keepsAll, signal);
   const { channel: dead } = deadLetterSpec(group);
   if (await exists(deps, dead)) yield* readHistory(deps, dead, {}, signal);
 }
 
 /** Lists all states together, so that a job that changes its state cannot slip between two lists. */
-async function* storedRecords(stored: StoredQueue, signal: AbortSignal): Records {
+async function* storedRecords(stored: StoredQueue, keepsAll: boolean, signal: AbortSignal): Records {
   for (let after: number | undefined, hasMore = true; hasMore;) {
     const page = await stored.list({ order: 'oldest', limit: JOB_LIMITS.pageSizeMax, after });
-    const jobs = page.jobs.filter(({ state }) => state !== 'completed' && state !== 'cancelled');
+    const jobs = page.jobs.filter(({ state }) => keepsAll || (state !== 'completed' && state !== 'cancelled'));
     yield* recordsOf(jobs, ({ offset }) => stored.record(offset), signal);
     after = page.jobs.at(-1)?.offset ?? after;
     hasMore = page.hasMore;
   }
 }
 
-/** The messages that `retry` would send. A failed job may have no dead letter, or outlive it. */
-async function* failedMessages(reader: StateReader, signal: AbortSignal): Records {
+/** The messages that finished jobs keep. A failed job may have no dead letter, or outlive it. */
+async function* keptMessages(reader: StateReader, keepsAll: boolean, signal: AbortSignal): Records {
   await reader.commit();
-  const failed = [...reader.table.finished].filter(([, { state }]) => state === 'failed');
-  yield* recordsOf(failed, ([id, { run }]) => reader.attachment(attachmentKey(MESSAGE_ATTACHMENT, run, id)), signal);
+  const jobs = [...reader.table.finished].filter(([, { state }]) => keepsAll || state === 'failed');
+  yield* recordsOf(jobs, ([id, { run }]) => reader.attachment(attachmentKey(MESSAGE_ATTACHMENT, run, id)), signal);
 }
 
 async function* recordsOf<Job>(

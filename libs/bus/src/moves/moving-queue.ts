@@ -92,6 +92,8 @@ export class MovingQueue implements MovingStore {
     return {
       status: (options) => this.#run((store) => store.job(queue, id).status(options)),
       change: (change) => this.#run((store) => store.job(queue, id).change(change)),
+      retryWith: (payload) => this.#run((store) => store.job(queue, id).retryWith(payload)),
+      remove: () => this.#run((store) => store.job(queue, id).remove()),
       result: async (signal) => {
         const { result } = await this.#run(async (store) => ({ result: this.#result(store, queue, id, signal) }));
         return await result;
@@ -101,7 +103,7 @@ export class MovingQueue implements MovingStore {
 
   jobs(queue: AnyTrackedQueue): JobsOperations {
     return {
-      counts: () => this.#run((store) => store.jobs(queue).counts()),
+      counts: (filter) => this.#run((store) => store.jobs(queue).counts(filter)),
       list: (options) => this.#run((store) => store.jobs(queue).list(options)),
       purge: () => this.#run((store) => store.jobs(queue).purge()),
       clean: (options) => this.#run((store) => store.jobs(queue).clean(options)),

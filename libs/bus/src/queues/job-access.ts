@@ -1,28 +1,17 @@
-import { FINISHED_STATES, JOB_LIMITS } from '@trunkline/jobs';
 import type { Clock } from '@trunkline/kernel';
 import type { Channels } from '../core/channels.js';
-import { booleanOption } from '../core/context.js';
 import { type Contract, isTracked } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
-import { checkOptionNames, wrongType } from '../core/input-types.js';
-import { checkKindName, isJobKind, labelOf } from '../core/job-kinds.js';
-import { checkJobName } from '../core/job-names.js';
+import { MissingJobAdmin } from '../core/job-admin.js';
+import { isJobKind, labelOf } from '../core/job-kinds.js';
 import type { Backlog } from '../core/metrics.js';
-import { checkInteger, checkJobId, notTracked } from '../core/tracking-options.js';
+import { checkJobId, notTracked } from '../core/tracking-options.js';
 import { BacklogMetrics } from './backlog-metrics.js';
+import { checkCleanOptions, checkFilter, checkListOptions } from './job-filters.js';
 import { TrackedJob } from './job-handle.js';
-import {
-  type AnyTrackedQueue,
-  JOB_STATES,
-  type JobCleanOptions,
-  type JobHandle,
-  type JobListOptions,
-  type QueueJobs,
-} from './job-types.js';
+import type { AnyTrackedQueue, JobHandle, QueueJobs } from './job-types.js';
 import type { AnyQueue, QueueStore } from './queue-store.js';
 import type { StoreSelector } from './store-selector.js';
-
-const ORDERS = ['id', 'oldest', 'newest'];
 
 /** The parts of `bus.job` and `bus.jobs` that only the job store has. */
 export interface StoredJobAccess {
@@ -68,7 +57,10 @@ export class JobAccess {
     }
     return {
       ...this.stored.listsOf(queue),
-      counts: () => this.#use(queue, (store) => store.jobs(queue).counts()),
+      counts: async (filter = {}) => {
+        checkFilter(queue.name, 'counts', filter);
+        return await this.#use(queue, (store) => store.jobs(queue).counts(filter));
+      },
       list: async (options = {}) => {
         checkListOptions(queue.name, options);
         return await this.#use(queue, (store) => store.jobs(queue).list(options));
@@ -106,6 +98,7 @@ export class JobAccess {
       try {
         return await operation(store);
       } catch (reason) {
+        if (reason instanceof MissingJobAdmin) throw reason;
         // A worker that owns partitions has moved the queue to the log-based store.
         const isMoved = reason instanceof TrunklineError && reason.code === 'UNSUPPORTED';
         if (isMoved && stores.forget(queue.name, store)) return await stores.use(queue, operation);
@@ -113,28 +106,4 @@ export class JobAccess {
       }
     });
   }
-}
-
-function checkCleanOptions(queue: string, options: JobCleanOptions | undefined): void {
-  const { state = 'undefined', olderThanMs = 0 } = options ?? {};
-  if (!FINISHED_STATES.includes(state))
-    throw new TrunklineError('MISUSE', `${queue}: clean needs a state of ${FINISHED_STATES.join(', ')}, got ${state}`);
-  checkOptionNames(`${queue}: clean`, options ?? {}, ['state', 'olderThanMs']);
-  checkInteger(`${queue}: olderThanMs`, olderThanMs, Number.MAX_SAFE_INTEGER, 0);
-}
-
-export function checkListOptions(queue: string, options: JobListOptions): void {
-  const { state, kind, order = 'id', limit = 1, cursor = '' } = options;
-  booleanOption(`${queue}: payload`, options.payload);
-  if (!ORDERS.includes(order))
-    throw new TrunklineError('MISUSE', `${queue}: order must be one of ${ORDERS.join(', ')}, got ${order}`);
-  if (typeof kind === 'object' && kind !== null && isJobKind(kind)) {
-    if (kind.name !== queue) throw new TrunklineError('MISUSE', `${queue}: ${labelOf(kind)} belongs to another queue`);
-  } else if (kind !== undefined) checkKindName(queue, kind);
-  for (const type of ['tenant', 'set'] as const)
-    if (options[type] !== undefined) checkJobName(queue, type, options[type]);
-  checkInteger(`${queue}: limit`, limit, JOB_LIMITS.pageSizeMax);
-  if (typeof cursor !== 'string') throw wrongType(`${queue}: cursor`, 'a string', cursor);
-  if (state === undefined || JOB_STATES.includes(state)) return;
-  throw new TrunklineError('MISUSE', `${queue}: state must be one of ${JOB_STATES.join(', ')}, got ${state}`);
 }

@@ -3,9 +3,10 @@ import type { Clock } from '@trunkline/kernel';
 import { booleanOption } from '../core/context.js';
 import { checkedTimeout } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
+import { checkOptionNames, typeName, wrongType } from '../core/input-types.js';
 import { checkRequestOptions } from '../send/send-checks.js';
 import { jobName } from './job-errors.js';
-import type { JobHandle, JobResultOptions, JobStatus, JobStatusOptions } from './job-types.js';
+import type { JobHandle, JobResultOptions, JobRetryOptions, JobStatus, JobStatusOptions } from './job-types.js';
 import type { JobOperations } from './queue-store.js';
 import type { JobEvent, JobWatchOptions } from './watch-types.js';
 
@@ -81,8 +82,17 @@ export class TrackedJob implements JobHandle<unknown> {
     return this.#change('runNow');
   }
 
-  retry(): Promise<boolean> {
-    return this.#change('retry');
+  async retry(options: JobRetryOptions = {}): Promise<boolean> {
+    const subject = `${this.#deps.queue}: retry`;
+    // A payload that is passed in place of the options must not run the job with its old one.
+    if (typeName(options) !== 'Object') throw wrongType(`${subject}: the options`, 'an object', options);
+    checkOptionNames(subject, options, ['payload']);
+    const { payload } = options;
+    return await (payload === undefined ? this.#change('retry') : this.#deps.use((job) => job.retryWith(payload)));
+  }
+
+  remove(): Promise<boolean> {
+    return this.#deps.use((job) => job.remove());
   }
 
   #change(change: JobChange): Promise<boolean> {

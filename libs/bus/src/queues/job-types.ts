@@ -32,6 +32,8 @@ export interface JobTimes {
   readonly dueAtMs?: number;
   /** When the latest attempt started. */
   readonly startedAtMs?: number;
+  /** When the backoff of a `retrying` job ends. */
+  readonly retryAtMs?: number;
   readonly finishedAtMs?: number;
 }
 
@@ -46,19 +48,26 @@ export interface JobStatus<T = unknown> {
   readonly state: JobState;
   /** How often the job has started. */
   readonly attempt: number;
+  /** The job's own `retry.attempts`, or else its contract's. After a failure, it is the limit that the worker applied. */
+  readonly maxAttempts?: number;
   /** The last progress that the latest attempt reported. */
   readonly progress?: JobProgress;
   /** Present while the job is `retrying` or `failed`. */
   readonly error?: JobError;
+  /** The stack trace of `error` and its causes, truncated to 4,000 characters. */
+  readonly stack?: string;
   readonly times: JobTimes;
-  /** On request, unless the job is `completed` or `cancelled`. A job with a `kind` has the payload of that kind. */
+  /**
+   * On request. A `completed` or `cancelled` job has it only with `keepPayloads`. A job with a `kind` has the payload of
+   * that kind.
+   */
   readonly payload?: T;
   /** Why a requested payload could not be decoded. */
   readonly payloadError?: JobError;
 }
 
 export interface JobStatusOptions {
-  /** Also reads and decodes payloads. It needs the job store. Default: false. */
+  /** Also reads and decodes payloads. Except for failed jobs, it needs the job store or `keepPayloads`. Default: false. */
   readonly payload?: boolean;
 }
 
@@ -69,8 +78,13 @@ export interface JobResultOptions {
   readonly signal?: AbortSignal;
 }
 
+export interface JobRetryOptions<In = unknown> {
+  /** Replaces the job's payload. Default: the payload stays. */
+  readonly payload?: In;
+}
+
 /** Refers to whichever job has an id. Each operation sees all that completed before it, in any process. */
-export interface JobHandle<Result = void, T = unknown, Output = unknown> {
+export interface JobHandle<Result = void, T = unknown, Output = unknown, In = unknown> {
   readonly id: string;
   /** Undefined if the id is unknown, or its job finished and is no longer kept. */
   status(options?: JobStatusOptions): Promise<JobStatus<T> | undefined>;
@@ -82,10 +96,22 @@ export interface JobHandle<Result = void, T = unknown, Output = unknown> {
   result(options?: JobResultOptions): Promise<Result>;
   /** A job that is not running never starts, and a running one has its signal aborted. False if none is unfinished. */
   cancel(): Promise<boolean>;
-  /** Makes a `delayed` job available now, after the waiting jobs with its key. False in any other state. */
+  /**
+   * Makes a `delayed` job available now, after the waiting jobs with its key, or ends the backoff of a `retrying` one.
+   * False in any other state.
+   *
+   * @throws {TrunklineError} `UNSUPPORTED` for a `retrying` job on the log-based store.
+   */
   runNow(): Promise<boolean>;
-  /** Enqueues a `failed` job again with all its attempts, after the waiting jobs with its key. False in any other state. */
-  retry(): Promise<boolean>;
+  /**
+   * Enqueues a `failed` job again with all its attempts, after the waiting jobs with its key. False in any other state.
+   * With a new payload too, it keeps its id, kind, key, tenant, set, priority, checkpoint and output.
+   *
+   * @throws {TrunklineError} `INVALID_PAYLOAD` if the codec rejects the payload. The job then stays `failed`.
+   */
+  retry(options?: JobRetryOptions<In>): Promise<boolean>;
+  /** Removes a finished job, with its result and output. False if the id has no finished job. */
+  remove(): Promise<boolean>;
   /**
    * Yields all the job's output, and its latest state and progress, and ends with its final state. Leaving early does not
    * cancel the job. It needs the job store.
@@ -95,31 +121,41 @@ export interface JobHandle<Result = void, T = unknown, Output = unknown> {
   watch(options?: JobWatchOptions): AsyncIterableIterator<JobEvent<Output>>;
 }
 
-export interface JobListOptions extends JobStatusOptions {
-  /** Default: all states. */
-  readonly state?: JobState;
+/** Selects the jobs that match all of its fields. */
+export interface JobFilter {
   /** A kind, or its name. It needs the job store. Default: all jobs. */
   readonly kind?: JobKind<unknown, never> | string | undefined;
   /** It needs the job store. Default: all jobs. */
   readonly tenant?: string | undefined;
   /** It needs the job store. Default: all jobs. */
   readonly set?: string | undefined;
+}
+
+export interface JobListOptions extends JobStatusOptions, JobFilter {
+  /** One state, or several. Default: all states. */
+  readonly state?: JobState | readonly JobState[];
   /** `oldest` and `newest` follow the order of enqueueing. Default: `id`. */
   readonly order?: 'id' | 'oldest' | 'newest';
   /** 1 to 1,000. Default: 100. */
   readonly limit?: number;
   /** The `cursor` of the previous page. */
   readonly cursor?: string | undefined;
+  /** Skips 0 to 1,000,000 jobs, after `cursor` if that is given. Its cost grows with their number. Default: 0. */
+  readonly offset?: number | undefined;
+  /** Also counts the jobs of all pages. Default: false. */
+  readonly total?: boolean;
 }
 
 export interface JobPage<T = unknown> {
   readonly jobs: readonly JobStatus<T>[];
   /** Absent on the last page. */
   readonly cursor?: string;
+  /** On request: the number of jobs that match the states and the filter. */
+  readonly total?: number;
 }
 
 /** Selects the finished jobs to remove. */
-export interface JobCleanOptions {
+export interface JobCleanOptions extends JobFilter {
   readonly state: 'completed' | 'failed' | 'cancelled';
   /** Only jobs that finished at least this long ago. Default: 0. */
   readonly olderThanMs?: number;
@@ -127,11 +163,11 @@ export interface JobCleanOptions {
 
 /** The jobs of a tracked queue. `counts` and `list` take time in proportion to their number. */
 export interface QueueJobs<T = unknown> {
-  counts(): Promise<Readonly<Record<JobState, number>>>;
+  counts(filter?: JobFilter): Promise<Readonly<Record<JobState, number>>>;
   list(options?: JobListOptions): Promise<JobPage<T>>;
   /** Cancels every job that is `delayed`, `waiting` or `retrying`, and resolves with their number. */
   purge(): Promise<number>;
-  /** Removes finished jobs, and resolves with their number. Their dead letters stay. It needs the job store. */
+  /** Removes finished jobs, and resolves with their number. Their dead letters stay. */
   clean(options: JobCleanOptions): Promise<number>;
   /** It needs the job store. */
   sets(options?: NamePageOptions): Promise<NamePage<JobSetStatus>>;

@@ -98,6 +98,9 @@ export interface JobOperations {
   /** Waits until the job has finished or the signal is aborted. */
   result(signal: AbortSignal): Promise<unknown>;
   change(change: JobChange): Promise<boolean>;
+  /** Like the change `retry`, with another payload. */
+  retryWith(payload: unknown): Promise<boolean>;
+  remove(): Promise<boolean>;
 }
 
 export interface ScheduleDefinition {

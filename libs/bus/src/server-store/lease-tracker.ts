@@ -3,6 +3,7 @@ import { isPromise } from '../core/codec.js';
 import type { BusContext } from '../core/context.js';
 import { isTracked } from '../core/contract.js';
 import type { Delivery } from '../core/engine.js';
+import { errorStack } from '../core/error-text.js';
 import { SlowTenant, TrunklineError } from '../core/error.js';
 import { HEADER } from '../core/headers.js';
 import type { StoredQueue } from '../core/job-store.js';
@@ -102,19 +103,26 @@ export class LeaseTracker implements DeliveryTracker {
     }
   }
 
-  retrying(delivery: Delivery, reason: unknown): Promise<void> {
-    LeasedJob.of(delivery).error = jobError(reason);
+  retrying(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void> {
+    this.#noteError(LeasedJob.of(delivery), reason, maxAttempts);
     return DONE;
   }
 
   expired(delivery: Delivery): Promise<void> {
-    Object.assign(LeasedJob.of(delivery), { outcome: 'fail', error: EXPIRED });
+    Object.assign(LeasedJob.of(delivery), { outcome: 'fail', error: EXPIRED, errorDetails: undefined });
     return DONE;
   }
 
-  failed(delivery: Delivery, reason: unknown): Promise<void> {
-    Object.assign(LeasedJob.of(delivery), { outcome: 'fail', error: jobError(reason) });
+  failed(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void> {
+    const job = LeasedJob.of(delivery);
+    job.outcome = 'fail';
+    this.#noteError(job, reason, maxAttempts);
     return DONE;
+  }
+
+  #noteError(job: LeasedJob, reason: unknown, maxAttempts: number): void {
+    job.error = jobError(reason);
+    if (this.#tracked !== undefined) job.errorDetails = { stack: errorStack(reason), maxAttempts };
   }
 
   /** If it fails, the job itself still waits. */

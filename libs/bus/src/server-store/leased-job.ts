@@ -1,4 +1,10 @@
-import { JOB_HEADER, type JobError, type JobSettlement, type OutputAdmission } from '@trunkline/jobs';
+import {
+  type FailureDetails,
+  JOB_HEADER,
+  type JobError,
+  type JobSettlement,
+  type OutputAdmission,
+} from '@trunkline/jobs';
 import type { Delivery } from '../core/engine.js';
 import { HEADER } from '../core/headers.js';
 import type { ClaimedJob, JobRecord, JobWorker, LeaseReference } from '../core/job-store.js';
@@ -41,6 +47,8 @@ export class LeasedJob implements Lease, LeaseReference {
   result: Uint8Array | undefined;
   /** Why its latest attempt failed. */
   error: JobError | undefined;
+  /** Only for a tracked job. */
+  errorDetails: FailureDetails | undefined;
   /** The JSON that was saved last. */
   checkpoint: string | undefined;
   /** The number of items that this lease has stored. */
@@ -96,10 +104,10 @@ export class LeasedJob implements Lease, LeaseReference {
 
 /** The dispatcher decides how a lease ends, and the job supplies the outcome. */
 export function jobSettlement(settlement: Settlement<LeasedJob>): JobSettlement & LeaseReference {
-  const { partition, token, outcome, result, error, hasStarted } = settlement.lease;
+  const { partition, token, outcome, result, error, errorDetails, hasStarted } = settlement.lease;
   switch (settlement.kind) {
     case 'accept':
-      if (outcome === 'fail' && error !== undefined) return { partition, token, kind: 'fail', error };
+      if (outcome === 'fail' && error !== undefined) return { partition, token, kind: 'fail', error, ...errorDetails };
       return { partition, token, kind: 'complete', result };
     case 'release':
       return {
@@ -113,7 +121,16 @@ export function jobSettlement(settlement: Settlement<LeasedJob>): JobSettlement 
       return { partition, token, kind: 'expire' };
     case 'retry': {
       const { delayMs, attempt, failures } = settlement;
-      return { partition, token, kind: 'retry', delayMs: Math.ceil(delayMs), attempt, failures, error };
+      return {
+        partition,
+        token,
+        kind: 'retry',
+        delayMs: Math.ceil(delayMs),
+        attempt,
+        failures,
+        error,
+        ...errorDetails,
+      };
     }
   }
 }

@@ -4,10 +4,12 @@ import type { BusContext } from '../core/context.js';
 import { isTracked } from '../core/contract.js';
 import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
+import { adminOf } from '../core/job-admin.js';
 import type { StoredQueue } from '../core/job-store.js';
 import type { Backlog } from '../core/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import { CallOrder } from '../queues/call-order.js';
+import { filterField, scopeOf } from '../queues/job-filters.js';
 import type { AnyTrackedQueue, EnqueuedJob } from '../queues/job-types.js';
 import { PendingMembers } from '../queues/pending-members.js';
 import type {
@@ -26,7 +28,7 @@ import type { SendBatcher } from '../send/send-batcher.js';
 import { type Sender, checkTransactional, transactionOf } from '../send/sender.js';
 import { sendAndCheck } from './admission.js';
 import { runInternalJob } from './internal-actions.js';
-import { listStoredJobs } from './job-list.js';
+import { countStoredJobs, listStoredJobs } from './job-list.js';
 import { jobRecord } from './job-record.js';
 import { subscribeToJobs } from './job-subscription.js';
 import { LeaseTracker } from './lease-tracker.js';
@@ -98,10 +100,19 @@ export class ServerQueue implements ServerQueueStore {
   jobs(queue: AnyTrackedQueue): JobsOperations {
     const { stored } = this.#deps;
     return {
-      counts: async () => ({ ...(await stored.stats()).counts }),
+      counts: (filter = {}) => countStoredJobs(stored, queue.name, filter),
       list: (options = {}) => listStoredJobs(this.#deps, queue, options),
       purge: () => stored.purge({ includesDelayed: true }),
-      clean: ({ state, olderThanMs = 0 }) => stored.clean({ state, olderThanMs }),
+      clean: async (options) => {
+        const { state, olderThanMs = 0 } = options;
+        const field = filterField(options);
+        if (field === undefined) return await stored.clean({ state, olderThanMs });
+        return await adminOf(stored, queue.name, `clean by ${field}`).clean({
+          state,
+          olderThanMs,
+          ...scopeOf(options),
+        });
+      },
     };
   }
 
@@ -169,6 +180,6 @@ export class ServerQueue implements ServerQueueStore {
 
 function retentionOf(queue: AnyTrackedQueue): JobRetention {
   const { keepFinishedMs, keepFinishedCount, keepFailedMs: keepMs, keepFailedCount: keepCount } = queue;
-  if (keepMs === undefined || keepCount === undefined) return { keepFinishedMs, keepFinishedCount };
-  return { keepFinishedMs, keepFinishedCount, failed: { keepMs, keepCount } };
+  const retention = { keepFinishedMs, keepFinishedCount, ...(queue.keepPayloads && { keepsPayloads: true }) };
+  return keepMs === undefined || keepCount === undefined ? retention : { ...retention, failed: { keepMs, keepCount } };
 }

@@ -1,21 +1,26 @@
-import { FINISHED_STATES, type JobChange, type JobInfo, type JobSighting, JOB_LIMITS } from '@trunkline/jobs';
-import type { BusContext } from '../core/context.js';
-import { type DecoderSettings, decodePayload } from '../core/decoding.js';
+import { FINISHED_STATES, type JobChange, type JobSighting, JOB_LIMITS } from '@trunkline/jobs';
+import { decodePayload } from '../core/decoding.js';
 import { TrunklineError } from '../core/error.js';
-import { kindNameOf, otherKind, payloadCodec } from '../core/job-kinds.js';
-import type { JobRecord, StoredJob, StoredQueue } from '../core/job-store.js';
+import { adminOf, requireAdmin } from '../core/job-admin.js';
+import { kindNameOf, kindsOf, otherKind, withoutKind } from '../core/job-kinds.js';
+import type { StoredJob, StoredQueue } from '../core/job-store.js';
 import type { CallOrder } from '../queues/call-order.js';
-import { jobCancelled, jobError, jobFailed, jobNotFound } from '../queues/job-errors.js';
+import { type CorrectionDependencies, payloadCorrection } from '../queues/job-correction.js';
+import { jobCancelled, jobFailed, jobNotFound } from '../queues/job-errors.js';
+import { payloadOf } from '../queues/job-payload.js';
 import type { AnyTrackedQueue, JobProgress, JobStatus, JobStatusOptions } from '../queues/job-types.js';
 import type { AnyQueue, JobOperations } from '../queues/queue-store.js';
+import type { SendBatcher } from '../send/send-batcher.js';
+import { correctJob } from './corrected-job.js';
 import { decodeResult } from './stored-result.js';
 
-interface StoredJobDependencies extends Pick<BusContext, 'limits' | 'claims'> {
+interface StoredJobDependencies extends CorrectionDependencies {
+  readonly batcher: SendBatcher;
   readonly stored: StoredQueue;
   readonly order: CallOrder;
 }
 
-/** The operations on one job id, each of which is one request to the store. */
+/** The operations on one job id, through the job store. */
 export class StoredJobOperations implements JobOperations {
   constructor(
     private readonly deps: StoredJobDependencies,
@@ -26,8 +31,8 @@ export class StoredJobOperations implements JobOperations {
   async status({ payload = false }: JobStatusOptions = {}): Promise<JobStatus | undefined> {
     await this.deps.order.earlierCalls(this.id);
     const job = await this.deps.stored.lookup(this.id, { withRecord: payload });
-    if (job?.record === undefined) return job && statusOf(job);
-    return { ...statusOf(job), ...(await payloadOf(this.deps, this.queue, job.kind, job.record)) };
+    if (job?.record === undefined) return job && statusIn(this.queue, job);
+    return { ...statusIn(this.queue, job), ...(await payloadOf(this.deps, this.queue, job.kind, job.record)) };
   }
 
   async result(signal: AbortSignal): Promise<unknown> {
@@ -47,7 +52,33 @@ export class StoredJobOperations implements JobOperations {
   }
 
   change(change: JobChange): Promise<boolean> {
-    return this.deps.order.run(this.id, () => this.deps.stored.change(this.id, change));
+    const { id, deps } = this;
+    return deps.order.run(id, async () => {
+      if (await deps.stored.change(id, change)) return true;
+      if (change === 'runNow' && (await deps.stored.lookup(id))?.state === 'retrying')
+        await requireAdmin(deps.stored, this.queue.name, 'runNow during a backoff');
+      return false;
+    });
+  }
+
+  retryWith(payload: unknown): Promise<boolean> {
+    const { id, deps, queue } = this;
+    return deps.order.run(id, () =>
+      correctJob(deps, queue.name, id, (kind) => payloadCorrection(deps, this.#contractFor(kind), payload)),
+    );
+  }
+
+  remove(): Promise<boolean> {
+    const { id, deps, queue } = this;
+    return deps.order.run(id, async () => await adminOf(deps.stored, queue.name, 'remove').change(id, 'remove'));
+  }
+
+  /** The handle of a queue covers the kinds that this process has defined, and that of a kind only its own jobs. */
+  #contractFor(kind: string): AnyQueue {
+    const ownKind = kindNameOf(this.queue);
+    const contract = kind === ownKind ? this.queue : ownKind === '' ? kindsOf(this.queue).get(kind) : undefined;
+    if (contract === undefined) throw new TrunklineError('MISUSE', otherKind(this.queue, kind));
+    return contract;
   }
 
   /** The store holds a watched job, so its end is not missed if it finishes while this process is disconnected. */
@@ -70,22 +101,14 @@ function dropsFinishedJobs({
   return [keepFinishedMs, keepFinishedCount, keepFailedMs, keepFailedCount].includes(0);
 }
 
-/** A payload that cannot be decoded must not hide its job, or the rest of a page. */
-export async function payloadOf(
-  settings: DecoderSettings,
-  queue: AnyQueue,
-  kind: string,
-  record: JobRecord,
-): Promise<Pick<JobStatus, 'payload' | 'payloadError'>> {
-  try {
-    return { payload: await decodePayload(payloadCodec(queue, kind), { ...record, attempt: 1 }, settings) };
-  } catch (reason) {
-    return { payloadError: jobError(reason) };
-  }
+/** Like {@link statusOf}. The contract supplies the attempt limit if the store does not know it. */
+export function statusIn(queue: AnyQueue, job: StoredJob): JobStatus {
+  const contract = job.kind === '' ? withoutKind(queue) : kindsOf(queue).get(job.kind);
+  return statusOf({ ...job, maxAttempts: job.maxAttempts ?? contract?.retry.attempts });
 }
 
 /** The status of a job that has an id. */
-export function statusOf(job: JobInfo): JobStatus {
+export function statusOf(job: StoredJob): JobStatus {
   const { id = '', kind, priority, state, starts, error, enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs } = job;
   const progress = parsedProgress(job.progress);
   return {
@@ -96,12 +119,15 @@ export function statusOf(job: JobInfo): JobStatus {
     ...(priority < JOB_LIMITS.priorityLevels && { priority }),
     state,
     attempt: starts,
+    ...(job.maxAttempts !== undefined && { maxAttempts: job.maxAttempts }),
     ...(progress !== undefined && { progress }),
     ...(error !== undefined && { error: { ...error } }),
+    ...(job.stack !== undefined && { stack: job.stack }),
     times: {
       enqueuedAtMs,
       ...(dueAtMs > 0 && { dueAtMs }),
       ...(startedAtMs > 0 && { startedAtMs }),
+      ...(job.retryAtMs !== undefined && { retryAtMs: job.retryAtMs }),
       ...(finishedAtMs > 0 && { finishedAtMs }),
     },
   };

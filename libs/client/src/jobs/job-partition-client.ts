@@ -138,7 +138,9 @@ export class JobPartitionClient implements TopicPartition {
     };
     const { jobs, value } = await (query.states === undefined
       ? this.#request({ list: { ...page, state: state === undefined ? -1 : JOB_STATES.indexOf(state) } })
-      : this.#requestAdmin({ listStates: { ...page, states: statesOf(query).map((each) => JOB_STATES.indexOf(each)) } }));
+      : this.#requestAdmin({
+          listStates: { ...page, states: statesOf(query).map((each) => JOB_STATES.indexOf(each)) },
+        }));
     return { jobs: jobs.map(jobOf), hasMore: value === 1 };
   }
 
@@ -285,7 +287,9 @@ export class JobPartitionClient implements TopicPartition {
   async #requestAdmin(operation: JobOperation): Promise<DecodedJobResult> {
     const result = await this.#request(operation);
     if (result.isAdmin) return result;
-    throw new KafkaError('UNSUPPORTED_VERSION', 'its leader is a broker of an earlier release', { about: nameOfPartition(this) });
+    throw new KafkaError('UNSUPPORTED_VERSION', 'its leader is a broker of an earlier release', {
+      about: nameOfPartition(this),
+    });
   }
 
   #newId(): Uuid {

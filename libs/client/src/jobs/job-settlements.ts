@@ -50,7 +50,13 @@ function encode(settlement: JobSettlement): WireSettlement {
                 firstMs: clamp(failures.firstMs, 0, Number.MAX_SAFE_INTEGER),
               },
       };
-      return { token, kind: KIND.retry, retry, error: error === undefined ? null : truncated(error), ...detailsOf(settlement) };
+      return {
+        token,
+        kind: KIND.retry,
+        retry,
+        error: error === undefined ? null : truncated(error),
+        ...detailsOf(settlement),
+      };
     }
     case 'release': {
       const delayMs = clamp(settlement.delayMs ?? 0, 0, JOB_EXCHANGE_LIMITS.delayMsMax);
@@ -65,7 +71,10 @@ function encode(settlement: JobSettlement): WireSettlement {
 }
 
 function detailsOf({ stack = '', maxAttempts = 0 }: FailureDetails): Pick<WireSettlement, 'stack' | 'maxAttempts'> {
-  return { stack: stack.slice(0, JOB_LIMITS.stackLengthMax), maxAttempts: clamp(maxAttempts, 0, JOB_LIMITS.attemptsMax) };
+  return {
+    stack: stack.slice(0, JOB_LIMITS.stackLengthMax),
+    maxAttempts: clamp(maxAttempts, 0, JOB_LIMITS.attemptsMax),
+  };
 }
 
 function truncated({ code, text }: JobError): JobError {

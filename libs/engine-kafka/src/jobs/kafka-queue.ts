@@ -39,7 +39,9 @@ export class KafkaQueue implements StoredQueue {
   readonly admin: StoredAdmin = {
     change: async (id, change, { ifFailedAt: at } = {}) => {
       const apply = async (client: JobPartitionClient): Promise<boolean | undefined> =>
-        at === undefined || at.partition === client.partition ? await client.changeFinished(id, change, at?.offset) : undefined;
+        at === undefined || at.partition === client.partition
+          ? await client.changeFinished(id, change, at?.offset)
+          : undefined;
       return (await this.#find(apply).catch(rethrow)) === true;
     },
     list: (query) => this.list(query),

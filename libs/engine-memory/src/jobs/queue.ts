@@ -137,7 +137,10 @@ export class MemoryQueue implements JobSink {
   }
 }
 
-export function storedJob({ payload: _payload, stack: _stack, result, ...info }: MachineJob, withResult = false): StoredJob {
+export function storedJob(
+  { payload: _payload, stack: _stack, result, ...info }: MachineJob,
+  withResult = false,
+): StoredJob {
   return withResult && typeof result === 'object' ? { ...info, result } : info;
 }
 

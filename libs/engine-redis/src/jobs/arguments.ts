@@ -87,5 +87,10 @@ export function scopeArguments({ kind, tenant, set }: JobScope): Packable[] {
 }
 
 function errorArguments({ code, text }: JobError, { stack, maxAttempts = 0 }: FailureDetails): Packable[] {
-  return [code.slice(0, JOB_LIMITS.errorCodeLengthMax), text.slice(0, JOB_LIMITS.errorLengthMax), stack?.slice(0, JOB_LIMITS.stackLengthMax) ?? 0, Math.min(integerOf(maxAttempts), JOB_LIMITS.attemptsMax)];
+  return [
+    code.slice(0, JOB_LIMITS.errorCodeLengthMax),
+    text.slice(0, JOB_LIMITS.errorLengthMax),
+    stack?.slice(0, JOB_LIMITS.stackLengthMax) ?? 0,
+    Math.min(integerOf(maxAttempts), JOB_LIMITS.attemptsMax),
+  ];
 }

@@ -1,5 +1,13 @@
 import { type StoredJob, sumJobCounts } from '@trunkline/bus/engine';
-import { JOB_LIMITS, JOB_STATES, type JobQuery, type JobScope, type JobStats, type MultiStateQuery, statesOf } from '@trunkline/jobs';
+import {
+  JOB_LIMITS,
+  JOB_STATES,
+  type JobQuery,
+  type JobScope,
+  type JobStats,
+  type MultiStateQuery,
+  statesOf,
+} from '@trunkline/jobs';
 import type { Packable } from '../pack-values.js';
 import { integerOf, scopeArguments } from './arguments.js';
 import type { JobPartition } from './job-partition.js';

@@ -185,7 +185,12 @@ export class RedisStoredQueue implements StoredQueue {
     return all[jobs.indexOf(latestOf(jobs))]!;
   }
 
-  async #change(partition: JobPartition, id: string, change: JobChange | FinishedJobChange, ifFailedAt?: number): Promise<boolean> {
+  async #change(
+    partition: JobPartition,
+    id: string,
+    change: JobChange | FinishedJobChange,
+    ifFailedAt?: number,
+  ): Promise<boolean> {
     const condition = ifFailedAt === undefined ? [] : [integerOf(ifFailedAt + 1)];
     const isChanged = (await partition.requestDurably('change', [id, change, ...condition])).integer() === 1;
     if (isChanged) this.partitions.freed(partition, 1);
@@ -217,8 +222,15 @@ function purgePartition(partition: JobPartition, { includesDelayed, tenant }: Jo
   return partition.removeInSteps('purge', [includesDelayed ? 1 : 0, tenant ?? 0]);
 }
 
-function cleanPartition(partition: JobPartition, { state, olderThanMs, ...scope }: JobCleaning & JobScope): Promise<number> {
-  return partition.removeInSteps('clean', [JOB_STATES.indexOf(state) + 1, integerOf(olderThanMs), ...scopeArguments(scope)]);
+function cleanPartition(
+  partition: JobPartition,
+  { state, olderThanMs, ...scope }: JobCleaning & JobScope,
+): Promise<number> {
+  return partition.removeInSteps('clean', [
+    JOB_STATES.indexOf(state) + 1,
+    integerOf(olderThanMs),
+    ...scopeArguments(scope),
+  ]);
 }
 
 /** Of the jobs that have one id in different partitions, the first unfinished one, or else the last to finish. */

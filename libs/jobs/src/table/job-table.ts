@@ -109,7 +109,8 @@ export class JobTable {
   }
 
   set keepsPayloads(keeps: boolean) {
-    if (keeps !== this.keepsPayloads) this.failedRetention.set(PAYLOADS_KEY, keeps ? { keepMs: 0, keepCount: 0 } : undefined);
+    if (keeps !== this.keepsPayloads)
+      this.failedRetention.set(PAYLOADS_KEY, keeps ? { keepMs: 0, keepCount: 0 } : undefined);
   }
 
   get sizeBytes(): number {

@@ -1,9 +1,12 @@
-import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
+import { EMPTY_BYTES, fromUtf8, utf8 } from '@trunkline/kernel';
 import type { Delivery, OutgoingMessage } from '../../core/engine.js';
+import { errorStack } from '../../core/error-text.js';
 import { HEADER } from '../../core/headers.js';
 import { headerText } from '../../core/message.js';
-import { MESSAGE_ATTACHMENT, attachmentKey } from './operations.js';
-import type { StateWriter } from './state-writer.js';
+import { failureOf } from './job-queries.js';
+import type { JobEntry } from './job-table.js';
+import { MESSAGE_ATTACHMENT, STACK_ATTACHMENT, attachmentKey } from './operations.js';
+import { NO_HEADERS, type StateWriter } from './state-writer.js';
 
 const KEY_HEADER = 'tl-job-key';
 /** They describe an earlier delivery, and must not apply to the job when it is sent again. */
@@ -16,7 +19,7 @@ const DELIVERY_HEADERS = [
   HEADER.redrives,
 ];
 
-/** Stores a job's queue message, for `runNow` and `retry`. A claimed payload stays in its store. */
+/** Stores a job's queue message, for `runNow`, `retry` and `keepPayloads`. A claimed payload stays in its store. */
 export function storeMessage(
   writer: StateWriter,
   id: string,
@@ -38,4 +41,30 @@ export function restoreMessage(
   const headers = new Map(stored);
   for (const name of DELIVERY_HEADERS) headers.delete(name);
   return { channel, value, headers, isCopy: true, ...(key !== undefined && { key }) };
+}
+
+/** Resolves with whether it stored a stack trace. It never rejects, because the failure counts without one. */
+export async function storeStack(
+  writer: StateWriter,
+  id: string,
+  enqueueId: string,
+  reason: unknown,
+): Promise<boolean> {
+  const stack = errorStack(reason);
+  if (stack === undefined) return false;
+  const storing = writer.put(attachmentKey(STACK_ATTACHMENT, enqueueId, id), utf8(stack), NO_HEADERS);
+  return await storing.then(
+    () => true,
+    () => false,
+  );
+}
+
+export async function readStack(
+  log: { attachment(key: string): Promise<Delivery | undefined> },
+  id: string,
+  entry: JobEntry,
+): Promise<string | undefined> {
+  if (failureOf(entry)?.hasStack !== true) return undefined;
+  const value = (await log.attachment(attachmentKey(STACK_ATTACHMENT, entry.run, id)))?.value;
+  return value ? fromUtf8(value) : undefined;
 }

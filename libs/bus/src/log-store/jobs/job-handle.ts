@@ -3,23 +3,26 @@ import type { BusContext } from '../../core/context.js';
 import { decodePayload } from '../../core/decoding.js';
 import type { Delivery } from '../../core/engine.js';
 import type { TrunklineError } from '../../core/error.js';
-import { needsJobStore } from '../../core/job-kinds.js';
 import type { CallOrder } from '../../queues/call-order.js';
+import type { Correction } from '../../queues/job-correction.js';
 import { jobCancelled, jobFailed, jobNotFound } from '../../queues/job-errors.js';
 import type { JobOperations } from '../../queues/queue-store.js';
-import { statusOf } from './job-queries.js';
+import { removeJob } from './job-removal.js';
 import type { JobSender } from './job-sender.js';
+import { readStatus, requirePayloads } from './job-status.js';
 import { type JobEntry, isFinished } from './job-table.js';
 import { attachmentKey } from './operations.js';
 import { sendAgain } from './send-again.js';
 import type { JobListener, StateReader } from './state-reader.js';
-import { NO_HEADERS } from './state-writer.js';
+import { NO_HEADERS, type StateWriter } from './state-writer.js';
 import type { AnyTrackedQueue, JobStatus, JobStatusOptions } from '../../queues/job-types.js';
 
 export interface JobHandleDependencies extends Pick<BusContext, 'clock' | 'limits' | 'claims'> {
   readonly queue: AnyTrackedQueue;
   readonly reader: StateReader;
+  readonly writer: StateWriter;
   readonly sender: JobSender;
+  readonly correctionOf: (payload: unknown) => Correction;
   readonly order: CallOrder;
 }
 
@@ -34,10 +37,10 @@ export class LoggedJob implements JobOperations {
     this.#deps = deps;
   }
 
-  async status({ payload }: JobStatusOptions = {}): Promise<JobStatus | undefined> {
-    if (payload === true) throw needsJobStore(this.#deps.queue.name, 'status with payload');
+  async status({ payload = false }: JobStatusOptions = {}): Promise<JobStatus | undefined> {
     const entry = await this.#entry();
-    return entry && statusOf(this.id, entry, this.#deps.clock.nowMs());
+    if (payload) requirePayloads(this.#deps.queue, 'status', [entry?.state]);
+    return entry && (await readStatus(this.#deps, this.id, entry, payload));
   }
 
   async result(signal: AbortSignal): Promise<unknown> {
@@ -55,11 +58,27 @@ export class LoggedJob implements JobOperations {
   }
 
   change(change: JobChange): Promise<boolean> {
-    const { queue, reader, sender, clock, order } = this.#deps;
+    const { reader, order } = this.#deps;
     if (change === 'cancel') return order.run(this.id, async () => (await reader.count(['cancel', this.id])) > 0);
+    return this.#sendAgain(change === 'runNow' ? 'delayed' : 'failed');
+  }
+
+  retryWith(payload: unknown): Promise<boolean> {
+    return this.#sendAgain('failed', this.#deps.correctionOf(payload));
+  }
+
+  remove(): Promise<boolean> {
+    return this.#deps.order.run(this.id, async () => {
+      const entry = await this.#entry();
+      return entry !== undefined && isFinished(entry) && (await removeJob(this.#deps, this.id, entry));
+    });
+  }
+
+  #sendAgain(state: 'delayed' | 'failed', correct?: Correction): Promise<boolean> {
+    const { queue, reader, sender, clock, order } = this.#deps;
     const deps = { sender, clock, attachment: (key: string) => reader.attachment(key) };
     const job = { queue: queue.name, id: this.id, entry: () => this.#entry() };
-    return order.run(this.id, () => sendAgain(deps, job, change === 'runNow' ? 'delayed' : 'failed'));
+    return order.run(this.id, () => sendAgain(deps, job, state, correct));
   }
 
   async #entry(): Promise<JobEntry | undefined> {

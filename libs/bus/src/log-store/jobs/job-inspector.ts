@@ -6,8 +6,8 @@ import type { AnyEngine } from '../../core/deprecated-port/types.js';
 import type { Delivery, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/error.js';
 import { readHistory } from '../../engine-kit/read-history.js';
-import { checkListOptions } from '../../queues/job-access.js';
-import { restoreMessage } from './attachments.js';
+import { checkListOptions } from '../../queues/job-filters.js';
+import { readStack, restoreMessage } from './attachments.js';
 import { inlineRecord } from './job-handle.js';
 import { countJobs, listJobsByAge, statusOf } from './job-queries.js';
 import type { JobEntry } from './job-table.js';
@@ -102,7 +102,13 @@ export class JobInspector {
     return { status, enqueueId, run: enqueueId, failedAttempts, ...(position !== '' && { position }) };
   }
 
-  /** The copy of its message that the state log keeps for a job that was delayed or has failed. */
+  /** The stack trace of a job that is retrying or has failed. */
+  async stack(id: string): Promise<string | undefined> {
+    const entry = this.entry(id);
+    return entry && (await readStack(this, id, entry));
+  }
+
+  /** The copy of its message that the state log keeps for a job that was delayed or has failed, or with `keepPayloads`. */
   async storedMessage(id: string): Promise<OutgoingMessage | undefined> {
     const entry = this.entry(id);
     const record = entry && (await this.attachment(attachmentKey(MESSAGE_ATTACHMENT, entry.run, id)));

@@ -4,6 +4,8 @@ import { adaptEngine } from '../../core/deprecated-port/adapter.js';
 import type { AnyEngine } from '../../core/deprecated-port/types.js';
 import { TrunklineError } from '../../core/error.js';
 import { resolveLimits } from '../../core/limits.js';
+import { type Correction, valueCorrection } from '../../queues/job-correction.js';
+import { fenceEarlierReleases } from './job-removal.js';
 import { JobSender } from './job-sender.js';
 import { type JobEntry, isFinished } from './job-table.js';
 import { sendAgain } from './send-again.js';
@@ -49,24 +51,33 @@ export class JobOperator {
     return after === undefined || after.state === 'cancelled';
   }
 
-  /** False unless the job is `delayed`. */
+  /** False unless the job is `delayed`. Rejects with `UNSUPPORTED` if it is `retrying`. */
   runNow(id: string): Promise<boolean> {
     return this.#sendAgain(id, 'delayed');
   }
 
-  /** False unless the job is `failed`. */
-  retry(id: string): Promise<boolean> {
-    return this.#sendAgain(id, 'failed');
+  /** False unless the job is `failed`. A `value` replaces its encoded payload, and is not validated. */
+  retry(id: string, value?: Uint8Array): Promise<boolean> {
+    return this.#sendAgain(id, 'failed', value && valueCorrection(value));
   }
 
-  #sendAgain(id: string, state: 'delayed' | 'failed'): Promise<boolean> {
+  /** False unless the job has finished. */
+  async remove(id: string): Promise<boolean> {
+    const entry = await this.#entry(id);
+    if (entry === undefined || !isFinished(entry)) return false;
+    await this.#writer.write(['remove', id, entry.run]);
+    await fenceEarlierReleases(this.#writer, id, entry);
+    return (await this.#entry(id)) === undefined;
+  }
+
+  #sendAgain(id: string, state: 'delayed' | 'failed', correct?: Correction): Promise<boolean> {
     const { inspector } = this;
     const deps = {
       clock: this.deps.clock,
       sender: this.#sender,
       attachment: (key: string) => inspector.attachment(key),
     };
-    return sendAgain(deps, { queue: inspector.queue, id, entry: () => this.#entry(id) }, state);
+    return sendAgain(deps, { queue: inspector.queue, id, entry: () => this.#entry(id) }, state, correct);
   }
 
   async #entry(id: string): Promise<JobEntry | undefined> {

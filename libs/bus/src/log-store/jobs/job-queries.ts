@@ -1,4 +1,5 @@
 import { TrunklineError } from '../../core/error.js';
+import { listedStates, totalOf } from '../../queues/job-filters.js';
 import type { JobListOptions, JobPage, JobState, JobStatus } from '../../queues/job-types.js';
 import type { JobEntry, JobTable } from './job-table.js';
 
@@ -6,19 +7,28 @@ export function stateOf({ state, dueAtMs }: JobEntry, nowMs: number): JobState {
   return state === 'waiting' && dueAtMs > nowMs ? 'delayed' : state;
 }
 
+/** The notes of the job's current error. */
+export function failureOf({ error, attempt, failure }: JobEntry): JobEntry['failure'] {
+  return error !== null && failure?.attempt === attempt ? failure : undefined;
+}
+
 /** Shares no object with the table, which the caller must not be able to change. */
 export function statusOf(id: string, entry: JobEntry, nowMs: number): JobStatus {
   const { attempt, progress, error, enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs } = entry;
+  const maxAttempts = entry.failure?.maxAttempts ?? entry.maxAttempts;
+  const retryAtMs = entry.state === 'retrying' ? failureOf(entry)?.retryAtMs : undefined;
   const times = {
     enqueuedAtMs,
     ...(dueAtMs > 0 && { dueAtMs }),
     ...(startedAtMs > 0 && { startedAtMs }),
+    ...(retryAtMs !== undefined && { retryAtMs }),
     ...(finishedAtMs > 0 && { finishedAtMs }),
   };
   return {
     id,
     state: stateOf(entry, nowMs),
     attempt,
+    ...(maxAttempts !== undefined && { maxAttempts }),
     ...(progress !== null && { progress: JSON.parse(JSON.stringify(progress)) as typeof progress }),
     ...(error !== null && { error: { ...error } }),
     times,
@@ -33,21 +43,26 @@ export function countJobs(table: JobTable, nowMs: number): Record<JobState, numb
 }
 
 /** Pages are ordered by id, so a cursor stays valid while jobs change, and in any process. */
-export function listJobs(table: JobTable, { state, limit = 100, cursor = '' }: JobListOptions, nowMs: number): JobPage {
+export function listJobs(table: JobTable, options: JobListOptions, nowMs: number): JobPage {
+  const { limit = 100, offset = 0, cursor = '' } = options;
+  const [states, end] = [listedStates(options), offset + limit];
   let ids: string[] = [];
   let bound: string | undefined;
   for (const jobs of [table.unfinished, table.finished]) {
     jobs.forEach((entry, id) => {
       if (id <= cursor || (bound !== undefined && id > bound)) return;
-      if (state !== undefined && stateOf(entry, nowMs) !== state) return;
-      if (ids.push(id) <= 2 * (limit + 1)) return;
-      ids = ids.sort().slice(0, limit + 1);
+      if (!states.includes(stateOf(entry, nowMs)) || ids.push(id) <= 2 * (end + 1)) return;
+      ids = ids.sort().slice(0, end + 1);
       bound = ids.at(-1);
     });
   }
-  const page = ids.sort().slice(0, limit);
+  const page = ids.sort().slice(offset, end);
   const jobs = page.map((id) => statusOf(id, table.get(id)!, nowMs));
-  return ids.length > limit ? { jobs, cursor: page.at(-1)! } : { jobs };
+  return { jobs, ...(ids.length > end && { cursor: page.at(-1)! }), ...requestedTotal(table, options, nowMs) };
+}
+
+function requestedTotal(table: JobTable, options: JobListOptions, nowMs: number): Pick<JobPage, 'total'> {
+  return options.total === true ? { total: totalOf(countJobs(table, nowMs), options) } : {};
 }
 
 type Enqueued = readonly [enqueuedAtMs: number, id: string];
@@ -57,11 +72,9 @@ function newestFirst([aMs, aId]: Enqueued, [bMs, bId]: Enqueued): number {
 }
 
 /** Pages are ordered by the time of enqueueing, by default newest first. A cursor is `<time> <id>` of the last job of a page. */
-export function listJobsByAge(
-  table: JobTable,
-  { state, order, limit = 100, cursor = '' }: JobListOptions,
-  nowMs: number,
-): JobPage {
+export function listJobsByAge(table: JobTable, options: JobListOptions, nowMs: number): JobPage {
+  const { order, limit = 100, offset = 0, cursor = '' } = options;
+  const [states, end] = [listedStates(options), offset + limit];
   const [, afterMs, afterId = ''] = /^(\S+) (.*)$/s.exec(cursor) ?? [];
   const compare = order === 'oldest' ? (a: Enqueued, b: Enqueued) => newestFirst(b, a) : newestFirst;
   const startMs = order === 'oldest' ? -Infinity : Infinity;
@@ -71,11 +84,15 @@ export function listJobsByAge(
   for (const jobs of [table.unfinished, table.finished]) {
     jobs.forEach((entry, id) => {
       const job: Enqueued = [entry.enqueuedAtMs, id];
-      if ((state !== undefined && stateOf(entry, nowMs) !== state) || compare(job, after) <= 0) return;
-      if (found.push(job) > 2 * (limit + 1)) found = found.sort(compare).slice(0, limit + 1);
+      if (!states.includes(stateOf(entry, nowMs)) || compare(job, after) <= 0) return;
+      if (found.push(job) > 2 * (end + 1)) found = found.sort(compare).slice(0, end + 1);
     });
   }
-  const page = found.sort(compare).slice(0, limit);
+  const page = found.sort(compare).slice(offset, end);
   const jobs = page.map(([, id]) => statusOf(id, table.get(id)!, nowMs));
-  return found.length > limit ? { jobs, cursor: page.at(-1)!.join(' ') } : { jobs };
+  return {
+    jobs,
+    ...(found.length > end && { cursor: page.at(-1)!.join(' ') }),
+    ...requestedTotal(table, options, nowMs),
+  };
 }

@@ -1,3 +1,4 @@
+import { jobOptionsOf } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { DeliveryTransaction, OutgoingMessage } from '../../core/engine.js';
@@ -41,6 +42,7 @@ export class JobSender {
   constructor(
     private readonly deps: JobSenderDependencies,
     private readonly writer: StateWriter,
+    private readonly keepsPayloads = false,
   ) {}
 
   /** Resolves with the job's enqueue id. */
@@ -70,15 +72,18 @@ export class JobSender {
     const { batch, enqueueId, header } = this.#enqueueIdFor(id);
     (message.headers as Map<string, Uint8Array>).set(HEADER.jobRun, header);
     checkHeaders(message, limits, dueAtMs !== undefined);
-    batch.operations.push(['reserve', id, enqueueId, condition, dueAtMs ?? 0]);
+    const reserve = ['reserve', id, enqueueId, condition, dueAtMs ?? 0] as const;
+    const maxAttempts = message.headers.has(HEADER.jobRetry) ? jobOptionsOf(message.headers).maxAttempts : undefined;
+    batch.operations.push(maxAttempts === undefined ? reserve : [...reserve, maxAttempts]);
     this.#pending += 1;
     this.#pendingBytes += bytes;
     try {
       await batch.stored;
       if (transaction !== undefined) return await this.#sendInTransaction(id, enqueueId, message, transaction);
-      if (dueAtMs === undefined) await batcher.send(message);
+      await (dueAtMs === undefined ? batcher.send(message) : delays.send(message, dueAtMs));
       // The copy comes second: a full engine accepts it, so that of a rejected job would only take more space.
-      else await delays.send(message, dueAtMs).then(() => storeMessage(writer, id, enqueueId, message));
+      if (dueAtMs !== undefined) await storeMessage(writer, id, enqueueId, message);
+      else if (this.keepsPayloads) await this.#keepPayload(id, enqueueId, message);
       await writer.write(['add', id, enqueueId]);
       return enqueueId;
     } catch (reason) {
@@ -109,6 +114,7 @@ export class JobSender {
     transaction: DeliveryTransaction,
   ): Promise<string> {
     await transaction.publish([message]);
+    if (this.keepsPayloads) await this.#keepPayload(id, enqueueId, message);
     if (transaction.onOutcome === undefined) return enqueueId;
     const enqueueIds = this.#uncommitted.get(transaction) ?? new Map<string, string>();
     // Both messages become visible together, and a worker could add the replaced one last.
@@ -120,6 +126,11 @@ export class JobSender {
       if (isCommitted) await this.#writeOrWarn('add', id, enqueueId);
     });
     return enqueueId;
+  }
+
+  /** The job may be running already, so this must not fail its send. Its worker stores a copy that is missing. */
+  #keepPayload(id: string, enqueueId: string, message: OutgoingMessage): Promise<void> {
+    return storeMessage(this.writer, id, enqueueId, message).catch(() => {});
   }
 
   async #writeOrWarn(kind: 'add' | 'release', id: string, enqueueId: string): Promise<void> {

@@ -1,4 +1,4 @@
-import type { Operation, StoredResult } from './operations.js';
+import type { FailureNotes, Operation, StoredResult } from './operations.js';
 import { DEFAULT_KEEP_COUNT, DEFAULT_KEEP_MS } from '../../core/tracking-options.js';
 import { type Reservation, Reservations } from './reservations.js';
 import type { JobError, JobProgress, JobState } from '../../queues/job-types.js';
@@ -25,6 +25,10 @@ export interface JobEntry {
   readonly progress: JobProgress | null;
   readonly error: JobError | null;
   readonly result: StoredResult;
+  /** The attempt limit that its sender chose. */
+  readonly maxAttempts?: number;
+  /** The notes of the latest failed attempt that had any. */
+  readonly failure?: FailureNotes & { readonly attempt: number };
   /** Its sender made no reservation. */
   readonly isAdopted?: true;
 }
@@ -42,7 +46,7 @@ export class JobTable {
   /** In the order in which they finished. */
   readonly finished = new Map<string, JobEntry>();
   readonly reservations = new Reservations();
-  /** Adopted jobs that were cancelled or replaced, by `<enqueueId> <id>`. A redelivery must not adopt them again. */
+  /** Adopted jobs that were cancelled, replaced or removed, by `<enqueueId> <id>`. A redelivery must not adopt them again. */
   readonly discarded = new Set<string>();
   keepMs = DEFAULT_KEEP_MS;
   keepCount = DEFAULT_KEEP_COUNT;
@@ -65,12 +69,14 @@ export class JobTable {
     return this.unfinished.get(id)?.run === enqueueId || this.reservations.has(id, enqueueId);
   }
 
-  /** Returns the number of jobs that a `cancel` or `purge` has cancelled, and otherwise 0. */
+  /** Returns the number of jobs that a `cancel`, `purge` or `remove` has changed, and otherwise 0. */
   apply(operation: Operation, atMs: number): number {
     switch (operation[0]) {
-      case 'reserve':
-        this.reservations.set(operation[1], operation[2], [operation[3], atMs, operation[4]]);
+      case 'reserve': {
+        const [, id, enqueueId, condition, ...options] = operation;
+        this.reservations.set(id, enqueueId, [condition, atMs, ...options]);
         return 0;
+      }
       case 'release':
         this.reservations.take(operation[1], operation[2]);
         return 0;
@@ -85,6 +91,8 @@ export class JobTable {
         return 0;
       case 'cancel':
         return this.#cancel(operation[1], atMs);
+      case 'remove':
+        return this.#remove(operation[1], operation[2]);
       case 'purge':
         return this.#purge(atMs);
       case 'keep':
@@ -148,13 +156,19 @@ export class JobTable {
       if (entry.owner === owner) this.unfinished.set(id, { ...entry, progress: operation[4] });
     } else if (operation[0] === 'retry') {
       if (entry.owner !== owner) return;
-      this.unfinished.set(id, { ...entry, state: 'retrying', error: operation[4] });
+      this.unfinished.set(id, { ...withNotes(entry, operation[5]), state: 'retrying', error: operation[4] });
       this.onRetrying?.(id, entry, operation[4], atMs);
     } else if (entry.owner === owner || owner === '' || entry.position !== operation[4]) {
       // A later attempt at the same message fences an earlier one. Duplicate messages would fence each other forever.
       const position = operation[4];
       if (operation[0] === 'fail')
-        this.#finish(id, { ...entry, state: 'failed', finishedAtMs: atMs, position, error: operation[5] });
+        this.#finish(id, {
+          ...withNotes(entry, operation[6]),
+          state: 'failed',
+          finishedAtMs: atMs,
+          position,
+          error: operation[5],
+        });
       else
         this.#finish(id, {
           ...entry,
@@ -175,7 +189,11 @@ export class JobTable {
     return reservation && this.#add(id, enqueueId, reservation);
   }
 
-  #add(id: string, enqueueId: string, [condition, enqueuedAtMs, dueAtMs]: Reservation): JobEntry | undefined {
+  #add(
+    id: string,
+    enqueueId: string,
+    [condition, enqueuedAtMs, dueAtMs, maxAttempts]: Reservation,
+  ): JobEntry | undefined {
     const existing = this.unfinished.get(id);
     if (condition === 'skip' && existing !== undefined) return undefined;
     if (typeof condition !== 'string') {
@@ -184,8 +202,15 @@ export class JobTable {
       if (previous?.run !== condition[1] || previous.state !== state) return undefined;
     }
     let entry = this.#lastAdded;
-    if (entry?.run !== enqueueId || entry.enqueuedAtMs !== enqueuedAtMs || entry.dueAtMs !== dueAtMs) {
-      entry = this.#lastAdded = waitingEntry(enqueueId, enqueuedAtMs, dueAtMs);
+    if (
+      entry?.run !== enqueueId ||
+      entry.enqueuedAtMs !== enqueuedAtMs ||
+      entry.dueAtMs !== dueAtMs ||
+      entry.maxAttempts !== maxAttempts
+    ) {
+      entry = waitingEntry(enqueueId, enqueuedAtMs, dueAtMs);
+      if (maxAttempts !== undefined) entry = { ...entry, maxAttempts };
+      this.#lastAdded = entry;
     }
     this.finished.delete(id);
     this.unfinished.set(id, entry);
@@ -214,6 +239,14 @@ export class JobTable {
     return 1;
   }
 
+  #remove(id: string, enqueueId: string): number {
+    const entry = this.finished.get(id);
+    if (entry?.run !== enqueueId) return 0;
+    this.finished.delete(id);
+    if (entry.isAdopted === true) this.discarded.add(`${enqueueId} ${id}`);
+    return 1;
+  }
+
   #purge(atMs: number): number {
     let count = 0;
     let before: JobEntry | undefined;
@@ -235,6 +268,10 @@ export class JobTable {
     if (entry.isAdopted === true && entry.state === 'cancelled') this.discarded.add(`${entry.run} ${id}`);
     this.onSettled(id, entry);
   }
+}
+
+function withNotes(entry: JobEntry, notes: FailureNotes | undefined): JobEntry {
+  return notes === undefined ? entry : { ...entry, failure: { ...notes, attempt: entry.attempt } };
 }
 
 function dropOldest(entries: Set<string>, sizeMax: number): void {

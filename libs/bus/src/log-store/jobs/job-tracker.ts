@@ -9,9 +9,9 @@ import { type DeliveredMessage, headerText } from '../../core/message.js';
 import { EXPIRED, OUTAGE_RETRY_MS, jobError, stateOutage, unstorableResult } from '../../queues/job-errors.js';
 import type { PayloadEncoder } from '../../send/payload-encoder.js';
 import { AttemptWriter } from '../../queues/attempt-writer.js';
-import { storeMessage } from './attachments.js';
+import { storeMessage, storeStack } from './attachments.js';
 import { type AttemptOutputs, JobAttempt } from './job-attempt.js';
-import { type Outcome, type StoredResult, attachmentKey } from './operations.js';
+import { type FailureNotes, MESSAGE_ATTACHMENT, type Outcome, type StoredResult, attachmentKey } from './operations.js';
 import { JOB_ID_LENGTH_MAX } from '../../core/tracking-options.js';
 import type { JobSender } from './job-sender.js';
 import type { StateReader } from './state-reader.js';
@@ -88,6 +88,8 @@ export class JobTracker implements DeliveryTracker {
     try {
       if (delivery.transaction !== undefined) void this.writer.write(['reopen', id, enqueueId, position]);
       await reader.commit(['start', id, enqueueId, attempt.owner, position]);
+      if (this.queue.keepPayloads && !reader.hasAttachment(attachmentKey(MESSAGE_ATTACHMENT, enqueueId, id)))
+        await this.#storeMessage(delivery);
       if (this.outputs !== undefined) await this.#openOutput(this.outputs, attempt, message);
     } catch (reason) {
       throw this.#outage(reason);
@@ -147,39 +149,42 @@ export class JobTracker implements DeliveryTracker {
     return !table.isActive(id, enqueueId) && !(hasSeenLoss && table.get(id) === undefined);
   }
 
-  async retrying(delivery: Delivery, reason: unknown): Promise<void> {
+  async retrying(delivery: Delivery, reason: unknown, maxAttempts: number, delayMs: number): Promise<void> {
     const owner = this.#failedOwners.get(delivery);
     if (owner === undefined) return;
     const { id, enqueueId } = this.#referenceOf(delivery);
+    const hasStack = await storeStack(this.writer, id, enqueueId, reason);
+    const notes = { maxAttempts, hasStack, retryAtMs: Math.ceil(this.clock.nowMs() + delayMs) };
     try {
-      await this.writer.write(['retry', id, enqueueId, owner, jobError(reason)]);
+      await this.writer.write(['retry', id, enqueueId, owner, jobError(reason), notes]);
     } catch {
       // The next attempt corrects the state, or reports the outage.
     }
   }
 
   expired(delivery: Delivery): Promise<void> {
-    return this.#fail(delivery, EXPIRED);
+    return this.#fail(delivery, EXPIRED, {});
   }
 
-  failed(delivery: Delivery, reason: unknown): Promise<void> {
-    return this.#fail(delivery, jobError(reason));
+  async failed(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void> {
+    const { id, enqueueId } = this.#referenceOf(delivery);
+    const hasStack = await storeStack(this.writer, id, enqueueId, reason);
+    await this.#fail(delivery, jobError(reason), { maxAttempts, hasStack });
   }
 
-  async #fail(delivery: Delivery, error: JobError): Promise<void> {
+  async #fail(delivery: Delivery, error: JobError, notes: FailureNotes): Promise<void> {
+    const { id, enqueueId } = this.#referenceOf(delivery);
+    await this.#reportingOutage(() => this.#storeMessage(delivery));
+    const owner = this.#failedOwners.get(delivery) ?? '';
+    await this.#finish(delivery, ['fail', id, enqueueId, owner, positionOf(delivery), error, notes]);
+  }
+
+  async #storeMessage(delivery: Delivery): Promise<void> {
     const { id, enqueueId } = this.#referenceOf(delivery);
     await storeMessage(this.writer, id, enqueueId, delivery).catch((reason: unknown) => {
       // Without its message the job cannot be retried, but it must still finish.
-      if (TrunklineError.from(reason).code !== 'MESSAGE_TOO_LARGE') throw this.#outage(reason);
+      if (TrunklineError.from(reason).code !== 'MESSAGE_TOO_LARGE') throw reason;
     });
-    await this.#finish(delivery, [
-      'fail',
-      id,
-      enqueueId,
-      this.#failedOwners.get(delivery) ?? '',
-      positionOf(delivery),
-      error,
-    ]);
   }
 
   /** A message is acknowledged only once its outcome is stored, so a job never stays `running` without a message. */

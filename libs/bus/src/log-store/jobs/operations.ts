@@ -16,9 +16,17 @@ export type Condition = 'skip' | 'replace' | readonly ['delayed' | 'failed', enq
 /** Short results are stored in the operation, one character per byte. `attachment` names a separate record. */
 export type StoredResult = string | { readonly attachment: string } | null;
 
+/** What a worker reports with an error. Earlier releases neither write nor read it. */
+export interface FailureNotes {
+  readonly maxAttempts?: number;
+  readonly retryAtMs?: number;
+  /** The stack trace is an attachment, so that no process keeps it in memory. */
+  readonly hasStack?: boolean;
+}
+
 export type Operation =
   /** Precedes the queue message, so that a worker can distinguish a new job from a discarded one. */
-  | readonly ['reserve', id: string, enqueueId: string, condition: Condition, dueAtMs: number]
+  | readonly ['reserve', id: string, enqueueId: string, condition: Condition, dueAtMs: number, maxAttempts?: number]
   /** Follows the queue message, and decides whether the job exists. A worker's operations imply it. */
   | readonly ['add', id: string, enqueueId: string]
   | readonly ['release', id: string, enqueueId: string]
@@ -28,11 +36,21 @@ export type Operation =
   | readonly ['reopen', id: string, enqueueId: string, position: string]
   | readonly ['start', id: string, enqueueId: string, owner: string, position: string]
   | readonly ['progress', id: string, enqueueId: string, owner: string, progress: JobProgress]
-  | readonly ['retry', id: string, enqueueId: string, owner: string, error: JobError]
+  | readonly ['retry', id: string, enqueueId: string, owner: string, error: JobError, notes?: FailureNotes]
   | readonly ['complete', id: string, enqueueId: string, owner: string, position: string, result: StoredResult]
   /** `owner` is empty if the handler did not run. In `complete` too, it is empty for a committed transaction. */
-  | readonly ['fail', id: string, enqueueId: string, owner: string, position: string, error: JobError]
+  | readonly [
+      'fail',
+      id: string,
+      enqueueId: string,
+      owner: string,
+      position: string,
+      error: JobError,
+      notes?: FailureNotes,
+    ]
   | readonly ['cancel', id: string]
+  /** Forgets a finished job. */
+  | readonly ['remove', id: string, enqueueId: string]
   | readonly ['purge']
   | readonly ['keep', ms: number, count: number];
 
@@ -47,6 +65,9 @@ export const KEY_PREFIX = { operations: 'o', attachment: 'a', snapshot: 's' } as
 
 /** The name of the attachment that holds a job's queue message. */
 export const MESSAGE_ATTACHMENT = 'message';
+
+/** The name of the attachment that holds the stack trace of a job's latest error. */
+export const STACK_ATTACHMENT = 'stack';
 
 /** The name of the attachment that holds the {@link Outcome} of a transactional attempt until it is committed. */
 export const OUTCOME_ATTACHMENT = 'outcome';

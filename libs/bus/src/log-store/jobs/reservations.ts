@@ -1,6 +1,6 @@
 import type { Condition } from './operations.js';
 
-export type Reservation = readonly [condition: Condition, enqueuedAtMs: number, dueAtMs: number];
+export type Reservation = readonly [condition: Condition, enqueuedAtMs: number, dueAtMs: number, maxAttempts?: number];
 
 /** The jobs that are reserved but not added yet. Grouping them by enqueue id saves a lookup from building a key. */
 export class Reservations {

@@ -1,8 +1,10 @@
 import { type Clock, utf8 } from '@trunkline/kernel';
 import { highChannel } from '../../core/channels.js';
-import type { Delivery } from '../../core/engine.js';
+import type { Delivery, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/error.js';
 import { HEADER } from '../../core/headers.js';
+import { needsJobStore } from '../../core/job-kinds.js';
+import type { Correction } from '../../queues/job-correction.js';
 import { restoreMessage } from './attachments.js';
 import { stateOf } from './job-queries.js';
 import type { JobSender } from './job-sender.js';
@@ -30,9 +32,12 @@ export async function sendAgain(
   { clock, sender, attachment }: ResendDependencies,
   job: JobLookup,
   state: 'delayed' | 'failed',
+  correct?: Correction,
 ): Promise<boolean> {
   const { queue, id } = job;
   const entry = await job.entry();
+  // Its worker holds the message. A copy would lose its attempts, and be overtaken by the later jobs of its key.
+  if (state === 'delayed' && entry?.state === 'retrying') throw needsJobStore(queue, 'runNow during a backoff');
   if (entry === undefined || stateOf(entry, clock.nowMs()) !== state) return false;
   const stored = await attachment(attachmentKey(MESSAGE_ATTACHMENT, entry.run, id));
   if (stored === undefined) {
@@ -43,6 +48,9 @@ export async function sendAgain(
   const message = restoreMessage(stored, [queue, highChannel(queue)]);
   message.headers.set(HEADER.jobId, utf8(id));
   if (state === 'failed') message.headers.delete(HEADER.expiresAt);
-  const enqueueId = await sender.send(id, [state, entry.run], { message });
-  return (await job.entry())?.run === enqueueId;
+  const send = async (copy: OutgoingMessage): Promise<boolean> => {
+    const enqueueId = await sender.send(id, [state, entry.run], { message: copy });
+    return (await job.entry())?.run === enqueueId;
+  };
+  return await (correct === undefined ? send(message) : correct(message, send));
 }

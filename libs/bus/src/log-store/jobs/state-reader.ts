@@ -129,6 +129,10 @@ export class StateReader {
     return [...this.#replica.attachments.keys()].filter((key) => key.startsWith(prefix));
   }
 
+  hasAttachment(key: string): boolean {
+    return this.#replica.attachments.has(key);
+  }
+
   /** Reads an attachment from the engine. Undefined if it does not exist. */
   async attachment(key: string): Promise<Delivery | undefined> {
     const offset = this.#replica.attachments.get(key);

@@ -5,6 +5,8 @@ import type { SubscriptionStatus } from '../../core/engine.js';
 import { unsupportedFeature } from '../../core/error.js';
 import { needsJobStore } from '../../core/job-kinds.js';
 import type { TrackedEnqueueOptions } from '../../core/send-options.js';
+import { type Correction, payloadCorrection } from '../../queues/job-correction.js';
+import { filterField, listedStates } from '../../queues/job-filters.js';
 import type { JobOperations, JobsOperations } from '../../queues/queue-store.js';
 import type { PayloadEncoder } from '../../send/payload-encoder.js';
 import { type Sender, transactionOf } from '../../send/sender.js';
@@ -12,11 +14,13 @@ import { CallOrder } from '../../queues/call-order.js';
 import type { AttemptOutputs } from './job-attempt.js';
 import { LoggedJob } from './job-handle.js';
 import { countJobs, listJobs, listJobsByAge } from './job-queries.js';
+import { cleanJobs } from './job-removal.js';
 import { JobSender, type JobSenderDependencies } from './job-sender.js';
+import { readStatuses, requirePayloads } from './job-status.js';
 import { JobTracker } from './job-tracker.js';
 import { StateReader } from './state-reader.js';
 import { StateWriter } from './state-writer.js';
-import type { AnyTrackedQueue, EnqueuedJob } from '../../queues/job-types.js';
+import type { AnyTrackedQueue, EnqueuedJob, JobFilter } from '../../queues/job-types.js';
 
 export interface TrackingDependencies
   extends JobSenderDependencies, Pick<BusContext, 'engine' | 'clock' | 'random' | 'claims' | 'uniqueId'> {
@@ -57,28 +61,37 @@ export class TrackedQueues {
 
   job(queue: AnyTrackedQueue, id: string): JobOperations {
     const { clock, limits, claims } = this.deps;
-    return new LoggedJob({ clock, limits, claims, queue, ...this.#stateOf(queue) }, id);
+    const correctionOf = (payload: unknown): Correction => payloadCorrection(this.deps, queue, payload);
+    return new LoggedJob({ clock, limits, claims, queue, correctionOf, ...this.#stateOf(queue) }, id);
   }
 
   jobs(queue: AnyTrackedQueue): JobsOperations {
-    const { clock } = this.deps;
-    const { reader } = this.#stateOf(queue);
+    const { clock, limits, claims } = this.deps;
+    const { reader, writer } = this.#stateOf(queue);
+    const rejectFilter = (operation: string, filter: JobFilter): void => {
+      const field = filterField(filter);
+      if (field !== undefined) throw needsJobStore(queue.name, `${operation} with ${field}`);
+    };
     return {
-      async counts() {
+      async counts(filter = {}) {
+        rejectFilter('counts', filter);
         await reader.commit();
         return countJobs(reader.table, clock.nowMs());
       },
       async list(options = {}) {
-        const { kind, payload, order = 'id' } = options;
-        if (kind !== undefined || payload === true)
-          throw needsJobStore(queue.name, `list with ${kind === undefined ? 'payload' : 'kind'}`);
-        if (options.tenant !== undefined || options.set !== undefined)
-          throw needsJobStore(queue.name, `list with ${options.set === undefined ? 'tenant' : 'set'}`);
+        const { payload = false, order = 'id' } = options;
+        rejectFilter('list', options);
+        if (payload) requirePayloads(queue, 'list', listedStates(options));
         await reader.commit();
-        return (order === 'id' ? listJobs : listJobsByAge)(reader.table, options, clock.nowMs());
+        const page = (order === 'id' ? listJobs : listJobsByAge)(reader.table, options, clock.nowMs());
+        const ids = page.jobs.map(({ id }) => id);
+        return { ...page, jobs: await readStatuses({ clock, limits, claims, queue, reader }, ids, payload) };
       },
       purge: () => reader.count(['purge']),
-      clean: () => Promise.reject(needsJobStore(queue.name, 'clean')),
+      async clean(options) {
+        rejectFilter('clean', options);
+        return await cleanJobs({ reader, writer }, options, clock.nowMs());
+      },
     };
   }
 
@@ -112,7 +125,7 @@ export class TrackedQueues {
     await Promise.allSettled([...this.#states.values()].map(({ reader }) => reader.close()));
   }
 
-  #stateOf({ name }: AnyTrackedQueue): QueueState {
+  #stateOf({ name, keepPayloads }: AnyTrackedQueue): QueueState {
     let state = this.#states.get(name);
     if (state !== undefined) return state;
     const { deps } = this;
@@ -121,7 +134,7 @@ export class TrackedQueues {
     state = {
       writer,
       reader: new StateReader(deps, writer),
-      sender: new JobSender(deps, writer),
+      sender: new JobSender(deps, writer, keepPayloads),
       order: new CallOrder(deps, name),
     };
     this.#states.set(name, state);
