@@ -5,7 +5,7 @@ import { checkOptionNames, typeName, wrongType } from '../core/input-types.js';
 import { checkKindName, isJobKind, labelOf } from '../core/job-kinds.js';
 import { checkJobName } from '../core/job-names.js';
 import { checkInteger } from '../core/tracking-options.js';
-import type { JobCleanOptions, JobFilter, JobListOptions } from './job-types.js';
+import type { JobCleanOptions, JobFilter, JobListQuery } from './job-types.js';
 
 // The options with which `bus.jobs` selects jobs. The checks throw `MISUSE`.
 
@@ -23,11 +23,11 @@ export function scopeOf({ kind, tenant, set }: JobFilter): JobScope {
 }
 
 /** Each state that a list selects, once. */
-export function listedStates({ state = JOB_STATES }: JobListOptions): readonly JobState[] {
+export function listedStates({ state = JOB_STATES }: JobListQuery): readonly JobState[] {
   return typeof state === 'string' ? [state] : JOB_STATES.filter((each) => state.includes(each));
 }
 
-export function totalOf(counts: Readonly<Record<JobState, number>>, options: JobListOptions): number {
+export function totalOf(counts: Readonly<Record<JobState, number>>, options: JobListQuery): number {
   return listedStates(options).reduce((sum, state) => sum + counts[state], 0);
 }
 
@@ -47,7 +47,7 @@ export function checkCleanOptions(queue: string, options: JobCleanOptions | unde
   checkNames(queue, options);
 }
 
-export function checkListOptions(queue: string, options: JobListOptions): void {
+export function checkListOptions(queue: string, options: JobListQuery): void {
   const { state = [], order = 'id', limit = 1, offset = 0, cursor = '' } = options;
   booleanOption(`${queue}: payload`, options.payload);
   booleanOption(`${queue}: total`, options.total);

@@ -131,7 +131,7 @@ export interface JobFilter {
   readonly set?: string | undefined;
 }
 
-export interface JobListOptions extends JobStatusOptions, JobFilter {
+export interface JobListQuery extends JobStatusOptions, JobFilter {
   /** One state, or several. Default: all states. */
   readonly state?: JobState | readonly JobState[];
   /** `oldest` and `newest` follow the order of enqueueing. Default: `id`. */
@@ -144,6 +144,11 @@ export interface JobListOptions extends JobStatusOptions, JobFilter {
   readonly offset?: number | undefined;
   /** Also counts the jobs of all pages. Default: false. */
   readonly total?: boolean;
+}
+
+/** A query for one state or all. */
+export interface JobListOptions extends JobListQuery {
+  readonly state?: JobState;
 }
 
 export interface JobPage<T = unknown> {
@@ -164,7 +169,7 @@ export interface JobCleanOptions extends JobFilter {
 /** The jobs of a tracked queue. `counts` and `list` take time in proportion to their number. */
 export interface QueueJobs<T = unknown> {
   counts(filter?: JobFilter): Promise<Readonly<Record<JobState, number>>>;
-  list(options?: JobListOptions): Promise<JobPage<T>>;
+  list(options?: JobListQuery): Promise<JobPage<T>>;
   /** Cancels every job that is `delayed`, `waiting` or `retrying`, and resolves with their number. */
   purge(): Promise<number>;
   /** Removes finished jobs, and resolves with their number. Their dead letters stay. */

@@ -5,7 +5,7 @@ import { adminOf } from '../core/job-admin.js';
 import type { StoredQueue } from '../core/job-store.js';
 import { filterField, listedStates, scopeOf, totalOf } from '../queues/job-filters.js';
 import { CONCURRENT_PAYLOAD_READS, payloadOf } from '../queues/job-payload.js';
-import type { AnyTrackedQueue, JobFilter, JobListOptions, JobPage, JobStatus } from '../queues/job-types.js';
+import type { AnyTrackedQueue, JobFilter, JobListQuery, JobPage, JobStatus } from '../queues/job-types.js';
 import { statusIn } from './stored-job.js';
 
 const PAGE_SIZE = 100;
@@ -14,7 +14,7 @@ const PAGE_SIZE = 100;
 export async function listStoredJobs(
   deps: DecoderSettings & { readonly stored: StoredQueue },
   queue: AnyTrackedQueue,
-  options: JobListOptions,
+  options: JobListQuery,
 ): Promise<JobPage> {
   const { order = 'id', payload = false, limit = PAGE_SIZE, cursor = '', offset } = options;
   const { stored } = deps;

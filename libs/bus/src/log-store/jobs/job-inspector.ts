@@ -15,7 +15,7 @@ import { MESSAGE_ATTACHMENT, attachmentKey } from './operations.js';
 import { Replica } from './replica.js';
 import { CHUNK_CHARACTERS_MAX, SnapshotReader } from './snapshots.js';
 import { stateChannel } from './state-writer.js';
-import type { JobListOptions, JobPage, JobState, JobStatus } from '../../queues/job-types.js';
+import type { JobListQuery, JobPage, JobState, JobStatus } from '../../queues/job-types.js';
 
 /** The size of a typical job in a snapshot. A snapshot that exceeds `maxJobs` by this measure is not loaded. */
 const SNAPSHOT_CHARACTERS_PER_JOB = 400;
@@ -84,7 +84,7 @@ export class JobInspector {
   }
 
   /** Like `QueueJobs.list`, but the most recently enqueued jobs come first. */
-  list(options: JobListOptions = {}): JobPage {
+  list(options: JobListQuery = {}): JobPage {
     checkListOptions(this.queue, options);
     return listJobsByAge(this.#loaded().table, options, this.deps.clock.nowMs());
   }

@@ -1,6 +1,6 @@
 import { TrunklineError } from '../../core/error.js';
 import { listedStates, totalOf } from '../../queues/job-filters.js';
-import type { JobListOptions, JobPage, JobState, JobStatus } from '../../queues/job-types.js';
+import type { JobListQuery, JobPage, JobState, JobStatus } from '../../queues/job-types.js';
 import type { JobEntry, JobTable } from './job-table.js';
 
 export function stateOf({ state, dueAtMs }: JobEntry, nowMs: number): JobState {
@@ -43,7 +43,7 @@ export function countJobs(table: JobTable, nowMs: number): Record<JobState, numb
 }
 
 /** Pages are ordered by id, so a cursor stays valid while jobs change, and in any process. */
-export function listJobs(table: JobTable, options: JobListOptions, nowMs: number): JobPage {
+export function listJobs(table: JobTable, options: JobListQuery, nowMs: number): JobPage {
   const { limit = 100, offset = 0, cursor = '' } = options;
   const [states, end] = [listedStates(options), offset + limit];
   let ids: string[] = [];
@@ -61,7 +61,7 @@ export function listJobs(table: JobTable, options: JobListOptions, nowMs: number
   return { jobs, ...(ids.length > end && { cursor: page.at(-1)! }), ...requestedTotal(table, options, nowMs) };
 }
 
-function requestedTotal(table: JobTable, options: JobListOptions, nowMs: number): Pick<JobPage, 'total'> {
+function requestedTotal(table: JobTable, options: JobListQuery, nowMs: number): Pick<JobPage, 'total'> {
   return options.total === true ? { total: totalOf(countJobs(table, nowMs), options) } : {};
 }
 
@@ -72,7 +72,7 @@ function newestFirst([aMs, aId]: Enqueued, [bMs, bId]: Enqueued): number {
 }
 
 /** Pages are ordered by the time of enqueueing, by default newest first. A cursor is `<time> <id>` of the last job of a page. */
-export function listJobsByAge(table: JobTable, options: JobListOptions, nowMs: number): JobPage {
+export function listJobsByAge(table: JobTable, options: JobListQuery, nowMs: number): JobPage {
   const { order, limit = 100, offset = 0, cursor = '' } = options;
   const [states, end] = [listedStates(options), offset + limit];
   const [, afterMs, afterId = ''] = /^(\S+) (.*)$/s.exec(cursor) ?? [];

@@ -47,7 +47,7 @@ function describeCreated(kit: Kit): void {
     const bus = await logBasedBus(kit);
     expect((await bus.enqueue(jobs, 1, { id: 'a' })).created).toBeUndefined();
     await expect(bus.enqueue(jobs, 1, { id: 'a', ifExists: 'after' })).rejects.toMatchObject(UNSUPPORTED);
-    await expect(bus.jobs(jobs).clean({ state: 'completed' })).rejects.toMatchObject(UNSUPPORTED);
+    await expect(bus.jobs(jobs).clean({ state: 'completed', tenant: 'acme' })).rejects.toMatchObject(UNSUPPORTED);
     const bounded = queue(kit.name('bounded'), json<number>(), { maxWaiting: 1 });
     await expect(bus.enqueue(bounded, 1)).rejects.toMatchObject(UNSUPPORTED);
     const kept = queue(kit.name('kept'), json<number>(), { tracked: true, keepFailedCount: 1 });

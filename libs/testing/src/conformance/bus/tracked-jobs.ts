@@ -79,6 +79,7 @@ function describeOutcomes(kit: Kit): void {
       id: job.id,
       state: 'waiting',
       attempt: 0,
+      maxAttempts: 2,
       times: { enqueuedAtMs: expect.any(Number) },
     });
     await expect(job.result({ timeoutMs: 1 })).rejects.toMatchObject({ code: 'TIMED_OUT' });
