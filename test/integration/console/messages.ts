@@ -1,5 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { Reject } from '@trunkline/bus';
 import type { BusEngine } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
 import { until } from '@trunkline/testing';
@@ -165,6 +166,24 @@ export function describeConsoleMessages(
       const flow = await shop.flow({ id: letter.id });
       expect(flow.nodes[0]).toMatchObject({ id: 'orders/0/2', message: { preview: '{"id":"foreign"}' } });
       expect(outline(flow)).toContainEqual(expect.stringMatching(/^1 job invoices: dead-letter .*discard/));
+    });
+
+    it('shows the redrive of an event, which leaves no copy in its topic', async () => {
+      const options = { group: 'audit', from: 'latest' } as const;
+      const audit = shop.bus.subscribe(Clicks, () => Promise.reject(new Reject('a bug')), options);
+      await audit.ready();
+      await shop.bus.publish(Clicks, null, { key: 'audited' });
+      const box = shop.bus.deadLetters(audit.health().group!);
+      const letter = await until(
+        'the dead letter',
+        async () => (await shop.search({ channel: box.channel })).matches[0],
+      );
+      await audit.close(1_000);
+      await box.redrive();
+      const flow = await shop.flow({ id: letter.id });
+      expect(outline(flow)).toEqual([
+        expect.stringMatching(/^0 event clicks: dead-letter (dead-lettered )?redrive sent/),
+      ]);
     });
 
     it('publishes, enqueues and calls by the announced contracts, and leaves the hosting bus as it was', async () => {
