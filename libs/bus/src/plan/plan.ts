@@ -2,7 +2,7 @@ import { inboxChannel } from '../calls/inbox.js';
 import { channelName, isCall } from '../core/contract.js';
 import type { ResourceUse } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
-import type { PlanOptions, ResourcePlan } from '../core/resources.js';
+import type { PlanOptions, PlannedAcl, PlannedResources, ResourcePlan } from '../core/resources.js';
 import { onLogStore, storedQueues } from './stored-queues.js';
 import { type UseSources, optionalUsesOf, usesOf } from './uses.js';
 
@@ -41,19 +41,31 @@ export function planResources(sources: UseSources, options: PlanOptions): Resour
   const warnings = writers
     .filter(({ isOwnPeer, peerRole }) => peers.length === 0 && !isOwnPeer && peerRole !== undefined)
     .map(({ by, peerRole }) => `${by} needs Write on the inbox of each service that ${peerRole}; name them as peers`);
-  const optional = optionalUsesOf(sources);
   const hasStore = engine.capabilities.admin?.plansJobStore?.({ brokerType }) === true;
   const stored = hasStore ? storedQueues(sources) : new Set<string>();
   const fallbacks = [...stored].toSorted().map((topic) => ({
     topic,
     ...plan(usesOf(onLogStore(sources, topic)), { brokerType }),
   }));
+  const required = plan([...usesOf({ ...sources, isStored: (name) => stored.has(name) }), ...replies], { brokerType });
+  const optional = optionalUsesOf(sources);
   return {
     service,
-    ...plan([...usesOf({ ...sources, isStored: (name) => stored.has(name) }), ...replies], { brokerType }),
-    ...(optional.length > 0 && { optional: plan(optional, { brokerType }) }),
+    ...required,
+    ...(optional.length > 0 && { optional: without(required, plan(optional, { brokerType })) }),
     ...(fallbacks.length > 0 && { fallbacks }),
     warnings: [...new Set(warnings)],
+  };
+}
+
+function without(required: PlannedResources, { topics, groups, acls }: PlannedResources): PlannedResources {
+  const keyOf = (acl: PlannedAcl): string => `${acl.operation} ${acl.resourceType} ${acl.resourceName}`;
+  const rights = new Set(required.acls.map(keyOf));
+  const names = new Set(required.topics.map(({ name }) => name));
+  return {
+    topics: topics.filter(({ name }) => !names.has(name)),
+    groups,
+    acls: acls.filter((acl) => !rights.has(keyOf(acl))),
   };
 }
 
