@@ -6,6 +6,7 @@ export type {
   DiscardOptions,
   RedriveOptions,
   RedriveReport,
+  RedriveResult,
 } from './admin/dead-letter.js';
 export type { HistoryOptions, PastMessage } from './admin/decoded-history.js';
 export type { MoveOptions, MoveTarget } from './admin/group-mover.js';

@@ -1,3 +1,4 @@
+import { FailureRegistry } from './admin/repair/failure-registry.js';
 import { CancellationListener } from './calls/cancellation-listener.js';
 import { Inbox } from './calls/inbox.js';
 import { CallRoutes } from './calls/routed/call-routes.js';
@@ -45,6 +46,7 @@ export interface Components extends BusContext {
   readonly leftovers: Leftovers;
   readonly stores: StoreSelector;
   readonly cleanUpPayloads: WorkerDependencies['cleanUpPayloads'];
+  readonly failures: FailureRegistry;
   readonly router: QueueRouter;
   readonly prepared: PreparedMessages;
   readonly inbox: Inbox;
@@ -76,7 +78,8 @@ export function createComponents(options: BusOptions): Components {
   const telemetry = telemetrySettings(options);
   const flowIds = new FlowIds(engine.capabilities, limits, booleanOption('flowIds', options.flowIds ?? true));
   const sender = new Sender({ channels, sendPipeline, builder, claimOrder, batcher, delays, flowIds });
-  const sending = { ...context, channels, batcher, encoder, sender };
+  const failures: FailureRegistry = new FailureRegistry(() => ({ ...context, channels, stores }));
+  const sending = { ...context, failures, channels, batcher, encoder, sender };
   const logStore = new LogStore({ ...sending, delays });
   const movingStore = (name: string): MovingStore | undefined => stores.movingStoreOf(name);
   const leftovers: Leftovers = new Leftovers({ ...context, logStore, delays, movingStore });
@@ -108,6 +111,7 @@ export function createComponents(options: BusOptions): Components {
     cleanUpPayloads: keepsJobPayloads(context)
       ? cleanUpPayloads.bind(undefined, { ...context, stores, logStore, delays })
       : undefined,
+    failures,
     router,
     prepared,
     inbox,

@@ -1,7 +1,8 @@
 // `@trunkline/bus/engine`: the engine port, and the building blocks that engines share.
 export { groupOfRedriveChannel, redriveRecordKey } from './redrives/records.js';
 export { busTopics, topicOfGroup } from './admin/bus-topics.js';
-export { DEFAULT_MAX_REDRIVES, deadLetterChannels } from './admin/dead-letter-box.js';
+export { DEFAULT_MAX_REDRIVES, failedJobsOf } from './admin/dead-letter-box.js';
+export { deadLetterChannels } from './core/dead-letter-channels.js';
 export { highChannel } from './core/channels.js';
 export { HIGH_DEDUPE_PREFIX } from './core/queue-moves.js';
 export { JobInspector, type InspectedJob } from './log-store/jobs/job-inspector.js';

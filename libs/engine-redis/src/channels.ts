@@ -29,7 +29,7 @@ export interface ChannelConfig {
   readonly isJobState?: boolean;
   /** A failure hook acknowledges them, but they must stay for a redrive. */
   readonly isDeadLetters?: boolean;
-  /** Dead letters, job state and pause commands: a queue cannot drain without them, so a full Redis accepts them. */
+  /** Dead letters, their markers, job state and pauses: a full Redis accepts them, so that queues can drain. */
   readonly isEssential: boolean;
 }
 
@@ -224,7 +224,7 @@ export class Channels {
       isTelemetry: /trunkline\.(announcements|journal)$/.test(channel),
       isJobState,
       isDeadLetters,
-      isEssential: isJobState || isDeadLetters || channel.endsWith('trunkline.pauses'),
+      isEssential: isJobState || isDeadLetters || channel.endsWith('.redriven') || channel.endsWith('trunkline.pauses'),
     };
     if (this.#known.size >= MAX_CACHED_CHANNELS) this.#known.clear();
     this.#known.set(channel, config);

@@ -45,6 +45,7 @@ it('marks the dead letters that were sent, although another one of their batch f
   const { engine, box } = await withDeadLetters(['a', 'b', 'c'].map(utf8));
   const publish = engine.publish.bind(engine);
   engine.publish = async (messages) => {
+    if (messages[0]!.channel === MARKERS) return await publish(messages);
     engine.publish = publish;
     await publish(messages.filter((_, index) => index !== 1));
     throw new PublishFailed(new Map([[1, new TrunklineError('ENGINE_UNAVAILABLE', 'no leader')]]));
@@ -79,7 +80,7 @@ it('does not apply a marker to a later dead letter that has the same offset', as
   for await (const { value, headers } of readHistory(before, MARKERS)) {
     markers.push({ channel: MARKERS, value, headers: new Map(headers) });
   }
-  expect(markers).toHaveLength(1);
+  expect(markers.filter(({ headers }) => headers.size > 0)).toHaveLength(1);
   // The dead-letter channel was re-created, and the markers have survived.
   const after = await withDeadLetters([utf8('new')], { laterMs: 60_000 });
   await after.engine.ensure([{ channel: MARKERS, partitions: 1 }]);

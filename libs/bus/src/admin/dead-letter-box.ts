@@ -1,44 +1,43 @@
-import { sleep, utf8 } from '@trunkline/kernel';
-import { deadLetterSpec } from '../consume/dead-letter-writer.js';
-import type { Channels } from '../core/channels.js';
-import type { BusContext } from '../core/context.js';
-import { lacksFeature } from '../core/deprecated-port/missing-features.js';
-import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
+import { sleep } from '@trunkline/kernel';
+import { type BusContext, booleanOption } from '../core/context.js';
+import { deadLetterSpec } from '../core/dead-letter-channels.js';
 import { TrunklineError } from '../core/error.js';
-import { HEADER } from '../core/headers.js';
 import { readHistory } from '../engine-kit/read-history.js';
-import type { StoredJobRouter } from '../send/prepared.js';
-import type { SendBatcher } from '../send/send-batcher.js';
-import { DeadLetterMarkers, toDeadLetter } from './dead-letter-records.js';
-import type { DeadLetter, DeadLetterRange, DiscardOptions, RedriveOptions, RedriveReport } from './dead-letter.js';
-import { EventRedrive } from './event-redrive.js';
+import type { FailedJobActions } from '../queues/failure-records.js';
+import { toDeadLetter } from './dead-letter-records.js';
+import type {
+  DeadLetter,
+  DeadLetterRange,
+  DiscardOptions,
+  RedriveOptions,
+  RedriveReport,
+  RedriveResult,
+} from './dead-letter.js';
+import type { EventRedriveDependencies } from './event-redrive.js';
+import { discardLetters } from './repair/discard.js';
+import { BATCH_SIZE, FailedJobs } from './repair/failed-jobs.js';
+import type { FailureRegistry } from './repair/failure-registry.js';
+import type { GroupFailures } from './repair/group-failures.js';
+import { type IndexedLetter, indexedLetter } from './repair/letter-index.js';
+import { Redrive } from './repair/redrive.js';
 
 /** A dead letter that was redriven this many times is not redriven again. */
 export const DEFAULT_MAX_REDRIVES = 3;
-/**
- * Dead letters are sent and then marked in batches. After a crash, those that were sent but not marked are sent again.
- */
-const BATCH_SIZE = 100;
 /** A batch also ends at this many bytes, so that large dead letters do not fill the send buffers. */
 const BATCH_BYTES = 1_048_576;
 const RATE_MAX = 1_000_000;
+/** A paced batch ends once it has earned this delay. Each batch takes a lock, so single letters would miss a high rate. */
+const PACE_STEP_MS = 100;
 
-/** The headers that describe the failure. They are removed from a redriven message. */
-const FAILURE_HEADERS = Object.values(HEADER).filter((name) => /^tl-(error|origin)-/.test(name));
-/** A job that was run early would otherwise wait for its original time again. */
-const DELAY_HEADERS = [HEADER.notBefore, HEADER.delayFor];
-
-type LetterId = Pick<DeadLetter, 'offset' | 'diedAtMs'>;
-
-interface BoxDependencies extends Pick<BusContext, 'engine' | 'clock' | 'shared'> {
-  readonly channels: Channels;
-  readonly batcher: SendBatcher;
-  readonly router: StoredJobRouter;
+interface BoxDependencies extends EventRedriveDependencies, Pick<BusContext, 'clock'> {
+  readonly failures: FailureRegistry;
 }
 
-/** The channels of a group's dead letters, and of the markers of those that were redriven or discarded. */
-export function deadLetterChannels(group: string): { readonly letters: ChannelSpec; readonly markers: ChannelSpec } {
-  return { letters: deadLetterSpec(group), markers: { channel: `${group}.redriven`, partitions: 1 } };
+const FAILURES = new WeakMap<DeadLetterBox, FailureRegistry>();
+
+/** The failed jobs behind the dead letters of a queue's workers, for tools that lack the queue's contract. */
+export function failedJobsOf(box: DeadLetterBox): FailedJobActions {
+  return new FailedJobs(FAILURES.get(box)!.of(box.group));
 }
 
 /**
@@ -47,8 +46,6 @@ export function deadLetterChannels(group: string): { readonly letters: ChannelSp
  */
 export class DeadLetterBox {
   readonly channel: string;
-  readonly #markerChannel: string;
-  readonly #specs: readonly ChannelSpec[];
 
   constructor(
     private readonly deps: BoxDependencies,
@@ -60,10 +57,8 @@ export class DeadLetterBox {
         `invalid dead-letter group "${group.slice(0, 240)}": expected a full group name such as email.send.workers`,
       );
     }
-    const { letters, markers } = deadLetterChannels(group);
-    this.channel = letters.channel;
-    this.#markerChannel = markers.channel;
-    this.#specs = [letters, markers];
+    this.channel = deadLetterSpec(group).channel;
+    FAILURES.set(this, deps.failures);
   }
 
   /** @deprecated Internal to the bus. */
@@ -77,52 +72,55 @@ export class DeadLetterBox {
       ...(fromOffset !== undefined && { since: { offset: this.#checkedOffset('fromOffset', fromOffset) } }),
       ...(untilOffset !== undefined && { until: { offset: this.#checkedOffset('untilOffset', untilOffset) } }),
     };
-    await this.#createChannels();
-    const markers = await this.#readMarkers();
+    const { ledger } = this.#failures;
+    await ledger.createChannels();
+    const markers = await ledger.resolutions.read();
     for await (const delivery of readHistory(this.deps, this.channel, range)) yield toDeadLetter(delivery, markers);
   }
 
   /**
-   * Redrives the dead letter at `offset`, however often it was redriven before it failed this time.
+   * Redrives the dead letter at `offset`, like `redrive` with `force`.
    *
-   * @throws {TrunklineError} `MISUSE` if it does not exist, was already redriven or discarded, or is truncated.
+   * @throws {TrunklineError} `MISUSE` if it does not exist, was already redriven or discarded, or cannot run.
    */
   async retry(offset: number): Promise<void> {
     const letter = await this.#unresolved(offset);
-    if (letter.truncatedFromBytes !== undefined) {
-      throw new TrunklineError('MISUSE', `${this.channel}: dead letter ${offset} is truncated and cannot be retried`);
-    }
-    await this.#send([letter]);
+    const results: RedriveResult[] = [];
+    const settings = { maxRedrives: Infinity, force: true, dryRun: false, onResult: results.push.bind(results) };
+    await new Redrive(this.deps, this.#failures, settings).send([letter]);
+    if (results[0]?.outcome === 'redriven') return;
+    throw new TrunklineError('MISUSE', `${this.channel}: dead letter ${offset} was not retried: ${results[0]?.reason}`);
   }
 
   /**
-   * Marks the dead letter at `offset` so that it is never redriven. It stays in `list` until it expires.
+   * Marks the dead letter at `offset` so that it is never redriven, and removes its failed job. The dead letter stays
+   * in `list` until it expires.
    *
    * @throws {TrunklineError} `MISUSE` if it does not exist, or was already redriven or discarded.
    */
   async discard(offset: number): Promise<void> {
-    await this.#markDiscarded([await this.#unresolved(offset)]);
+    const letter = indexedLetter(await this.#unresolved(offset));
+    // If another process was faster, this throws with its outcome.
+    if ((await discardLetters(this.#failures, [letter])) === 0) await this.#unresolved(offset);
   }
 
   /** Discards the selected dead letters that were neither redriven nor discarded, and resolves with their number. */
   async discardAll(options: DiscardOptions = {}): Promise<number> {
     const { where = () => true, signal } = options;
-    const batch: LetterId[] = [];
+    const batch: IndexedLetter[] = [];
     let count = 0;
     for await (const letter of this.list(options)) {
       if (signal?.aborted === true) break;
       if (letter.isRedriven || !where(letter)) continue;
-      count += 1;
-      batch.push({ offset: letter.offset, diedAtMs: letter.diedAtMs });
-      if (batch.length === BATCH_SIZE) await this.#markDiscarded(batch.splice(0));
+      if (batch.push(indexedLetter(letter)) === BATCH_SIZE)
+        count += await discardLetters(this.#failures, batch.splice(0));
     }
-    if (batch.length > 0) await this.#markDiscarded(batch);
-    return count;
+    return count + (await discardLetters(this.#failures, batch));
   }
 
   /**
-   * Sends dead letters back to their original channel, for the failed group only. Those already redriven are skipped,
-   * so an interrupted redrive resumes where it stopped. Delivery is at least once.
+   * Runs the messages of the open dead letters again, for the failed group only. A tracked job is retried as by
+   * `job.retry()`. A dead letter that cannot run stays open, so an interrupted redrive resumes where it stopped.
    */
   async redrive(options: RedriveOptions = {}): Promise<RedriveReport> {
     const { where = () => true, dryRun = false, signal } = options;
@@ -133,12 +131,22 @@ export class DeadLetterBox {
       throw new TrunklineError('MISUSE', `${this.group}: limit must be a non-negative integer, got ${given}`);
     }
     const pace = this.#createPacer(options.perSecond);
-    const report = { matched: 0, redriven: 0, quarantined: 0, isDryRun: dryRun };
+    const report: { -readonly [Count in keyof RedriveReport]: RedriveReport[Count] } = {
+      matched: 0,
+      redriven: 0,
+      quarantined: 0,
+      isDryRun: dryRun,
+    };
+    const onResult = (result: RedriveResult): void => {
+      report[result.outcome] = (report[result.outcome] ?? 0) + 1;
+      options.onResult?.(result);
+    };
+    const force = booleanOption(`${this.group}: force`, options.force);
+    const redrive = new Redrive(this.deps, this.#failures, { maxRedrives, force, dryRun, onResult });
     let batch: DeadLetter[] = [];
     let batchBytes = 0;
     const flush = async (): Promise<void> => {
-      await this.#send(batch);
-      report.redriven += batch.length;
+      await redrive.send(batch);
       batch = [];
       batchBytes = 0;
     };
@@ -146,17 +154,13 @@ export class DeadLetterBox {
       if (letter.isRedriven || !where(letter)) continue;
       if (signal?.aborted === true || report.matched === limit) break;
       report.matched += 1;
-      if (letter.redrives >= maxRedrives || letter.truncatedFromBytes !== undefined) {
-        report.quarantined += 1;
-        continue;
-      }
-      if (dryRun) continue;
       batch.push(letter);
       batchBytes += letter.value?.byteLength ?? 0;
-      const delayMs = pace();
-      if (batch.length < BATCH_SIZE && batchBytes < BATCH_BYTES && delayMs === 0) continue;
+      const dueMs = dryRun ? -Infinity : pace();
+      const delayMs = (): number => dueMs - this.deps.clock.monotonicMs();
+      if (batch.length < BATCH_SIZE && batchBytes < BATCH_BYTES && delayMs() < PACE_STEP_MS) continue;
       await flush();
-      if (delayMs > 0) await sleep(this.deps.clock, delayMs, signal);
+      if (delayMs() > 0) await sleep(this.deps.clock, delayMs(), signal);
     }
     await flush();
     return report;
@@ -170,22 +174,14 @@ export class DeadLetterBox {
     );
   }
 
-  async #markDiscarded(letters: readonly LetterId[]): Promise<void> {
-    const markers = letters.map((letter) => this.#marker(letter));
-    await this.deps.engine.publish(
-      markers.map((marker) => ({ ...marker, headers: new Map(marker.headers).set(HEADER.discarded, utf8('1')) })),
-    );
+  get #failures(): GroupFailures {
+    return this.deps.failures.of(this.group);
   }
 
   async #unresolved(offset: number): Promise<DeadLetter> {
     this.#checkedOffset('offset', offset);
-    await this.#createChannels();
-    for await (const delivery of readHistory(this.deps, this.channel, {
-      since: { offset },
-      until: { offset: offset + 1 },
-    })) {
-      if (delivery.offset !== offset) break;
-      const letter = toDeadLetter(delivery, await this.#readMarkers());
+    for await (const letter of this.list({ fromOffset: offset, untilOffset: offset + 1 })) {
+      if (letter.offset !== offset) break;
       if (!letter.isRedriven) return letter;
       const outcome = letter.isDiscarded === true ? 'discarded' : 'redriven';
       throw new TrunklineError('MISUSE', `${this.channel}: dead letter ${offset} was already ${outcome}`);
@@ -193,9 +189,9 @@ export class DeadLetterBox {
     throw new TrunklineError('MISUSE', `${this.channel} has no dead letter at offset ${offset}; it may have expired`);
   }
 
-  /** Returns a function that gives the delay in milliseconds after each dead letter. */
+  /** Returns a function that gives, after each dead letter, the monotonic time from which the next one is due. */
   #createPacer(perSecond: number | undefined): () => number {
-    if (perSecond === undefined) return () => 0;
+    if (perSecond === undefined) return () => -Infinity;
     if (!(perSecond > 0 && perSecond <= RATE_MAX)) {
       throw new TrunklineError(
         'MISUSE',
@@ -206,60 +202,7 @@ export class DeadLetterBox {
     let dueMs = clock.monotonicMs();
     return () => {
       dueMs = Math.max(dueMs, clock.monotonicMs()) + 1_000 / perSecond;
-      return Math.max(0, dueMs - clock.monotonicMs());
+      return dueMs;
     };
-  }
-
-  /** Marks every dead letter that was sent, even if another one fails, so that the next redrive does not repeat it. */
-  async #send(letters: readonly DeadLetter[]): Promise<void> {
-    const { batcher, engine, router } = this.deps;
-    const messages = letters.map((letter) => this.#redrivenMessage(letter));
-    const isEvents = !this.group.endsWith('.workers');
-    const routes = isEvents ? [] : await router.routesOf(messages);
-    // Each partition of a job store has its own ids and keys, so a job returns to the one that it came from.
-    const sendJobs = (): Promise<unknown>[] =>
-      messages.map(
-        (message, at) =>
-          routes[at]?.({ message: { ...message, partition: letters[at]!.origin.partition } }) ?? batcher.send(message),
-      );
-    const results = isEvents
-      ? await new EventRedrive(this.deps, this.group).send(
-          letters.map((letter, at) => ({ letter, message: messages[at]! })),
-        )
-      : await Promise.allSettled(sendJobs());
-    const sent = letters.filter((_, index) => results[index]?.status === 'fulfilled');
-    // Not through the send buffer: if other sends had filled it, the next redrive would repeat these messages.
-    if (sent.length > 0) await engine.publish(sent.map((letter) => this.#marker(letter)));
-    for (const result of results) if (result.status === 'rejected') throw result.reason;
-  }
-
-  #redrivenMessage({ key, value, headers, origin, redrives }: DeadLetter): OutgoingMessage {
-    const copy = new Map(headers);
-    for (const name of [...FAILURE_HEADERS, ...DELAY_HEADERS]) copy.delete(name);
-    copy.set(HEADER.forGroup, utf8(this.group));
-    copy.set(HEADER.redrives, utf8(String(redrives + 1)));
-    return { channel: origin.channel, value, headers: copy, isCopy: true, ...(key !== null && { key }) };
-  }
-
-  #marker({ offset, diedAtMs }: LetterId): OutgoingMessage {
-    const headers = new Map([[HEADER.originTimestamp, utf8(String(diedAtMs))]]);
-    return { channel: this.#markerChannel, value: utf8(String(offset)), headers };
-  }
-
-  async #readMarkers(): Promise<DeadLetterMarkers> {
-    const markers = new DeadLetterMarkers();
-    for await (const record of readHistory(this.deps, this.#markerChannel)) markers.add(record);
-    return markers;
-  }
-
-  async #createChannels(): Promise<void> {
-    const { engine, channels } = this.deps;
-    if (lacksFeature(engine, 'replay')) {
-      throw new TrunklineError(
-        'UNSUPPORTED',
-        `${this.channel}: reading dead letters needs the replay feature, which the ${engine.name} engine lacks`,
-      );
-    }
-    await channels.create(this.#specs);
   }
 }

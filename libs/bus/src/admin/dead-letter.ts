@@ -59,16 +59,39 @@ export interface RedriveOptions extends DeadLetterRange {
   readonly maxRedrives?: number;
   /** @deprecated Use `maxRedrives`. */
   readonly redrivesMax?: number;
+  /** Also redrives the dead letters that are expired, superseded or beyond `maxRedrives`. Default: false. */
+  readonly force?: boolean;
+  /** Called with the outcome of each selected dead letter. In a dry run, only for those that would stay open. */
+  readonly onResult?: (result: RedriveResult) => void;
   /** Stops the redrive after the current batch. */
   readonly signal?: AbortSignal;
 }
 
-/** The result of a redrive. */
+/** What a redrive did with one dead letter. `redriven` and `resolved` close it, and the other outcomes leave it open. */
+export interface RedriveResult {
+  readonly offset: number;
+  /** The count of {@link RedriveReport} that it adds to. */
+  readonly outcome: Exclude<keyof RedriveReport, 'matched' | 'isDryRun'>;
+  /** Why it was not redriven. */
+  readonly reason?: string;
+}
+
+/** The result of a redrive. An optional count is absent if it is 0. */
 export interface RedriveReport {
-  /** The selected dead letters: `redriven`, `quarantined` and, in a dry run, those that would have been redriven. */
+  /** The selected dead letters: the sum of the other counts and, in a dry run, those that would have been tried. */
   readonly matched: number;
   readonly redriven: number;
   /** Skipped because they reached `maxRedrives` or are truncated. */
   readonly quarantined: number;
+  /** Closed without a run, because their message was already retried, redriven, completed or cancelled. */
+  readonly resolved?: number;
+  /** Left open because their `expiresAt` has passed. */
+  readonly expired?: number;
+  /** Left open because a later job with the same id has failed too. */
+  readonly superseded?: number;
+  /** Left open because they cannot run now: for example, an unfinished job has their id. */
+  readonly blocked?: number;
+  /** Left open because their headers do not describe a message of this group. */
+  readonly invalid?: number;
   readonly isDryRun: boolean;
 }

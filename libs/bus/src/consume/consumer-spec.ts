@@ -1,3 +1,4 @@
+import type { Contract } from '../core/contract.js';
 import type {
   ChannelSpec,
   Deliver,
@@ -56,6 +57,8 @@ export interface ConsumerSpec {
   readonly deadLetters?: ChannelSpec;
   /** For a subscriber. */
   readonly redrives?: GroupRedrives | undefined;
+  /** For a failure hook: its queue. */
+  readonly failuresOf?: Contract;
   /** The group of its global rate or concurrency limit. */
   readonly permitGroup?: string;
   /** Calls whose cancellations it needs. */

@@ -2,6 +2,7 @@ import type { Channels } from '../core/channels.js';
 import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
 import { addTicket, storePayload } from '../core/claims.js';
 import type { BusContext } from '../core/context.js';
+import { WORKERS } from '../core/contract.js';
 import type { ChannelSpec, Delivery, MessageHeaders } from '../core/engine.js';
 import { errorStack } from '../core/error-text.js';
 import { Reject, TrunklineError } from '../core/error.js';
@@ -97,6 +98,9 @@ export class DeadLetterWriter {
     headers.set(HEADER.originOffset, utf8(String(delivery.offset)));
     headers.set(HEADER.originTimestamp, utf8(String(delivery.timestampMs)));
     headers.set(HEADER.originGroup, utf8(this.group));
+    if (this.group.endsWith(`.${WORKERS}`) && this.deps.channels.contractOf(delivery.channel)?.kind === 'topic')
+      headers.set(HEADER.originTopic, utf8('1'));
+    else headers.delete(HEADER.originTopic);
     headers.set(HEADER.errorAttempts, utf8(String(failure.attempts)));
     headers.set(HEADER.errorFirst, utf8(String(failure.firstFailedMs)));
     headers.set(HEADER.errorLast, utf8(String(failure.lastFailedMs)));

@@ -93,6 +93,8 @@ export const HEADER = {
   originOffset: 'tl-origin-offset',
   originTimestamp: 'tl-origin-timestamp',
   originGroup: 'tl-origin-group',
+  /** Marks the dead letter of an event whose group is named like the workers of a queue. */
+  originTopic: 'tl-origin-topic',
   /** The group that a redriven message is for. Other groups skip it. */
   forGroup: 'tl-for-group',
   /** How many times the message was redriven. */

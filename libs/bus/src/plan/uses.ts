@@ -51,7 +51,7 @@ export function useSources(
  * function that the running bus uses for it.
  */
 export function usesOf(sources: UseSources): ResourceUse[] {
-  return [...essentialUses(sources), ...redriveUses(sources)];
+  return [...essentialUses(sources), ...redriveUses(sources), ...repairUses(sources)];
 }
 
 /** The uses without which a bus does not start. */
@@ -75,6 +75,27 @@ function redriveUses({ consumers, declarations, shared }: UseSources): ResourceU
   });
   const managed = [...declarations.manages].filter(([, { kind }]) => kind === 'topic');
   return [...subscribers, ...managed.flatMap(([group]) => writes(`manage ${group}`, [redriveSpec(group)]))];
+}
+
+/** What keeps failed jobs and their dead letters in agreement. An installation of an earlier release lacks this too. */
+function repairUses(sources: UseSources): ResourceUse[] {
+  const { consumers, declarations, isStored } = sources;
+  const hooks = consumers.flatMap(({ name: by, failuresOf: queue }) => {
+    if (queue === undefined) return [];
+    const markers = reads(by, [deadLetterChannels(groupName(queue, WORKERS)).markers]);
+    if (!isTracked(queue)) return markers;
+    const state = isStored(queue.name)
+      ? contractUses(sources, by, 'read', queue)
+      : reads(by, stateChannels(queue.name));
+    return [...markers, ...state];
+  });
+  const handles = declarations.reads.filter(isTracked).flatMap((queue) => {
+    const by = `retries of ${queue.name}`;
+    const { letters, markers } = deadLetterChannels(groupName(queue, WORKERS));
+    return [...reads(by, [letters, markers]), ...writes(by, [markers])];
+  });
+  const managed = [...declarations.manages].filter(([, { name }]) => !isStored(name));
+  return [...hooks, ...handles, ...managed.flatMap(([group, contract]) => jobStateUses(`manage ${group}`, contract))];
 }
 
 /** The uses that a bus can do without. */

@@ -1,11 +1,11 @@
 import { utf8 } from '@trunkline/kernel';
-import { deadLetterSpec } from '../consume/dead-letter-writer.js';
 import type { PipelineDependencies } from '../consume/delivery-pipeline.js';
 import { expirySpec } from '../consume/expiry-notices.js';
 import { type ConsumerDependencies, HandlerConsumer } from '../consume/handler-consumer.js';
 import { type Handle, type Handler, interruptible } from '../consume/intercepted-handler.js';
 import { checkOrderAndFrom } from '../consume/retrying-consumer.js';
 import { WORKERS, groupName, isTracked } from '../core/contract.js';
+import { deadLetterSpec } from '../core/dead-letter-channels.js';
 import { decodePayload } from '../core/decoding.js';
 import { RedeliverAfter } from '../core/engine-errors.js';
 import type { Delivery } from '../core/engine.js';
@@ -16,6 +16,7 @@ import { positionOf } from '../core/log-position.js';
 import { exponential, retryDelayMs } from '../core/retry.js';
 import { caught } from '../core/thrown-value.js';
 import { fnv1a } from '../engine-kit/partition-queue.js';
+import type { FailureCheck, FailureRecords } from './failure-records.js';
 import { jobError } from './job-errors.js';
 import { FailedJob, type JobFailureOptions } from './job-failure.js';
 import type { AnyQueue } from './queue-store.js';
@@ -23,9 +24,12 @@ import type { AnyQueue } from './queue-store.js';
 const BACKOFF = exponential(200, 30_000);
 /** After this many attempts a hook is unhealthy, or gives up on a job whose payload cannot be decoded. */
 const TOLERATED_ATTEMPTS = 5;
+/** The delay while a job is unfinished although it has a dead letter, because its worker crashed in between. */
+const UNSETTLED_DELAY_MS = 10_000;
 const KIND_LABEL_LENGTH = 32;
 
-type HookDependencies = ConsumerDependencies & PipelineDependencies & { readonly service: string };
+export type HookDependencies = ConsumerDependencies &
+  PipelineDependencies & { readonly service: string; readonly failures: FailureRecords };
 
 /**
  * Calls a handler for each job that fails permanently. It reads the queue's dead letters and expiry notices in a group of
@@ -35,6 +39,7 @@ export class FailureHook {
   readonly consumer: HandlerConsumer;
   readonly #handle: Handle;
   readonly #expiryChannel: string;
+  readonly #check: FailureCheck;
 
   constructor(
     private readonly deps: HookDependencies,
@@ -48,6 +53,7 @@ export class FailureHook {
     const [letters, notices] = [deadLetterSpec(workers), expirySpec(workers)];
     const { channel } = letters;
     const group = groupName(queue, `failures.${deps.service}${kindSuffix(queue)}`);
+    this.#check = deps.failures.checkFor(queue.name, isTracked(queue));
     this.#expiryChannel = notices.channel;
     this.#handle = interruptible({ kind: 'subscribe', channel, group }, deps.interceptors, handler);
     this.consumer = new HandlerConsumer(
@@ -62,6 +68,7 @@ export class FailureHook {
         concurrency,
         from,
         isRedelivered: true,
+        failuresOf: queue,
       },
       (delivery) => this.#deliver(delivery),
     );
@@ -75,6 +82,9 @@ export class FailureHook {
     const startedMs = this.deps.clock.monotonicMs();
     consumer.track(failure);
     try {
+      const verdict = await this.#check.check(delivery);
+      if (verdict === 'obsolete') return consumer.blockers.clear(positionOf(delivery));
+      if (verdict === 'pending') throw new RetryLater(UNSETTLED_DELAY_MS, 'the job is not recorded as failed yet');
       await this.#handle(await this.#decode(failure), failure);
       consumer.outcomes.add(startedMs);
       consumer.counters.handled += 1;

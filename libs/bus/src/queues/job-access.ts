@@ -7,10 +7,11 @@ import { isJobKind, labelOf } from '../core/job-kinds.js';
 import type { Backlog } from '../core/metrics.js';
 import { checkJobId, notTracked } from '../core/tracking-options.js';
 import { BacklogMetrics } from './backlog-metrics.js';
-import { checkCleanOptions, checkFilter, checkListOptions } from './job-filters.js';
+import type { FailureRecords } from './failure-records.js';
+import { checkCleanOptions, checkFilter, checkListOptions, scopeOf } from './job-filters.js';
 import { TrackedJob } from './job-handle.js';
-import type { AnyTrackedQueue, JobHandle, QueueJobs } from './job-types.js';
-import type { AnyQueue, QueueStore } from './queue-store.js';
+import type { AnyTrackedQueue, JobCleanOptions, JobHandle, QueueJobs } from './job-types.js';
+import type { AnyQueue, JobsOperations, QueueStore } from './queue-store.js';
 import type { StoreSelector } from './store-selector.js';
 
 /** The parts of `bus.job` and `bus.jobs` that only the job store has. */
@@ -27,7 +28,12 @@ export class JobAccess {
 
   /** `beforeSend` returns what an operation must wait for, and throws if the bus is not running. */
   constructor(
-    private readonly deps: { readonly clock: Clock; readonly channels: Channels; readonly stores: StoreSelector },
+    private readonly deps: {
+      readonly clock: Clock;
+      readonly channels: Channels;
+      readonly stores: StoreSelector;
+      readonly failures: FailureRecords;
+    },
     private readonly beforeSend: (contract: Contract) => Promise<void> | undefined,
     private readonly stored: StoredJobAccess,
   ) {
@@ -65,10 +71,14 @@ export class JobAccess {
         checkListOptions(queue.name, options);
         return await this.#use(queue, (store) => store.jobs(queue).list(options));
       },
+      retry: async (filter = {}) => {
+        checkFilter(queue.name, 'retry', filter);
+        return await this.#use(queue, () => this.deps.failures.failedJobs(queue.name).retryAll(scopeOf(filter)));
+      },
       purge: () => this.#use(queue, (store) => store.jobs(queue).purge()),
       clean: async (options) => {
         checkCleanOptions(queue.name, options);
-        return await this.#use(queue, (store) => store.jobs(queue).clean(options));
+        return await this.#use(queue, (store) => this.#clean(queue.name, store.jobs(queue), options));
       },
     };
   }
@@ -87,6 +97,17 @@ export class JobAccess {
   close(): void {
     this.endWatches();
     for (const end of this.#waits) end();
+    this.deps.failures.close();
+  }
+
+  async #clean(queue: string, jobs: JobsOperations, options: JobCleanOptions): Promise<number> {
+    const { state, olderThanMs } = options;
+    if (state === 'failed') {
+      // This removes nothing. If the store rejects it, no dead letter has been discarded yet.
+      await jobs.clean({ ...options, olderThanMs: Number.MAX_SAFE_INTEGER });
+      await this.deps.failures.failedJobs(queue).beforeClean({ ...scopeOf(options), olderThanMs });
+    }
+    return await jobs.clean(options);
   }
 
   /** It waits for the connection exactly as `enqueue` does, so that neither overtakes the other. */

@@ -106,11 +106,12 @@ export interface JobHandle<Result = void, T = unknown, Output = unknown, In = un
   /**
    * Enqueues a `failed` job again with all its attempts, after the waiting jobs with its key. False in any other state.
    * With a new payload too, it keeps its id, kind, key, tenant, set, priority, checkpoint and output.
+   * It closes the job's dead letter, and is false if that was discarded.
    *
    * @throws {TrunklineError} `INVALID_PAYLOAD` if the codec rejects the payload. The job then stays `failed`.
    */
   retry(options?: JobRetryOptions<In>): Promise<boolean>;
-  /** Removes a finished job, with its result and output. False if the id has no finished job. */
+  /** Removes a finished job, with its result and output, and discards its dead letter. False if the id has no finished job. */
   remove(): Promise<boolean>;
   /**
    * Yields all the job's output, and its latest state and progress, and ends with its final state. Leaving early does not
@@ -170,9 +171,11 @@ export interface JobCleanOptions extends JobFilter {
 export interface QueueJobs<T = unknown> {
   counts(filter?: JobFilter): Promise<Readonly<Record<JobState, number>>>;
   list(options?: JobListQuery): Promise<JobPage<T>>;
+  /** Retries the `failed` jobs, each as `job.retry()` does, and resolves with their number. */
+  retry(filter?: JobFilter): Promise<number>;
   /** Cancels every job that is `delayed`, `waiting` or `retrying`, and resolves with their number. */
   purge(): Promise<number>;
-  /** Removes finished jobs, and resolves with their number. Their dead letters stay. */
+  /** Removes finished jobs, and resolves with their number. The dead letters of failed ones are discarded. */
   clean(options: JobCleanOptions): Promise<number>;
   /** It needs the job store. */
   sets(options?: NamePageOptions): Promise<NamePage<JobSetStatus>>;

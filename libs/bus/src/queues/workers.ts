@@ -10,7 +10,7 @@ import { isJobKind, kindNameOf, labelOf } from '../core/job-kinds.js';
 import type { Message } from '../core/message.js';
 import { waitAtMost } from '../core/waiting.js';
 import type { CodecPreparer } from '../send/codec-preparer.js';
-import { FailureHook, hookName } from './failure-hook.js';
+import { FailureHook, type HookDependencies, hookName } from './failure-hook.js';
 import type { JobFailureOptions } from './job-failure.js';
 import { KindRouter } from './kind-router.js';
 import type { AnyQueue } from './queue-store.js';
@@ -42,7 +42,7 @@ export class Workers {
   readonly #workers = new Map<string, Worker>();
 
   constructor(
-    private readonly deps: WorkerDependencies & { readonly service: string; readonly codecs: CodecPreparer },
+    private readonly deps: WorkerDependencies & HookDependencies & { readonly codecs: CodecPreparer },
     private readonly register: Register,
   ) {}
 

@@ -9,6 +9,7 @@ import type { StoredQueue } from '../core/job-store.js';
 import type { Backlog } from '../core/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import { CallOrder } from '../queues/call-order.js';
+import type { FailureRecords } from '../queues/failure-records.js';
 import { filterField, scopeOf } from '../queues/job-filters.js';
 import type { AnyTrackedQueue, EnqueuedJob } from '../queues/job-types.js';
 import { PendingMembers } from '../queues/pending-members.js';
@@ -41,6 +42,7 @@ export interface ServerQueueDependencies extends Pick<
   BusContext,
   'engine' | 'clock' | 'logger' | 'limits' | 'claims' | 'uniqueId'
 > {
+  readonly failures: FailureRecords;
   readonly sender: Sender;
   readonly batcher: SendBatcher;
   readonly encoder: PayloadEncoder;

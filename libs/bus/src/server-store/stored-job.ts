@@ -5,6 +5,7 @@ import { adminOf, requireAdmin } from '../core/job-admin.js';
 import { kindNameOf, kindsOf, otherKind, withoutKind } from '../core/job-kinds.js';
 import type { StoredJob, StoredQueue } from '../core/job-store.js';
 import type { CallOrder } from '../queues/call-order.js';
+import type { FailureRecords } from '../queues/failure-records.js';
 import { type CorrectionDependencies, payloadCorrection } from '../queues/job-correction.js';
 import { jobCancelled, jobFailed, jobNotFound } from '../queues/job-errors.js';
 import { payloadOf } from '../queues/job-payload.js';
@@ -17,6 +18,7 @@ import { decodeResult } from './stored-result.js';
 interface StoredJobDependencies extends CorrectionDependencies {
   readonly batcher: SendBatcher;
   readonly stored: StoredQueue;
+  readonly failures: FailureRecords;
   readonly order: CallOrder;
 }
 
@@ -53,6 +55,7 @@ export class StoredJobOperations implements JobOperations {
 
   change(change: JobChange): Promise<boolean> {
     const { id, deps } = this;
+    if (change === 'retry') return this.#withDeadLetter(change, () => deps.stored.change(id, change));
     return deps.order.run(id, async () => {
       if (await deps.stored.change(id, change)) return true;
       if (change === 'runNow' && (await deps.stored.lookup(id))?.state === 'retrying')
@@ -63,14 +66,22 @@ export class StoredJobOperations implements JobOperations {
 
   retryWith(payload: unknown): Promise<boolean> {
     const { id, deps, queue } = this;
-    return deps.order.run(id, () =>
+    return this.#withDeadLetter('retry', () =>
       correctJob(deps, queue.name, id, (kind) => payloadCorrection(deps, this.#contractFor(kind), payload)),
     );
   }
 
   remove(): Promise<boolean> {
     const { id, deps, queue } = this;
-    return deps.order.run(id, async () => await adminOf(deps.stored, queue.name, 'remove').change(id, 'remove'));
+    return this.#withDeadLetter(
+      'remove',
+      async () => await adminOf(deps.stored, queue.name, 'remove').change(id, 'remove'),
+    );
+  }
+
+  #withDeadLetter(change: 'retry' | 'remove', apply: () => Promise<boolean>): Promise<boolean> {
+    const { order, failures } = this.deps;
+    return order.run(this.id, () => failures.failedJobs(this.queue.name).change(this.id, change, apply));
   }
 
   /** The handle of a queue covers the kinds that this process has defined, and that of a kind only its own jobs. */

@@ -23,6 +23,7 @@ import { describeBusUploads } from './bus/uploads.js';
 import { describeFailureHooks } from './bus/failure-hooks.js';
 import { describeJobFeatures } from './bus/job-features.js';
 import { describeJobRaces } from './bus/job-races.js';
+import { describeRepairModel } from './bus/repair-model.js';
 import { describeStoredQueues } from './bus/stored-queues.js';
 import { describeTelemetry } from './bus/telemetry.js';
 import { describeTrackedJobs } from './bus/tracked-jobs.js';
@@ -72,6 +73,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     if (tested.hasJobStore === true) describeStoredQueues(kit);
     if (tested.hasJobStore === true) describeJobFeatures(kit);
     if (tested.features.replay) describeFailureHooks(kit);
+    if (tested.features.replay) describeRepairModel(kit);
     describeBusDelays(kit);
     if (tested.features.replay) describeBacklog(kit);
     describeBusRates(kit);
@@ -114,6 +116,7 @@ export function describeEngineWithJobStore(name: string, tested: EngineUnderTest
     describeStoredQueues(kit);
     describeJobFeatures(kit);
     describeFailureHooks(kit);
+    describeRepairModel(kit);
     describeQueues(kit);
   });
 }

@@ -4,6 +4,7 @@ import { decodePayload } from '../../core/decoding.js';
 import type { Delivery } from '../../core/engine.js';
 import type { TrunklineError } from '../../core/error.js';
 import type { CallOrder } from '../../queues/call-order.js';
+import type { FailureRecords } from '../../queues/failure-records.js';
 import type { Correction } from '../../queues/job-correction.js';
 import { jobCancelled, jobFailed, jobNotFound } from '../../queues/job-errors.js';
 import type { JobOperations } from '../../queues/queue-store.js';
@@ -23,6 +24,7 @@ export interface JobHandleDependencies extends Pick<BusContext, 'clock' | 'limit
   readonly writer: StateWriter;
   readonly sender: JobSender;
   readonly correctionOf: (payload: unknown) => Correction;
+  readonly failures: FailureRecords;
   readonly order: CallOrder;
 }
 
@@ -68,7 +70,7 @@ export class LoggedJob implements JobOperations {
   }
 
   remove(): Promise<boolean> {
-    return this.#deps.order.run(this.id, async () => {
+    return this.#withDeadLetter('remove', async () => {
       const entry = await this.#entry();
       return entry !== undefined && isFinished(entry) && (await removeJob(this.#deps, this.id, entry));
     });
@@ -78,7 +80,13 @@ export class LoggedJob implements JobOperations {
     const { queue, reader, sender, clock, order } = this.#deps;
     const deps = { sender, clock, attachment: (key: string) => reader.attachment(key) };
     const job = { queue: queue.name, id: this.id, entry: () => this.#entry() };
-    return order.run(this.id, () => sendAgain(deps, job, state, correct));
+    const send = (): Promise<boolean> => sendAgain(deps, job, state, correct);
+    return state === 'failed' ? this.#withDeadLetter('retry', send) : order.run(this.id, send);
+  }
+
+  #withDeadLetter(change: 'retry' | 'remove', apply: () => Promise<boolean>): Promise<boolean> {
+    const { order, failures, queue } = this.#deps;
+    return order.run(this.id, () => failures.failedJobs(queue.name).change(this.id, change, apply));
   }
 
   async #entry(): Promise<JobEntry | undefined> {

@@ -1,8 +1,10 @@
-import type { Clock, Logger, Random } from '@trunkline/kernel';
+import { type Clock, type Logger, type Random, utf8 } from '@trunkline/kernel';
 import { Channels } from '../../core/channels.js';
 import { adaptEngine } from '../../core/deprecated-port/adapter.js';
 import type { AnyEngine } from '../../core/deprecated-port/types.js';
+import type { OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/error.js';
+import { HEADER } from '../../core/headers.js';
 import { resolveLimits } from '../../core/limits.js';
 import { type Correction, valueCorrection } from '../../queues/job-correction.js';
 import { fenceEarlierReleases } from './job-removal.js';
@@ -59,6 +61,15 @@ export class JobOperator {
   /** False unless the job is `failed`. A `value` replaces its encoded payload, and is not validated. */
   retry(id: string, value?: Uint8Array): Promise<boolean> {
     return this.#sendAgain(id, 'failed', value && valueCorrection(value));
+  }
+
+  /** Enqueues the message of a dead letter. False if an unfinished job has the id. */
+  async add(id: string, message: OutgoingMessage): Promise<boolean> {
+    const headers = new Map(message.headers).set(HEADER.jobId, utf8(id));
+    headers.delete(HEADER.redrives); // A worker would ignore the reservation.
+    const enqueueId = await this.#sender.send(id, 'skip', { message: { ...message, headers } });
+    // With a small `keepFinishedCount`, the job may be forgotten already.
+    return ((await this.#entry(id))?.run ?? enqueueId) === enqueueId;
   }
 
   /** False unless the job has finished. */

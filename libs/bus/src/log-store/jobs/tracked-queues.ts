@@ -11,6 +11,7 @@ import type { JobOperations, JobsOperations } from '../../queues/queue-store.js'
 import type { PayloadEncoder } from '../../send/payload-encoder.js';
 import { type Sender, transactionOf } from '../../send/sender.js';
 import { CallOrder } from '../../queues/call-order.js';
+import type { FailureRecords } from '../../queues/failure-records.js';
 import type { AttemptOutputs } from './job-attempt.js';
 import { LoggedJob } from './job-handle.js';
 import { countJobs, listJobs, listJobsByAge } from './job-queries.js';
@@ -25,6 +26,7 @@ import type { AnyTrackedQueue, EnqueuedJob, JobFilter } from '../../queues/job-t
 export interface TrackingDependencies
   extends JobSenderDependencies, Pick<BusContext, 'engine' | 'clock' | 'random' | 'claims' | 'uniqueId'> {
   readonly channels: Channels;
+  readonly failures: FailureRecords;
   readonly sender: Sender;
   readonly encoder: PayloadEncoder;
 }
@@ -60,9 +62,9 @@ export class TrackedQueues {
   }
 
   job(queue: AnyTrackedQueue, id: string): JobOperations {
-    const { clock, limits, claims } = this.deps;
+    const { clock, limits, claims, failures } = this.deps;
     const correctionOf = (payload: unknown): Correction => payloadCorrection(this.deps, queue, payload);
-    return new LoggedJob({ clock, limits, claims, queue, correctionOf, ...this.#stateOf(queue) }, id);
+    return new LoggedJob({ clock, limits, claims, failures, queue, correctionOf, ...this.#stateOf(queue) }, id);
   }
 
   jobs(queue: AnyTrackedQueue): JobsOperations {

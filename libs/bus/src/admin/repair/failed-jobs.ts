@@ -1,0 +1,145 @@
+import type { JobScope } from '@trunkline/jobs';
+import { TrunklineError } from '../../core/error.js';
+import type { FailedJobActions } from '../../queues/failure-records.js';
+import type { GroupFailures } from './group-failures.js';
+import { type JobSource, type KnownJob, isPermanent, lettersOf } from './job-source.js';
+import { KeySequence } from './key-sequence.js';
+import type { IndexedLetter, LetterIndex } from './letter-index.js';
+import type { LockedMessage } from './letter-ledger.js';
+import { pollWhile } from './polling.js';
+
+/** A crash can leave the dead letters of one batch open although their jobs have run. */
+export const BATCH_SIZE = 100;
+
+interface Action {
+  readonly change: 'retry' | 'remove' | 'clean';
+  /** Changes a failed job in its store. If it resolves with true, the job's dead letters are closed. */
+  readonly apply: (job: KnownJob) => Promise<boolean>;
+}
+
+/** `busy` means that nothing was done, and that the job must be looked up again. */
+type Result = boolean | 'busy';
+
+interface Target {
+  readonly id: string;
+  readonly job: KnownJob;
+  /** That of its latest failure. A job that expired or was imported has none. */
+  readonly letter?: IndexedLetter | undefined;
+}
+
+/** See {@link FailedJobActions}. */
+export class FailedJobs implements FailedJobActions {
+  constructor(private readonly failures: GroupFailures) {}
+
+  async change(id: string, change: 'retry' | 'remove', apply: () => Promise<boolean>): Promise<boolean> {
+    const jobs = await this.failures.jobs({ awaitsMove: false });
+    if (jobs === undefined) return await apply();
+    if (change === 'remove') {
+      const state = (await jobs.find(id))?.state;
+      if (state === 'completed' || state === 'cancelled') return await apply();
+    }
+    return (await this.#run(jobs, [id], { change, apply })).get(id) === true;
+  }
+
+  async retryEach(ids: readonly string[]): Promise<boolean[]> {
+    const jobs = await this.failures.jobs();
+    const results =
+      jobs && (await this.#run(jobs, [...new Set(ids)], { change: 'retry', apply: (job) => job.retry() }));
+    return ids.map((id) => results?.get(id) === true);
+  }
+
+  async retryAll(filter: JobScope): Promise<number> {
+    const ids = (await (await this.failures.jobs())?.failedIds(filter)) ?? [];
+    return (await this.retryEach(ids)).filter(Boolean).length;
+  }
+
+  async beforeClean(cleaning: Parameters<FailedJobActions['beforeClean']>[0]): Promise<void> {
+    const jobs = await this.failures.jobs();
+    if (jobs === undefined) return;
+    const untilMs = cleaning.olderThanMs ? this.failures.deps.clock.nowMs() - cleaning.olderThanMs : Infinity;
+    const apply: Action['apply'] = ({ finishedAtMs }) => Promise.resolve(finishedAtMs <= untilMs);
+    await this.#run(jobs, await jobs.failedIds(cleaning), { change: 'clean', apply });
+  }
+
+  async #run(jobs: JobSource, ids: readonly string[], action: Action): Promise<ReadonlyMap<string, Result>> {
+    const results = new Map<string, Result>();
+    for (let at = 0; at < ids.length; at += BATCH_SIZE) {
+      let pending = ids.slice(at, at + BATCH_SIZE);
+      const attempt = async (): Promise<void> => {
+        const found = await Promise.all(pending.map(async (id) => ({ id, job: await jobs.find(id) })));
+        for (const id of pending) results.set(id, false);
+        const failed = found.filter((each): each is Target => each.job?.state === 'failed');
+        if (failed.length > 0) await this.#attempt(failed, action, results);
+        pending = pending.filter((id) => results.get(id) === 'busy');
+      };
+      await pollWhile(this.failures.deps.clock, () => pending.length > 0, attempt);
+      if (pending.length > 0) throw this.failures.busy(`job "${pending[0]}"`);
+    }
+    return results;
+  }
+
+  async #attempt(failed: readonly Target[], action: Action, results: Map<string, Result>): Promise<void> {
+    const { ledger } = this.failures;
+    let targets = failed;
+    let hasStarted = false;
+    try {
+      await ledger.createChannels();
+      const [index, resolutions] = await Promise.all([ledger.letters.read(), ledger.resolutions.read()]);
+      targets = (await withLetters(index, failed)).filter(
+        ({ letter }) => action.change !== 'retry' || (letter && resolutions.outcomeOf(letter)) !== 'discarded',
+      );
+      const open = targets.flatMap(({ letter }) =>
+        letter && resolutions.outcomeOf(letter) === undefined ? letter : [],
+      );
+      await ledger.locking(index, open, (messages) => {
+        hasStarted = true;
+        return applyAll(targets, action, results, (letter) => messages[open.indexOf(letter)]);
+      });
+    } catch (reason) {
+      if (hasStarted) throw reason;
+      this.#continueWithoutLetters(action, reason);
+      await applyAll(targets, action, results, () => undefined);
+    }
+  }
+
+  /** Earlier releases needed no right on the dead letters for `retry` and `clean`, so those keep working. */
+  #continueWithoutLetters({ change }: Action, cause: unknown): void {
+    const { group, ledger } = this.failures;
+    const { letters, markers } = ledger.specs;
+    const advice = `allow Read on ${letters.channel}, and Read and Write on ${markers.channel}`;
+    if (change === 'remove' && isPermanent(cause)) {
+      const detail = `the job was not removed, because its dead letter cannot be discarded: ${cause.message}`;
+      throw new TrunklineError(cause.code, `${group}: ${detail}; ${advice}`, { cause });
+    }
+    this.failures.tolerate(
+      cause,
+      `${change} cannot close dead letters, so a redrive may run their jobs again; ${advice}`,
+    );
+  }
+}
+
+function withLetters(index: LetterIndex, targets: readonly Target[]): Promise<Target[]> {
+  return Promise.all(
+    targets.map(async ({ id, job }) => ({ id, job, letter: (await lettersOf(job, index.withJobId(id))).at(-1) })),
+  );
+}
+
+/** Every change ends before this does, so that each one that succeeds gets its marker. */
+async function applyAll(
+  targets: readonly Target[],
+  { change, apply }: Action,
+  results: Map<string, Result>,
+  lockOf: (letter: IndexedLetter) => LockedMessage | undefined,
+): Promise<void> {
+  const sequence = new KeySequence();
+  const inOrder = targets.toSorted((left, right) => (left.letter?.offset ?? 0) - (right.letter?.offset ?? 0));
+  const changes = inOrder.map(async ({ id, job, letter }) => {
+    const message = letter && lockOf(letter);
+    if (message !== undefined && message.status !== 'locked') return void results.set(id, 'busy');
+    const isChanged = await sequence.run(letter?.key, () => apply(job));
+    if (isChanged) message?.close(change === 'retry' ? 'redriven' : 'discarded');
+    results.set(id, isChanged);
+  });
+  await Promise.allSettled(changes);
+  await Promise.all(changes);
+}

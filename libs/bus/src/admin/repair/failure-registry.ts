@@ -1,0 +1,42 @@
+import type { Timer } from '@trunkline/kernel';
+import { WORKERS } from '../../core/contract.js';
+import type { FailedJobActions, FailureCheck, FailureRecords } from '../../queues/failure-records.js';
+import { FailedJobs } from './failed-jobs.js';
+import { type FailureDependencies, GroupFailures } from './group-failures.js';
+import { HookCheck } from './hook-check.js';
+
+/** How long a group's index is reused, so that a series of actions reads each dead letter once. */
+const KEEP_MS = 300_000;
+
+/** See {@link FailureRecords}. It holds nothing until a failure is acted on. */
+export class FailureRegistry implements FailureRecords {
+  readonly #groups = new Map<string, { readonly failures: GroupFailures; readonly timer: Timer }>();
+  readonly #closing = new AbortController();
+
+  /** The dependencies are resolved on first use, because the stores depend on this object. */
+  constructor(private readonly deps: () => Omit<FailureDependencies, 'signal'>) {}
+
+  of(group: string): GroupFailures {
+    const known = this.#groups.get(group);
+    if (known !== undefined) return known.failures;
+    const deps = { ...this.deps(), signal: this.#closing.signal };
+    const failures = new GroupFailures(deps, group);
+    if (!deps.signal.aborted)
+      this.#groups.set(group, { failures, timer: deps.clock.after(KEEP_MS, () => this.#groups.delete(group)) });
+    return failures;
+  }
+
+  failedJobs(queue: string): FailedJobActions {
+    return new FailedJobs(this.of(`${queue}.${WORKERS}`));
+  }
+
+  checkFor(queue: string, isTracked: boolean): FailureCheck {
+    return new HookCheck(() => this.of(`${queue}.${WORKERS}`), isTracked, this.deps().clock.nowMs());
+  }
+
+  close(): void {
+    this.#closing.abort();
+    for (const { timer } of this.#groups.values()) timer.cancel();
+    this.#groups.clear();
+  }
+}

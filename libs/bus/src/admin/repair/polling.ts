@@ -1,0 +1,20 @@
+import { type Clock, sleep } from '@trunkline/kernel';
+
+const FIRST_DELAY_MS = 5;
+const DELAY_MS_MAX = 500;
+/** Long enough for a worker's settlement, or for another process's batch. */
+const WAIT_MS = 5_000;
+
+/** Repeats `attempt` for a few seconds while its result is pending, and resolves with the last result. */
+export async function pollWhile<T>(
+  clock: Clock,
+  isPending: (result: T) => boolean,
+  attempt: () => Promise<T>,
+): Promise<T> {
+  const untilMs = clock.monotonicMs() + WAIT_MS;
+  for (let delayMs = 0; ; delayMs = Math.min(DELAY_MS_MAX, Math.max(FIRST_DELAY_MS, 2 * delayMs))) {
+    const result = await attempt();
+    if (!isPending(result) || clock.monotonicMs() >= untilMs) return result;
+    if (delayMs > 0) await sleep(clock, delayMs);
+  }
+}

@@ -1,0 +1,30 @@
+import type { JobScope } from '@trunkline/jobs';
+import type { Delivery } from '../core/engine.js';
+
+/** Changes the failed jobs of one queue together with their dead letters. */
+export interface FailedJobActions {
+  /** Runs `apply`, which changes the job in its store. Resolves with its result, or with false for a discarded job's retry. */
+  change(id: string, change: 'retry' | 'remove', apply: () => Promise<boolean>): Promise<boolean>;
+  /** Resolves with whether each job was retried. */
+  retryEach(ids: readonly string[]): Promise<boolean[]>;
+  /** Retries each matching job once, and resolves with their number. */
+  retryAll(filter: JobScope): Promise<number>;
+  /** Discards the dead letters of the failed jobs that this cleaning is about to remove. */
+  beforeClean(cleaning: JobScope & { readonly olderThanMs?: number | undefined }): Promise<void>;
+}
+
+/**
+ * Decides whether a failure hook runs for a dead letter or an expiry notice. `pending` means that the store has not
+ * recorded the failure yet, and `obsolete` that the hook must skip it.
+ */
+export interface FailureCheck {
+  check(record: Delivery): Promise<'failed' | 'pending' | 'obsolete'>;
+}
+
+/** Keeps the two records of a failure in agreement: the job's state and its dead letter. */
+export interface FailureRecords {
+  failedJobs(queue: string): FailedJobActions;
+  /** For a hook that starts now. */
+  checkFor(queue: string, isTracked: boolean): FailureCheck;
+  close(): void;
+}
