@@ -19,6 +19,8 @@ export const RUN_WITHOUT_CRASHES = [
   'do not exceed the credit of a slow caller',
   'are redriven only to the group that failed',
   'are running once they have their permit',
+  'blocks only its key, which keeps its order',
+  'moving a paused group',
 ];
 
 /** Apache Kafka takes about ten seconds to elect new leaders, and these tests have shorter deadlines. */

@@ -58,7 +58,7 @@ export async function workersOf(session: Session, name: string): Promise<Handler
 }
 
 /** Workers do not see a pause that is written under another prefix than theirs. */
-async function checkPrefix(session: Session): Promise<void> {
+export async function checkPrefix(session: Session): Promise<void> {
   if ((await session.redis()) !== undefined) return;
   const given = session.options.sharedTopicPrefix;
   const names = (await (await session.admin()).topics.list()).map(({ name }) => name);

@@ -67,7 +67,7 @@ export function ClusterPage(): ReactNode {
 
 function describe({ hasBrokers, clusterId, engine }: ClusterSummary): string {
   if (!hasBrokers)
-    return `Channels and groups of the ${engine} engine. Brokers, replicas and offset resets need a Kafka-protocol cluster.`;
+    return `Channels and groups of the ${engine} engine. Brokers and replicas need a Kafka-protocol cluster.`;
   return `Brokers, topics and consumer groups${clusterId === undefined ? '' : ` of cluster ${clusterId}`}.`;
 }
 
@@ -119,7 +119,7 @@ function Cluster({ summary }: { readonly summary: ClusterSummary }): ReactNode {
           </Notice>
         ))}
       {topic !== '' && <TopicDrawer name={topic} hasBrokers={hasBrokers} onClose={() => setFilters({ topic: '' })} />}
-      {group !== '' && <GroupDrawer name={group} canReset={hasBrokers} onClose={() => setFilters({ group: '' })} />}
+      {group !== '' && <GroupDrawer name={group} onClose={() => setFilters({ group: '' })} />}
     </>
   );
 }

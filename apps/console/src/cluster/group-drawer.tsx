@@ -55,15 +55,14 @@ const PARTITION_COLUMNS: readonly Column<GroupPartitionView>[] = [
 
 interface GroupDrawerProps {
   readonly name: string;
-  readonly canReset: boolean;
   readonly onClose: () => void;
 }
 
-export function GroupDrawer({ name, canReset, onClose }: GroupDrawerProps): ReactNode {
+export function GroupDrawer({ name, onClose }: GroupDrawerProps): ReactNode {
   const query = useApi<GroupView>('/cluster/group', { params: { name } });
   const [isResetting, setResetting] = useState(false);
   const topics = [...new Set(query.data?.partitions.map(({ topic }) => topic))];
-  const footer = canReset && (
+  const footer = (
     <Button icon={History} disabled={topics.length === 0} onClick={() => setResetting(true)}>
       Reset offsets…
     </Button>

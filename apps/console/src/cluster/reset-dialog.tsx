@@ -2,6 +2,7 @@ import { type ReactNode, useState } from 'react';
 import type { OffsetMove, ResetPreview } from '../../../../libs/console/src/cluster/api-types.js';
 import { useAction, useApi } from '../api/index.js';
 import {
+  ActionButton,
   Card,
   type Column,
   ConfirmDialog,
@@ -21,7 +22,7 @@ const TARGETS = {
   offset: 'An offset',
 } as const;
 
-const COLUMNS: readonly Column<OffsetMove>[] = [
+const columnsOf = (keepsUnfinished: boolean): readonly Column<OffsetMove>[] => [
   { id: 'topic', header: 'Topic', truncate: true, cell: ({ topic }) => topic },
   { id: 'partition', header: 'Partition', numeric: true, cell: ({ partition }) => partition },
   { id: 'from', header: 'From', numeric: true, cell: ({ from }) => formatCount(from) },
@@ -31,7 +32,9 @@ const COLUMNS: readonly Column<OffsetMove>[] = [
     header: 'Effect',
     numeric: true,
     cell: ({ from, to }) =>
-      to === from ? 'Replays finished ones' : `${to < from ? 'Replays' : 'Skips'} ${formatCount(Math.abs(to - from))}`,
+      to === from || (keepsUnfinished && to > from)
+        ? 'Replays finished ones'
+        : `${to < from ? 'Replays' : 'Skips'} ${formatCount(Math.abs(to - from))}`,
   },
 ];
 
@@ -46,16 +49,20 @@ export function ResetDialog({ group, topics, onClose }: ResetDialogProps): React
   const [to, setTo] = useState('earliest');
   const [text, setText] = useState('');
   const [topic, setTopic] = useState('');
+  const [isMoved, setMoved] = useState(false);
   const needsValue = to === 'time' || to === 'offset';
   const value = to === 'time' ? new Date(text).getTime() : text;
   const enabled = !needsValue || text !== '';
   const params = { group, to, topic, ...(needsValue && { value }) };
   const preview = useApi<ResetPreview>('/cluster/reset-preview', { params, enabled, refreshMs: false });
   const action = useAction('/cluster/reset', { success: `Reset the offsets of ${group}`, inlineError: true });
-  const moves = preview.data?.moves ?? [];
+  const { moves = [], keepsUnfinished, isPaused } = preview.data ?? {};
   const confirm = async (): Promise<void> => {
-    if (await action.run({ group, moves, confirm: true })) onClose();
+    if (!(await action.run({ group, moves, keepsUnfinished, confirm: true }))) return;
+    if (isPaused === true) setMoved(true);
+    else onClose();
   };
+  if (isMoved) return <ResumeDialog group={group} onClose={onClose} />;
   return (
     <ConfirmDialog
       wide
@@ -101,15 +108,45 @@ export function ResetDialog({ group, topics, onClose }: ResetDialogProps): React
             ))}
           </select>
         </Field>
+        {isPaused !== undefined && <PauseButton group={group} isPaused={isPaused} />}
       </Toolbar>
       {enabled && <Loaded query={preview}>{(data) => <Preview {...data} />}</Loaded>}
     </ConfirmDialog>
   );
 }
 
-function Preview({ moves, replayed, skipped, blocker }: ResetPreview): ReactNode {
+function PauseButton({ group, isPaused }: { readonly group: string; readonly isPaused: boolean }): ReactNode {
+  const [path, verb] = isPaused ? ['/cluster/resume', 'Resume'] : ['/cluster/pause', 'Pause'];
+  return (
+    <ActionButton key={path} path={path} body={{ group }} success={`${verb}d ${group}`}>
+      {verb} the group
+    </ActionButton>
+  );
+}
+
+function ResumeDialog({ group, onClose }: Omit<ResetDialogProps, 'topics'>): ReactNode {
+  const action = useAction('/cluster/resume', { success: `Resumed ${group}`, inlineError: true });
+  const resume = async (): Promise<void> => {
+    if (await action.run({ group })) onClose();
+  };
+  return (
+    <ConfirmDialog
+      title={`Resume ${group}?`}
+      confirmLabel="Resume"
+      busy={action.isPending}
+      error={action.error}
+      onConfirm={() => void resume()}
+      onClose={onClose}
+    >
+      The offsets were reset. The group stays paused until you resume it, now or from the reset dialog.
+    </ConfirmDialog>
+  );
+}
+
+function Preview({ moves, replayed, skipped, keepsUnfinished, blocker }: ResetPreview): ReactNode {
   const effects = [
     replayed > 0 && `The group reads up to ${plural(replayed, 'message')} again.`,
+    keepsUnfinished && 'It skips no unfinished message.',
     skipped > 0 && `The group permanently skips up to ${plural(skipped, 'message')}.`,
   ];
   return (
@@ -126,7 +163,7 @@ function Preview({ moves, replayed, skipped, blocker }: ResetPreview): ReactNode
           <DataTable
             label="Offset changes"
             rows={moves}
-            columns={COLUMNS}
+            columns={columnsOf(keepsUnfinished)}
             rowKey={({ topic, partition }) => `${topic}/${partition}`}
             pageSize={6}
           />

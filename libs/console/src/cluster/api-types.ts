@@ -64,7 +64,7 @@ export interface GroupView extends GroupSummary {
 
 export interface ClusterSummary {
   readonly engine: string;
-  /** Whether it is a Kafka-protocol cluster, which has brokers, replicas and offset resets. */
+  /** Whether it is a Kafka-protocol cluster, which has brokers and replicas. */
   readonly hasBrokers: boolean;
   readonly clusterId?: string | undefined;
   readonly brokers: readonly BrokerView[];
@@ -114,6 +114,10 @@ export interface ResetPreview {
   /** The number of offsets that the group would read again, and that it would skip. */
   readonly replayed: number;
   readonly skipped: number;
+  /** The unfinished messages before the target are still handled. That applies when a paused group moves to a time. */
+  readonly keepsUnfinished: boolean;
+  /** Undefined unless it is a group of subscribers, which can be paused instead of stopped. */
+  readonly isPaused?: boolean | undefined;
   /** Why the reset would be rejected now. */
   readonly blocker?: string | undefined;
 }

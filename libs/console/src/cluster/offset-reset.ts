@@ -1,4 +1,7 @@
+import { type HandlerGroup, TrunklineError } from '@trunkline/bus';
+import { subscriberGroup } from '@trunkline/bus/engine';
 import { type Admin, KafkaError, type OffsetTarget, offsetsAt } from '@trunkline/client';
+import type { ConsoleContext } from '../core/context.js';
 import { missingRight } from '../core/denial.js';
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
@@ -6,40 +9,72 @@ import { type ClusterState, sum } from '../inventory/source.js';
 import { STORE_GROUP_TYPE } from '../inventory/stored-groups.js';
 import type { GroupView, OffsetMove, ResetPreview } from './api-types.js';
 
+interface ResetDependencies {
+  readonly context: ConsoleContext;
+  readonly inventory: Inventory;
+}
+
+interface CurrentGroup {
+  readonly state: ClusterState;
+  readonly group: GroupView;
+  /** Undefined unless it is a bus's group of subscribers. */
+  readonly subscribers: HandlerGroup | undefined;
+  readonly isPaused: boolean;
+}
+
+/** Shorter than the usual timeout of a proxy. */
+const MOVE_TIMEOUT_MS = 20_000;
+
 /** The changes that would move a group to `target`, in one topic or in all that it reads. */
 export async function previewReset(
-  inventory: Inventory,
+  deps: ResetDependencies,
   name: string,
   target: OffsetTarget,
   onlyTopic: string | undefined,
 ): Promise<ResetPreview> {
-  const { admin, state, group } = await currentGroup(inventory, name);
+  const current = await currentGroup(deps, name);
+  const { group, subscribers, isPaused } = current;
   const partitions = group.partitions.filter(({ topic }) => onlyTopic === undefined || topic === onlyTopic);
   if (partitions.length === 0) {
     throw new HttpError(409, `The group ${name} has no offsets${onlyTopic === undefined ? '' : ` in ${onlyTopic}`}.`);
   }
-  const targets = await offsetsAt(admin, partitions, target);
+  const { admin } = deps.inventory;
+  const targets = await (admin === undefined
+    ? engineOffsets(deps.context, partitions[0]!.topic, target)
+    : offsetsAt(admin, partitions, target));
+  const keepsUnfinished = isPaused && typeof target === 'object' && 'timestampMs' in target;
   let replayed = 0;
   const moves = partitions.flatMap(({ topic, partition, position: from, end, lag }) => {
     const to = targets.get(`${topic}/${partition}`);
     if (to === undefined) throw new HttpError(503, `The offsets of ${topic}/${partition} are unavailable.`);
-    // A share group may have finished messages after its position, and a reset forgets that.
-    const finished = group.type === 'share' ? Math.max(0, Math.min(end - from - lag, end - to)) : 0;
+    // A group may have finished messages after its position, and a reset forgets that. A broker does not count a subscriber's.
+    const isUncounted = subscribers !== undefined && admin !== undefined;
+    const finished = Math.max(0, Math.min(end - from - (isUncounted ? 0 : lag), end - to));
     replayed += Math.max(0, from - to) + finished;
     return to === from && finished === 0 ? [] : [{ topic, partition, from, to }];
   });
   return {
     moves,
     replayed,
-    skipped: sum(moves.map(({ from, to }) => Math.max(0, to - from))),
-    blocker: blockerOf(state, group, moves),
+    skipped: keepsUnfinished ? 0 : sum(moves.map(({ from, to }) => Math.max(0, to - from))),
+    keepsUnfinished,
+    isPaused: subscribers && isPaused,
+    blocker: blockerOf(current, moves),
   };
 }
 
 /** Applies the moves of a preview. It changes nothing if the group has moved since then. */
-export async function applyReset(inventory: Inventory, name: string, moves: readonly OffsetMove[]): Promise<void> {
-  const { admin, state, group } = await currentGroup(inventory, name);
-  const blocker = blockerOf(state, group, moves);
+export async function applyReset(
+  deps: ResetDependencies,
+  name: string,
+  moves: readonly OffsetMove[],
+  keepsUnfinished: boolean,
+): Promise<void> {
+  const current = await currentGroup(deps, name);
+  const { state, group, subscribers, isPaused } = current;
+  if (keepsUnfinished && !isPaused)
+    throw new HttpError(409, `The group ${name} is no longer paused. Nothing was changed.`);
+  const blocker = blockerOf(current, moves);
   if (blocker !== undefined) throw new HttpError(409, blocker);
   const positions = new Map(group.partitions.map((each) => [`${each.topic}/${each.partition}`, each.position]));
   for (const { topic, partition, from, to } of moves) {
@@ -49,17 +84,53 @@ export async function applyReset(inventory: Inventory, name: string, moves: read
       throw new HttpError(409, `${changed} Nothing was changed. Preview the reset again.`);
     }
   }
+  const { context, inventory } = deps;
+  const targets = moves.map(({ topic: channel, partition, to: offset }) => ({ channel, partition, offset }));
+  try {
+    if (isPaused) await subscribers!.moveTo(targets, { skipUnfinished: !keepsUnfinished, timeoutMs: MOVE_TIMEOUT_MS });
+    else if (inventory.admin !== undefined) await alterOffsets(inventory.admin, group, moves);
+    else if (!(await context.engine.capabilities.admin!.moveGroup!({ group: name, targets, skipsUnfinished: true })))
+      throw new HttpError(409, activeGroupText(name));
+  } catch (reason) {
+    if (reason instanceof TrunklineError && reason.code === 'TIMED_OUT')
+      throw new HttpError(409, reason.detail, { cause: reason });
+    throw reason;
+  } finally {
+    inventory.invalidate();
+  }
+}
+
+/** Pauses a group of subscribers for a reset, or resumes it afterwards. */
+export async function setPaused(deps: ResetDependencies, name: string, isPaused: boolean): Promise<void> {
+  const { subscribers } = await currentGroup(deps, name);
+  if (subscribers === undefined) throw new HttpError(409, `${name} is not a group of Trunkline subscribers.`);
+  await (isPaused ? subscribers.pause() : subscribers.resume());
+}
+
+/** Like `offsetsAt`, for an engine without brokers. */
+async function engineOffsets(
+  { engine }: ConsoleContext,
+  topic: string,
+  to: OffsetTarget,
+): Promise<Map<string, number>> {
+  const times = typeof to === 'object' && 'timestampMs' in to ? { sinceMs: to.timestampMs } : {};
+  const offset = to === 'latest' ? Infinity : typeof to === 'object' && 'offset' in to ? to.offset : 0;
+  const ranges = (await engine.capabilities.admin?.offsetRanges?.(topic, times)) ?? [];
+  return new Map(
+    ranges.map(({ partition, start, end }) => [`${topic}/${partition}`, Math.min(end, Math.max(start, offset))]),
+  );
+}
+
+async function alterOffsets(admin: Admin, { name, type }: GroupView, moves: readonly OffsetMove[]): Promise<void> {
   const offsets = moves.map(({ topic, partition, to }) => ({ topic, partition, offset: to, startOffset: to }));
   try {
-    (await (group.type === 'share' ? admin.shareGroups : admin.groups).alterOffsets(name, offsets)).check();
+    (await (type === 'share' ? admin.shareGroups : admin.groups).alterOffsets(name, offsets)).check();
   } catch (reason) {
     if (reason instanceof KafkaError && reason.is('GROUP_AUTHORIZATION_FAILED')) {
       throw missingRight(`grant Read on the group ${name}.`, { cause: reason });
     }
     if (!(reason instanceof KafkaError && reason.is('UNKNOWN_MEMBER_ID', 'NON_EMPTY_GROUP'))) throw reason;
     throw new HttpError(409, activeGroupText(name), { cause: reason });
-  } finally {
-    inventory.invalidate();
   }
 }
 
@@ -71,12 +142,10 @@ export function requireGroup({ groups, groupsError }: ClusterState, name: string
   throw new HttpError(404, `There is no group ${name}.`);
 }
 
-async function currentGroup(
-  inventory: Inventory,
-  name: string,
-): Promise<{ readonly admin: Admin; readonly state: ClusterState; readonly group: GroupView }> {
-  const { admin } = inventory;
-  if (admin === undefined) throw new HttpError(501, 'Offsets can be reset only on a Kafka-protocol cluster.');
+async function currentGroup({ context, inventory }: ResetDependencies, name: string): Promise<CurrentGroup> {
+  const { engine, bus, sharedTopicPrefix } = context;
+  if (inventory.admin === undefined && engine.capabilities.admin?.moveGroup === undefined)
+    throw new HttpError(501, `The ${engine.name} engine cannot reset offsets.`);
   inventory.invalidate();
   const state = await inventory.clusterWithWorkers();
   const group = requireGroup(state, name);
@@ -86,10 +155,27 @@ async function currentGroup(
       `The group ${name} belongs to the job store and has no offsets. Use the page of its queue.`,
     );
   if (group.error !== undefined) throw new HttpError(503, `The group ${name} cannot be read: ${group.error}`);
-  return { admin, state, group };
+  // Reading a pause would create its topic.
+  const hasPauses = state.topics.has(`${sharedTopicPrefix}trunkline.pauses`);
+  const subscribers = hasPauses
+    ? subscriberGroup(
+        bus,
+        name,
+        group.partitions.map(({ topic }) => topic),
+      )
+    : undefined;
+  if (subscribers === undefined && inventory.admin === undefined)
+    throw new HttpError(409, `On the ${engine.name} engine, only the subscribers of a topic can be reset.`);
+  return { state, group, subscribers, isPaused: (await subscribers?.isPaused()) ?? false };
 }
 
-function blockerOf({ topics }: ClusterState, group: GroupView, moves: readonly OffsetMove[]): string | undefined {
+function blockerOf(
+  { state: { topics }, group, subscribers, isPaused }: CurrentGroup,
+  moves: readonly OffsetMove[],
+): string | undefined {
+  if (isPaused) return undefined;
+  if (group.memberCount > 0 && subscribers !== undefined)
+    return `The group ${group.name} has active members. Pause it before you reset its offsets.`;
   if (group.memberCount > 0) return activeGroupText(group.name);
   const queue = /^(.+)\.workers$/.exec(group.name)?.[1];
   if (queue === undefined || !topics.has(`${queue}.tl-jobs`) || moves.every(({ from, to }) => to <= from))

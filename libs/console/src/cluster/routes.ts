@@ -1,13 +1,24 @@
 import type { OffsetTarget } from '@trunkline/client';
+import type { ConsoleContext } from '../core/context.js';
 import type { Route } from '../core/route.js';
 import { Inputs } from '../inventory/inputs.js';
 import type { Inventory } from '../inventory/inventory.js';
 import type { OffsetMove } from './api-types.js';
 import { describeTopic, listGroups, listTopics } from './listings.js';
-import { applyReset, previewReset, requireGroup } from './offset-reset.js';
+import { applyReset, previewReset, requireGroup, setPaused } from './offset-reset.js';
 
 /** A group's name can be any text, so it is a parameter and not part of the path. */
-export function clusterRoutes(inventory: Inventory): Route[] {
+export function clusterRoutes(context: ConsoleContext, inventory: Inventory): Route[] {
+  const deps = { context, inventory };
+  const pauseAction = (path: string, isPaused: boolean): Route => ({
+    kind: 'action',
+    path,
+    isDestructive: false,
+    async handle({ body }) {
+      await setPaused(deps, new Inputs(body).text('group'), isPaused);
+      return { isPaused };
+    },
+  });
   const query = (path: string, handle: (inputs: Inputs) => unknown): Route => {
     return { kind: 'query', path, handle: (request) => handle(new Inputs(request.query)) };
   };
@@ -23,8 +34,10 @@ export function clusterRoutes(inventory: Inventory): Route[] {
     ),
     query('/cluster/group', async (inputs) => requireGroup(await inventory.clusterWithWorkers(), inputs.text('name'))),
     query('/cluster/reset-preview', (inputs) =>
-      previewReset(inventory, inputs.text('group'), targetOf(inputs), inputs.optionalText('topic')),
+      previewReset(deps, inputs.text('group'), targetOf(inputs), inputs.optionalText('topic')),
     ),
+    pauseAction('/cluster/pause', true),
+    pauseAction('/cluster/resume', false),
     {
       kind: 'action',
       path: '/cluster/reset',
@@ -32,7 +45,7 @@ export function clusterRoutes(inventory: Inventory): Route[] {
       async handle({ body }) {
         const inputs = new Inputs(body);
         const moves = inputs.list('moves').map(moveOf);
-        await applyReset(inventory, inputs.text('group'), moves);
+        await applyReset(deps, inputs.text('group'), moves, inputs.flag('keepsUnfinished'));
         return { partitions: moves.length };
       },
     },

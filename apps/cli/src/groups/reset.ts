@@ -1,0 +1,74 @@
+import type { HandlerGroup } from '@trunkline/bus';
+import { subscriberGroup } from '@trunkline/bus/engine';
+import { CliError } from '../core/errors.js';
+import type { Session } from '../core/session.js';
+import type { Position } from '../core/time.js';
+import { checkPrefix, pausedGroups } from '../queues/paused.js';
+import { offsetChangesTable } from './format.js';
+import { type GroupPositions, activeGroup, positionsOf } from './positions.js';
+
+export interface ResetOptions {
+  readonly to: Position;
+  readonly topic?: readonly string[];
+  readonly dryRun?: boolean;
+}
+
+export async function pause(session: Session, name: string): Promise<void> {
+  await (await requireSubscribers(session, name)).pause();
+  session.print.note(`paused ${name}: it handles no new events until you run "trunkline groups resume ${name}"`);
+}
+
+export async function resume(session: Session, name: string): Promise<void> {
+  await (await requireSubscribers(session, name)).resume();
+  session.print.note(`resumed ${name}`);
+}
+
+export async function reset(
+  session: Session,
+  name: string,
+  { to, topic, dryRun = false }: ResetOptions,
+): Promise<void> {
+  const positions = await positionsOf(session, name);
+  const changes = await positions.changesTo(to, topic);
+  const paused = await pausedSubscribers(session, name, { ...positions, topics: topic ?? positions.topics });
+  const skipUnfinished = paused === undefined || typeof to === 'string' || 'offset' in to;
+  if (!dryRun) {
+    if (paused === undefined && positions.hasMembers) throw activeGroup(name);
+    await session.confirm(`reset the offsets of group ${name} in ${changes.length} partitions`);
+    const offsets = changes.map(({ partition, to: offset }) => ({ partition, offset }));
+    await (paused?.moveTo(offsets, { skipUnfinished, timeoutMs: session.timeoutMs }) ?? positions.write(changes));
+  }
+  const moves = skipUnfinished
+    ? changes
+    : changes.map((each) => ({ ...each, to: Math.min(each.to, each.from ?? each.to) }));
+  session.print.result({ group: name, isDryRun: dryRun, moves }, () => offsetChangesTable(moves));
+  if (paused !== undefined && !dryRun)
+    session.print.note(`${name} stays paused until you run "trunkline groups resume ${name}"`);
+}
+
+async function pausedSubscribers(
+  session: Session,
+  name: string,
+  { topics, hasMembers }: GroupPositions,
+): Promise<HandlerGroup | undefined> {
+  if ((await session.redis()) === undefined) {
+    // Resetting a group without members needs no right to the topic of pauses.
+    const paused = await pausedGroups(session).catch((reason: unknown) => {
+      if (hasMembers) throw reason;
+    });
+    if (paused?.has(name) !== true) return undefined;
+  }
+  const group = subscriberGroup(await session.bus(), name, topics);
+  return (await group?.isPaused()) === true ? group : undefined;
+}
+
+async function requireSubscribers(session: Session, name: string): Promise<HandlerGroup> {
+  const { topics } = await positionsOf(session, name);
+  const group = subscriberGroup(await session.bus(), name, topics);
+  if (group === undefined)
+    throw new CliError(
+      `${name} is not a group of Trunkline subscribers, which is named TOPIC.SERVICE; for workers, use "trunkline queues"`,
+    );
+  await checkPrefix(session);
+  return group;
+}

@@ -1,0 +1,21 @@
+import { bytes } from '../core/codec.js';
+import { type Contract, RESPONDERS, WORKERS, topic } from '../core/contract.js';
+import type { HandlerGroup } from './handler-group.js';
+
+const NOT_SUBSCRIBERS = new Set([WORKERS, RESPONDERS, 'keepers']);
+
+/** For tools: the subscribers with this full group name, given the topics that it reads. Undefined for any other group. */
+export function subscriberGroup(
+  bus: { group(contract: Contract, name: string): HandlerGroup },
+  fullName: string,
+  topics: readonly string[],
+): HandlerGroup | undefined {
+  const [topicName, other] = new Set(topics);
+  if (topicName === undefined || other !== undefined || !fullName.startsWith(`${topicName}.`)) return undefined;
+  const name = fullName.slice(topicName.length + 1);
+  try {
+    return NOT_SUBSCRIBERS.has(name) ? undefined : bus.group(topic(topicName, bytes()), name);
+  } catch {
+    return undefined; // A bus cannot have these names.
+  }
+}
