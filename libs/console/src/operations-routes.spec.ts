@@ -4,6 +4,7 @@ import { memory } from '@trunkline/engine-memory';
 import { deadLetterTests } from '../test/dead-letter-tests.js';
 import { OperationsFixture, WAIT_MS } from '../test/operations-fixture.js';
 import { queueTests } from '../test/queue-tests.js';
+import { pausedResetTests } from '../test/reset-tests.js';
 
 jest.setTimeout(2 * WAIT_MS);
 
@@ -11,6 +12,7 @@ describe.each([true, false])('the operations API on the memory engine with jobSt
   const fixture = new OperationsFixture(() => memory({ jobStore }));
   queueTests(fixture);
   deadLetterTests(fixture);
+  if (jobStore) pausedResetTests(fixture);
 
   it('says that a job was retried if only the discarding of its dead letter fails', async () => {
     const { app, api, engine } = fixture;
@@ -34,9 +36,7 @@ describe.each([true, false])('the operations API on the memory engine with jobSt
     await fixture.job('syncs', 'one', 'completed');
   });
 
-  it('has no brokers and no offset reset', async () => {
+  it('has no brokers', async () => {
     expect(await fixture.api.get('/cluster')).toMatchObject({ engine: 'memory', hasBrokers: false, brokers: [] });
-    const preview = fixture.api.get('/cluster/reset-preview?group=orders.shop&to=earliest');
-    await expect(preview).rejects.toMatchObject({ status: 501 });
   });
 });

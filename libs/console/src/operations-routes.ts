@@ -23,6 +23,6 @@ export function operationsRoutes(context: ConsoleContext, directory: ServiceDire
     ...queueActionRoutes(new QueueActions(context, { inventory, queues, deadLetters })),
     ...featureRoutes({ queues, inventory, decoder }),
     ...deadLetterRoutes(inventory, reader, deadLetters),
-    ...clusterRoutes(inventory),
+    ...clusterRoutes(context, inventory),
   ];
 }

@@ -77,3 +77,27 @@ export function resetTests(fixture: OperationsFixture) {
     expect(await groupIs('exports.workers', ({ lag }) => lag === 2)).toMatchObject({ partitions: [{ position: 0 }] });
   });
 }
+
+/** The tests for every engine. */
+export function pausedResetTests(fixture: OperationsFixture): void {
+  it('resets running subscribers once they are paused', async () => {
+    const { app, api } = fixture;
+    const Ledger = topic('ledger', json<number>(), { partitions: 1 });
+    const group = 'ledger.shop';
+    const seen: number[] = [];
+    await app.subscribe(Ledger, (event) => void seen.push(event)).ready();
+    for (const event of [0, 1]) await app.publish(Ledger, event);
+    const preview = () => api.get<ResetPreview>(`/cluster/reset-preview?group=${group}&to=time&value=1`);
+    await until('both are committed', async () => (await preview()).moves[0]?.from === 2, WAIT_MS);
+    const { moves, blocker } = await preview();
+    expect(blocker).toContain('Pause it');
+    await expect(api.post('/cluster/reset', { group, moves, confirm: true })).rejects.toMatchObject({ status: 409 });
+
+    await api.post('/cluster/pause', { group });
+    expect(await preview()).toEqual({ moves, replayed: 2, skipped: 0, keepsUnfinished: true, isPaused: true });
+    await api.post('/cluster/reset', { group, moves, keepsUnfinished: true, confirm: true });
+    await api.post('/cluster/resume', { group });
+    await until('the events are replayed', () => seen.length === 4, WAIT_MS);
+    expect(seen).toEqual([0, 1, 0, 1]);
+  });
+}

@@ -5,13 +5,14 @@ import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunk
 import { deadLetterTests } from '../../../libs/console/test/dead-letter-tests.js';
 import { OperationsFixture } from '../../../libs/console/test/operations-fixture.js';
 import { queueTests } from '../../../libs/console/test/queue-tests.js';
-import { resetTests } from '../../../libs/console/test/reset-tests.js';
+import { pausedResetTests, resetTests } from '../../../libs/console/test/reset-tests.js';
 
 describe("the console's operations API on the embedded broker's log-based store", () => {
   const fixture = new OperationsFixture(() => embedded({ memory: true, client: { commitMs: 20, jobStore: false } }));
   queueTests(fixture);
   deadLetterTests(fixture);
   resetTests(fixture);
+  pausedResetTests(fixture);
 });
 
 describeUnless(whyLeftOut('redis-server'), "the console's operations API on the log-based store in Redis", () => {
@@ -23,6 +24,7 @@ describeUnless(whyLeftOut('redis-server'), "the console's operations API on the 
   afterAll(() => server.close());
   queueTests(fixture);
   deadLetterTests(fixture);
+  pausedResetTests(fixture);
 });
 
 describe("the console's operations API on the embedded broker's job store", () => {

@@ -132,8 +132,9 @@ it('handles each message once and in key order, whatever fails and whenever the 
         }
       }
       await group.read();
+      const retrying = group.partition.progress.retries.map(({ offset }) => offset);
       const waits = (offset: number) =>
-        [...group.failing].some((at) => at === offset || (at < offset && keys[at] && keys[at] === keys[offset]));
+        retrying.some((at) => at === offset || (at < offset && keys[at] && keys[at] === keys[offset]));
       expect(group.handled.length).toBe(range(900).filter((offset) => !waits(offset)).length);
       await group.fixAll();
       group.expectComplete();
