@@ -161,3 +161,4 @@ export type {
   MultiStateQuery,
 } from '@trunkline/jobs';
 export { checkKindName, isJobKind, kindInHeaders, kindNameOf, kindsOf, withoutKind } from './core/job-kinds.js';
+export { subscriberGroup } from './admin/subscriber-group.js';
