@@ -30,6 +30,7 @@ export function addDead(program: Command): void {
     .option('-w, --where <condition>', WHERE_HELP, condition)
     .option('-n, --limit <number>', 'maximum number of dead letters', integer(1))
     .option('--rate <number>', 'maximum number per second', integer(1, MAX_RATE))
+    .option('--force', 'include those that are expired, superseded or were redriven too often')
     .option('--dry-run', 'count the matching dead letters without redriving them')
     .action(lazyAction(async () => (await load()).redrive));
   dead
@@ -42,7 +43,7 @@ export function addDead(program: Command): void {
     .command('discard')
     .argument('<name>', NAME_HELP)
     .argument('<offset>', OFFSET_HELP, integer(0))
-    .description('mark one dead letter so that it is never redriven')
+    .description('mark one dead letter so that it is never redriven, and remove its failed job')
     .action(lazyAction(async () => (await load()).discard));
 }
 

@@ -3,6 +3,7 @@ import type { Admin } from '@trunkline/client';
 import { type ContractsOption, messageConverter } from '../contracts/payloads.js';
 import { listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
+import { escapeControls } from '../core/table.js';
 import { deadLetterCounts } from '../redis/lists.js';
 import { deadLetterGroup } from './group-name.js';
 import { type DeadLetterCount, deadTable, formatDeadLetter, formatRedriveReport, toDeadLetterView } from './format.js';
@@ -69,10 +70,11 @@ export interface RedriveOptions {
   readonly limit?: number;
   readonly rate?: number;
   readonly dryRun?: boolean;
+  readonly force?: boolean;
 }
 
 export async function redrive(session: Session, name: string, options: RedriveOptions): Promise<void> {
-  const { where = [], limit, rate, dryRun = false } = options;
+  const { where = [], limit, rate, dryRun = false, force = false } = options;
   const group = await findGroup(session, name);
   if (group === undefined) {
     const empty = { matched: 0, redriven: 0, quarantined: 0, isDryRun: dryRun };
@@ -84,6 +86,10 @@ export async function redrive(session: Session, name: string, options: RedriveOp
   const report = await deadLetterBox.redrive({
     where: (letter) => satisfies(letter, where, nowMs),
     dryRun,
+    force,
+    onResult: ({ offset, outcome, reason }) => {
+      if (reason !== undefined) session.print.note(`${offset}: ${outcome}: ${escapeControls(reason)}`);
+    },
     signal: session.signal,
     ...(limit !== undefined && { limit }),
     ...(rate !== undefined && { perSecond: rate }),

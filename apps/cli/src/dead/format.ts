@@ -49,9 +49,18 @@ export function formatDeadLetter(letter: DeadLetter): string {
   ].join('\n');
 }
 
-export function formatRedriveReport({ matched, redriven, quarantined, isDryRun }: RedriveReport): string {
-  const quarantineNote = quarantined === 0 ? '' : `; quarantined after too many redrives: ${quarantined}`;
-  return isDryRun
-    ? `would redrive: ${matched - quarantined}${quarantineNote}`
-    : `redriven: ${redriven}${quarantineNote}`;
+const SKIPPED_OUTCOMES = [
+  ['resolved', 'closed without a run'],
+  ['quarantined', 'quarantined after too many redrives'],
+  ['expired', 'left open as expired'],
+  ['superseded', 'left open as superseded'],
+  ['blocked', 'left open as blocked'],
+  ['invalid', 'left open as invalid'],
+] as const;
+
+export function formatRedriveReport(report: RedriveReport): string {
+  const notes = SKIPPED_OUTCOMES.flatMap(([outcome, label]) => (report[outcome] ? `${label}: ${report[outcome]}` : []));
+  const skipped = SKIPPED_OUTCOMES.reduce((sum, [outcome]) => sum + (report[outcome] ?? 0), 0);
+  const summary = report.isDryRun ? `would redrive: ${report.matched - skipped}` : `redriven: ${report.redriven}`;
+  return [summary, ...notes].join('; ');
 }

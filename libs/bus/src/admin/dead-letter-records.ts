@@ -5,9 +5,6 @@ import { headerText } from '../core/message.js';
 import { JOB_ID_LENGTH_MAX } from '../core/tracking-options.js';
 import type { DeadLetter } from './dead-letter.js';
 
-/** On the marker of a redrive: the result of {@link identityOf}. */
-export const IDENTITY_HEADER = 'tl-origin-message';
-
 export type LetterOutcome = 'redriven' | 'discarded';
 
 /** The markers of a group's dead letters that were redriven or discarded. */
@@ -22,7 +19,7 @@ export class DeadLetterMarkers {
     if (offset === undefined) return;
     const id = markerId(offset, headerNumber(headers, HEADER.originTimestamp));
     this.#outcomes.set(id, headers.has(HEADER.discarded) ? 'discarded' : 'redriven');
-    const identity = headerText(headers, IDENTITY_HEADER);
+    const identity = headerText(headers, HEADER.originMessage);
     const count = headerNumber(headers, HEADER.redrives);
     if (identity !== undefined && count !== undefined)
       this.#redrives.set(identity, [...(this.#redrives.get(identity) ?? []), { offset, count }]);

@@ -95,6 +95,8 @@ export const HEADER = {
   originGroup: 'tl-origin-group',
   /** Marks the dead letter of an event whose group is named like the workers of a queue. */
   originTopic: 'tl-origin-topic',
+  /** On a marker in `<group>.redriven`: identifies the message whose redrives its `tl-redrives` counts. */
+  originMessage: 'tl-origin-message',
   /** The group that a redriven message is for. Other groups skip it. */
   forGroup: 'tl-for-group',
   /** How many times the message was redriven. */

@@ -116,7 +116,6 @@ export function describeEngineWithJobStore(name: string, tested: EngineUnderTest
     describeStoredQueues(kit);
     describeJobFeatures(kit);
     describeFailureHooks(kit);
-    describeRepairModel(kit);
     describeQueues(kit);
   });
 }
@@ -141,6 +140,7 @@ function describeQueues(kit: Kit): void {
   describeBusDeadLetters(kit);
   describeTrackedJobs(kit);
   describeJobRaces(kit);
+  describeRepairModel(kit);
   describeBusPausing(kit);
   describeRestarts(kit);
 }

@@ -6,7 +6,7 @@ import type { ChannelSpec, Delivery, OutgoingMessage } from '../../core/engine.j
 import { TrunklineError } from '../../core/error.js';
 import { HEADER } from '../../core/headers.js';
 import { deadLetterChannels } from '../../core/dead-letter-channels.js';
-import { DeadLetterMarkers, IDENTITY_HEADER, type LetterOutcome } from '../dead-letter-records.js';
+import { DeadLetterMarkers, type LetterOutcome } from '../dead-letter-records.js';
 import { type IndexedLetter, LetterIndex } from './letter-index.js';
 import { LetterLocks, lockValue, unlockValue } from './letter-locks.js';
 import { LogReplay } from './log-replay.js';
@@ -111,7 +111,7 @@ export class LetterLedger {
     const headers = new Map<string, Uint8Array>([[HEADER.originTimestamp, utf8(String(timestampMs))]]);
     if (outcome === 'discarded') headers.set(HEADER.discarded, utf8('1'));
     if (redrives !== undefined)
-      headers.set(IDENTITY_HEADER, utf8(identity)).set(HEADER.redrives, utf8(String(redrives)));
+      headers.set(HEADER.originMessage, utf8(identity)).set(HEADER.redrives, utf8(String(redrives)));
     return this.#record(utf8(String(offset)), headers);
   }
 
