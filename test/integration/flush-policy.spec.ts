@@ -29,7 +29,9 @@ it.each([true, false])('only call topics use the flush policy `os` (jobStore: %s
     await bus.enqueue(Send, 'later', { delayMs: 60_000 });
 
     const admin = bus.native(KafkaClient).admin();
-    const names = (await admin.topics.list()).map(({ name }) => name).filter((name) => !name.startsWith('__'));
+    const names = (await admin.topics.list())
+      .map(({ name }) => name)
+      .filter((name) => !/^__|tl-checkpoints$/.test(name));
     const configs = await admin.configs.describe(
       names.map((name) => ({ type: 'topic', name }) as const),
       { names: ['trunkline.flush'] },

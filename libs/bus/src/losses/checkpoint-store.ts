@@ -21,6 +21,7 @@ export class CheckpointStore {
   /** The lookups that share the next scan of the channel. */
   #next: { readonly lookups: Lookups; readonly done: Promise<void> } | undefined;
   #lastScan: Promise<unknown> = Promise.resolve();
+  #ensuring: Promise<void> | undefined;
 
   constructor(private readonly deps: Pick<BusContext, 'engine' | 'clock' | 'shared'>) {}
 
@@ -41,7 +42,8 @@ export class CheckpointStore {
   async write(checkpoints: readonly (readonly [key: string, checkpoint: Checkpoint])[]): Promise<void> {
     if (checkpoints.length === 0) return;
     const { engine, shared } = this.deps;
-    await engine.ensure([shared.checkpoints]);
+    this.#ensuring ??= engine.ensure([shared.checkpoints]).finally(() => (this.#ensuring = undefined));
+    await this.#ensuring;
     const message = { channel: shared.checkpoints.channel, headers: new Map(), isBestEffort: true };
     await engine.publish(
       checkpoints.map(([key, checkpoint]) => ({ ...message, key: utf8(key), value: utf8(JSON.stringify(checkpoint)) })),

@@ -1,4 +1,3 @@
-import { sleep } from '@trunkline/kernel';
 import type { ConsumerSpec } from '../consume/consumer-spec.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { BusContext } from '../core/context.js';
@@ -6,12 +5,13 @@ import { TrunklineError } from '../core/error.js';
 import { waitAtMost } from '../core/waiting.js';
 import { CheckpointStore } from './checkpoint-store.js';
 import { DeadLetterWatch } from './dead-letter-watch.js';
+import { PeriodicChecks } from './periodic-checks.js';
 import { PositionWatch } from './position-watch.js';
 
 /** Brokers apply retention at this interval by default. */
 const INTERVAL_MS = 300_000;
 const FIRST_CHECK_MS = 1_000;
-const FIRST_SAVE_MS = 10_000;
+const FIRST_SAVE_MS = 3_000;
 /** How long the last checkpoints may delay a shutdown. */
 const CLOSE_MS = 1_000;
 
@@ -28,11 +28,15 @@ export function checkpointedGroupOf({ mode, isRedelivered, isWork }: ConsumerSpe
 /** Schedules the checks for the losses that no reader notices: forgotten positions and expired dead letters. */
 export class LossMonitor {
   readonly #store: CheckpointStore;
+  readonly #saves: PeriodicChecks;
+  readonly #letterChecks: PeriodicChecks;
   readonly #lastSaves = new Set<Promise<unknown>>();
   readonly #warned = new Set<string>();
 
   constructor(private readonly deps: Pick<BusContext, 'engine' | 'clock' | 'logger' | 'shared' | 'instance'>) {
     this.#store = new CheckpointStore(deps);
+    this.#saves = new PeriodicChecks(deps.clock, FIRST_SAVE_MS, INTERVAL_MS);
+    this.#letterChecks = new PeriodicChecks(deps.clock, FIRST_CHECK_MS, INTERVAL_MS);
   }
 
   /** Call before the consumer starts. */
@@ -55,7 +59,7 @@ export class LossMonitor {
     consumer.positions = watch;
     consumer.onClose(dropRevoked);
     consumer.onSubscribed(({ ended }) => {
-      void this.#repeat(consumer, FIRST_SAVE_MS, 'lost positions', () => {
+      this.#repeat(consumer, this.#saves, 'lost positions', () => {
         dropRevoked();
         return watch.save();
       });
@@ -75,22 +79,17 @@ export class LossMonitor {
       isTransactional: consumer.spec.transactional === true,
       expired: (channel, count) => consumer.losses.expiredLetters(channel, count),
     });
-    consumer.onSubscribed(
-      () => void this.#repeat(consumer, FIRST_CHECK_MS, `expired dead letters of ${group}`, () => watch.check()),
+    consumer.onSubscribed(() =>
+      this.#repeat(consumer, this.#letterChecks, `expired dead letters of ${group}`, () => watch.check()),
     );
   }
 
-  async #repeat(consumer: HandlerConsumer, firstMs: number, subject: string, run: () => Promise<void>): Promise<void> {
-    const closing = new AbortController();
-    consumer.onClose(() => closing.abort());
-    for (let delayMs = firstMs; consumer.isSubscribed; delayMs = INTERVAL_MS) {
-      await sleep(this.deps.clock, delayMs, closing.signal);
-      try {
-        if (consumer.isSubscribed) await run();
-      } catch (reason) {
-        if (consumer.isSubscribed) this.#failed(subject, TrunklineError.from(reason, 'ENGINE_REFUSED'));
-      }
-    }
+  #repeat(consumer: HandlerConsumer, checks: PeriodicChecks, subject: string, run: () => Promise<void>): void {
+    if (!consumer.isSubscribed) return;
+    const failed = (reason: unknown): void => {
+      if (consumer.isSubscribed) this.#failed(subject, TrunklineError.from(reason, 'ENGINE_REFUSED'));
+    };
+    consumer.onClose(checks.add(() => run().catch(failed)));
   }
 
   /** The engine reports an outage itself. Any other failure is logged once. */
