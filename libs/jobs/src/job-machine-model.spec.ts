@@ -2,9 +2,9 @@ import { deepStrictEqual } from 'node:assert';
 import { describe, expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
 import { SimRandom } from '@trunkline/testing';
-import { isFinished, stateOf } from '../test/model-job.js';
+import { isFinished, stackOf, stateOf } from '../test/model-job.js';
 import { QueueModel } from '../test/queue-model.js';
-import { INTERNAL_ID_PREFIX, JOB_LIMITS, JobMachine, JobReplay } from './index.js';
+import { INTERNAL_ID_PREFIX, JOB_LIMITS, JOB_STATES, JobMachine, JobReplay } from './index.js';
 import type { JobAdmission, JobHistory, MachineSettlement, TenantChange } from './index.js';
 
 const SEED = Number(process.env['SEED'] ?? 1);
@@ -54,7 +54,22 @@ class Run {
     return choices[this.random.below(choices.length)]!;
   }
 
-  add() {
+  /** Corrects a job, which has usually failed and usually is at that offset. */
+  correct() {
+    const failed = this.model.jobs.filter(({ state }) => state === 'failed');
+    const job = this.pick(this.model.find(this.pick(...this.ids)), ...failed);
+    this.add({ id: utf8(job?.id ?? 'a'), corrects: (job?.offset ?? 0) + this.pick(0, 0, 0, 1), history: undefined });
+  }
+
+  scope() {
+    return {
+      kind: this.pick(undefined, undefined, '', 'x'),
+      tenant: this.pick(undefined, this.pick('', ...NAMES)),
+      set: this.pick(undefined, this.pick('', ...NAMES)),
+    };
+  }
+
+  add(overrides = {}) {
     const key = this.pick(undefined, 'k1', 'k2', 'k3');
     const id = this.pick(undefined, this.pick(...this.ids), this.pick(...this.ids));
     const job = {
@@ -73,6 +88,8 @@ class Run {
       kind: this.pick(undefined, undefined, undefined, 'x', 'y'),
       history: id !== undefined && this.random.below(4) === 0 ? this.history() : undefined,
       result: this.pick<Uint8Array | number | undefined>(undefined, this.offset, utf8('result')),
+      maxAttempts: id === undefined ? undefined : this.pick(undefined, 7),
+      ...overrides,
     };
     this.admissions.set(job.offset, this.model.add(job, this.nowMs));
     const isAdded = this.admissions.get(job.offset) === 'added';
@@ -129,12 +146,13 @@ class Run {
   settle() {
     const token = this.token();
     const handle = ++this.offset;
+    const details = this.pick({}, { stack: handle, maxAttempts: 3 }, { stack: 'at ☃' });
     const settlement = this.pick<MachineSettlement>(
       { kind: 'complete', token },
       { kind: 'complete', token, result: handle },
       { kind: 'complete', token, result: utf8('result') },
-      { kind: 'fail', token, error: ERROR },
-      { kind: 'retry', token, delayMs: this.pick(0, 20), attempt: this.pick(2, 3), error: ERROR },
+      { kind: 'fail', token, error: ERROR, ...details },
+      { kind: 'retry', token, delayMs: this.pick(0, 20), attempt: this.pick(2, 3), error: ERROR, ...details },
       { kind: 'retry', token, delayMs: 50, attempt: 4, failures: { count: 3, firstMs: this.nowMs } },
       { kind: 'release', token, hasStarted: this.pick(true, false) },
       { kind: 'release', token, hasStarted: false, delayMs: this.pick(0, 20, 300) },
@@ -148,8 +166,9 @@ class Run {
   }
 
   change() {
-    const [id, change] = [this.pick(...this.ids), this.pick('cancel', 'runNow', 'retry', 'retry') as 'cancel'];
-    same(this.machine.change(id, change, this.now), this.model.change(id, change, this.nowMs));
+    const [id, change] = [this.pick(...this.ids), this.pick('cancel', 'runNow', 'retry', 'remove') as 'cancel'];
+    const at = this.pick(undefined, undefined, this.pick(this.model.find(id)?.offset, 1));
+    same(this.machine.change(id, change, this.now, at), this.model.change(id, change, this.nowMs, at));
   }
 
   advance() {
@@ -220,6 +239,7 @@ class Run {
     const cleaning = {
       state: this.pick('completed', 'failed', 'cancelled') as 'failed',
       olderThanMs: this.pick(0, 30),
+      ...this.scope(),
     };
     const set = this.pick(...NAMES);
     const operation = this.pick(
@@ -230,7 +250,12 @@ class Run {
       () => same(machine.purge(purge, now), model.purge(purge, nowMs)),
       () => {
         const failed = this.pick(undefined, { keepCount: this.pick(0, 2, Infinity), keepMs: this.pick(20, Infinity) });
-        model.retention = { keepFinishedCount: this.pick(0, 1, 5, 100), keepFinishedMs: this.pick(50, 5_000), failed };
+        model.retention = {
+          keepFinishedCount: this.pick(0, 1, 5, 100),
+          keepFinishedMs: this.pick(50, 5_000),
+          failed,
+          keepsPayloads: this.pick(true, false),
+        };
         machine.setRetention(model.retention);
       },
       () => {
@@ -247,10 +272,20 @@ class Run {
       () => {
         const moves = new Map(machine.handlesBefore(this.offset - 10).map((handle) => [handle, ++this.offset]));
         machine.relocate(moves);
+        for (const job of model.jobs) if (typeof job.stack === 'number') job.stack = moves.get(job.stack) ?? job.stack;
         for (const [from, to] of moves) if (this.handles.delete(from)) this.handles.add(to);
       },
     );
     operation();
+  }
+
+  query() {
+    const [scope, states] = [this.scope(), JOB_STATES.filter(() => this.pick(true, false))];
+    same(this.machine.counts(scope), this.model.counts(scope));
+    same(
+      this.machine.list({ order: 'oldest', limit: 1_000, states }).jobs.map(({ offset }) => offset),
+      this.model.visible.filter(({ state }) => states.includes(state)).map(({ offset }) => offset),
+    );
   }
 
   flush() {
@@ -299,13 +334,15 @@ class Run {
     const { machine, model } = this;
     const { jobs } = machine.list({ order: 'oldest', limit: 1_000 });
     same(
-      jobs.map(({ offset, id, state, starts }) => ({ offset, id, state, starts })),
+      jobs.map(({ offset, id, state, starts, maxAttempts, retryAtMs, stack, payload }) => {
+        return { offset, id, state, starts, maxAttempts, retryAtMs, stack, hasPayload: payload !== undefined };
+      }),
       model.visible,
     );
-    same(machine.stats(this.now).counts, model.counts);
+    same(machine.stats(this.now).counts, model.counts());
     same(machine.size, model.jobs.length);
-    const handles = machine.handlesBefore(Infinity).filter((handle) => !this.isWatched || this.handles.has(handle));
-    same(new Set(handles), this.handles);
+    const needed = new Set([...this.handles, ...model.jobs.map(stackOf).filter((stack) => typeof stack === 'number')]);
+    same(new Set(machine.handlesBefore(Infinity).filter((handle) => !this.isWatched || needed.has(handle))), needed);
     const id = this.pick(...this.ids);
     const [report, job] = this.isWatched ? [machine.report(id), model.find(id)] : [];
     same(
@@ -330,7 +367,9 @@ const WEIGHTS = {
   add: 8,
   claim: 4,
   settle: 8,
-  change: 2,
+  change: 3,
+  correct: 1,
+  query: 1,
   advance: 3,
   renew: 1,
   write: 2,

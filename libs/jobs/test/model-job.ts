@@ -1,5 +1,5 @@
 import { fromUtf8 } from '@trunkline/kernel';
-import { INTERNAL_ID_PREFIX, type JobState, type NewJob } from '../src/index.js';
+import { INTERNAL_ID_PREFIX, type JobScope, type JobState, type NewJob } from '../src/index.js';
 
 export interface ModelLease {
   readonly token: number;
@@ -39,6 +39,10 @@ export interface ModelJob {
   lastToken: number;
   overtakes: number;
   minLeaseMs: number;
+  maxAttempts: number | undefined;
+  /** Of its latest error, whatever its state. */
+  stack: string | number | undefined;
+  hasPayload: boolean;
 }
 
 export function modelJobOf(given: NewJob, nowMs: number): ModelJob {
@@ -75,6 +79,9 @@ export function modelJobOf(given: NewJob, nowMs: number): ModelJob {
     lastToken: 0,
     overtakes: 0,
     minLeaseMs: 0,
+    maxAttempts: isInternal ? undefined : given.maxAttempts,
+    stack: undefined,
+    hasPayload: (history?.state ?? 'failed') === 'failed',
   };
 }
 
@@ -89,6 +96,21 @@ export function latestLease({ lease, expired, lastToken }: ModelJob): ModelLease
 
 export function stateOf({ state }: ModelJob): JobState {
   return state === 'postponed' ? 'waiting' : state === 'parked' ? 'delayed' : state;
+}
+
+export function stackOf({ state, stack }: ModelJob): ModelJob['stack'] {
+  return state === 'retrying' || state === 'failed' ? stack : undefined;
+}
+
+export function isInScope(job: ModelJob, scope: JobScope): boolean {
+  return (['kind', 'tenant', 'set'] as const).every((name) => [undefined, job[name] ?? ''].includes(scope[name]));
+}
+
+/** What a list shows of a job. */
+export function summaryOf(job: ModelJob) {
+  const { offset, id, starts, maxAttempts, hasPayload } = job;
+  const retryAtMs = job.state === 'retrying' ? job.dueMs : undefined;
+  return { offset, id, state: stateOf(job), starts, maxAttempts, retryAtMs, stack: stackOf(job), hasPayload };
 }
 
 export function countIn<State extends JobState>(jobs: readonly ModelJob[], states: readonly State[]) {

@@ -1,7 +1,16 @@
 import { DEFAULT_JOB_RETENTION, INTERNAL_ID_PREFIX, JOB_STATES } from '../src/index.js';
 import type { JobAdmission, JobChange, JobClaim, JobCleaning, JobPurge, JobRetention, JobState } from '../src/index.js';
-import type { MachineSettlement, NewJob } from '../src/index.js';
-import { type ModelJob, countIn, isFinished, latestLease, modelJobOf, stateOf } from './model-job.js';
+import type { JobScope, MachineSettlement, NewJob } from '../src/index.js';
+import {
+  type ModelJob,
+  countIn,
+  isFinished,
+  isInScope,
+  latestLease,
+  modelJobOf,
+  stateOf,
+  summaryOf,
+} from './model-job.js';
 import { SetModel } from './set-model.js';
 import { TenantModel } from './tenant-model.js';
 
@@ -22,16 +31,22 @@ export class QueueModel {
 
   /** What a list of all jobs shows. */
   get visible() {
-    return this.#listed.map((job) => ({ offset: job.offset, id: job.id, state: stateOf(job), starts: job.starts }));
+    return this.#listed.map(summaryOf);
   }
 
-  get counts() {
-    return countIn(this.#listed, JOB_STATES);
+  counts(scope: JobScope = {}) {
+    return countIn(
+      this.#listed.filter((job) => isInScope(job, scope)),
+      JOB_STATES,
+    );
   }
 
   add(given: NewJob, nowMs: number): JobAdmission {
     const job = modelJobOf(given, nowMs);
     const existing = job.id === undefined ? undefined : this.find(job.id);
+    const corrects = given.corrects !== undefined && !job.isInternal;
+    if (corrects && (existing?.state !== 'failed' || existing.offset !== given.corrects)) return 'taken';
+    if (corrects) Object.assign(job, { checkpoint: existing!.checkpoint, outputs: existing!.outputs });
     const admission = this.#admit(job, given, existing);
     if (admission !== 'added') return admission;
     if (existing !== undefined && !isFinished(existing) && given.replaces !== true) {
@@ -49,7 +64,7 @@ export class QueueModel {
       const set = this.sets.open(job.set);
       if (job.isInternal) set.state = 'sealed';
       else if (isFinished(job)) this.sets.count(job, 1);
-      else if (set.isCancelled) this.#finish(job, 'cancelled', nowMs);
+      else if (set.isCancelled && !corrects) this.#finish(job, 'cancelled', nowMs);
       this.#review(job.set, nowMs);
     }
     if (isImportedOutcome || job.set !== undefined) this.#forget(nowMs);
@@ -164,9 +179,16 @@ export class QueueModel {
     return true;
   }
 
-  change(id: string, change: JobChange, nowMs: number): boolean {
+  change(id: string, change: JobChange | 'remove', nowMs: number, ifFailedAt?: number): boolean {
     const job = this.find(id);
     if (job === undefined) return false;
+    if (ifFailedAt !== undefined && (job.state !== 'failed' || job.offset !== ifFailedAt)) return false;
+    if (change === 'remove') return isFinished(job) && this.#remove([job]) === 1;
+    if (change === 'runNow' && job.state === 'retrying') {
+      job.state = 'waiting';
+      this.#settleDown();
+      return true;
+    }
     if (change === 'cancel' ? isFinished(job) : job.state !== (change === 'retry' ? 'failed' : 'delayed')) return false;
     if (change === 'cancel') {
       this.#finish(job, 'cancelled', nowMs);
@@ -198,8 +220,12 @@ export class QueueModel {
     return this.#cancelAll(this.sets.members(name), nowMs);
   }
 
-  clean({ state, olderThanMs }: JobCleaning, nowMs: number): number {
+  clean({ state, olderThanMs, ...scope }: JobCleaning & JobScope, nowMs: number): number {
     const jobs = this.#listed.filter((job) => job.state === state && job.finishedMs + olderThanMs <= nowMs);
+    return this.#remove(jobs.filter((job) => isInScope(job, scope)));
+  }
+
+  #remove(jobs: readonly ModelJob[]): number {
     for (const job of jobs) job.id = undefined;
     this.#settleDown();
     return jobs.length;
@@ -272,6 +298,8 @@ export class QueueModel {
     job.lease = undefined;
     if (!isFinished(job)) {
       if (job.state === 'waiting') job.starts += 1;
+      const failure = 'error' in settlement && job.id !== undefined ? settlement : undefined;
+      Object.assign(job, { stack: failure?.stack, maxAttempts: failure?.maxAttempts ?? job.maxAttempts });
       if (settlement.kind === 'repeat' && job.isInternal) {
         Object.assign(job, { state: 'delayed', dueMs: settlement.dueAtMs, order: ++this.#sequence, turn: 0 });
         Object.assign(job, { starts: 0, attempt: 1, crashes: 0, checkpoint: undefined, expired: [], minLeaseMs: 0 });
@@ -310,6 +338,7 @@ export class QueueModel {
 
   #finish(job: ModelJob, state: JobState, nowMs: number, replacingSet?: string): void {
     Object.assign(job, { state, finishedMs: nowMs, turn: ++this.#sequence, expired: [] });
+    job.hasPayload = state === 'failed' || this.retention.keepsPayloads === true;
     if (job.isInternal) job.id = undefined;
     this.#settleDown();
     if (job.set !== undefined && job.set !== replacingSet) {

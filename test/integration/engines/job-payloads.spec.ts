@@ -122,6 +122,25 @@ function testPayloads(start: () => Promise<Server>, sharings: readonly ('partiti
       expect(await bus.job(Fax, 'late').result()).toBe('page');
     });
 
+    it('keeps a corrected payload with keepPayloads, until its completed job is removed', async () => {
+      const Copy = queue(`copy-${sharing}`, text(), { ...options, tracked: true, keepPayloads: true });
+      shop = new Shop(server.engine());
+      const { bus } = shop;
+      bus.work(Copy, (page) => (page === 'typo' ? Promise.reject(new Reject('unreadable')) : undefined));
+      await bus.start();
+      const job = bus.job(Copy, (await bus.enqueue(Copy, 'typo')).id);
+      await expect(job.result()).rejects.toThrow('unreadable');
+      const before = shop.payloads();
+      expect(await job.retry({ payload: 'page' })).toBe(true);
+      const [corrected] = shop.payloads().filter((key) => !before.includes(key));
+      await job.result();
+      await shop.cleanUp(Copy.name);
+      expect(shop.payloads()).toContain(corrected);
+      expect(await job.status({ payload: true })).toMatchObject({ state: 'completed', payload: 'page' });
+      await job.remove();
+      await shop.removed(corrected!);
+    });
+
     it('keeps the payload of a high-priority job while the workers have a contract without priorities', async () => {
       const name = `mixed-${sharing}`;
       shop = new Shop(server.engine());

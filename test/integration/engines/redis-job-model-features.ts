@@ -7,7 +7,7 @@ import { fromUtf8, utf8 } from '@trunkline/kernel';
 export const TENANTS = ['a', 'B', 'a\0', '{é}', '😀', 't'.repeat(256)];
 export const SETS = ['import', 'a', '{é}', 's'.repeat(256), 'x', 'y', 'z'];
 
-interface Context {
+export interface Context {
   readonly queue: StoredQueue;
   readonly worker: JobWorker;
   readonly machine: JobMachine;
@@ -22,7 +22,7 @@ interface Context {
 }
 
 /** Each returns the store's result and the model's. */
-type Operations = Record<string, () => Promise<readonly [unknown, unknown]>>;
+export type Operations = Record<string, () => Promise<readonly [unknown, unknown]>>;
 
 export function featureOperations(context: Context, retention: JobRetention): Operations {
   const { queue, machine, oneOf } = context;

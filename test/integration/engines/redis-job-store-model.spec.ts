@@ -14,6 +14,7 @@ import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { SeededRandom } from '@trunkline/platform';
 import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
 import { SETS, TENANTS, featureOperations, removeSettings } from './redis-job-model-features.js';
+import { repairOperations } from './redis-job-model-repairs.js';
 import { ignoreOutages, seedsToRun } from './redis-job-model-setup.js';
 
 // Runs the same random operations on the Redis scripts and on JobMachine, and compares every result.
@@ -32,7 +33,7 @@ const ABORTED = AbortSignal.abort();
 
 type AnyJob = StoredJob | MachineJob;
 
-async function compareRun(server: RedisServer, seed: number, cleanups: (() => Promise<void>)[]) {
+async function compareRun(server: RedisServer, seed: number, cleanups: (() => Promise<void>)[], hasRepairs = false) {
   const random = new SeededRandom(seed);
   const below = (bound: number) => random.below(Math.max(1, bound));
   const chance = (share: number) => random.chance(100 * share);
@@ -61,7 +62,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   const engine = redis({ url: server.url, jobStore: true, jobTimeMs: () => timeMs, leaseMs: 40_000 });
   cleanups.push(() => engine.close());
   await engine.start();
-  const channel = `model-${seed}`;
+  const channel = `${hasRepairs ? 'repairs' : 'model'}-${seed}`;
   const queue = (await engine.capabilities.jobs!.open({ channel, isWork: true }))!;
   const revoked = { store: [] as number[], model: [] as number[] };
   const machine = new JobMachine({ listener: { revoked: (_, token) => revoked.model.push(token) } });
@@ -87,7 +88,13 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   };
   const error = () => ({ code: oneOf(['REJECTED', 'C'.repeat(99)]), text: oneOf(['', 'née {x}', 'é'.repeat(600)]) });
   const text = (bytes: unknown) => (bytes instanceof Uint8Array ? fromUtf8(bytes) : undefined);
-  const info = (job: AnyJob) => ({ ...job, payload: undefined, record: undefined, result: text(job.result) });
+  const info = (job: AnyJob) => ({
+    ...job,
+    payload: undefined,
+    record: undefined,
+    stack: undefined,
+    result: text(job.result),
+  });
   const listed = (page: { jobs: readonly AnyJob[] }) => ({
     ...page,
     jobs: page.jobs.map((job) => ({ ...info(job), result: undefined })),
@@ -256,8 +263,8 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     async lookup(id = anyId()) {
       const [job, expected] = [await queue.lookup(id, { withRecord: true }), machine.lookup(id)];
       return [
-        job && { ...info(job), value: text(job.record?.value) },
-        expected && { ...info(expected), value: values[expected.payload ?? -1] },
+        job && { ...info(job), stack: job.stack, value: text(job.record?.value) },
+        expected && { ...info(expected), stack: expected.stack, value: values[expected.payload ?? -1] },
       ];
     },
     async record() {
@@ -311,11 +318,18 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     emit: 3,
     watch: 3,
     updates: 3,
+    failWithDetails: 8,
+    correct: 4,
+    changeFinished: 3,
+    endBackoff: 2,
+    query: 4,
   };
   const weighted = (some: object) =>
     Object.keys(some).flatMap((name) => Array<string>(Reflect.get(weights, name) ?? 1).fill(name));
-  const names = weighted(operations);
   const context = { queue, worker, machine, now, below, chance, oneOf, anyId, lease, revive, info };
+  const publish = engine.publish.bind(engine);
+  if (hasRepairs) Object.assign(operations, repairOperations({ ...context, message, publish }, retention));
+  const names = weighted(operations);
   for (let step = 0; step < STEPS; step++) {
     if (step === PLAIN_STEPS && seed % 2 === 0) {
       hasFeatures = true;
@@ -325,7 +339,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     }
     // A step may leave work that is due immediately, and the store's own timer may notice that at any moment.
     const chosen = oneOf(names);
-    for (const name of hasFeatures || chosen === 'settle' ? [chosen, 'stats'] : [chosen]) {
+    for (const name of hasFeatures || hasRepairs || chosen === 'settle' ? [chosen, 'stats'] : [chosen]) {
       const [result, expected] = await operations[name]!();
       expect({ step, chosen, result }).toEqual({ step, chosen, result: expected });
     }
@@ -341,7 +355,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   await worker.close();
   const left = (command: string, key: string) => Number(server.cli(command, `tl:{${channel}/0}:jobs:${key}`));
   // It lists the workers that left during a lease, until another one finds them absent.
-  if (hasFeatures) server.cli('hdel', `tl:{${channel}/0}:jobs:records`, 'L');
+  if (hasFeatures || hasRepairs) server.cli('hdel', `tl:{${channel}/0}:jobs:records`, 'L');
   expect({ records: left('hlen', 'records'), index: left('zcard', 'index') }).toEqual({ records: 0, index: 1 });
   expect(server.cli('keys', `tl:{${channel}/0}:jobs:output:*`).trim()).toBe('');
   expect(revoked.store).toEqual(revoked.model);
@@ -357,5 +371,8 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
   // Seed 108 repeats internal jobs at one due time, which few seeds do.
   it.each([...seedsToRun(8), 108])('behaves like JobMachine with seed %d', (seed) =>
     compareRun(server, seed, cleanups),
+  );
+  it.each(seedsToRun(4))('repairs jobs like JobMachine with seed %d', (seed) =>
+    compareRun(server, seed, cleanups, true),
   );
 });

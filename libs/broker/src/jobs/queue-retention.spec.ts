@@ -49,6 +49,29 @@ describe('retention in a queue', () => {
     expect(await queue.drain()).toEqual(['f', 'next year']);
   });
 
+  it('keeps stack traces out of memory, and copies them and kept payloads', async () => {
+    const queue = await start();
+    await queue.run((jobs) =>
+      jobs.setRetention({ keepFinishedMs: YEAR_MS, keepFinishedCount: 9, keepsPayloads: true }),
+    );
+    await queue.add([
+      { id: 'retrying', value: 'r' },
+      { id: 'done', value: 'd' },
+    ]);
+    const [retrying, done] = await queue.claim();
+    const failure = { error: { code: 'REJECTED', text: 'no' }, stack: 'at ☃', delayMs: YEAR_MS, attempt: 2 };
+    await queue.settle({ token: retrying!.token, kind: 'retry', ...failure }, { token: done!.token, kind: 'complete' });
+    await addLarge(queue, 2);
+    await queue.drain();
+    await queue.applyRetention(Date.now() + 2 * WEEK_MS);
+    expect(queue.partition.log.sizeBytes).toBeLessThan(5_000);
+    await node.restart();
+    const job = (await queue.run((jobs) => jobs.lookup('retrying')))!;
+    expect(job.stack).toEqual(expect.any(Number));
+    expect(await (await queue.jobs()).readStacks([job])).toEqual(['at ☃']);
+    expect(await queue.lookup('done')).toMatchObject({ state: 'completed', value: 'd' });
+  });
+
   it('keeps the result of an imported job, and the record of one that was imported as failed', async () => {
     const queue = await start();
     const past = { enqueuedAtMs: 1_000, finishedAtMs: Date.now() };

@@ -7,6 +7,7 @@ import { describeJobOptions } from './job-options.js';
 import { describeJobReads } from './job-reads.js';
 import { describeJobSets } from './job-sets.js';
 import { describeLongJobs } from './long-jobs.js';
+import { describeStoredRepairs } from './stored-repairs.js';
 import { describeStoredSchedules } from './stored-schedules.js';
 import { describeTenants } from './tenants.js';
 
@@ -16,6 +17,7 @@ export function describeJobFeatures(kit: Kit): void {
     describeJobKinds(kit);
     describeJobOptions(kit);
     describeJobReads(kit);
+    describeStoredRepairs(kit);
     describeJobAdmission(kit);
     describeJobSets(kit);
     describeLongJobs(kit);
