@@ -29,6 +29,7 @@ import { describeHistory } from '../../../libs/testing/src/conformance/port/hist
 import { describeLeases } from '../../../libs/testing/src/conformance/port/leases.ts';
 import { describePublishing } from '../../../libs/testing/src/conformance/port/publishing.ts';
 import { describeRetries } from '../../../libs/testing/src/conformance/port/retries.ts';
+import { expectRepairsUnsupported } from '../missing-repairs.mjs';
 import { FIRST_RELEASE, REPOSITORY, SECOND_RELEASE, SourceTree, THIRD_RELEASE, whyUnavailable } from '../release.mjs';
 
 const SECTIONS = [
@@ -54,7 +55,7 @@ const SECTIONS = [
 /** These need members that the first release's port did not have. */
 const LATER_SECTIONS = [describeAsyncContext, describePublishing, describeBusPubSub, describeLeases, describeTelemetry];
 /** The sections that use what the third release added to the port. */
-const JOB_STORE_SECTIONS = [describeBusQueues, describeStoredQueues, describeTrackedJobs];
+const JOB_STORE_SECTIONS = [describeBusQueues, describeStoredQueues, describeTrackedJobs, describeMissingRepairs];
 
 const ENGINE = 'libs/engine-memory/src/index.ts';
 /** A wrapper that forwards each member of another engine. */
@@ -90,6 +91,14 @@ async function describeRelease(commit, sections, files) {
       },
     });
     for (const describeSection of sections) describeSection(kit);
+  });
+}
+
+function describeMissingRepairs(kit) {
+  it('rejects the repairs that its job store lacks', async () => {
+    const bus = kit.bus('admin');
+    await bus.start();
+    await expectRepairsUnsupported(bus);
   });
 }
 

@@ -26,6 +26,7 @@ import { describeJobRaces } from './bus/job-races.js';
 import { describeRepairModel } from './bus/repair-model.js';
 import { describeStoredQueues } from './bus/stored-queues.js';
 import { describeTelemetry } from './bus/telemetry.js';
+import { describeJobRepairs } from './bus/job-repairs.js';
 import { describeTrackedJobs } from './bus/tracked-jobs.js';
 import { describeRedrivenEvents } from './bus/redriven-events.js';
 import { describeRestarts } from './bus/restarts.js';
@@ -85,6 +86,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     if (tested.features.replay) describeRedrivenEvents(kit);
     if (tested.features.replay) describeBusTables(kit);
     if (tested.features.replay) describeTrackedJobs(kit);
+    if (tested.features.replay) describeJobRepairs(kit);
     if (tested.features.replay) describeJobRaces(kit);
     if (tested.features.partitionedBroadcast) {
       describeBusPausing(kit);
@@ -139,6 +141,7 @@ function describeQueues(kit: Kit): void {
   describeBusHandling(kit);
   describeBusDeadLetters(kit);
   describeTrackedJobs(kit);
+  describeJobRepairs(kit);
   describeJobRaces(kit);
   describeRepairModel(kit);
   describeBusPausing(kit);
