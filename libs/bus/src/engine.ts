@@ -2,7 +2,7 @@
 export { groupOfRedriveChannel, redriveRecordKey } from './redrives/records.js';
 export { busTopics, topicOfGroup } from './admin/bus-topics.js';
 export { DEFAULT_MAX_REDRIVES, failedJobsOf } from './admin/dead-letter-box.js';
-export { deadLetterChannels } from './core/dead-letter-channels.js';
+export { deadLetterChannels, markedOffset } from './core/dead-letter-channels.js';
 export { highChannel } from './core/channels.js';
 export { HIGH_DEDUPE_PREFIX } from './core/queue-moves.js';
 export { JobInspector, type InspectedJob } from './log-store/jobs/job-inspector.js';

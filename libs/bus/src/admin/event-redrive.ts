@@ -1,4 +1,4 @@
-import { deadLetterSpec } from '../consume/dead-letter-writer.js';
+import { deadLetterSpec } from '../core/dead-letter-channels.js';
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';

@@ -3,7 +3,8 @@ import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
 import { addTicket, storePayload } from '../core/claims.js';
 import type { BusContext } from '../core/context.js';
 import { WORKERS } from '../core/contract.js';
-import type { ChannelSpec, Delivery, MessageHeaders } from '../core/engine.js';
+import { deadLetterSpec } from '../core/dead-letter-channels.js';
+import type { Delivery, MessageHeaders } from '../core/engine.js';
 import { errorStack } from '../core/error-text.js';
 import { Reject, TrunklineError } from '../core/error.js';
 import { HEADER, boundedText, headerProblem } from '../core/headers.js';
@@ -35,11 +36,6 @@ const TRUNCATED_BYTES = 4_096;
 export interface DeadLetterDependencies extends Pick<BusContext, 'claims' | 'limits' | 'logger'> {
   readonly batcher: SendBatcher;
   readonly channels: Channels;
-}
-
-/** A dead letter may be the only copy of a failed job, so it must not be deleted before its retention has passed. */
-export function deadLetterSpec(group: string): ChannelSpec {
-  return { channel: `${group}.dead`, partitions: 1, ignoresSizeLimit: true };
 }
 
 /** Writes messages to a group's dead-letter channel, with their original bytes and the failure in the headers. */

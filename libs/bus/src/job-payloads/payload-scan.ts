@@ -1,5 +1,5 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
-import { deadLetterSpec } from '../consume/dead-letter-writer.js';
+import { deadLetterSpec } from '../core/dead-letter-channels.js';
 import { channelsOf, highChannel } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import { WORKERS, groupName, isTracked } from '../core/contract.js';

@@ -1,6 +1,6 @@
 import { sleep } from '@trunkline/kernel';
 import type { DeliverySource } from '../consume/delivery-source.js';
-import { deadLetterSpec } from '../consume/dead-letter-writer.js';
+import { deadLetterSpec } from '../core/dead-letter-channels.js';
 import { WORKERS, groupName, isTracked } from '../core/contract.js';
 import type { ChannelSpec } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
