@@ -82,6 +82,12 @@ describeUnless(whyLeftOut('redis-server'), 'the trunkline command on Redis', () 
     expect(await command.values('dead', 'show', GROUP, '--all')).toMatchObject([{}, {}, { isDiscarded: true }]);
   });
 
+  it('does not count the markers of expired dead letters', async () => {
+    server.cli('xtrim', `tl:{${GROUP}.dead/0}:log`, 'maxlen', '1');
+    await command.values('produce', 'renders', '{"fail":true}');
+    await command.eventually(['dead', 'list'], [[{ group: GROUP, letters: 2, redriven: 1 }]]);
+  });
+
   it('sends requests', async () => {
     const request = ['request', 'hello', 'Ada', '--content-type', 'text/plain'];
     expect((await command.run(request)).stdout).toBe('hello Ada\n');

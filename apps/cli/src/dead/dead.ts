@@ -1,40 +1,15 @@
 import { TrunklineError } from '@trunkline/bus';
-import type { Admin } from '@trunkline/client';
 import { type ContractsOption, messageConverter } from '../contracts/payloads.js';
-import { listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { escapeControls } from '../core/table.js';
-import { deadLetterCounts } from '../redis/lists.js';
+import { countDeadLetters } from './counts.js';
 import { deadLetterGroup } from './group-name.js';
-import { type DeadLetterCount, deadTable, formatDeadLetter, formatRedriveReport, toDeadLetterView } from './format.js';
+import { deadTable, formatDeadLetter, formatRedriveReport, toDeadLetterView } from './format.js';
 import { type Condition, satisfies } from './where.js';
 
-const DEAD = '.dead';
-
 export async function list(session: Session): Promise<void> {
-  const redis = await session.redis();
-  const listed =
-    redis === undefined
-      ? await deadLetters(await session.admin())
-      : deadLetterCounts(await redis.overview((channel) => /\.(dead|redriven)$/.test(channel)));
+  const listed = await countDeadLetters(session);
   session.print.result(listed, () => deadTable(listed));
-}
-
-/** Counts the dead letters of every group that has any. */
-export async function deadLetters(admin: Admin): Promise<readonly DeadLetterCount[]> {
-  const topics = await admin.topics.list();
-  const groups = topics.flatMap(({ name }) => (name.endsWith(DEAD) ? [name.slice(0, -DEAD.length)] : []));
-  const topicPartitions = topics
-    .filter(({ name }) => name.endsWith(DEAD) || name.endsWith('.redriven'))
-    .map(({ name }) => ({ topic: name, partition: 0 })); // The bus creates these topics with one partition.
-  const [startOffsets, ends] = await Promise.all([
-    listOffsets(admin, topicPartitions, 'earliest'),
-    listOffsets(admin, topicPartitions),
-  ]);
-  const messageCount = (topic: string): number => (ends.get(`${topic}/0`) ?? 0) - (startOffsets.get(`${topic}/0`) ?? 0);
-  return groups
-    .map((group) => ({ group, letters: messageCount(`${group}${DEAD}`), redriven: messageCount(`${group}.redriven`) }))
-    .filter(({ letters }) => letters > 0);
 }
 
 export interface ShowOptions extends ContractsOption {
@@ -47,7 +22,7 @@ export async function show(session: Session, name: string, options: ShowOptions)
   const { where = [], limit, all = false } = options;
   const group = await findGroup(session, name);
   if (group === undefined) return session.print.note(`${name} has no dead letters`);
-  const converter = await messageConverter(`${group}${DEAD}`, options);
+  const converter = await messageConverter(`${group}.dead`, options);
   const deadLetterBox = (await session.bus()).deadLetters(group);
   let shown = 0;
   for await (const letter of deadLetterBox.list()) {

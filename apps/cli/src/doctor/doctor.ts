@@ -11,7 +11,7 @@ import { quorumHealth } from '../cluster/quorum-health.js';
 import { lagsOfGroups, sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { escapeControls } from '../core/table.js';
-import { deadLetters } from '../dead/dead.js';
+import { countDeadLetters } from '../dead/counts.js';
 import { queueOfGroup } from '../groups/stored-groups.js';
 import { isLeftover } from '../queues/stored.js';
 import { durabilityFindings, minIsrFindings, quorumFinding } from './cluster-findings.js';
@@ -56,7 +56,7 @@ export async function doctor(session: Session): Promise<void> {
       !store.queues.has(queueOfGroup(groupId) ?? '') && !isLeftover(groupId.replace(/\.keepers$/, ''), store.queues);
     const groups = (await admin.groups.list()).filter(isInUse);
     const idle = [...(await idleGroups(admin, groups)), ...store.idle];
-    findings.push(...store.findings, ...groupFindings(idle, await deadLetters(admin)));
+    findings.push(...store.findings, ...groupFindings(idle, await countDeadLetters(session)));
     findings.push(...workerFindings(await partitionQueues(admin, groups, topics)));
   } else {
     findings.push({

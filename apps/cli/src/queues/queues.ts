@@ -1,10 +1,10 @@
 import type { TopicPartition } from '@trunkline/client';
 import { lagsOfGroups, listOffsets, sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
-import { deadLetters } from '../dead/dead.js';
+import { countDeadLetters } from '../dead/counts.js';
 import type { DeadLetterCount } from '../dead/format.js';
 import { delayedByTopic } from './delayed.js';
-import { deadLetterCounts, queuesOf } from '../redis/lists.js';
+import { queuesOf } from '../redis/lists.js';
 import { pausedWorkerGroups, pausedGroups } from './paused.js';
 import { type ListedQueue, queuesTable } from './format.js';
 import { type StoredQueues, holdsSchedules, isLeftover, storedQueues, unfinishedJobs } from './stored.js';
@@ -47,7 +47,8 @@ async function queuesOfRedis(session: Session, stored: StoredQueues): Promise<Lo
   const channels = await (await session.redis())!.overview((name) => !stored.has(name) && !isLeftover(name, stored));
   const names = [...queuesOf(channels).map(({ queue }) => queue), ...stored.keys()];
   const paused = await pausedWorkerGroups(await session.bus(), names);
-  return { listed: queuesOf(channels, paused), paused, dead: deadLetterCounts(channels) };
+  const dead = await countDeadLetters(session);
+  return { listed: queuesOf(channels, paused, dead), paused, dead };
 }
 
 async function queuesOfCluster(session: Session, stored: StoredQueues): Promise<LogQueues> {
@@ -72,7 +73,7 @@ async function queuesOfCluster(session: Session, stored: StoredQueues): Promise<
       groups.filter(({ groupId }) => ids.includes(groupId)),
     ),
     ids.length === 0 ? undefined : admin.groups.describe(ids),
-    deadLetters(admin),
+    countDeadLetters(session),
     delayedByTopic(session, stored),
     pausedGroups(session),
   ]);

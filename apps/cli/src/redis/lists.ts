@@ -3,20 +3,8 @@ import { sum } from '../core/lag.js';
 import type { DeadLetterCount } from '../dead/format.js';
 import type { ListedQueue, ListedSchedule } from '../queues/format.js';
 
-const DEAD = '.dead';
 const HIGH = '.high';
 const SCHEDULE = '.schedule';
-
-/** Counts the dead letters of every group that has any. */
-export function deadLetterCounts(channels: readonly ChannelOverview[]): readonly DeadLetterCount[] {
-  const messageCount = (name: string): number => channels.find(({ channel }) => channel === name)?.messages ?? 0;
-  return channels
-    .filter(({ channel, messages }) => channel.endsWith(DEAD) && messages > 0)
-    .map(({ channel, messages }) => {
-      const group = channel.slice(0, -DEAD.length);
-      return { group, letters: messages, redriven: messageCount(`${group}.redriven`) };
-    });
-}
 
 /**
  * Lists the queues. Each includes its high-priority jobs, which have a separate channel. `paused` holds group names.
@@ -24,8 +12,8 @@ export function deadLetterCounts(channels: readonly ChannelOverview[]): readonly
 export function queuesOf(
   channels: readonly ChannelOverview[],
   paused: ReadonlySet<string> = new Set(),
+  dead: readonly DeadLetterCount[] = [],
 ): readonly ListedQueue[] {
-  const dead = deadLetterCounts(channels);
   const queues = channels.filter(({ isWork, channel }) => isWork && !channel.endsWith(SCHEDULE));
   const names = new Set(queues.map(({ channel }) => channel));
   const isHighPriority = (name: string): boolean => name.endsWith(HIGH) && names.has(name.slice(0, -HIGH.length));

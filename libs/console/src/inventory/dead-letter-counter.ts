@@ -1,4 +1,4 @@
-import { DeadLetterMarkers } from '@trunkline/bus/engine';
+import { DeadLetterMarkers, markedOffset } from '@trunkline/bus/engine';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import { type ClusterState, type LogRange, type Source, sizeOf, storedRanges } from './source.js';
 
@@ -10,6 +10,8 @@ const RECORDS_PER_CALL = 10_000;
 const BYTES_PER_CALL = 33_554_432;
 /** A group with more dead letters and markers is always estimated. */
 const RECORDS_PER_GROUP = 2_000;
+/** An estimate reads this many of a group's latest markers. */
+const MARKERS_PER_ESTIMATE = 20_000;
 
 interface GroupLogs {
   readonly group: string;
@@ -47,10 +49,14 @@ export class DeadLetterCounter {
     let counts: DeadLetterCount[];
     try {
       known = new Map([...known, ...(await this.#read(changed, signal))]);
-      counts = await this.#withEstimates(all, known, signal);
+      const estimates = await this.#estimates(
+        all.filter(({ version }) => !known.has(version)),
+        signal,
+      );
+      counts = all.map(({ version }) => known.get(version) ?? estimates.get(version)!);
     } catch {
       // The console may lack the right to read them. Opening a group reports the error.
-      counts = all.map((logs) => known.get(logs.version) ?? estimate(logs));
+      counts = all.map((logs) => known.get(logs.version) ?? estimate(logs, 0));
     }
     const isFinal = ({ letters, markers, version }: GroupLogs): boolean =>
       known.has(version) || sizeOf(letters) + sizeOf(markers) > RECORDS_PER_GROUP;
@@ -71,7 +77,7 @@ export class DeadLetterCounter {
       byLetters.get(channel)?.letters.push({ offset, timestampMs });
       byMarkers.get(channel)?.markers.add(record);
       bytes += value?.byteLength ?? 0;
-      if (bytes > BYTES_PER_CALL) return new Map(groups.map((logs) => [logs.version, estimate(logs)]));
+      if (bytes > BYTES_PER_CALL) return await this.#estimates(groups, signal);
     }
     return new Map(
       found.map(({ logs: { group, version }, markers, letters }) => {
@@ -82,24 +88,41 @@ export class DeadLetterCounter {
     );
   }
 
-  async #withEstimates(
-    all: readonly GroupLogs[],
-    known: ReadonlyMap<string, DeadLetterCount>,
-    signal: AbortSignal,
-  ): Promise<DeadLetterCount[]> {
+  async #estimates(groups: readonly GroupLogs[], signal: AbortSignal): Promise<Map<string, DeadLetterCount>> {
     // The last offset may be a transaction marker.
-    const tails = all
-      .flatMap(({ letters, version }) => (known.has(version) ? [] : letters))
-      .map((range) => ({ ...range, start: Math.max(range.start, range.end - 2) }));
+    const tails = groups.flatMap(({ letters }) => tailsOf(letters, 2));
     const newest = new Map<string, number>();
     for await (const { channel, timestampMs } of this.source.read(tails, signal)) newest.set(channel, timestampMs);
-    return all.map(
-      (logs) => known.get(logs.version) ?? { ...estimate(logs), newestAtMs: newest.get(logs.group + LETTERS_SUFFIX) },
-    );
+    const counts = new Map<string, DeadLetterCount>();
+    for (const logs of groups) {
+      const newestAtMs = newest.get(logs.group + LETTERS_SUFFIX);
+      counts.set(logs.version, { ...estimate(logs, await this.#resolved(logs, signal)), newestAtMs });
+    }
+    return counts;
+  }
+
+  /** Counts the markers whose letters have not expired. */
+  async #resolved({ letters, markers }: GroupLogs, signal: AbortSignal): Promise<number> {
+    if (sizeOf(markers) === 0) return 0;
+    const { start, end } = letters[0]!;
+    const tails = tailsOf(markers, MARKERS_PER_ESTIMATE);
+    const resolved = new Set<number>();
+    let unread = sizeOf(markers) - sizeOf(tails);
+    for await (const record of this.source.read(tails, signal)) {
+      const offset = markedOffset(record);
+      if (offset === undefined || offset >= end) continue;
+      if (offset >= start) resolved.add(offset);
+      else unread = 0; // Older markers probably belong to expired letters too.
+    }
+    return resolved.size + unread;
   }
 }
 
-function estimate({ group, letters, markers }: GroupLogs): DeadLetterCount {
+function tailsOf(ranges: readonly LogRange[], count: number): LogRange[] {
+  return ranges.map((range) => ({ ...range, start: Math.max(range.start, range.end - count) }));
+}
+
+function estimate({ group, letters }: GroupLogs, resolved: number): DeadLetterCount {
   const total = sizeOf(letters);
-  return { group, open: Math.max(0, total - sizeOf(markers)), total, isEstimate: true };
+  return { group, open: Math.max(0, total - resolved), total, isEstimate: true };
 }
