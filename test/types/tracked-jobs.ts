@@ -9,6 +9,9 @@ export async function send(bus: Bus): Promise<[number, void, void, BusApi]> {
   const { id } = await bus.enqueue(Reports, { month: 'May' }, { id: 'a', ifExists: 'replace', delayMs: 1 });
   // @ts-expect-error The payload has the wrong type.
   await bus.enqueue(Reports, 'May');
+  await bus.job(Reports, id).retry({ payload: { month: 'June' } });
+  // @ts-expect-error The corrected payload has the wrong type.
+  await bus.job(Reports, id).retry({ payload: 'June' });
   // @ts-expect-error An untracked queue has no ids.
   await bus.enqueue(Plain, 'a', { id: 'a' });
   // @ts-expect-error An untracked queue has no handles.

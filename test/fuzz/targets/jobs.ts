@@ -73,6 +73,8 @@ async function enqueue(fuzzed: FuzzedBroker, round: Round): Promise<void> {
       'tl-not-before': String(nowMs + round.below(2_000)),
       'tl-priority': String(round.below(18)),
       'tl-kind': round.pick(KINDS),
+      'tl-retry': `{"attempts":${round.below(120)}}`,
+      ...(round.chance(20) && { 'tl-corrects': String(round.below(50)) }),
     };
     const chosen = Object.entries(options).filter(() => round.chance(35));
     const headers = chosen.map(([key, value]) => ({ key, value: round.chance(95) ? utf8(value) : null }));
@@ -186,7 +188,9 @@ class FuzzedSession {
     if (roll < 5 || (roll < 35 && epoch === undefined)) {
       this.#epochs.set(workerId, ++known.epoch);
       const failed = round.chance(50) ? { keepMs: 500, keepCount: round.below(2) } : null;
-      const retention = round.chance(30) ? { keepFinishedMs: 500, keepFinishedCount: round.below(3), failed } : null;
+      const retention = round.chance(30)
+        ? { keepFinishedMs: 500, keepFinishedCount: round.below(3), failed, keepsPayloads: round.chance(50) }
+        : null;
       const times = {
         leaseMs: round.pick([100, 3_000]),
         disconnectGraceMs: round.pick([0, 500]),
@@ -212,10 +216,12 @@ class FuzzedSession {
       const retry = { delayMs: round.below(1_000), attempt: 2, failures: { count: 1, firstMs: 1 } };
       const result = new Uint8Array(round.pick([0, 10, 5_000]));
       const repeat = { dueAtMs: this.fuzzed.clock.nowMs() + round.below(1_000) };
-      const settlement = () => ({ token: token(), kind: round.below(7), result, error, retry, repeat });
+      const failure = { error, retry, stack: round.pick(['', 'at run']), maxAttempts: round.below(5) };
+      const settlement = () => ({ token: token(), kind: round.below(7), result, repeat, ...failure });
       return { settle: Array.from({ length: round.between([1, 3]) }, settlement) };
     }
     if (roll < 75) return round.chance(50) ? this.#outputOperation(id, token()) : this.#groupOperation(attemptId);
+    if (roll < 80) return this.#adminOperation(attemptId, id);
     const page = { order: round.below(3), state: round.below(8) - 1, limit: round.between([1, 5]) };
     return round.pick<Partial<apis.EncodableJobCall>>([
       {},
@@ -246,6 +252,19 @@ class FuzzedSession {
       { watchQueue: {} },
       this.#moveOperation(),
       this.#moveOperation(),
+    ]);
+  }
+
+  #adminOperation(attemptId: string, id: string): Partial<apis.EncodableJobCall> {
+    const { round, known } = this;
+    const scope = { kind: round.pick([null, 'k']), tenant: round.pick([null, ...NAMES]), set: round.pick([null, 'x']) };
+    const page = { order: round.below(3), limit: 5, afterId: null, afterOffset: -1, withStacks: true };
+    const ifFailedAt = round.pick([null, { value: known.sightings.get(id)?.offset ?? 0 }]);
+    return round.pick<Partial<apis.EncodableJobCall>>([
+      { changeFinished: { attemptId, id, kind: round.below(2), ifFailedAt } },
+      { listStates: { ...page, ...scope, states: [round.below(7), round.below(7)] } },
+      { countScope: scope },
+      { cleanScope: { attemptId, ...scope, state: round.between([4, 6]), olderThanMs: 0 } },
     ]);
   }
 

@@ -20,6 +20,6 @@ export async function requireAdmin(stored: StoredQueue, queue: string, feature: 
     await adminOf(stored, queue, feature).counts({});
   } catch (reason) {
     if (stored.admin === undefined || !(reason instanceof MissingJobAdmin)) throw reason;
-    throw new MissingJobAdmin(`${feature} is not supported on ${reason.detail}`, { cause: reason });
+    throw new MissingJobAdmin(`cannot use ${feature}: ${reason.detail}`, { cause: reason });
   }
 }
