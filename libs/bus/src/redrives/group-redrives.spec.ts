@@ -181,6 +181,23 @@ it('gives a waiting event to the next instance of a broadcast group, and not to 
   expect(seen).toEqual(['next']);
 });
 
+it('does not repeat a finished event whose redrive lost its acknowledgement and was repeated', async () => {
+  await deadLetter([1]);
+  const engine = newEngine();
+  const publish = engine.publish.bind(engine);
+  operator = await shop(record, {}, { engine });
+  const outage = jest.spyOn(engine, 'publish').mockImplementation(async (messages) => {
+    await publish(messages);
+    if (messages.some(({ isCopy }) => isCopy)) throw new TrunklineError('ENGINE_UNAVAILABLE', 'no response');
+  });
+  await expect(redrive()).rejects.toThrow('no response');
+  await world.pass(1_000);
+  expect(seen).toEqual([1]);
+  outage.mockRestore();
+  await redrive();
+  expect(seen).toEqual([1]);
+});
+
 it('reaches a service with another sharedTopicPrefix', async () => {
   await deadLetter([1]);
   await shop(record, {}, { sharedTopicPrefix: 'team.' });

@@ -23,7 +23,7 @@ export interface WaitingEvent {
   offset: number;
   run?: RunState;
   isRunning?: boolean;
-  /** It has been handled or dead-lettered here, although the channel may not say so yet. */
+  /** It has been handled or dead-lettered, although the channel may not say so yet. */
   isHandled?: boolean;
 }
 
@@ -39,11 +39,14 @@ export interface RedriveLogOptions {
 }
 
 const BARRIER_TIMEOUT_MS = 10_000;
+const FINISHED_MAX = 10_000;
 
 /** Follows a group's redrive channel, and keeps an index of its unfinished events in the order of their redrives. */
 export class RedriveLog {
   readonly channel: string;
   readonly #waiting = new Map<string, WaitingEvent>();
+  /** The latest finished events. A redrive that failed before it closed their letters sends them again. */
+  readonly #finished = new Set<string>();
   readonly #barriers = new Map<string, () => void>();
   readonly #closed = new AbortController();
   #subscription: Subscription | undefined;
@@ -127,13 +130,9 @@ export class RedriveLog {
     for (const [offset, event] of byOffset) {
       if (found.has(event) || event.offset !== offset || !this.isWaiting(event)) continue;
       this.deps.logger.error(`${this.channel}: a redriven event was deleted before it ran`, { deadLetter: event.id });
-      this.remove(event);
+      this.#remove(event);
     }
     return found;
-  }
-
-  remove(event: WaitingEvent): void {
-    if (this.isWaiting(event) && this.#waiting.delete(event.id)) this.options.changed(event);
   }
 
   close(): void {
@@ -151,16 +150,35 @@ export class RedriveLog {
     const known = this.#waiting.get(key.id);
     if (key.kind === 'event' && value !== null) return this.#add(key.id, record, known);
     if (known === undefined || !this.#sharesOutcome(known)) return;
-    if (key.kind === 'event') this.remove(known);
+    if (key.kind === 'event') this.#finish(known);
     else if (value !== null) known.run = runStateOf(record);
   }
 
   #add(id: string, record: Delivery, known: WaitingEvent | undefined): void {
     const { offset, timestampMs: redrivenAtMs, value } = record;
     const bytes = value?.byteLength ?? 0;
-    const event = known ?? { id, offset, redrivenAtMs, bytes, partition: originPartitionOf(record) };
+    const event = known ?? {
+      id,
+      offset,
+      redrivenAtMs,
+      bytes,
+      partition: originPartitionOf(record),
+      isHandled: this.#finished.has(id),
+    };
     event.offset = offset;
     this.#waiting.set(id, event);
+    this.options.changed(event);
+  }
+
+  #finish(event: WaitingEvent): void {
+    this.#finished.add(event.id);
+    const [oldest = event.id] = this.#finished;
+    if (this.#finished.size > FINISHED_MAX) this.#finished.delete(oldest);
+    this.#remove(event);
+  }
+
+  #remove(event: WaitingEvent): void {
+    this.#waiting.delete(event.id);
     this.options.changed(event);
   }
 
