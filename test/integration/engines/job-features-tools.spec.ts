@@ -231,7 +231,7 @@ function tools(startServer: typeof startBroker, isBroker: boolean) {
       'sets list old',
       'schedules list old',
       'jobs watch old a',
-      'jobs clean old --state failed',
+      'jobs clean old --state failed --tenant a --yes',
       'jobs list old --tenant a',
       'produce old 1 --kind a',
       'queues limits old --tenant-concurrency 1',

@@ -1,34 +1,48 @@
 import type { JobCleanOptions, JobHandle, JobState, JobStatus, QueueJobs } from '@trunkline/bus';
+import type { ContractsOption } from '../contracts/payloads.js';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
-import { escapeControls } from '../core/table.js';
+import { escapeControls, formatFields, quoted } from '../core/table.js';
 import { formatDuration } from '../core/time.js';
-import { formatJob, jobsTable } from './format.js';
+import { type FilterOptions, filterText, formatJob, jobCount, jobsTable } from './format.js';
 import { type PageOptions, printPage } from './pages.js';
-import { rawQueue } from './raw-queue.js';
-import { requireTracked, requireTrackedStore } from './tracked.js';
+import { rawQueue, withKnownLimit } from './raw-queue.js';
+import { payloadAsText } from './stored-message.js';
+import { requireTracked } from './tracked.js';
 
-export interface ListOptions extends PageOptions {
-  readonly state?: JobState;
-  readonly kind?: string;
-  readonly tenant?: string;
-  readonly set?: string;
+export interface ListOptions extends PageOptions, FilterOptions {
+  readonly state?: readonly JobState[];
+  readonly offset?: number;
+  readonly total?: boolean;
 }
 
-export interface CleanOptions {
+export interface CleanOptions extends FilterOptions {
   readonly state: JobCleanOptions['state'];
   /** Milliseconds. */
   readonly olderThan?: number;
 }
 
-export async function list(session: Session, name: string, { after, ...filters }: ListOptions): Promise<void> {
-  const { jobs, cursor } = await (await jobsOf(session, name)).list({ ...filters, cursor: after });
-  printPage(session, { items: jobs, hasMore: cursor !== undefined }, jobsTable);
+export interface ShowOptions extends ContractsOption {
+  readonly payload?: boolean;
 }
 
-export async function show(session: Session, name: string, id: string): Promise<void> {
-  const status = await requireStatus(await jobOf(session, name, id), name);
-  session.print.result(status, () => formatJob(status));
+export async function list(session: Session, name: string, { after, ...query }: ListOptions): Promise<void> {
+  const { jobs, cursor, total } = await (await jobsOf(session, name)).list({ ...query, cursor: after });
+  const items = jobs.map(withKnownLimit);
+  if (total === undefined) return printPage(session, { items, hasMore: cursor !== undefined }, jobsTable);
+  session.print.result({ jobs: items, total }, () => jobsTable(items));
+  if (!session.print.isJson) session.print.note(`${items.length} of ${jobCount(total)}`);
+}
+
+export async function counts(session: Session, name: string, filter: FilterOptions): Promise<void> {
+  const byState = await (await jobsOf(session, name)).counts(filter);
+  session.print.result(byState, () => formatFields(byState));
+}
+
+export async function show(session: Session, name: string, id: string, options: ShowOptions): Promise<void> {
+  const status = withKnownLimit(await requireStatus(await jobOf(session, name, id), name));
+  const payload = options.payload === true ? await payloadAsText(session, name, id, options) : undefined;
+  session.print.result({ ...status, payload }, () => formatJob(status, payload));
 }
 
 export async function cancel(session: Session, name: string, id: string): Promise<void> {
@@ -39,15 +53,17 @@ export async function cancel(session: Session, name: string, id: string): Promis
   session.print.note(`cancelled job ${id}`);
 }
 
-export async function retry(session: Session, name: string, id: string): Promise<void> {
+export async function remove(session: Session, name: string, id: string): Promise<void> {
   const job = await jobOf(session, name, id);
-  if (!(await job.retry())) throw await wrongState(job, name, 'only a failed job can be retried');
-  session.print.note(`enqueued job ${id} again`);
+  await requireStatus(job, name);
+  await session.confirm(`remove job ${quoted(id)} of ${name}`);
+  if (!(await job.remove())) throw await wrongState(job, name, 'only a finished job can be removed');
+  session.print.note(`removed job ${quoted(id)}`);
 }
 
 export async function runNow(session: Session, name: string, id: string): Promise<void> {
   const job = await jobOf(session, name, id);
-  if (!(await job.runNow())) throw await wrongState(job, name, 'only a delayed job can be run early');
+  if (!(await job.runNow())) throw await wrongState(job, name, 'only a delayed or retrying job can be run early');
   session.print.note(`job ${id} is available now`);
 }
 
@@ -57,16 +73,17 @@ export async function purge(session: Session, name: string): Promise<void> {
   printCancelled(session, name, await jobs.purge());
 }
 
-export async function clean(session: Session, name: string, { state, olderThan = 0 }: CleanOptions): Promise<void> {
-  const stored = await requireTrackedStore(session, name, 'clean');
+export async function clean(session: Session, name: string, options: CleanOptions): Promise<void> {
+  const { state, olderThan = 0, ...filter } = options;
+  const jobs = await jobsOf(session, name);
   const age = olderThan === 0 ? '' : ` that finished at least ${formatDuration(olderThan)} ago`;
-  await session.confirm(`remove the ${state} jobs of ${name}${age}`);
-  const removed = await stored.clean({ state, olderThanMs: olderThan });
-  session.print.result({ queue: name, removed }, () => `removed ${removed} ${removed === 1 ? 'job' : 'jobs'}`);
+  await session.confirm(`remove the ${state} jobs of ${name}${filterText(filter)}${age}`);
+  const removed = await jobs.clean({ ...filter, state, olderThanMs: olderThan });
+  session.print.result({ queue: name, removed }, () => `removed ${jobCount(removed)}`);
 }
 
 export function printCancelled({ print }: Session, queue: string, cancelled: number): void {
-  print.result({ queue, cancelled }, () => `cancelled ${cancelled} ${cancelled === 1 ? 'job' : 'jobs'}`);
+  print.result({ queue, cancelled }, () => `cancelled ${jobCount(cancelled)}`);
 }
 
 export function unknownJob(name: string, id: string): CliError {
@@ -75,12 +92,12 @@ export function unknownJob(name: string, id: string): CliError {
   );
 }
 
-async function jobsOf(session: Session, name: string): Promise<QueueJobs> {
+export async function jobsOf(session: Session, name: string): Promise<QueueJobs> {
   await requireTracked(session, name);
   return (await session.bus()).jobs(rawQueue(name));
 }
 
-async function jobOf(session: Session, name: string, id: string): Promise<JobHandle> {
+export async function jobOf(session: Session, name: string, id: string): Promise<JobHandle> {
   await requireTracked(session, name);
   return (await session.bus()).job(rawQueue(name), id);
 }
@@ -91,6 +108,6 @@ async function requireStatus(job: JobHandle, name: string): Promise<JobStatus> {
   throw unknownJob(name, job.id);
 }
 
-async function wrongState(job: JobHandle, name: string, rule: string): Promise<CliError> {
-  return new CliError(`job ${job.id} is ${(await requireStatus(job, name)).state}; ${rule}`);
+export async function wrongState(job: JobHandle, name: string, rule: string): Promise<CliError> {
+  return new CliError(`job ${escapeControls(job.id)} is ${(await requireStatus(job, name)).state}; ${rule}`);
 }

@@ -10,6 +10,14 @@ import { escapeControls } from '../core/table.js';
 export interface PayloadOptions extends ContractsOption {
   readonly payload?: string;
   readonly payloadFile?: string;
+  /** Default: that of the stored payload. */
+  readonly contentType?: string;
+}
+
+export interface NewPayload {
+  readonly value: Uint8Array;
+  /** Undefined if neither the job nor the options name one. */
+  readonly contentType: string | undefined;
 }
 
 export function hasNewPayload({ payload, payloadFile }: PayloadOptions): boolean {
@@ -17,16 +25,16 @@ export function hasNewPayload({ payload, payloadFile }: PayloadOptions): boolean
 }
 
 /** Encodes the payload that replaces that of the job with these headers, and checks it as far as its format is known. */
-export async function newPayload(queue: string, headers: MessageHeaders, options: PayloadOptions): Promise<Uint8Array> {
+export async function newPayload(queue: string, headers: MessageHeaders, options: PayloadOptions): Promise<NewPayload> {
   const { payload = '', payloadFile } = options;
   const input = payloadFile === undefined ? utf8(payload) : await readPayload(payloadFile);
   const converter = await messageConverter(queue, { ...options, kind: jobOptionsOf(headers).kind });
-  if (converter !== undefined) return await converter.encode(input);
   const header = headers.get(HEADER.contentType);
-  const contentType = header && textOf(header);
-  if (contentType === undefined) return input;
-  if (/[/+]json\s*(;|$)/i.test(contentType)) requireJson(input);
-  if (isTextType(contentType) || payloadFile !== undefined) return input;
+  const contentType = options.contentType ?? (header && textOf(header)) ?? converter?.contentType;
+  if (converter !== undefined) return { value: await converter.encode(input), contentType };
+  if (/[/+]json\s*(;|$)/i.test(contentType ?? '')) requireJson(input);
+  if (contentType === undefined || isTextType(contentType) || payloadFile !== undefined)
+    return { value: input, contentType };
   const advice = 'pass --contracts to convert JSON, or the encoded bytes with --payload-file';
   throw new UsageError(`the payload has the content type ${escapeControls(contentType)}; ${advice}`);
 }

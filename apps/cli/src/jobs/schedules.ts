@@ -59,8 +59,8 @@ export async function edit(session: Session, queue: string, id: string, options:
   const current = await records.get(id);
   if (current === undefined) throw unknownSchedule(queue, id);
   const recurrence = newRecurrence(current.recurrence, options);
-  const value = hasNewPayload(options) ? await newPayload(queue, current.message.headers, options) : undefined;
-  if (!(await records.edit(id, { recurrence, value }))) throw unknownSchedule(queue, id);
+  const payload = hasNewPayload(options) ? await newPayload(queue, current.message.headers, options) : undefined;
+  if (!(await records.edit(id, { recurrence, value: payload?.value }))) throw unknownSchedule(queue, id);
   await show(session, queue, id);
 }
 
