@@ -127,7 +127,7 @@ export class DelayForwarder {
     if (this.log !== this.deps.shared.delays) return delayLogOf(channel) === this.log;
     return (
       /^(?!__|trunkline\.)[a-zA-Z0-9._-]{1,249}$/.test(channel) &&
-      !/\.(inbox|control|tl-(delays|jobs|snapshots|output|schedules)|workers\.(dead|redriven|expired))$|trunkline\.(pauses|delays|announcements|journal)$/.test(
+      !/\.(inbox|control|tl-(delays|jobs|snapshots|output|retry|schedules)|workers\.(dead|redriven|expired))$|trunkline\.(pauses|delays|announcements|journal)$/.test(
         channel,
       )
     );

@@ -1,8 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
+import { utf8 } from '@trunkline/kernel';
 import { BusWorld } from '@trunkline/testing';
 import { text } from '../../core/codec.js';
 import { queue } from '../../core/contract.js';
+import type { OutgoingMessage } from '../../core/engine.js';
+import { delayLogSpec } from './delay-log.js';
 
 const Remind = queue('remind', text(), { partitions: 1 });
 const MINUTE_MS = 60_000;
@@ -80,20 +83,33 @@ describe('a delayed job', () => {
     await harness.close();
   });
 
-  it('is forwarded only to a queue, whatever its headers say', async () => {
+  it.each([
+    ['trunkline.delays', 'shop.inbox'],
+    ['trunkline.delays', 'remind.tl-jobs'],
+    ['trunkline.delays', 'remind.workers.dead'],
+    ['remind.tl-delays', 'payouts'],
+  ])('is not forwarded from %s to %s, whatever its headers say', async (log, target) => {
     const harness = new BusWorld({ jobStore: false });
-    const bus = harness.bus();
-    bus.work(Remind, () => {});
-    await bus.start();
-    await harness.pass(1_100);
     const engine = new MemoryEngine({ store: harness.store });
     await engine.start();
-    await engine.ensure([{ channel: 'shop.inbox', partitions: 1 }]);
-    const header = (name: string, value: string): [string, Uint8Array] => [name, new TextEncoder().encode(value)];
-    const headers = new Map([header('tl-delay-for', 'shop.inbox'), header('tl-not-before', '1')]);
-    await engine.publish([{ channel: 'trunkline.delays', partition: 0, value: null, headers }]);
-    await harness.pass(100);
-    expect(harness.store.partitionsOf('shop.inbox')[0]?.endOffset).toBe(0);
+    await engine.ensure([delayLogSpec(log), { channel: target, partitions: 1 }]);
+    const delayed = (channel: string): OutgoingMessage => {
+      const headers = new Map([
+        ['tl-delay-for', utf8(channel)],
+        ['tl-not-before', utf8('1')],
+      ]);
+      return { channel: log, partition: 0, value: utf8(channel), headers };
+    };
+    await engine.publish([delayed(target), delayed('remind')]);
+    const bus = harness.bus();
+    const seen: string[] = [];
+    bus.work(Remind, (job) => void seen.push(job));
+    await bus.start();
+    await harness.pass(2_000);
+    expect({ seen, written: harness.store.partitionsOf(target)[0]?.endOffset }).toEqual({
+      seen: ['remind'],
+      written: 0,
+    });
     await harness.close();
   });
 });
