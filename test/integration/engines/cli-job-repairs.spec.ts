@@ -50,8 +50,7 @@ async function addFailed(
 }
 
 async function openLetters(): Promise<number> {
-  const { redriven, resolved = 0 } = await app.deadLetters('bills.workers').redrive({ dryRun: true });
-  return redriven + resolved;
+  return (await app.deadLetters('bills.workers').redrive({ dryRun: true })).matched;
 }
 
 function useApp(engine: 'broker' | 'redis', jobStore: boolean): void {

@@ -202,6 +202,21 @@ it('the shared delay log takes only the jobs that their sender could enqueue, ex
   await revoke();
 });
 
+it("a queue's own delay log is forwarded only to that queue", async () => {
+  const Mail = queue('mail', json<string>(), { sharing: 'partitions', partitions: 1 });
+  const sent: string[] = [];
+  await worker.work(Mail, (job) => void sent.push(job)).ready();
+  await worker.enqueue(Mail, 'creates the log', { delayMs: 3_600_000 });
+  await grant('guest', 'write', ['mail.tl-delays']);
+  const due = (target: string): OutgoingMessage =>
+    message('mail.tl-delays', { 'tl-delay-for': target, 'tl-not-before': '1' }, 'delayed');
+  await guestEngine.publish([due('refunds'), due('mail')]);
+  await hasRun(sent, 'delayed');
+  await worker.enqueue(Refunds, 'afterwards');
+  await hasRun(ran.refunds, 'afterwards');
+  expect(ran.refunds).not.toContain('delayed');
+});
+
 describe('a reply address', () => {
   const READ = 'grant User:guest Read on the topic other.inbox';
 

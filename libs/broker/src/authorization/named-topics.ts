@@ -56,7 +56,7 @@ function recordDenial(access: Access, topic: string, headers: Headers): ApiError
 function carriedDenial(access: Access, topic: string, headers: Headers): ApiError | undefined {
   const id = headers.has(CARRIED_HEADER.settings) ? textOf(headers, JOB_HEADER.id) : undefined;
   if (id?.startsWith(INTERNAL_ID_PREFIX) !== true) return undefined;
-  // A handler must be able to dead-letter any record. A redrive sends it as an ordinary job.
+  // A handler must be able to dead-letter any record. A redrive never sends it as a seal.
   if (topic.endsWith('.dead') && !isQueue(access, topic)) return undefined;
   const carried = carriedHeaders(headers);
   if (carried.has(CARRIED_HEADER.settings))

@@ -87,7 +87,6 @@ describe('a delayed job', () => {
     ['trunkline.delays', 'shop.inbox'],
     ['trunkline.delays', 'remind.tl-jobs'],
     ['trunkline.delays', 'remind.workers.dead'],
-    ['remind.tl-delays', 'payouts'],
   ])('is not forwarded from %s to %s, whatever its headers say', async (log, target) => {
     const harness = new BusWorld({ jobStore: false });
     const engine = new MemoryEngine({ store: harness.store });
