@@ -74,6 +74,10 @@ export class Flows {
 
   async enable() {
     await this.bus.schedules(Runs).set('flow-7', { recurrence: cron('0 3 * * *'), payload: { flow: 7 } });
+    const schedules = this.bus.schedules(Runs);
+    const schedule = await schedules.get('flow-7');
+    if (schedule) await schedules.set('flow-7', { ...schedule, payload: { flow: 8 } });
+    await schedules.runNow('flow-7');
   }
 
   @Work(Runs)
