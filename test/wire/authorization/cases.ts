@@ -119,6 +119,7 @@ export const CASES: readonly Case[] = [
       'emit',
       'purge',
       'clean',
+      'cleanScope',
       'changeTenant',
       'tenantDefaults',
       'disown',
@@ -128,12 +129,13 @@ export const CASES: readonly Case[] = [
     ] as const
   ).map((name) => jobCall(name, ['Group:Read', 'Topic:Read'])),
   jobCall('change', ['Topic:Write']),
+  jobCall('changeFinished', ['Topic:Write']),
   jobCall('cancelSet', ['Topic:Write']),
   jobCall('read', ['Topic:Read']),
   jobCall('lookup', ['Topic:Read'], 'lookup with its record', { withRecord: true }),
   jobCall('lookup', [['Topic:Read', 'Topic:Write']]),
-  ...(['list', 'watchJob', 'updates', 'admissions', 'tenants', 'sets'] as const).map((name) =>
-    jobCall(name, [['Topic:Read', 'Topic:Write']]),
+  ...(['list', 'listStates', 'countScope', 'watchJob', 'updates', 'admissions', 'tenants', 'sets'] as const).map(
+    (name) => jobCall(name, [['Topic:Read', 'Topic:Write']]),
   ),
   jobCall('stats', ['Topic:Describe'], 'stats', { keys: [] }),
   jobCall('stats', ['Topic:Read'], 'stats with keys', { keys: [Uint8Array.of(1)] }),
