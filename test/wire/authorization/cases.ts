@@ -123,11 +123,10 @@ export const CASES: readonly Case[] = [
       'changeTenant',
       'tenantDefaults',
       'disown',
-      'hold',
       'release',
-      'take',
     ] as const
   ).map((name) => jobCall(name, ['Group:Read', 'Topic:Read'])),
+  ...(['hold', 'take'] as const).map((name) => jobCall(name, ['Group:Read', 'Topic:Read', 'Topic:Write'])),
   jobCall('change', ['Topic:Write']),
   jobCall('changeFinished', ['Topic:Write']),
   jobCall('cancelSet', ['Topic:Write']),
