@@ -79,7 +79,9 @@ export class LoggedJob implements JobOperations {
   #sendAgain(state: 'delayed' | 'failed', correct?: Correction): Promise<boolean> {
     const { queue, reader, sender, clock, order } = this.#deps;
     const deps = { sender, clock, attachment: (key: string) => reader.attachment(key) };
-    const job = { queue: queue.name, id: this.id, entry: () => this.#entry() };
+    const wasAdded = (enqueueId: string): Promise<boolean> =>
+      reader.commit().then(() => reader.table.wasAdded(this.id, enqueueId));
+    const job = { queue: queue.name, id: this.id, wasAdded, entry: () => this.#entry() };
     const send = (): Promise<boolean> => sendAgain(deps, job, state, correct);
     return state === 'failed' ? this.#withDeadLetter('retry', send) : order.run(this.id, send);
   }

@@ -93,6 +93,12 @@ export class JobInspector {
     return this.#loaded().table.get(id);
   }
 
+  /** See `JobTable.wasAdded`. It refreshes first. */
+  async wasAdded(id: string, enqueueId: string): Promise<boolean> {
+    await this.refresh();
+    return this.#loaded().table.wasAdded(id, enqueueId);
+  }
+
   job(id: string): InspectedJob | undefined {
     const entry = this.entry(id);
     if (entry === undefined) return undefined;

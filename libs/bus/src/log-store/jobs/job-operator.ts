@@ -68,8 +68,7 @@ export class JobOperator {
     const headers = new Map(message.headers).set(HEADER.jobId, utf8(id));
     headers.delete(HEADER.redrives); // A worker would ignore the reservation.
     const enqueueId = await this.#sender.send(id, 'skip', { message: { ...message, headers } });
-    // With a small `keepFinishedCount`, the job may be forgotten already.
-    return ((await this.#entry(id))?.run ?? enqueueId) === enqueueId;
+    return await this.inspector.wasAdded(id, enqueueId);
   }
 
   /** False unless the job has finished. */
@@ -88,7 +87,8 @@ export class JobOperator {
       sender: this.#sender,
       attachment: (key: string) => inspector.attachment(key),
     };
-    return sendAgain(deps, { queue: inspector.queue, id, entry: () => this.#entry(id) }, state, correct);
+    const wasAdded = (enqueueId: string): Promise<boolean> => inspector.wasAdded(id, enqueueId);
+    return sendAgain(deps, { queue: inspector.queue, id, wasAdded, entry: () => this.#entry(id) }, state, correct);
   }
 
   async #entry(id: string): Promise<JobEntry | undefined> {

@@ -9,6 +9,7 @@ const RESERVATIONS_MAX = 250_000;
 const OLDEST_COUNT = 1_024;
 /** Beyond this number, the oldest discarded jobs are forgotten. */
 const DISCARDED_MAX = 50_000;
+const REJECTED_MAX = 10_000;
 
 /** Immutable, so that jobs enqueued together share one object and a snapshot needs no deep copy. Absent times are 0. */
 export interface JobEntry {
@@ -56,12 +57,19 @@ export class JobTable {
   onSettled: (id: string, entry: JobEntry) => void = () => {};
   /** Called when an attempt has failed and another one will follow. */
   onRetrying: ((id: string, entry: JobEntry, error: JobError, atMs: number) => void) | undefined;
+  /** The latest reserved jobs that did not get their id, by `<enqueueId> <id>`. Snapshots leave them out. */
+  readonly #rejected = new Set<string>();
   #lastAdded: JobEntry | undefined;
   /** The first entries of `finished`, in reverse. A new iterator over a `Map` has to skip all its deleted entries. */
   #oldest: (readonly [id: string, entry: JobEntry])[] = [];
 
   get(id: string): JobEntry | undefined {
     return this.unfinished.get(id) ?? this.finished.get(id);
+  }
+
+  /** For a job that was sent a moment ago. Its entry cannot show that, because it may have finished and been forgotten. */
+  wasAdded(id: string, enqueueId: string): boolean {
+    return !this.#rejected.has(`${enqueueId} ${id}`);
   }
 
   /** Whether this job may still start. Once a reserved job may not, it never may again. */
@@ -115,6 +123,7 @@ export class JobTable {
     this.createdAtMs ||= atMs;
     this.reservations.trim(RESERVATIONS_MAX);
     dropOldest(this.discarded, DISCARDED_MAX);
+    dropOldest(this.#rejected, REJECTED_MAX);
     while (this.finished.size > 0) {
       if (this.#oldest.length === 0) this.#findOldest();
       const [id, entry] = this.#oldest.at(-1)!;
@@ -186,7 +195,10 @@ export class JobTable {
     const entry = this.unfinished.get(id);
     if (entry?.run === enqueueId) return entry;
     const reservation = this.reservations.take(id, enqueueId);
-    return reservation && this.#add(id, enqueueId, reservation);
+    if (reservation === undefined) return undefined;
+    const added = this.#add(id, enqueueId, reservation);
+    if (added === undefined) this.#rejected.add(`${enqueueId} ${id}`);
+    return added;
   }
 
   #add(

@@ -22,6 +22,8 @@ interface JobLookup {
   readonly id: string;
   /** Includes every operation that was stored before the call. */
   readonly entry: () => Promise<JobEntry | undefined>;
+  /** As current as `entry`. */
+  readonly wasAdded: (enqueueId: string) => Promise<boolean>;
 }
 
 /**
@@ -50,7 +52,7 @@ export async function sendAgain(
   if (state === 'failed') message.headers.delete(HEADER.expiresAt);
   const send = async (copy: OutgoingMessage): Promise<boolean> => {
     const enqueueId = await sender.send(id, [state, entry.run], { message: copy });
-    return (await job.entry())?.run === enqueueId;
+    return await job.wasAdded(enqueueId);
   };
   return await (correct === undefined ? send(message) : correct(message, send));
 }
