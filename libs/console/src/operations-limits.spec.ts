@@ -80,7 +80,10 @@ it('agrees with the workers on the jobs after a snapshot has replaced the state 
     async () => (await context.engine.capabilities.admin!.offsetRanges!('jobs.tl-snapshots', {}))[0]!.end > 0,
   );
   await bus.enqueue(Jobs, new Uint8Array(1), { id: 'after', delayMs: 3_600_000 });
-  const jobs = (await bus.jobs(Jobs).list()).jobs.toSorted((a, b) => b.times.enqueuedAtMs - a.times.enqueuedAtMs);
+  // The attempt limit comes from the contract, which an inspector does not have.
+  const jobs = (await bus.jobs(Jobs).list()).jobs
+    .map(({ maxAttempts: _maxAttempts, ...job }) => job)
+    .toSorted((a, b) => b.times.enqueuedAtMs - a.times.enqueuedAtMs);
   expect(jobs).toHaveLength(5);
   expect((await following.of('jobs')).list().jobs).toEqual(jobs);
   const loaded = await new JobInspectors(context).of('jobs');

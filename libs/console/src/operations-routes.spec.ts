@@ -1,10 +1,11 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { Reject, json, queue } from '@trunkline/bus';
+import { Reject, TrunklineError, json, queue } from '@trunkline/bus';
 import { memory } from '@trunkline/engine-memory';
 import { deadLetterTests } from '../test/dead-letter-tests.js';
 import { OperationsFixture, WAIT_MS } from '../test/operations-fixture.js';
 import { queueTests } from '../test/queue-tests.js';
 import { pausedResetTests } from '../test/reset-tests.js';
+import { repairTests } from '../test/repair-tests.js';
 
 jest.setTimeout(2 * WAIT_MS);
 
@@ -13,8 +14,9 @@ describe.each([true, false])('the operations API on the memory engine with jobSt
   queueTests(fixture);
   deadLetterTests(fixture);
   if (jobStore) pausedResetTests(fixture);
+  repairTests(fixture, jobStore);
 
-  it('says that a job was retried if only the discarding of its dead letter fails', async () => {
+  it('does not retry a job whose dead letter cannot be closed', async () => {
     const { app, api, engine } = fixture;
     const Syncs = queue('syncs', json<string>(), { tracked: true });
     let runs = 0;
@@ -26,13 +28,13 @@ describe.each([true, false])('the operations API on the memory engine with jobSt
       .spyOn(engine, 'publish')
       .mockImplementation((messages, ...rest) =>
         messages[0]?.channel === 'syncs.workers.redriven'
-          ? Promise.reject(new Error('disk full'))
+          ? Promise.reject(new TrunklineError('ENGINE_UNAVAILABLE', 'disk full'))
           : publish(messages, ...rest),
       );
-    await expect(api.post('/queues/syncs/job/retry', { id: 'one' })).rejects.toMatchObject({
-      message: expect.stringMatching(/^The job was retried, but.*disk full/),
-    });
+    await expect(api.post('/queues/syncs/job/retry', { id: 'one' })).rejects.toThrow('disk full');
     spy.mockRestore();
+    expect(await app.job(Syncs, 'one').status()).toMatchObject({ state: 'failed', attempt: 1 });
+    await api.post('/queues/syncs/job/retry', { id: 'one' });
     await fixture.job('syncs', 'one', 'completed');
   });
 

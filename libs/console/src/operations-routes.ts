@@ -7,6 +7,9 @@ import { deadLetterRoutes } from './dead-letters/routes.js';
 import type { Inventory } from './inventory/inventory.js';
 import { PayloadDecoder } from './payloads/decoder.js';
 import { featureRoutes } from './queues/feature-routes.js';
+import { JobActions } from './queues/job-actions.js';
+import { JobExplainer } from './queues/job-explainer.js';
+import { JobPreviews } from './queues/job-previews.js';
 import { QueueActions } from './queues/queue-actions.js';
 import { QueueDirectory } from './queues/queue-directory.js';
 import { queueActionRoutes, queueQueryRoutes } from './queues/routes.js';
@@ -18,10 +21,12 @@ export function operationsRoutes(context: ConsoleContext, directory: ServiceDire
   const reader = new DeadLetterReader(inventory, decoder, context.clock);
   const deadLetters = new DeadLetterActions(context, inventory, reader);
   const queues = new QueueDirectory(context, inventory, directory, decoder);
+  const jobs = new JobActions({ inventory, queues, deadLetters, decoder });
+  const explainer = new JobExplainer(queues, new JobPreviews(decoder, context.logger));
   return [
-    ...queueQueryRoutes({ queues, decoder, directory }),
-    ...queueActionRoutes(new QueueActions(context, { inventory, queues, deadLetters })),
-    ...featureRoutes({ queues, inventory, decoder }),
+    ...queueQueryRoutes({ queues, explainer, jobs, decoder, directory }),
+    ...queueActionRoutes(new QueueActions(context, { inventory, queues }), jobs),
+    ...featureRoutes(context, { queues, inventory, decoder }),
     ...deadLetterRoutes(inventory, reader, deadLetters),
     ...clusterRoutes(context, inventory),
   ];

@@ -72,10 +72,10 @@ function redriveTests(fixture: OperationsFixture) {
       const { selection } = await fixture.openLetters(group, 1);
       return await fixture.api.post('/dead-letters/redrive', { ...selection, force, confirm });
     };
-    for (let round = 0; round < 3; round++) expect(await redrive(false)).toEqual({ redriven: 1, skipped: 0 });
+    for (let round = 0; round < 3; round++) expect(await redrive(false)).toMatchObject({ redriven: 1, skipped: 0 });
     expect(await fixture.openLetters(group, 1)).toMatchObject({ redrivable: 0, overLimit: 1 });
-    expect(await redrive(false)).toEqual({ redriven: 0, skipped: 1 });
-    expect(await redrive(true)).toEqual({ redriven: 1, skipped: 0 });
+    expect(await redrive(false)).toMatchObject({ redriven: 0, skipped: 1, letters: [{ outcome: 'quarantined' }] });
+    expect(await redrive(true)).toMatchObject({ redriven: 1, skipped: 0 });
   });
 }
 

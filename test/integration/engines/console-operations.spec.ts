@@ -6,6 +6,7 @@ import { deadLetterTests } from '../../../libs/console/test/dead-letter-tests.js
 import { OperationsFixture } from '../../../libs/console/test/operations-fixture.js';
 import { queueTests } from '../../../libs/console/test/queue-tests.js';
 import { pausedResetTests, resetTests } from '../../../libs/console/test/reset-tests.js';
+import { repairTests } from '../../../libs/console/test/repair-tests.js';
 
 describe("the console's operations API on the embedded broker's log-based store", () => {
   const fixture = new OperationsFixture(() => embedded({ memory: true, client: { commitMs: 20, jobStore: false } }));
@@ -13,6 +14,7 @@ describe("the console's operations API on the embedded broker's log-based store"
   deadLetterTests(fixture);
   resetTests(fixture);
   pausedResetTests(fixture);
+  repairTests(fixture, false);
 });
 
 describeUnless(whyLeftOut('redis-server'), "the console's operations API on the log-based store in Redis", () => {
@@ -25,12 +27,14 @@ describeUnless(whyLeftOut('redis-server'), "the console's operations API on the 
   queueTests(fixture);
   deadLetterTests(fixture);
   pausedResetTests(fixture);
+  repairTests(fixture, false);
 });
 
 describe("the console's operations API on the embedded broker's job store", () => {
   const fixture = new OperationsFixture(() => embedded({ memory: true, client: { commitMs: 20 } }));
   queueTests(fixture);
   deadLetterTests(fixture);
+  repairTests(fixture, true);
 });
 
 describeUnless(whyLeftOut('redis-server'), "the console's operations API on the job store in Redis", () => {
@@ -42,4 +46,5 @@ describeUnless(whyLeftOut('redis-server'), "the console's operations API on the 
   afterAll(() => server.close());
   queueTests(fixture);
   deadLetterTests(fixture);
+  repairTests(fixture, true);
 });

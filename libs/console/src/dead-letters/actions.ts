@@ -1,4 +1,4 @@
-import type { DeadLetterBox, DiscardOptions } from '@trunkline/bus';
+import type { DeadLetterBox, DiscardOptions, RedriveOptions } from '@trunkline/bus';
 import { deadLetterChannels } from '@trunkline/bus/engine';
 import type { ConsoleContext } from '../core/context.js';
 import { missingRight } from '../core/denial.js';
@@ -7,6 +7,7 @@ import type { Inventory } from '../inventory/inventory.js';
 import type { DeadLetterSelection, DiscardResult, RedriveResult } from './api-types.js';
 import { isSelected } from './matching.js';
 import type { DeadLetterReader } from './reader.js';
+import { RedriveResults } from './redrive-results.js';
 
 /** Redrives and discards dead letters. Actions on one group run in turn, so that two of them cannot send one twice. */
 export class DeadLetterActions {
@@ -18,12 +19,25 @@ export class DeadLetterActions {
     private readonly reader: DeadLetterReader,
   ) {}
 
-  /** `isForced` includes the dead letters that have reached the limit of redrives. */
-  async redrive(selection: DeadLetterSelection, isForced: boolean, signal: AbortSignal): Promise<RedriveResult> {
-    const options = { ...(await this.#optionsOf(selection, signal)), ...(isForced && { maxRedrives: Infinity }) };
+  async redrive(
+    selection: DeadLetterSelection,
+    overrides: Pick<RedriveOptions, 'maxRedrives' | 'force'>,
+    signal: AbortSignal,
+  ): Promise<RedriveResult> {
+    const results = new RedriveResults();
+    const options: RedriveOptions = {
+      ...(await this.#optionsOf(selection, signal)),
+      ...overrides,
+      where(letter) {
+        const isWanted = isSelected(letter, selection);
+        if (isWanted) results.select(letter);
+        return isWanted;
+      },
+      onResult: (result) => results.add(result),
+    };
     await this.requireMarkable(selection.group);
-    const { redriven, quarantined } = await this.exclusively(selection.group, (box) => box.redrive(options));
-    return { redriven, skipped: quarantined };
+    await this.exclusively(selection.group, (box) => box.redrive(options));
+    return results.summary();
   }
 
   async discard(selection: DeadLetterSelection, signal: AbortSignal): Promise<DiscardResult> {

@@ -45,7 +45,7 @@ export interface DeadLetterSelection {
   readonly newestAtMs: number;
   /** The id of an error group. */
   readonly error?: string | undefined;
-  /** Text in the error, key, id or payload. */
+  /** Text in the error, key, id, kind, tenant, set or payload. */
   readonly q?: string | undefined;
 }
 
@@ -90,9 +90,24 @@ export interface DeadLetterDetails {
   readonly job?: { readonly queue: string; readonly id: string } | undefined;
 }
 
+/** Every outcome except `redriven` and `resolved` leaves the dead letter open. */
+export type RedriveOutcome = 'redriven' | 'resolved' | 'quarantined' | 'expired' | 'superseded' | 'blocked' | 'invalid';
+
+export interface LetterResult {
+  readonly offset: number;
+  /** The id of its job or message. */
+  readonly id?: string | undefined;
+  readonly outcome: RedriveOutcome;
+  readonly reason?: string | undefined;
+}
+
 export interface RedriveResult {
   readonly redriven: number;
+  /** The dead letters that stay open. */
   readonly skipped: number;
+  readonly outcomes: Readonly<Partial<Record<RedriveOutcome, number>>>;
+  /** The first 200 of each outcome. */
+  readonly letters: readonly LetterResult[];
 }
 
 export interface DiscardResult {

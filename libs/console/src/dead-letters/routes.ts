@@ -28,7 +28,12 @@ export function deadLetterRoutes(inventory: Inventory, reader: DeadLetterReader,
       isDestructive: true,
       handle({ body, signal }) {
         const inputs = new Inputs(body);
-        return actions.redrive(selectionOf(inputs), inputs.flag('force'), signal);
+        // The field `force` lifts only the limit of redrives, as scripts expect. The bus's option lifts more.
+        const overrides = {
+          force: inputs.flag('includeStale'),
+          ...(inputs.flag('force') && { maxRedrives: Infinity }),
+        };
+        return actions.redrive(selectionOf(inputs), overrides, signal);
       },
     },
     {

@@ -21,6 +21,31 @@ export class Inputs {
     return this.optionalText(name) ?? missing(name);
   }
 
+  /** Text of any length. The empty string is a value too. */
+  optionalContent(name: string): string | undefined {
+    const value = this.#values[name];
+    if (value === undefined || typeof value === 'string') return value;
+    throw new HttpError(400, `${name} must be a string.`);
+  }
+
+  content(name: string): string {
+    return this.optionalContent(name) ?? missing(name);
+  }
+
+  texts(name: string, countMax: number): string[] {
+    const value = this.#values[name];
+    if (!Array.isArray(value) || value.length === 0 || value.length > countMax)
+      throw new HttpError(400, `${name} must be an array of 1 to ${countMax} strings.`);
+    const label = `Each item of ${name}`;
+    return value.map((item: unknown) => new Inputs({ [label]: item }).text(label));
+  }
+
+  object(name: string): object {
+    const value = this.#values[name];
+    if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value;
+    throw new HttpError(400, `${name} must be an object.`);
+  }
+
   optionalInteger(name: string): number | undefined {
     const given = this.#values[name];
     if (given === undefined || given === '') return undefined;
@@ -42,6 +67,12 @@ export class Inputs {
 
   choice<Choice extends string>(name: string, choices: readonly Choice[]): Choice {
     return this.optionalChoice(name, choices) ?? missing(name);
+  }
+
+  /** Several choices, separated by commas. */
+  optionalChoices<Choice extends string>(name: string, choices: readonly Choice[]): Choice[] | undefined {
+    const given = this.optionalText(name)?.split(',');
+    return given && [...new Set(given)].map((each) => new Inputs({ [name]: each }).choice(name, choices));
   }
 
   flag(name: string): boolean {

@@ -126,11 +126,11 @@ export interface JobView {
   readonly set?: string;
   readonly state: JobStateName;
   readonly attempt: number;
-  /** Known once an attempt has failed. */
-  readonly maxAttempts?: number;
+  /** Absent unless the job or a worker reports it. */
+  readonly maxAttempts?: number | undefined;
   readonly progress?: unknown;
   readonly error?: JobErrorView;
-  readonly stack?: string;
+  readonly stack?: string | undefined;
   /** In lists: the beginning of its payload, if that is still stored. */
   readonly preview?: string | undefined;
   /** Present while it is delayed, waiting or retrying. Those that need an operator come first. */
@@ -147,6 +147,10 @@ export interface JobView {
 export interface JobList {
   /** Of the whole queue, whatever the filters. */
   readonly counts: Readonly<Record<JobStateName, number>>;
+  /** Of the selected kind, tenant and set. Absent, like `total`, if the broker is too old to count those. */
+  readonly matching?: JobList['counts'] | undefined;
+  /** The jobs on all pages. */
+  readonly total?: number | undefined;
   /** The most recently enqueued first. */
   readonly jobs: readonly JobView[];
   /** Absent on the last page. */
@@ -219,6 +223,8 @@ export interface StoredScheduleView {
   readonly tenant?: string | undefined;
   /** Only in the response for one schedule. */
   readonly payload?: PayloadView | undefined;
+  /** On request. */
+  readonly draft?: PayloadDraft | undefined;
 }
 
 /** Consecutive items of a job's output. */
@@ -227,4 +233,20 @@ export interface JobOutputPage {
   readonly from: number;
   readonly total: number;
   readonly items: readonly { readonly attempt: number; readonly payload: PayloadView }[];
+}
+
+/** A complete payload as text that can be edited and sent back, or why there is none. */
+export type PayloadDraft =
+  | { readonly input: 'json' | 'text' | 'base64'; readonly text: string; readonly hasSchema: boolean }
+  | { readonly unsupported: string };
+
+export interface EditResult {
+  /** What could not be checked. */
+  readonly notes: readonly string[];
+}
+
+export interface RetryResult {
+  readonly retried: number;
+  /** The selected ids that have no failed job. */
+  readonly skipped?: readonly string[];
 }

@@ -1,4 +1,5 @@
 import { JOB_LIMITS, type StoredQueue } from '@trunkline/bus/engine';
+import type { ConsoleContext } from '../core/context.js';
 import { HttpError, type Route, type RouteRequest } from '../core/route.js';
 import { Inputs } from '../inventory/inputs.js';
 import type { Inventory } from '../inventory/inventory.js';
@@ -6,7 +7,7 @@ import type { PayloadDecoder } from '../payloads/decoder.js';
 import { readOutput } from './job-output.js';
 import { jobNameIn, requireJobName } from './job-names.js';
 import { searchNames } from './name-search.js';
-import { unknownJob } from './queue-actions.js';
+import { unknownJob } from './job-actions.js';
 import type { QueueDirectory } from './queue-directory.js';
 import { StoredSchedules } from './stored-schedules.js';
 
@@ -29,8 +30,8 @@ interface QueueRequest {
 
 type Handle = (request: QueueRequest) => Promise<unknown>;
 
-/** Tenants, sets, stored schedules, output and cleaning, which only the job store has. */
-export function featureRoutes({ queues, inventory, decoder }: FeatureDependencies): Route[] {
+/** Tenants, sets, stored schedules and output, which only the job store has. */
+export function featureRoutes(context: ConsoleContext, { queues, inventory, decoder }: FeatureDependencies): Route[] {
   const run = async ({ params, signal }: RouteRequest, values: unknown, handle: Handle): Promise<unknown> => {
     const name = params['name'] ?? '';
     return await handle({ name, stored: await queues.stored(name), inputs: new Inputs(values), signal });
@@ -44,7 +45,8 @@ export function featureRoutes({ queues, inventory, decoder }: FeatureDependencie
     isDestructive,
     handle: async (request) => (await run(request, request.body, handle).finally(() => inventory.invalidate())) ?? {},
   });
-  const schedules = ({ name, stored }: QueueRequest): StoredSchedules => new StoredSchedules(decoder, name, stored);
+  const schedules = ({ name, stored }: QueueRequest): StoredSchedules =>
+    new StoredSchedules(context, decoder, name, stored);
   return [
     query('tenants', ({ stored, inputs }) => searchNames(stored.tenants, pageIn(inputs), inputs.optionalText('q'))),
     action('tenant/pause', true, (request) => changeTenant(request, { isPaused: true })),
@@ -56,16 +58,24 @@ export function featureRoutes({ queues, inventory, decoder }: FeatureDependencie
     query('sets', ({ stored, inputs }) => searchNames(stored.sets, pageIn(inputs), inputs.optionalText('q'))),
     action('set/cancel', true, cancelSet),
     query('schedules', (request) => schedules(request).list(PAGE_SIZE, request.inputs.optionalText('after'))),
-    query('schedule', (request) => schedules(request).get(request.inputs.text('id'))),
+    query('schedule', (request) => schedules(request).get(request.inputs.text('id'), request.inputs.flag('draft'))),
+    action('schedule/edit', true, (request) => {
+      const { inputs } = request;
+      return schedules(request).edit(
+        inputs.text('id'),
+        inputs.optionalText('recurrence'),
+        inputs.optionalContent('payload'),
+      );
+    }),
+    action('schedule/run', true, async (request) => {
+      const { isTracked } = await queues.stats(request.name);
+      return await schedules(request).run(request.inputs.text('id'), isTracked);
+    }),
     action('schedule/delete', true, (request) => schedules(request).delete(request.inputs.text('id'))),
     query('job-output', async ({ name, stored, inputs, signal }) => {
       const page = await readOutput(stored, inputs.text('id'), inputs.optionalInteger('from'), signal);
       if (page === undefined) throw unknownJob(name, inputs.text('id'));
       return page;
-    }),
-    action('clean', true, async ({ stored, inputs }) => {
-      const state = inputs.choice('state', ['completed', 'failed', 'cancelled'] as const);
-      return { removed: await stored.clean({ state, olderThanMs: inputs.optionalInteger('olderThanMs') ?? 0 }) };
     }),
   ];
 }

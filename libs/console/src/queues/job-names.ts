@@ -16,3 +16,13 @@ export function jobNameIn(inputs: Inputs, field: string): string | undefined {
 export function requireJobName(inputs: Inputs, field: string): string {
   return jobNameIn(inputs, field) ?? inputs.text(field);
 }
+
+export type JobNames = { readonly [Field in 'kind' | 'tenant' | 'set']?: string | undefined };
+
+export function jobFilterIn(inputs: Inputs): JobNames {
+  return { kind: jobNameIn(inputs, 'kind'), tenant: jobNameIn(inputs, 'tenant'), set: jobNameIn(inputs, 'set') };
+}
+
+export function isFiltered({ kind, tenant, set }: JobNames): boolean {
+  return (kind ?? tenant ?? set) !== undefined;
+}

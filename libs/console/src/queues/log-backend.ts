@@ -1,12 +1,14 @@
-import type { JobListOptions } from '@trunkline/bus';
-import { type JobChange, JobOperator, type OutgoingMessage } from '@trunkline/bus/engine';
+import { JobOperator, type OutgoingMessage } from '@trunkline/bus/engine';
 import { nodeRandom } from '@trunkline/platform';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
 import type { JobList, JobMessageLookup, QueuedMessages } from './api-types.js';
 import type { JobInspectors } from './job-inspectors.js';
-import type { FoundJob, QueueBackend } from './queue-backend.js';
+import { isFiltered } from './job-names.js';
+import type { Cleaning, FoundJob, FoundRecord, JobAction, JobPageQuery, QueueBackend } from './queue-backend.js';
 import type { QueueMessages } from './queue-messages.js';
+
+const REMOVALS_PER_STEP = 500;
 
 /** A queue of the log-based store. The console replays its state log. */
 export class LogBackend implements QueueBackend {
@@ -21,15 +23,17 @@ export class LogBackend implements QueueBackend {
     return this.messages.backlog(this.name, signal);
   }
 
-  async list(options: JobListOptions): Promise<JobList> {
-    if ((options.kind ?? options.tenant ?? options.set) !== undefined) throw needsJobStore(this.name);
+  async list({ states, limit, cursor, offset, ...filter }: JobPageQuery): Promise<JobList> {
+    if (isFiltered(filter)) throw needsJobStore(this.name);
     const inspector = await this.inspectors.of(this.name);
-    return { counts: inspector.counts(), ...inspector.list(options) };
+    const counts = inspector.counts();
+    return { counts, matching: counts, ...inspector.list({ limit, cursor, offset, ...(states && { state: states }) }) };
   }
 
   async job(id: string): Promise<FoundJob | undefined> {
-    const job = (await this.inspectors.of(this.name)).job(id);
-    return job && { job: job.status, failedAttempts: job.failedAttempts, position: job.position };
+    const inspector = await this.inspectors.of(this.name);
+    const job = inspector.job(id);
+    return job && { job: { ...job.status, stack: await inspector.stack(id) }, failedAttempts: job.failedAttempts };
   }
 
   async result(id: string): ReturnType<QueueBackend['result']> {
@@ -40,13 +44,43 @@ export class LogBackend implements QueueBackend {
     return await this.messages.ofJob(await this.inspectors.of(this.name), id, signal);
   }
 
-  async change(id: string, change: JobChange): Promise<boolean> {
-    const operator = new JobOperator({ ...this.context, random: nodeRandom }, await this.inspectors.of(this.name));
-    return await operator[change](id);
+  async *records(ids: readonly string[], signal: AbortSignal): AsyncGenerator<FoundRecord> {
+    yield* this.messages.ofJobs(await this.inspectors.of(this.name), ids, signal);
+  }
+
+  tenant(): Promise<undefined> {
+    return Promise.resolve(undefined);
+  }
+
+  async change(id: string, change: JobAction): Promise<boolean> {
+    return await (await this.#operator())[change](id);
+  }
+
+  async retryWith(id: string, value: Uint8Array): Promise<boolean> {
+    return await (await this.#operator()).retry(id, value);
+  }
+
+  async clean({ state, olderThanMs }: Cleaning): Promise<number> {
+    const [inspector, operator] = [await this.inspectors.of(this.name), await this.#operator()];
+    // Finish times come from the clocks of other processes, which may be ahead.
+    const latestMs = olderThanMs === 0 ? Infinity : this.context.clock.nowMs() - olderThanMs;
+    let removed = 0;
+    let cursor: string | undefined;
+    do {
+      const page = inspector.list({ state, cursor, limit: REMOVALS_PER_STEP });
+      const old = page.jobs.filter(({ times }) => (times.finishedAtMs ?? 0) <= latestMs);
+      removed += (await Promise.all(old.map(({ id }) => operator.remove(id)))).filter(Boolean).length;
+      ({ cursor } = page);
+    } while (cursor !== undefined);
+    return removed;
   }
 
   routeTick(tick: OutgoingMessage): OutgoingMessage {
     return tick;
+  }
+
+  async #operator(): Promise<JobOperator> {
+    return new JobOperator({ ...this.context, random: nodeRandom }, await this.inspectors.of(this.name));
   }
 }
 

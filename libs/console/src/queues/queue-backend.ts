@@ -1,24 +1,48 @@
-import type { JobListOptions } from '@trunkline/bus';
 import type { Delivery, JobChange, OutgoingMessage } from '@trunkline/bus/engine';
-import type { JobDetails, JobList, JobMessageLookup, QueuedMessages } from './api-types.js';
+import type { StoredMessage } from '../payloads/decoder.js';
+import type { JobDetails, JobList, JobMessageLookup, JobStateName, QueuedMessages, TenantView } from './api-types.js';
+import type { JobNames } from './job-names.js';
 
-export type JobFilter = JobListOptions & { readonly limit: number; readonly kind?: string | undefined };
-
-export interface FoundJob extends Pick<JobDetails, 'job' | 'failedAttempts'> {
-  /** Where the message of a failed job is stored, as `channel/partition/offset`. */
-  readonly position: string | undefined;
+export interface JobPageQuery extends JobNames {
+  /** Default: all. */
+  readonly states?: readonly JobStateName[] | undefined;
+  readonly limit: number;
+  readonly cursor?: string | undefined;
+  readonly offset?: number | undefined;
 }
+
+export interface Cleaning extends JobNames {
+  readonly state: 'completed' | 'failed' | 'cancelled';
+  readonly olderThanMs: number;
+}
+
+export type FoundJob = Pick<JobDetails, 'job' | 'failedAttempts'>;
+
+export interface FoundRecord {
+  readonly id: string;
+  /** Undefined if it is no longer stored. */
+  readonly record: StoredMessage | undefined;
+}
+
+export type JobAction = JobChange | 'remove';
 
 /** The jobs of one queue or schedule, on the log-based store or on the engine's job store. */
 export interface QueueBackend {
   backlog(signal: AbortSignal): Promise<QueuedMessages>;
-  list(options: JobFilter): Promise<JobList>;
+  list(query: JobPageQuery): Promise<JobList>;
   job(id: string): Promise<FoundJob | undefined>;
   /** The encoded result of a completed job, if it has one. */
   result(id: string, signal: AbortSignal): Promise<Pick<Delivery, 'value' | 'headers'> | undefined>;
   message(id: string, signal: AbortSignal): Promise<JobMessageLookup>;
+  /** The message of each of these jobs, in any order. */
+  records(ids: readonly string[], signal: AbortSignal): AsyncIterable<FoundRecord>;
+  tenant(name: string): Promise<TenantView | undefined>;
   /** Resolves with false if the job is unknown, or its state does not allow the change. */
-  change(id: string, change: JobChange): Promise<boolean>;
+  change(id: string, change: JobAction): Promise<boolean>;
+  /** Retries a failed job with another encoded payload. */
+  retryWith(id: string, value: Uint8Array): Promise<boolean>;
+  /** Resolves with the number of removed jobs. */
+  clean(cleaning: Cleaning): Promise<number>;
   /** The record that makes a schedule run this tick. */
   routeTick(tick: OutgoingMessage): OutgoingMessage;
 }

@@ -5,8 +5,9 @@ import { backlogOf, channelsOf } from '../inventory/queue-statistics.js';
 import { type LogRange, sizeOf } from '../inventory/source.js';
 import type { MessageSummary } from '../payloads/api-types.js';
 import { messageBytes } from '../payloads/bytes-view.js';
-import type { PayloadDecoder } from '../payloads/decoder.js';
+import type { PayloadDecoder, StoredMessage } from '../payloads/decoder.js';
 import type { JobMessageLookup, QueuedMessages } from './api-types.js';
+import type { FoundRecord } from './queue-backend.js';
 
 export const LISTED_MAX = 100;
 /** The budget of the search for a job that has not started. */
@@ -49,18 +50,48 @@ export class QueueMessages {
     const started = job.position === undefined ? undefined : await this.at(inspector.queue, job.position, signal);
     if (started !== undefined && jobIdOf(started) === id)
       return { message: this.decoder.view(started), isInQueue: true };
-    const timestampMs = job.status.times.enqueuedAtMs;
-    const copy = await inspector.storedMessage(id);
-    if (copy !== undefined) {
-      const message = this.decoder.view({ ...copy, key: copy.key ?? null, partition: 0, offset: 0, timestampMs });
-      return { message, isInQueue: false };
-    }
-    const ranges = await this.#rangesSince(inspector.queue, timestampMs - CLOCK_SKEW_MS);
-    for await (const record of this.#read(ranges, SEARCHED_MAX, signal)) {
-      if (jobIdOf(record) === id && headerText(record.headers, HEADER.jobRun) === job.enqueueId)
-        return { message: this.decoder.view(record), isInQueue: true };
-    }
+    const copy = await copyOf(inspector, id);
+    if (copy !== undefined) return { message: this.decoder.view(copy), isInQueue: false };
+    for await (const { record } of this.#search(inspector, [id], signal))
+      return { message: this.decoder.view(record), isInQueue: true };
     return { isInQueue: false };
+  }
+
+  /** Like {@link ofJob} for a page of jobs. Most are neighbours in the queue, so one search finds them. */
+  async *ofJobs(inspector: JobInspector, ids: readonly string[], signal: AbortSignal): AsyncGenerator<FoundRecord> {
+    const missing = new Set<string>();
+    for (const id of ids) {
+      const record = await copyOf(inspector, id);
+      if (record === undefined) missing.add(id);
+      else yield { id, record };
+    }
+    for await (const found of this.#search(inspector, [...missing], signal)) {
+      missing.delete(found.id);
+      yield found;
+    }
+    for (const id of missing) {
+      const position = inspector.job(id)?.position;
+      const record = position === undefined ? undefined : await this.at(inspector.queue, position, signal);
+      yield { id, record: record && jobIdOf(record) === id ? record : undefined };
+    }
+  }
+
+  async *#search(
+    inspector: JobInspector,
+    ids: readonly string[],
+    signal: AbortSignal,
+  ): AsyncGenerator<{ readonly id: string; readonly record: Delivery }> {
+    const jobs = ids.flatMap((id) => inspector.job(id) ?? []);
+    if (jobs.length === 0) return;
+    const wanted = new Map(jobs.map(({ status, enqueueId }) => [status.id, enqueueId]));
+    const sinceMs = Math.min(...jobs.map(({ status }) => status.times.enqueuedAtMs)) - CLOCK_SKEW_MS;
+    for await (const record of this.#read(await this.#rangesSince(inspector.queue, sinceMs), SEARCHED_MAX, signal)) {
+      const id = jobIdOf(record) ?? '';
+      if (!wanted.has(id) || headerText(record.headers, HEADER.jobRun) !== wanted.get(id)) continue;
+      wanted.delete(id);
+      yield { id, record };
+      if (wanted.size === 0) return;
+    }
   }
 
   async #rangesSince(queue: string, sinceMs: number): Promise<LogRange[]> {
@@ -80,6 +111,13 @@ export class QueueMessages {
       if (bytes > BYTES_MAX) return;
     }
   }
+}
+
+/** The copy that the state log keeps of a delayed or failed job. It has no position. */
+async function copyOf(inspector: JobInspector, id: string): Promise<StoredMessage | undefined> {
+  const timestampMs = inspector.job(id)?.status.times.enqueuedAtMs ?? 0;
+  const copy = await inspector.storedMessage(id);
+  return copy && { ...copy, key: copy.key ?? null, partition: 0, offset: 0, timestampMs };
 }
 
 /** A job of an untracked sender has the id of its message. */

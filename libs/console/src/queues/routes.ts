@@ -1,24 +1,33 @@
 import { JOB_STATES } from '@trunkline/bus';
 import type { Route, RouteRequest } from '../core/route.js';
 import { Inputs } from '../inventory/inputs.js';
+import { sum } from '../inventory/source.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { ServiceDirectory } from '../services/directory.js';
 import type { JobDetails, JobList } from './api-types.js';
-import { jobNameIn } from './job-names.js';
-import { type JobAction, type QueueActions, unknownJob } from './queue-actions.js';
+import { type JobActions, unknownJob } from './job-actions.js';
+import type { JobExplainer } from './job-explainer.js';
+import { jobFilterIn } from './job-names.js';
+import type { QueueActions } from './queue-actions.js';
+import type { JobAction } from './queue-backend.js';
 import type { QueueDirectory } from './queue-directory.js';
 
 const PAGE_SIZE = 50;
+const SELECTED_MAX = 1_000;
+
+type Handle = (name: string, inputs: Inputs, signal: AbortSignal) => Promise<unknown>;
 
 interface QueryDependencies {
   readonly queues: QueueDirectory;
+  readonly explainer: JobExplainer;
+  readonly jobs: Pick<JobActions, 'draft'>;
   readonly decoder: PayloadDecoder;
   readonly directory: ServiceDirectory;
 }
 
 /** A job's id can be any text, so it is a parameter and not part of the path. */
-export function queueQueryRoutes({ queues, decoder, directory }: QueryDependencies): Route[] {
-  const query = (path: string, handle: (name: string, inputs: Inputs, signal: AbortSignal) => unknown): Route => {
+export function queueQueryRoutes({ queues, explainer, jobs, decoder, directory }: QueryDependencies): Route[] {
+  const query = (path: string, handle: Handle): Route => {
     return {
       kind: 'query',
       path,
@@ -29,12 +38,16 @@ export function queueQueryRoutes({ queues, decoder, directory }: QueryDependenci
     query('/queues', () => queues.list()),
     query('/queues/:name', (name) => queues.details(name)),
     query('/queues/:name/messages', async (name, _, signal) => await (await queues.backend(name)).backlog(signal)),
-    query('/queues/:name/jobs', async (name, inputs): Promise<JobList> => {
-      const [state, cursor] = [inputs.optionalChoice('state', JOB_STATES), inputs.optionalText('cursor')];
-      const [kind, tenant, set] = ['kind', 'tenant', 'set'].map((field) => jobNameIn(inputs, field));
-      const filter = { limit: PAGE_SIZE, cursor, kind, tenant, set, ...(state && { state }) };
-      return await (await queues.trackedBackend(name)).list(filter);
+    query('/queues/:name/jobs', async (name, inputs, signal): Promise<JobList> => {
+      const states = inputs.optionalChoices('state', JOB_STATES);
+      const position = { cursor: inputs.optionalText('cursor'), offset: inputs.optionalInteger('offset') };
+      const backend = await queues.trackedBackend(name);
+      const page = await backend.list({ ...jobFilterIn(inputs), ...position, states, limit: PAGE_SIZE });
+      const { matching } = page;
+      const total = matching && sum((states ?? JOB_STATES).map((state) => matching[state]));
+      return { ...page, total, jobs: await explainer.explain(name, backend, page.jobs, signal) };
     }),
+    query('/queues/:name/job-draft', (name, inputs, signal) => jobs.draft(name, inputs.text('id'), signal)),
     query('/queues/:name/job', async (name, inputs, signal): Promise<JobDetails> => {
       const id = inputs.text('id');
       const backend = await queues.trackedBackend(name);
@@ -43,7 +56,8 @@ export function queueQueryRoutes({ queues, decoder, directory }: QueryDependenci
       const stored = found.job.state === 'completed' ? await backend.result(id, signal) : undefined;
       const result = stored && decoder.payload(stored, directory.contract(name)?.reply);
       const isStored = (await queues.stats(name)).isStored === true;
-      return { job: found.job, isStored, failedAttempts: found.failedAttempts, result };
+      const [job = found.job] = await explainer.explain(name, backend, [found.job], signal);
+      return { job, isStored, failedAttempts: found.failedAttempts, result };
     }),
     query(
       '/queues/:name/job-message',
@@ -52,20 +66,32 @@ export function queueQueryRoutes({ queues, decoder, directory }: QueryDependenci
   ];
 }
 
-export function queueActionRoutes(actions: QueueActions): Route[] {
-  const action = (path: string, isDestructive: boolean, run: (name: string, body: Inputs) => Promise<void>): Route => {
-    const handle = (request: RouteRequest): unknown => run(nameOf(request), new Inputs(request.body)).then(() => ({}));
+export function queueActionRoutes(actions: QueueActions, jobs: JobActions): Route[] {
+  const action = (path: string, isDestructive: boolean, run: Handle): Route => {
+    const handle = async (request: RouteRequest): Promise<unknown> =>
+      (await run(nameOf(request), new Inputs(request.body), request.signal)) ?? {};
     return { kind: 'action', path: `/queues/:name/${path}`, isDestructive, handle };
   };
-  const onJob = (kind: JobAction) => (name: string, body: Inputs) => actions.changeJob(name, body.text('id'), kind);
+  const onJob = (kind: JobAction) => (name: string, body: Inputs) => jobs.change(name, body.text('id'), kind);
   return [
     action('pause', true, (name) => actions.setPaused(name, true)),
     action('resume', false, (name) => actions.setPaused(name, false)),
+    action('limits', true, (name, body) => actions.setLimits(name, body.object('limits'))),
     action('clear-limits', true, (name) => actions.clearLimits(name)),
     action('run', true, (name) => actions.runSchedule(name)),
     action('job/cancel', true, onJob('cancel')),
     action('job/retry', false, onJob('retry')),
     action('job/run-now', false, onJob('runNow')),
+    action('job/remove', true, onJob('remove')),
+    action('job/correct', true, (name, body, signal) =>
+      jobs.correct(name, body.text('id'), body.content('payload'), signal),
+    ),
+    action('jobs/retry', false, (name, body) => jobs.retryEach(name, body.texts('ids', SELECTED_MAX))),
+    action('jobs/retry-all', true, (name, body) => jobs.retryAll(name, jobFilterIn(body))),
+    action('clean', true, (name, body) => {
+      const state = body.choice('state', ['completed', 'failed', 'cancelled'] as const);
+      return jobs.clean(name, { ...jobFilterIn(body), state, olderThanMs: body.optionalInteger('olderThanMs') ?? 0 });
+    }),
   ];
 }
 

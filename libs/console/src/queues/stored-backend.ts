@@ -1,9 +1,13 @@
+import { TrunklineError } from '@trunkline/bus';
 import {
-  type JobChange,
+  type AdaptedEngine,
   type JobRecord,
   type OutgoingMessage,
+  adminOf,
   decodeResult,
+  listJobsFrom,
   manualTickRecord,
+  retryWithValue,
   storedJobStatus,
 } from '@trunkline/bus/engine';
 import { HttpError } from '../core/route.js';
@@ -11,8 +15,9 @@ import type { StoredEntry } from '../inventory/stored-queues.js';
 import type { MessageSummary } from '../payloads/api-types.js';
 import { messageBytes } from '../payloads/bytes-view.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
-import type { JobList, JobMessageLookup, QueuedMessages } from './api-types.js';
-import type { FoundJob, JobFilter, QueueBackend } from './queue-backend.js';
+import type { JobList, JobMessageLookup, QueuedMessages, TenantView } from './api-types.js';
+import { type JobNames, isFiltered } from './job-names.js';
+import type { Cleaning, FoundJob, FoundRecord, JobAction, JobPageQuery, QueueBackend } from './queue-backend.js';
 import { BYTES_MAX, LISTED_MAX, type QueueMessages, jobIdOf } from './queue-messages.js';
 
 const RECORDS_PER_STEP = 10;
@@ -23,6 +28,7 @@ export class StoredBackend implements QueueBackend {
   readonly #kind: string | undefined;
 
   constructor(
+    private readonly engine: AdaptedEngine,
     private readonly decoder: PayloadDecoder,
     private readonly messages: QueueMessages,
     private readonly entry: StoredEntry,
@@ -52,27 +58,26 @@ export class StoredBackend implements QueueBackend {
   }
 
   /** A job of another producer has no id until a worker starts it, and is only counted. */
-  async list({ state, kind, tenant, set, cursor, limit }: JobFilter): Promise<JobList> {
-    const { stored } = this.entry;
+  async list({ states, cursor, limit, offset = 0, ...filter }: JobPageQuery): Promise<JobList> {
+    const { channel, stored } = this.entry;
     if (cursor !== undefined && !/^\d{1,16}$/.test(cursor))
       throw new HttpError(400, 'cursor must be that of the previous page.');
     const after = cursor === undefined ? undefined : Number(cursor);
-    const [{ counts }, page] = await Promise.all([
+    const [{ counts }, filtered, page] = await Promise.all([
       stored.stats(),
-      stored.list({ order: 'newest', state, kind, tenant, set, limit, after }),
+      isFiltered(filter) ? this.#countsOf(filter) : undefined,
+      listJobsFrom(stored, channel, { ...filter, order: 'newest', states, limit, after }, offset),
     ]);
     const jobs = page.jobs.filter(({ id }) => id !== undefined).map(storedJobStatus);
     const last = page.jobs.at(-1);
-    return { counts, jobs, ...(page.hasMore && last !== undefined && { cursor: String(last.offset) }) };
+    const matching = isFiltered(filter) ? filtered : counts;
+    return { counts, matching, jobs, ...(page.hasMore && last !== undefined && { cursor: String(last.offset) }) };
   }
 
   async job(id: string): Promise<FoundJob | undefined> {
     const { stored } = this.entry;
     const job = await stored.lookup(id);
-    if (job === undefined) return undefined;
-    const record = job.state === 'failed' ? await stored.record(job.offset) : undefined;
-    const position = record && `${record.channel}/${record.partition}/${record.offset}`;
-    return { job: storedJobStatus(job), failedAttempts: job.failedAttempts, position };
+    return job && { job: storedJobStatus(job), failedAttempts: job.failedAttempts };
   }
 
   async result(id: string, signal: AbortSignal): ReturnType<QueueBackend['result']> {
@@ -88,12 +93,46 @@ export class StoredBackend implements QueueBackend {
     return record === undefined ? { isInQueue: false } : { message: this.decoder.view(record), isInQueue: true };
   }
 
-  change(id: string, change: JobChange): Promise<boolean> {
-    return this.entry.stored.change(id, change);
+  async *records(ids: readonly string[], signal: AbortSignal): AsyncGenerator<FoundRecord> {
+    const read = async (id: string): Promise<FoundRecord> => {
+      return { id, record: (await this.entry.stored.lookup(id, { withRecord: true }))?.record };
+    };
+    for (let at = 0; at < ids.length && !signal.aborted; at += RECORDS_PER_STEP)
+      yield* await Promise.all(ids.slice(at, at + RECORDS_PER_STEP).map(read));
+  }
+
+  tenant(name: string): Promise<TenantView | undefined> {
+    return this.entry.stored.tenants.get(name);
+  }
+
+  async change(id: string, change: JobAction): Promise<boolean> {
+    const { channel, stored } = this.entry;
+    return await (change === 'remove'
+      ? adminOf(stored, channel, 'removing a job').change(id, change)
+      : stored.change(id, change));
+  }
+
+  retryWith(id: string, value: Uint8Array): Promise<boolean> {
+    return retryWithValue(this.engine, this.entry.stored, this.entry.channel, id, value);
+  }
+
+  async clean(cleaning: Cleaning): Promise<number> {
+    const { channel, stored } = this.entry;
+    return await (isFiltered(cleaning) ? adminOf(stored, channel, 'cleaning with a filter') : stored).clean(cleaning);
   }
 
   routeTick(tick: OutgoingMessage): OutgoingMessage {
     return manualTickRecord(this.entry.channel, this.#kind ?? '', tick);
+  }
+
+  /** Undefined on an earlier broker, which can list these jobs but not count them. */
+  async #countsOf(filter: JobNames): Promise<JobList['matching']> {
+    try {
+      return await this.entry.stored.admin?.counts(filter);
+    } catch (reason) {
+      if (reason instanceof TrunklineError && reason.code === 'UNSUPPORTED') return undefined;
+      throw reason;
+    }
   }
 
   /** The store has released the record of a finished job, but the channel may still have it. */

@@ -1,11 +1,22 @@
-import { SCHEDULE_PREFIX, type StoredQueue, carriedJob, jobOptionsOf, storedRecurrence } from '@trunkline/bus/engine';
+import {
+  SCHEDULE_PREFIX,
+  type StoredQueue,
+  carriedJob,
+  jobOptionsOf,
+  scheduleRecords,
+  storedRecurrence,
+} from '@trunkline/bus/engine';
+import { nodeRandom } from '@trunkline/platform';
+import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
-import type { NamedPage, StoredScheduleView } from './api-types.js';
+import type { EditResult, NamedPage, StoredScheduleView } from './api-types.js';
+import { PayloadEditor } from './payload-editor.js';
 
 /** The schedules that `bus.schedules` has stored in one queue. */
 export class StoredSchedules {
   constructor(
+    private readonly context: Pick<ConsoleContext, 'engine' | 'clock'>,
     private readonly decoder: PayloadDecoder,
     private readonly queue: string,
     private readonly stored: StoredQueue,
@@ -18,8 +29,21 @@ export class StoredSchedules {
     return { items: found.filter((each) => each !== undefined), hasMore };
   }
 
-  async get(id: string): Promise<StoredScheduleView> {
-    return (await this.#find(id, true)) ?? this.#unknown(id);
+  async get(id: string, withDraft: boolean): Promise<StoredScheduleView> {
+    const found = (await this.#find(id, true)) ?? this.#unknown(id);
+    return withDraft ? { ...found, draft: (await this.#editor(id)).draft() } : found;
+  }
+
+  /** Whatever is undefined stays as it is. */
+  async edit(id: string, recurrence: string | undefined, payload: string | undefined): Promise<EditResult> {
+    if ((recurrence ?? payload) === undefined) throw new HttpError(400, 'recurrence or payload is required.');
+    const encoded = payload === undefined ? undefined : await (await this.#editor(id)).encode(payload);
+    if (!(await this.#records().edit(id, { recurrence, value: encoded?.bytes }))) this.#unknown(id);
+    return { notes: encoded?.notes ?? [] };
+  }
+
+  async run(id: string, tracked: boolean): Promise<{ readonly jobId?: string | undefined }> {
+    return (await this.#records().runNow(id, { tracked })) ?? this.#unknown(id);
   }
 
   async delete(id: string): Promise<void> {
@@ -38,6 +62,16 @@ export class StoredSchedules {
     } catch {
       return common; // A damaged schedule is listed, so that it can be deleted.
     }
+  }
+
+  async #editor(id: string): Promise<PayloadEditor> {
+    const job = await this.stored.lookup(SCHEDULE_PREFIX + id, { withRecord: true });
+    return new PayloadEditor(this.decoder, carriedJob(job?.record ?? this.#unknown(id)).message);
+  }
+
+  #records(): ReturnType<typeof scheduleRecords> {
+    const { engine, clock } = this.context;
+    return scheduleRecords({ engine, clock, random: nodeRandom }, this.queue, this.stored);
   }
 
   #unknown(id: string): never {

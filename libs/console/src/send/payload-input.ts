@@ -33,7 +33,7 @@ export function whyUnsupported(kind: AnnouncedContract['kind'], codec: Announced
 
 /** Encodes what the user typed. Responds with 400 if it is invalid. `notes` says what could not be checked. */
 export async function encodeInput(
-  { name, payload: codec }: AnnouncedContract,
+  { name, payload: codec }: Pick<AnnouncedContract, 'name' | 'payload'>,
   text: string,
 ): Promise<{ readonly bytes: Uint8Array; readonly notes: readonly string[] }> {
   const invalid = (detail: string): HttpError => new HttpError(400, `Invalid payload for ${name}: ${detail}`);
@@ -63,7 +63,7 @@ export function priorityLevels({ priorities, priorityLevels: levels = 2 }: Annou
   return priorities === true ? Number(levels) : 1;
 }
 
-function inputOf({ contentType, protobuf }: AnnouncedCodec): SendableContract['input'] {
+export function inputOf({ contentType, protobuf }: AnnouncedCodec): SendableContract['input'] {
   if (protobuf !== undefined || isJsonType(contentType)) return 'json';
   return contentType.startsWith('text/') ? 'text' : 'base64';
 }
