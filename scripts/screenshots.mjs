@@ -6,7 +6,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { nodeClock, nodeRandom, stderrLogger } from '@trunkline/platform';
 import { launchBrowser } from '../test/console/setup.mjs';
 
-const Reports = queue('reports', json(), { tracked: true, result: json(), concurrency: 1 });
+const Reports = queue('reports', json(), { tracked: true, result: json(), keepPayloads: true, concurrency: 1 });
 const SendEmail = queue('email.send', json(), { retry: { attempts: 3, backoff: fixed(50) } });
 
 async function until(condition) {
@@ -66,7 +66,7 @@ const address = { target: broker.bootstrap, host: '127.0.0.1', port: 0 };
 const server = await startConsoleServer({ ...address, bus, engine, logger: stderrLogger(), routes: consoleRoutes });
 try {
   await Promise.all([runReports(bus), failEmails(bus)]);
-  const page = await browser.newPage({ viewport: { width: 1360, height: 900 }, reducedMotion: 'reduce' });
+  const page = await browser.newPage({ viewport: { width: 1360, height: 1400 }, reducedMotion: 'reduce' });
   await page.goto(server.loginUrl);
   await capture(page, '/dead-letters?group=email.send.workers', 'ada.example.com', 'dead-letters.png');
   await page.goto(new URL('/queues/reports', page.url()).href);

@@ -47,11 +47,12 @@ it('finds a dead letter, redrives it after a dry run, and its e-mail is delivere
   expect(await drawer.getByRole('link', { name: 'Show flow' }).count()).toBe(1);
   await screenshot(page, 'dead-letter');
   await button(drawer, 'Redrive…').click();
-  await page.getByText('Dry run: 1 dead letter would be redriven').waitFor();
+  await page.getByText('Dry run: 1 dead letter selected').waitFor();
   await screenshot(page, 'redrive');
   const isDelivered = async () => JSON.stringify(await fetchJson(`${demo.inboxUrl}/mails`)).includes(address);
   expect(await isDelivered()).toBe(false);
   await button(page, 'Redrive 1 dead letter').click();
+  await button(page, 'Done').click();
   await page.getByText('No dead letter matches').waitFor();
   await until('the e-mail is delivered', isDelivered, WAIT_MS);
   expect(demo.lines.join('\n')).toContain('/dead-letters/redrive');

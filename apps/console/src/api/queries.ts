@@ -18,6 +18,8 @@ export interface ApiOptions {
   readonly enabled?: boolean;
   /** Keeps showing the previous result while the one for new parameters loads. */
   readonly keepPrevious?: boolean;
+  /** For the initial values of a form: it is not polled, and a form that opens later never starts with this result. */
+  readonly isSnapshot?: boolean;
 }
 
 /** Loads a path under `/api` and keeps it fresh. After a failed reload, `data` keeps its last value. */
@@ -31,6 +33,7 @@ export function useApi<T>(target: string, options: ApiOptions = {}): UseQueryRes
     refetchOnWindowFocus: refreshMs !== false,
     enabled,
     ...(keepPrevious && { placeholderData: keepPreviousData }),
+    ...(options.isSnapshot && { gcTime: 0, refetchInterval: false, refetchOnWindowFocus: false }),
   });
 }
 

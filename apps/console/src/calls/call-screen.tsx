@@ -3,6 +3,7 @@ import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import type { CallDetail, CallService } from '../../../../libs/console/src/calls/api-types.js';
 import { path, useLive, withParams } from '../api/index.js';
+import { HistoryCard } from '../history/history-card.js';
 import { Amount } from '../overview/cells.js';
 import { UncheckedNotice } from '../overview/unchecked-notice.js';
 import {
@@ -124,6 +125,7 @@ function Call({ call }: { readonly call: CallDetail }): ReactNode {
       ) : (
         <>
           <CallTimeCharts call={call} />
+          <HistoryCard path={path`/call/${call.name}/history`} of="call" />
           <LatencyHistogram call={call} />
           <div className="columns">
             <Card title="Services" flush>

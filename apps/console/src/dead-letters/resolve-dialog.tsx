@@ -6,7 +6,8 @@ import type {
   RedriveResult,
 } from '../../../../libs/console/src/dead-letters/api-types.js';
 import { useAction } from '../api/index.js';
-import { Checkbox, ConfirmDialog, Facts, Notice, formatCount, plural } from '../ui/index.js';
+import { Checkbox, ConfirmDialog, Facts, Notice, formatCount, plural, toast } from '../ui/index.js';
+import { RedriveReport } from './redrive-report.js';
 import { ScanProgress } from './scan-progress.js';
 import { useScan } from './use-scan.js';
 
@@ -19,23 +20,24 @@ interface ResolveDialogProps {
   readonly onClose: () => void;
 }
 
-function successText(result: RedriveResult | DiscardResult): string {
-  if ('discarded' in result) return `Discarded ${plural(result.discarded, 'dead letter')}`;
-  return `Redrove ${plural(result.redriven, 'dead letter')}${result.skipped > 0 ? ` and skipped ${result.skipped}` : ''}`;
-}
-
 /** Does a dry run for the selection, and then acts on exactly the dead letters that it counted. */
 export function ResolveDialog({ kind, selection, onDone, onClose }: ResolveDialogProps): ReactNode {
   const scan = useScan({ ...selection });
   const [force, setForce] = useState(false);
-  const action = useAction(`/dead-letters/${kind}`, { success: successText, inlineError: true });
+  const [includeStale, setIncludeStale] = useState(false);
+  const action = useAction<object, RedriveResult | DiscardResult>(`/dead-letters/${kind}`, { inlineError: true });
   const preview = scan.isComplete ? scan.data : undefined;
-  const redrivable = (preview?.redrivable ?? 0) + (force ? (preview?.overLimit ?? 0) : 0);
+  const redrivable = (preview?.redrivable ?? 0) + (force || includeStale ? (preview?.overLimit ?? 0) : 0);
   const count = kind === 'discard' ? (preview?.open ?? 0) : redrivable;
   const verb = kind === 'discard' ? 'Discard' : 'Redrive';
   const confirm = async (): Promise<void> => {
-    if (preview !== undefined && (await action.run({ ...preview.selection, force, confirm: true }))) onDone();
+    const result = preview && (await action.run({ ...preview.selection, force, includeStale, confirm: true }));
+    if (result === undefined || !('discarded' in result)) return;
+    toast(`Discarded ${plural(result.discarded, 'dead letter')}`);
+    onDone();
   };
+  if (action.data !== undefined && 'redriven' in action.data)
+    return <RedriveReport result={action.data} onClose={onDone} />;
   return (
     <ConfirmDialog
       title={`${verb} dead letters?`}
@@ -49,8 +51,8 @@ export function ResolveDialog({ kind, selection, onDone, onClose }: ResolveDialo
     >
       <p>
         {kind === 'discard'
-          ? 'A discarded dead letter can never be redriven. It stays readable until it expires.'
-          : 'Each message is sent to its original channel again, and only the group that failed receives it.'}{' '}
+          ? 'A discarded dead letter can never be redriven, and its failed job is removed. The letter stays readable until it expires.'
+          : 'Only the group that failed receives each message again. One that cannot run stays open.'}{' '}
         Dead letters that arrive after this dry run are not affected.
       </p>
       <ScanProgress scan={scan} />
@@ -58,8 +60,15 @@ export function ResolveDialog({ kind, selection, onDone, onClose }: ResolveDialo
       {kind === 'redrive' && preview !== undefined && preview.overLimit > 0 && (
         <Checkbox
           label={`Include ${formatCount(preview.overLimit)} that failed again after ${preview.maxRedrives} redrives`}
-          value={force}
+          value={force || includeStale}
           onChange={setForce}
+        />
+      )}
+      {kind === 'redrive' && (
+        <Checkbox
+          label="Also run messages that have expired, or whose job id has a newer dead letter"
+          value={includeStale}
+          onChange={setIncludeStale}
         />
       )}
     </ConfirmDialog>
@@ -77,15 +86,13 @@ function DryRun({ kind, preview, count }: DryRunProps): ReactNode {
   if (open === 0) return <Notice title="Nothing to do">These dead letters were already redriven or discarded.</Notice>;
   const selected = errors.filter(({ id }) => selection.error === undefined || id === selection.error);
   return (
-    <Notice
-      title={`Dry run: ${plural(count, 'dead letter')} would be ${kind === 'discard' ? 'discarded' : 'redriven'}`}
-    >
+    <Notice title={`Dry run: ${plural(count, 'dead letter')} selected`}>
       <Facts
         items={[
           ['Group', selection.group],
           ['Error', selected.length === 1 ? selected[0]?.text : `${formatCount(selected.length)} different errors`],
           ['Containing', selection.q],
-          ['Sent to', kind === 'redrive' && destinations.join(', ')],
+          ['Origin', kind === 'redrive' && destinations.join(', ')],
           [
             'Skipped',
             kind === 'redrive' && truncated > 0 && `${formatCount(truncated)} too large to be stored in full`,

@@ -2,6 +2,7 @@ import type { ReactNode } from 'react';
 import type { Overview, OverviewTotals } from '../../../../libs/console/src/overview/api-types.js';
 import { useLive } from '../api/index.js';
 import { CallTable } from '../calls/call-table.js';
+import { HistoryCard } from '../history/history-card.js';
 import {
   Badge,
   Card,
@@ -42,6 +43,7 @@ export function OverviewScreen(): ReactNode {
               <UncheckedNotice unchecked={overview.unchecked} />
             </div>
             <Totals totals={overview.totals} />
+            {overview.queues.length > 0 && <HistoryCard title="History of all jobs" path="/history" of="queue" />}
             <Contracts overview={overview} />
           </>
         )}

@@ -1,154 +1,119 @@
-import { type ReactNode, useMemo, useState } from 'react';
-import { Link, useLocation } from 'wouter';
-import type { JobList, JobStateName, JobView } from '../../../../libs/console/src/queues/api-types.js';
+import { type ReactNode, useState } from 'react';
+import { useLocation } from 'wouter';
+import type { JobList, JobStateName } from '../../../../libs/console/src/queues/api-types.js';
 import { path, useApi } from '../api/index.js';
-import {
-  Card,
-  type Column,
-  DataTable,
-  EmptyState,
-  Loaded,
-  SearchInput,
-  Tabs,
-  Time,
-  formatDuration,
-  useFilters,
-} from '../ui/index.js';
-import { CleanButton, JOB_STATES, JobActions, JobState, durationOf } from './job-controls.js';
-import { JobFilters, JobNameLink, NAME_FIELDS, NAME_LABELS } from './job-filters.js';
+import { useReadOnly } from '../api/queries.js';
+import { Card, DataTable, EmptyState, Loaded, SearchInput, Tabs, formatCount, useFilters } from '../ui/index.js';
+import { BulkActions } from './bulk-actions.js';
+import { jobColumns } from './job-columns.js';
+import { JOB_STATES } from './job-controls.js';
+import { JobFilters } from './job-filters.js';
+import { selectionColumn, useJobSelection } from './job-selection.js';
 import { jobHref } from './links.js';
 import { Pager } from './pager.js';
 
-/** The names share one column, so that the actions stay visible. */
-function namesOf(queue: string, job: JobView): ReactNode {
-  return NAME_FIELDS.map((field) => {
-    const name = job[field];
-    if (name === undefined) return undefined;
-    return (
-      <div key={field} className="job-name-line small">
-        <span className="muted">{NAME_LABELS[field]}</span> <JobNameLink queue={queue} field={field} name={name} />
-      </div>
-    );
-  });
-}
-
-/** Names and priorities get a column if one of `jobs` has them. */
-function columnsOf(queue: string, jobs: readonly JobView[] = []): Column<JobView>[] {
-  const optional: Column<JobView>[] = [];
-  if (jobs.some((job) => NAME_FIELDS.some((field) => job[field] !== undefined)))
-    optional.push({ id: 'names', header: 'Belongs to', truncate: true, cell: (job) => namesOf(queue, job) });
-  if (jobs.some(({ priority }) => priority !== undefined))
-    optional.push({ id: 'priority', header: 'Priority', numeric: true, value: ({ priority }) => priority });
-  return [
-    {
-      id: 'id',
-      header: 'Job',
-      truncate: true,
-      value: ({ id }) => id,
-      cell: ({ id }) => (
-        <Link className="mono" href={jobHref(queue, id)}>
-          {id}
-        </Link>
-      ),
-    },
-    { id: 'state', header: 'State', value: ({ state }) => state, cell: ({ state }) => <JobState state={state} /> },
-    ...optional,
-    { id: 'details', header: 'Details', truncate: true, cell: detailsOf },
-    { id: 'attempt', header: 'Attempts', numeric: true, value: ({ attempt }) => attempt },
-    {
-      id: 'duration',
-      header: 'Duration',
-      numeric: true,
-      value: durationOf,
-      cell: (job) => formatDuration(durationOf(job)),
-    },
-    {
-      id: 'enqueued',
-      header: 'Enqueued',
-      numeric: true,
-      value: ({ times }) => times.enqueuedAtMs,
-      cell: ({ times }) => <Time ms={times.enqueuedAtMs} />,
-    },
-    {
-      id: 'actions',
-      header: <span className="visually-hidden">Actions</span>,
-      numeric: true,
-      cell: (job) => <JobActions small queue={queue} job={job} />,
-    },
-  ];
-}
-
-function detailsOf({ state, error, progress, times }: JobView): ReactNode {
-  if (error !== undefined) return <span className="toned tone-danger">{error.text}</span>;
-  if (state === 'delayed')
-    return (
-      <span className="muted">
-        Due <Time ms={times.dueAtMs} />
-      </span>
-    );
-  if (state !== 'running' || progress === undefined) return null;
-  return <span className="mono muted">{typeof progress === 'string' ? progress : JSON.stringify(progress)}</span>;
-}
+const PAGE_SIZE = 50;
+const ALL_STATES = Object.keys(JOB_STATES) as JobStateName[];
+const TABS: readonly { readonly id: string; readonly label: string; readonly states: readonly JobStateName[] }[] = [
+  { id: '', label: 'All', states: ALL_STATES },
+  { id: 'running,waiting,retrying', label: 'Unfinished', states: ['running', 'waiting', 'retrying'] },
+  ...ALL_STATES.map((id) => ({ id, label: JOB_STATES[id].label, states: [id] })),
+];
 
 /** The jobs of a tracked queue, by state. */
 export function JobBrowser({ queue, isStored }: { readonly queue: string; readonly isStored: boolean }): ReactNode {
-  const [filters, setFilters] = useFilters({ state: '', cursor: '', kind: '', tenant: '', set: '' });
-  const { state, cursor, ...names } = filters;
+  const [filters, setFilters] = useFilters({ state: '', offset: '0', kind: '', tenant: '', set: '' });
+  const { state, offset, ...names } = filters;
   const query = useApi<JobList>(path`/queues/${queue}/jobs`, { params: filters, keepPrevious: true });
-  const jobs = query.data?.jobs;
-  const columns = useMemo(() => columnsOf(queue, jobs), [queue, jobs]);
+  const selection = useJobSelection(JSON.stringify([state, names]));
+  const { jobs = [], matching, total } = query.data ?? {};
+  const canSelect = !useReadOnly() && jobs.some((job) => job.state === 'failed');
+  const columns = [...(canSelect ? [selectionColumn(jobs, selection)] : []), ...jobColumns(queue, isStored, jobs)];
   const isFiltered = Object.values(names).some((name) => name !== '');
-  // Counts and cleaning cover the whole queue.
-  const counts = isFiltered ? undefined : query.data?.counts;
   const actions = (
     <>
-      {isStored && !isFiltered && <CleanButton queue={queue} state={state} />}
+      <BulkActions
+        queue={queue}
+        state={state}
+        names={names}
+        total={query.isPlaceholderData ? undefined : total}
+        selection={selection}
+      />
       <JobLookup queue={queue} />
     </>
   );
-  const tabs = [
-    { id: '', label: 'All', count: counts && Object.values(counts).reduce((sum, count) => sum + count, 0) },
-    ...Object.entries(JOB_STATES).map(([id, { label }]) => ({ id, label, count: counts?.[id as JobStateName] })),
-  ];
+  const tabs = TABS.map(({ id, label, states }) => ({
+    id,
+    label,
+    count: matching && states.reduce((sum, each) => sum + matching[each], 0),
+  }));
   return (
-    <Card title="Jobs" actions={actions} flush>
+    <Card title="Jobs" className="job-browser" actions={actions} flush>
       {isStored && (
         <JobFilters
           key={JSON.stringify(names)}
           names={names}
-          onChange={(next) => setFilters({ ...next, cursor: '' })}
+          onChange={(next) => setFilters({ ...next, offset: '0' })}
         />
       )}
       <div className="card-tabs">
-        <Tabs label="Job state" tabs={tabs} value={state} onChange={(id) => setFilters({ state: id, cursor: '' })} />
+        <Tabs label="Job state" tabs={tabs} value={state} onChange={(id) => setFilters({ state: id, offset: '0' })} />
       </div>
       <Loaded query={query}>
         {(page) => (
-          <>
+          <div inert={query.isPlaceholderData}>
             <DataTable
               label="Jobs"
               rows={page.jobs}
               columns={columns}
               rowKey={({ id }) => id}
               rowHref={({ id }) => jobHref(queue, id)}
-              pageSize={Math.max(1, page.jobs.length)}
+              pageSize={PAGE_SIZE}
               initialSort={{ id: 'enqueued', desc: true }}
               empty={
-                <EmptyState title={state === '' ? 'No jobs' : `No ${state} jobs`}>
-                  {isFiltered && 'Filters match whole names.'}
-                </EmptyState>
+                <EmptyState title={emptyTitle(state, offset)}>{isFiltered && 'Filters match whole names.'}</EmptyState>
               }
             />
-            <Pager
-              labels={['Newest', 'Older']}
-              cursor={cursor}
-              next={page.cursor}
-              onChange={(next) => setFilters({ cursor: next }, { push: next !== '' })}
+            <JobPager
+              page={page}
+              offset={Number(offset)}
+              onChange={(next) => setFilters({ offset: String(next) }, { push: true })}
             />
-          </>
+          </div>
         )}
       </Loaded>
     </Card>
+  );
+}
+
+function emptyTitle(state: string, offset: string): string {
+  if (offset !== '0') return 'No jobs on this page';
+  const tab = TABS.find(({ id }) => id === state);
+  return state === '' || tab === undefined ? 'No jobs' : `No ${tab.label.toLowerCase()} jobs`;
+}
+
+interface JobPagerProps {
+  readonly page: JobList;
+  readonly offset: number;
+  readonly onChange: (offset: number) => void;
+}
+
+function JobPager({ page: { cursor, total }, offset, onChange }: JobPagerProps): ReactNode {
+  const hasMore = cursor !== undefined;
+  const isInRange = total !== undefined && offset < total;
+  return (
+    <Pager
+      summary={
+        isInRange &&
+        `${formatCount(offset + 1)}–${formatCount(Math.min(total, offset + PAGE_SIZE))} of ${formatCount(total)}`
+      }
+      pages={[
+        ['Newest', offset > 0 && 0],
+        ['Newer', offset > 0 && Math.max(0, offset - PAGE_SIZE)],
+        ['Older', hasMore && offset + PAGE_SIZE],
+      ]}
+      onChange={onChange}
+    />
   );
 }
 

@@ -2,7 +2,8 @@ import { Ban, RotateCw, Trash2, Zap } from 'lucide-react';
 import type { ReactNode } from 'react';
 import type { JobStateName, JobView } from '../../../../libs/console/src/queues/api-types.js';
 import { path } from '../api/index.js';
-import { ActionButton, Badge, type Tone, plural } from '../ui/index.js';
+import { ActionButton, Badge, type Tone } from '../ui/index.js';
+import { aboutName } from './named-list.js';
 
 export const JOB_STATES: Readonly<Record<JobStateName, { readonly label: string; readonly tone: Tone }>> = {
   running: { label: 'Running', tone: 'info' },
@@ -31,17 +32,24 @@ export function durationOf({ state, times: { startedAtMs, finishedAtMs } }: JobV
 interface JobActionsProps {
   readonly queue: string;
   readonly job: JobView;
+  /** Only the job store can end a backoff. */
+  readonly isStored: boolean;
   readonly small?: boolean;
+  readonly onRemoved?: () => void;
 }
 
 /** The actions that the job's state allows. */
-export function JobActions({ queue, job: { id, state }, small }: JobActionsProps): ReactNode {
+export function JobActions({ queue, job: { id, state }, isStored, small, onRemoved }: JobActionsProps): ReactNode {
   const common = { small, body: { id } };
+  const removal =
+    state === 'failed'
+      ? 'Its dead letter is discarded, so it can never run again.'
+      : 'Its result and output are removed too.';
   const effect =
     state === 'running' ? 'Its handler’s signal is aborted, and its result is discarded.' : 'It will not start again.';
   return (
     <div className="row-actions">
-      {state === 'delayed' && (
+      {(state === 'delayed' || (state === 'retrying' && isStored)) && (
         <ActionButton
           {...common}
           icon={Zap}
@@ -61,7 +69,20 @@ export function JobActions({ queue, job: { id, state }, small }: JobActionsProps
           Retry
         </ActionButton>
       )}
-      {state !== 'failed' && state !== 'completed' && state !== 'cancelled' && (
+      {isFinished(state) && (
+        <ActionButton
+          {...common}
+          variant="danger"
+          icon={Trash2}
+          path={path`/queues/${queue}/job/remove`}
+          confirm={{ title: 'Remove this job?', text: aboutName(id, removal), label: 'Remove job' }}
+          success="The job was removed"
+          onDone={() => onRemoved?.()}
+        >
+          Remove
+        </ActionButton>
+      )}
+      {!isFinished(state) && (
         <ActionButton
           {...common}
           variant="danger"
@@ -69,12 +90,7 @@ export function JobActions({ queue, job: { id, state }, small }: JobActionsProps
           path={path`/queues/${queue}/job/cancel`}
           confirm={{
             title: 'Cancel this job?',
-            text: (
-              <>
-                <p className="mono wrap">{id}</p>
-                <p>{effect} A cancelled job cannot be retried.</p>
-              </>
-            ),
+            text: aboutName(id, `${effect} A cancelled job cannot be retried.`),
             label: 'Cancel job',
           }}
           success="The job was cancelled"
@@ -86,23 +102,11 @@ export function JobActions({ queue, job: { id, state }, small }: JobActionsProps
   );
 }
 
-/** Removes all jobs in a finished state. It is absent for any other state. */
-export function CleanButton({ queue, state }: { readonly queue: string; readonly state: string }): ReactNode {
-  if (state !== 'completed' && state !== 'failed' && state !== 'cancelled') return undefined;
-  return (
-    <ActionButton<{ readonly removed: number }>
-      variant="danger"
-      icon={Trash2}
-      path={path`/queues/${queue}/clean`}
-      body={{ state }}
-      confirm={{
-        title: `Remove all ${state} jobs of ${queue}?`,
-        text: 'Their results and output are removed with them. Dead letters stay.',
-        label: 'Remove jobs',
-      }}
-      success={({ removed }) => `Removed ${plural(removed, 'job')}`}
-    >
-      Clean
-    </ActionButton>
-  );
+export function isFinished(state: string): boolean {
+  return state === 'completed' || state === 'failed' || state === 'cancelled';
+}
+
+/** `2 of 5`. A retried job counts on from its earlier attempts, so it can exceed its limit. */
+export function attemptsText({ attempt, maxAttempts }: JobView): string {
+  return maxAttempts === undefined || attempt > maxAttempts ? String(attempt) : `${attempt} of ${maxAttempts}`;
 }

@@ -7,7 +7,7 @@ export const NAME_FIELDS = ['kind', 'tenant', 'set'] as const;
 export const NAME_LABELS = { kind: 'Kind', tenant: 'Tenant', set: 'Set' } as const;
 
 type NameField = keyof typeof NAME_LABELS;
-type Names = Readonly<Record<NameField, string>>;
+export type Names = Readonly<Record<NameField, string>>;
 
 interface JobNameLinkProps {
   readonly queue: string;

@@ -1,5 +1,6 @@
 import { Workflow } from 'lucide-react';
 import type { ReactNode } from 'react';
+import { useLocation } from 'wouter';
 import type {
   JobDetails,
   JobErrorView,
@@ -32,10 +33,12 @@ import {
   useFilters,
   usePathParams,
 } from '../ui/index.js';
-import { JobActions, JobState, durationOf } from './job-controls.js';
+import { CorrectJobButton } from './correct-job.js';
+import { JobActions, JobState, attemptsText, durationOf } from './job-controls.js';
 import { JobNameLink } from './job-filters.js';
 import { JobOutput } from './job-output.js';
 import { QUEUES_LINK, queueHref } from './links.js';
+import { WaitNotice } from './wait-notice.js';
 import './queues.css';
 
 interface AttemptRow {
@@ -69,10 +72,11 @@ export function JobPage(): ReactNode {
   const params = usePathParams<'name' | 'id'>();
   const [{ id }] = useFilters({ id: params.id });
   const { name } = params;
+  const [, navigate] = useLocation();
   const query = useApi<JobDetails>(path`/queues/${name}/job`, { params: { id }, refreshMs: 1_500 });
   const job = query.data?.job;
-  // The message is looked up again when the job is enqueued again or starts, because its position is known only then.
-  const version = job && `${job.times.enqueuedAtMs}-${job.attempt > 0}`;
+  // The message is looked up again when the job changes: a start reveals its position, and a retry may correct it.
+  const version = job && `${job.times.enqueuedAtMs}-${job.attempt}-${job.state}`;
   const lookup = useApi<JobMessageLookup>(path`/queues/${name}/job-message`, {
     params: { id, version },
     enabled: job !== undefined,
@@ -93,7 +97,13 @@ export function JobPage(): ReactNode {
                 Show flow
               </ButtonLink>
             )}
-            <JobActions queue={name} job={job} />
+            {job.state === 'failed' && <CorrectJobButton queue={name} id={id} />}
+            <JobActions
+              queue={name}
+              job={job}
+              isStored={query.data?.isStored === true}
+              onRemoved={() => navigate(queueHref(name))}
+            />
           </>
         )
       }
@@ -106,6 +116,7 @@ export function JobPage(): ReactNode {
                 <span className="wrap">{details.job.error.text}</span>
               </Notice>
             )}
+            <WaitNotice title="Why this job waits" reasons={details.job.waitReasons} />
             <Names queue={name} job={details.job} />
             <Times job={details.job} />
             <div className="columns">
@@ -114,6 +125,11 @@ export function JobPage(): ReactNode {
               </Card>
               <Outcome {...details} />
             </div>
+            {details.job.stack !== undefined && (
+              <Card title="Stack trace">
+                <CodeBlock text={details.job.stack} />
+              </Card>
+            )}
             {details.isStored && <JobOutput key={id} queue={name} job={details.job} />}
             <Attempts {...details} />
           </>
@@ -141,7 +157,7 @@ function Names({ queue, job }: { readonly queue: string; readonly job: JobView }
 }
 
 function Times({ job }: { readonly job: JobView }): ReactNode {
-  const { enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs } = job.times;
+  const { enqueuedAtMs, dueAtMs, retryAtMs, startedAtMs, finishedAtMs } = job.times;
   const stat = (label: string, ms: number | undefined): ReactNode => (
     <Stat label={label} value={<Time ms={ms} />} hint={ms !== undefined && formatDateTime(ms)} />
   );
@@ -150,7 +166,12 @@ function Times({ job }: { readonly job: JobView }): ReactNode {
       {stat('Enqueued', enqueuedAtMs)}
       {dueAtMs !== undefined && stat('Due', dueAtMs)}
       {stat('Started', startedAtMs)}
-      {stat('Finished', finishedAtMs)}
+      {retryAtMs === undefined ? stat('Finished', finishedAtMs) : stat('Next retry', retryAtMs)}
+      <Stat
+        label="Attempt"
+        value={attemptsText(job)}
+        hint={job.attempt > (job.maxAttempts ?? Infinity) && `The limit is ${job.maxAttempts} failures in a row`}
+      />
       <Stat
         label="Duration"
         value={formatDuration(durationOf(job))}
@@ -164,7 +185,8 @@ function JobMessage({ message, isInQueue }: JobMessageLookup): ReactNode {
   if (message === undefined) {
     return (
       <EmptyState title="The message was not found">
-        It has expired, or the job has not started and is too deep in the backlog to search for.
+        It has expired, or the job has not started and is too deep in the backlog to search for. A queue with
+        keepPayloads: true keeps the payloads of its finished jobs.
       </EmptyState>
     );
   }

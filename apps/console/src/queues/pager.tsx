@@ -1,27 +1,29 @@
-import { ChevronRight, ChevronsLeft } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { Button } from '../ui/index.js';
 
-interface PagerProps {
-  readonly labels: readonly [first: string, next: string];
-  /** Empty on the first page. */
-  readonly cursor: string;
-  /** Undefined on the last page. */
-  readonly next: string | undefined;
-  readonly onChange: (cursor: string) => void;
+interface PagerProps<Position> {
+  /** Where each button leads, or false if it is disabled. */
+  readonly pages: readonly (readonly [label: string, position: Position | false])[];
+  readonly summary?: string | false;
+  readonly onChange: (position: Position) => void;
 }
 
 /** The buttons of a list that the server pages. It is absent if there is only one page. */
-export function Pager({ labels, cursor, next, onChange }: PagerProps): ReactNode {
-  if (cursor === '' && next === undefined) return undefined;
+export function Pager<Position>({ pages, summary, onChange }: PagerProps<Position>): ReactNode {
+  if (pages.every(([, position]) => position === false)) return undefined;
   return (
     <div className="pager">
-      <Button small icon={ChevronsLeft} disabled={cursor === ''} onClick={() => onChange('')}>
-        {labels[0]}
-      </Button>
-      <Button small icon={ChevronRight} disabled={next === undefined} onClick={() => onChange(next ?? '')}>
-        {labels[1]}
-      </Button>
+      {summary && <span className="muted small">{summary}</span>}
+      {pages.map(([label, position]) => (
+        <Button
+          key={label}
+          small
+          disabled={position === false}
+          onClick={() => position !== false && onChange(position)}
+        >
+          {label}
+        </Button>
+      ))}
     </div>
   );
 }

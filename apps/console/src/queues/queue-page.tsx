@@ -7,6 +7,7 @@ import type {
   WorkerView,
 } from '../../../../libs/console/src/queues/api-types.js';
 import { path, useApi, withParams } from '../api/index.js';
+import { HistoryCard } from '../history/history-card.js';
 import {
   Badge,
   ButtonLink,
@@ -40,11 +41,16 @@ import {
   recurrenceOf,
   titleOf,
 } from './queue-controls.js';
+import { QueueLimitsButton } from './queue-limits.js';
 import { Sets } from './sets.js';
 import { StoredSchedules } from './stored-schedules.js';
 import { Tenants } from './tenants.js';
+import { WaitNotice, isBlocked } from './wait-notice.js';
 import { WorkerNotices } from './worker-notices.js';
 import './queues.css';
+
+/** A short wait is normal, and a notice that comes and goes would move the page. */
+const NOTABLE_WAIT_MS = 10_000;
 
 const WORKER_COLUMNS: readonly Column<WorkerView>[] = [
   { id: 'service', header: 'Service', truncate: true, value: ({ service }) => service },
@@ -100,7 +106,7 @@ export function QueuePage(): ReactNode {
             <ButtonLink icon={Search} href={withParams('/messages', { channel: name })}>
               Search messages
             </ButtonLink>
-            {isSchedule(stats) && <RunScheduleButton stats={stats} />}
+            {isSchedule(stats) ? <RunScheduleButton stats={stats} /> : <QueueLimitsButton stats={stats} />}
             <PauseButton stats={stats} />
           </>
         )
@@ -118,7 +124,8 @@ function describe(stats: QueueStats | ScheduleStats): string {
   return `${stats.isTracked ? 'A tracked queue.' : 'An untracked queue.'}${sharing[stats.sharing ?? 'none']}`;
 }
 
-function Details({ stats, workers }: QueueDetails): ReactNode {
+function Details({ stats, workers, waitReasons }: QueueDetails): ReactNode {
+  const waitedMs = Date.now() - (stats.oldestWaiting?.sinceMs ?? stats.oldestAtMs ?? Infinity);
   return (
     <>
       {stats.groupError !== undefined && (
@@ -139,10 +146,14 @@ function Details({ stats, workers }: QueueDetails): ReactNode {
           Redrive them once the cause is fixed, or discard them.
         </Notice>
       )}
+      {(isBlocked(waitReasons) || waitedMs > NOTABLE_WAIT_MS) && (
+        <WaitNotice title="Why the oldest waiting job has not started" reasons={waitReasons} />
+      )}
       <WorkerNotices workers={workers} />
       <LimitsNotice stats={stats} />
       {isSchedule(stats) ? <ScheduleFigures stats={stats} /> : <QueueFigures stats={stats} />}
-      {stats.isTracked && <JobBrowser queue={stats.name} isStored={stats.isStored === true} />}
+      <HistoryCard path={path`/queues/${stats.name}/history`} of="queue" />
+      {stats.isTracked && <JobBrowser key={stats.name} queue={stats.name} isStored={stats.isStored === true} />}
       {!stats.isTracked && !isSchedule(stats) && stats.groupError === undefined && (
         <Backlog queue={stats.name} isStored={stats.isStored === true} />
       )}

@@ -39,7 +39,7 @@ export function Sets({ queue }: { readonly queue: string }): ReactNode {
     ],
     [queue],
   );
-  return <NamedList key={queue} title="Sets" path={path`/queues/${queue}/sets`} columns={columns} />;
+  return <NamedList key={queue} isSearchable title="Sets" path={path`/queues/${queue}/sets`} columns={columns} />;
 }
 
 function unfinishedOf({ counts }: SetView): number {

@@ -1,9 +1,10 @@
-import { Trash2 } from 'lucide-react';
+import { Trash2, Zap } from 'lucide-react';
 import { type ReactNode, useMemo, useState } from 'react';
 import type { StoredScheduleView } from '../../../../libs/console/src/queues/api-types.js';
 import { path, useApi } from '../api/index.js';
 import { Payload } from '../messages/payload.js';
 import { ActionButton, Button, type Column, Drawer, Facts, Loaded, Time, formatDateTime } from '../ui/index.js';
+import { EditScheduleButton } from './edit-schedule.js';
 import { NamedList, aboutName, actionsColumn } from './named-list.js';
 
 const UNREADABLE = 'Its record cannot be read';
@@ -22,27 +23,8 @@ export function StoredSchedules({ queue }: { readonly queue: string }): ReactNod
       { id: 'kind', header: 'Kind', truncate: true, cell: ({ kind }) => kind ?? '–' },
       { id: 'tenant', header: 'Tenant', truncate: true, cell: ({ tenant }) => tenant ?? '–' },
       { id: 'next', header: 'Next run', numeric: true, cell: ({ nextRunAtMs }) => <Time ms={nextRunAtMs} /> },
-      actionsColumn(({ name }) => (
-        <>
-          <Button small onClick={() => setOpened(name)}>
-            Show
-          </Button>
-          <ActionButton
-            small
-            variant="danger"
-            icon={Trash2}
-            path={path`/queues/${queue}/schedule/delete`}
-            body={{ id: name }}
-            confirm={{
-              title: 'Delete this schedule?',
-              text: aboutName(name, 'Runs that were already enqueued stay. A service may store it again.'),
-              label: 'Delete schedule',
-            }}
-            success="Deleted the schedule"
-          >
-            Delete
-          </ActionButton>
-        </>
+      actionsColumn((schedule) => (
+        <Actions queue={queue} schedule={schedule} onShow={() => setOpened(schedule.name)} />
       )),
     ],
     [queue],
@@ -55,6 +37,56 @@ export function StoredSchedules({ queue }: { readonly queue: string }): ReactNod
           <ScheduleDetails queue={queue} id={opened} />
         </Drawer>
       )}
+    </>
+  );
+}
+
+interface ActionsProps {
+  readonly queue: string;
+  readonly schedule: StoredScheduleView;
+  readonly onShow: () => void;
+}
+
+function Actions({ queue, schedule: { name, recurrence }, onShow }: ActionsProps): ReactNode {
+  return (
+    <>
+      <Button small onClick={onShow}>
+        Show
+      </Button>
+      {recurrence !== undefined && (
+        <>
+          <EditScheduleButton queue={queue} id={name} />
+          <ActionButton
+            small
+            icon={Zap}
+            path={path`/queues/${queue}/schedule/run`}
+            body={{ id: name }}
+            confirm={{
+              title: 'Run this schedule now?',
+              text: aboutName(name, 'One extra job is enqueued. The regular times stay the same.'),
+              label: 'Run schedule',
+            }}
+            success="Enqueued a run"
+          >
+            Run now
+          </ActionButton>
+        </>
+      )}
+      <ActionButton
+        small
+        variant="danger"
+        icon={Trash2}
+        path={path`/queues/${queue}/schedule/delete`}
+        body={{ id: name }}
+        confirm={{
+          title: 'Delete this schedule?',
+          text: aboutName(name, 'Runs that were already enqueued stay. A service may store it again.'),
+          label: 'Delete schedule',
+        }}
+        success="Deleted the schedule"
+      >
+        Delete
+      </ActionButton>
     </>
   );
 }

@@ -1,9 +1,8 @@
 import { Gauge } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import type { TenantView } from '../../../../libs/console/src/queues/api-types.js';
-import { path, useAction } from '../api/index.js';
-import { useReadOnly } from '../api/queries.js';
-import { Button, ConfirmDialog, Field } from '../ui/index.js';
+import { path } from '../api/index.js';
+import { ActionDialog, DialogButton, IntegerField } from '../ui/index.js';
 import { aboutName } from './named-list.js';
 
 interface TenantProps {
@@ -12,20 +11,10 @@ interface TenantProps {
 }
 
 export function TenantLimitsButton(props: TenantProps): ReactNode {
-  const [isOpen, setOpen] = useState(false);
-  const isReadOnly = useReadOnly();
   return (
-    <>
-      <Button
-        small
-        icon={Gauge}
-        {...(isReadOnly && { disabled: true, title: 'The console is read-only' })}
-        onClick={() => setOpen(true)}
-      >
-        Limits
-      </Button>
-      {isOpen && <LimitsDialog {...props} onClose={() => setOpen(false)} />}
-    </>
+    <DialogButton small icon={Gauge} dialog={(close) => <LimitsDialog {...props} onClose={close} />}>
+      Limits
+    </DialogButton>
   );
 }
 
@@ -37,28 +26,16 @@ function LimitsDialog({ queue, tenant, onClose }: TenantProps & { readonly onClo
     rateCount: String(rate?.count ?? ''),
     ratePerMs: String(rate?.perMs ?? ''),
   });
-  const save = useAction(path`/queues/${queue}/tenant/limits`, { success: 'Saved the limits', inlineError: true });
-  const confirm = async (): Promise<void> => {
-    if ((await save.run({ ...draft, tenant: tenant.name, confirm: true })) !== undefined) onClose();
-  };
-  // A number input would report invalid text as empty, which removes the limit.
   const field = (label: string, name: keyof typeof draft): ReactNode => (
-    <Field label={label} grow>
-      <input
-        inputMode="numeric"
-        value={draft[name]}
-        onChange={({ target }) => setDraft({ ...draft, [name]: target.value })}
-      />
-    </Field>
+    <IntegerField label={label} value={draft[name]} onChange={(value) => setDraft({ ...draft, [name]: value })} />
   );
   return (
-    <ConfirmDialog
+    <ActionDialog
       title="Limits of this tenant"
       confirmLabel="Save limits"
-      variant="primary"
-      busy={save.isPending}
-      error={save.error}
-      onConfirm={() => void confirm()}
+      path={path`/queues/${queue}/tenant/limits`}
+      body={{ ...draft, tenant: tenant.name }}
+      success="Saved the limits"
       onClose={onClose}
     >
       {aboutName(tenant.name, 'They also apply to jobs that already wait. An empty field uses the queue’s default.')}
@@ -70,6 +47,6 @@ function LimitsDialog({ queue, tenant, onClose }: TenantProps & { readonly onClo
         {field('Rate: jobs', 'rateCount')}
         {field('Per milliseconds', 'ratePerMs')}
       </div>
-    </ConfirmDialog>
+    </ActionDialog>
   );
 }

@@ -5,6 +5,7 @@ import { path } from '../api/index.js';
 import { ActionButton, Badge, type Column, formatDateTime, formatDuration, plural } from '../ui/index.js';
 import { JobNameLink } from './job-filters.js';
 import { NamedList, aboutName, actionsColumn, countColumn } from './named-list.js';
+import { PauseTenantButton } from './pause-tenant.js';
 import { TenantLimitsButton } from './tenant-limits.js';
 
 export function Tenants({ queue, isTracked }: { readonly queue: string; readonly isTracked: boolean }): ReactNode {
@@ -26,7 +27,17 @@ export function Tenants({ queue, isTracked }: { readonly queue: string; readonly
     ],
     [queue, isTracked],
   );
-  return <NamedList key={queue} title="Tenants" path={path`/queues/${queue}/tenants`} columns={columns} />;
+  return (
+    <NamedList
+      key={queue}
+      title="Tenants"
+      path={path`/queues/${queue}/tenants`}
+      columns={columns}
+      isSearchable
+      action={(search) => <PauseTenantButton queue={queue} suggestion={search} />}
+      emptyText="A tenant is listed while it has unfinished jobs, limits of its own or a pause."
+    />
+  );
 }
 
 function stateOf({ settings: { isPaused, heldUntilMs } }: TenantView): ReactNode {

@@ -35,6 +35,15 @@ interface InputProps<Value> {
   readonly onChange: (value: Value) => void;
 }
 
+/** A number input would report invalid text as empty, so this one passes the text on for the server to check. */
+export function IntegerField({ label, value, onChange }: InputProps<string>): ReactNode {
+  return (
+    <Field label={label} grow>
+      <input inputMode="numeric" value={value} onChange={({ target }) => onChange(target.value)} />
+    </Field>
+  );
+}
+
 /** A filter box. The `/` key focuses the first one on the screen. */
 export function SearchInput({ label, value, onChange }: InputProps<string>): ReactNode {
   return (

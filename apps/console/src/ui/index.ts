@@ -1,9 +1,10 @@
 export { ActionButton } from './action-button.js';
+export { ActionDialog, DialogButton } from './action-dialog.js';
 export { Button, ButtonLink, CopyButton } from './button.js';
 export { Chart, type ChartSeries, Sparkline } from './chart.js';
 export { type Column, DataTable } from './data-table.js';
 export { ConfirmDialog, Dialog, Drawer } from './dialogs.js';
-export { Checkbox, Field, SearchInput, Tabs } from './forms.js';
+export { Checkbox, Field, IntegerField, SearchInput, Tabs } from './forms.js';
 export * from './format.js';
 export { CodeBlock, JsonView } from './json-view.js';
 export { Card, Facts, Page, Toolbar } from './layout.js';

@@ -19,6 +19,8 @@ export interface PlotProps {
   readonly categories?: readonly string[];
   readonly format?: (value: number) => string;
   readonly height: number;
+  /** Each value lasts until the next time, and times are whole minutes. */
+  readonly isStepped?: boolean;
   /** No axes, legend or cursor. */
   readonly isBare?: boolean;
 }
@@ -35,9 +37,10 @@ const COLORS: Readonly<Record<Tone, string>> = {
 const DEFAULT_TONES = Object.keys(COLORS) as Tone[];
 /** Bars show counts, so their axis has no fractions. */
 const COUNT_STEPS = Array.from({ length: 15 }, (_, power) => [1, 2, 5].map((step) => step * 10 ** power)).flat();
+const MINUTE_STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720].map((minutes) => minutes * 60_000);
 const AXIS_COLORS = { light: { text: '#636b7c', grid: '#eceef2' }, dark: { text: '#969eb0', grid: '#252934' } };
 
-function seriesOptions({ series, categories, format = formatCompact }: PlotProps): uPlot.Series[] {
+function seriesOptions({ series, categories, isStepped, format = formatCompact }: PlotProps): uPlot.Series[] {
   return series.map(({ label, tone }, index) => {
     const color = COLORS[tone ?? DEFAULT_TONES[index % DEFAULT_TONES.length]!];
     return {
@@ -47,18 +50,21 @@ function seriesOptions({ series, categories, format = formatCompact }: PlotProps
       fill: color + (categories ? 'd0' : '1c'),
       points: { show: false },
       value: (_plot, value) => (value === null ? '' : format(value)),
+      ...(isStepped && { paths: uPlot.paths.stepped!({ align: 1 }) }),
       ...(categories && { paths: uPlot.paths.bars!({ size: [0.75, 56], radius: 0.08 }) }),
     };
   });
 }
 
 function plotOptions(props: PlotProps, theme: Theme, width: number): uPlot.Options {
-  const { categories, format = formatCompact, height, isBare = false } = props;
+  const { categories, format = formatCompact, height, isBare = false, isStepped = false } = props;
   const { text, grid } = AXIS_COLORS[theme];
   const font = `11px ${getComputedStyle(document.body).fontFamily}`;
   const axis = { show: !isBare, stroke: text, font, ticks: { show: false } };
-  const nameOf = (x: number): string => (categories ? (categories[x] ?? '') : formatTime(x).slice(0, 8));
-  const xAxis = categories ? { space: 52, incrs: [1, 2, 3, 5, 10] } : { space: 90 };
+  const nameOf = (x: number): string =>
+    categories ? (categories[x] ?? '') : formatTime(x).slice(0, isStepped ? 5 : 8);
+  const timeAxis = isStepped ? { space: 50, incrs: MINUTE_STEPS } : { space: 90 };
+  const xAxis = categories ? { space: 52, incrs: [1, 2, 3, 5, 10] } : timeAxis;
   return {
     width,
     height,
