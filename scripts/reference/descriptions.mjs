@@ -45,12 +45,12 @@ export const DESCRIPTIONS = {
     perMs: 'The length of that period: 1 ms to one day.',
   },
   TenantLimits: { rate: "As `tenantRate`, for this tenant. Default: the queue's." },
-  JobListOptions: {
-    state: 'Only the jobs in this state. Default: all states.',
+  JobFilter: {
     tenant: "Only this tenant's jobs. It needs the job store. Default: all jobs.",
     set: 'Only the members of this set. It needs the job store. Default: all jobs.',
-    limit: 'The size of a page: 1 to 1,000. Default: 100.',
   },
+  JobListQuery: { limit: 'The size of a page: 1 to 1,000. Default: 100.' },
+  JobListOptions: { state: null },
   JobResultOptions: { timeoutMs: 'The longest wait: 1 ms to one day. Default: 30,000.' },
   JobCleanOptions: { state: '`completed`, `failed` or `cancelled`.' },
   NamePageOptions: { limit: 'The size of a page: 1 to 1,000. Default: 100.' },

@@ -13,7 +13,8 @@ export function jobHistoryHeader(history: JobHistory): Uint8Array {
   if (!isHistory(bounded)) {
     throw new RangeError(`the times and counts of a job's history must be non-negative: ${JSON.stringify(history)}`);
   }
-  return utf8(JSON.stringify(bounded));
+  const header = utf8(JSON.stringify(bounded));
+  return header.length <= JOB_LIMITS.historyBytesMax ? header : utf8(JSON.stringify({ ...bounded, stack: undefined }));
 }
 
 /** Returns undefined unless the untrusted bytes are the JSON of a history. */
@@ -48,18 +49,22 @@ function withinLimits(history: JobHistory): JobHistory {
     finishedAtMs: finishedAtMs && Math.floor(finishedAtMs),
     progress: (progress?.length ?? 0) > JOB_LIMITS.progressLengthMax ? undefined : progress,
     error: error && truncated(error),
+    stack: history.stack?.slice(0, JOB_LIMITS.stackLengthMax) || undefined,
+    maxAttempts: history.maxAttempts && Math.min(history.maxAttempts, JOB_LIMITS.attemptsMax),
     failedAttempts: attempts?.length === 0 ? undefined : attempts,
   };
 }
 
 function isHistory(value: unknown): value is JobHistory {
   const { state, enqueuedAtMs, starts = 0, startedAtMs = 0, finishedAtMs = 0, ...notes } = fieldsOf<JobHistory>(value);
-  const { progress = '', error, failedAttempts = [] } = notes;
+  const { progress = '', error, stack = '', maxAttempts = 0, failedAttempts = [] } = notes;
   return (
     (state === undefined || FINISHED_STATES.includes(state)) &&
     [enqueuedAtMs, startedAtMs, finishedAtMs].every(isTime) &&
     isCount(starts) &&
+    isCount(maxAttempts) &&
     typeof progress === 'string' &&
+    typeof stack === 'string' &&
     (error === undefined || isError(error)) &&
     Array.isArray(failedAttempts) &&
     failedAttempts.every(isFailedAttempt)

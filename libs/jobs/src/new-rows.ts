@@ -53,6 +53,10 @@ export function importOutcome(
 function importHistory(table: JobTable, slot: number, history: JobHistory): void {
   const { state, starts = 0, startedAtMs = 0, progress, failedAttempts } = history;
   const error = state === undefined || state === 'failed' ? history.error : undefined;
+  const stack = state === 'failed' && error !== undefined ? history.stack : undefined;
+  if (history.maxAttempts) table.rows.maxAttempts[slot] = history.maxAttempts;
   if (starts + startedAtMs === 0 && (progress ?? error ?? failedAttempts) === undefined) return;
-  table.charge(Object.assign(table.rows.detailsOf(slot), { starts, startedAtMs, progress, error, failedAttempts }));
+  table.charge(
+    Object.assign(table.rows.detailsOf(slot), { starts, startedAtMs, progress, error, stack, failedAttempts }),
+  );
 }

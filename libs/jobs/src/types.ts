@@ -72,6 +72,9 @@ export interface JobHistory {
   readonly progress?: string | undefined;
   /** Kept by a `failed` job, and by an unfinished one until it starts. */
   readonly error?: JobError | undefined;
+  /** Kept only by a `failed` job with an error. */
+  readonly stack?: string | undefined;
+  readonly maxAttempts?: number | undefined;
   readonly failedAttempts?: readonly FailedAttempt[] | undefined;
 }
 

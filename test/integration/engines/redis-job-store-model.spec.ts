@@ -164,6 +164,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     progress: oneOf([undefined, '', '"\\ud83d"', '😀'.repeat(512), '😀'.repeat(513)]),
     error: oneOf([undefined, error()]),
     failedAttempts: oneOf([undefined, Array.from({ length: below(13) }, attempt)]),
+    ...(hasRepairs && { stack: oneOf(['', 'at é', 's'.repeat(4_001), 7]), maxAttempts: oneOf([undefined, 0, 5, 999]) }),
     ...(chance(0.15) && { [oneOf(HISTORY_FIELDS)]: oneOf([null, false, -1, 0.5, 1e15, 'running', [1], { a: 1 }]) }),
   });
 

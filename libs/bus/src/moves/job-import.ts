@@ -6,7 +6,7 @@ import { isTracked } from '../core/contract.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import type { QueueMoves } from '../core/queue-moves.js';
-import { restoreMessage } from '../log-store/jobs/attachments.js';
+import { readStack, restoreMessage } from '../log-store/jobs/attachments.js';
 import { inlineRecord } from '../log-store/jobs/job-handle.js';
 import { type JobEntry, isFinished } from '../log-store/jobs/job-table.js';
 import { MESSAGE_ATTACHMENT, attachmentKey } from '../log-store/jobs/operations.js';
@@ -74,11 +74,12 @@ async function importJobs(
   for (let at = 0; at < jobs.length && !(await isDone()); at += batchJobs) {
     const batch = jobs.slice(at, at + batchJobs);
     const messages = await Promise.all(batch.map(([id, entry]) => messageOf(reader, queue.name, id, entry)));
+    const stacks = await Promise.all(batch.map(([id, entry]) => readStack(reader, id, entry)));
     const sent = batch.map(async ([id, entry], index) => {
       const message = messages[index];
       if (message === undefined) return;
       if (!isFinished(entry)) return await sendOnce(deps, store, queue, withHistory(message, id, entry), entry.dueAtMs);
-      await sendFinished(store, queue, message, id, entry);
+      await sendFinished(store, queue, message, id, entry, stacks[index]);
     });
     await unlessFull(deps, queue.name, Promise.all(sent));
   }
@@ -112,12 +113,14 @@ async function sendFinished(
   message: OutgoingMessage,
   id: string,
   entry: JobEntry,
+  stack?: string,
 ): Promise<void> {
   try {
-    await store.send({ message: withHistory(message, id, entry) }, queue);
+    await store.send({ message: withHistory(message, id, entry, stack) }, queue);
   } catch (reason) {
     const { code, message: text } = TrunklineError.from(reason);
     if (code !== 'MESSAGE_TOO_LARGE') throw reason;
+    if (stack !== undefined) return await sendFinished(store, queue, message, id, entry);
     const failed = { ...entry, state: 'failed', error: entry.error ?? { code: 'PAYLOAD_LOST', text } } as const;
     await store.send({ message: withHistory({ ...message, value: EMPTY_BYTES }, id, failed) }, queue);
   }
@@ -133,6 +136,8 @@ async function messageOf(
   const { state, result, run: enqueueId } = entry;
   const empty = { channel, value: EMPTY_BYTES, headers: new Map(), isCopy: true };
   if (state === 'cancelled') return empty;
+  // With `keepPayloads` such a job has a stored message too, and would run from both.
+  if (!isFinished(entry) && entry.dueAtMs === 0) return undefined;
   if (state !== 'completed') {
     const stored = await reader.attachment(attachmentKey(MESSAGE_ATTACHMENT, enqueueId, id));
     if (stored !== undefined) return restoreMessage(stored, [channel, highChannel(channel)]);
@@ -147,7 +152,7 @@ async function messageOf(
 }
 
 /** The record that imports a job of the state log. */
-export function withHistory(message: OutgoingMessage, id: string, entry: JobEntry): OutgoingMessage {
+export function withHistory(message: OutgoingMessage, id: string, entry: JobEntry, stack?: string): OutgoingMessage {
   const { state, attempt, enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs, progress, error } = entry;
   const history: JobHistory = {
     state: state === 'completed' || state === 'failed' || state === 'cancelled' ? state : undefined,
@@ -157,6 +162,8 @@ export function withHistory(message: OutgoingMessage, id: string, entry: JobEntr
     finishedAtMs,
     progress: progress === null ? undefined : JSON.stringify(progress),
     error: error ?? undefined,
+    stack,
+    maxAttempts: entry.failure?.maxAttempts ?? entry.maxAttempts,
   };
   const headers = new Map(message.headers).set(JOB_HEADER.id, utf8(id));
   headers.set(JOB_HEADER.history, jobHistoryHeader(history));

@@ -37,6 +37,7 @@ export const LUA_MODULES: LuaFiles = {
     MAX_PROGRESS_LENGTH: JOB_LIMITS.progressLengthMax,
     MAX_ERROR_CODE_LENGTH: JOB_LIMITS.errorCodeLengthMax,
     MAX_ERROR_LENGTH: JOB_LIMITS.errorLengthMax,
+    MAX_STACK_LENGTH: JOB_LIMITS.stackLengthMax,
     MAX_EXPIRED_LEASES: JOB_LIMITS.expiredLeasesMax,
     MAX_TENANT_BYTES: JOB_LIMITS.tenantBytesMax,
     MAX_TENANT_SETTINGS: JOB_LIMITS.tenantSettingsMax,

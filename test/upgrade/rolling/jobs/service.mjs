@@ -88,12 +88,22 @@ async function enqueue(name, job, options = {}) {
   await bus.enqueue(queueOf(name), { ...delay, ...job }, { ...id, headers: { 'sent-by': version }, ...options });
 }
 
+/** Leaves out the fields that the releases lack, so that the statuses of both versions can be compared. */
+function commonFields({
+  maxAttempts: _maxAttempts,
+  stack: _stack,
+  times: { retryAtMs: _retryAtMs, ...times },
+  ...status
+}) {
+  return { ...status, times };
+}
+
 async function listJobs(name) {
   const all = [];
   let cursor;
   do {
     const page = await bus.jobs(queueOf(name)).list({ cursor });
-    all.push(...page.jobs);
+    all.push(...page.jobs.map(commonFields));
     cursor = page.cursor;
   } while (cursor !== undefined);
   return all;
@@ -157,7 +167,10 @@ serveCommands({
   history: (name) => Array.fromAsync(bus.history(queueOf(name)), ({ payload }) => payload.id),
   enqueue,
   startRareSchedule,
-  status: (name, id) => jobOf(name, id).status(),
+  status: (name, id) =>
+    jobOf(name, id)
+      .status()
+      .then((status) => status && commonFields(status)),
   /** The job's result, or the code of the error. */
   result: (name, id) =>
     jobOf(name, id)

@@ -47,7 +47,9 @@ export async function write(store) {
 export async function read(store) {
   const { bus, engine } = await store.startBus('reports');
   const { jobs } = await bus.jobs(Reports).list();
-  const statuses = Object.fromEntries(jobs.map(({ id, times: _times, ...status }) => [id, status]));
+  const statuses = Object.fromEntries(
+    jobs.map(({ id, times: _times, maxAttempts: _maxAttempts, ...status }) => [id, status]),
+  );
   const enqueuedAtMs = jobs.map(({ times }) => times.enqueuedAtMs);
   const hasTimes = enqueuedAtMs.every((ms) => ms <= store.writtenAtMs && ms > store.writtenAtMs - DELAY_MS);
   for (const place of PLACES) {

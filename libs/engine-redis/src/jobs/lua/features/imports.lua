@@ -68,6 +68,8 @@ local function parse_history(header)
       started_at = read_time(given.startedAtMs, 0),
       finished_at = read_time(given.finishedAtMs, 0),
       error = given.error ~= nil and read_error(given.error) or nil,
+      stack = given.stack ~= nil and cut(given.stack, limits.MAX_STACK_LENGTH) or nil,
+      max_attempts = math.min(read_count(given.maxAttempts, 0), constants.MAX_ATTEMPTS),
       progress = progress ~= nil and cut(progress, limits.MAX_PROGRESS_LENGTH) == progress and progress or nil,
       failed_attempts = given.failedAttempts ~= nil and read_attempts(given.failedAttempts) or nil,
     }
@@ -87,6 +89,8 @@ local function import_job(job, history)
   extra.enqueued_at, extra.progress, extra.failed_attempts =
     history.enqueued_at, history.progress, history.failed_attempts
   extra.error = (history.state or states.FAILED) == states.FAILED and history.error or nil
+  if history.state and extra.error and history.stack then extra.stack = { history.started_at, history.stack } end
+  if history.max_attempts > 0 then extra.max_attempts = history.max_attempts end
   job.starts, job.started_at, job.extra, state.is_touched = history.starts, history.started_at, extra, true
   if job.state == states.WAITING then job.since = math.max(history.enqueued_at, extra.due_at or 0) end
   if not history.state then return transitions.insert(job) end
