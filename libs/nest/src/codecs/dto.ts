@@ -8,6 +8,12 @@ import { ExposedNames } from './exposed-names.js';
 
 /** Validation errors that are nested deeper than this are not listed. */
 const DEPTH_MAX = 16;
+/** A property rather than a map, so that it survives when a codec is extended with a spread. */
+const DECODED_CLASS = Symbol('trunkline:dto');
+
+interface DtoCodec<T> extends Codec<T> {
+  readonly [DECODED_CLASS]: Type<T>;
+}
 
 /**
  * A JSON codec that decodes to an instance of a class and validates it with its class-validator decorators. Properties
@@ -27,7 +33,8 @@ export function dto<T extends object>(type: Type<T>): Codec<T> {
   const { validate } = load('class-validator') as typeof import('class-validator');
   const plainJson = json<unknown>();
   const names = new ExposedNames();
-  return {
+  const codec: DtoCodec<T> = {
+    [DECODED_CLASS]: type,
     contentType: plainJson.contentType,
     encode: (value) => plainJson.encode(names.forEncoding(type, value)),
     validates: true,
@@ -43,6 +50,12 @@ export function dto<T extends object>(type: Type<T>): Codec<T> {
       return value;
     },
   };
+  return codec;
+}
+
+/** The class that was passed to `dto`. Undefined for any other codec. */
+export function decodedClass(codec: Codec<unknown, never> | undefined): Type<unknown> | undefined {
+  return (codec as Partial<DtoCodec<unknown>> | undefined)?.[DECODED_CLASS];
 }
 
 function issuesOf(error: ValidationError, parent: string, depth: number): PayloadIssue[] {

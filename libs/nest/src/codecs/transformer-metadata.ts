@@ -1,5 +1,13 @@
 import { invariant } from '@trunkline/kernel';
-import { Exclude, type ExcludeMetadata, Expose, type ExposeMetadata, Type, type TypeMetadata } from 'class-transformer';
+import {
+  Exclude,
+  type ExcludeMetadata,
+  Expose,
+  type ExposeMetadata,
+  Transform,
+  Type,
+  type TypeMetadata,
+} from 'class-transformer';
 import { whileOverridden } from '../pipeline/nest-internals.js';
 
 /** Metadata by class, then by property name. The metadata of the class itself has no property name. */
@@ -16,6 +24,23 @@ export class TransformerMetadata {
   readonly #exposed = tableOf<ExposeMetadata>(Expose());
   readonly #excluded = tableOf<ExcludeMetadata>(Exclude());
   readonly #types = tableOf<TypeMetadata>(Type(() => Object));
+  readonly #transforms = tableOf<unknown>(Transform(() => undefined));
+
+  /** Whether a class, or one that is nested in it, has a `@Transform` or a renamed property. Those must apply only once. */
+  rewritesValues(target: object): boolean {
+    const classes = new Set(classChain(target));
+    for (const type of classes) {
+      const isRenamed = this.getExposedMetadatas(type).some(({ options }) => options.name !== undefined);
+      if (isRenamed || this.#transforms.has(type)) return true;
+      for (const { typeFunction, reflectedType, options } of this.#types.get(type)?.values() ?? []) {
+        if (typeFunction?.length > 0) return true; // The nested class depends on the payload.
+        const subTypes = options?.discriminator?.subTypes.map(({ value }) => value) ?? [];
+        const nested: unknown[] = [typeFunction?.() ?? reflectedType, ...subTypes];
+        for (const each of nested.filter((one) => typeof one === 'function').flatMap(classChain)) classes.add(each);
+      }
+    }
+    return false;
+  }
 
   /** The exposed properties of a class, those of its base classes first. */
   getExposedMetadatas(target: object): ExposeMetadata[] {

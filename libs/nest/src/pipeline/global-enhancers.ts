@@ -2,6 +2,7 @@ import type { CanActivate, NestInterceptor } from '@nestjs/common';
 import type { ApplicationConfig } from '@nestjs/core';
 import { misuse } from '../errors.js';
 import type { InstanceWrapper } from '../discovery/explorer.js';
+import type { ChangedResultLog } from './changed-result-log.js';
 import { GlobalFailureLog } from './global-failure-log.js';
 import { whileOverridden, withOverrides } from './nest-internals.js';
 
@@ -63,7 +64,7 @@ export class SelectedGlobals {
    * Runs `create`, which must create a pipeline synchronously, while Nest sees only the enabled enhancers. If `resolved` is
    * given, Nest uses those instances instead of looking up the scoped enhancers itself.
    */
-  apply<T>(create: () => T, resolved?: readonly ResolvedGlobal[]): T {
+  apply<T>(create: () => T, results: ChangedResultLog | undefined, resolved?: readonly ResolvedGlobal[]): T {
     const overrides: Record<string, () => readonly unknown[]> = {};
     for (const kind of KINDS) {
       const isEnabled = this.#enabled.includes(kind);
@@ -71,21 +72,24 @@ export class SelectedGlobals {
       const instances = (resolved ?? []).filter((each) => each.kind === kind).map(({ instance }) => instance);
       const all = isEnabled ? [...this.#config[singletons](), ...instances] : [];
       const wrappers = isEnabled && resolved === undefined ? this.#config[scoped]() : [];
-      overrides[singletons] = () => all.map((instance) => this.#logged(kind, instance));
-      overrides[scoped] = () => wrappers.map((wrapper) => this.#loggedWrapper(kind, wrapper));
+      overrides[singletons] = () => all.map((instance) => this.#logged(kind, instance, results));
+      overrides[scoped] = () => wrappers.map((wrapper) => this.#loggedWrapper(kind, wrapper, results));
     }
     return whileOverridden(this.#config, overrides, create);
   }
 
-  #logged(kind: Kind, instance: unknown): unknown {
+  #logged(kind: Kind, instance: unknown, results: ChangedResultLog | undefined): unknown {
     if (kind === 'guards') return this.#failures.guard(instance as CanActivate);
-    return kind === 'interceptors' ? this.#failures.interceptor(instance as NestInterceptor) : instance;
+    if (kind !== 'interceptors') return instance;
+    const interceptor = instance as NestInterceptor;
+    const logged = this.#failures.interceptor(interceptor);
+    return results?.watch(interceptor?.constructor?.name, logged) ?? logged;
   }
 
-  #loggedWrapper(kind: Kind, wrapper: InstanceWrapper): InstanceWrapper {
+  #loggedWrapper(kind: Kind, wrapper: InstanceWrapper, results: ChangedResultLog | undefined): InstanceWrapper {
     const getInstanceByContextId: InstanceWrapper['getInstanceByContextId'] = (...args) => {
       const host = wrapper.getInstanceByContextId(...args);
-      return host && { ...host, instance: this.#logged(kind, host.instance) };
+      return host && { ...host, instance: this.#logged(kind, host.instance, results) };
     };
     return withOverrides(wrapper, { getInstanceByContextId });
   }

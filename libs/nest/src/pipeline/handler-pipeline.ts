@@ -9,6 +9,7 @@ import { filterRunner, isOutcome, outcomeFilters } from './outcome-filters.js';
 import { parametersFactory } from '../decorators/parameter-decorators.js';
 import { fastPathOverrides } from './fast-path.js';
 import type { RunHandler } from '../module/test-hooks.js';
+import { withoutSecondTransform } from './transformed-payload.js';
 
 /** The value of `ExecutionContext.getType()` for a handler. */
 export const CONTEXT_TYPE = 'trunkline';
@@ -97,16 +98,18 @@ function wrap(
   contextId?: ContextId,
   stages?: Stages,
 ): Run {
-  return contexts.create(
-    instance,
-    methodOf(handler, instance),
-    handler.methodName,
-    PARAMETERS_METADATA,
-    parametersFactory,
-    contextId,
-    handler.wrapper.id,
-    stages,
-    CONTEXT_TYPE,
+  return withoutSecondTransform(handler, () =>
+    contexts.create(
+      instance,
+      methodOf(handler, instance),
+      handler.methodName,
+      PARAMETERS_METADATA,
+      parametersFactory,
+      contextId,
+      handler.wrapper.id,
+      stages,
+      CONTEXT_TYPE,
+    ),
   );
 }
 

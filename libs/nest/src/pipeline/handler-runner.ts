@@ -1,5 +1,6 @@
 import { ContextIdFactory, type ExternalContextCreator, ModuleRef, type ModulesContainer } from '@nestjs/core';
 import type { Message } from '@trunkline/bus';
+import { ChangedResultLog } from './changed-result-log.js';
 import { checkDeclaredEnhancers } from './declared-enhancers.js';
 import { toBusError } from '../errors.js';
 import { type DiscoveredHandler, type HostModule, type InstanceWrapper, isSingleton } from '../discovery/explorer.js';
@@ -38,7 +39,7 @@ export class HandlerRunner {
     const pipeline = handlerPipeline(this.#contexts, handler, moduleKey);
     const scopedGlobals = unresolvedGlobals(handler, this.#globals);
     if (isSingleton(wrapper) && scopedGlobals.length === 0)
-      return this.#globals.apply(() => pipeline.singleton(wrapper.instance, failed));
+      return this.#globals.apply(() => pipeline.singleton(wrapper.instance, failed), resultLogOf(handler));
     const run = requestScoped(handler, host, pipeline, this.#globals, scopedGlobals);
     return (payload, message) => run(payload, message).catch(failed);
   }
@@ -47,6 +48,12 @@ export class HandlerRunner {
     for (const entry of this.#modules.entries()) if (entry[1] === wrapper.host) return entry;
     throw new Error(`${where} does not belong to a module`);
   }
+}
+
+/** Undefined for a handler whose return value nobody receives. */
+function resultLogOf({ metadata, label }: DiscoveredHandler): ChangedResultLog | undefined {
+  const isStored = metadata.kind === 'work' && Reflect.get(Object(metadata.contract), 'result') !== undefined;
+  return isStored || metadata.kind === 'respond' ? new ChangedResultLog(label) : undefined;
 }
 
 /** Nest instantiates scoped global enhancers together with a controller, but not with a provider. */
@@ -58,12 +65,14 @@ function unresolvedGlobals({ wrapper }: DiscoveredHandler, globals: SelectedGlob
 
 /** Resolves the handler and `scopedGlobals`, with their dependencies, for each message. A singleton stays a singleton. */
 function requestScoped(
-  { wrapper }: DiscoveredHandler,
+  handler: DiscoveredHandler,
   host: HostModule,
   pipeline: HandlerPipeline,
   globals: SelectedGlobals,
   scopedGlobals: readonly ScopedGlobal[],
 ): (payload: unknown, message: Message) => Promise<unknown> {
+  const { wrapper } = handler;
+  const results = resultLogOf(handler);
   const moduleRef = moduleRefOf(host);
   const wrappers = [wrapper, ...scopedGlobals.map((enhancer) => enhancer.wrapper)];
   const perRequest = wrappers.filter((each) => !each.isDependencyTreeStatic());
@@ -77,11 +86,11 @@ function requestScoped(
       moduleRefOf(provider.host ?? host).resolve<object>(provider.token, contextId, { strict: true });
     const instance: object = isSingleton(wrapper) ? wrapper.instance : await resolve(wrapper);
     const create = () => pipeline.scoped(instance, contextId);
-    if (scopedGlobals.length === 0) return globals.apply(create)(payload, message);
+    if (scopedGlobals.length === 0) return globals.apply(create, results)(payload, message);
     const resolved = await Promise.all(
       scopedGlobals.map(async (enhancer) => ({ kind: enhancer.kind, instance: await resolve(enhancer.wrapper) })),
     );
-    return globals.apply(create, resolved)(payload, message);
+    return globals.apply(create, results, resolved)(payload, message);
   };
 }
 

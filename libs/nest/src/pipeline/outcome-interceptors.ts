@@ -1,5 +1,6 @@
 import { Reject, RetryLater } from '@trunkline/bus';
-import { Observable, isObservable, lastValueFrom } from 'rxjs';
+import { isObservable, lastValueFrom } from 'rxjs';
+import { tapped } from './observables.js';
 
 type Next = () => Promise<unknown>;
 
@@ -16,7 +17,7 @@ export async function preserveOutcome(intercept: (next: Next) => Promise<unknown
   const recording: Next = () => {
     outcome = undefined;
     return next().then(
-      (result) => (isObservable(result) ? onError(result, record) : result),
+      (result) => (isObservable(result) ? tapped(result, { error: record }) : result),
       (reason: unknown) => {
         record(reason);
         throw reason;
@@ -32,20 +33,6 @@ export async function preserveOutcome(intercept: (next: Next) => Promise<unknown
   }
   if (outcome !== undefined) throw outcome;
   return result;
-}
-
-/** Does what `tap({ error })` does. rxjs 7.1, which Nest accepts, does not export its operators from the package root. */
-function onError(source: Observable<unknown>, listener: (reason: unknown) => void): Observable<unknown> {
-  return new Observable((subscriber) =>
-    source.subscribe({
-      next: (value) => subscriber.next(value),
-      error: (reason: unknown) => {
-        listener(reason);
-        subscriber.error(reason);
-      },
-      complete: () => subscriber.complete(),
-    }),
-  );
 }
 
 function isFinal(reason: unknown): reason is Reject | RetryLater {

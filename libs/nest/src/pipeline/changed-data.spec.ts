@@ -1,0 +1,116 @@
+import 'reflect-metadata';
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { type CallHandler, Injectable, type Provider, Scope, UsePipes, ValidationPipe } from '@nestjs/common';
+import { APP_INTERCEPTOR, APP_PIPE } from '@nestjs/core';
+import { Test, type TestingModule } from '@nestjs/testing';
+import { memory } from '@trunkline/engine-memory';
+import { Transform, Type } from 'class-transformer';
+import { IsInt, Max, ValidateNested } from 'class-validator';
+import { map } from 'rxjs';
+import { Bus, Respond, Subscribe, TrunklineModule, Work, call, dto, json, queue, topic } from '../index.js';
+import { createTestBus } from '../testing/index.js';
+
+let app: TestingModule;
+afterEach(() => app.close());
+
+async function start(providers: Provider[]) {
+  const warnings: string[] = [];
+  const test = await createTestBus();
+  const imports = [TrunklineModule.forRoot({ service: 'shop', engine: memory() })];
+  const logger = { log() {}, error() {}, warn: (text: string) => text.includes('global') && warnings.push(text) };
+  app = await test.override(Test.createTestingModule({ imports, providers }).setLogger(logger)).compile();
+  await app.init();
+  return { test, bus: app.get(Bus), warnings };
+}
+
+describe.each([Scope.DEFAULT, Scope.REQUEST])('a ValidationPipe, in scope %i', (scope) => {
+  class Duration {
+    @Transform(({ value }) => value * 60)
+    @IsInt()
+    @Max(600)
+    length!: number;
+  }
+  class Booking {
+    @Type(() => Duration)
+    @ValidateNested()
+    duration!: Duration;
+  }
+  const Jobs = queue('jobs', dto(Duration));
+  const Plain = queue('plain', json<Duration>());
+  const Book = call('book', { request: dto(Booking), reply: json<number>() });
+
+  it.each([{ transform: true }, { transform: true, whitelist: true }])('transforms once with %j', async (options) => {
+    const seen: Record<string, number> = {};
+    @Injectable({ scope })
+    class Handlers {
+      @Work(Jobs)
+      @UsePipes(new ValidationPipe())
+      job({ length }: Duration) {
+        seen['job'] = length;
+      }
+      @Work(Plain)
+      plain({ length }: Duration) {
+        seen['plain'] = length;
+      }
+      @Subscribe('named')
+      named({ length }: Duration) {
+        seen['named'] = length;
+      }
+      @Respond(Book)
+      book({ duration }: Booking) {
+        return duration.length;
+      }
+    }
+    const { test, bus } = await start([Handlers, { provide: APP_PIPE, useValue: new ValidationPipe(options) }]);
+    for (const each of [Jobs, Plain]) for (const length of [2, 11]) await bus.enqueue(each, { length });
+    await bus.publish(topic('named', dto(Duration)), { length: 2 });
+    await test.idle();
+    expect(seen).toEqual({ job: 120, plain: 120, named: 120 });
+    expect(await bus.request(Book, { duration: { length: 2 } })).toBe(120);
+    expect(await test.deadLetters(Jobs)).toHaveLength(1);
+    // An HTTP route on the same method still needs its type.
+    expect(Reflect.getMetadata('design:paramtypes', await app.resolve(Handlers), 'job')).toEqual([Duration]);
+  });
+});
+
+describe('a global interceptor', () => {
+  const Export = queue('export', json(), { tracked: true, result: json() });
+  const Notify = queue('notify', json());
+  const Count = call('count', { request: json(), reply: json() });
+  @Injectable()
+  class Handlers {
+    @Work(Export)
+    export() {
+      return { rows: 1 };
+    }
+    @Work(Notify)
+    notify() {}
+    @Respond(Count)
+    count() {
+      return { rows: 1 };
+    }
+  }
+  const both = ['export', 'count'].map((name) =>
+    expect.stringMatching(`Reshape changed the result of Handlers.${name}`),
+  );
+
+  it.each([
+    ['wraps', (body?: object) => ({ body }), both],
+    ['modifies', (body?: object) => Object.assign(body ?? {}, { ok: true }), both],
+    ['only copies', (body?: object) => ({ ...body }), []],
+  ])('that %s results still runs, and each change is reported once', async (_, change, expected) => {
+    class Reshape {
+      intercept(_context: unknown, next: CallHandler<object>) {
+        return next.handle().pipe(map(change));
+      }
+    }
+    const { bus, warnings } = await start([Handlers, { provide: APP_INTERCEPTOR, useClass: Reshape }]);
+    for (const id of ['a', 'b']) {
+      await bus.enqueue(Notify, {});
+      await bus.enqueue(Export, {}, { id });
+      expect(await bus.job(Export, id).result()).toEqual(change({ rows: 1 }));
+      expect(await bus.request(Count, {})).toEqual(change({ rows: 1 }));
+    }
+    expect(warnings).toEqual(expected);
+  });
+});
