@@ -231,7 +231,20 @@ export function redisSettings(options: RedisOptions): RedisSettings {
     );
   }
   if (settings.waitAof > 0 && nodes.length > 0) throw misuse('waitAof is not supported with nodes (a Redis Cluster)');
-  return Object.freeze({ ...settings, tls: tls === true ? {} : tls });
+  return Object.freeze({ ...settings, ...withoutKeyPrefix(url, settings.prefix), tls: tls === true ? {} : tls });
+}
+
+/**
+ * Moves ioredis's `?keyPrefix=` to the front of `prefix`, which names the same keys. ioredis would not apply it to
+ * subscriptions and key patterns, so notifications would be missed.
+ */
+function withoutKeyPrefix(url: string | undefined, prefix: string): Pick<RedisSettings, 'url' | 'prefix'> {
+  const parsed = url === undefined ? undefined : new URL(url);
+  const keyPrefix = parsed?.searchParams.get('keyPrefix');
+  if (parsed === undefined || !keyPrefix) return { url, prefix };
+  if (/[*?[\]\\]/.test(keyPrefix)) throw misuse('the keyPrefix of url must not contain * ? [ ] or \\');
+  parsed.searchParams.delete('keyPrefix');
+  return { url: parsed.href, prefix: keyPrefix + prefix };
 }
 
 function misuse(detail: string): TrunklineError {

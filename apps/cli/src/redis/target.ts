@@ -20,7 +20,9 @@ export function redisOptions({ brokers, sasl, tls }: Target, ca?: string): Redis
   const urls = brokers.map(parseAddress);
   const [first] = urls as [URL];
   const prefix = first.searchParams.get('prefix');
+  const keyPrefix = first.searchParams.get('keyPrefix');
   first.search = '';
+  if (keyPrefix !== null) first.searchParams.set('keyPrefix', keyPrefix);
   const credentials = sasl ?? {
     username: decodeURIComponent(first.username),
     password: decodeURIComponent(first.password),
