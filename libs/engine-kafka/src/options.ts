@@ -202,6 +202,11 @@ const RANGES = {
 /** Applies the defaults. Throws `MISUSE` with the option's name, its value and the allowed range. */
 export function kafkaSettings(options: KafkaOptions): KafkaSettings {
   const { brokers, tls, sasl, logger: _logger, ...given } = withCurrentNames(options);
+  const listed: unknown = brokers;
+  if (!Array.isArray(listed)) {
+    const advice = typeof listed === 'string' ? "a string; split it with .split(',')" : typeof listed;
+    throw new TrunklineError('MISUSE', `kafka: brokers must be an array of "host:port", got ${advice}`);
+  }
   const settings = {
     ...KAFKA_DEFAULTS,
     ...withoutUndefined(given),
