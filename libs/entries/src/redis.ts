@@ -1,1 +1,15 @@
-export * from '@trunkline/engine-redis';
+export {
+  type BullMqImportOptions,
+  type BullMqImportReport,
+  type ChannelOverview,
+  type DedupeStoreOptions,
+  type GroupOverview,
+  REDIS_DEFAULTS,
+  RedisDedupeStore,
+  RedisEngine,
+  type RedisOptions,
+  type SentinelOptions,
+  importBullMq,
+  redis,
+  redisDedupeStore,
+} from '@trunkline/engine-redis';

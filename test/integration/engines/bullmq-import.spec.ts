@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Bus, json, queue } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
-import { redis } from '@trunkline/engine-redis';
+import { importBullMq, redis } from '@trunkline/engine-redis';
 import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
 import { FlowProducer, Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
@@ -214,6 +214,47 @@ function imports(startServer: typeof startBroker, isBroker: boolean) {
     app.work(Retries, () => Promise.reject(new Error('still no')));
     await expect(app.job(Retries, '1').result()).rejects.toThrow('still no');
     expect(await app.job(Retries, '1').status()).toMatchObject({ attempt: 2 });
+  });
+
+  it('importBullMq runs each job once when several instances start together and keep no finished jobs', async () => {
+    const numbers = Array.from({ length: 900 }, (_, at) => at);
+    await bull('start-up').addBulk(numbers.map((data) => ({ name: 'count', data })));
+    const StartUp = tracked('start-up', { keepFinishedCount: 0, concurrency: 50 });
+    const Count = StartUp.jobKind('count', json<number>());
+    const runs: number[] = [];
+    const instances = await Promise.all(
+      [1, 2, 3].map(async () => keep(await startBus(connect(), { service: 'wiki' }))),
+    );
+    const importAll = () => Promise.all(instances.map((bus) => importBullMq(bus, StartUp, { from: old.url })));
+    for (const bus of instances) bus.work(Count, (number) => void runs.push(number));
+    const imported = [...(await importAll()), ...(await importAll())].map((each) => each?.imported);
+    expect(imported.filter((count) => count !== 0)).toEqual([900]);
+    await until('all have run', () => new Set(runs).size === numbers.length, WAIT_MS);
+    expect(runs.toSorted((a, b) => a - b)).toEqual(numbers);
+  });
+
+  it('importBullMq creates the queue, and copies the job of a worker that has died', async () => {
+    await bull('stalled').addBulk(['interrupted', 'next'].map((data) => ({ name: 'job', data })));
+    const worker = new Worker('stalled', null, { ...options(), lockDuration: 50, skipStalledCheck: true });
+    await worker.getNextJob('a');
+    await worker.close(true);
+    await until('its lock has expired', async () => (await client.exists('bull:stalled:1:lock')) === 0, WAIT_MS);
+    const Stalled = tracked('stalled');
+    expect(await importBullMq(app, Stalled, { from: { url: old.url } })).toMatchObject({
+      kinds: [],
+      left: { active: 0 },
+    });
+    expect((await listed(Stalled)).map(({ payload }) => payload)).toEqual(['interrupted', 'next']);
+  });
+
+  it('importBullMq does nothing on a new installation, and rejects invalid options', async () => {
+    const Fresh = tracked('fresh');
+    const importWith = (more: object) => importBullMq(app, Fresh, { from: old.url, ...more });
+    expect(await importWith({})).toBeUndefined();
+    await expect(importWith({ from: undefined })).rejects.toThrow('from must be the address');
+    await expect(importWith({ from: options().connection })).rejects.toThrow('from has no option "host"');
+    await expect(importWith({ dryRun: 'false' })).rejects.toThrow('dryRun must be of type boolean');
+    await expect(importWith({ priorities: { 5: 2 } })).rejects.toThrow('levels from 1 to 1');
   });
 
   it('explains a wrong source or target', async () => {

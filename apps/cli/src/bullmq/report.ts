@@ -1,6 +1,7 @@
+import type { BullMqImportReport } from '@trunkline/engine-redis';
 import { escapeControls, formatTable } from '../core/table.js';
-import type { ImportOutcome, ImportPlan } from './importer.js';
-import type { LeftCounts } from './source.js';
+
+type LeftCounts = BullMqImportReport['left'];
 
 const LISTED_MAX = 20;
 const LEFT_LABELS: Readonly<Record<keyof LeftCounts, string>> = {
@@ -12,38 +13,7 @@ const LEFT_LABELS: Readonly<Record<keyof LeftCounts, string>> = {
   schedulers: 'job schedulers',
 };
 
-export interface ImportReport {
-  readonly queue: string;
-  readonly dryRun: boolean;
-  readonly imported: number;
-  /** How many of the imported jobs have a due time. */
-  readonly delayed: number;
-  readonly alreadyImported: number;
-  readonly kinds: readonly { readonly kind: string; readonly jobs: number }[];
-  /** Empty for a queue without priorities. */
-  readonly priorities: readonly { readonly priority: number; readonly level: number }[];
-  readonly left: LeftCounts;
-  readonly rejected: ImportOutcome['rejected'];
-}
-
-export function importReport(plan: ImportPlan, outcome: ImportOutcome, left: LeftCounts): ImportReport {
-  const { imported, alreadyImported, rejected } = outcome;
-  const kinds = new Map<string, number>();
-  for (const { name } of imported) if (plan.hasKinds && name !== '') kinds.set(name, (kinds.get(name) ?? 0) + 1);
-  return {
-    queue: plan.queue,
-    dryRun: plan.isDryRun,
-    imported: imported.length,
-    delayed: imported.filter(({ dueAtMs }) => dueAtMs !== undefined).length,
-    alreadyImported,
-    kinds: [...kinds].map(([kind, jobs]) => ({ kind, jobs })),
-    priorities: plan.levels === 1 ? [] : [...plan.priorities].map(([priority, level]) => ({ priority, level })),
-    left,
-    rejected,
-  };
-}
-
-export function formatReport(report: ImportReport): string {
+export function formatReport(report: BullMqImportReport): string {
   const { queue, dryRun, imported, delayed, alreadyImported, kinds, priorities, left, rejected } = report;
   const remaining = Object.entries(LEFT_LABELS).flatMap(([name, label]) => {
     const count = left[name as keyof LeftCounts];

@@ -1,9 +1,8 @@
-import { HEADER, JOB_LIMITS } from '@trunkline/bus/engine';
+import { HEADER, JOB_LIMITS, jobHeaders, jobNameProblem } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
 import { nodeRandom } from '@trunkline/platform';
 import { UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
-import { jobHeaders, nameProblem } from '../jobs/job-headers.js';
 import { isTracked, requireTracked } from '../jobs/tracked.js';
 import { queueSettings } from '../queues/announced.js';
 import { type Destination, delayReceipt } from './destination.js';
@@ -20,7 +19,7 @@ export async function jobDestination(
 ): Promise<Destination> {
   const { queue } = route;
   const { kind, tenant, set, delay } = options;
-  const problem = nameProblem({ kind, tenant, set });
+  const problem = jobNameProblem({ kind, tenant, set });
   if (problem !== undefined) throw new UsageError(problem);
   if ((delay ?? 0) > DELAY_MS_MAX) throw new UsageError('--delay must be at most 366 days');
   if (set !== undefined) await requireTracked(session, queue);

@@ -1,8 +1,7 @@
-import { needsOnePartition } from '@trunkline/bus/engine';
+import { needsOnePartition, type JobFields } from '@trunkline/bus/engine';
 import type { ContractsOption } from '../contracts/payloads.js';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
-import type { JobFields } from '../jobs/job-headers.js';
 import { queueSettings } from '../queues/announced.js';
 import { holdsSchedules, requireStored, storedQueues } from '../queues/stored.js';
 import { requireTopic } from './require-topic.js';

@@ -7,7 +7,11 @@ import type { RedisSettings } from '../options.js';
 export const RETRY_BACKOFF = { initialMs: 20, maxMs: 1_000 } as const;
 
 /** Creates an ioredis client that is not connected yet, reconnects by itself, and never resends a command. */
-export function createClient(settings: RedisSettings, connectionName: string): Redis | Cluster {
+export function createClient(
+  settings: RedisSettings,
+  connectionName: string,
+  commandTimeoutMs?: number,
+): Redis | Cluster {
   const { Cluster, Redis } = ioredis();
   const { url, nodes, sentinel, username, password, tls, connectTimeoutMs, requestTimeoutMs } = settings;
   const shared = {
@@ -18,6 +22,7 @@ export function createClient(settings: RedisSettings, connectionName: string): R
     disconnectTimeout: 250,
     maxRetriesPerRequest: 0,
     autoResendUnfulfilledCommands: false,
+    ...(commandTimeoutMs !== undefined && { commandTimeout: commandTimeoutMs }),
     ...(username !== undefined && { username }),
     ...(password !== undefined && { password }),
     ...(tls !== undefined && { tls }),

@@ -1,5 +1,10 @@
-import { type BusEngine, type StoredQueue, TrunklineError } from '@trunkline/bus/engine';
-import { type JobFields, nameProblem } from '../jobs/job-headers.js';
+import {
+  type BusEngine,
+  type StoredQueue,
+  TrunklineError,
+  type JobFields,
+  jobNameProblem,
+} from '@trunkline/bus/engine';
 import type { ImportLog } from './import-log.js';
 import { importedRecord } from './job-record.js';
 import type { PriorityMap } from './priorities.js';
@@ -10,7 +15,7 @@ const BATCH_JOBS_MAX = 200;
 const BATCH_BYTES_MAX = 262_144;
 /** The store ignores a due time of more than 15 digits. */
 const DUE_AT_MS_LIMIT = 1e15;
-const ID_TAKEN = 'the queue has another job with this id; use --id-prefix';
+const ID_TAKEN = 'the queue has another job with this id; set an id prefix';
 
 export interface ImportPlan {
   readonly queue: string;
@@ -34,6 +39,8 @@ interface ImporterDependencies {
   readonly stored: StoredQueue;
   readonly source: BullMqSource;
   readonly log: ImportLog;
+  /** Throws if another import may have taken over. */
+  readonly checkLock: () => void;
 }
 
 /**
@@ -73,7 +80,7 @@ export class Importer {
 
   #isValid(job: SourceJob): boolean {
     const isTooLate = (job.dueAtMs ?? 0) >= DUE_AT_MS_LIMIT;
-    const problem = isTooLate ? 'its due time is out of range' : nameProblem(this.#fieldsOf(job));
+    const problem = isTooLate ? 'its due time is out of range' : jobNameProblem(this.#fieldsOf(job));
     if (problem !== undefined) this.#reject(job, problem);
     return problem === undefined;
   }
@@ -105,6 +112,7 @@ export class Importer {
       const onAdmission = (admission: string): void => void (admission === 'added' || doubtful.push(job));
       return [{ ...importedRecord(this.plan.queue, job, this.#fieldsOf(job), data[at]), onAdmission }];
     });
+    this.deps.checkLock();
     try {
       if (records.length > 0) await engine.publish(records);
     } catch (reason) {

@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto';
-import { type BusEngine, readHistory } from '@trunkline/bus/engine';
+import { type BusEngine, TrunklineError, readHistory } from '@trunkline/bus/engine';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { CliError } from '../core/errors.js';
 import type { PriorityMap } from './priorities.js';
 import type { SourceJob } from './source.js';
 
@@ -40,7 +39,9 @@ export class ImportLog {
       try {
         this.#apply(JSON.parse(fromUtf8(value!)) as Batch);
       } catch (cause) {
-        throw new CliError(`offset ${offset} of ${this.#channel} is not a record of an import`, { cause });
+        throw new TrunklineError('DECODE_FAILED', `offset ${offset} of ${this.#channel} is not a record of an import`, {
+          cause,
+        });
       }
     }
     signal.throwIfAborted();

@@ -1,5 +1,6 @@
-import { HEADER, INTERNAL_ID_PREFIX, JOB_HEADER, JOB_LIMITS } from '@trunkline/bus/engine';
+import { INTERNAL_ID_PREFIX, JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
+import { HEADER } from '../core/headers.js';
 
 const ID_LENGTH_MAX = 256;
 const NAME_BYTES_MAX = {
@@ -22,7 +23,7 @@ export interface JobFields {
 }
 
 /** Says what is wrong with a name, if anything. The store would ignore its header and run the job without it. */
-export function nameProblem(fields: JobFields): string | undefined {
+export function jobNameProblem(fields: JobFields): string | undefined {
   const { id } = fields;
   if (id === '' || (id && (id.length > ID_LENGTH_MAX || UNSTABLE_TEXT.test(id) || id.startsWith(INTERNAL_ID_PREFIX))))
     return `a job id must be valid text of 1 to ${ID_LENGTH_MAX} characters`;
@@ -34,6 +35,7 @@ export function nameProblem(fields: JobFields): string | undefined {
   return undefined;
 }
 
+/** The headers of a job that a tool sends without its contract. */
 export function jobHeaders(queue: string, fields: JobFields): Map<string, Uint8Array> {
   const headers = new Map<string, Uint8Array>();
   for (const field of ['id', 'kind', 'tenant', 'set', 'priority'] as const) {

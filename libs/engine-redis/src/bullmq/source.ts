@@ -1,7 +1,6 @@
+import { TrunklineError } from '@trunkline/bus/engine';
 import { asError } from '@trunkline/kernel';
 import type { Redis } from 'ioredis';
-import { CliError } from '../core/errors.js';
-import { isRecord } from '../core/json.js';
 import type { SourceClient } from './connection.js';
 
 /** A delayed job's score is its due time times this, plus a counter. */
@@ -63,6 +62,10 @@ export class BullMqSource {
     this.label = `${prefix}:${name}`;
   }
 
+  async exists(): Promise<boolean> {
+    return (await this.#read(() => this.client.exists(this.#key('meta'), this.#key('id')))) > 0;
+  }
+
   async snapshot(nowMs: number): Promise<SourceSnapshot> {
     const { entries, counts, isPaused } = await this.#read(() => this.#index());
     const jobs: SourceJob[] = [];
@@ -104,13 +107,12 @@ export class BullMqSource {
     const key = (suffix: string): string => this.#key(suffix);
     const replies = await this.client
       .multi()
-      .exists(key('meta'), key('id'))
+      .lrange(key('active'), 0, -1)
       .hexists(key('meta'), 'paused')
       .lrange(key('paused'), 0, -1)
       .lrange(key('wait'), 0, -1)
       .zrange(key('prioritized'), '0', '-1', 'WITHSCORES')
       .zrange(key('delayed'), '0', '-1', 'WITHSCORES')
-      .llen(key('active'))
       .zcard(key('failed'))
       .zcard(key('completed'))
       .zcard(key('waiting-children'))
@@ -121,17 +123,15 @@ export class BullMqSource {
       return value;
     });
     const [paused, wait, prioritized, delayed] = values.slice(2, 6) as [string[], string[], unknown[], unknown[]];
-    const [active, failed, completed, flowJobs, schedulers] = values.slice(6) as [
-      number,
-      number,
-      number,
-      number,
-      number,
-    ];
-    if (values[0] === 0)
-      throw new CliError(`there is no BullMQ queue ${this.label}; check --from, --from-queue and --from-prefix`);
+    const [failed, completed, flowJobs, schedulers] = values.slice(6) as [number, number, number, number];
+    // An active job without a lock has lost its worker. BullMQ would run it first, but may never be started again.
+    const started = values[0] as string[];
+    const locks = await Promise.all(started.map((id) => this.client.exists(key(`${id}:lock`))));
+    const ends = await Promise.all(started.map((id) => this.client.hexists(key(id), 'finishedOn')));
+    const stalled = started.filter((_, at) => locks[at] === 0 && ends[at] === 0);
+    const active = started.length - stalled.length;
     // Workers take jobs from the end of a list.
-    const waiting = [...wait, ...paused].reverse().filter((id) => !id.startsWith(MARKER_PREFIX));
+    const waiting = [...wait, ...paused, ...stalled].reverse().filter((id) => !id.startsWith(MARKER_PREFIX));
     const entries = [
       ...waiting.map((id) => ({ id, priority: 0 })),
       ...scored(prioritized).map(({ id, score }) => ({ id, priority: Math.floor(score / PRIORITY_SCORE_FACTOR) })),
@@ -174,8 +174,11 @@ export class BullMqSource {
     try {
       return await commands();
     } catch (cause) {
-      if (cause instanceof CliError) throw cause;
-      throw new CliError(`cannot read the BullMQ queue ${this.label}: ${asError(cause).message}`, { cause });
+      throw new TrunklineError(
+        'ENGINE_UNAVAILABLE',
+        `cannot read the BullMQ queue ${this.label}: ${asError(cause).message}`,
+        { cause },
+      );
     }
   }
 }
@@ -196,8 +199,7 @@ function count(field: string | null | undefined): number {
 
 function parseOptions(text: string | null | undefined): Readonly<Record<string, unknown>> {
   try {
-    const options: unknown = JSON.parse(text ?? '{}');
-    return isRecord(options) ? options : {};
+    return Object(JSON.parse(text ?? '{}')) as Readonly<Record<string, unknown>>;
   } catch {
     return {};
   }

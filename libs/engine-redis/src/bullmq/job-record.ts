@@ -1,9 +1,14 @@
 import type { JobRetry } from '@trunkline/bus';
-import { HEADER, JOB_HEADER, type OutgoingMessage, jobHistoryHeader } from '@trunkline/bus/engine';
+import {
+  HEADER,
+  JOB_HEADER,
+  type OutgoingMessage,
+  jobHistoryHeader,
+  type JobFields,
+  jobHeaders,
+} from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
 import { nodeRandom } from '@trunkline/platform';
-import { isRecord } from '../core/json.js';
-import { type JobFields, jobHeaders } from '../jobs/job-headers.js';
 import type { SourceJob } from './source.js';
 
 const ATTEMPTS_MAX = 100;
@@ -28,7 +33,7 @@ export function importedRecord(queue: string, job: SourceJob, fields: JobFields,
 function retryOf({ attempts, attemptsMade, backoff }: SourceJob): JobRetry | undefined {
   if (typeof attempts !== 'number' || attempts < 1) return undefined;
   const remaining = { attempts: Math.min(Math.max(Math.floor(attempts) - attemptsMade, 1), ATTEMPTS_MAX) };
-  const { type, delay } = isRecord(backoff) ? backoff : {};
+  const { type, delay } = Object(backoff) as Readonly<Record<string, unknown>>;
   if (typeof delay !== 'number' || delay < 0 || (type !== 'fixed' && type !== 'exponential')) return remaining;
   const factor = type === 'fixed' ? 1 : 2;
   const firstMs = Math.min(delay * factor ** Math.min(attemptsMade, ATTEMPTS_MAX), BACKOFF_MS_MAX);
