@@ -39,6 +39,8 @@ const CLEANUP_INTERVAL_MS = 600_000;
 const CLEANUP_BATCH_SIZE = 1_000;
 /** A queue is scanned this often within `retentionMs`, but at most once a second and at least once a day. */
 const SCANS_PER_RETENTION = 14;
+/** A message leaves an outbox with at least this share of its payload's retention. */
+const FRESH_SHARE = 0.9;
 /** The tombstone that replaces a payload that was removed before it expired. */
 const TOMBSTONE = utf8('removed');
 
@@ -136,6 +138,12 @@ export class StoredClaims implements ClaimCheck {
     const expired = keys.filter((key) => expiryOf(key) <= nowMs);
     for (const key of expired) await this.#storeCall(`payload ${key} cannot be removed`, this.#store.delete(key));
     return expired.length;
+  }
+
+  /** Called by an outbox. True once a tenth of the payload's retention has passed. */
+  needsRenewal({ key }: ClaimTicket, { queue }: PayloadOwner): boolean {
+    const expiresAtMs = Math.min(expiryOf(key), queue === undefined ? Infinity : new QueueKeys(queue).expiryOf(key));
+    return expiresAtMs - this.#clock.nowMs() < FRESH_SHARE * this.#retentionMs;
   }
 
   /** Called by the workers of a queue. Removes its expired payloads, except those that a job or dead letter refers to. */

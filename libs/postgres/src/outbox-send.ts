@@ -24,10 +24,44 @@ const MESSAGE_CODES: readonly string[] = ['MESSAGE_TOO_LARGE', 'INVALID_PAYLOAD'
 /** Kafka errors that concern one record, but fail its whole record batch. */
 const RECORD_CODES: readonly unknown[] = ['INVALID_RECORD', 'CORRUPT_MESSAGE'];
 
-/** Sends rows in order and reports the result by channel. Never rejects. */
-export async function sendRows(sender: Sender, rows: readonly OutboxRow[]): Promise<readonly SendResult[]> {
-  const errors = await send(sender, rows);
-  return await Promise.all(Array.from(byChannel(rows), ([channel, own]) => resultOf(sender, channel, own, errors)));
+/**
+ * Sends rows in order and reports the result by channel. `save` stores a row whose payload got a new ticket, so that a
+ * held row does not store its payload at every attempt. It rejects only if `save` does.
+ */
+export async function sendRows(
+  sender: Sender,
+  rows: readonly OutboxRow[],
+  save: (row: OutboxRow) => Promise<void>,
+): Promise<readonly SendResult[]> {
+  const ready: OutboxRow[] = [];
+  const blocked = new Map<string, TrunklineError>();
+  for (const row of rows) {
+    const { channel } = row.message;
+    if (blocked.has(channel)) continue;
+    const renewed = await withFreshPayload(sender, row);
+    if (renewed instanceof TrunklineError) {
+      blocked.set(channel, renewed);
+      continue;
+    }
+    if (renewed !== row) await save(renewed);
+    ready.push(renewed);
+  }
+  const errors = await send(sender, ready);
+  const sendable = byChannel(ready);
+  const results = Array.from(byChannel(rows).keys(), async (channel) => {
+    const heldBy = blocked.get(channel);
+    return { ...(heldBy && { heldBy }), ...(await resultOf(sender, channel, sendable.get(channel) ?? [], errors)) };
+  });
+  return await Promise.all(results);
+}
+
+async function withFreshPayload(sender: Sender, row: OutboxRow): Promise<OutboxRow | TrunklineError> {
+  try {
+    const message = row.copy && (await sender.payloadCopies.renew(row, row.copy));
+    return message === undefined ? row : { ...row, message };
+  } catch (reason) {
+    return TrunklineError.from(reason, 'STORE_UNAVAILABLE');
+  }
 }
 
 async function send(sender: Sender, rows: readonly OutboxRow[]): Promise<Errors> {

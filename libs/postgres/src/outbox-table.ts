@@ -1,13 +1,15 @@
 import { type PreparedMessage, TrunklineError } from '@trunkline/bus';
-import type { Dedupe } from '@trunkline/bus/engine';
+import type { Dedupe, PayloadCopy } from '@trunkline/bus/engine';
+import { decodeHeaders, encodeHeaders } from './outbox-headers.js';
 import { type Sql, rowsOf, tryLock } from './sql.js';
 
 /** An unsent message with its position in the table. */
 export interface OutboxRow extends PreparedMessage {
   readonly position: string;
+  readonly copy: PayloadCopy | undefined;
 }
 
-/** The total size of the values in one batch. The row that crosses the limit is still included. */
+/** The total size of the values and headers in one batch. The row that crosses the limit is still included. */
 const BATCH_BYTES_MAX = 16_777_216;
 
 /**
@@ -35,20 +37,26 @@ export class OutboxTable {
 )`;
   }
 
-  async add(sql: Sql, { message, dueAtMs }: PreparedMessage): Promise<void> {
+  async add(sql: Sql, { message, dueAtMs }: PreparedMessage, copy: PayloadCopy | undefined): Promise<void> {
     const { channel, key, value, headers, dedupe } = message;
-    const pairs = Array.from(headers, ([name, bytes]) => [name, Buffer.from(bytes).toString('base64')]);
     await sql.query(
       `INSERT INTO ${this.name} (channel, key, value, headers, due_at_ms, dedupe) VALUES ($1, $2, $3, $4, $5, $6)`,
       [
         channel,
         bytea(key),
         bytea(value),
-        JSON.stringify(pairs),
+        encodeHeaders(headers, copy),
         dueAtMs ?? null,
         dedupe === undefined ? null : JSON.stringify(dedupe),
       ],
     );
+  }
+
+  async updateHeaders(sql: Sql, { position, message, copy }: OutboxRow): Promise<void> {
+    await sql.query(`UPDATE ${this.name} SET headers = $1 WHERE position = $2`, [
+      encodeHeaders(message.headers, copy),
+      position,
+    ]);
   }
 
   /** Takes the relay lock until the transaction ends. Only its holder sends, which preserves the order. */
@@ -71,8 +79,9 @@ export class OutboxTable {
     const rows = await rowsOf(
       sql,
       `SELECT position::text AS position, channel, key, value, headers, due_at_ms::text AS due, dedupe FROM (
-  SELECT *, sum(coalesce(octet_length(value), 0)) OVER (ORDER BY position) - coalesce(octet_length(value), 0) AS before
-  FROM (SELECT * FROM ${this.name} WHERE refused IS NULL AND ${condition} ORDER BY position LIMIT $2) AS next
+  SELECT *, sum(bytes) OVER (ORDER BY position) - bytes AS before
+  FROM (SELECT *, coalesce(octet_length(value), 0) + octet_length(headers) AS bytes
+    FROM ${this.name} WHERE refused IS NULL AND ${condition} ORDER BY position LIMIT $2) AS next
 ) AS sized WHERE before < $3 ORDER BY sized.position`,
       [parameter, limit, BATCH_BYTES_MAX],
     );
@@ -107,13 +116,15 @@ function toOutboxRow(row: Readonly<Record<string, unknown>>): OutboxRow {
       'the outbox table has a row with unexpected column types; create the table with outbox.definition',
     );
   }
-  const pairs = JSON.parse(headers) as readonly (readonly [name: string, base64: string])[];
+  const { headers: decoded, copy } = decodeHeaders(headers);
   const message = {
     channel,
     ...(key instanceof Uint8Array && { key }),
     value: value instanceof Uint8Array ? value : null,
     ...(typeof dedupe === 'string' && { dedupe: JSON.parse(dedupe) as Dedupe }),
-    headers: new Map(pairs.map(([name, base64]) => [name, new Uint8Array(Buffer.from(base64, 'base64'))])),
+    headers: decoded,
   };
-  return typeof dueAtMs === 'string' ? { position, message, dueAtMs: Number(dueAtMs) } : { position, message };
+  return typeof dueAtMs === 'string'
+    ? { position, message, copy, dueAtMs: Number(dueAtMs) }
+    : { position, message, copy };
 }

@@ -1,5 +1,14 @@
-import { type Bus, type EnqueueOptions, type Queue, type Topic, TrunklineError } from '@trunkline/bus';
-import { type Clock, ExponentialBackoff, type Logger, silentLogger, sleep } from '@trunkline/kernel';
+import {
+  type Bus,
+  type EnqueueOptions,
+  type Queue,
+  type Topic,
+  type TrackedEnqueueOptions,
+  type TrackedQueue,
+  TrunklineError,
+} from '@trunkline/bus';
+import { HEADER } from '@trunkline/bus/engine';
+import { type Clock, ExponentialBackoff, type Logger, fromUtf8, silentLogger, sleep } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { driverError } from './database-errors.js';
 import { HeldChannels } from './held-channels.js';
@@ -23,6 +32,14 @@ export interface OutboxOptions {
   /** Default: the system clock. */
   readonly clock?: Clock;
 }
+
+/** The options of a tracked job that an outbox can carry. A row may be sent twice, so it cannot replace or follow a job. */
+export interface OutboxJobOptions extends TrackedEnqueueOptions {
+  readonly ifExists?: 'skip';
+}
+
+/** It is also `void`, so a function that is declared to return `Promise<void>` can return the result of `publish`. */
+export type OutboxJob = { readonly id: string } & void;
 
 /** The longest poll interval while a channel is held. */
 const HELD_POLL_MAX_MS = 1_000;
@@ -81,14 +98,37 @@ export class PostgresOutbox {
     return this.lastError;
   }
 
-  /** Sends the message once the transaction of `sql` commits. Accepts topics and queues, with the options of either. */
-  async publish<T, In>(
+  /**
+   * Sends the message once the transaction of `sql` commits. Accepts topics and queues, with the options of either. For a
+   * tracked queue it resolves with the job's id, which `bus.job` finds once the row has been relayed.
+   */
+  publish<T, In>(
+    sql: Sql,
+    contract: TrackedQueue<T, In, unknown, never>,
+    value: NoInfer<In>,
+    options?: OutboxJobOptions,
+  ): Promise<OutboxJob>;
+  publish<T, In>(
     sql: Sql,
     contract: Topic<T, In> | Queue<T, In>,
     value: NoInfer<In>,
+    options?: EnqueueOptions,
+  ): Promise<void>;
+  async publish(
+    sql: Sql,
+    contract: Topic<unknown> | Queue<unknown>,
+    value: unknown,
     options: EnqueueOptions = {},
-  ): Promise<void> {
-    await this.#table.add(sql, await this.#options.bus.prepared.create(contract, value, options));
+  ): Promise<{ readonly id: string } | void> {
+    const { prepared } = this.#options.bus;
+    const created = await prepared.create(contract, value, options);
+    const copy = await prepared.payloadCopies.create(contract, created);
+    if (!('tracked' in contract)) return await this.#table.add(sql, created, copy);
+    const { message } = created;
+    const id = message.headers.get(HEADER.jobId) ?? message.headers.get(HEADER.ceId)!;
+    const headers = new Map(message.headers).set(HEADER.jobId, id);
+    await this.#table.add(sql, { ...created, message: { ...message, headers } }, copy);
+    return { id: fromUtf8(id) };
   }
 
   /** Starts the relay. It sends as soon as the bus is running. */
@@ -191,7 +231,9 @@ export class PostgresOutbox {
         else batches.push([oldest]);
       }
       const startedMs = this.#clock.monotonicMs();
-      const results = await Promise.all(batches.map((rows) => sendRows(bus.prepared, rows)));
+      const results = await Promise.all(
+        batches.map((rows) => sendRows(bus.prepared, rows, (row) => this.#table.updateHeaders(sql, row))),
+      );
       await this.#settle(sql, results.flat(), this.#clock.monotonicMs() - startedMs);
       return batches.length > 0;
     });

@@ -50,6 +50,11 @@ export interface ClaimCheck {
    */
   get(ticket: ClaimTicket): Promise<Uint8Array>;
   /**
+   * Whether so much of a payload's retention has passed that an outbox must store it again before it sends the message.
+   * Without this method, the outbox does so only if the payload is lost.
+   */
+  needsRenewal?(ticket: ClaimTicket, owner: PayloadOwner): boolean;
+  /**
    * Removes payloads that the queue no longer needs. Each of its workers calls this when it has started, and again after
    * the resolved number of milliseconds.
    */

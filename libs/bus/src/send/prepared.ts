@@ -2,7 +2,7 @@ import { utf8 } from '@trunkline/kernel';
 import { type Channels, channelsOf } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import type { Queue, Topic } from '../core/contract.js';
-import type { OutgoingMessage } from '../core/engine.js';
+import type { MessageHeaders, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
 import { needsJobStore } from '../core/job-kinds.js';
 import { HEADER } from '../core/headers.js';
@@ -11,6 +11,7 @@ import { needsOnePartition } from '../core/job-partitions.js';
 import type { EnqueueOptions, PublishOptions, TrackedEnqueueOptions } from '../core/send-options.js';
 import { jobStoreFeature } from './job-options.js';
 import type { PreparedMessage } from './message-builder.js';
+import { PayloadCopies } from './payload-copies.js';
 import type { SendBatcher } from './send-batcher.js';
 import { checkPrepared } from './send-checks.js';
 import type { Delays, Sender } from './sender.js';
@@ -23,7 +24,7 @@ export interface StoredJobRouter {
   routesOf(messages: readonly OutgoingMessage[]): Promise<readonly (StoredJobRoute | undefined)[]>;
 }
 
-interface PreparedDependencies extends Pick<BusContext, 'limits'> {
+interface PreparedDependencies extends Pick<BusContext, 'limits' | 'claims' | 'engine'> {
   readonly channels: Channels;
   readonly sender: Sender;
   readonly batcher: SendBatcher;
@@ -37,8 +38,17 @@ export class PreparedMessages {
   readonly stalled = new Map<object, string>();
   /** The running relays. Each describes its unsent messages, or resolves with undefined. A test bus waits for them. */
   readonly relays = new Set<() => Promise<string | undefined>>();
+  readonly payloadCopies: PayloadCopies;
+  readonly #created = new WeakSet<MessageHeaders>();
 
-  constructor(private readonly deps: PreparedDependencies) {}
+  constructor(private readonly deps: PreparedDependencies) {
+    this.payloadCopies = new PayloadCopies(deps);
+  }
+
+  /** For a send interceptor whose `next` has resolved: whether the message with these headers was built, but not sent. */
+  wasCreated(headers: MessageHeaders): boolean {
+    return this.#created.has(headers);
+  }
 
   /**
    * Builds the message that `publish` or `enqueue` would send, applying interceptors and claims. The bus need not be
@@ -57,7 +67,10 @@ export class PreparedMessages {
       );
     }
     let built: PreparedMessage | undefined;
-    await this.deps.sender.build(contract, value, options, async (prepared) => void (built = prepared));
+    await this.deps.sender.build(contract, value, options, async (prepared) => {
+      built = prepared;
+      this.#created.add(prepared.message.headers);
+    });
     if (built !== undefined) return contract.kind === 'queue' && needsOnePartition(contract) ? pinned(built) : built;
     throw new TrunklineError(
       'MISUSE',

@@ -1,0 +1,97 @@
+import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it, jest } from '@jest/globals';
+import { type Bus, json, queue, topic } from '@trunkline/bus';
+import { type PayloadStore, claimCheck, folder } from '@trunkline/claims';
+import { embedded } from '@trunkline/engine-embedded';
+import { VirtualClock } from '@trunkline/platform';
+import { PostgresOutbox, pgTransactions } from '@trunkline/postgres';
+import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/testing';
+import pg from 'pg';
+import { startBus } from '../../../libs/console/test/console-client.js';
+
+const WAIT_MS = 30_000;
+const DAY_MS = 86_400_000;
+const LARGE = 'x'.repeat(2_000_000);
+const Measure = queue('measure', json<string>(), { tracked: true, result: json<number>() });
+const Uploaded = topic('uploaded', json<string>(), { partitions: 1 });
+
+describeUnless(whyLeftOut('postgresql'), 'the jobs and large payloads of an outbox', () => {
+  const claimClock = new VirtualClock(Date.now());
+  let server: PostgresServer;
+  let pool: pg.Pool;
+  let directory: string;
+  let store: PayloadStore;
+  let bus: Bus;
+  let outbox: PostgresOutbox;
+  const relayed = () =>
+    until(
+      'the outbox is empty',
+      async () => (await pool.query('SELECT 1 FROM trunkline_outbox')).rowCount === 0,
+      WAIT_MS,
+    );
+
+  beforeAll(async () => {
+    server = await startPostgres();
+    pool = new pg.Pool({ connectionString: server.url });
+  });
+  beforeEach(async () => {
+    directory = await mkdtemp(join(tmpdir(), 'trunkline-outbox-'));
+    store = folder(directory);
+    bus = await startBus(embedded({ memory: true }), {
+      service: 'shop',
+      claims: claimCheck({ store, clock: claimClock }),
+    });
+    outbox = new PostgresOutbox({ bus, transaction: pgTransactions(pool) });
+    await pool.query(outbox.definition);
+  });
+  afterEach(async () => {
+    await outbox.close();
+    await bus.close();
+    await rm(directory, { recursive: true });
+  });
+  afterAll(async () => {
+    await pool?.end();
+    await server?.close();
+  });
+
+  it('returns the id by which a job can be found before it starts', async () => {
+    const named = await outbox.publish(pool, Measure, 'a', { id: 'first', set: 'batch' });
+    const generated = await outbox.publish(pool, Measure, LARGE, { set: 'batch' });
+    outbox.start();
+    await relayed();
+    expect(named).toEqual({ id: 'first' });
+    expect(await bus.job(Measure, generated.id).status()).toMatchObject({ state: 'waiting', set: 'batch' });
+    expect(await readdir(directory)).toHaveLength(1);
+  });
+
+  it('restores expired payloads, and keeps the order while their store is down', async () => {
+    for (const text of ['a', LARGE, 'abc']) await outbox.publish(pool, Uploaded, text, { key: 'k' });
+    await outbox.publish(pool, Measure, LARGE, { id: 'job' });
+    claimClock.advance(15 * DAY_MS);
+    for (const key of await store.list(10)) await store.delete(key);
+    const outage = jest.spyOn(store, 'put').mockRejectedValue(new Error('disk full'));
+    const lengths: number[] = [];
+    await bus.subscribe(Uploaded, ({ length }) => void lengths.push(length)).ready();
+    outbox.start();
+    await until('the outage is reported', () => outbox.lastError?.includes('disk full') === true, WAIT_MS);
+    await until('health is down', () => bus.health().status === 'down', WAIT_MS);
+    outage.mockRestore();
+    await relayed();
+    bus.work(Measure, ({ length }) => length);
+    expect(await bus.job(Measure, 'job').result()).toBe(LARGE.length);
+    await until('all have arrived', () => lengths.length === 3, WAIT_MS);
+    expect(lengths).toEqual([1, LARGE.length, 3]);
+  });
+
+  it('renews a payload that is about to expire once, however often its send fails', async () => {
+    await outbox.publish(pool, Uploaded, LARGE);
+    claimClock.advance(13 * DAY_MS);
+    const denied = new Error('denied');
+    jest.spyOn(bus.prepared, 'send').mockRejectedValueOnce(denied).mockRejectedValueOnce(denied);
+    outbox.start();
+    await relayed();
+    expect(await readdir(directory)).toHaveLength(2);
+  });
+});
