@@ -48,7 +48,7 @@ export class LeaseTracker implements DeliveryTracker {
     const job = LeasedJob.of(delivery);
     if (job.isRevoked) return Promise.resolve(false);
     if (this.#tracked === undefined) return true;
-    if (job.outcome !== undefined) return Promise.resolve(false);
+    if (job.outcome === 'fail') return Promise.resolve(false);
     return job.id !== undefined || this.#adopt(job);
   }
 

@@ -18,6 +18,8 @@ export class ActivityTracker {
   /** Incremented on every activity. */
   events = 0;
   #sending = 0;
+  /** The handlers that wait for a permit of their `globalConcurrency`. */
+  readonly permitSeekers = new Set<string>();
   readonly #written = new Map<string, number>();
   readonly #redriven = new RedrivenEvents();
   readonly #groups = new Map<string, ConsumerTracker>();
@@ -28,6 +30,11 @@ export class ActivityTracker {
     readonly clock: Clock,
     readonly isVirtualTime: boolean,
   ) {}
+
+  /** Whether messages wait for permits that no running handler holds. They ask again only when the clock moves. */
+  get awaitsPermits(): boolean {
+    return this.permitSeekers.size > 0 && this.running().length === 0;
+  }
 
   /** Counts an engine operation as pending until it settles. */
   async track<T>(operation: Promise<T>): Promise<T> {

@@ -1,3 +1,4 @@
-export type { HandlerCall, HandlerSpy, SentMessage } from './spies.js';
+export type { HandlerCall, HandlerSpy } from './spies.js';
+export type { SentMessage } from './sent-messages.js';
 export { type TestBusOptions, type TestDeadLetter, TestBus, createTestBus } from './test-bus.js';
 export type { WaitOptions } from './wait-options.js';

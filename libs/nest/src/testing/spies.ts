@@ -4,9 +4,6 @@ import {
   type Contract,
   type Message,
   type Queue,
-  type SendInterceptor,
-  type SendKind,
-  type SendOptions,
   type StreamCall,
   type Topic,
   TrunklineError,
@@ -33,15 +30,7 @@ export interface HandlerCall<T> {
   readonly error?: unknown;
 }
 
-/** A message that a bus has sent. */
-export interface SentMessage<T> {
-  readonly kind: SendKind;
-  readonly payload: T;
-  /** The options that the sender passed, such as `key` and `delayMs`. */
-  readonly options: SendOptions;
-}
-
-/** The number of runs and sends that are kept per contract. Older ones are dropped. */
+/** The number of runs that are kept per contract. Older ones are dropped. */
 const MAX_RECORDED = 10_000;
 
 /** Records the handler runs of one contract from the moment it is created. */
@@ -95,10 +84,9 @@ export class HandlerSpy<T> {
   }
 }
 
-/** Observes handler runs and sends. Nothing is mocked: the application's own handlers run. */
+/** Observes handler runs. Nothing is mocked: the application's own handlers run. */
 export class Spies {
   readonly #spies = new Map<string, HandlerSpy<unknown>[]>();
-  readonly #sent = new Map<string, SentMessage<unknown>[]>();
 
   /** Returns a spy that records the handler runs of a contract from now on. A queue's spy includes its kinds. */
   on<T, In>(contract: Topic<T, In> | Queue<T, In>): HandlerSpy<T>;
@@ -113,31 +101,15 @@ export class Spies {
     return spy as HandlerSpy<never>;
   }
 
-  sent(contract: Contract): readonly SentMessage<unknown>[] {
-    return [...(this.#sent.get(handlerName(contract)) ?? [])];
-  }
-
-  /** Records a publish or enqueue once the engine has accepted it, and a request as soon as it starts. */
-  readonly sender: SendInterceptor = (next) => async (exchange) => {
-    const { kind, channel, payload, options } = exchange;
-    const isRequest = kind !== 'publish' && kind !== 'enqueue';
-    if (isRequest) this.#recordSend(channel, { kind, payload, options });
-    const result = await next(exchange);
-    if (!isRequest) this.#recordSend(channel, { kind, payload, options });
-    // The bus adds its headers after the interceptors have started.
-    const jobKind = kind === 'enqueue' ? kindInHeaders(exchange.headers) : '';
-    if (jobKind !== '') this.#recordSend(`${channel} ${jobKind}`, { kind, payload, options });
-    return result;
-  };
-
   handler(run: RunHandler, { metadata, label }: DiscoveredHandler): RunHandler {
     if (metadata.kind === 'onJobFailed') return run; // A queue's spy records the runs of its jobs.
     const name = metadata.kind === 'schedule' ? metadata.name : targetName(metadata.contract);
     const isByChannel = metadata.kind === 'subscribe' && hasSeveralTopics(metadata.contract);
-    const ownName = metadata.kind === 'work' ? handlerName(metadata.contract) : name;
     return async (payload, message) => {
       // The messages of a batch come from one topic.
-      const names = isByChannel ? [[message].flat()[0]!.channel] : [...new Set([name, ownName])];
+      const { channel, headers } = [message].flat()[0]!;
+      const jobKind = metadata.kind === 'work' ? kindInHeaders(headers) : '';
+      const names = [isByChannel ? channel : name, ...(jobKind === '' ? [] : [`${name} ${jobKind}`])];
       const spies = names.flatMap((each) => this.#spies.get(each) ?? []);
       if (spies.length === 0) return await run(payload, message);
       const record = (
@@ -164,12 +136,5 @@ export class Spies {
         throw error;
       }
     };
-  }
-
-  #recordSend(channel: string, message: SentMessage<unknown>): void {
-    const sent = this.#sent.get(channel) ?? [];
-    this.#sent.set(channel, sent);
-    sent.push(message);
-    if (sent.length > MAX_RECORDED) sent.shift();
   }
 }

@@ -27,7 +27,9 @@ import { sharedEngine } from '../module/shared-engine.js';
 import { TEST_HOOKS, type TestHooks } from '../module/test-hooks.js';
 import { Chaos } from './chaos.js';
 import { ActivityTracker } from './activity-tracker.js';
-import { type SentMessage, Spies } from './spies.js';
+import { AwaitedRetries } from './awaited-retries.js';
+import { type SentMessage, SentMessages } from './sent-messages.js';
+import { Spies } from './spies.js';
 import { TestTime } from './test-time.js';
 import { TrackedEngine } from './tracked-engine.js';
 import { type WaitOptions, timeoutOf } from './wait-options.js';
@@ -80,6 +82,8 @@ export class TestBus {
   readonly #activity: ActivityTracker;
   readonly #time: TestTime | undefined;
   readonly #buses: Bus[] = [];
+  readonly #retries: AwaitedRetries | undefined;
+  readonly #sent = new SentMessages((headers) => this.#buses.some((bus) => bus.prepared.wasCreated(headers)));
 
   constructor(
     engine: AnyEngine,
@@ -94,6 +98,7 @@ export class TestBus {
     this.#chaos = new Chaos(new SeededRandom(seed), clock);
     [this.spy, this.chaos] = [this.#spies, this.#chaos];
     this.#time = clock instanceof VirtualClock ? new TestTime(clock, this.#activity) : undefined;
+    this.#retries = this.#time && new AwaitedRetries(this.#time, this.#activity);
   }
 
   /** The virtual clock. Throws `MISUSE` if the test bus was created with an `engine`, which uses real time. */
@@ -130,6 +135,9 @@ export class TestBus {
     let stored: readonly string[] = [];
     while (await this.#activity.waitUntilIdle(() => this.#describePending().length === 0, isLate)) {
       const { events } = this.#activity;
+      await this.#time?.stepWhile(
+        () => !isLate() && (this.#time?.clock.untilNextMs === 0 || this.#activity.awaitsPermits),
+      );
       stored = [...(await this.#describeOutboxes(untilMs)), ...(await this.#activity.describeStoredJobs())];
       if (stored.length === 0 && this.#activity.events === events) return;
       if (isLate()) break;
@@ -157,7 +165,7 @@ export class TestBus {
     contract: UploadCall<Req, Part, Rep, ReqIn, PartIn, RepIn>,
   ): readonly SentMessage<ReqIn>[];
   sent(contract: Contract): readonly SentMessage<never>[] {
-    return this.#spies.sent(contract) as readonly SentMessage<never>[];
+    return this.#sent.of(contract) as readonly SentMessage<never>[];
   }
 
   /** The dead letters of a topic, a queue with all its kinds, or one kind, from all groups that consume it. */
@@ -206,10 +214,14 @@ export class TestBus {
   /** Creates the hooks for one application of the test. */
   #createHooks(): TestHooks {
     let open = 0;
-    const onOpenChange = (delta: 1 | -1): void => void (open += delta);
+    const createEngine = (): BusEngine =>
+      new TrackedEngine(sharedEngine(this.#source), this.#activity, this.#chaos, {
+        onOpenChange: (delta) => void (open += delta),
+        onStored: (messages) => this.#sent.stored(messages),
+        wrapQueue: (queue) => this.#retries?.observe(queue) ?? queue,
+      });
     return {
-      mapOptions: (given) =>
-        this.#options(given, new TrackedEngine(sharedEngine(this.#source), this.#activity, this.#chaos, onOpenChange)),
+      mapOptions: (given) => this.#options(given, createEngine()),
       onBusCreated: (bus) => void this.#buses.push(bus),
       wrapHandler: (run, found) => this.#spies.handler(run, found),
       onClosing: () => void this.#time?.advanceWhile(() => open > 0),
@@ -218,7 +230,7 @@ export class TestBus {
   }
 
   #options(given: TrunklineModuleOptions, engine: BusEngine): TrunklineModuleOptions {
-    const sendInterceptors = [...(given.sendInterceptors ?? []), this.#spies.sender];
+    const sendInterceptors = [...(given.sendInterceptors ?? []), this.#sent.interceptor];
     const logger = given.logger ?? this.logger;
     // Telemetry would count as activity, use up injected faults, and slow down long stretches of virtual time.
     const telemetry = { announcements: false, journal: false };

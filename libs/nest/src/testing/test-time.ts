@@ -38,6 +38,11 @@ export class TestTime {
     return this.advance(ms);
   }
 
+  /** Runs one timer after another, each with its work, for as long as `isBlocked` holds. */
+  async stepWhile(isBlocked: () => boolean | Promise<boolean>): Promise<void> {
+    while ((await isBlocked()) && this.clock.untilNextMs !== undefined) await this.advance(this.clock.untilNextMs);
+  }
+
   /** Advances the clock while an application closes, because its shutdown deadlines would otherwise never expire. */
   async advanceWhile(isClosing: () => boolean): Promise<void> {
     while (isClosing()) {

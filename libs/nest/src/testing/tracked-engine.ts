@@ -6,7 +6,9 @@ import {
   type DeliveryTransaction,
   type EngineCapabilities,
   type EngineStartOptions,
+  type GlobalPermits,
   type JobStore,
+  type StoredQueue,
   PublishFailed,
   RedeliverAfter,
   type Subscription,
@@ -19,6 +21,14 @@ import type { Chaos } from './chaos.js';
 import type { ActivityTracker } from './activity-tracker.js';
 import type { StoredWork } from './stored-work.js';
 
+/** What the test bus needs to know besides activity. */
+interface EngineHooks {
+  /** Called with 1 when the bus starts and with -1 when it closes. */
+  readonly onOpenChange: (delta: 1 | -1) => void;
+  readonly onStored: (messages: readonly OutgoingMessage[]) => void;
+  readonly wrapQueue: (queue: StoredQueue) => StoredQueue;
+}
+
 /** The assumed redelivery delay if a rejection specifies none. Any positive value works. */
 const DEFAULT_RETRY_DELAY_MS = 100;
 
@@ -30,12 +40,11 @@ export class TrackedEngine implements BusEngine {
   readonly name: string;
   readonly native?: () => object;
 
-  /** `onOpenChange` is called with 1 when the bus starts and with -1 when it closes. */
   constructor(
     readonly inner: BusEngine,
     readonly activity: ActivityTracker,
     readonly chaos: Chaos,
-    readonly onOpenChange: (delta: 1 | -1) => void,
+    readonly hooks: EngineHooks,
   ) {
     this.name = inner.name;
     if (inner.native !== undefined) this.native = inner.native.bind(inner);
@@ -43,16 +52,17 @@ export class TrackedEngine implements BusEngine {
 
   get capabilities(): EngineCapabilities {
     const { capabilities } = this.inner;
-    const { jobs, calls } = capabilities;
+    const { jobs, calls, permits } = capabilities;
     return {
       ...capabilities,
       ...(jobs !== undefined && { jobs: this.#trackedStore(jobs) }),
+      ...(permits !== undefined && { permits: this.#trackedPermits(permits) }),
       ...(calls !== undefined && { calls: this.#trackedRouting(calls) }),
     };
   }
 
   async start(options: EngineStartOptions = {}): Promise<void> {
-    this.onOpenChange(1);
+    this.hooks.onOpenChange(1);
     await this.inner.start(options);
   }
 
@@ -60,7 +70,7 @@ export class TrackedEngine implements BusEngine {
     try {
       await this.inner.close();
     } finally {
-      this.onOpenChange(-1);
+      this.hooks.onOpenChange(-1);
     }
   }
 
@@ -106,11 +116,24 @@ export class TrackedEngine implements BusEngine {
     };
   }
 
+  #trackedPermits(permits: GlobalPermits): GlobalPermits {
+    const { permitSeekers } = this.activity;
+    return {
+      update: async (update) => {
+        const granted = await permits.update(update);
+        if (granted < update.wanted) permitSeekers.add(update.holderId);
+        else permitSeekers.delete(update.holderId);
+        return granted;
+      },
+    };
+  }
+
   #trackedStore(store: JobStore): JobStore {
     const { activity } = this;
+    const wrap = (queue: StoredQueue | undefined): StoredQueue | undefined => queue && this.hooks.wrapQueue(queue);
     return {
-      open: (spec) => activity.track(store.open(spec)),
-      find: (channel) => activity.track(store.find(channel)),
+      open: (spec) => activity.track(store.open(spec)).then(wrap),
+      find: (channel) => activity.track(store.find(channel)).then(wrap),
       disown: (channel) => activity.track(store.disown(channel)),
       ...(store.moves !== undefined && { moves: store.moves }),
       intercept: (worker) =>
@@ -140,12 +163,14 @@ export class TrackedEngine implements BusEngine {
     this.activity.recordWrites(messages);
     try {
       await this.inner.publish(messages);
+      this.hooks.onStored(messages);
     } catch (reason) {
       const isLost = (index: number): boolean => !(reason instanceof PublishFailed) || reason.failed.has(index);
       this.activity.recordWrites(
         messages.filter((_, index) => isLost(index)),
         -1,
       );
+      this.hooks.onStored(messages.filter((_, index) => !isLost(index)));
       throw reason;
     }
   }
