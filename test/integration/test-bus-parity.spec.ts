@@ -82,7 +82,7 @@ describe.each(['the test bus', 'a broker'])('on %s', (where) => {
     await other.work(Runs, (number) => runs.push(number)).ready();
     if (isVirtual) await test.time.advance(3_000);
     await until('it has run', () => runs.length > 0, 20_000);
-    await bus.schedules(Runs).remove('poll');
+    await bus.schedules(Runs).delete('poll');
     await idle();
     expect(sent(Runs)).toEqual(runs);
   });

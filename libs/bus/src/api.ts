@@ -154,7 +154,8 @@ export {
   errorType,
 } from './core/metrics.js';
 export type { JobFailure, JobFailureHandler, JobFailureOptions } from './queues/job-failure.js';
-export type { BusObserver, HandledBy } from './core/observer.js';
+export { allKinds } from './core/job-kinds.js';
+export type { BusObserver, HandledBy, ObservedRun } from './core/observer.js';
 export {
   type Backoff,
   type BackoffFunction,

@@ -160,5 +160,17 @@ export type {
   JobStats,
   MultiStateQuery,
 } from '@trunkline/jobs';
-export { checkKindName, isJobKind, kindInHeaders, kindNameOf, kindsOf, withoutKind } from './core/job-kinds.js';
+export { type JobFields, jobHeaders, jobNameProblem } from './engine-kit/job-headers.js';
+export { checkContract, checkOptionNames } from './core/input-types.js';
+export type { PayloadCopy } from './send/payload-copies.js';
+export { combineObservers } from './core/combined-observers.js';
+export {
+  checkKindName,
+  handledContracts,
+  isJobKind,
+  kindInHeaders,
+  kindNameOf,
+  kindsOf,
+  withoutKind,
+} from './core/job-kinds.js';
 export { subscriberGroup } from './admin/subscriber-group.js';

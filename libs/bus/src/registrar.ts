@@ -25,6 +25,7 @@ import { Workers } from './queues/workers.js';
 import { createStreamConsumer, createUploadConsumer } from './streams/stream-responder.js';
 import { Subscriptions, type TopicSource } from './topics/subscriptions.js';
 import { type TableOptions, Table } from './topics/table.js';
+import { checkContract } from './core/input-types.js';
 
 /** Creates the consumer of each kind of handler, registers it, and reports its unknown options. */
 export class Registrar {
@@ -47,6 +48,7 @@ export class Registrar {
   }
 
   subscribe(source: TopicSource, handler: Handler, options: SubscribeOptions & Partial<Batched>): RegisteredHandler {
+    for (const topic of [source].flat()) checkContract(topic, 'subscribe: the topic');
     const registered = this.subscriptions.subscribe(source, handler, options);
     this.#unknownOptions.check('subscribe', registered.name.replace(/^subscribe /, ''), options);
     return registered;
@@ -106,8 +108,8 @@ export class Registrar {
   }
 
   #responder(call: Contract, options: RespondOptions, create: () => HandlerConsumer): RegisteredHandler {
-    this.#unknownOptions.check('respond', call.name, options);
     this.components.channels.claim(call);
+    this.#unknownOptions.check('respond', call.name, options);
     return this.registry.register(`respond ${call.name}`, 'a service can have only one responder per call', () =>
       this.components.codecs.handles(create(), call),
     );

@@ -22,6 +22,7 @@ import type { HandlerConsumer } from './handler-consumer.js';
 import { type Handle, type Handler, interruptible } from './intercepted-handler.js';
 import { interruptionOf } from './interruption.js';
 import { priorityOf } from './job-priority.js';
+import { runObserved } from './observed-run.js';
 import type { RateLimiter } from './rate-limiter.js';
 import { RetryRules } from './retry-rules.js';
 
@@ -157,10 +158,10 @@ export class DeliveryPipeline {
     if (crashes > 0 || delivery.repeatReason !== undefined) this.#reportRepeat(message, consumer);
     const startedMs = this.#deps.clock.monotonicMs();
     try {
-      if (tracker === undefined) {
+      if (tracker === undefined && this.#deps.observer?.started === undefined) {
         const running = this.#handle(payload, message);
         if (isPromise(running)) await running;
-      } else if (!(await tracker.run(message, () => this.#handle(payload, message)))) {
+      } else if (!(await this.#run(payload, message, tracker))) {
         return this.#drop(delivery, consumer, 'cancelled', startedMs);
       }
       if (consumer.ignored?.delete(delivery) === true) return consumer.blockers.clear(positionOf(delivery));
@@ -175,6 +176,14 @@ export class DeliveryPipeline {
     consumer.counters.handled += 1;
     consumer.journal?.record(consumer, delivery, 'succeeded', startedMs);
     if (delivery.attempt > 1) consumer.blockers.clear(positionOf(delivery));
+  }
+
+  /** For a run that is tracked or observed. Resolves with false if the job was cancelled. */
+  #run(payload: unknown, message: DeliveredMessage, tracker: DeliveryTracker | undefined): Promise<boolean> {
+    const { observer } = this.#deps;
+    const handle = (): unknown => this.#handle(payload, message);
+    if (observer?.started === undefined) return tracker!.run(message, handle);
+    return runObserved(observer, { by: this.#options.by, tracker }, { payload, message }, handle);
   }
 
   #reportRepeat(message: DeliveredMessage, consumer: HandlerConsumer): void {

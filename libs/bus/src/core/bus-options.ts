@@ -19,7 +19,8 @@ export interface BusOptions {
   readonly interceptors?: readonly Interceptor[];
   /** Wrap every send, the first one outermost. */
   readonly sendInterceptors?: readonly SendInterceptor[];
-  readonly observer?: BusObserver;
+  /** Observes runs, batches, retries, dead letters and late replies in this process. */
+  readonly observer?: Partial<BusObserver>;
   /** The default retry policy of topic subscribers. Queues and schedules have their own. Default: 5 attempts. */
   readonly retry?: Partial<RetryPolicy>;
   readonly limits?: LimitOptions;

@@ -2,6 +2,7 @@ import { type Contract, isCall } from './contract.js';
 import type { BusEngine, ChannelSpec } from './engine.js';
 import { TrunklineError } from './error.js';
 import { withoutKind } from './job-kinds.js';
+import { checkContract } from './input-types.js';
 
 /** Tracks which channels exist, and which contract each name stands for in this process. */
 export class Channels {
@@ -13,6 +14,7 @@ export class Channels {
 
   /** Registers a contract's name. Throws `MISUSE` if an incompatible contract already uses it. */
   claim(given: Contract): void {
+    checkContract(given);
     const known = this.#contracts.get(given.name);
     if (known === given) return;
     const contract = withoutKind(given);

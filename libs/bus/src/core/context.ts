@@ -1,6 +1,7 @@
 import { type Clock, type Logger, type Random, silentLogger } from '@trunkline/kernel';
 import type { BusOptions } from './bus-options.js';
 import type { ClaimCheck } from './claims.js';
+import { combineObservers } from './combined-observers.js';
 import { channelName } from './contract.js';
 import { adaptEngine } from './deprecated-port/adapter.js';
 import type { BusEngine } from './engine.js';
@@ -50,7 +51,7 @@ export function createContext(options: BusOptions): BusContext {
     claims: options.claims,
     interceptors: options.interceptors ?? [],
     sendInterceptors: options.sendInterceptors ?? [],
-    observer: options.observer,
+    observer: options.observer && combineObservers([options.observer], options.logger ?? silentLogger),
     retry: retryPolicy(options.retry, DEFAULT_RETRY, 'bus options'),
     shared: sharedChannels(options.sharedTopicPrefix),
     instance,

@@ -23,3 +23,19 @@ export function checkOptionNames(subject: string, options: object, known: readon
   const names = known.length === 1 ? known[0] : `${known.slice(0, -1).join(', ')} or ${known.at(-1)}`;
   throw new TrunklineError('MISUSE', `${subject} has no option ${JSON.stringify(unknown)}; use ${names}`);
 }
+
+/** Throws `MISUSE` for anything but an object. A contract is undefined while its file is still being imported. */
+export function checkContract(contract: unknown, subject = 'the contract'): void {
+  if (typeof contract === 'object' && contract !== null) return;
+  if (contract !== undefined) throw wrongType(subject, 'defined with topic(), queue() or call()', contract);
+  const advice = 'the usual cause is a circular import, so move the contract to a file that imports no handlers';
+  throw new TrunklineError('MISUSE', `${subject} is undefined; ${advice}`);
+}
+
+/** Throws `MISUSE` for a value that cannot be an engine, such as the function that creates one. */
+export function checkEngine(engine: unknown): void {
+  if (typeof engine === 'function')
+    throw new TrunklineError('MISUSE', `engine is a function; call it: ${engine.name}({ … })`);
+  if (typeName(engine) === 'Promise' || typeof engine !== 'object' || engine === null)
+    throw wrongType('engine', 'the result of kafka(), redis(), embedded() or memory()', engine);
+}

@@ -2,7 +2,7 @@ import { type Codec, bindCodec } from './codec.js';
 import type { Contract, Queue, TrackedQueue } from './contract-types.js';
 import type { MessageHeaders } from './port/messages.js';
 import { TrunklineError } from './error.js';
-import { checkOptionNames, typeName, wrongType } from './input-types.js';
+import { checkContract, checkOptionNames, typeName, wrongType } from './input-types.js';
 import { checkJobName, nameInHeaders } from './job-names.js';
 import { type RetryPolicy, retryPolicy } from './retry.js';
 import { type RunTimes, checkedRunTimes } from './run-times.js';
@@ -73,6 +73,7 @@ export interface TrackedQueueWithKinds<
 
 /** Registered globally, because the CLI reads contracts that another copy of the library has created. */
 const KINDS = Symbol.for('trunkline.jobKinds');
+const ALL_KINDS_OF = Symbol.for('trunkline.allKindsOf');
 const NO_KINDS: ReadonlyMap<string, JobKind<unknown, never>> = new Map();
 
 /** Adds `jobKind` to a queue, and freezes it. The additions are not enumerable, so the contract stays plain data. */
@@ -117,6 +118,37 @@ function defineKind(
   });
 }
 
+/**
+ * Lets one handler take the jobs of a queue and of all its kinds, except those that have a handler of their own.
+ * `message.kind` names the kind, whose codecs, retries and timeout apply. The kinds must be defined before the handler
+ * is registered. `T` is the union of their payloads, which the compiler cannot check.
+ *
+ * @example
+ * \@Work(allKinds(Media))
+ * process(payload: unknown, { kind }: Message) {}
+ */
+export function allKinds<T = unknown>(
+  queue: TrackedQueue<unknown, never, unknown, never>,
+): TrackedQueue<T, never, unknown, unknown, unknown, unknown>;
+export function allKinds<T = unknown>(queue: AnyQueue): Queue<T, never>;
+export function allKinds(queue: AnyQueue): AnyQueue {
+  checkContract(queue, 'allKinds: the queue');
+  if (!Object.hasOwn(queue, KINDS))
+    throw new TrunklineError('MISUSE', `allKinds takes the result of queue(), got ${labelOf(queue)}`);
+  return Object.freeze({ ...queue, [ALL_KINDS_OF]: queue });
+}
+
+/** The queue that was passed to `allKinds`. Undefined for any other contract. */
+export function queueOfAllKinds(contract: Contract): AnyQueue | undefined {
+  return (contract as { readonly [ALL_KINDS_OF]?: AnyQueue })[ALL_KINDS_OF];
+}
+
+/** The contracts that a handler of this one may receive. */
+export function handledContracts<C extends Contract>(contract: C): readonly (C | AnyQueue)[] {
+  const queue = queueOfAllKinds(contract);
+  return queue === undefined ? [contract] : [...kindsOf(queue).values(), queue];
+}
+
 /** Throws `MISUSE` for an invalid name. */
 export function checkKindName(queue: string, name: unknown): void {
   checkJobName(queue, 'kind', name);
@@ -134,7 +166,7 @@ export function kindNameOf(contract: Contract): string {
 
 /** The queue of a kind, or else the contract itself. */
 export function withoutKind<C extends Contract>(contract: C): C | AnyQueue {
-  return isJobKind(contract) ? contract.queue : contract;
+  return isJobKind(contract) ? contract.queue : (queueOfAllKinds(contract) ?? contract);
 }
 
 /** The kinds that have been defined for a queue, by name. */

@@ -31,6 +31,8 @@ export interface Message {
    * database, and reject writes with a lower one. Undefined where the engine cannot issue one.
    */
   readonly fencingToken?: number | undefined;
+  /** The name of a job's kind, if it has one. */
+  readonly kind?: string | undefined;
   /** The `tenant` of a job, if it has one. */
   readonly tenant?: string | undefined;
   /** The `set` of a job, if it has one. */
@@ -163,6 +165,10 @@ export class DeliveredMessage implements Message, Placed {
 
   get fencingToken(): number | undefined {
     return this.delivery.fencingToken;
+  }
+
+  get kind(): string | undefined {
+    return nameInHeaders(this.delivery.headers, 'kind');
   }
 
   get tenant(): string | undefined {

@@ -14,11 +14,25 @@ export interface HandledBy {
   readonly group?: string | undefined;
 }
 
+/** One attempt of a worker, subscriber or schedule at a message. */
+export interface ObservedRun {
+  readonly payload: unknown;
+  readonly message: Message;
+  /** Undefined unless it is a job of a tracked queue. */
+  readonly jobId: string | undefined;
+}
+
 /**
- * Observes what interceptors cannot see: batches, retries, dead letters and late replies. The Nest integration uses one
- * for tracing. Its methods must return quickly and must not throw.
+ * Observes the runs, batches, retries, dead letters and late replies of this process. Except for `batch`, the bus does
+ * not wait for its methods, and only logs their errors.
  */
 export interface BusObserver {
+  /** The handler is about to run. Either `completed` or `failed` follows, with the same `run` object. */
+  started?(by: HandledBy, run: ObservedRun): void;
+  /** The handler has succeeded. The engine stores that afterwards. `result` is set if the queue has a `result` codec. */
+  completed?(by: HandledBy, run: ObservedRun, result: unknown): void;
+  /** The attempt has thrown, timed out or been cancelled, whether or not another one follows. */
+  failed?(by: HandledBy, run: ObservedRun, reason: unknown): void;
   /** A batch handler is about to run. The observer must call `run` once and settle as it does. */
   batch(by: HandledBy, messages: readonly Message[], run: () => Promise<void>): Promise<void>;
   /** The message will be redelivered after `delayMs`. */

@@ -20,6 +20,7 @@ import type { FailureCheck, FailureRecords } from './failure-records.js';
 import { jobError } from './job-errors.js';
 import { FailedJob, type JobFailureOptions } from './job-failure.js';
 import type { AnyQueue } from './queue-store.js';
+import { booleanOption } from '../core/context.js';
 
 const BACKOFF = exponential(200, 30_000);
 /** After this many attempts a hook is unhealthy, or gives up on a job whose payload cannot be decoded. */
@@ -39,13 +40,14 @@ export class FailureHook {
   readonly consumer: HandlerConsumer;
   readonly #handle: Handle;
   readonly #expiryChannel: string;
+  readonly #skipsUndecodable: boolean;
   readonly #check: FailureCheck;
 
   constructor(
     private readonly deps: HookDependencies,
     private readonly queue: AnyQueue,
     handler: Handler,
-    { concurrency = deps.limits.concurrency, from = 'earliest' }: JobFailureOptions,
+    { concurrency = deps.limits.concurrency, from = 'earliest', skipUndecodable }: JobFailureOptions,
   ) {
     const name = hookName(queue);
     checkOrderAndFrom(name, 'none', from);
@@ -54,6 +56,7 @@ export class FailureHook {
     const { channel } = letters;
     const group = groupName(queue, `failures.${deps.service}${kindSuffix(queue)}`);
     this.#check = deps.failures.checkFor(queue.name, isTracked(queue));
+    this.#skipsUndecodable = booleanOption(`${name}: skipUndecodable`, skipUndecodable);
     this.#expiryChannel = notices.channel;
     this.#handle = interruptible({ kind: 'subscribe', channel, group }, deps.interceptors, handler);
     this.consumer = new HandlerConsumer(
@@ -85,7 +88,8 @@ export class FailureHook {
       const verdict = await this.#check.check(delivery);
       if (verdict === 'obsolete') return consumer.blockers.clear(positionOf(delivery));
       if (verdict === 'pending') throw new RetryLater(UNSETTLED_DELAY_MS, 'the job is not recorded as failed yet');
-      await this.#handle(await this.#decode(failure), failure);
+      const payload = await this.#decode(failure);
+      if (failure.payloadError === undefined || !this.#skipsUndecodable) await this.#handle(payload, failure);
       consumer.outcomes.add(startedMs);
       consumer.counters.handled += 1;
     } catch (thrown) {
@@ -116,6 +120,12 @@ export class FailureHook {
     if (failure.aborted !== undefined) throw failure.aborted;
     const position = positionOf(failure.delivery);
     const isPersistent = failure.attempt >= TOLERATED_ATTEMPTS && !(reason instanceof RetryLater);
+    if (failure.payloadError !== undefined && failure.attempt === 1 && !(reason instanceof Reject)) {
+      const advice = 'check failure.payloadError, or set skipUndecodable';
+      deps.logger.warn(`${consumer.name}: the hook got undefined, because the payload cannot be decoded; ${advice}`, {
+        place: position,
+      });
+    }
     if (reason instanceof Reject || (isPersistent && failure.payloadError !== undefined))
       return deps.logger.error(`${consumer.name}: skipped a failed job: ${errorSummary(reason)}`, { place: position });
     if (isPersistent)

@@ -13,6 +13,7 @@ import { TrackedJob } from './job-handle.js';
 import type { AnyTrackedQueue, JobCleanOptions, JobHandle, QueueJobs } from './job-types.js';
 import type { AnyQueue, JobsOperations, QueueStore } from './queue-store.js';
 import type { StoreSelector } from './store-selector.js';
+import { checkContract } from '../core/input-types.js';
 
 /** The parts of `bus.job` and `bus.jobs` that only the job store has. */
 export interface StoredJobAccess {
@@ -41,6 +42,7 @@ export class JobAccess {
   }
 
   job(queue: Contract, id: string): JobHandle<unknown> {
+    checkContract(queue);
     if (!isTracked(queue)) throw notTracked(queue.name, 'bus.job');
     checkJobId(queue.name, id);
     return new TrackedJob(
@@ -56,6 +58,7 @@ export class JobAccess {
   }
 
   jobs(queue: Contract): QueueJobs {
+    checkContract(queue);
     if (!isTracked(queue)) throw notTracked(queue.name, 'bus.jobs');
     if (isJobKind(queue)) {
       const advice = 'pass the queue, and select the kind with list({ kind })';

@@ -1,6 +1,5 @@
 import type { Delivery } from '../core/engine.js';
 import { HEADER, headerNumber } from '../core/headers.js';
-import { kindInHeaders } from '../core/job-kinds.js';
 import { DeliveredMessage, type Message, headerText } from '../core/message.js';
 import { EXPIRED } from './job-errors.js';
 import type { JobError } from './job-types.js';
@@ -28,13 +27,17 @@ export interface JobFailureOptions {
   readonly concurrency?: number;
   /** Where the hook starts when it is first deployed. `earliest` includes the stored failures. Default: `earliest`. */
   readonly from?: 'earliest' | 'latest';
+  /**
+   * Skips the jobs whose payload cannot be decoded, so that the hook's first argument always has its declared type.
+   * Otherwise that argument is undefined for such a job. Default: false.
+   */
+  readonly skipUndecodable?: boolean;
 }
 
 const FAILURE_HEADER = /^tl-(error|origin)-/;
 
 /** A dead letter or an expiry notice as a hook sees it. */
 export class FailedJob extends DeliveredMessage implements JobFailure {
-  readonly kind: string | undefined;
   readonly error: JobFailure['error'];
   readonly attempts: number;
   readonly failedAtMs: number;
@@ -52,7 +55,6 @@ export class FailedJob extends DeliveredMessage implements JobFailure {
     const text = (name: string): string => headerText(headers, name) ?? '';
     const stack = headerText(headers, HEADER.errorStack);
     const error = { code: text(HEADER.errorCode), name: text(HEADER.errorClass), text: text(HEADER.errorText) };
-    this.kind = kindInHeaders(headers) || undefined;
     this.error = isExpired ? { ...EXPIRED } : { ...error, ...(stack !== undefined && { stack }) };
     this.attempts = headerNumber(headers, HEADER.errorAttempts) ?? 0;
     this.failedAtMs = headerNumber(headers, HEADER.errorLast) ?? delivery.timestampMs;
@@ -67,8 +69,8 @@ export class FailedJob extends DeliveredMessage implements JobFailure {
   }
 
   override withSignal(signal: AbortSignal): DeliveredMessage {
-    const { kind, error, attempts, failedAtMs, payloadError, jobId } = this;
+    const { error, attempts, failedAtMs, payloadError, jobId } = this;
     const copy = Object.defineProperty(super.withSignal(signal), 'jobId', { value: jobId });
-    return Object.assign(copy, { kind, error, attempts, failedAtMs, payloadError });
+    return Object.assign(copy, { error, attempts, failedAtMs, payloadError });
   }
 }

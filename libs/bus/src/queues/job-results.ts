@@ -1,9 +1,13 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
+import type { Logger } from '@trunkline/kernel';
 import { BatchFailed } from '../consume/batches.js';
 import type { Handler } from '../consume/intercepted-handler.js';
 import { isPromise } from '../core/codec.js';
 import { Reject, TrunklineError } from '../core/error.js';
 import type { DeliveredMessage } from '../core/message.js';
+
+/** Looking for a dropped result costs a promise, so only the first runs of a handler are checked. */
+const CHECKED_RUNS = 1_000;
 
 /** A job's progress as JSON. Throws `MISUSE` for a value that is not JSON or is too long. */
 export function progressText(queue: string, value: unknown): string {
@@ -41,6 +45,29 @@ export function capturingResults(queue: string, handler: Handler): Handler {
       throw new Reject(`work ${queue}: a batch handler must return an array with one result for each job`);
     }
     for (const [at, message] of messages.entries()) setResult(message, results[at]);
+  };
+}
+
+/** Warns once if the handler of a tracked queue without a `result` codec returns a value. */
+export function reportingDroppedResult(queue: string, handler: Handler, logger: Logger): Handler {
+  let runs = 0;
+  let isReported = false;
+  const check = (result: unknown): void => {
+    if (result === undefined || isReported) return;
+    isReported = true;
+    const problem = 'the handler or its Nest interceptor returned a value, but the contract has no result codec';
+    logger.warn(`work ${queue}: ${problem}; add result: json() if job.result() should return it`);
+  };
+  return (payload: never, message: never) => {
+    const returned = handler(payload, message);
+    if (++runs > CHECKED_RUNS) return returned;
+    if (isPromise(returned))
+      return returned.then((result) => {
+        check(result);
+        return result;
+      });
+    check(returned);
+    return returned;
   };
 }
 

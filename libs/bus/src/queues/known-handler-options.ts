@@ -34,14 +34,13 @@ const SCHEDULE: Names<ScheduleOptions> = {
   leaseMs: true,
   drainMs: true,
 };
-const FAILURE_HOOK: Names<JobFailureOptions> = { concurrency: true, from: true };
+const FAILURE_HOOK: Names<JobFailureOptions> = { concurrency: true, from: true, skipUndecodable: true };
 
 const RETRY_ADVICE = [
   ['attempts', 'retry.attempts'],
   ['backoff', 'retry.backoff'],
 ] as const;
 const LEASES = 'leaseMs for a process that blocks, or timeoutMs to limit a run; leases are renewed automatically';
-const RETENTION = "keepFinishedMs or keepFinishedCount in the queue's tracking options";
 
 /** What to use for the worker options of BullMQ and Bull. */
 const WORK_ADVICE = new Map<string, string>([
@@ -52,8 +51,8 @@ const WORK_ADVICE = new Map<string, string>([
   ['stalledInterval', LEASES],
   ['settings', 'retry.backoff for a backoff strategy'],
   ['autorun', "the handler's pause() and resume()"],
-  ['removeOnComplete', RETENTION],
-  ['removeOnFail', RETENTION],
+  ['removeOnComplete', "keepFinishedCount in the queue's options, and keepFailedCount to keep the failed jobs"],
+  ['removeOnFail', "keepFailedCount or keepFailedMs in the queue's options"],
 ]);
 
 /** What to use for the consumer options of KafkaJS. */

@@ -1,3 +1,4 @@
+import type { Logger } from '@trunkline/kernel';
 import type { DeliverySource, SourceChoice } from '../consume/delivery-source.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { Handler } from '../consume/intercepted-handler.js';
@@ -13,7 +14,7 @@ import type { Batched, WorkOptions } from '../core/handler-options.js';
 import { labelOf, needsJobStore, withoutKind } from '../core/job-kinds.js';
 import { handlerRetryPolicy } from '../core/retry.js';
 import { TENANT_LIMIT_NAMES } from '../core/tenant-limits.js';
-import { capturingResult, capturingResults } from './job-results.js';
+import { capturingResult, capturingResults, reportingDroppedResult } from './job-results.js';
 import type { KindRouter } from './kind-router.js';
 import type { AnyQueue, QueueStore } from './queue-store.js';
 import type { StoreSelector } from './store-selector.js';
@@ -49,8 +50,13 @@ export function createWorker(
     return store;
   };
   const source = sourceChoice(storeOf, (store) => store.sourceOf(withoutKind(queue), kinds, features), kinds);
-  const consumer = createJobConsumer(deps, queue, withResults(queue, handler, options), options, source, (first, add) =>
-    kinds.connect(queue, first, add),
+  const consumer = createJobConsumer(
+    deps,
+    queue,
+    withResults(queue, handler, options, deps.logger),
+    options,
+    source,
+    (first, add) => kinds.connect(queue, first, add),
   );
   deps.cleanUpPayloads?.(withoutKind(queue), consumer);
   if (prefersLog) stores.expectLog(queue.name, ownership !== undefined);
@@ -122,8 +128,9 @@ export function sourceChoice(
 }
 
 /** Stores what the handler returns, if its contract has a `result`. */
-export function withResults(queue: AnyQueue, handler: Handler, { batch }: WorkerOptions): Handler {
-  if (!isTracked(queue) || queue.result === undefined) return handler;
+export function withResults(queue: AnyQueue, handler: Handler, { batch }: WorkerOptions, logger: Logger): Handler {
+  if (!isTracked(queue)) return handler;
+  if (queue.result === undefined) return reportingDroppedResult(labelOf(queue), handler, logger);
   return batch === undefined ? capturingResult(handler) : capturingResults(queue.name, handler);
 }
 

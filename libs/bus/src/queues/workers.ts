@@ -6,7 +6,7 @@ import { type Contract, isTracked } from '../core/contract.js';
 import { TrunklineError } from '../core/error.js';
 import type { RegisteredHandler } from '../core/handler-options.js';
 import { checkOptionNames, typeName, wrongType } from '../core/input-types.js';
-import { isJobKind, kindNameOf, labelOf } from '../core/job-kinds.js';
+import { handledContracts, isJobKind, kindNameOf, labelOf, queueOfAllKinds } from '../core/job-kinds.js';
 import type { Message } from '../core/message.js';
 import { waitAtMost } from '../core/waiting.js';
 import type { CodecPreparer } from '../send/codec-preparer.js';
@@ -33,6 +33,8 @@ type Register = (name: string, advice: string, create: () => HandlerConsumer) =>
 interface Worker {
   readonly consumer: HandlerConsumer;
   readonly kinds: KindRouter;
+  /** The kinds that a handler of `allKinds` has. A handler of one kind takes its kind over. */
+  readonly covered: Set<string>;
   /** Those of its first handler. */
   readonly options: WorkerOptions;
 }
@@ -49,6 +51,7 @@ export class Workers {
   /** Registers the handler of a queue, or of one of its kinds. */
   add(contract: AnyQueue, handler: Handler, given: WorkerOptions): RegisteredHandler {
     this.deps.channels.claim(contract);
+    if (queueOfAllKinds(contract) !== undefined) return this.#addAll(contract, handler, given);
     const concurrency = given.concurrency ?? contract.concurrency;
     const options = concurrency === undefined ? given : { ...given, concurrency };
     if (isJobKind(contract)) checkKindOptions(contract, options);
@@ -65,10 +68,25 @@ export class Workers {
     const { name, kind } = contract as Contract;
     if (kind !== 'queue') throw new TrunklineError('MISUSE', `${name}: onJobFailed needs a queue, got a ${kind}`);
     if (typeof handler !== 'function') throw wrongType(`${hookName(contract)}: the handler`, 'a function', handler);
-    checkOptionNames(hookName(contract), options, ['concurrency', 'from']);
+    checkOptionNames(hookName(contract), options, ['concurrency', 'from', 'skipUndecodable']);
     this.deps.channels.claim(contract);
     const create = (): HandlerConsumer => new FailureHook(this.deps, contract, handler, options).consumer;
     return this.register(hookName(contract), 'call both functions from one hook', create);
+  }
+
+  #addAll(all: AnyQueue, handler: Handler, options: WorkerOptions): RegisteredHandler {
+    const taken = this.#workers.get(all.name)?.kinds.names ?? [];
+    const contracts = handledContracts(all).filter((each) => !taken.includes(kindNameOf(each)));
+    if (contracts.length === 0)
+      throw new TrunklineError('MISUSE', `work ${all.name}: registered twice, because each kind already has a handler`);
+    const handles = new Map(contracts.map((each) => [kindNameOf(each), this.add(each, handler, options)]));
+    const worker = this.#workers.get(all.name)!;
+    for (const kind of handles.keys()) worker.covered.add(kind);
+    const close = async (deadlineMs: number): Promise<void> => {
+      const own = [...handles].filter(([kind]) => worker.covered.delete(kind));
+      await Promise.all(own.map(([, handle]) => handle.close(deadlineMs)));
+    };
+    return handleOf(worker.consumer, () => handles.values().next().value!.ready(), close);
   }
 
   #create(contract: AnyQueue, handler: Handler, options: WorkerOptions): Worker {
@@ -77,15 +95,20 @@ export class Workers {
       const created = createWorker(this.deps, contract, handler, options, kinds);
       return isTracked(contract) ? this.deps.codecs.handles(created, contract) : created;
     });
-    const worker = { consumer, kinds, options };
+    const worker = { consumer, kinds, options, covered: new Set<string>() };
     this.#workers.set(contract.name, worker);
     consumer.onClose(() => this.#workers.delete(contract.name));
     return worker;
   }
 
-  #join({ kinds, options: shared }: Worker, contract: AnyQueue, handler: Handler, options: WorkerOptions): void {
+  #join(
+    { kinds, covered, options: shared }: Worker,
+    contract: AnyQueue,
+    handler: Handler,
+    options: WorkerOptions,
+  ): void {
     const subject = `work ${labelOf(contract)}`;
-    if (kinds.names.includes(kindNameOf(contract)))
+    if (kinds.names.includes(kindNameOf(contract)) && !covered.has(kindNameOf(contract)))
       throw new TrunklineError('MISUSE', `${subject}: registered twice in the service ${this.deps.service}; ${ADVICE}`);
     if (kinds.names.length === JOB_LIMITS.claimKindsMax) {
       const limit = `a process can handle at most ${JOB_LIMITS.claimKindsMax} kinds of one queue`;
@@ -96,8 +119,9 @@ export class Workers {
       const detail = `${different} differs from another handler of this queue; its kinds share it, so give each the same`;
       throw new TrunklineError('MISUSE', `${subject}: ${detail}`);
     }
-    const prepared = this.#afterPreparing(contract, withResults(contract, handler, options));
+    const prepared = this.#afterPreparing(contract, withResults(contract, handler, options, this.deps.logger));
     kinds.add(contract, jobHandler(contract, prepared, options));
+    covered.delete(kindNameOf(contract));
   }
 
   /** The bus prepares only the result and output codecs of a worker's first handler at start-up. */
@@ -121,24 +145,32 @@ export class Workers {
     return checked;
   }
 
-  /** `close` applies to this handler, and everything else to the worker. */
   #handle({ consumer, kinds }: Worker, contract: AnyQueue, checked: Promise<void> | undefined): RegisteredHandler {
-    let closed: Promise<void> | undefined;
     const close = async (deadlineMs: number): Promise<void> => {
       if (kinds.names.length === 1) await consumer.close(deadlineMs);
       else await waitAtMost(this.deps.clock, deadlineMs, kinds.remove(kindNameOf(contract)));
     };
-    return {
-      get name() {
-        return consumer.name;
-      },
-      pause: () => consumer.pause(),
-      resume: () => consumer.resume(),
-      close: (deadlineMs) => (closed ??= close(deadlineMs)),
-      ready: () => checked ?? consumer.ready(),
-      health: () => (closed === undefined ? consumer.health() : { ...consumer.health(), state: 'closed' }),
-    };
+    return handleOf(consumer, () => checked ?? consumer.ready(), close);
   }
+}
+
+/** `ready` and `close` apply to one handler, and everything else to its worker. */
+function handleOf(
+  consumer: HandlerConsumer,
+  ready: () => Promise<void>,
+  close: (deadlineMs: number) => Promise<void>,
+): RegisteredHandler {
+  let closed: Promise<void> | undefined;
+  return {
+    get name() {
+      return consumer.name;
+    },
+    pause: () => consumer.pause(),
+    resume: () => consumer.resume(),
+    close: (deadlineMs) => (closed ??= close(deadlineMs)),
+    ready,
+    health: () => (closed === undefined ? consumer.health() : { ...consumer.health(), state: 'closed' }),
+  };
 }
 
 function checkKindOptions(contract: AnyQueue, options: WorkerOptions): void {

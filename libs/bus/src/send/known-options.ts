@@ -28,8 +28,6 @@ const ENQUEUE: Names<EnqueueOptions & TrackedEnqueueOptions> = {
   dedupeMs: true,
 };
 
-const RETENTION = "keepFinishedMs or keepFinishedCount in the queue's tracking options";
-
 /** What to use for the job options of BullMQ and Bull. */
 const JOB_ADVICE: ReadonlyMap<string, string> = new Map([
   ['delay', 'delayMs'],
@@ -40,8 +38,8 @@ const JOB_ADVICE: ReadonlyMap<string, string> = new Map([
   ['debounce', "id with ifExists: 'replace' and delayMs"],
   ['repeat', 'a schedule'],
   ['parent', 'set, and seal the job set'],
-  ['removeOnComplete', RETENTION],
-  ['removeOnFail', RETENTION],
+  ['removeOnComplete', "keepFinishedCount in the queue's options, and keepFailedCount to keep the failed jobs"],
+  ['removeOnFail', "keepFailedCount or keepFailedMs in the queue's options"],
   ['timeout', 'the worker option timeoutMs'],
 ]);
 

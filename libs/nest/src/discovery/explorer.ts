@@ -7,6 +7,7 @@ import {
   isOverridden,
   methodLabel,
 } from '../decorators/declarations.js';
+import { checkContract } from '@trunkline/bus/engine';
 
 // Nest does not export these two classes from its root.
 export type InstanceWrapper = ReturnType<DiscoveryService['getProviders']>[number];
@@ -80,6 +81,9 @@ export class HandlerExplorer {
         return [];
       }
       const found = { wrapper, prototype, methodName: String(key), functions, label: methodLabel(prototype, key) };
+      const targets = handlers.flatMap((each): unknown => ('contract' in each ? each.contract : []));
+      for (const target of targets)
+        if (typeof target !== 'string') checkContract(target, `the contract of ${found.label}`);
       return handlers.map((metadata) => ({ ...found, metadata }));
     });
   }

@@ -1,6 +1,7 @@
 import { Bus, type BusOptions, TrunklineError } from '@trunkline/bus';
+import { combineObservers } from '@trunkline/bus/engine';
 import { nodeClock, nodeRandom, nodeVersionFault } from '@trunkline/platform';
-import { withIsolatedBatches } from './async-context.js';
+import { ISOLATED_BATCHES } from './async-context.js';
 import { drainMsOf } from './drain-option.js';
 import { exposeMetrics, registryFor } from '../metrics/prometheus.js';
 import type { TrunklineModuleOptions } from './module-options.js';
@@ -20,8 +21,9 @@ export function createBus(options: TrunklineModuleOptions): Bus {
   const { globalEnhancers: _globals, logger = nestLogger(), clock = nodeClock, random = nodeRandom, ...rest } = given;
   const all: BusOptions = { ...rest, engine: sharedEngine(rest.engine), clock, random, logger };
   const api = openTelemetry(traces);
-  const observed = api === undefined ? all : withTracing(all, new BusTracer(api, all.engine.name));
-  const bus = new Bus({ ...observed, observer: withIsolatedBatches(observed.observer) });
+  const tracer = api && new BusTracer(api, all.engine.name);
+  const observer = combineObservers([ISOLATED_BATCHES, tracer ?? {}, all.observer ?? {}], logger);
+  const bus = new Bus({ ...(tracer === undefined ? all : withTracing(all, tracer)), observer });
   const registry = registryFor(metrics);
   if (registry !== undefined) exposeMetrics(registry, bus);
   return bus;
@@ -33,6 +35,5 @@ function withTracing(options: BusOptions, traces: BusTracer): BusOptions {
     ...options,
     interceptors: [traces.handling, ...(options.interceptors ?? [])],
     sendInterceptors: [traces.sending, ...(options.sendInterceptors ?? [])],
-    observer: traces,
   };
 }

@@ -6,7 +6,7 @@ import type { HandlerSettings } from '../discovery/handler-settings.js';
 import type { MetricsRegistry } from '../metrics/prometheus.js';
 
 /** Options for `TrunklineModule.forRoot`: those of the bus, with defaults for the clock and the random source. */
-export interface TrunklineModuleOptions extends Omit<BusOptions, 'clock' | 'random' | 'observer'> {
+export interface TrunklineModuleOptions extends Omit<BusOptions, 'clock' | 'random'> {
   /** Default: the system clock. Tests can pass a virtual one. */
   readonly clock?: Clock;
   readonly random?: Random;

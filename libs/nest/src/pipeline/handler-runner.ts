@@ -1,5 +1,6 @@
 import { ContextIdFactory, type ExternalContextCreator, ModuleRef, type ModulesContainer } from '@nestjs/core';
 import type { Message } from '@trunkline/bus';
+import { handledContracts } from '@trunkline/bus/engine';
 import { ChangedResultLog } from './changed-result-log.js';
 import { checkDeclaredEnhancers } from './declared-enhancers.js';
 import { toBusError } from '../errors.js';
@@ -52,7 +53,10 @@ export class HandlerRunner {
 
 /** Undefined for a handler whose return value nobody receives. */
 function resultLogOf({ metadata, label }: DiscoveredHandler): ChangedResultLog | undefined {
-  const isStored = metadata.kind === 'work' && Reflect.get(Object(metadata.contract), 'result') !== undefined;
+  const isStored =
+    metadata.kind === 'work' &&
+    typeof metadata.contract !== 'string' &&
+    handledContracts(metadata.contract).some((each) => 'result' in each);
   return isStored || metadata.kind === 'respond' ? new ChangedResultLog(label) : undefined;
 }
 

@@ -1,4 +1,5 @@
 import { types as valueTypes } from 'node:util';
+import { handledContracts, isJobKind } from '@trunkline/bus/engine';
 import { decodedClass } from '../codecs/dto.js';
 import { transformerMetadata } from '../codecs/transformer-metadata.js';
 import { type HandlerTarget, isList } from '../decorators/handler-target.js';
@@ -35,6 +36,8 @@ export function withoutSecondTransform<T>(handler: DiscoveredHandler, create: ()
 function decodesTo(target: HandlerTarget, type: object): boolean {
   if (isList(target)) return target.every((each) => decodesTo(each, type));
   if (typeof target === 'string' || valueTypes.isRegExp(target)) return true;
+  const kinds = target.kind === 'queue' ? handledContracts(target).filter(isJobKind) : [];
+  if (kinds.length > 0 && kinds[0] !== target) return kinds.every((kind) => decodesTo(kind, type));
   const decoded = decodedClass('codec' in target ? target.codec : target.request);
   return decoded !== undefined && (decoded === type || Object.prototype.isPrototypeOf.call(type, decoded));
 }

@@ -63,6 +63,6 @@ export class AwaitedRetries {
     if (this.activity.awaitsPermits) return this.#waits.size > 0;
     // If a lookup fails, the wait itself reports the error.
     const jobs = await Promise.all([...this.#waits].map(({ queue, id }) => queue.lookup(id).catch(() => undefined)));
-    return jobs.some((job) => job?.state === 'retrying' && job.dueAtMs > this.time.nowMs());
+    return jobs.some((job) => job?.state === 'retrying' && (job.retryAtMs ?? Infinity) > this.time.nowMs());
   }
 }

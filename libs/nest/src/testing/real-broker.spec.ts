@@ -83,10 +83,16 @@ it('exposes the native client of its engine', async () => {
 });
 
 it('has all capabilities of its engine', () => {
-  // The job store and the routing are wrapped, so that the test can wait for workers and responders.
+  // The job store, the routing and the permits are wrapped, so that the test can wait for workers and responders.
   const calls = expect.objectContaining({ connect: expect.any(Function), intercept: expect.any(Function) });
   const jobs = expect.objectContaining({ open: expect.any(Function), intercept: expect.any(Function) });
-  expect(apps[0]!.get(Bus).connection.engine.capabilities).toEqual({ ...bus.engine.capabilities, jobs, calls });
+  const permits = { update: expect.any(Function) };
+  expect(apps[0]!.get(Bus).connection.engine.capabilities).toEqual({
+    ...bus.engine.capabilities,
+    jobs,
+    calls,
+    permits,
+  });
 });
 
 it('keeps delayed jobs where the same engine keeps them outside a test', async () => {

@@ -2,6 +2,7 @@ import type { BusEngine, EngineCapabilities, GlobalRate, RatePermit } from '../e
 import { ALIASES } from './aliases.js';
 import { type AdaptedCapabilities, type BasicFeature, MISSING_FEATURES } from './missing-features.js';
 import type { AdaptedEngine, AnyEngine, DeprecatedMembers, Engine } from './types.js';
+import { checkEngine } from '../input-types.js';
 
 export type { AdaptedEngine };
 
@@ -12,6 +13,7 @@ const views = new WeakSet<AnyEngine>();
  * Every option that accepts an engine passes it through here. Trunkline's own engines are returned as they are.
  */
 export function adaptEngine(engine: AnyEngine): AdaptedEngine {
+  checkEngine(engine);
   if (views.has(engine)) return engine as AdaptedEngine;
   if (!('features' in engine)) return viewOf(engine, {});
   if (hasCapabilities(engine) && !replacesAliases(engine)) return engine;

@@ -1,0 +1,156 @@
+import 'reflect-metadata';
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { Injectable, type Provider } from '@nestjs/common';
+import { Test, type TestingModule } from '@nestjs/testing';
+import { memory } from '@trunkline/engine-memory';
+import { silentLogger } from '@trunkline/kernel';
+import { Bus, type Message, TrunklineModule, type TrunklineModuleOptions, Work } from '../index.js';
+import { allKinds, json, queue, text } from '../index.js';
+import { createTestBus } from '../testing/index.js';
+
+let app: TestingModule | undefined;
+afterEach(async () => {
+  await app?.close();
+  app = undefined;
+});
+
+async function start(providers: Provider[] = [], options: Partial<TrunklineModuleOptions> = {}) {
+  const lines: string[] = [];
+  const log = (line: string) => void lines.push(line);
+  const test = await createTestBus({ logger: { ...silentLogger, warn: log, error: log } });
+  const imports = [TrunklineModule.forRoot({ service: 'wiki', engine: memory(), ...options })];
+  app = await (await test.override(Test.createTestingModule({ imports, providers })).compile()).init();
+  return { test, bus: app.get(Bus), logged: (part: string) => lines.filter((line) => line.includes(part)) };
+}
+
+describe('allKinds', () => {
+  const Pages = queue('pages', json<number>(), { tracked: true, concurrency: 1 });
+  const Index = Pages.jobKind('index', text(), { result: json<number>() });
+  const Purge = Pages.jobKind('purge', json<number>(), { retry: { attempts: 1 } });
+
+  it("gives one method every job, with its kind's codecs and retries", async () => {
+    @Injectable()
+    class Processor {
+      @Work(allKinds(Pages))
+      process(payload: unknown, { kind }: Message) {
+        if (kind === 'purge') throw new Error('locked');
+        return kind === 'index' ? String(payload).length : undefined;
+      }
+    }
+    const { test, bus } = await start([Processor]);
+    const [all, indexed] = [test.spy.on(Pages), test.spy.on(Index)];
+    await bus.enqueue(Index, 'home', { id: 'a' });
+    await bus.enqueue(Purge, 2);
+    await bus.enqueue(Pages, 3);
+    await test.time.advance(5_000);
+    expect(all.calls.map(({ message }) => message.kind)).toEqual(['index', 'purge', undefined]);
+    expect(indexed.calls).toMatchObject([{ payload: 'home' }]);
+    expect(await bus.job(Index, 'a').result()).toBe(4);
+  });
+
+  it.each(['before', 'after'])('leaves a kind to a handler that is registered %s it', async (when) => {
+    const { test, bus } = await start();
+    const runs: string[] = [];
+    const own = () => bus.work(Purge, () => void runs.push('own'));
+    const sendBoth = () => Promise.all([bus.enqueue(Index, 'a'), bus.enqueue(Purge, 1)]).then(() => test.idle());
+    if (when === 'before') own();
+    const shared = bus.work(allKinds(Pages), (_, { kind }) => void runs.push(`shared ${kind}`));
+    if (when === 'after') own();
+    expect(own).toThrow('registered twice');
+    expect(() => bus.work(allKinds(Pages), () => {})).toThrow('registered twice');
+    await sendBoth();
+    await shared.close(0);
+    await sendBoth();
+    expect(runs).toEqual(['shared index', 'own', 'own']);
+  });
+});
+
+describe('an observer', () => {
+  const Render = queue('render', json<string>(), { tracked: true, result: json<string>() });
+
+  it('sees the start and the end of each attempt', async () => {
+    const events: unknown[] = [];
+    const { test, bus } = await start([], {
+      observer: {
+        started: (by, { jobId, payload }) => events.push(['started', by.channel, jobId, payload]),
+        completed: (_, { message }, result) => events.push(['completed', message.attempt, result]),
+        failed: (_, { message }, reason) => events.push(['failed', message.attempt, String(reason)]),
+        retried: () => events.push('retried'),
+      },
+    });
+    bus.work(Render, (page, { attempt }) => (attempt === 1 ? Promise.reject(new Error('busy')) : `${page}.pdf`));
+    await bus.enqueue(Render, 'home', { id: 'a' });
+    await test.time.advance(1_000);
+    const started = ['started', 'render', 'a', 'home'];
+    expect(events).toEqual([started, ['failed', 1, 'Error: busy'], 'retried', started, ['completed', 2, 'home.pdf']]);
+  });
+
+  it('cannot fail or repeat a job', async () => {
+    const observer = { started: () => Promise.reject(new Error('offline')), completed: () => JSON.parse('') };
+    const { bus, logged } = await start([], { observer });
+    bus.work(Render, (_, { attempt }) => `attempt ${attempt}`);
+    for (const id of ['a', 'b']) {
+      await bus.enqueue(Render, 'home', { id });
+      expect(await bus.job(Render, id).result()).toBe('attempt 1');
+    }
+    expect(logged('observer.')).toHaveLength(2);
+  });
+});
+
+describe('common mistakes', () => {
+  const Jobs = queue('jobs', json<number>(), { tracked: true, retry: { attempts: 1 } });
+  const missing = undefined as unknown as typeof Jobs;
+
+  it('names a circular import for an undefined contract', async () => {
+    const { bus } = await start();
+    await expect(bus.enqueue(missing, 1)).rejects.toThrow('circular import');
+    const uses = [
+      () => bus.work(missing, () => {}),
+      () => bus.subscribe(missing as never, () => {}),
+      () => bus.respond(missing as never, () => {}),
+      () => bus.job(missing, 'a'),
+      () => bus.jobs(missing),
+      () => bus.declare([missing]),
+      () => allKinds(missing),
+    ];
+    for (const use of uses) expect(use).toThrow('circular import');
+  });
+
+  it('names the method whose contract is undefined', async () => {
+    @Injectable()
+    class Worker {
+      @Work(missing)
+      run() {}
+    }
+    await expect(start([Worker])).rejects.toThrow(/Worker\.run.*circular import/);
+  });
+
+  it('explains an engine function that was not called', async () => {
+    const imports = [TrunklineModule.forRoot({ service: 'wiki', engine: memory as never })];
+    await expect(Test.createTestingModule({ imports }).compile()).rejects.toThrow('call it: memory(');
+  });
+
+  it('warns once about a return value that is not stored', async () => {
+    const { test, bus, logged } = await start();
+    bus.work(Jobs, async (number) => (number || undefined) as never);
+    await bus.enqueue(Jobs, 0);
+    await test.idle();
+    expect(logged('no result codec')).toEqual([]);
+    for (const number of [1, 2]) await bus.enqueue(Jobs, number);
+    await test.idle();
+    expect(logged('no result codec')).toHaveLength(1);
+  });
+
+  it('with skipUndecodable, a failure hook only gets payloads of its type', async () => {
+    const { test, bus } = await start();
+    const payloads: number[] = [];
+    bus.work(Jobs, () => Promise.reject(new Error('no')));
+    bus.onJobFailed(Jobs, (number) => void payloads.push(number), { skipUndecodable: true });
+    const { message } = await bus.prepared.create(Jobs, 0);
+    await bus.prepared.send([{ message: { ...message, value: Buffer.from('{') } }]);
+    await bus.enqueue(Jobs, 1);
+    await test.time.advance(1_000);
+    expect(await test.deadLetters(Jobs)).toHaveLength(2);
+    expect(payloads).toEqual([1]);
+  });
+});
