@@ -1,0 +1,66 @@
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import type { Admin } from '@trunkline/client';
+import { KafkaClient, type KafkaEngine, kafka } from '@trunkline/engine-kafka';
+import { until } from '@trunkline/testing';
+import type { RunningBroker } from '../../conformance/client/brokers.js';
+import { LossFixture, WAIT_MS, testExpiredLetters, testMissedEvents } from './losses.js';
+
+/** The tests that Trunkline's broker and Apache Kafka must both pass. */
+export function testKafkaLosses(start: () => Promise<RunningBroker>): void {
+  let broker: RunningBroker;
+  beforeAll(async () => void (broker = await start()));
+  afterAll(() => broker.close());
+  const fixture = kafkaLossFixture(() => kafka({ brokers: [broker.bootstrap] }));
+  testMissedEvents(fixture);
+  testExpiredLetters(fixture);
+
+  it.each([
+    ['latest', 3, [4]],
+    ['earliest', 2, [3, 4]],
+  ] as const)('reports what a group skips from %s after losing its position', async (from, count, seen) => {
+    await fixture.handle([0], { from });
+    await fixture.publish(1, 2, 3);
+    await fixture.server.deleteBefore(fixture.orders.name, 3);
+    (await adminOf(fixture).groups.delete([fixture.group])).check();
+    expect((await fixture.handle([4], { from })).seen).toEqual(seen);
+    await fixture.handle([5], { from, group: 'new' });
+    expect(fixture.reports).toEqual([`missed up to ${count} messages`]);
+  });
+
+  it('does not count transaction markers as expired dead letters', async () => {
+    const options = { transactional: true };
+    await fixture.publish(-1, -2, -3, -4);
+    await fixture.handle([0], options);
+    const box = fixture.operator.deadLetters(fixture.group);
+    await until('four letters', async () => (await Array.fromAsync(box.list())).length === 4, WAIT_MS);
+    await box.discard(0);
+    await fixture.server.deleteBefore(box.channel, (await Array.fromAsync(box.list())).at(-1)!.offset + 2);
+    await (await fixture.start(options)).checked();
+    expect(fixture.reports).toEqual(['3 dead letters expired']);
+  });
+}
+
+export function adminOf({ operator }: LossFixture): Admin {
+  return operator.native(KafkaClient).admin();
+}
+
+export function kafkaLossFixture(engine: () => KafkaEngine): LossFixture {
+  const fixture: LossFixture = new LossFixture({
+    engine,
+    async deleteBefore(topic, before) {
+      (await adminOf(fixture).topics.deleteRecords([{ topic, partition: 0, before }])).check();
+    },
+    async seek(topic, group, offset) {
+      (await adminOf(fixture).groups.alterOffsets(group, [{ topic, partition: 0, offset }])).check();
+    },
+    async retentionOf(name) {
+      const [configs] = (await adminOf(fixture).configs.describe([{ type: 'topic', name }])).values();
+      return Number(configs!.get('retention.ms')!.value);
+    },
+    async setRetention(name, retentionMs) {
+      const set = { 'retention.ms': String(retentionMs) };
+      (await adminOf(fixture).configs.alter([{ type: 'topic', name, set }])).check();
+    },
+  });
+  return fixture;
+}
