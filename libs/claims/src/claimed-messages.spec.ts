@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { Bus, type ClaimCheck, bytes, call, fixed, queue, text, topic } from '@trunkline/bus';
+import { Bus, type ClaimCheck, Reject, bytes, call, fixed, queue, text, topic } from '@trunkline/bus';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
@@ -40,6 +40,20 @@ async function all<T>(from: AsyncIterable<T>): Promise<T[]> {
   for await (const each of from) found.push(each);
   return found;
 }
+
+it('redrives an event with its large payload', async () => {
+  const bus = busOf('shop', claims());
+  const lengths: number[] = [];
+  const handler = bus.subscribe(Scanned, (page) => {
+    if (lengths.push(page.length) === 1) throw new Reject('a bug');
+  });
+  await bus.start();
+  await bus.publish(Scanned, large);
+  await until('it is dead-lettered', () => handler.health().deadLettered === 1);
+  await bus.deadLetters('scanned.shop').redrive();
+  await until('it is handled', () => handler.health().handled === 1);
+  expect(lengths).toEqual([large.length, large.length]);
+});
 
 it('carries payloads of twice the message limit, and sends small ones inline', async () => {
   const bus = busOf('shop', claims());

@@ -62,10 +62,14 @@ async function errors(): Promise<string[]> {
   return texts;
 }
 
-it('keeps a redriven event, also a tombstone, beyond the retention of its dead letter', async () => {
+it('keeps a redriven event, also a tombstone, in a channel that does not expire', async () => {
+  const engine = newEngine();
+  const ensure = jest.spyOn(engine, 'ensure');
+  operator = world.bus('operator', { engine });
+  await operator.start();
   await deadLetter([0, null]);
   await redrive();
-  await world.pass(30 * DAY_MS);
+  expect(ensure).toHaveBeenCalledWith([expect.objectContaining({ channel: `${GROUP}.tl-retry`, compact: true })]);
   await shop(record);
   expect(seen).toEqual([0, null]);
 });
@@ -155,7 +159,7 @@ it('dead-letters an event again whose runs never end', async () => {
 });
 
 it.each(['barrier', 'run', 'event'])(
-  'is down while it cannot write a %s record, and runs the event once',
+  'is down while it cannot write the %s record, and runs the event once',
   async (kind) => {
     await deadLetter([1]);
     const engine = newEngine();
