@@ -159,9 +159,11 @@ it('ends a backoff, corrects a payload and removes a job', async () => {
   await button(page, 'Edit and retry').click();
   const field = page.getByRole('dialog').getByRole('textbox');
   const text = await field.inputValue();
-  await field.fill(text.replace('-250', '2,50'));
+  await field.fill(text.replace('-250', 'IBAN42'));
   await button(page, 'Retry job').click();
   await page.getByText('Invalid payload for incident.charges').waitFor();
+  await until('the log', () => demo.lines.some((line) => /action failed.*job\/correct/.test(line)), WAIT_MS);
+  expect(demo.lines.filter((line) => line.includes('IBAN42'))).toEqual([]);
   await screenshot(page, 'incident-correct');
   await field.fill(text.replace('-250', '250'));
   await button(page, 'Retry job').click();
@@ -177,7 +179,7 @@ it('ends a backoff, corrects a payload and removes a job', async () => {
 
 it("redrives one tenant's dead letters, and shows which one could not run", async () => {
   await enqueue('s-2', 'south', 999, { delayMs: HOUR_MS });
-  const page = await openConsole('/dead-letters?group=incident.charges.workers&q=south');
+  const page = await openConsole('/dead-letters?group=incident.charges.workers&tenant=south');
   await page
     .getByRole('button', { name: /^Redrive/ })
     .first()

@@ -27,7 +27,7 @@ export function consoleRoutes(context: ConsoleContext): readonly Route[] {
   return [
     // Services
     ...overviewRoutes(context, directory, inventory),
-    ...historyRoutes(context, directory, inventory),
+    ...historyRoutes(context, directory),
     // Messages
     ...messageRoutes(context, directory),
     // Operations

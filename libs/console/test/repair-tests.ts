@@ -86,7 +86,7 @@ function tenantTests(fixture: OperationsFixture) {
     let isDown = true;
     const sent: number[] = [];
     app.work(Bills, (bill) => (isDown ? Promise.reject(new Reject('no')) : void sent.push(bill)));
-    for (const [bill, tenant] of ['north', 'south', 'north', 'west'].entries()) {
+    for (const [bill, tenant] of ['north', 'south', 'north', 'northwest'].entries()) {
       await app.enqueue(Bills, bill, { tenant, id: String(bill) });
       await fixture.job('bills', String(bill), 'failed');
     }
@@ -96,11 +96,14 @@ function tenantTests(fixture: OperationsFixture) {
       matching: { failed: 2 },
       counts: { failed: 4 },
     });
-    expect(await fixture.scan({ group: 'bills.workers', q: 'NORTH' })).toMatchObject({ open: 2 });
+    expect(await fixture.scan({ group: 'bills.workers', q: 'NORTH' })).toMatchObject({ open: 3 });
+    const { open, selection } = await fixture.scan({ group: 'bills.workers', tenant: 'north' });
+    expect(open).toBe(2);
     expect(await api.post('/queues/bills/jobs/retry-all', { tenant: 'north', confirm })).toEqual({ retried: 2 });
     expect(await api.post('/queues/bills/clean', { state: 'failed', tenant: 'south', confirm })).toEqual({
       removed: 1,
     });
+    expect(await api.post('/dead-letters/discard', { ...selection, confirm })).toEqual({ discarded: 0 });
     for (const id of ['0', '2']) await fixture.job('bills', id, 'completed');
     expect(sent.sort((a, b) => a - b)).toEqual([0, 2]);
     expect((await fixture.scan({ group: 'bills.workers' })).letters).toMatchObject([{ message: { preview: '3' } }]);

@@ -125,7 +125,6 @@ function Call({ call }: { readonly call: CallDetail }): ReactNode {
       ) : (
         <>
           <CallTimeCharts call={call} />
-          <HistoryCard path={path`/call/${call.name}/history`} of="call" />
           <LatencyHistogram call={call} />
           <div className="columns">
             <Card title="Services" flush>
@@ -150,6 +149,7 @@ function Call({ call }: { readonly call: CallDetail }): ReactNode {
           </div>
         </>
       )}
+      <HistoryCard path={path`/call/${call.name}/history`} of="call" />
     </>
   );
 }

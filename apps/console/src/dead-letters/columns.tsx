@@ -67,6 +67,14 @@ export const ERROR_COLUMNS: readonly Column<ErrorGroup>[] = [
   },
 ];
 
+export const TENANT_COLUMN: Column<DeadLetterRow> = {
+  id: 'tenant',
+  header: 'Tenant',
+  truncate: true,
+  width: '14%',
+  value: ({ tenant }) => tenant,
+};
+
 export const LETTER_COLUMNS: readonly Column<DeadLetterRow>[] = [
   {
     id: 'time',

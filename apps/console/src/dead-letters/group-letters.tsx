@@ -17,18 +17,18 @@ import {
   plural,
   useFilters,
 } from '../ui/index.js';
-import { ERROR_COLUMNS, LETTER_COLUMNS } from './columns.js';
+import { ERROR_COLUMNS, LETTER_COLUMNS, TENANT_COLUMN } from './columns.js';
 import { LetterDrawer } from './letter-drawer.js';
 import { type Resolution, ResolveDialog } from './resolve-dialog.js';
 import { ScanProgress } from './scan-progress.js';
 import { useScan } from './use-scan.js';
 
-const FILTERS = { q: '', error: '', resolved: '', from: '', offset: '' };
+const FILTERS = { q: '', tenant: '', error: '', resolved: '', from: '', offset: '' };
 
 /** The dead letters of one group, by error. */
 export function GroupLetters({ group }: { readonly group: string }): ReactNode {
-  const [{ q, error, resolved, from, offset }, setFilters] = useFilters(FILTERS);
-  const scan = useScan({ group, q, error, resolved, fromOffset: from });
+  const [{ q, tenant, error, resolved, from, offset }, setFilters] = useFilters(FILTERS);
+  const scan = useScan({ group, q, tenant, error, resolved, fromOffset: from });
   const [pending, setPending] = useState<{ kind: Resolution; selection: DeadLetterSelection }>();
   const { data } = scan;
   const resolve = (kind: Resolution): void => setPending(data && { kind, selection: data.selection });
@@ -37,6 +37,15 @@ export function GroupLetters({ group }: { readonly group: string }): ReactNode {
     <Page title={group} parents={[{ label: 'Dead letters', href: '/dead-letters' }]} actions={actions}>
       <Toolbar>
         <SearchInput label="Search dead letters" value={q} onChange={(value) => setFilters({ q: value })} />
+        {group.endsWith('.workers') && (
+          <input
+            aria-label="Tenant"
+            placeholder="Tenant (whole name)"
+            spellCheck={false}
+            value={tenant}
+            onChange={({ target }) => setFilters({ tenant: target.value })}
+          />
+        )}
         <Checkbox
           label="Include redriven and discarded"
           value={resolved !== ''}
@@ -101,15 +110,16 @@ function BulkActions({
 }
 
 function Results({ scan }: { readonly scan: DeadLetterScan }): ReactNode {
-  const [{ q, error, offset }, setFilters] = useFilters(FILTERS);
+  const [{ q, tenant, error, offset }, setFilters] = useFilters(FILTERS);
   const { errors, ungrouped, letters, matched } = scan;
+  const hasTenants = letters.some((letter) => letter.tenant !== undefined);
   const clear = (
     <Button small icon={X} onClick={() => setFilters({ error: '' })}>
       Show all errors
     </Button>
   );
   const empty =
-    q === '' && error === '' ? (
+    q === '' && tenant === '' && error === '' ? (
       <EmptyState icon={CircleCheck} title="No open dead letters" />
     ) : (
       <EmptyState title="No dead letter matches" />
@@ -147,7 +157,7 @@ function Results({ scan }: { readonly scan: DeadLetterScan }): ReactNode {
         <DataTable
           label="Dead letters"
           rows={letters}
-          columns={LETTER_COLUMNS}
+          columns={hasTenants ? LETTER_COLUMNS.toSpliced(2, 0, TENANT_COLUMN) : LETTER_COLUMNS}
           rowKey={({ message }) => String(message.offset)}
           selectedKey={offset}
           onRowClick={({ message }) => setFilters({ offset: String(message.offset) })}

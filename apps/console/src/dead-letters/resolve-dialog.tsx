@@ -91,6 +91,7 @@ function DryRun({ kind, preview, count }: DryRunProps): ReactNode {
         items={[
           ['Group', selection.group],
           ['Error', selected.length === 1 ? selected[0]?.text : `${formatCount(selected.length)} different errors`],
+          ['Tenant', selection.tenant],
           ['Containing', selection.q],
           ['Origin', kind === 'redrive' && destinations.join(', ')],
           [

@@ -23,8 +23,8 @@ const RANGES = [
   { id: '24', label: 'Day' },
 ];
 const WORDS = {
-  queue: { unit: 'attempts', wait: 'Age of the oldest waiting job' },
-  call: { unit: 'requests', wait: 'Mean duration of a request' },
+  queue: { unit: 'attempts', wait: 'Age of the oldest waiting job', peak: 'Longest sampled' },
+  call: { unit: 'requests', wait: 'Mean duration of a request', peak: 'Slowest minute' },
 };
 
 type Values = History['waitMs'];
@@ -57,7 +57,7 @@ export function HistoryCard({ title = 'History', path, of }: HistoryCardProps): 
 
 function Charts({ history, of }: Pick<HistoryCardProps, 'of'> & { readonly history: History }): ReactNode {
   const { fromMs, stepMs, succeeded, failed, waitMs } = history;
-  const { unit, wait } = WORDS[of];
+  const { unit, wait, peak } = WORDS[of];
   // A further point ends the last step.
   const timesMs = Array.from({ length: waitMs.length + 1 }, (_, step) => fromMs + step * stepMs);
   const chart = (title: string, summary: string, label: string, values: Values, tone: Tone): ReactNode => (
@@ -85,7 +85,7 @@ function Charts({ history, of }: Pick<HistoryCardProps, 'of'> & { readonly histo
     <div className="history-charts">
       {chart('Throughput', `${total(succeeded)} succeeded`, `Successful ${unit} per minute`, succeeded, 'success')}
       {chart('Failures', `${total(failed)} failed`, `Failed ${unit} per minute`, failed, 'danger')}
-      {chart('Waiting time', `Up to ${formatDuration(Math.max(...known(waitMs)))}`, wait, waitMs, 'accent')}
+      {chart('Waiting time', `${peak}: ${formatDuration(Math.max(...known(waitMs)))}`, wait, waitMs, 'accent')}
     </div>
   );
 }

@@ -24,14 +24,20 @@ function namesOf(queue: string, job: JobView): ReactNode {
 export function jobColumns(queue: string, isStored: boolean, jobs: readonly JobView[]): Column<JobView>[] {
   const optional: Column<JobView>[] = [];
   if (jobs.some((job) => NAME_FIELDS.some((field) => job[field] !== undefined)))
-    optional.push({ id: 'names', header: 'Belongs to', truncate: true, cell: (job) => namesOf(queue, job) });
+    optional.push({
+      id: 'names',
+      header: 'Belongs to',
+      width: '10%',
+      truncate: true,
+      cell: (job) => namesOf(queue, job),
+    });
   if (jobs.some(({ priority }) => priority !== undefined))
     optional.push({ id: 'priority', header: 'Priority', numeric: true, value: ({ priority }) => priority });
   return [
     {
       id: 'id',
       header: 'Job and payload',
-      width: '24%',
+      width: '48%',
       truncate: true,
       value: ({ id }) => id,
       cell: ({ id, preview }) => (
@@ -47,7 +53,7 @@ export function jobColumns(queue: string, isStored: boolean, jobs: readonly JobV
     },
     { id: 'state', header: 'State', value: ({ state }) => state, cell: ({ state }) => <JobState state={state} /> },
     ...optional,
-    { id: 'details', header: 'Details', truncate: true, cell: detailsOf },
+    { id: 'details', header: 'Details', width: '30%', truncate: true, cell: detailsOf },
     { id: 'attempt', header: 'Attempts', numeric: true, value: ({ attempt }) => attempt, cell: attemptsText },
     {
       id: 'duration',

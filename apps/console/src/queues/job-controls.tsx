@@ -106,7 +106,7 @@ export function isFinished(state: string): boolean {
   return state === 'completed' || state === 'failed' || state === 'cancelled';
 }
 
-/** `2 of 5`. A retried job counts on from its earlier attempts, so it can exceed its limit. */
+/** `2 of 5`. A run that was interrupted or postponed is no failure, so a job can exceed its limit. */
 export function attemptsText({ attempt, maxAttempts }: JobView): string {
   return maxAttempts === undefined || attempt > maxAttempts ? String(attempt) : `${attempt} of ${maxAttempts}`;
 }

@@ -170,7 +170,7 @@ function Times({ job }: { readonly job: JobView }): ReactNode {
       <Stat
         label="Attempt"
         value={attemptsText(job)}
-        hint={job.attempt > (job.maxAttempts ?? Infinity) && `The limit is ${job.maxAttempts} failures in a row`}
+        hint={job.attempt > (job.maxAttempts ?? Infinity) && `The limit is ${job.maxAttempts} failures`}
       />
       <Stat
         label="Duration"

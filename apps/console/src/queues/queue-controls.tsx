@@ -13,7 +13,7 @@ export function titleOf(stats: QueueStats | ScheduleStats): string {
 }
 
 /** Shortens `every 60000 ms` to `every 1m`. */
-export function recurrenceOf({ when }: ScheduleStats): string | undefined {
+export function recurrenceOf({ when }: Pick<ScheduleStats, 'when'>): string | undefined {
   return when?.replace(/^every (\d+) ms$/, (_, ms: string) => `every ${formatDuration(Number(ms))}`);
 }
 
@@ -30,6 +30,12 @@ export function QueueStatus({ stats }: { readonly stats: QueueStats }): ReactNod
     return (
       <Badge dot tone={unfinished > 0 ? 'danger' : 'warning'}>
         No workers
+      </Badge>
+    );
+  if (stats.oldestWaiting?.tenant?.settings.isPaused === true)
+    return (
+      <Badge dot tone="warning">
+        Tenant paused
       </Badge>
     );
   return (

@@ -6,6 +6,7 @@ import { Payload } from '../messages/payload.js';
 import { ActionButton, Button, type Column, Drawer, Facts, Loaded, Time, formatDateTime } from '../ui/index.js';
 import { EditScheduleButton } from './edit-schedule.js';
 import { NamedList, aboutName, actionsColumn } from './named-list.js';
+import { recurrenceOf } from './queue-controls.js';
 
 const UNREADABLE = 'Its record cannot be read';
 
@@ -19,7 +20,12 @@ export function StoredSchedules({ queue }: { readonly queue: string }): ReactNod
         truncate: true,
         cell: ({ name }) => <span className="mono job-name">{name}</span>,
       },
-      { id: 'recurrence', header: 'Recurrence', truncate: true, cell: ({ recurrence }) => recurrence ?? UNREADABLE },
+      {
+        id: 'recurrence',
+        header: 'Recurrence',
+        truncate: true,
+        cell: ({ recurrence }) => recurrenceOf({ when: recurrence }) ?? UNREADABLE,
+      },
       { id: 'kind', header: 'Kind', truncate: true, cell: ({ kind }) => kind ?? '–' },
       { id: 'tenant', header: 'Tenant', truncate: true, cell: ({ tenant }) => tenant ?? '–' },
       { id: 'next', header: 'Next run', numeric: true, cell: ({ nextRunAtMs }) => <Time ms={nextRunAtMs} /> },

@@ -29,6 +29,7 @@ export interface ErrorGroup {
 export interface DeadLetterRow {
   readonly message: MessageSummary;
   readonly status: DeadLetterStatus;
+  readonly tenant?: string | undefined;
   readonly error: string;
   readonly attempts: number;
   readonly redrives: number;
@@ -47,6 +48,8 @@ export interface DeadLetterSelection {
   readonly error?: string | undefined;
   /** Text in the error, key, id, kind, tenant, set or payload. */
   readonly q?: string | undefined;
+  /** The whole name. */
+  readonly tenant?: string | undefined;
 }
 
 /** The state of a scan. Each event replaces the previous one. */
@@ -58,7 +61,7 @@ export interface DeadLetterScan {
   /** Where to start a scan of the older or newer dead letters that exceeded this one's budget. */
   readonly olderOffset?: number | undefined;
   readonly newerOffset?: number | undefined;
-  /** The largest groups that match `q`, regardless of `error`. */
+  /** The largest groups that match `q` and `tenant`, regardless of `error`. */
   readonly errors: readonly ErrorGroup[];
   /** How many dead letters are in none of `errors`. */
   readonly ungrouped: number;

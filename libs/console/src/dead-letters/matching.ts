@@ -19,7 +19,7 @@ export function errorGroupId({ code, name, text }: DeadLetter['error']): string 
 }
 
 /** Whether the error, key, id, kind, tenant, set or payload contains `text`, ignoring case. */
-export function contains({ error, key, value, headers }: DeadLetter, text: string | undefined): boolean {
+function contains({ error, key, value, headers }: DeadLetter, text: string | undefined): boolean {
   if (text === undefined) return true;
   const wanted = text.toLowerCase();
   const has = (field: string | undefined): boolean => field?.toLowerCase().includes(wanted) === true;
@@ -29,12 +29,16 @@ export function contains({ error, key, value, headers }: DeadLetter, text: strin
   return [key, value].some((bytes) => bytes !== null && has(fromUtf8(bytes.subarray(0, SEARCHED_BYTES))));
 }
 
+export function matchesSearch(letter: DeadLetter, { q, tenant }: Pick<DeadLetterSelection, 'q' | 'tenant'>): boolean {
+  return (tenant === undefined || jobOptionsOf(letter.headers).tenant === tenant) && contains(letter, q);
+}
+
 /** Tests everything but the offsets, which limit the read itself. */
-export function isSelected(letter: DeadLetter, { newestAtMs, error, q }: DeadLetterSelection): boolean {
+export function isSelected(letter: DeadLetter, { newestAtMs, error, ...search }: DeadLetterSelection): boolean {
   return (
     letter.diedAtMs <= newestAtMs &&
     (error === undefined || errorGroupId(letter.error) === error) &&
-    contains(letter, q)
+    matchesSearch(letter, search)
   );
 }
 

@@ -53,7 +53,7 @@ export class DeadLetterReader {
 
   async *scan(request: ScanRequest, signal: AbortSignal): AsyncGenerator<DeadLetterScan, void, undefined> {
     const { budget, clock } = this;
-    const { group, error, q } = request;
+    const { group, error, q, tenant } = request;
     const logs = await this.logsOf(group);
     const stored = logs.letters;
     const limit = Math.min(request.untilOffset ?? Infinity, stored.end);
@@ -64,7 +64,7 @@ export class DeadLetterReader {
       ...result.findings(),
       isDone,
       progress: isDone ? 1 : (untilOffset - start) / Math.max(1, end - start),
-      selection: { group, fromOffset: start, untilOffset, newestAtMs: result.newestAtMs, error, q },
+      selection: { group, fromOffset: start, untilOffset, newestAtMs: result.newestAtMs, error, q, tenant },
       ...(start > stored.start && { olderOffset: Math.max(stored.start, start - budget.letters) }),
       ...(isDone && untilOffset < stored.end && { newerOffset: untilOffset }),
     });

@@ -63,6 +63,11 @@ function selectionOf(inputs: Inputs): DeadLetterSelection {
   };
 }
 
-function filterOf(inputs: Inputs): Pick<ScanRequest, 'group' | 'error' | 'q'> {
-  return { group: inputs.text('group'), error: inputs.optionalText('error'), q: inputs.optionalText('q') };
+function filterOf(inputs: Inputs): Pick<ScanRequest, 'group' | 'error' | 'q' | 'tenant'> {
+  return {
+    group: inputs.text('group'),
+    error: inputs.optionalText('error'),
+    q: inputs.optionalText('q'),
+    tenant: inputs.optionalText('tenant'),
+  };
 }

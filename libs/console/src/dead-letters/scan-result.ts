@@ -1,8 +1,8 @@
 import type { DeadLetter } from '@trunkline/bus';
-import { DEFAULT_MAX_REDRIVES } from '@trunkline/bus/engine';
+import { DEFAULT_MAX_REDRIVES, jobOptionsOf } from '@trunkline/bus/engine';
 import type { MessageSummary } from '../payloads/api-types.js';
 import type { DeadLetterRow, DeadLetterScan, ErrorGroup } from './api-types.js';
-import { contains, errorGroupId, statusOf } from './matching.js';
+import { errorGroupId, matchesSearch, statusOf } from './matching.js';
 
 const ERROR_GROUPS_MAX = 2_000;
 const ERROR_GROUPS_SHOWN = 100;
@@ -13,6 +13,7 @@ const TEXT_LENGTH_MAX = 300;
 export interface ScanFilter {
   readonly error: string | undefined;
   readonly q: string | undefined;
+  readonly tenant?: string | undefined;
   /** Includes the dead letters that were redriven or discarded. */
   readonly includesResolved: boolean;
 }
@@ -32,13 +33,14 @@ export class ScanResult {
 
   add(letter: DeadLetter, summarize: () => MessageSummary): void {
     const { filter } = this;
-    if ((letter.isRedriven && !filter.includesResolved) || !contains(letter, filter.q)) return;
+    if ((letter.isRedriven && !filter.includesResolved) || !matchesSearch(letter, filter)) return;
     const id = errorGroupId(letter.error);
     const text = letter.error.text.slice(0, TEXT_LENGTH_MAX);
     this.#group(id, text, letter);
     if (filter.error !== undefined && filter.error !== id) return;
     const { attempts, redrives } = letter;
-    this.#letters.push({ message: summarize(), status: statusOf(letter), error: text, attempts, redrives });
+    const { tenant } = jobOptionsOf(letter.headers);
+    this.#letters.push({ message: summarize(), status: statusOf(letter), tenant, error: text, attempts, redrives });
     if (this.#letters.length === 2 * LETTERS_SHOWN) this.#letters = this.#letters.slice(LETTERS_SHOWN);
     this.#counts.matched += 1;
     if (!letter.isRedriven) this.#countOpen(letter);

@@ -1,19 +1,15 @@
 import type { ConsoleContext } from '../core/context.js';
 import type { Route } from '../core/route.js';
-import type { Inventory } from '../inventory/inventory.js';
 import type { ServiceDirectory } from '../services/directory.js';
 import type { Subject } from './day-history.js';
-import { recordWaits } from './wait-sampler.js';
 
 /** The last day of all queues, of one queue and of one call. */
-export function historyRoutes({ clock }: ConsoleContext, directory: ServiceDirectory, inventory: Inventory): Route[] {
+export function historyRoutes({ clock }: ConsoleContext, directory: ServiceDirectory): Route[] {
   const query = (path: string, kind?: Subject['kind']): Route => ({
     kind: 'query',
     path,
     async handle({ params: { name = '' } }) {
       await directory.ready();
-      // The past is still worth showing if the present cannot be measured.
-      if (kind !== 'call') await recordWaits(clock, directory, inventory).catch(() => {});
       return directory.day.read(kind && { kind, name }, clock.nowMs());
     },
   });

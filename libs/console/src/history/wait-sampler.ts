@@ -2,7 +2,7 @@ import { asError, sleep } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { Inventory } from '../inventory/inventory.js';
 import { sum } from '../inventory/source.js';
-import type { QueueStats } from '../queues/api-types.js';
+import type { QueueList, QueueStats } from '../queues/api-types.js';
 import type { ServiceDirectory } from '../services/directory.js';
 import { OutcomeSum } from '../services/outcomes.js';
 
@@ -14,11 +14,12 @@ export async function sampleWaits(
   directory: ServiceDirectory,
   inventory: Inventory,
 ): Promise<void> {
+  inventory.onQueues = (list) => recordWaits(directory, list, clock.nowMs());
   await directory.ready();
   await sleep(clock, INTERVAL_MS, signal);
   while (!signal.aborted) {
     try {
-      await recordWaits(clock, directory, inventory);
+      await inventory.queues();
     } catch (reason) {
       // The charts show a gap, and the overview reports the cause.
       logger.debug('the console cannot measure the waiting times of jobs', { error: asError(reason).message });
@@ -27,17 +28,11 @@ export async function sampleWaits(
   }
 }
 
-export async function recordWaits(
-  clock: ConsoleContext['clock'],
-  directory: ServiceDirectory,
-  inventory: Inventory,
-): Promise<void> {
-  const [{ queues, schedules }, { takenAtMs }] = await Promise.all([inventory.queues(), inventory.cluster()]);
-  const nowMs = clock.nowMs();
+function recordWaits(directory: ServiceDirectory, { queues, schedules }: QueueList, nowMs: number): void {
   for (const stats of [...queues, ...schedules]) {
     const { name, workers } = stats;
     const running = workers === 0 ? 0 : sum(directory.handlers(name).map(({ handler }) => handler.inFlight));
-    const waitMs = longestWaitMs(stats, running, takenAtMs);
+    const waitMs = longestWaitMs(stats, running, nowMs);
     if (waitMs !== undefined) directory.day.addWait(name, waitMs, nowMs);
     // No process reports on a queue without workers, but its throughput is known.
     if (workers === 0) directory.day.addOutcomes({ kind: 'queue', name }, new OutcomeSum(), nowMs - 1, nowMs);

@@ -163,7 +163,10 @@ export class Api {
     try {
       return await untilAborted(route.handle({ ...input, body }), input.signal);
     } catch (reason) {
-      logger.warn('console action failed', { action: fields.action, error: printable(asError(reason).message, 500) });
+      // A parser's message quotes the text that it rejects.
+      const mayQuote = 'payload' in body && reason instanceof HttpError && reason.status === 400;
+      const error = mayQuote ? 'the input is invalid' : printable(asError(reason).message, 500);
+      logger.warn('console action failed', { action: fields.action, error });
       throw reason;
     }
   }

@@ -27,6 +27,8 @@ export class Inventory {
   readonly source: Source;
   /** Undefined unless the engine speaks the Kafka protocol. */
   readonly admin: Admin | undefined;
+  /** Receives each new result of `queues`, whoever requested it. */
+  onQueues: ((list: QueueList) => void) | undefined;
   readonly #cluster: Cached<ClusterState>;
   readonly #deadLetters: Cached<readonly DeadLetterCount[]>;
   readonly #stored: Cached<StoredQueues>;
@@ -57,7 +59,9 @@ export class Inventory {
       if (state.groupsError !== undefined) {
         throw new HttpError(503, `the workers of the queues cannot be listed: ${state.groupsError}`);
       }
-      return await statistics.compute(state, await this.#declaredQueues(), stored, deadLetters);
+      const list = await statistics.compute(state, await this.#declaredQueues(), stored, deadLetters);
+      this.onQueues?.(list);
+      return list;
     });
   }
 

@@ -72,7 +72,7 @@ export interface QueueSummary {
   readonly trend?: readonly number[] | undefined;
   readonly waiting?: number | undefined;
   readonly oldestWaitingMs?: number | undefined;
-  /** Why its oldest waiting job has not started. */
+  /** What its oldest job waits for. */
   readonly waitReason?: string | undefined;
   readonly workers?: number | undefined;
   readonly isPaused: boolean;

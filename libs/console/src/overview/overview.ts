@@ -107,6 +107,9 @@ function whyWaiting({ takenAtMs }: Sample, queue: Readonly<CatalogEntry>, statis
   if (statistics.unfinished === undefined) return undefined;
   const handlers = queue.handlers.map(({ handler }) => handler);
   const reasons = backlogReasons(statistics, handlers, takenAtMs);
-  if (reasons.length > 0) return reasons.map(({ text }) => text).join(' ');
-  return statistics.isPaused ? 'The queue is paused.' : 'It is in a backoff, or a worker has taken it.';
+  const text = reasons.map((reason) => reason.text).join(' ');
+  const taken = 'It is in a backoff, or a worker has taken it.';
+  if (text === '') return statistics.isPaused ? 'The queue is paused.' : taken;
+  const { oldestWaiting, oldestAtMs = Infinity } = statistics;
+  return (oldestWaiting?.sinceMs ?? 0) > oldestAtMs ? `${taken} A later job has not started: ${text}` : text;
 }
