@@ -285,3 +285,11 @@ it('keeps the count of a job unchanged when the same process gets its partition 
   tracker.remove(MAIL);
   expect(tracker.assign(MAIL, 0, committed.get('mail/0')!)).toBe('trunkline holder=p deaths=0:3');
 });
+
+it('records a message that follows thousands of parked ones after a crash', async () => {
+  const metadata = new Map([['mail/0', 'trunkline holder=crashed']]);
+  const next = new Process('next', metadata);
+  next.start(MAIL, 50_000);
+  await next.settle();
+  expect(metadata.get('mail/0')).toBe('trunkline holder=next begun=50000');
+});
