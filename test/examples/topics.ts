@@ -54,6 +54,13 @@ export async function readHistory(bus: Bus, yesterday: Date) {
   return rows;
 }
 
+export async function replay(bus: Bus, yesterday: Date) {
+  const billing = bus.group(OrderPlaced, 'billing');
+  await billing.pause();
+  await billing.moveTo(yesterday);
+  await billing.resume();
+}
+
 export async function readTable(bus: Bus) {
   await bus.publish(Prices, 25, { key: 'anvil' });
   await bus.publish(Prices, null, { key: 'rocket' }); // a tombstone deletes the key
