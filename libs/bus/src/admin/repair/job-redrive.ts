@@ -84,8 +84,11 @@ async function run(
 ): Promise<Outcome> {
   if (holder?.isOwn === true) {
     const { job, isFinished } = holder;
-    if (job.state === 'failed') return (await job.retry(message)) ? REDRIVEN : blocked('its job has just changed');
-    return { outcome: isFinished ? 'resolved' : 'blocked', reason: `its job is ${job.state}` };
+    if (job.state !== 'failed')
+      return { outcome: isFinished ? 'resolved' : 'blocked', reason: `its job is ${job.state}` };
+    if (await job.retry(message)) return REDRIVEN;
+    // The other jobs of this redrive may have pushed it out of the queue's retention.
+    if ((await jobs.find(indexed.jobId)) !== undefined) return blocked('its job has just changed');
   }
   if (holder?.isFinished === false) return blocked(idTaken(indexed.jobId));
   // Each partition of a job store has its own ids and keys, so a job returns to the one that it came from.
