@@ -32,9 +32,17 @@ export function testKafkaLosses(start: () => Promise<RunningBroker>): void {
     await fixture.publish(-1, -2, -3, -4);
     await fixture.handle([0], options);
     const box = fixture.operator.deadLetters(fixture.group);
-    await until('four letters', async () => (await Array.fromAsync(box.list())).length === 4, WAIT_MS);
+    const offsets = new Set<number>();
+    await until(
+      'four letters',
+      async () => {
+        for await (const { offset } of box.list()) offsets.add(offset);
+        return offsets.size === 4;
+      },
+      WAIT_MS,
+    );
     await box.discard(0);
-    await fixture.server.deleteBefore(box.channel, (await Array.fromAsync(box.list())).at(-1)!.offset + 2);
+    await fixture.server.deleteBefore(box.channel, Math.max(...offsets) + 2);
     await (await fixture.start(options)).checked();
     expect(fixture.reports).toEqual(['3 dead letters expired']);
   });

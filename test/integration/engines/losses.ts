@@ -23,7 +23,7 @@ export interface Service {
   readonly handler: RegisteredHandler;
   readonly seen: number[];
   /** Resolves once it has run a complete check for expired dead letters. */
-  checked(): Promise<void>;
+  checked(): Promise<unknown>;
 }
 
 /** Gives each test a topic of its own. Its subscribers dead-letter negative events. */
@@ -72,7 +72,7 @@ export class LossFixture {
     };
     const handler = bus.subscribe(this.orders, handle, options);
     await bus.start();
-    const checked = (before = checks()): Promise<void> => until('a check', () => checks() >= before + 2, WAIT_MS);
+    const checked = (before = checks()): Promise<unknown> => until('a check', () => checks() >= before + 2, WAIT_MS);
     return { bus, handler, seen, checked };
   }
 
