@@ -1,8 +1,19 @@
 import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
 
-it('compiles the examples of the manual, and rejects the code that is marked as a type error', () => {
-  const args = ['node_modules/typescript-native/bin/tsc', '-p', 'test/types/tsconfig.json', '--pretty', 'false'];
+function compile(project: string) {
+  const args = ['node_modules/typescript-native/bin/tsc', '-p', project, '--pretty', 'false'];
   const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8', timeout: 600_000 });
-  expect({ status, output: stdout + stderr }).toEqual({ status: 0, output: '' });
+  return { status, output: stdout + stderr };
+}
+
+it('compiles the examples of the manual, and rejects the code that is marked as a type error', () => {
+  expect(compile('test/types')).toEqual({ status: 0, output: '' });
+});
+
+it('names each common mistake in its error', () => {
+  const expected = readFileSync('test/types/mistakes/mistakes.ts', 'utf8').matchAll(/; \/\/ (.+)/g);
+  const errors = compile('test/types/mistakes').output.split(/^(?=\S)/m);
+  expect(errors).toEqual(Array.from(expected, ([, text]) => expect.stringContaining(text!)));
 });

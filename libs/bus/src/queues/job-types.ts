@@ -208,8 +208,16 @@ export interface JobMessage<Output = never, Checkpoint = unknown> extends Messag
    *
    * @throws {TrunklineError} `ABORTED` or `JOB_CANCELLED` once the lease is lost; `MESSAGE_TOO_LARGE` over a limit.
    */
-  readonly emit: (item: Output) => Promise<void>;
+  readonly emit: ((item: Output) => Promise<void>) & EmitAdvice<Output>;
 }
+
+/** An overload that no call matches. Its `this` puts the remedy into the compiler's error, which would only say `never`. */
+type EmitAdvice<Output> = [Output] extends [never]
+  ? (
+      this: "emit needs JobMessage<Item>, where Item is the type of the queue's output codec",
+      ...items: never[]
+    ) => Promise<void>
+  : unknown;
 
 export type JobHandler<T, Result = void, Output = never, Checkpoint = unknown> = (
   payload: T,

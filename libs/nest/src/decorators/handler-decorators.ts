@@ -45,6 +45,21 @@ type Decorator<Payload, Result> = <Method extends Handler<Payload, Result>>(
 ) => void;
 
 /**
+ * The first parameter of a decorator's last overload, which is the only one whose error the compiler shows. It accepts
+ * every valid target, so that the error is about a misspelled option. For a wrong contract, it names the right decorator.
+ * The optional property makes the compiler prefer the earlier overloads, which check the method's type.
+ */
+type Target<Given, Name, Valid> = Given extends Name | Valid
+  ? Given & { readonly isLastOverload?: never }
+  : Given extends { readonly kind: 'queue' }
+    ? 'a queue needs @Work'
+    : Given extends { readonly kind: 'topic' }
+      ? 'a topic needs @Subscribe'
+      : Given extends Contract
+        ? 'a call needs @Respond'
+        : Name;
+
+/**
  * Handles the messages of a topic. The instances of a service form one group, so each message goes to one of them, at
  * least once. With `broadcast: true`, it goes to every instance.
  *
@@ -86,6 +101,10 @@ export function Subscribe(
   name: string | readonly string[] | RegExp,
   options?: SubscribeOptions & BusSelector,
 ): Decorator<never, HandlerResult<void>>;
+export function Subscribe<Given>(
+  topic: Target<Given, string | readonly string[] | RegExp, Topic<unknown, never> | TopicList | TopicPattern<unknown>>,
+  options?: SubscribeOptions & Partial<Batched> & BusSelector,
+): Decorator<never, HandlerResult<void>>;
 export function Subscribe(contract: unknown, options: SubscribeOptions & BusSelector = {}): MethodDecorator {
   const { bus, ...rest } = options;
   return handlerDecorator({
@@ -121,6 +140,10 @@ export function Work<T, In>(
   options?: WorkOptions & BusSelector,
 ): Decorator<T, HandlerResult<void>>;
 export function Work(name: string, options?: WorkOptions & BusSelector): Decorator<never, HandlerResult<void>>;
+export function Work<Given>(
+  queue: Target<Given, string, Queue<unknown, never>>,
+  options?: WorkOptions & Partial<Batched> & BusSelector,
+): Decorator<never, HandlerResult<void>>;
 export function Work(contract: unknown, options: WorkOptions & BusSelector = {}): MethodDecorator {
   const { bus, ...rest } = options;
   return handlerDecorator({
