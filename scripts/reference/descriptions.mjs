@@ -7,7 +7,6 @@ export const DESCRIPTIONS = {
     clock: 'The source of time. Required without Nest. Default: `nodeClock` in Nest.',
     random: 'The source of ids and jitter. Required without Nest. Default: `nodeRandom` in Nest.',
     logger: "Also used by an engine that has no `logger` of its own. Default: Nest's logger; without Nest, none.",
-    observer: 'Observes batches, retries, dead letters and late replies. Not available in Nest.',
     limits: 'See [Limits](#limits).',
   },
   TrunklineModuleOptions: { clock: null, random: null },

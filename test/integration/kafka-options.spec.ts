@@ -157,3 +157,7 @@ itUnless(whyFileMissing(SOCKETS), 'keepAliveMs starts the keep-alive timer of TL
     server.close();
   }
 });
+
+it('explains brokers that is a string', () => {
+  expect(() => kafka({ brokers: 'a:9092,b:9092' as never })).toThrow('brokers must be an array');
+});

@@ -88,6 +88,7 @@ function imports(startServer: typeof startBroker, isBroker: boolean) {
         payload: data,
         state: delay ? 'delayed' : 'waiting',
         attempt: 0,
+        maxAttempts: 5,
         times: { enqueuedAtMs: timestamp, ...(delay && { dueAtMs: timestamp + delay }) },
       })),
     );

@@ -211,12 +211,11 @@ export interface JobMessage<Output = never, Checkpoint = unknown> extends Messag
   readonly emit: ((item: Output) => Promise<void>) & EmitAdvice<Output>;
 }
 
+type MissingItemType = "emit needs JobMessage<Item>, where Item is the type of the queue's output codec";
+
 /** An overload that no call matches. Its `this` puts the remedy into the compiler's error, which would only say `never`. */
 type EmitAdvice<Output> = [Output] extends [never]
-  ? (
-      this: "emit needs JobMessage<Item>, where Item is the type of the queue's output codec",
-      ...items: never[]
-    ) => Promise<void>
+  ? (this: MissingItemType, ...items: never[]) => Promise<void>
   : unknown;
 
 export type JobHandler<T, Result = void, Output = never, Checkpoint = unknown> = (

@@ -30,6 +30,7 @@ import { ActivityTracker } from './activity-tracker.js';
 import { AwaitedRetries } from './awaited-retries.js';
 import { type SentMessage, SentMessages } from './sent-messages.js';
 import { Spies } from './spies.js';
+import { TestClock } from './test-clock.js';
 import { TestTime } from './test-time.js';
 import { TrackedEngine } from './tracked-engine.js';
 import { type WaitOptions, timeoutOf } from './wait-options.js';
@@ -135,9 +136,7 @@ export class TestBus {
     let stored: readonly string[] = [];
     while (await this.#activity.waitUntilIdle(() => this.#describePending().length === 0, isLate)) {
       const { events } = this.#activity;
-      await this.#time?.stepWhile(
-        () => !isLate() && (this.#time?.clock.untilNextMs === 0 || this.#activity.awaitsPermits),
-      );
+      await this.#time?.stepWhile(() => !isLate() && this.#activity.awaitsPermits);
       stored = [...(await this.#describeOutboxes(untilMs)), ...(await this.#activity.describeStoredJobs())];
       if (stored.length === 0 && this.#activity.events === events) return;
       if (isLate()) break;
@@ -267,7 +266,7 @@ export async function createTestBus({ engine, seed = 1, startAt, logger }: TestB
       `createTestBus: startAt cannot be combined with the ${engine.name} engine, which uses real time`,
     );
   }
-  const clock = new VirtualClock(startAt?.getTime() ?? nodeClock.nowMs());
+  const clock = new TestClock(startAt?.getTime() ?? nodeClock.nowMs());
   const { memory } = await import('@trunkline/engine-memory');
   return new TestBus(memory({ clock }), clock, seed, logger);
 }

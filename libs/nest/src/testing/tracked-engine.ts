@@ -121,6 +121,7 @@ export class TrackedEngine implements BusEngine {
     return {
       update: async (update) => {
         const granted = await permits.update(update);
+        if (granted > 0) this.activity.events += 1;
         if (granted < update.wanted) permitSeekers.add(update.holderId);
         else permitSeekers.delete(update.holderId);
         return granted;

@@ -12,9 +12,10 @@ export async function pollWhile<T>(
   attempt: () => Promise<T>,
 ): Promise<T> {
   const untilMs = clock.monotonicMs() + WAIT_MS;
-  for (let delayMs = 0; ; delayMs = Math.min(DELAY_MS_MAX, Math.max(FIRST_DELAY_MS, 2 * delayMs))) {
+  for (let repeat = 0; ; repeat++) {
     const result = await attempt();
     if (!isPending(result) || clock.monotonicMs() >= untilMs) return result;
-    if (delayMs > 0) await sleep(clock, delayMs);
+    // The first repeat is immediate. The second follows one event-loop tick, in which a worker of this process settles.
+    if (repeat > 0) await sleep(clock, repeat === 1 ? 0 : Math.min(DELAY_MS_MAX, FIRST_DELAY_MS * 2 ** (repeat - 2)));
   }
 }
