@@ -4,7 +4,7 @@ import type { Codec } from '../core/codec.js';
 import { type Contract, isTracked } from '../core/contract.js';
 import { deadLetterSpec } from '../core/dead-letter-channels.js';
 import { lacksFeature } from '../core/deprecated-port/missing-features.js';
-import type { DeliveryOrder, SubscriptionMode } from '../core/engine.js';
+import type { ChannelSpec, DeliveryOrder, SubscriptionMode } from '../core/engine.js';
 import { TrunklineError, unsupportedFeature } from '../core/error.js';
 import type { BatchHandler, Batched, WorkOptions } from '../core/handler-options.js';
 import type { HandlerKind, Interceptor } from '../core/interceptor.js';
@@ -72,7 +72,6 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const by = { kind, channel: contract.name, group: mode.kind === 'group' ? group : undefined };
   const lease = new SharedLease(runTimesOf(kind, spec).leaseMs, deps.engine.capabilities.defaultLeaseMs);
   const first = prepareHandler(deps, name, by, spec, lease);
-  const { timeoutMs, timeout } = first;
   const running = (): RunningMessages => consumer.running;
   const limits = new HandlerLimits(deps, { name, group, options, shared: spec.limits, running, lease });
   const breaker = createBreaker(deps, name, options, (isPaused) => consumer.setBreakerPaused(isPaused));
@@ -107,16 +106,14 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       ...(options.transactional === true &&
         isTracked(contract) && { resumed: (...position) => commits()?.committedUpTo(...position) }),
       isRedelivered: true,
-      settings: { attempts: retry.attempts, timeoutMs, ...announcedLimits(options) },
+      settings: { attempts: retry.attempts, timeoutMs: first.timeoutMs, ...announcedLimits(options) },
       isWork: contract.kind === 'queue',
       // A finishing delivery still holds its permit, which its successor would have to wait for.
       get finishing() {
         return limits.permits === undefined ? source?.current?.tracker?.finishing : undefined;
       },
       get channels() {
-        const own = source?.current?.channels ?? channelsOf(contract);
-        const isDeferred = source?.current?.defersDeadLetters === true && deps.engine.capabilities.createsChannels;
-        return isDeferred === true ? own : [...own, deadLetterSpec(group)];
+        return requiredChannels(deps, spec);
       },
       source,
       redrives,
@@ -131,7 +128,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
         pipeline.deliver(delivery, consumer),
     ),
   );
-  for (const each of [timeout, limits, redrives]) consumer.blockers.watch(each?.problem);
+  for (const each of [first.timeout, limits, redrives]) consumer.blockers.watch(each?.problem);
   consumer.blockers.watch(() => commits()?.problem());
   for (const each of [limits, breaker, redrives]) consumer.onClose(() => each?.close());
   consumer.onClose(() => commits()?.close());
@@ -151,6 +148,15 @@ function announcedLimits(options: HandlerDefinition['options']): Record<string, 
     tenantRateCount: tenantRate?.count,
     tenantRatePerMs: tenantRate?.perMs,
   };
+}
+
+function requiredChannels(
+  { engine }: ConsumerDependencies,
+  { contract, group, source }: ConsumerDefinition,
+): readonly ChannelSpec[] {
+  const own = source?.current?.channels ?? channelsOf(contract);
+  const isDeferred = source?.current?.defersDeadLetters === true && engine.capabilities.createsChannels;
+  return isDeferred === true ? own : [...own, deadLetterSpec(group)];
 }
 
 function createPipeline(
