@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { Eta, type EtaConfig } from 'eta';
 import { readTextFile } from './text-file.js';
 
@@ -36,7 +37,29 @@ export function templateEngine(folder: string, autoEscape: boolean, plugins: rea
     plugins: [...plugins, NAME_EXPRESSIONS],
   });
   eta.readFile = readTemplate;
+  rejectEmptyLayouts(eta, folder);
   return eta;
+}
+
+/** Eta renders a layout by calling `render` again with the content as `body`. A layout's partials inherit that. */
+function rejectEmptyLayouts(eta: Eta, folder: string): void {
+  const render = eta.render.bind(eta);
+  let inherited: string | undefined;
+  eta.render = (template, data, options) => {
+    const outer = inherited;
+    const { body } = data as { body?: string };
+    inherited = body;
+    try {
+      const output = render(template, data, options);
+      if (body === outer || output.trim() !== '') return output;
+      throw new TemplateError(
+        join(folder, String(template)),
+        'the layout is empty; print the content with <%~ it.body %>',
+      );
+    } finally {
+      inherited = outer;
+    }
+  };
 }
 
 function readTemplate(path: string): string {

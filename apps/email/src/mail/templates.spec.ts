@@ -47,6 +47,21 @@ describe('template files', () => {
   });
 });
 
+describe('a layout', () => {
+  const files = { 'a.txt': 'Subject: Hi', 'a.html': "<% layout('./layout.html') %>Hello" };
+
+  it.each(['', '\ufeff\r\n'])('is rejected at startup if it is %j', (layout) => {
+    expect(() => templates({ ...files, 'layout.html': layout }).check('a', {})).toThrow(
+      'layout.html is invalid: the layout is empty',
+    );
+  });
+
+  it('may include an empty partial', () => {
+    const layout = { 'layout.html': "<%~ it.body %><%~ include('./footer.html', it) %>", 'footer.html': '' };
+    expect(templates({ ...files, ...layout }).render('a', {}).html).toBe('Hello');
+  });
+});
+
 describe('the subject', () => {
   it.each([
     'Subject: Order <%= it.id %>\nBody',
