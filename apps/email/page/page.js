@@ -1,6 +1,6 @@
 // Shows the status that the service pushes over /live. The two lists are fetched again when they change.
 const byId = (id) => document.getElementById(id);
-const LABELS = { RETRIED: 'retrying', SENT: 'sent', DIED: 'failed', LEFT_OUT: 'suppressed' };
+const LABELS = { RETRIED: 'retrying', SENT: 'sent', DIED: 'failed', LEFT_OUT: 'left out' };
 let lastStatus = {};
 
 function element(name, text, className = '') {
@@ -25,7 +25,7 @@ function fill(id, rows, empty) {
 
 async function request(path, method = 'GET', body) {
   const json = { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
-  const response = await fetch(path, { method, ...(body && json) });
+  const response = await fetch(path, { method, ...(body instanceof FormData ? { body } : body && json) });
   if (response.ok) return response.status === 204 ? undefined : response.json();
   const { message } = await response.json().catch(() => ({}));
   throw new Error([message ?? `${path} failed with status ${response.status}`].flat().join('; '));
@@ -66,6 +66,32 @@ async function showSuppressions() {
   fill('list', rows, 'No address has bounced or unsubscribed.');
 }
 
+const newsletterPath = () => `/newsletters/${encodeURIComponent(byId('newsletterId').value)}`;
+
+/** Shows the newsletter whose id is in the form, so that it can also be cancelled after a reload. */
+async function showNewsletter() {
+  const status = byId('newsletterId').value === '' ? undefined : await request(newsletterPath()).catch(() => {});
+  byId('cancel').hidden = status === undefined || status.isFinished;
+  byId('progress').textContent =
+    status === undefined
+      ? ''
+      : `${status.isCancelled ? 'Cancelled: ' : ''}${status.sent} sent, ${status.waiting} waiting, ${status.failed} failed, ${status.suppressed} left out`;
+}
+
+async function uploadList() {
+  if (!byId('upload').reportValidity()) return;
+  byId('badRows').replaceChildren();
+  byId('uploaded').textContent = 'Uploading …';
+  const { accepted, rejected, errors } = await request(
+    '/newsletters/csv',
+    'POST',
+    new FormData(byId('upload')),
+  ).finally(() => (byId('uploaded').textContent = ''));
+  const shown = rejected > errors.length ? ` The first ${errors.length} are listed.` : '';
+  byId('uploaded').textContent = `Rows: ${accepted} accepted, ${rejected} rejected.${shown}`;
+  byId('badRows').append(...errors.map(({ line, reason }) => row(`line ${line}`, 'DIED', reason, '')));
+}
+
 function setStatus(text, className = '') {
   Object.assign(byId('state'), { textContent: text, className });
 }
@@ -89,6 +115,7 @@ function show(status) {
     );
   });
   fill('steps', rows, 'Nothing yet. Place an order.');
+  void showNewsletter();
   const previous = lastStatus;
   lastStatus = status;
   if (previous.died !== status.died) showDeadLetters().catch(invalidateLists);
@@ -116,6 +143,8 @@ onClick(byId('news'), () => {
     recipients,
   });
 });
+onClick(byId('send'), uploadList);
+onClick(byId('cancel'), () => request(newsletterPath(), 'DELETE'));
 onClick(byId('redrive'), async () => {
   await request('/dead-letters/redrive', 'POST');
   await showDeadLetters();

@@ -1,3 +1,4 @@
+import multipart from '@fastify/multipart';
 import { type DynamicModule, Inject, Module, type NestModule } from '@nestjs/common';
 import { APP_INTERCEPTOR, HttpAdapterHost } from '@nestjs/core';
 import type { FastifyAdapter } from '@nestjs/platform-fastify';
@@ -20,9 +21,11 @@ import { TracedRequests } from './http/traced-requests.js';
 import { SuppressionsController } from './http/suppressions.controller.js';
 import { UnsubscribeController } from './http/unsubscribe.controller.js';
 import { Attachments } from './mail/attachments.js';
+import { Deferrals } from './mail/deferrals.js';
 import { EmailWorker } from './mail/email.worker.js';
 import { EmailComposer } from './mail/email-composer.js';
 import { LiveStatusReader } from './mail/live-status.js';
+import { NewsletterBatches } from './mail/newsletter-batches.js';
 import { Newsletters } from './mail/newsletters.js';
 import { Notifications } from './mail/notifications.js';
 import { Smtp } from './mail/smtp.js';
@@ -67,6 +70,8 @@ export class AppModule implements NestModule {
         EmailWorker,
         Notifications,
         Newsletters,
+        NewsletterBatches,
+        Deferrals,
         LiveStatusReader,
       ],
     };
@@ -74,6 +79,7 @@ export class AppModule implements NestModule {
 
   /** Nest calls this before it registers the routes. */
   configure(): void {
+    void this.http.httpAdapter.getInstance().register(multipart);
     allowLargeBodies(this.http.httpAdapter, this.config.maxAttachmentBytes);
   }
 }

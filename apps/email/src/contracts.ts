@@ -1,4 +1,4 @@
-import { dto, exponential, proto, queue, topic } from 'trunkline';
+import { dto, exponential, json, proto, queue, topic } from 'trunkline';
 import {
   EmailSentSchema,
   NewsletterFinishedSchema,
@@ -6,6 +6,7 @@ import {
   SuppressionSchema,
 } from './gen/trunkline/email/v1/email_pb.js';
 import { QueryFinishedSchema } from './gen/trunkline/query/v1/query_pb.js';
+import type { Newsletter, Reader } from './mail/email-composer.js';
 import { OrderPlacedEvent } from './order.js';
 
 /** An order was placed. The key is the customer's address. */
@@ -22,9 +23,21 @@ export const SendEmail = queue('email.send', proto(SendEmailSchema), {
   partitions: 4,
   tracked: true,
   priorities: true,
-  keepFinishedCount: 100_000,
+  // A repeated request is recognized for as long as its finished jobs are kept.
+  keepFinishedMs: 604_800_000,
+  keepFinishedCount: 1_000_000,
   retry: { attempts: 8, backoff: exponential(1_000, 60_000) },
 });
+
+export interface NewsletterBatch {
+  readonly newsletter: Newsletter;
+  readonly readers: readonly Reader[];
+  /** False on the log-based store, which has neither sets nor tenants. */
+  readonly hasSet: boolean;
+}
+
+/** Some readers of a newsletter, whose e-mails are to be queued. The key is the newsletter's id. */
+export const ExpandNewsletter = queue('email.newsletter-batches', json<NewsletterBatch>(), { tracked: true });
 
 /** The job that follows the last e-mail of a newsletter. */
 export const ReportNewsletter = queue('email.newsletter-reports', proto(NewsletterFinishedSchema));

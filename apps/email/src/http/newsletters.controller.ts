@@ -1,88 +1,37 @@
 import { randomUUID } from 'node:crypto';
-import { Body, Controller, Get, HttpCode, Inject, NotFoundException, Param, Post } from '@nestjs/common';
 import {
-  ApiAcceptedResponse,
-  ApiOkResponse,
-  ApiOperation,
-  ApiProperty,
-  ApiPropertyOptional,
-  ApiTags,
-} from '@nestjs/swagger';
-import {
-  ArrayMaxSize,
-  ArrayMinSize,
-  IsEmail,
-  IsOptional,
-  IsString,
-  Matches,
-  MaxLength,
-  MinLength,
-} from 'class-validator';
+  BadRequestException,
+  Body,
+  ConflictException,
+  Controller,
+  Delete,
+  Get,
+  HttpCode,
+  Inject,
+  NotFoundException,
+  Param,
+  Post,
+  Req,
+} from '@nestjs/common';
+import { ApiAcceptedResponse, ApiBody, ApiConsumes, ApiOkResponse, ApiOperation, ApiTags } from '@nestjs/swagger';
+import type { FastifyRequest } from 'fastify';
 import { EMAIL_CONFIG } from '../config.js';
 import type { EmailConfig } from '../config.js';
+import { placeholdersOf } from '../lists/placeholders.js';
+import { InvalidList, ReaderList } from '../lists/reader-list.js';
 import { Attachments } from '../mail/attachments.js';
-import { type NewsletterStatus, Newsletters } from '../mail/newsletters.js';
-import { WithAttachments, decodeAttachments } from './attachments.dto.js';
+import { NewsletterCancelled, Newsletters } from '../mail/newsletters.js';
+import { decodeAttachments } from './attachments.dto.js';
+import { receiveList } from './list-upload.js';
+import {
+  ID_PATTERN,
+  ListAccepted,
+  NewsletterAccepted,
+  NewsletterStatusDto,
+  SendNewsletter,
+  UploadNewsletter,
+} from './newsletters.dto.js';
 import { throwUnavailable } from './unavailable.js';
-
-const ID_PATTERN = /^[A-Za-z0-9._-]{1,100}$/;
-
-/** The body of `POST /newsletters`. */
-export class SendNewsletter extends WithAttachments {
-  @ApiPropertyOptional({
-    example: 'spring-2027',
-    description: 'Idempotency key: each recipient gets one e-mail per id',
-  })
-  @IsOptional()
-  @Matches(ID_PATTERN, { message: 'id must be 1 to 100 letters, digits, dots, dashes or underscores' })
-  id?: string;
-
-  @ApiProperty({ example: 'New bells' })
-  @Matches(/^[^\r\n]{1,200}$/, { message: 'subject must be 1 to 200 characters on one line' })
-  subject!: string;
-
-  @ApiProperty({ example: 'They ring.\n\nCome and hear them.', description: 'A blank line starts a new paragraph' })
-  @IsString()
-  @MinLength(1)
-  @MaxLength(100_000)
-  text!: string;
-
-  @ApiProperty({ example: ['ada@example.com'], description: '1 to 1,000 addresses' })
-  @ArrayMinSize(1)
-  @ArrayMaxSize(1_000)
-  @IsEmail({}, { each: true })
-  recipients!: string[];
-
-  @ApiPropertyOptional({ example: 'editor@example.com', description: 'Receives a report after the last e-mail' })
-  @IsOptional()
-  @IsEmail()
-  @MaxLength(254)
-  reportTo?: string;
-}
-
-/** The response to `POST /newsletters`. */
-export class NewsletterAccepted {
-  @ApiProperty({ example: 'spring-2027' })
-  id!: string;
-}
-
-/** The response to `GET /newsletters/ID`. */
-export class NewsletterStatusDto implements NewsletterStatus {
-  @ApiProperty({ description: 'Whether every e-mail was sent, has failed or was suppressed' })
-  isFinished!: boolean;
-
-  @ApiProperty({ description: 'E-mails that are queued, in flight or awaiting a retry' })
-  waiting!: number;
-
-  @ApiProperty()
-  sent!: number;
-
-  @ApiProperty()
-  failed!: number;
-
-  @ApiProperty()
-  suppressed!: number;
-}
 
 @ApiTags('newsletters')
 @Controller('newsletters')
@@ -101,8 +50,32 @@ export class NewslettersController {
     const { id = randomUUID(), subject, text, recipients, reportTo } = newsletter;
     const files = decodeAttachments(newsletter, this.config.maxAttachmentBytes);
     const attachments = await this.attachments.store(files, true).catch(throwUnavailable);
-    await this.newsletters.send({ id, subject, text, attachments }, recipients, reportTo ?? '').catch(throwUnavailable);
+    const readers = recipients.map((to) => ({ to }));
+    await this.newsletters.send({ id, subject, text, attachments }, readers, reportTo ?? '').catch(throwHttpError);
     return { id };
+  }
+
+  @Post('csv')
+  @HttpCode(202)
+  @ApiOperation({ summary: 'Sends a newsletter to a CSV list, and fills in {{column}} or {{column|default}}' })
+  @ApiConsumes('multipart/form-data')
+  @ApiBody({ type: UploadNewsletter })
+  @ApiAcceptedResponse({ type: ListAccepted, description: 'The e-mails of all valid rows are queued' })
+  async upload(@Req() request: FastifyRequest): Promise<ListAccepted> {
+    const { form, path } = await receiveList(request);
+    const { id = randomUUID(), subject, text, reportTo = '', encoding } = form;
+    const list = new ReaderList(path, [subject, text].flatMap(placeholdersOf), encoding);
+    await this.newsletters.send({ id, subject, text }, list, reportTo).catch(throwHttpError);
+    return { id, ...list.report };
+  }
+
+  @Delete(':id')
+  @ApiOperation({ summary: 'Cancels the e-mails of a newsletter that have not been sent' })
+  @ApiOkResponse({ type: NewsletterStatusDto })
+  async cancel(@Param('id') id: string): Promise<NewsletterStatusDto> {
+    await this.get(id);
+    await this.newsletters.cancel(id).catch(throwUnavailable);
+    return await this.get(id);
   }
 
   @Get(':id')
@@ -113,4 +86,10 @@ export class NewslettersController {
     if (status === undefined) throw new NotFoundException(`newsletter ${id} not found; its counts are kept for a week`);
     return status;
   }
+}
+
+function throwHttpError(reason: unknown): never {
+  if (reason instanceof InvalidList) throw new BadRequestException(reason.message);
+  if (reason instanceof NewsletterCancelled) throw new ConflictException(reason.message);
+  throwUnavailable(reason);
 }

@@ -17,7 +17,8 @@ import { SuppressionList } from '../recipients/suppressions.js';
 import { UnsubscribeLinks } from '../recipients/unsubscribe-links.js';
 import { throwUnavailable } from './unavailable.js';
 
-const FORM_TYPES = ['multipart/form-data', 'application/x-www-form-urlencoded'];
+/** The multipart plugin accepts the other type of form. */
+const FORM_TYPE = 'application/x-www-form-urlencoded';
 const MAX_FORM_BYTES = 10_000;
 
 /**
@@ -40,8 +41,8 @@ export class UnsubscribeController implements OnModuleInit {
   onModuleInit(): void {
     const options = { parseAs: 'string', bodyLimit: MAX_FORM_BYTES } as const;
     const server = this.http.httpAdapter.getInstance();
-    server.removeContentTypeParser(FORM_TYPES);
-    server.addContentTypeParser(FORM_TYPES, options, ({ url }, _body, done) => {
+    server.removeContentTypeParser(FORM_TYPE);
+    server.addContentTypeParser(FORM_TYPE, options, ({ url }, _body, done) => {
       if (url.startsWith('/unsubscribe')) done(null, {});
       else done(new UnsupportedMediaTypeException("send JSON, with the header 'content-type: application/json'"));
     });

@@ -6,6 +6,7 @@ import {
   SendEmailSchema,
 } from '../gen/trunkline/email/v1/email_pb.js';
 import type { QueryFinished } from '../gen/trunkline/query/v1/query_pb.js';
+import { personalize } from '../lists/placeholders.js';
 import type { OrderPlacedEvent } from '../order.js';
 import type { UnsubscribeLinks } from '../recipients/unsubscribe-links.js';
 import type { Templates } from './templates.js';
@@ -18,11 +19,18 @@ export interface Newsletter {
   readonly attachments?: Attachment[];
 }
 
+export interface Reader {
+  readonly to: string;
+  /** The values of the placeholders, by column. Without it, the newsletter is sent as written. */
+  readonly fields?: Readonly<Record<string, string>>;
+}
+
 /** How the e-mails of a newsletter have ended. */
 export interface NewsletterCounts {
   readonly sent: number;
   readonly failed: number;
   readonly suppressed: number;
+  readonly isCancelled?: boolean;
 }
 
 /** The variables of the `order-confirmation` templates. */
@@ -86,7 +94,9 @@ export class EmailComposer {
     return create(SendEmailSchema, { id: `order-confirmation-${order.id}`, to: order.email, ...rendered });
   }
 
-  newsletter({ id, subject, text, attachments = [] }: Newsletter, to: string): SendEmail {
+  newsletter({ id, attachments = [], ...content }: Newsletter, to: string, fields?: Reader['fields']): SendEmail {
+    const subject = fields ? personalize(content.subject, fields) : content.subject;
+    const text = fields ? personalize(content.text, fields) : content.text;
     const unsubscribeUrl = this.links.create(to);
     const rendered = this.templates.render('newsletter', { subject, text, unsubscribeUrl } satisfies NewsletterData);
     const envelope = { id: `newsletter-${id}-${to.toLowerCase()}`, to, unsubscribeUrl, attachments };

@@ -19,6 +19,7 @@ import {
 } from '../gen/trunkline/email/v1/email_pb.js';
 import { SuppressionList } from '../recipients/suppressions.js';
 import { Attachments } from './attachments.js';
+import { Deferrals } from './deferrals.js';
 import { Smtp, SmtpError } from './smtp.js';
 
 /** How long shutdown waits for e-mails in flight. */
@@ -44,6 +45,7 @@ export class EmailWorker implements OnModuleDestroy, OnApplicationShutdown {
     private readonly smtp: Smtp,
     private readonly suppressions: SuppressionList,
     private readonly attachments: Attachments,
+    private readonly deferrals: Deferrals,
     @Inject(EMAIL_CONFIG) { concurrency, domainPerSecond }: EmailConfig,
   ) {
     // Registered with `bus.work`, because the options of `@Work` cannot come from the configuration.
@@ -64,7 +66,12 @@ export class EmailWorker implements OnModuleDestroy, OnApplicationShutdown {
       subject: job.subject.slice(0, 80),
     } satisfies EmailLabel);
     const suppression = await this.suppressions.find(job.to, job.unsubscribeUrl === '');
-    if (suppression === undefined) return await this.send(job);
+    if (suppression === undefined) {
+      return await this.send(job).catch((reason: unknown) => {
+        const isDeferred = reason instanceof SmtpError && reason.scope === 'message';
+        throw isDeferred ? this.deferrals.defer(message, reason.message) : reason;
+      });
+    }
     await labelled;
     await this.bus.job(SendEmail, message.jobId).cancel();
     await this.attachments.remove(job.attachments);

@@ -81,6 +81,38 @@ describe('on the job store', () => {
     expect(status).toEqual({ isFinished: true, waiting: 0, sent: 2, failed: 1, suppressed: 1 });
   });
 
+  it('a list is personalized, and its fields stay text', async () => {
+    await start(true);
+    const name = '<b>$& {{email}} <%= 1 %> =?utf-8?Q?x?=';
+    const form = new FormData();
+    form.set('list', new Blob([`email;name\nnobody;Bob\nada@a.example;"${name}\r\nBcc: eve@a.example"`]));
+    form.set('subject', 'For {{name}}');
+    form.set('text', 'Dear {{name}},\n\nDing.');
+    const body = new Response(form);
+    const request = { headers: Object.fromEntries(body.headers), payload: Buffer.from(await body.arrayBuffer()) };
+    const response = await app.inject({ method: 'POST', url: '/newsletters/csv', ...request });
+    expect(response.json()).toMatchObject({ accepted: 1, rejected: 1, errors: [{ line: 2 }] });
+    const { subject, text, html, bcc } = await until('it is sent', () => server.mails[0]);
+    expect({ subject, bcc }).toEqual({ subject: `For ${name} Bcc: eve@a.example`, bcc: undefined });
+    expect(text).toContain(`Dear ${name}`);
+    expect(html).toMatch(/<p>Dear &lt;b&gt;\$&amp; \{\{email.*<p>Ding/s);
+  });
+
+  it('a cancelled newsletter stops, is reported, and cannot be continued', async () => {
+    await start(true, { EMAIL_DOMAIN_PER_SECOND: '1' });
+    const cancel = () => app.inject({ method: 'DELETE', url: '/newsletters/n-1' });
+    expect((await cancel()).statusCode).toBe(404);
+    await newsletter(
+      Array.from({ length: 50 }, (_, index) => `reader-${index}@a.example`),
+      { reportTo: 'editor@b.example' },
+    );
+    const status = (await cancel()).json();
+    expect(status).toMatchObject({ isCancelled: true, isFinished: true, suppressed: 50 - status.sent });
+    const report = await until('the report', () => server.mails.find(({ subject }) => subject === 'Report: Bells'));
+    expect(report.text).toContain('was cancelled');
+    expect((await newsletter(['ada@a.example'])).statusCode).toBe(409);
+  });
+
   it('a finished query is e-mailed once, and its text stays text', async () => {
     await start(true);
     const sql = `SELECT '<img src=x> <%= 1 + 1 %>'\nBcc: eve@a.example`;

@@ -3,13 +3,16 @@ import { Injectable } from '@nestjs/common';
 import { Bus, TrunklineError, Work } from 'trunkline';
 import { ReportNewsletter, SendEmail } from '../contracts.js';
 import { type NewsletterFinished, NewsletterFinishedSchema } from '../gen/trunkline/email/v1/email_pb.js';
-import { EmailComposer, type Newsletter, type NewsletterCounts } from './email-composer.js';
+import { EmailComposer, type Newsletter, type NewsletterCounts, type Reader } from './email-composer.js';
+import { NewsletterBatches } from './newsletter-batches.js';
 import { Notifications } from './notifications.js';
 
 export interface NewsletterStatus extends NewsletterCounts {
   readonly isFinished: boolean;
   readonly waiting: number;
 }
+
+export class NewsletterCancelled extends Error {}
 
 /** Sends each newsletter as a set of jobs, which the job store counts. */
 @Injectable()
@@ -18,22 +21,28 @@ export class Newsletters {
     private readonly bus: Bus,
     private readonly composer: EmailComposer,
     private readonly notifications: Notifications,
+    private readonly batches: NewsletterBatches,
   ) {}
 
   /** @throws {TrunklineError} `UNSUPPORTED`, before anything is queued, for a report on the log-based store. */
-  async send(newsletter: Newsletter, recipients: readonly string[], reportTo: string): Promise<void> {
+  async send(
+    newsletter: Newsletter,
+    readers: AsyncIterable<Reader> | Iterable<Reader>,
+    reportTo: string,
+  ): Promise<void> {
     const { id, subject } = newsletter;
     const hasSet = await this.#canUseSet(id, reportTo);
-    const emails = recipients.map((to) => this.composer.newsletter(newsletter, to));
-    await Promise.all(
-      emails.map((email) => {
-        const options = { id: email.id, dedupeId: email.id, key: email.to.toLowerCase() };
-        return this.bus.enqueue(SendEmail, email, hasSet ? { ...options, set: id } : options);
-      }),
-    );
+    if (hasSet && (await this.status(id))?.isCancelled === true) {
+      throw new NewsletterCancelled(`newsletter ${id} was cancelled; use another id`);
+    }
+    await this.batches.queue({ newsletter, hasSet }, readers);
     if (!hasSet) return;
     const payload = create(NewsletterFinishedSchema, { id, subject, reportTo });
     await this.bus.jobSet(SendEmail, id).seal({ queue: ReportNewsletter, payload });
+  }
+
+  async cancel(id: string): Promise<void> {
+    await this.bus.jobSet(SendEmail, id).cancel();
   }
 
   async status(id: string): Promise<NewsletterStatus | undefined> {
@@ -41,8 +50,9 @@ export class Newsletters {
     if (set === undefined) return undefined;
     const { delayed, waiting, running, retrying, completed, failed, cancelled } = set.counts;
     const unfinished = delayed + waiting + running + retrying;
-    const isFinished = set.state !== 'open' && unfinished === 0;
-    return { isFinished, waiting: unfinished, sent: completed, failed, suppressed: cancelled };
+    const isFinished = (set.state !== 'open' || set.isCancelled) && unfinished === 0;
+    const status = { isFinished, waiting: unfinished, sent: completed, failed, suppressed: cancelled };
+    return set.isCancelled ? { ...status, isCancelled: true } : status;
   }
 
   @Work(ReportNewsletter)

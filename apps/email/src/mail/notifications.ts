@@ -26,8 +26,10 @@ export class Notifications {
     await this.enqueue(this.composer.queryResult(query));
   }
 
+  /** Skips an e-mail that was sent. Its job id alone is unique only until the job has finished. */
   async enqueue(email: SendEmailJob): Promise<void> {
     const { id, to } = email;
+    if ((await this.bus.job(SendEmail, id).status())?.state === 'completed') return;
     await this.bus.enqueue(SendEmail, email, { id, dedupeId: id, key: to.toLowerCase(), priority: 'high' });
   }
 }

@@ -88,3 +88,28 @@ it.each<[Command, string, number]>([
   expect([(await bus.deadLetters(SendEmail)).length, await suppressed()]).toEqual([1, count]);
   expect((await health()).status).toBe('up');
 });
+
+it.each(['451 4.7.1 try again later', '450 4.2.0 greylisted'])(
+  'a domain that defers with "%s" delays only itself',
+  async (text) => {
+    const deferred = ['a', 'b', 'c', 'd'].map((name) => `${name}@slow.example`);
+    for (const address of deferred) server.rejections.set(address, text);
+    await app.inject({
+      method: 'POST',
+      url: '/newsletters',
+      payload: { subject: 'Bells', text: 'Ding.', recipients: deferred },
+    });
+    await until('health reports it', async () => {
+      await bus.time.advance(1_000);
+      return (await health()).status !== 'up';
+    });
+    expect(await health()).toMatchObject({ status: 'degraded', reason: `SMTP defers e-mails: ${text}` });
+    await send('first');
+    await until('another domain gets its e-mail without a delay', () => server.mails.length === 1);
+    server.rejections.clear();
+    await until('the deferred e-mails are sent', async () => {
+      await bus.time.advance(1_000);
+      return server.mails.length === 5;
+    });
+  },
+);

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { type SendMailOptions, type Transporter, createTransport } from 'nodemailer';
+import { encodeWord } from 'nodemailer/lib/mime-funcs';
 import { SpanKind } from '@opentelemetry/api';
 import type { SendEmail } from '../gen/trunkline/email/v1/email_pb.js';
 import { inSpan } from '../traces.js';
@@ -64,7 +65,7 @@ export class Smtp {
         from: this.from,
         to: { name: '', address: email.to },
         messageId: this.#messageId(email),
-        subject: email.subject,
+        subject: literalSubject(email.subject),
         text: email.text,
         ...(email.html === '' ? {} : { html: email.html }),
         attachments: files.map(toNodemailerAttachment),
@@ -115,6 +116,11 @@ function toNodemailerAttachment({
     content: Buffer.from(content.buffer, content.byteOffset, content.byteLength),
     ...(contentType !== '' && { contentType }),
   };
+}
+
+/** Nodemailer passes ASCII through, so a mail client would decode text that looks like an encoded word (RFC 2047). */
+function literalSubject(subject: string): string {
+  return subject.includes('=?') ? encodeWord(subject, 'B', 52) : subject;
 }
 
 /** The headers that make mail clients show an unsubscribe button (RFC 8058). */

@@ -15,7 +15,8 @@ export function readTextFile(path: string): string {
 }
 
 /** UTF-16 starts with a byte order mark, or with an ASCII character that has one zero byte. */
-function encodingOf([first, second]: Uint8Array): string {
+export function encodingOf([first, second, third]: Uint8Array, fallback = 'utf-8'): string {
+  if (first === 0xef && second === 0xbb && third === 0xbf) return 'utf-8';
   if ((first === 0xff && second === 0xfe) || second === 0) return 'utf-16le';
-  return (first === 0xfe && second === 0xff) || first === 0 ? 'utf-16be' : 'utf-8';
+  return (first === 0xfe && second === 0xff) || first === 0 ? 'utf-16be' : fallback;
 }

@@ -1,0 +1,117 @@
+import { TextDecoder } from 'node:util';
+import { ApiProperty, ApiPropertyOptional, PickType } from '@nestjs/swagger';
+import {
+  ArrayMaxSize,
+  ArrayMinSize,
+  IsEmail,
+  IsOptional,
+  IsString,
+  Matches,
+  MaxLength,
+  MinLength,
+  ValidateBy,
+} from 'class-validator';
+import type { RowError } from '../lists/reader-list.js';
+import type { NewsletterStatus } from '../mail/newsletters.js';
+import { WithAttachments } from './attachments.dto.js';
+
+export const ID_PATTERN = /^[A-Za-z0-9._-]{1,100}$/;
+
+/** The body of `POST /newsletters`. */
+export class SendNewsletter extends WithAttachments {
+  @ApiPropertyOptional({
+    example: 'spring-2027',
+    description: 'Idempotency key: each recipient gets one e-mail per id',
+  })
+  @IsOptional()
+  @Matches(ID_PATTERN, { message: 'id must be 1 to 100 letters, digits, dots, dashes or underscores' })
+  id?: string;
+
+  @ApiProperty({ example: 'New bells' })
+  @Matches(/^[^\r\n]{1,200}$/, { message: 'subject must be 1 to 200 characters on one line' })
+  subject!: string;
+
+  @ApiProperty({ example: 'They ring.\n\nCome and hear them.', description: 'A blank line starts a new paragraph' })
+  @IsString()
+  @MinLength(1)
+  @MaxLength(100_000)
+  text!: string;
+
+  @ApiProperty({ example: ['ada@example.com'], description: '1 to 1,000 addresses' })
+  @ArrayMinSize(1)
+  @ArrayMaxSize(1_000)
+  @IsEmail({}, { each: true })
+  recipients!: string[];
+
+  @ApiPropertyOptional({ example: 'editor@example.com', description: 'Receives a report after the last e-mail' })
+  @IsOptional()
+  @IsEmail()
+  @MaxLength(254)
+  reportTo?: string;
+}
+
+/** The response to `POST /newsletters`. */
+export class NewsletterAccepted {
+  @ApiProperty({ example: 'spring-2027' })
+  id!: string;
+}
+
+/** The form of `POST /newsletters/csv`. */
+export class UploadNewsletter extends PickType(SendNewsletter, ['id', 'subject', 'text', 'reportTo']) {
+  @ApiProperty({ type: 'string', format: 'binary', description: 'A CSV file with the column "email"' })
+  @IsOptional()
+  list?: unknown;
+
+  @ApiPropertyOptional({ example: 'utf-8', description: 'The encoding of a list without a byte order mark' })
+  @IsOptional()
+  @ValidateBy(
+    { name: 'isEncoding', validator: { validate: isEncoding } },
+    { message: 'encoding must be a name such as utf-8, windows-1252 or shift_jis' },
+  )
+  encoding?: string;
+}
+
+/** The response to `POST /newsletters/csv`. */
+export class ListAccepted extends NewsletterAccepted {
+  @ApiProperty({ description: 'The valid rows. A repeated address gets one e-mail.' })
+  accepted!: number;
+
+  @ApiProperty({ description: 'The bad rows' })
+  rejected!: number;
+
+  @ApiProperty({
+    type: [Object],
+    description: 'The first 1,000 bad rows',
+    example: [{ line: 7, reason: '"ada" is not an e-mail address' }],
+  })
+  errors!: RowError[];
+}
+
+/** The response to `GET /newsletters/ID`. */
+export class NewsletterStatusDto implements NewsletterStatus {
+  @ApiProperty({ description: 'Whether every e-mail was sent, has failed or was suppressed' })
+  isFinished!: boolean;
+
+  @ApiProperty({ description: 'E-mails that are queued, in flight or awaiting a retry' })
+  waiting!: number;
+
+  @ApiProperty()
+  sent!: number;
+
+  @ApiProperty()
+  failed!: number;
+
+  @ApiProperty({ description: 'E-mails that were left out, for a suppressed address or by the cancellation' })
+  suppressed!: number;
+
+  @ApiPropertyOptional({ description: 'Present if the newsletter was cancelled' })
+  isCancelled?: boolean;
+}
+
+function isEncoding(label: string): boolean {
+  try {
+    return new TextDecoder(label).encoding !== '';
+  } catch {
+    return false;
+  }
+}
