@@ -58,11 +58,16 @@ async function firstLines(path) {
     .map((line) => JSON.parse(line));
 }
 
+function cellText(cell) {
+  if (cell === null) return '';
+  return typeof cell === 'object' ? JSON.stringify(cell) : String(cell);
+}
+
 async function tableOf(path) {
   const [columns, ...rows] = await firstLines(path);
   const line = (cells, name) => {
     const node = document.createElement('tr');
-    node.append(...cells.map((cell) => element(name, cell === null ? '' : String(cell))));
+    node.append(...cells.map((cell) => element(name, cellText(cell))));
     return node;
   };
   const table = document.createElement('table');
@@ -100,14 +105,16 @@ class JobEntry {
   #actionsAt(step, rows) {
     if (step === 'QUEUED' || step === 'RUNNING') return [button('Cancel', () => request(this.path, 'DELETE'))];
     if (step !== 'DONE' || rows === 0) return [];
-    const all = element('a', 'Download');
+    const all = element('a', 'JSON');
     all.href = `${this.path}/rows`;
     all.download = 'rows.jsonl';
     const first = button(rows > PREVIEW_ROWS ? `First ${PREVIEW_ROWS} rows` : 'Rows', async () => {
       this.item.append(await tableOf(all.href));
       first.remove();
     });
-    return [first, all];
+    const csv = element('a', 'CSV');
+    csv.href = `${this.path}/rows?format=csv`;
+    return [first, csv, all];
   }
 }
 
@@ -134,6 +141,23 @@ async function refresh() {
   }
 }
 
+async function showTables() {
+  const tables = await (await request('/tables')).json();
+  const items = tables.map(({ name, columns, error }) => {
+    const item = element('li');
+    const select = element('button', name);
+    select.disabled = error !== undefined;
+    select.addEventListener('click', () => {
+      byId('sql').value = `SELECT * FROM "${name.replaceAll('"', '""')}"`;
+      byId('sql').focus();
+    });
+    const details = error ?? columns.map((column) => `${column.name} ${column.type}`).join(', ');
+    item.append(select, element('span', details, error ? 'error' : 'meta'));
+    return item;
+  });
+  byId('tables').replaceChildren(...items);
+}
+
 for (const [index, example] of document.querySelectorAll('[data-sql]').entries()) {
   const body = { sql: example.dataset.sql, caller: `button-${index + 1}` };
   example.addEventListener('click', () => void attempt(() => request('/queries', 'POST', body)));
@@ -143,5 +167,5 @@ byId('own').addEventListener('submit', (event) => {
   const body = { sql: byId('sql').value, caller: 'you', email: byId('email').value || undefined };
   void attempt(() => request('/queries', 'POST', body));
 });
-void refresh();
+void attempt(showTables);
 setInterval(() => document.hidden || void refresh(), POLL_INTERVAL_MS);

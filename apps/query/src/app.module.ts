@@ -1,16 +1,18 @@
 import { join } from 'node:path';
-import { type DynamicModule, Module } from '@nestjs/common';
+import { type DynamicModule, Logger, Module } from '@nestjs/common';
 import { embedded } from 'trunkline/embedded';
 import { kafka } from 'trunkline/kafka';
 import { TrunklineModule } from 'trunkline';
 import { QUERY_CONFIG, type QueryConfig } from './config.js';
 import { QueryDatabase } from './data/database.js';
 import { ordersTable } from './data/orders-table.js';
+import { folderTables } from './files/folder-tables.js';
 import { HealthController } from './http/health.controller.js';
 import { MetricsController } from './http/metrics.controller.js';
 import { PageController } from './http/page.controller.js';
 import { QueriesController } from './http/queries.controller.js';
 import { QueryController } from './http/query.controller.js';
+import { TablesController } from './http/tables.controller.js';
 import { EarlierQueries } from './jobs/earlier-queries.js';
 import { QueryJobStore } from './jobs/query-job-store.js';
 import { QueryNotifier } from './jobs/query-notifier.js';
@@ -30,14 +32,17 @@ export class AppModule {
     return {
       module: AppModule,
       imports: [TrunklineModule.forRoot({ service: 'query', engine, journal: true })],
-      controllers: [QueryController, QueriesController, PageController, HealthController, MetricsController],
+      controllers: [
+        QueryController,
+        QueriesController,
+        TablesController,
+        PageController,
+        HealthController,
+        MetricsController,
+      ],
       providers: [
         { provide: QUERY_CONFIG, useValue: config },
-        {
-          provide: QueryDatabase,
-          useFactory: async () =>
-            QueryDatabase.open({ orders: await ordersTable(config.dataDir, config.rows) }, config.limits),
-        },
+        { provide: QueryDatabase, useFactory: () => openDatabase(config) },
         QueryResponder,
         EarlierQueries,
         { provide: QueryJobStore, useClass: UpgradedJobStore },
@@ -48,4 +53,14 @@ export class AppModule {
       ],
     };
   }
+}
+
+/** A file named `orders` replaces the generated table. */
+async function openDatabase(config: QueryConfig): Promise<QueryDatabase> {
+  const files = await folderTables(config);
+  const hasOrders = Object.keys(files).some((name) => name.toLowerCase() === 'orders');
+  const tables = hasOrders ? files : { ...files, orders: await ordersTable(config.dataDir, config.rows) };
+  const database = await QueryDatabase.open(tables, config.limits);
+  for (const { error } of database.tables) if (error !== undefined) Logger.warn(error, 'QUERY_FILES');
+  return database;
 }

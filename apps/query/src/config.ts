@@ -11,6 +11,10 @@ export interface QueryConfig {
   readonly brokers: readonly string[];
   /** The directory for the Parquet files and for the embedded broker's logs. */
   readonly dataDir: string;
+  /** The folder whose CSV and Parquet files are tables. */
+  readonly filesDir: string | undefined;
+  /** The encoding of the CSV files that are not Unicode. */
+  readonly filesEncoding: string | undefined;
   /** The number of rows in the generated table. */
   readonly rows: number;
   readonly limits: QueryLimits;
@@ -20,7 +24,7 @@ export interface QueryConfig {
 export interface QueryLimits {
   /** In characters. */
   readonly maxSqlLength: number;
-  /** The time from the start to the last row. */
+  /** The time from the start to the last row, without the waits for the reader. */
   readonly timeoutMs: number;
   /** The rows in a single response (`query.run`). */
   readonly maxResponseRows: number;
@@ -32,7 +36,7 @@ export interface QueryLimits {
   readonly maxStreamBytes: number;
   /** The time limit of a query that runs as a job. */
   readonly jobTimeoutMs: number;
-  /** The JSON size of a job's result, which is stored until it expires. */
+  /** The JSON size of a job's result, which is stored until it expires. A job's output is limited to 256 MiB. */
   readonly maxJobBytes: number;
   /** DuckDB's memory limit. */
   readonly maxMemoryBytes: number;
@@ -46,7 +50,7 @@ export const DEFAULT_LIMITS: QueryLimits = {
   maxStreamRows: 5_000_000,
   maxStreamBytes: 1_000_000_000,
   jobTimeoutMs: 120_000,
-  maxJobBytes: 100_000_000,
+  maxJobBytes: 250_000_000,
   maxMemoryBytes: 512 * 1024 * 1024,
 };
 
@@ -60,6 +64,8 @@ const Environment = z.object({
     .optional(),
   TRUNKLINE_BROKERS: z.string().default(''),
   QUERY_DATA_DIR: z.string().default('.trunkline/query'),
+  QUERY_FILES: z.string().optional(),
+  QUERY_FILES_ENCODING: z.string().optional(),
   QUERY_ROWS: integer.min(1).max(100_000_000).default(2_000_000),
   QUERY_ROWS_MAX: integer.min(1).max(1_000_000_000).default(DEFAULT_LIMITS.maxStreamRows),
   QUERY_TIME_MS_MAX: integer.min(1).max(600_000).default(DEFAULT_LIMITS.timeoutMs),
@@ -79,6 +85,8 @@ export function queryConfig(environment: Readonly<Record<string, string | undefi
     publicUrl: publicUrl.replace(/\/$/, ''),
     brokers: settings.TRUNKLINE_BROKERS.split(',').filter((broker) => broker !== ''),
     dataDir: settings.QUERY_DATA_DIR,
+    filesDir: settings.QUERY_FILES,
+    filesEncoding: settings.QUERY_FILES_ENCODING,
     rows: settings.QUERY_ROWS,
     limits: {
       ...DEFAULT_LIMITS,

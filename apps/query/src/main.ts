@@ -19,7 +19,7 @@ async function start(): Promise<void> {
     done(new UnsupportedMediaTypeException("send JSON, with the header 'content-type: application/json'")),
   );
   app.enableShutdownHooks();
-  const description = `Runs read-only SQL on generated orders. Queries and results travel over the bus. Table: orders (${ORDERS_COLUMNS}).`;
+  const description = `Runs read-only SQL on generated orders and the files of QUERY_FILES. Queries and results travel over the bus. Table: orders (${ORDERS_COLUMNS}).`;
   const document = new DocumentBuilder().setTitle('Trunkline query service').setDescription(description).build();
   SwaggerModule.setup('docs', app, () => SwaggerModule.createDocument(app, document));
   await app.listen(config.port, config.host).catch((cause: Error) => {

@@ -48,19 +48,24 @@ export class QueryResponder {
     return create(QueryResultSchema, { columns: [...result.columns], rows, more, tookMs });
   }
 
-  @Respond(StreamRows, { concurrency: 4 })
+  /** A slow download keeps its slot, so there are more of them than DuckDB has threads. */
+  @Respond(StreamRows, { concurrency: 32 })
   async *rows(query: RunQueryMessage, message: Message): AsyncGenerator<RowChunk, void, undefined> {
     const { maxStreamRows, maxStreamBytes } = this.config.limits;
     const result = await this.#query(query.sql, message.signal);
-    yield create(RowChunkSchema, { columns: [...result.columns], rowsJson: new TextEncoder().encode('[]') });
-    const rows = query.rowsMax === 0 ? result.rows : takeRows(query.rowsMax, result.rows);
-    let bytes = 0;
-    for await (const { rowsJson, rowCount } of withCallErrors(chunkRows(limitRows(maxStreamRows, rows)))) {
-      bytes += rowsJson.byteLength;
-      if (bytes > maxStreamBytes) {
-        throw tooLarge(`the result exceeds ${maxStreamBytes} bytes: add filters or a LIMIT`);
+    try {
+      yield create(RowChunkSchema, { columns: [...result.columns], rowsJson: new TextEncoder().encode('[]') });
+      const rows = query.rowsMax === 0 ? result.rows : takeRows(query.rowsMax, result.rows);
+      let bytes = 0;
+      for await (const { rowsJson, rowCount } of withCallErrors(chunkRows(limitRows(maxStreamRows, rows)))) {
+        bytes += rowsJson.byteLength;
+        if (bytes > maxStreamBytes) {
+          throw tooLarge(`the result exceeds ${maxStreamBytes} bytes: add filters or a LIMIT`);
+        }
+        yield create(RowChunkSchema, { rowsJson, rowCount });
       }
-      yield create(RowChunkSchema, { rowsJson, rowCount });
+    } finally {
+      await result.rows.return();
     }
   }
 

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { DEFAULT_LIMITS } from '../config.js';
 import { QueryDatabase } from './database.js';
 import { ordersTable } from './orders-table.js';
@@ -118,6 +118,27 @@ describe('the query database', () => {
 
   it('stops a query that exceeds its time limit', async () => {
     expect((await errorOf(endless, never, 500)).code).toBe('QUERY_TIMED_OUT');
+  });
+
+  it('does not count the time that it waits for its reader', async () => {
+    jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate'] });
+    try {
+      let count = 0;
+      for await (const batch of (await database.query('FROM range(5000)', never)).rows) {
+        count += batch.length;
+        jest.advanceTimersByTime(DEFAULT_LIMITS.timeoutMs);
+      }
+      expect(count).toBe(5000);
+    } finally {
+      jest.useRealTimers();
+    }
+  });
+
+  it('adds up the time of all batches', async () => {
+    const read = async (): Promise<void> => {
+      for await (const _ of (await database.query('FROM range(1_000_000_000_000)', never, 100)).rows);
+    };
+    await expect(read()).rejects.toMatchObject({ code: 'QUERY_TIMED_OUT' });
   });
 
   it('stops a query that is cancelled before it starts', async () => {

@@ -9,7 +9,19 @@ import {
 } from '@duckdb/node-api';
 import type { QueryLimits } from '../config.js';
 import { QueryError } from './query-error.js';
+import { QueryWatchdog } from './query-watchdog.js';
 import { assertAllowed } from './sql-policy.js';
+import { sqlName, sqlString } from './sql-text.js';
+
+/** The Parquet file of each table, or the reason why it has none. */
+export type Tables = Readonly<Record<string, string | Error>>;
+
+export interface TableInfo {
+  readonly name: string;
+  readonly columns: readonly ResultColumn[];
+  /** Why the table cannot be queried. */
+  readonly error?: string;
+}
 
 /** The name and SQL type of a result column. */
 export interface ResultColumn {
@@ -34,28 +46,34 @@ export class QueryDatabase {
   readonly #instance: DuckDBInstance;
   readonly #limits: QueryLimits;
 
-  private constructor(instance: DuckDBInstance, limits: QueryLimits) {
+  private constructor(
+    instance: DuckDBInstance,
+    limits: QueryLimits,
+    readonly tables: readonly TableInfo[],
+  ) {
     this.#instance = instance;
     this.#limits = limits;
   }
 
-  /** Opens an in-memory database with one view per table. `tables` maps view names to Parquet files. */
-  static async open(tables: Readonly<Record<string, string>>, limits: QueryLimits): Promise<QueryDatabase> {
+  /** Opens an in-memory database with one view per table. */
+  static async open(tables: Tables, limits: QueryLimits): Promise<QueryDatabase> {
     const instance = await DuckDBInstance.create(':memory:', {
       threads: '2',
       memory_limit: `${Math.floor(limits.maxMemoryBytes / 1_000_000)}MB`,
-      max_temp_directory_size: '0MB',
+      temp_directory: '', // Queries could read the files in it.
+      enable_external_file_cache: 'false',
     });
     const connection = await instance.connect();
-    const paths = Object.values(tables).map(quoted);
-    for (const [name, path] of Object.entries(tables)) {
-      await connection.run(`CREATE VIEW "${name}" AS SELECT * FROM read_parquet(${quoted(path)})`);
-    }
+    const views: TableInfo[] = [];
+    for (const [name, file] of Object.entries(tables)) views.push(await createView(connection, name, file));
+    const paths = Object.values(tables)
+      .filter((file) => typeof file === 'string')
+      .map(sqlString);
     await connection.run(`SET allowed_paths = [${paths.join(', ')}]`);
     await connection.run('SET enable_external_access = false');
     await connection.run('SET lock_configuration = true');
     connection.closeSync();
-    return new QueryDatabase(instance, limits);
+    return new QueryDatabase(instance, limits, views);
   }
 
   /**
@@ -69,9 +87,9 @@ export class QueryDatabase {
       const statement = await this.#prepare(connection, sql);
       watchdog.check();
       const result = await statement.stream();
-      const types = result.columnTypes();
-      const columns = result.columnNames().map((name, index) => ({ name, type: String(types[index]) }));
-      return { columns, rows: rowsOf(result, connection, watchdog) };
+      const rows = rowsOf(result, connection, watchdog);
+      await rows.next();
+      return { columns: columnsOf(result), rows };
     } catch (reason) {
       watchdog.end();
       connection.closeSync();
@@ -94,19 +112,27 @@ export class QueryDatabase {
       throw new QueryError('QUERY_REFUSED', `the query has ${statements.count} statements: send one SELECT statement`);
     }
     await assertAllowed(connection, sql);
-    return await statements.prepare(0);
+    return await statements.prepare(0).catch((reason: Error) => {
+      const missing = /Table with name (.*) does not exist/.exec(reason.message)?.[1]?.toLowerCase();
+      const error = this.tables.find(({ name }) => name.toLowerCase() === missing)?.error;
+      throw error === undefined ? reason : new QueryError('QUERY_REFUSED', error);
+    });
   }
 }
 
 async function* rowsOf(result: DuckDBResult, connection: DuckDBConnection, watchdog: QueryWatchdog) {
   try {
+    yield []; // `query` takes this, because `return()` runs the `finally` only of a generator that has started.
     let rowCount = 0;
     for (;;) {
       const chunk = await result.fetchChunk();
       if (chunk === null || chunk.rowCount === 0) break;
       watchdog.check();
       rowCount += chunk.rowCount;
-      yield rowsOfChunk(chunk);
+      const rows = rowsOfChunk(chunk);
+      watchdog.pause();
+      yield rows;
+      watchdog.resume();
       watchdog.check();
     }
     // A stream that fails or is interrupted ends like a complete one. The binding does not expose the error's text.
@@ -127,53 +153,23 @@ function rowsOfChunk(chunk: DuckDBDataChunk): readonly (readonly Json[])[] {
   return Array.from({ length: chunk.rowCount }, (_, row) => columns.map((column) => column[row] ?? null));
 }
 
-/** Interrupts a query on timeout or cancellation, and remembers which of the two happened. */
-class QueryWatchdog {
-  readonly #timer: NodeJS.Timeout;
-  #interruptTimer: NodeJS.Timeout | undefined;
-  readonly #onAbort = (): void => this.#stop(new QueryError('QUERY_CANCELLED', 'the caller cancelled the query'));
-  #stopReason: QueryError | undefined;
-
-  constructor(
-    readonly connection: DuckDBConnection,
-    readonly signal: AbortSignal,
-    timeoutMs: number,
-  ) {
-    const timeoutError = new QueryError(
-      'QUERY_TIMED_OUT',
-      `the query took more than ${timeoutMs} ms: add filters or a LIMIT`,
+async function createView(connection: DuckDBConnection, name: string, file: string | Error): Promise<TableInfo> {
+  if (typeof file !== 'string') return { name, columns: [], error: file.message };
+  try {
+    await connection.run(
+      `CREATE VIEW ${sqlName(name)} AS FROM read_parquet(${sqlString(file)}, hive_partitioning = false)`,
     );
-    this.#timer = setTimeout(() => this.#stop(timeoutError), timeoutMs);
-    signal.addEventListener('abort', this.#onAbort, { once: true });
-    if (signal.aborted) this.#onAbort();
-  }
-
-  check(): void {
-    if (this.#stopReason !== undefined) throw this.#stopReason;
-  }
-
-  toQueryError(reason: unknown): QueryError {
-    if (reason instanceof QueryError) return reason;
-    return (
-      this.#stopReason ?? new QueryError('QUERY_REFUSED', reason instanceof Error ? reason.message : String(reason))
-    );
-  }
-
-  end(): void {
-    clearTimeout(this.#timer);
-    clearInterval(this.#interruptTimer);
-    this.signal.removeEventListener('abort', this.#onAbort);
-  }
-
-  #stop(error: QueryError): void {
-    if (this.#stopReason !== undefined) return;
-    this.#stopReason = error;
-    // DuckDB ignores an interrupt between two steps of a query, so it is repeated until the query ends.
-    this.connection.interrupt();
-    this.#interruptTimer = setInterval(() => this.connection.interrupt(), 20);
+    return { name, columns: columnsOf(await connection.run(`FROM ${sqlName(name)} LIMIT 0`)) };
+  } catch (reason) {
+    return {
+      name,
+      columns: [],
+      error: `${name} cannot be read as Parquet: ${(reason as Error).message.split('\n')[0]}`,
+    };
   }
 }
 
-function quoted(text: string): string {
-  return `'${text.replaceAll("'", "''")}'`;
+function columnsOf(result: DuckDBResult): ResultColumn[] {
+  const types = result.columnTypes();
+  return result.columnNames().map((name, index) => ({ name, type: String(types[index]) }));
 }

@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { DuckDBInstance } from '@duckdb/node-api';
+import { sqlString } from './sql-text.js';
 
 /** The columns of the generated table, for the API documentation. */
 export const ORDERS_COLUMNS =
@@ -40,5 +41,5 @@ function generateSql(rows: number, path: string): string {
            (1 + hash(i + 3) % 9)::INTEGER AS quantity,
            round((hash(i + 4) % 50000) / 100.0 + 1, 2) AS amount
     FROM range(${rows}) AS numbers(i)
-  ) TO '${path.replaceAll("'", "''")}' (FORMAT parquet)`;
+  ) TO ${sqlString(path)} (FORMAT parquet)`;
 }

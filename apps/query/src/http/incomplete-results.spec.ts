@@ -63,6 +63,10 @@ it.each([
 ])('a query that %s is an error, as a stream and as a job', async (_, sql, code) => {
   expect(await job(sql)).toMatchObject({ step: 'FAILED', error: expect.stringContaining(code) });
   expect(await query(sql)).toMatchObject({ isComplete: false, last: expect.stringContaining(code) });
+  expect(await query(sql, '&format=csv')).toMatchObject({
+    isComplete: false,
+    last: expect.stringContaining(`error: ${code}`),
+  });
 });
 
 it('a stream may end at exactly QUERY_ROWS_MAX, or at the number of rows that was requested', async () => {

@@ -1,4 +1,5 @@
 import {
+  BadRequestException,
   Body,
   ConflictException,
   Controller,
@@ -26,6 +27,7 @@ import type { FastifyReply } from 'fastify';
 import { type QueryState, QueryStep } from '../gen/trunkline/query/v1/query_pb.js';
 import { QueryJobStore } from '../jobs/query-job-store.js';
 import { IncompleteResult, QueryResults } from '../jobs/query-results.js';
+import { ROW_FORMATS } from './row-formats.js';
 import { toHttpError, streamRows } from './stream-rows.js';
 
 const MAX_LISTED = 50;
@@ -119,19 +121,27 @@ export class QueriesController {
   }
 
   @Get(':id/rows')
-  @ApiOperation({ summary: 'Streams the result of a finished query as JSON lines, starting with the columns' })
+  @ApiOperation({ summary: 'Streams the result of a finished query as JSON lines or CSV, starting with the columns' })
   @ApiQuery({ name: 'follow', required: false, description: 'Streams an unfinished query as it produces its rows' })
+  @ApiQuery({ name: 'format', required: false, enum: ['json', 'csv'] })
   async rows(
     @Param('id') id: string,
     @Res() reply: FastifyReply,
     @Query('follow', new ParseBoolPipe({ optional: true })) follow?: boolean,
+    @Query('format') format: string = 'json',
   ): Promise<void> {
+    if (format !== 'json' && format !== 'csv') throw new BadRequestException('format must be json or csv');
     const state = await this.#find(id);
     const canFollow = follow === true && (state.step === QueryStep.QUEUED || state.step === QueryStep.RUNNING);
     if (state.step !== QueryStep.DONE && !canFollow) throwHttpError(IncompleteResult.of(state));
     const disconnected = new AbortController();
     reply.raw.once('close', () => disconnected.abort());
-    await streamRows(this.results.read(state, disconnected.signal), reply, disconnected.signal).catch(throwHttpError);
+    await streamRows(
+      this.results.read(state, disconnected.signal),
+      ROW_FORMATS[format],
+      reply,
+      disconnected.signal,
+    ).catch(throwHttpError);
   }
 
   async #find(id: string): Promise<QueryState> {

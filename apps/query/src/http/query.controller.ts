@@ -6,6 +6,7 @@ import type { FastifyReply } from 'fastify';
 import { RunQuery, StreamRows } from '../contracts.js';
 import { RunQuerySchema } from '../gen/trunkline/query/v1/query_pb.js';
 import { QueryResultDto, QueryParameters } from './query.dto.js';
+import { ROW_FORMATS } from './row-formats.js';
 import { toHttpError, streamRows } from './stream-rows.js';
 
 /** The HTTP gateway. It forwards each query over the bus instead of running it. */
@@ -22,9 +23,10 @@ export class QueryController {
     const disconnected = new AbortController();
     reply.raw.once('close', () => disconnected.abort());
     try {
-      if (parameters.stream === true) {
+      if (parameters.stream === true || parameters.format === 'csv') {
         await streamRows(
           this.bus.requestStream(StreamRows, request, { signal: disconnected.signal }),
+          ROW_FORMATS[parameters.format ?? 'json'],
           reply,
           disconnected.signal,
         );

@@ -1,11 +1,11 @@
 import { ApiProperty, ApiPropertyOptional } from '@nestjs/swagger';
 import { Transform } from 'class-transformer';
-import { IsBoolean, IsInt, IsOptional, Length, Max, Min } from 'class-validator';
+import { IsBoolean, IsIn, IsInt, IsOptional, Length, Max, Min } from 'class-validator';
 
 /** The parameters of `GET /query`. */
 export class QueryParameters {
   @ApiProperty({
-    description: 'One SELECT statement over the table `orders`',
+    description: 'One SELECT statement over the tables of /tables',
     example: 'SELECT country, count(*) AS orders, round(sum(amount)) AS amount FROM orders GROUP BY 1 ORDER BY 1',
   })
   @Length(1, 10_000, { message: 'sql must be one SELECT statement: ?sql=SELECT count(*) FROM orders' })
@@ -24,6 +24,11 @@ export class QueryParameters {
   @Transform(({ value }) => (value === 'true' || value === '' ? true : value === 'false' ? false : value))
   @IsBoolean()
   stream?: boolean;
+
+  @ApiPropertyOptional({ enum: ['json', 'csv'], description: 'CSV is always streamed' })
+  @IsOptional()
+  @IsIn(['json', 'csv'])
+  format?: 'json' | 'csv';
 }
 
 /** A column of a result. */

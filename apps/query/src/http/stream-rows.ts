@@ -3,38 +3,56 @@ import { HttpException } from '@nestjs/common';
 import { RemoteError, TrunklineError } from 'trunkline';
 import type { FastifyReply } from 'fastify';
 import type { RowChunk } from '../gen/trunkline/query/v1/query_pb.js';
+import type { RowFormat } from './row-formats.js';
+
+/** A client that reads nothing for this long is disconnected, which frees its query. */
+const MAX_STALL_MS = 600_000;
 
 /** A chunk of a streamed call, or a page of a job's output. */
 type Rows = Pick<RowChunk, 'columns' | 'rowsJson' | 'rowCount'>;
 
 /**
- * Streams rows as JSON lines, starting with the columns. Nothing is written before the first chunk arrives, so that a
+ * Streams rows, starting with the columns. Nothing is written before the first chunk arrives, so that a
  * rejected query still gets an HTTP error status.
  */
-export async function streamRows(chunks: AsyncIterable<Rows>, reply: FastifyReply, signal: AbortSignal): Promise<void> {
+export async function streamRows(
+  chunks: AsyncIterable<Rows>,
+  format: RowFormat,
+  reply: FastifyReply,
+  signal: AbortSignal,
+): Promise<void> {
   const iterator = chunks[Symbol.asyncIterator]();
   const first = await iterator.next();
   reply.hijack();
   const { raw } = reply;
-  raw.writeHead(200, { 'content-type': 'application/x-ndjson' });
+  raw.writeHead(200, format.headers);
   try {
-    for await (const text of lines(first, iterator)) if (!raw.write(text)) await once(raw, 'drain', { signal });
+    for await (const text of lines(first, iterator, format)) {
+      if (raw.write(text)) continue;
+      const stalled = setTimeout(() => raw.destroy(), MAX_STALL_MS);
+      await once(raw, 'drain', { signal }).finally(() => clearTimeout(stalled));
+    }
     raw.end();
   } catch (reason) {
     // The status has been sent, so the error goes in a last line. Aborting the connection marks the response as
     // incomplete.
-    raw.write(`${JSON.stringify({ error: errorText(reason) })}\n`, () => raw.destroy());
+    raw.write(format.error(errorText(reason)), () => raw.destroy());
   } finally {
     await iterator.return?.();
   }
 }
 
-/** Each row is already on its own line, so a large result is converted without parsing it. */
-async function* lines(first: IteratorResult<Rows>, iterator: AsyncIterator<Rows>): AsyncGenerator<string> {
-  for (let next = first; next.done !== true; next = await iterator.next()) {
-    const { columns, rowsJson, rowCount } = next.value;
-    if (columns.length > 0) yield `${JSON.stringify(columns.map(({ name, type }) => ({ name, type })))}\n`;
-    if (rowCount > 0) yield Buffer.from(rowsJson).toString().slice('[\n'.length, -']'.length).replaceAll(',\n', '\n');
+async function* lines(
+  first: IteratorResult<Rows>,
+  iterator: AsyncIterator<Rows>,
+  format: RowFormat,
+): AsyncGenerator<string> {
+  if (first.done === true) return;
+  const { columns } = first.value;
+  yield format.heading(columns);
+  for (let next: IteratorResult<Rows> = first; next.done !== true; next = await iterator.next()) {
+    const { rowsJson, rowCount } = next.value;
+    if (rowCount > 0) yield format.rows(Buffer.from(rowsJson).toString(), columns);
   }
 }
 

@@ -55,6 +55,18 @@ describe.each([
     expect(findEvent(silent)).toBeUndefined();
   });
 
+  it('serve CSV in which formulas are text and negative numbers are numbers, as a call does', async () => {
+    const sql = `SELECT '=1+1' AS "@a", -5::BIGINT b, '-5' c, e'+é,"\\n' d, NULL e, '' f, [1, 2] g`;
+    const id = await start({ sql });
+    await done(id);
+    for (const url of [`/queries/${id}/rows?`, `/query?sql=${encodeURIComponent(sql)}&`]) {
+      expect((await app.inject(`${url}format=csv`)).body).toBe(
+        `\ufeff'@a,b,c,d,e,f,g\r\n'=1+1,-5,'-5,"'+é,""\n",,"","[1,2]"\r\n`,
+      );
+      expect((await app.inject(`${url}format=xlsx`)).statusCode).toBe(400);
+    }
+  });
+
   it('announce a rejected query, and a dead-lettered job', async () => {
     const rejected = await start({ sql: 'DROP VIEW orders', email });
     expect((await until('the event', () => findEvent(rejected))).error).toContain('QUERY_REFUSED');

@@ -1,0 +1,79 @@
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { queryConfig } from '../config.js';
+import { QueryDatabase } from '../data/database.js';
+import { ordersTable } from '../data/orders-table.js';
+import { sqlName } from '../data/sql-text.js';
+import { detectEncoding } from './file-text.js';
+import { folderTables } from './folder-tables.js';
+
+const dir = mkdtempSync(join(tmpdir(), 'trunkline-query-files-'));
+const folder = join(dir, 'files');
+const SALES = 'name,zip,price\nZoë,01234,1.5\n"A\n""B""",99999,-2\n';
+const EQUIVALENT = {
+  "Ada's [1]": SALES,
+  german: `\ufeff${SALES.replaceAll(',', ';').replace('.', ',').replaceAll('\n', '\r\n')}`,
+  utf16: Buffer.from(`\ufeff${SALES.replaceAll(',', '\t')}`, 'utf16le'),
+  ansi: Buffer.from(SALES.replaceAll('\n', '\r'), 'latin1'),
+  titled: `Sales,,\r\n\n${SALES},,\n`,
+};
+const OTHERS = {
+  ambiguous: 'a;b;c;d\n1.234;1,234;01/02/2024;12345678901234567890123\n',
+  ragged: 'a,b\n1,2\n3,4,5\n6,7,8\n',
+  unclosed: 'a,b\n1,"2\n3,4\n',
+  twin: 'a\nx\n',
+};
+let database: QueryDatabase;
+
+beforeAll(async () => {
+  mkdirSync(folder);
+  for (const [name, content] of Object.entries({ ...EQUIVALENT, ...OTHERS }))
+    writeFileSync(join(folder, `${name}.csv`), content);
+  copyFileSync(await ordersTable(dir, 3), join(folder, 'twin.parquet'));
+  writeFileSync(join(folder, 'broken.parquet'), SALES);
+  writeFileSync(join(dir, 'outside.csv'), SALES);
+  symlinkSync(join(dir, 'outside.csv'), join(folder, 'link.csv'), 'junction');
+  const config = queryConfig({ QUERY_DATA_DIR: dir, QUERY_FILES: folder, QUERY_FILES_ENCODING: 'windows-1252' });
+  database = await QueryDatabase.open(await folderTables(config), config.limits);
+});
+afterAll(() => {
+  database.close();
+  rmSync(dir, { recursive: true, force: true });
+});
+
+async function all(sql: string): Promise<unknown[]> {
+  const rows: unknown[] = [];
+  for await (const batch of (await database.query(sql, new AbortController().signal)).rows) rows.push(...batch);
+  return rows;
+}
+
+it.each(Object.keys(EQUIVALENT))('reads the same rows from %s', async (name) => {
+  expect(await all(`SELECT name, zip, price FROM ${sqlName(name)}`)).toEqual([
+    ['Zoë', '01234', 1.5],
+    ['A\n"B"', '99999', -2],
+  ]);
+});
+
+it('guesses neither ambiguous values nor an encoding', async () => {
+  expect(await all('FROM ambiguous')).toEqual([['1.234', '1,234', '01/02/2024', '12345678901234567890123']]);
+  await expect(detectEncoding(join(folder, 'ansi.csv'), undefined)).rejects.toThrow('QUERY_FILES_ENCODING');
+});
+
+it('joins a CSV and a Parquet file of the same name', async () => {
+  expect(await all('SELECT a, count(order_id) FROM "twin.csv", "twin.parquet" GROUP BY 1')).toEqual([['x', '3']]);
+});
+
+it.each([
+  ['ragged', /ragged.csv cannot be read: .*Line: 3.*Columns: 2 Found: 3/],
+  ['unclosed', /Line: 2.*unterminated quote/],
+  ['broken', /cannot be read as Parquet/],
+  ['link', /links and folders are not followed/],
+])('names the reason why %s cannot be queried', async (name, reason) => {
+  await expect(all(`SELECT count(*) FROM ${name}`)).rejects.toThrow(reason);
+});
+
+it.each(['link.csv', '../outside.csv', '../orders-3.parquet', '../*.parquet'])('does not read %s', async (path) => {
+  await expect(all(`FROM '${folder}/${path}'`)).rejects.toThrow('Permission Error');
+});

@@ -1,0 +1,67 @@
+import { createHash } from 'node:crypto';
+import type { Dirent } from 'node:fs';
+import { mkdir, readdir } from 'node:fs/promises';
+import { join, parse, resolve } from 'node:path';
+import { type DuckDBConnection, DuckDBInstance } from '@duckdb/node-api';
+import type { QueryConfig } from '../config.js';
+import type { Tables } from '../data/database.js';
+import { detectEncoding } from './file-text.js';
+import { importCsv } from './import-csv.js';
+
+/** Leaves out hidden files, and the lock files of spreadsheet programs. */
+const DATA_FILE = /^[^.~].*\.(csv|tsv|parquet)$/i;
+
+/** Returns a table for each data file of the configured folder. A file that cannot be read does not affect the others. */
+export async function folderTables(config: QueryConfig): Promise<Tables> {
+  if (config.filesDir === undefined) return {};
+  const entries = await readdir(config.filesDir, { withFileTypes: true }).catch((cause: Error) => {
+    throw new Error(`the folder QUERY_FILES cannot be read: ${cause.message}`, { cause });
+  });
+  const files = entries.filter(({ name }) => DATA_FILE.test(name));
+  const instance = await DuckDBInstance.create(':memory:', {
+    threads: '1',
+    memory_limit: `${config.limits.maxMemoryBytes}B`,
+    temp_directory: '',
+    enable_external_file_cache: 'false',
+  });
+  const connection = await instance.connect();
+  const tables = new Map<string, string | Error>();
+  for (const file of files) {
+    const table = await parquetOf(connection, file, config).catch((cause: Error) => unreadable(file, cause));
+    tables.set(tableName(file, files), table);
+  }
+  connection.closeSync();
+  instance.closeSync();
+  return Object.fromEntries(tables);
+}
+
+/** The file's name, without its extension unless another file would get the same name. */
+function tableName(file: Dirent, files: readonly Dirent[]): string {
+  const stem = ({ name }: Dirent): string => parse(name).name;
+  const isShared = files.some((other) => other !== file && stem(other).toLowerCase() === stem(file).toLowerCase());
+  return isShared ? file.name : stem(file);
+}
+
+async function parquetOf(
+  connection: DuckDBConnection,
+  file: Dirent,
+  { dataDir, filesEncoding }: QueryConfig,
+): Promise<string> {
+  if (!file.isFile()) throw new Error('not a regular file; links and folders are not followed');
+  const path = resolve(file.parentPath, file.name);
+  if (/\.parquet$/i.test(path)) {
+    if (/[*?[]/.test(path)) throw new Error('DuckDB takes *, ? and [ in its path as wildcards; rename it');
+    return path;
+  }
+  const directory = resolve(dataDir, 'imported');
+  await mkdir(directory, { recursive: true });
+  const target = join(directory, `${createHash('sha256').update(path).digest('hex')}.parquet`);
+  await importCsv(connection, path, await detectEncoding(path, filesEncoding), target);
+  return target;
+}
+
+/** Omits DuckDB's advice, which is about options that the service does not have. */
+function unreadable({ name }: Dirent, cause: Error): Error {
+  const reason = cause.message.replace(/\s*Possible (fixes|solution).*/is, '').replaceAll(/\n+/g, '; ');
+  return new Error(`${name} cannot be read: ${reason}`, { cause });
+}

@@ -1,0 +1,15 @@
+import { Controller, Get } from '@nestjs/common';
+import { ApiOperation, ApiTags } from '@nestjs/swagger';
+import { QueryDatabase, type TableInfo } from '../data/database.js';
+
+@ApiTags('query')
+@Controller('tables')
+export class TablesController {
+  constructor(private readonly database: QueryDatabase) {}
+
+  @Get()
+  @ApiOperation({ summary: 'Lists the tables with their columns, or with the reason why their file cannot be read' })
+  list(): readonly TableInfo[] {
+    return this.database.tables;
+  }
+}
