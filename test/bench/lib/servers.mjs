@@ -45,7 +45,8 @@ export async function waitForPort(port, sinceMs, hasExited) {
   throw new Error(`port ${port} was not open within ${READY_TIMEOUT_MS} ms`);
 }
 
-async function serve(command, argv, port, dir, options = {}) {
+/** Starts a program, and waits for its port. Stopping it removes `dir`. */
+export async function serve(command, argv, port, dir, options = {}) {
   const sinceMs = nowMs();
   const child = spawn(command, argv, { cwd: ROOT, stdio: 'ignore', ...options });
   let code;

@@ -37,6 +37,7 @@ import { jobLatencySuite, queueSuite } from './queue.mjs';
 import { redisSuite } from './redis.mjs';
 import { releaseSuite } from './release.mjs';
 import { rollsSuite } from './rolls.mjs';
+import { emailSampleSuite, querySampleSuite } from './samples.mjs';
 import { aclsSuite, tlsSuite } from './security.mjs';
 import { startSuite } from './start.mjs';
 import { storedSchedulesSuite } from './stored-schedules.mjs';
@@ -120,6 +121,8 @@ export const suites = {
   'job-watchers': jobWatchersSuite,
   'unused-features': unusedFeaturesSuite,
   'job-regression': jobRegressionSuite,
+  'sample-query': querySampleSuite,
+  'sample-email': emailSampleSuite,
   overhead: overheadSuite,
   'service-start': serviceStartSuite,
   telemetry: telemetrySuite,

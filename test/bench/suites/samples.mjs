@@ -1,0 +1,106 @@
+// The peak memory of each sample and its broker, against new processes that get a tenth of the input.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { DuckDBInstance } from '@duckdb/node-api';
+import { SMTPServer } from 'smtp-server';
+import { scaled } from '../lib/measure.mjs';
+import { DEFAULT_FLUSH, freePort, serve, startBroker, tempDirectory } from '../lib/servers.mjs';
+
+/** Without these limits, V8 postpones collections for longer in a longer run, and the peak would measure garbage. */
+const HEAP_LIMITS = ['--max-old-space-size=160', '--max-semi-space-size=16'];
+const LEVEL = { atMost: 1.5 };
+
+const peakMb = ({ pid }) => Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) / 1024;
+const json = async (url, options) => (await fetch(url, options)).json();
+
+async function measure(app, dir, settings, load) {
+  const broker = await startBroker(DEFAULT_FLUSH);
+  const port = await freePort();
+  const prefix = app.toUpperCase();
+  const env = {
+    ...settings,
+    [`${prefix}_PORT`]: port,
+    [`${prefix}_DATA_DIR`]: join(dir, 'data'),
+    TRUNKLINE_BROKERS: `127.0.0.1:${broker.port}`,
+  };
+  let service;
+  try {
+    service = await serve(process.execPath, [...HEAP_LIMITS, `apps/${app}/dist/main.js`], port, dir, {
+      env,
+      stdio: ['ignore', 'ignore', 'inherit'],
+    });
+    await load(`http://127.0.0.1:${port}`);
+    return { service: peakMb(service), broker: peakMb(broker) };
+  } finally {
+    await service?.stop();
+    await broker.stop();
+  }
+}
+
+async function sendNewsletter(readers) {
+  let received = 0;
+  const smtp = new SMTPServer({
+    disabledCommands: ['STARTTLS', 'AUTH'],
+    disableReverseLookup: true,
+    onData(stream, _session, done) {
+      received += 1;
+      stream.resume().once('end', done);
+    },
+  });
+  smtp.on('error', () => {}); // A client disconnected.
+  await once(smtp.listen(0, '127.0.0.1'), 'listening');
+  const settings = { SMTP_URL: `smtp://127.0.0.1:${smtp.server.address().port}`, EMAIL_CONCURRENCY: 100 };
+  return await measure('email', tempDirectory('email'), settings, async (url) => {
+    const rows = Array.from({ length: readers }, (_, index) => `reader-${index}@d${index % 50}.example;Zoë ${index}`);
+    const body = new FormData();
+    body.set('subject', 'News');
+    body.set('text', 'Dear {{name}},\n\nThe bells have arrived.');
+    body.set('list', new Blob([`Email;Name\r\n${rows.join('\r\n')}`]));
+    const { id, accepted, message } = await json(`${url}/newsletters/csv`, { method: 'POST', body });
+    assert.equal(accepted, readers, message);
+    while ((await json(`${url}/newsletters/${id}`)).isFinished === false) await sleep(500);
+    assert.equal(received, readers);
+  }).finally(() => smtp.close());
+}
+
+/** The CSV file has the rows of the sample's own table. */
+async function exportOrders(rows) {
+  const { ordersTable } = await import('../../../apps/query/dist/data/orders-table.js');
+  const dir = tempDirectory('query');
+  const instance = await DuckDBInstance.create();
+  const connection = await instance.connect();
+  await connection.run(`COPY (FROM '${await ordersTable(join(dir, 'data'), rows)}') TO '${dir}/orders.csv'`);
+  connection.closeSync();
+  instance.closeSync();
+  return await measure('query', dir, { QUERY_FILES: dir }, async (url) => {
+    const body = JSON.stringify({ sql: 'SELECT * FROM orders' });
+    const { id } = await json(`${url}/queries`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body,
+    });
+    while (['QUEUED', 'RUNNING'].includes((await json(`${url}/queries/${id}`)).step)) await sleep(500);
+    const response = await fetch(`${url}/queries/${id}/rows?format=csv`);
+    if (!response.ok) assert.fail(await response.text());
+    await sleep(5_000); // A service without backpressure would buffer the result meanwhile.
+    let lines = 0;
+    for await (const bytes of response.body) lines += Buffer.from(bytes).toString().split('\n').length - 1;
+    assert.equal(lines, rows + 1);
+  });
+}
+
+async function compare(report, tenth, what, run) {
+  const [small, large] = [await run(tenth), await run(10 * tenth)];
+  for (const [role, goal] of [['service', LEVEL], ['broker']]) {
+    const name = `${(10 * tenth).toLocaleString('en')} ${what}: peak memory of the ${role}`;
+    report.add({ name, unit: 'MB', ours: large[role], yardstickName: 'a tenth', yardstick: small[role], goal });
+  }
+}
+
+export const emailSampleSuite = (report, _runs, options) =>
+  compare(report, scaled(10_000, options), 'readers', sendNewsletter);
+export const querySampleSuite = (report, _runs, options) =>
+  compare(report, scaled(200_000, options), 'rows', exportOrders);

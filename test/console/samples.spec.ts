@@ -1,0 +1,35 @@
+import { text } from 'node:stream/consumers';
+import { expect, it } from '@jest/globals';
+import { MARKUP, demo, newPage, screenshot } from './harness.js';
+
+it('uploads a list, shows its bad rows as text, and cancels the newsletter', async () => {
+  const page = await newPage(demo.emailUrl);
+  await page.goto(demo.emailUrl);
+  await page.getByText('Send a newsletter to your own list').click();
+  const rows = Array.from({ length: 2_000 }, (_, index) => `reader-${index}@list.example;Zoë`);
+  const buffer = Buffer.from(['Email;Name', `x${MARKUP};Eve`, ...rows].join('\r\n'), 'latin1');
+  await page.getByLabel('CSV file').setInputFiles({ name: 'readers.csv', mimeType: 'text/csv', buffer });
+  await page.getByLabel('Encoding').fill('windows-1252');
+  await page.getByLabel('one e-mail per reader').fill('uploaded');
+  await page.getByLabel('Subject').fill('News for {{name}}');
+  await page.getByRole('button', { name: 'Send', exact: true }).click();
+  await page.getByText('News for Zoë').first().waitFor();
+  await page.getByRole('button', { name: 'Cancel newsletter' }).click();
+  await page.getByText('2000 accepted, 1 rejected').waitFor();
+  await page.getByText(/Cancelled: \d+ sent, 0 waiting/).waitFor();
+  expect(await page.locator('#badRows').innerText()).toMatch(/line 2[^]*<img/);
+  await screenshot(page, 'email-sample');
+});
+
+it('queries a listed table, and downloads the result as CSV', async () => {
+  const page = await newPage(demo.queryUrl);
+  await page.goto(demo.queryUrl);
+  await page.getByRole('button', { name: 'orders' }).click();
+  const sql = `${await page.getByLabel('SQL').inputValue()} LIMIT 2`;
+  await page.getByLabel('SQL').fill(sql);
+  await page.getByRole('button', { name: 'Run' }).click();
+  const link = page.getByRole('listitem').filter({ hasText: sql }).getByRole('link', { name: 'CSV' });
+  const [download] = await Promise.all([page.waitForEvent('download'), link.click()]);
+  expect(await text(await download.createReadStream())).toMatch(/^order_id,placed_at.*\r\n0,.*\r\n1,.*\r\n$/);
+  await screenshot(page, 'query-sample');
+});
