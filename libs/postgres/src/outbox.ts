@@ -33,8 +33,9 @@ export interface OutboxOptions {
   readonly clock?: Clock;
 }
 
-/** The options of a tracked job that an outbox can carry. A row may be sent twice, so it cannot replace or follow a job. */
+/** The options of a tracked job that an outbox can carry. */
 export interface OutboxJobOptions extends TrackedEnqueueOptions {
+  /** A row may be sent twice, so it cannot replace or follow a job. Default: `skip`. */
   readonly ifExists?: 'skip';
 }
 

@@ -1,6 +1,6 @@
 // `trunkline queues import-bullmq`, from queues that the real BullMQ has filled.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { type Bus, json, queue } from '@trunkline/bus';
+import { type Bus, allKinds, json, queue } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { importBullMq, redis } from '@trunkline/engine-redis';
@@ -219,15 +219,15 @@ function imports(startServer: typeof startBroker, isBroker: boolean) {
 
   it('importBullMq runs each job once when several instances start together and keep no finished jobs', async () => {
     const numbers = Array.from({ length: 900 }, (_, at) => at);
-    await bull('start-up').addBulk(numbers.map((data) => ({ name: 'count', data })));
+    await bull('start-up').addBulk(numbers.map((data) => ({ name: data % 2 ? 'odd' : 'even', data })));
     const StartUp = tracked('start-up', { keepFinishedCount: 0, concurrency: 50 });
-    const Count = StartUp.jobKind('count', json<number>());
+    for (const kind of ['odd', 'even']) StartUp.jobKind(kind, json<number>());
     const runs: number[] = [];
     const instances = await Promise.all(
       [1, 2, 3].map(async () => keep(await startBus(connect(), { service: 'wiki' }))),
     );
     const importAll = () => Promise.all(instances.map((bus) => importBullMq(bus, StartUp, { from: old.url })));
-    for (const bus of instances) bus.work(Count, (number) => void runs.push(number));
+    for (const bus of instances) bus.work(allKinds<number>(StartUp), (number) => void runs.push(number));
     const imported = [...(await importAll()), ...(await importAll())].map((each) => each?.imported);
     expect(imported.filter((count) => count !== 0)).toEqual([900]);
     await until('all have run', () => new Set(runs).size === numbers.length, WAIT_MS);
