@@ -22,9 +22,19 @@ const on = (api: apis.AnyApi, needs: Case['needs'], more: Omit<Case, 'api' | 'ne
   needs,
   ...more,
 });
+/** The fixture generates no tagged fields. */
+const TAGGED_JOB_CALLS = {
+  changeFinished: { attemptId: ZERO_UUID, id: 'a', kind: 0 },
+  listStates: { order: 0, states: [], kind: null, limit: 1, afterId: null, afterOffset: -1 },
+  countScope: { kind: null },
+  cleanScope: { attemptId: ZERO_UUID, state: 4, olderThanMs: 0, kind: null },
+};
 const jobCall = (name: apis.JobOperationName | undefined, needs: Case['needs'], label = `${name}`, values = {}) => {
   const others = apis.JOB_OPERATION_NAMES.filter((other) => other !== name).map((other) => [other, null]);
-  return on(apis.JobExchange, needs, { label, values: { ...Object.fromEntries(others), cancels: [], ...values } });
+  return on(apis.JobExchange, needs, {
+    label,
+    values: { ...TAGGED_JOB_CALLS, ...Object.fromEntries(others), cancels: [], ...values },
+  });
 };
 const MISSING = { name: 'm-missing', 'topicNames[]': 'm-missing', topicId: ZERO_UUID };
 const NODE: Case['needs'] = ['Cluster:ClusterAction'];

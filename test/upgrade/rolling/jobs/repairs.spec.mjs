@@ -42,7 +42,7 @@ describeUnless(whyUnavailable(THIRD_RELEASE), 'repairs beside the third release'
       await bus.enqueue(Refunds, 'old account', { id, retry: { attempts: 7 } });
       await expect(bus.job(Refunds, id).result()).rejects.toThrow('closed');
     }
-    await worker.close();
+    await worker.close(10_000);
     await bus.job(Refunds, 'corrected').retry({ payload: 'new account' });
     await bus.job(Refunds, 'removed').remove();
     await bus.close();

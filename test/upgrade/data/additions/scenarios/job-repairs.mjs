@@ -20,7 +20,7 @@ export async function write(store) {
     await worker.ready();
     for (const id of IDS) await bus.enqueue(Refunds, id, { id, retry: { attempts: 7 } });
     await Promise.allSettled(IDS.map((id) => bus.job(Refunds, id).result()));
-    await worker.close();
+    await worker.close(10_000);
     await bus.job(Refunds, 'corrected').retry({ payload: 'new account' });
     await bus.job(Refunds, 'removed').remove();
   }
