@@ -1,4 +1,4 @@
-import type { ReactNode } from 'react';
+import { Fragment, type ReactNode } from 'react';
 import { Link } from 'wouter';
 import type { JobView } from '../../../../libs/console/src/queues/api-types.js';
 import { type Column, Time, formatDuration } from '../ui/index.js';
@@ -46,7 +46,7 @@ export function jobColumns(queue: string, isStored: boolean, jobs: readonly JobV
             {id}
           </Link>
           <div className="job-detail mono muted small" title={preview}>
-            {preview}
+            {preview && breakable(preview)}
           </div>
         </>
       ),
@@ -94,4 +94,14 @@ function detailsOf({ state, error, progress, waitReasons = [] }: JobView): React
         line('mono muted', typeof progress === 'string' ? progress : JSON.stringify(progress))}
     </>
   );
+}
+
+/** JSON has few spaces, and a number that is split over two lines is easily misread. */
+function breakable(preview: string): ReactNode {
+  return preview.split(/(?<=[,:])/).map((part, at) => (
+    <Fragment key={at}>
+      {part}
+      <wbr />
+    </Fragment>
+  ));
 }

@@ -1,7 +1,7 @@
 import { type ReactNode, useEffect, useEffectEvent, useRef } from 'react';
 import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
-import { formatCompact, formatTime } from './format.js';
+import { formatCompact, formatDuration, formatTime } from './format.js';
 import type { Tone } from './indicators.js';
 import { type Theme, useTheme } from './theme.js';
 
@@ -38,6 +38,12 @@ const DEFAULT_TONES = Object.keys(COLORS) as Tone[];
 /** Bars show counts, so their axis has no fractions. */
 const COUNT_STEPS = Array.from({ length: 15 }, (_, power) => [1, 2, 5].map((step) => step * 10 ** power)).flat();
 const MINUTE_STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720].map((minutes) => minutes * 60_000);
+const DURATION_STEPS = [
+  ...COUNT_STEPS.filter((ms) => ms <= 10_000),
+  30_000,
+  ...MINUTE_STEPS,
+  ...COUNT_STEPS.slice(0, 15).map((days) => days * 86_400_000),
+];
 const AXIS_COLORS = { light: { text: '#636b7c', grid: '#eceef2' }, dark: { text: '#969eb0', grid: '#252934' } };
 
 function seriesOptions({ series, categories, isStepped, format = formatCompact }: PlotProps): uPlot.Series[] {
@@ -81,6 +87,7 @@ function plotOptions(props: PlotProps, theme: Theme, width: number): uPlot.Optio
       {
         ...axis,
         ...(categories && { incrs: COUNT_STEPS }),
+        ...(isStepped && { incrs: format === formatDuration ? DURATION_STEPS : COUNT_STEPS }),
         size: 58,
         grid: { stroke: grid, width: 1 },
         values: (_plot, ticks) => ticks.map((y) => format(y)),
