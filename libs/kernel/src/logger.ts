@@ -14,10 +14,6 @@ export const silentLogger: Logger = { debug() {}, info() {}, warn() {}, error() 
 
 /** Makes an untrusted string safe to log: replaces control characters and truncates it to `lengthMax` characters. */
 export function printable(text: string, lengthMax = 200): string {
-  let shown = '';
-  for (const character of text.slice(0, lengthMax)) {
-    const code = character.codePointAt(0) ?? 0;
-    shown += code < 0x20 || (code >= 0x7f && code < 0xa0) ? '\uFFFD' : character;
-  }
+  const shown = text.slice(0, lengthMax).replaceAll(/\p{Cc}/gu, '\uFFFD');
   return text.length > lengthMax ? `${shown}…` : shown;
 }
