@@ -68,6 +68,7 @@ export class ReadyMessages {
   }
 
   #listOf({ queue }: Entry): ReadyList {
+    if (this.preferredChannels.length === 0) return this.#normal;
     return this.preferredChannels.includes(queue.channel) ? this.#preferred : this.#normal;
   }
 }
