@@ -15,7 +15,6 @@ export async function expectRepairsUnsupported(bus) {
   const repairs = {
     remove: () => failed.remove(),
     correct: () => failed.retry({ payload: 'other' }),
-    runNow: () => bus.job(Payouts, 'retrying').runNow(),
     clean: () => jobs.clean({ state: 'failed', tenant: 'other' }),
     counts: () => jobs.counts({ tenant: 'other' }),
     list: () => jobs.list({ state: ['failed', 'completed'] }),
@@ -25,6 +24,7 @@ export async function expectRepairsUnsupported(bus) {
     const outcome = await repair().catch(({ message }) => message);
     expect({ name, outcome }).toEqual({ name, outcome: expect.stringMatching(/^\[UNSUPPORTED\].*upgrade/) });
   }
+  expect(await bus.job(Payouts, 'retrying').runNow()).toBe(false);
   expect(await jobs.list({ payload: true })).toEqual(before);
   expect(await jobs.list({ offset: 1, total: true })).toMatchObject({ jobs: [{ id: 'retrying' }], total: 2 });
   expect(await failed.retry()).toBe(true);

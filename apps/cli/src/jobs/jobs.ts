@@ -63,7 +63,8 @@ export async function remove(session: Session, name: string, id: string): Promis
 
 export async function runNow(session: Session, name: string, id: string): Promise<void> {
   const job = await jobOf(session, name, id);
-  if (!(await job.runNow())) throw await wrongState(job, name, 'only a delayed or retrying job can be run early');
+  if (!(await job.runNow()))
+    throw await wrongState(job, name, 'only a delayed job can be run early, or a retrying one in the job store');
   session.print.note(`job ${id} is available now`);
 }
 

@@ -33,12 +33,12 @@ describe('a worker of a job store', () => {
     expect(signals[0]!.aborted).toBe(true);
   });
 
-  it('has no timer while it is idle, and starts a job that arrives after many lease times', async () => {
+  it('has only the timer of the loss checks while it is idle, and starts a job that arrives after many lease times', async () => {
     const bus = remoteBus();
     bus.work(Reports, (input) => input);
     await bus.start();
     await world.pass(10 * LEASE_MS);
-    expect(world.clock.pending).toBe(0);
+    expect(world.clock.pending).toBe(1);
     await bus.enqueue(Reports, 'a', { id: 'a' });
     await world.pass(1);
     expect(await bus.job(Reports, 'a').status()).toMatchObject({ state: 'completed', attempt: 1 });

@@ -1,7 +1,7 @@
 import { FINISHED_STATES, type JobChange, type JobSighting, JOB_LIMITS } from '@trunkline/jobs';
 import { decodePayload } from '../core/decoding.js';
 import { TrunklineError } from '../core/error.js';
-import { adminOf, requireAdmin } from '../core/job-admin.js';
+import { adminOf } from '../core/job-admin.js';
 import { kindNameOf, kindsOf, otherKind, withoutKind } from '../core/job-kinds.js';
 import type { StoredJob, StoredQueue } from '../core/job-store.js';
 import type { CallOrder } from '../queues/call-order.js';
@@ -55,13 +55,8 @@ export class StoredJobOperations implements JobOperations {
 
   change(change: JobChange): Promise<boolean> {
     const { id, deps } = this;
-    if (change === 'retry') return this.#withDeadLetter(change, () => deps.stored.change(id, change));
-    return deps.order.run(id, async () => {
-      if (await deps.stored.change(id, change)) return true;
-      if (change === 'runNow' && (await deps.stored.lookup(id))?.state === 'retrying')
-        await requireAdmin(deps.stored, this.queue.name, 'runNow during a backoff');
-      return false;
-    });
+    const apply = (): Promise<boolean> => deps.stored.change(id, change);
+    return change === 'retry' ? this.#withDeadLetter(change, apply) : deps.order.run(id, apply);
   }
 
   retryWith(payload: unknown): Promise<boolean> {

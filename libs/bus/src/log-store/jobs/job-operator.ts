@@ -53,7 +53,7 @@ export class JobOperator {
     return after === undefined || after.state === 'cancelled';
   }
 
-  /** False unless the job is `delayed`. Rejects with `UNSUPPORTED` if it is `retrying`. */
+  /** False unless the job is `delayed`. */
   runNow(id: string): Promise<boolean> {
     return this.#sendAgain(id, 'delayed');
   }

@@ -3,7 +3,6 @@ import { highChannel } from '../../core/channels.js';
 import type { Delivery, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/error.js';
 import { HEADER } from '../../core/headers.js';
-import { needsJobStore } from '../../core/job-kinds.js';
 import type { Correction } from '../../queues/job-correction.js';
 import { restoreMessage } from './attachments.js';
 import { stateOf } from './job-queries.js';
@@ -38,8 +37,7 @@ export async function sendAgain(
 ): Promise<boolean> {
   const { queue, id } = job;
   const entry = await job.entry();
-  // Its worker holds the message. A copy would lose its attempts, and be overtaken by the later jobs of its key.
-  if (state === 'delayed' && entry?.state === 'retrying') throw needsJobStore(queue, 'runNow during a backoff');
+  // A backoff cannot end early: a copy would lose its attempts, and be overtaken by the later jobs of its key.
   if (entry === undefined || stateOf(entry, clock.nowMs()) !== state) return false;
   const stored = await attachment(attachmentKey(MESSAGE_ATTACHMENT, entry.run, id));
   if (stored === undefined) {

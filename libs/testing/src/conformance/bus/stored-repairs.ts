@@ -35,7 +35,7 @@ function describeRuns(kit: Kit): void {
     bus.work(quotes, () => Promise.reject(new Error('outage')));
     const job = bus.job(quotes, (await bus.enqueue(quotes, '')).id);
     await reaches(job, 'retrying');
-    await expect(job.runNow()).rejects.toThrow('runNow during a backoff needs the job store');
+    expect(await job.runNow()).toBe(false);
     await expect(bus.jobs(quotes).counts({ set: 'a' })).rejects.toThrow('counts with set needs the job store');
   });
 
