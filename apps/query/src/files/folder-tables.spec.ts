@@ -1,4 +1,4 @@
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
@@ -59,6 +59,19 @@ it.each(Object.keys(EQUIVALENT))('reads the same rows from %s', async (name) => 
 it('guesses neither ambiguous values nor an encoding', async () => {
   expect(await all('FROM ambiguous')).toEqual([['1.234', '1,234', '01/02/2024', '12345678901234567890123']]);
   await expect(detectEncoding(join(folder, 'ansi.csv'), undefined)).rejects.toThrow('QUERY_FILES_ENCODING');
+});
+
+it('converts a file again only after it has changed', async () => {
+  const other = mkdtempSync(join(dir, 'other-'));
+  const convertedAtMs = async (): Promise<number> => {
+    const tables = await folderTables(queryConfig({ QUERY_DATA_DIR: dir, QUERY_FILES: other }));
+    return statSync(tables['a'] as string).mtimeMs;
+  };
+  writeFileSync(join(other, 'a.csv'), 'a\n1');
+  const first = await convertedAtMs();
+  expect(await convertedAtMs()).toBe(first);
+  writeFileSync(join(other, 'a.csv'), 'a\n2');
+  expect(await convertedAtMs()).toBeGreaterThan(first);
 });
 
 it('joins a CSV and a Parquet file of the same name', async () => {

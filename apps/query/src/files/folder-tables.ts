@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
-import type { Dirent } from 'node:fs';
-import { mkdir, readdir } from 'node:fs/promises';
+import { type Dirent, existsSync } from 'node:fs';
+import { mkdir, readFile, readdir, stat, writeFile } from 'node:fs/promises';
 import { join, parse, resolve } from 'node:path';
 import { type DuckDBConnection, DuckDBInstance } from '@duckdb/node-api';
 import type { QueryConfig } from '../config.js';
@@ -56,7 +56,12 @@ async function parquetOf(
   const directory = resolve(dataDir, 'imported');
   await mkdir(directory, { recursive: true });
   const target = join(directory, `${createHash('sha256').update(path).digest('hex')}.parquet`);
+  const { size, mtimeMs, ctimeMs } = await stat(path);
+  const version = JSON.stringify([size, mtimeMs, ctimeMs, filesEncoding]);
+  const importedVersion = await readFile(`${target}.version`, 'utf8').catch(() => '');
+  if (version === importedVersion && existsSync(target)) return target;
   await importCsv(connection, path, await detectEncoding(path, filesEncoding), target);
+  await writeFile(`${target}.version`, version);
   return target;
 }
 
