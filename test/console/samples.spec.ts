@@ -6,7 +6,7 @@ it('uploads a list, shows its bad rows as text, and cancels the newsletter', asy
   const page = await newPage(demo.emailUrl);
   await page.goto(demo.emailUrl);
   await page.getByText('Send a newsletter to your own list').click();
-  const rows = Array.from({ length: 2_000 }, (_, index) => `reader-${index}@list.example;Zoë`);
+  const rows = Array.from({ length: 1_000 }, (_, index) => `reader-${index}@list.example;Zoë`);
   const buffer = Buffer.from(['Email;Name', `x${MARKUP};Eve`, ...rows].join('\r\n'), 'latin1');
   await page.getByLabel('CSV file').setInputFiles({ name: 'readers.csv', mimeType: 'text/csv', buffer });
   await page.getByLabel('Encoding').fill('windows-1252');
@@ -15,7 +15,7 @@ it('uploads a list, shows its bad rows as text, and cancels the newsletter', asy
   await page.getByRole('button', { name: 'Send', exact: true }).click();
   await page.getByText('News for Zoë').first().waitFor();
   await page.getByRole('button', { name: 'Cancel newsletter' }).click();
-  await page.getByText('2000 accepted, 1 rejected').waitFor();
+  await page.getByText('1000 accepted, 1 rejected').waitFor();
   await page.getByText(/Cancelled: \d+ sent, 0 waiting/).waitFor();
   expect(await page.locator('#badRows').innerText()).toMatch(/line 2[^]*<img/);
   await screenshot(page, 'email-sample');

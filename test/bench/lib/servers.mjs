@@ -30,8 +30,8 @@ export function freePort() {
 }
 
 /** Waits until a port accepts connections, and returns the milliseconds since `sinceMs`. */
-export async function waitForPort(port, sinceMs, hasExited) {
-  const untilMs = nowMs() + READY_TIMEOUT_MS;
+export async function waitForPort(port, sinceMs, hasExited, timeoutMs = READY_TIMEOUT_MS) {
+  const untilMs = nowMs() + timeoutMs;
   while (nowMs() < untilMs) {
     if (hasExited()) throw new Error(`the server exited before it opened port ${port}`);
     const open = await new Promise((resolve) => {
@@ -42,11 +42,11 @@ export async function waitForPort(port, sinceMs, hasExited) {
     if (open) return nowMs() - sinceMs;
     await new Promise((resolve) => setTimeout(resolve, 2));
   }
-  throw new Error(`port ${port} was not open within ${READY_TIMEOUT_MS} ms`);
+  throw new Error(`port ${port} was not open within ${timeoutMs} ms`);
 }
 
 /** Starts a program, and waits for its port. Stopping it removes `dir`. */
-export async function serve(command, argv, port, dir, options = {}) {
+export async function serve(command, argv, port, dir, { readyTimeoutMs, ...options } = {}) {
   const sinceMs = nowMs();
   const child = spawn(command, argv, { cwd: ROOT, stdio: 'ignore', ...options });
   let code;
@@ -59,7 +59,7 @@ export async function serve(command, argv, port, dir, options = {}) {
     remove();
   };
   process.once('exit', cleanUpOnExit);
-  const readyMs = await waitForPort(port, sinceMs, () => code !== undefined);
+  const readyMs = await waitForPort(port, sinceMs, () => code !== undefined, readyTimeoutMs);
   return {
     port,
     pid: child.pid,

@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { request } from 'node:http';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { DuckDBInstance } from '@duckdb/node-api';
 import { SMTPServer } from 'smtp-server';
@@ -15,6 +17,14 @@ const LEVEL = { atMost: 1.5 };
 
 const peakMb = ({ pid }) => Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) / 1024;
 const json = async (url, options) => (await fetch(url, options)).json();
+
+/** `fetch` waits for at most five minutes, which a busy machine can exceed. */
+async function upload(url, form) {
+  const encoded = new Response(form);
+  const sent = request(url, { method: 'POST', headers: Object.fromEntries(encoded.headers) });
+  const [response] = await once(sent.end(await encoded.bytes()), 'response');
+  return JSON.parse(await text(response));
+}
 
 async function measure(app, dir, settings, load) {
   const broker = await startBroker(DEFAULT_FLUSH);
@@ -30,6 +40,7 @@ async function measure(app, dir, settings, load) {
   try {
     service = await serve(process.execPath, [...HEAP_LIMITS, `apps/${app}/dist/main.js`], port, dir, {
       env,
+      readyTimeoutMs: 600_000, // The query service converts its files first.
       stdio: ['ignore', 'ignore', 'inherit'],
     });
     await load(`http://127.0.0.1:${port}`);
@@ -59,7 +70,7 @@ async function sendNewsletter(readers) {
     body.set('subject', 'News');
     body.set('text', 'Dear {{name}},\n\nThe bells have arrived.');
     body.set('list', new Blob([`Email;Name\r\n${rows.join('\r\n')}`]));
-    const { id, accepted, message } = await json(`${url}/newsletters/csv`, { method: 'POST', body });
+    const { id, accepted, message } = await upload(`${url}/newsletters/csv`, body);
     assert.equal(accepted, readers, message);
     while ((await json(`${url}/newsletters/${id}`)).isFinished === false) await sleep(500);
     assert.equal(received, readers);
