@@ -122,6 +122,26 @@ groups:
           severity: warning
         annotations:
           summary: 'Voter {{ $labels.voter }} lacks {{ $value }} metadata records.'
+      - alert: TrunklineJobStoreFull
+        expr: max_over_time(trunkline_job_store_full_queues{job=~"trunkline.*"}[5m]) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The job store of {{ $labels.instance }} is full and rejects jobs. Its log names the queues to drain or purge.'
+      - alert: TrunklineJobStoreFilling
+        expr: trunkline_job_store_memory_bytes{job=~"trunkline.*"} / trunkline_job_store_memory_max_bytes{job=~"trunkline.*"} > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The job store of {{ $labels.instance }} is over 80 % full. At its limit it forgets finished jobs, and then rejects new ones.'
+      - alert: TrunklineJobStoreNotLoaded
+        expr: trunkline_job_store_loading_queues{job=~"trunkline.*"} > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $value }} queues of {{ $labels.instance }} are not loaded, so their jobs do not run.'
       - alert: TrunklineEventLoopLag
         expr: nodejs_eventloop_lag_p99_seconds{job=~"trunkline.*"} > 0.05
         for: 5m

@@ -161,15 +161,15 @@ export class TestQueue {
     if (job === undefined) return undefined;
     const jobs = await this.jobs();
     const [record] = job.payload === undefined ? [] : await jobs.readRecords([job.payload]);
-    const result = job.result === undefined ? undefined : textOf((await jobs.readValues([job.result]))?.[0]);
-    return { ...job, record, value: textOf(record?.value), result };
+    const report = await jobs.readReport({ job, outputs: [] });
+    return { ...job, ...report?.job, record, value: textOf(record?.value), result: textOf(report?.result) };
   }
 
   /** The first page of a job's output, each item after its attempt. */
   async output(id: string): Promise<string[]> {
-    const { outputs } = (await this.run((jobs) => jobs.report(id)))!;
-    const values = await (await this.jobs()).readValues(outputs.map(({ value }) => value));
-    return outputs.map(({ attempt }, at) => `${attempt} ${fromUtf8(values![at]!)}`);
+    const report = (await this.run((jobs) => jobs.report(id)))!;
+    const { outputs } = (await (await this.jobs()).readReport(report))!;
+    return outputs.map(({ attempt, value }) => `${attempt} ${fromUtf8(value)}`);
   }
 
   /** The states that have jobs. */

@@ -1,5 +1,7 @@
+import { fromUtf8 } from '@trunkline/kernel';
 import { JOB_LIMITS } from './limits.js';
 import { idOf } from './queries.js';
+import { type OffloadedCheckpoint, isOffloaded } from './table/checkpoints.js';
 import type { JobTable } from './table/job-table.js';
 import { NONE, WAITING } from './table/rows.js';
 import type { Transitions } from './transitions.js';
@@ -10,6 +12,8 @@ export interface MachineLease extends JobLease {
   readonly offset: number;
   readonly payload: number;
   readonly bytes: number;
+  /** Takes the place of `checkpoint`. Its value is that JSON. */
+  readonly offloadedCheckpoint?: OffloadedCheckpoint;
 }
 
 /** The numbers of the named kinds that any job has. */
@@ -103,5 +107,7 @@ function lease(transitions: Transitions, slot: number, { worker, number, leaseMs
     payload: rows.payloadOf(slot),
     bytes: rows.bytes[slot]!,
   };
-  return checkpoint === undefined ? granted : { ...granted, checkpoint };
+  if (checkpoint === undefined) return granted;
+  if (isOffloaded(checkpoint)) return { ...granted, offloadedCheckpoint: checkpoint };
+  return { ...granted, checkpoint: typeof checkpoint === 'string' ? checkpoint : fromUtf8(checkpoint) };
 }

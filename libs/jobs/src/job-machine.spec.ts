@@ -110,7 +110,7 @@ describe('JobReplay', () => {
     for (let length = 0; length < entry.length; length++) {
       expect(() => replayed([entry.subarray(0, length)])).toThrow(InvalidJournal);
     }
-    expect(() => replayed([Uint8Array.of(2, 3)])).toThrow('unknown version 2');
+    expect(() => replayed([Uint8Array.of(3, 3)])).toThrow('unknown version 3');
     expect(() => replayed(flush.slice(1))).toThrow('lacks the first entry');
   });
 });

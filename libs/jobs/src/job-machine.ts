@@ -9,10 +9,13 @@ import { admitLateSettlement, extend, leaseToContinue, revivable } from './late-
 import { type Emission, adoptId, emitOutput, planOutput, saveCheckpoint, saveProgress } from './lease-writes.js';
 import { STEPS_MAX } from './limits.js';
 import { MachineView } from './machine-view.js';
-import { applyRetention, cleanJobs, forgetAtMs, setRetention } from './retention.js';
+import type { StoreValue } from './offload/notes.js';
+import { Sweep } from './offload/sweep.js';
+import { type Eviction, applyRetention, cleanJobs, evictJobs, forgetAtMs, setRetention } from './retention.js';
 import { JobTable, type JobTableOptions } from './table/job-table.js';
-import type { NewOutput } from './table/outputs.js';
+import type { NewOutput } from './table/output-range.js';
 import { CANCELLED, DELAYED, FAILED, type Lease, NONE, RETRYING, isFinished } from './table/rows.js';
+import { type Steps, runSteps } from './table/steps.js';
 import { checkSetName, checkTenantChange, checkTenantDefaults } from './tenant-settings.js';
 import type { TenantChange, TenantDefaults } from './tenant-types.js';
 import { type JobListener, type MachineSettlement, Transitions } from './transitions.js';
@@ -31,6 +34,8 @@ export interface JobMachineOptions extends JobTableOptions {
 /** A table that has had this many slots is rebuilt once it uses less than an eighth of them. */
 const SHRINK_SLOTS_MIN = 32_768;
 const SHRINK_FACTOR = 8;
+/** A rebuild is synchronous, so it waits until the table is this small. */
+const SHRINK_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
  * The jobs of one queue, from their records to their end. It is synchronous, and never reads a clock or a payload.
@@ -172,7 +177,7 @@ export class JobMachine extends MachineView {
     return saveCheckpoint(this.table, token, json);
   }
 
-  /** `index` is the number of items that this lease has stored before. The machine does not copy their bytes. */
+  /** `index` is the number of items that this lease has stored before. */
   emit(token: number, index: number, items: readonly NewOutput[]): Emission {
     leaseToContinue(this.#transitions, token);
     return emitOutput(this.#transitions, token, index, items);
@@ -271,15 +276,36 @@ export class JobMachine extends MachineView {
     setRetention(this.table, retention);
   }
 
-  /** The handles of the payloads, results, stacks and output that are still needed, in ascending order. Scans all jobs. */
+  /** Forgets finished jobs before their time, and returns their number. */
+  evict(eviction: Eviction, now: Now): number {
+    return evictJobs(this.#transitions, eviction, now.wallMs);
+  }
+
+  /**
+   * Reduces `grownBytes` without losing anything. With `store`, jobs, reports and leases then have handles in place of
+   * progress, errors, output and checkpoints. Other operations may run between the steps, as for the methods below.
+   */
+  offload(store: StoreValue | undefined): Steps {
+    return this.#onCurrentTable((table) => new Sweep(table, store).steps());
+  }
+
+  /** The handles that are still needed, in ascending order. Scans all jobs. */
   handlesBefore(limit: number): number[] {
-    return handlesBefore(this.table, limit, this.#transitions.observers.holds.handles());
+    return Array.from(runSteps(this.handlesBeforeInSteps(limit)));
+  }
+
+  /** No handle below `limit` may be added between the steps. */
+  handlesBeforeInSteps(limit: number): Steps<Float64Array> {
+    return this.#onCurrentTable((table) => handlesBefore(table, limit, this.#transitions.observers.holds));
   }
 
   /** Replaces handles. Those that are no longer needed are ignored. Scans all jobs. */
   relocate(moves: ReadonlyMap<number, number>): void {
-    relocate(this.table, moves);
-    this.#transitions.observers.holds.relocate(moves);
+    runSteps(this.relocateInSteps(moves));
+  }
+
+  relocateInSteps(moves: ReadonlyMap<number, number>): Steps {
+    return this.#onCurrentTable((table) => relocate(table, moves, this.#transitions.observers.holds));
   }
 
   /** The journal entries for the changes since the last call. Append them together, with no other entry between them. */
@@ -292,13 +318,21 @@ export class JobMachine extends MachineView {
    * stored. Other operations may run between the steps, but each entry must be appended before they do. An entry also
    * has all pending changes, so call `takeChanges` before each step to keep it small.
    */
-  *snapshot(): Generator<Uint8Array, void, undefined> {
-    // Shrinking replaces the table and renumbers the slots, so the snapshot then starts again.
-    for (let table; table !== this.table;) {
-      table = this.table;
-      for (const entry of snapshotEntries(table)) {
-        yield entry;
-        if (table !== this.table) break;
+  snapshot(): Generator<Uint8Array, void, undefined> {
+    return this.#onCurrentTable(snapshotEntries);
+  }
+
+  /** Shrinking replaces the table and renumbers the slots, so the work then starts again. */
+  *#onCurrentTable<Step, Result>(
+    start: (table: JobTable) => Generator<Step, Result, undefined>,
+  ): Generator<Step, Result, undefined> {
+    for (;;) {
+      const { table } = this;
+      const steps = start(table);
+      while (table === this.table) {
+        const step = steps.next();
+        if (step.done === true) return step.value;
+        yield step.value;
       }
     }
   }
@@ -333,9 +367,10 @@ export class JobMachine extends MachineView {
     const { rows, leases } = this.table;
     if (rows.end < SHRINK_SLOTS_MIN || SHRINK_FACTOR * rows.size > rows.end || leases.size > 0 || this.hasChanges)
       return;
+    if (this.sizeBytes > SHRINK_BYTES_MAX) return;
     const loader = new TableLoader(this.options);
     for (const entry of this.snapshot()) loader.apply(entry);
-    this.table = loader.finish(now, this.table.tenants);
+    this.table = runSteps(loader.finish(now, this.table.tenants));
     this.#transitions = new Transitions(this.table, this.options.listener ?? {}, this.#transitions.observers);
   }
 }

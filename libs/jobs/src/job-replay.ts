@@ -1,5 +1,6 @@
 import { JobMachine, type JobMachineOptions } from './job-machine.js';
 import { TableLoader } from './journal/table-loader.js';
+import { type Steps, runSteps } from './table/steps.js';
 import type { Now } from './types.js';
 
 /**
@@ -13,12 +14,21 @@ export class JobReplay {
     this.#loader = new TableLoader(options);
   }
 
+  /** An estimate of the memory that the jobs so far need. */
+  get sizeBytes(): number {
+    return this.#loader.sizeBytes;
+  }
+
   /** The entry's bytes must stay unchanged until `finish`. Throws `InvalidJournal`. */
   apply(entry: Uint8Array): void {
     this.#loader.apply(entry);
   }
 
   finish(now: Now): JobMachine {
-    return new JobMachine(this.options, this.#loader.finish(now));
+    return runSteps(this.finishInSteps(now));
+  }
+
+  *finishInSteps(now: Now): Steps<JobMachine> {
+    return new JobMachine(this.options, yield* this.#loader.finish(now));
   }
 }

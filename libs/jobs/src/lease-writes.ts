@@ -1,8 +1,9 @@
 import { utf8 } from '@trunkline/kernel';
 import { isInternalId } from './admission.js';
 import { JOB_LIMITS } from './limits.js';
+import { checkpointOf, isSameCheckpoint } from './table/checkpoints.js';
 import type { JobTable } from './table/job-table.js';
-import type { NewOutput } from './table/outputs.js';
+import type { NewOutput } from './table/output-range.js';
 import { NONE, RUNNING, isFinished } from './table/rows.js';
 import type { Transitions } from './transitions.js';
 import type { OutputAdmission } from './watch-types.js';
@@ -28,15 +29,16 @@ export function saveProgress({ table, observers }: Transitions, token: number, j
 
 export function saveCheckpoint(table: JobTable, token: number, json: string): boolean {
   const slot = leasedSlot(table, token);
-  if (slot === NONE || utf8(json).length > JOB_LIMITS.checkpointBytesMax) return false;
+  const bytes = utf8(json);
+  if (slot === NONE || bytes.length > JOB_LIMITS.checkpointBytesMax) return false;
   const offset = table.rows.offset[slot]!;
   const details = table.rows.detailsOf(slot);
   // A job that advances between crashes is not a poison message.
-  if (details.crashes > 0 && json !== table.checkpoints.get(offset)) {
+  if (details.crashes > 0 && !isSameCheckpoint(table.checkpoints.get(offset), bytes)) {
     details.crashes = 0;
     table.changes.changed(slot);
   }
-  table.checkpoints.set(offset, json);
+  table.checkpoints.set(offset, checkpointOf(bytes));
   return true;
 }
 
@@ -53,7 +55,7 @@ export function planOutput(
   if (rows.idAt[slot] === 0) return { admission: 'untracked', keptCount: 0 };
   const offset = rows.offset[slot]!;
   const last = outputs.of(offset).at(-1);
-  const added = items.slice(Math.max(0, last?.token === token ? last.indexInLease + 1 - index : 0));
+  const added = items.slice(Math.max(0, last?.token === token ? last.indexInLease + last.count - index : 0));
   return outputs.fits(offset, added)
     ? { admission: 'stored', keptCount: added.length }
     : { admission: 'full', keptCount: 0 };
@@ -74,7 +76,7 @@ export function emitOutput(
   const first = index + items.length - added.length;
   const attempt = rows.detailsOf(slot).starts;
   for (const [at, { value, bytes }] of added.entries()) {
-    outputs.set(offset, outputs.of(offset).length, { value, bytes, attempt, token, indexInLease: first + at });
+    outputs.append(offset, { value, bytes, attempt, token, indexInLease: first + at });
   }
   observers.emitted(table, slot);
   return plan;

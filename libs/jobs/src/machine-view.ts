@@ -1,16 +1,8 @@
 import { utf8 } from '@trunkline/kernel';
 import { kindNumbers } from './claim.js';
 import { JOB_LIMITS } from './limits.js';
-import {
-  type MachineJob,
-  type MachinePage,
-  countJobs,
-  describeJob,
-  isVisible,
-  keyTimes,
-  listJobs,
-  statsOf,
-} from './queries.js';
+import { listJobs } from './list-jobs.js';
+import { type MachineJob, type MachinePage, countJobs, describeJob, isVisible, keyTimes, statsOf } from './queries.js';
 import type { JobSetInfo } from './set-types.js';
 import type { JobTable } from './table/job-table.js';
 import type { NamePage } from './table/name-order.js';
@@ -40,6 +32,11 @@ export class MachineView {
   /** An estimate of the memory that the jobs need. */
   get sizeBytes(): number {
     return this.table.sizeBytes;
+  }
+
+  /** The part of `sizeBytes` that the jobs have grown by since their admission. */
+  get grownBytes(): number {
+    return this.table.grownBytes;
   }
 
   /** True until a job has been leased, changed, replaced, skipped or imported. Until then, the records tell the whole state. */
@@ -80,7 +77,6 @@ export class MachineView {
     return slot === undefined ? undefined : describeJob(table, slot);
   }
 
-  /** Scans all jobs. */
   list(query: MultiStateQuery): MachinePage {
     return listJobs(this.table, { ...query, limit: Math.min(query.limit, JOB_LIMITS.pageSizeMax) });
   }

@@ -1,10 +1,11 @@
-import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { fromUtf8 } from '@trunkline/kernel';
 import { JOB_STATES, type JobState } from './job-states.js';
-import { INTERNAL_ID_PREFIX, JOB_LIMITS } from './limits.js';
+import { JOB_LIMITS } from './limits.js';
+import { type Notes, isInMemory } from './offload/notes.js';
 import { hashKey } from './table/hashes.js';
 import type { JobTable } from './table/job-table.js';
 import { Details, FREE, NONE, PARKED, RETRYING, isFinished, reportedState } from './table/rows.js';
-import type { JobInfo, JobQuery, JobScope, JobStats, KeyTimes, MultiStateQuery } from './types.js';
+import type { JobInfo, JobScope, JobStats, KeyTimes, MultiStateQuery } from './types.js';
 
 /** A job, with what only the machine's host can resolve. */
 export interface MachineJob extends JobInfo {
@@ -13,6 +14,8 @@ export interface MachineJob extends JobInfo {
   readonly result: Uint8Array | number | undefined;
   /** The stack trace of its error, or a handle. */
   readonly stack?: string | number;
+  /** Takes the place of its progress and errors if any of them is a handle. See `resolveNotes`. */
+  readonly offloaded?: Notes;
 }
 
 export interface MachinePage {
@@ -29,7 +32,9 @@ export function idOf({ ids }: JobTable, slot: number): string | undefined {
 
 export function describeJob(table: JobTable, slot: number): MachineJob {
   const { rows, kinds } = table;
-  const details = rows.details.get(slot) ?? NO_DETAILS;
+  const details = rows.details.peek(slot) ?? NO_DETAILS;
+  const notes = { progress: details.progress, error: details.error, failedAttempts: details.failedAttempts };
+  const known = isInMemory(notes) ? notes : undefined;
   const job = {
     id: idOf(table, slot),
     offset: rows.offset[slot]!,
@@ -41,9 +46,9 @@ export function describeJob(table: JobTable, slot: number): MachineJob {
     dueAtMs: rows.state[slot] === PARKED ? 0 : rows.dueAtMs[slot]!,
     startedAtMs: details.startedAtMs,
     finishedAtMs: details.finishedAtMs,
-    progress: details.progress,
-    error: details.error,
-    failedAttempts: details.failedAttempts ?? [],
+    progress: known?.progress,
+    error: known?.error,
+    failedAttempts: known?.failedAttempts ?? [],
     payload: rows.payloadOf(slot) === NONE ? undefined : rows.payloadOf(slot),
     result: details.result,
   };
@@ -52,6 +57,7 @@ export function describeJob(table: JobTable, slot: number): MachineJob {
   if (rows.state[slot] === RETRYING) Object.assign(job, { retryAtMs: rows.rank[slot] });
   if (rows.maxAttempts[slot] !== 0) Object.assign(job, { maxAttempts: rows.maxAttempts[slot] });
   if (details.stack !== undefined) Object.assign(job, { stack: details.stack });
+  if (known === undefined) Object.assign(job, { offloaded: notes });
   return job;
 }
 
@@ -109,56 +115,4 @@ export function keyTimes({ rows, keys, tenants }: JobTable, key: Uint8Array): Ke
 /** The states that a query selects. */
 export function statesOf({ state, states }: Pick<MultiStateQuery, 'state' | 'states'>): readonly JobState[] {
   return JOB_STATES.filter((each) => states?.includes(each) ?? (state === undefined || state === each));
-}
-
-/** Scans the rows once, and keeps at most two pages of them. */
-export function listJobs(table: JobTable, query: MultiStateQuery): MachinePage {
-  const { rows } = table;
-  const states = statesOf(query);
-  const isListed = JOB_STATES.map((state) => states.includes(state));
-  const isInScope = scopeTest(table, query);
-  const isInternal = query.order === 'id' && query.prefix?.startsWith(INTERNAL_ID_PREFIX) === true;
-  const { isAfterCursor, compare } = orderingOf(table, query);
-  const wanted = query.limit + 1;
-  let slots: number[] = [];
-  let bound = NONE;
-  for (let index = 0; index < rows.end; index++) {
-    // Newer jobs tend to have higher slots, and most rows are rejected sooner if the best come first.
-    const slot = query.order === 'newest' ? rows.end - 1 - index : index;
-    if (rows.state[slot] === FREE || !isListed[reportedState(rows.state[slot]!)]) continue;
-    if (!isInScope(slot) || rows.isInternal(slot) !== isInternal || !isAfterCursor(slot)) continue;
-    if ((bound !== NONE && compare(slot, bound) > 0) || slots.push(slot) < 2 * wanted) continue;
-    slots = slots.sort(compare).slice(0, wanted);
-    bound = slots.at(-1)!;
-  }
-  const page = slots.sort(compare).slice(0, query.limit);
-  return { jobs: page.map((slot) => describeJob(table, slot)), hasMore: slots.length > query.limit };
-}
-
-interface Ordering {
-  readonly isAfterCursor: (slot: number) => boolean;
-  readonly compare: (a: number, b: number) => number;
-}
-
-function orderingOf(table: JobTable, { order, after, prefix = '' }: JobQuery): Ordering {
-  const { ids, rows } = table;
-  if (order === 'id') {
-    const cursor = utf8(String(after ?? ''));
-    const start = utf8(prefix);
-    let boundSlot = NONE;
-    let boundId = cursor;
-    return {
-      isAfterCursor: (slot) => rows.idAt[slot] !== 0 && ids.compareTo(slot, cursor) > 0 && ids.startsWith(slot, start),
-      compare(a, b) {
-        if (b !== boundSlot) [boundSlot, boundId] = [b, ids.get(b)!];
-        return ids.compareTo(a, boundId);
-      },
-    };
-  }
-  const sign = order === 'oldest' ? 1 : -1;
-  const cursor = after === undefined ? -Infinity : sign * Number(after);
-  return {
-    isAfterCursor: (slot) => sign * rows.offset[slot]! > cursor && isVisible(table, slot),
-    compare: (a, b) => sign * (rows.offset[a]! - rows.offset[b]!),
-  };
 }

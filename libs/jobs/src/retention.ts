@@ -33,6 +33,30 @@ export function applyRetention(transitions: Transitions, nowMs: number): void {
   }
 }
 
+/** Which finished jobs to forget before their time, oldest first. */
+export interface Eviction {
+  /** Failed jobs, or else completed and cancelled ones. */
+  readonly isOfFailed: boolean;
+  /** It ends once it has freed this much. */
+  readonly bytes: number;
+  /** This many of the latest stay for `sparedMs`, so that their senders can still read the outcome. */
+  readonly sparedCount: number;
+  readonly sparedMs: number;
+}
+
+export function evictJobs(transitions: Transitions, eviction: Eviction, nowMs: number): number {
+  const { table } = transitions;
+  const heap = eviction.isOfFailed ? table.failed : table.finished;
+  const targetBytes = table.sizeBytes - eviction.bytes;
+  let count = 0;
+  for (; count < STEPS_MAX && heap.size > 0 && table.sizeBytes > targetBytes; count++) {
+    const isRecent = table.rows.details.peek(heap.first)!.finishedAtMs + eviction.sparedMs > nowMs;
+    if (isRecent && heap.size <= eviction.sparedCount) break;
+    transitions.forget(heap.first);
+  }
+  return count;
+}
+
 export function cleanJobs(
   transitions: Transitions,
   cleaning: JobCleaning & JobScope,
@@ -41,7 +65,7 @@ export function cleanJobs(
 ): number {
   const { rows } = transitions.table;
   const state = JOB_STATES.indexOf(cleaning.state);
-  const isOld = (slot: number): boolean => rows.detailsOf(slot).finishedAtMs + cleaning.olderThanMs <= nowMs;
+  const isOld = (slot: number): boolean => (rows.details.peek(slot)?.finishedAtMs ?? 0) + cleaning.olderThanMs <= nowMs;
   const isInScope = scopeTest(transitions.table, cleaning);
   const matches = (slot: number): boolean =>
     rows.state[slot] === state && rows.idAt[slot] !== 0 && isInScope(slot) && isOld(slot);

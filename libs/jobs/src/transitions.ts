@@ -103,8 +103,7 @@ export class Transitions {
     const from = rows.offset[slot]!;
     this.observers.forgetting(this.table, slot); // Its watchers can still read all of its output.
     checkpoints.set(offset, checkpoints.get(from));
-    for (const [position, item] of outputs.of(from).entries()) outputs.set(offset, position, item);
-    outputs.delete(from);
+    outputs.move(from, offset);
   }
 
   /** Takes a waiting job that is not ready out of its key's order. */
@@ -334,7 +333,8 @@ export class Transitions {
   }
 
   #freeOutput(offset: number): void {
-    for (const { value } of this.table.outputs.of(offset)) if (typeof value === 'number') this.listener.freed?.(value);
+    for (const range of this.table.outputs.of(offset))
+      for (const handle of range.handles()) this.listener.freed?.(handle);
     this.table.outputs.delete(offset);
   }
 

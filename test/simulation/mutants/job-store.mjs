@@ -27,8 +27,8 @@ export const JOB_STORE = [
   ),
   mutant("the job store's retention passes a live job", 'an unfinished job is never deleted', [
     HANDLES,
-    'rows.payloadOf(slot) !== NONE && rows.payloadOf(slot) < limit',
-    'rows.payloadOf(slot) !== NONE && rows.payloadOf(slot) < limit && rows.dueAtMs[slot] === 0',
+    'add(rows.payloadOf(slot));',
+    'if (rows.dueAtMs[slot] === 0) add(rows.payloadOf(slot));',
   ]),
   mutant('the job store deletes its journal without a snapshot', 'a new leader needs the state of every job', [
     'libs/broker/src/jobs/queue-retention.ts',
@@ -47,7 +47,7 @@ export const JOB_STORE = [
   ]),
   mutant("the job store's new leader reverses the jobs of a key", 'the order of a key must outlast its leader', [
     'libs/jobs/src/table/job-table.ts',
-    'if (!isSorted) slots.sort((a, b) => order[a]! - order[b]!);',
+    'yield* sortInSteps(slots, (a, b) => order[a]! - order[b]!);',
     'slots.sort((a, b) => order[b]! - order[a]!);',
   ]),
   mutant(
@@ -63,8 +63,8 @@ export const JOB_STORE = [
   ]),
   mutant("the job store's retention passes a job's output", 'output is kept as long as its job', [
     HANDLES,
-    "if (typeof value === 'number' && value < limit) handles.push(value);",
-    'void value;',
+    'range.handles().forEach(add)',
+    'void range',
   ]),
   mutant('the job store ends a set twice', 'a sender repeats a seal', [
     'libs/jobs/src/admission.ts',
@@ -89,7 +89,7 @@ export const JOB_STORE = [
   })),
   mutant('the job store repeats output', 'a worker repeats a call whose response was lost', [
     'libs/jobs/src/lease-writes.ts',
-    'last?.token === token ? last.indexInLease + 1 - index : 0',
+    'last?.token === token ? last.indexInLease + last.count - index : 0',
     '0',
   ]),
   {

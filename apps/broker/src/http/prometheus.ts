@@ -258,9 +258,20 @@ export class Prometheus {
   #jobs(): void {
     const prefix = 'trunkline_job_store';
     this.#gauges(prefix, [
-      ['memory_bytes', 'Estimated memory of the jobs', ({ jobs }) => jobs?.memoryBytes ?? 0],
+      [
+        'memory_bytes',
+        'Estimated memory of the jobs; NaN while a queue is loading',
+        ({ jobs }) => (jobs?.loadingCount ? NaN : (jobs?.memoryBytes ?? 0)),
+      ],
       ['memory_max_bytes', 'Memory at which new jobs are rejected', ({ jobs }) => jobs?.memoryBytesMax ?? 0],
+      ['full_queues', 'Queues that reject new jobs', ({ jobs }) => jobs?.fullCount ?? 0],
+      ['loading_queues', 'Queues whose jobs are not loaded yet', ({ jobs }) => jobs?.loadingCount ?? 0],
     ]);
+    this.#registry.counter(
+      `${prefix}_evicted_jobs_total`,
+      'Finished jobs that were forgotten early',
+      () => this.#stats.jobs?.evictedCount ?? 0,
+    );
     const queues = (): NonNullable<BrokerStats['jobs']>['queues'] => this.#stats.jobs?.queues ?? [];
     this.#registry.labelledGauge(`${prefix}_jobs`, 'Jobs in each state', ['queue', 'partition', 'state'], (set) => {
       for (const { topic: queue, partition, counts } of queues())

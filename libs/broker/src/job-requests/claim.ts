@@ -1,5 +1,5 @@
 import type { JobClaim, JobSettlement } from '@trunkline/jobs';
-import { ApiError } from '@trunkline/kernel';
+import { ApiError, fromUtf8 } from '@trunkline/kernel';
 import type { DecodedJobCall } from '@trunkline/protocol';
 import type { JobPartition, LeasedJob } from '../jobs/job-partition.js';
 import type { StoredRecord } from '../jobs/stored-record.js';
@@ -13,7 +13,7 @@ const CLAIM_BYTES_MAX = 4 * 1024 * 1024;
 const RECORDS_BYTES_MAX = 2 * CLAIM_BYTES_MAX;
 /** Neither are checkpoints. In characters. */
 const CHECKPOINTS_LENGTH_MAX = 1024 * 1024;
-/** A job whose record cannot be read is tried again after this time. It keeps its position in its key. */
+/** A job whose record or checkpoint cannot be read is tried again after this time. It keeps its position in its key. */
 const UNREADABLE_DELAY_MS = 10_000;
 
 /** Leases jobs to a worker, and returns them with their records once the leases are committed. */
@@ -45,20 +45,17 @@ export async function claimJobs(
       const { leases, isAvailable, atMs } = await claims.claim(call, claim, body.waits);
       if (leases.length === 0) return { value: isAvailable ? 1 : 0 };
       call.onUndelivered = () => void undo(queue, claim);
-      const reading = jobs.readRecords(leases.map(({ payload }) => payload));
-      const records = reading instanceof Promise ? await reading : reading;
-      if (records.includes(undefined)) {
-        await settle(jobs, leases, (lease, at) => (records[at] === undefined ? postponed(lease) : released(lease)));
+      const reading = read(jobs, withinCheckpointLimit(leases));
+      const [records, resumed] = reading instanceof Promise ? await reading : reading;
+      if (records.includes(undefined) || resumed.includes(undefined)) {
+        const isUnreadable = (at: number): boolean => at < records.length && !(records[at] && resumed[at]);
+        await settle(jobs, leases, (lease, at) => (isUnreadable(at) ? postponed(lease) : released(lease)));
         call.release();
         continue;
       }
-      const batch = batchOf(
-        withinCheckpointLimit(records as readonly StoredRecord[], leases),
-        call.components.crc32c,
-        RECORDS_BYTES_MAX,
-      );
+      const batch = batchOf(records as readonly StoredRecord[], call.components.crc32c, RECORDS_BYTES_MAX);
       if (batch.count < leases.length) await settle(jobs, leases.slice(batch.count), released);
-      const sent = leases.slice(0, batch.count).map((lease, at) => leaseOf(lease, records[at]!));
+      const sent = resumed.slice(0, batch.count).map((lease, at) => leaseOf(lease!, records[at]!));
       const sentBytes = sent.reduce((sum, { resume }) => sum + (resume?.checkpoint?.length ?? 0), batch.bytes.length);
       call.hold(call.session.budgets.claims, sentBytes);
       call.charge('consumer_byte_rate', sentBytes);
@@ -71,14 +68,36 @@ export async function claimJobs(
   }
 }
 
-/** The records of the first leases whose checkpoints fit into a result. */
-function withinCheckpointLimit(
-  records: readonly StoredRecord[],
-  leases: readonly LeasedJob[],
-): readonly StoredRecord[] {
+/** The first leases whose checkpoints fit into a result. */
+function withinCheckpointLimit(leases: readonly LeasedJob[]): readonly LeasedJob[] {
   let length = 0;
-  const count = leases.findIndex(({ checkpoint }) => (length += checkpoint?.length ?? 0) > CHECKPOINTS_LENGTH_MAX);
-  return count < 0 ? records : records.slice(0, count);
+  const count = leases.findIndex(
+    ({ checkpoint, offloadedCheckpoint }) =>
+      (length += checkpoint?.length ?? offloadedCheckpoint?.bytes ?? 0) > CHECKPOINTS_LENGTH_MAX,
+  );
+  return count < 0 ? leases : leases.slice(0, count);
+}
+
+/** The records of leases, and the leases with their checkpoints. Whatever is unreadable is undefined. */
+type ReadLeases = readonly [readonly (StoredRecord | undefined)[], readonly (LeasedJob | undefined)[]];
+
+function read(jobs: JobPartition, leases: readonly LeasedJob[]): ReadLeases | Promise<ReadLeases> {
+  const records = jobs.readRecords(leases.map(({ payload }) => payload));
+  if (leases.some(({ offloadedCheckpoint }) => offloadedCheckpoint !== undefined)) {
+    return Promise.all([records, withCheckpoints(jobs, leases)]);
+  }
+  return records instanceof Promise ? records.then((found) => [found, leases]) : [records, leases];
+}
+
+async function withCheckpoints(jobs: JobPartition, leases: readonly LeasedJob[]): Promise<ReadLeases[1]> {
+  const values = await jobs.readByHandle(
+    leases.flatMap(({ offloadedCheckpoint }) => offloadedCheckpoint?.handle ?? []),
+  );
+  return leases.map((lease) => {
+    if (lease.offloadedCheckpoint === undefined) return lease;
+    const json = values.get(lease.offloadedCheckpoint.handle);
+    return json && { ...lease, checkpoint: fromUtf8(json) };
+  });
 }
 
 /** If this fails, the worker's next join repeats it, or the leases expire. */

@@ -18,7 +18,7 @@ export async function lookUp(
   if (!withRecord) {
     const job = await find();
     // Only a result that has to be read from the log waits for the budget.
-    if (job?.stack === undefined) {
+    if ((job?.stack ?? job?.offloaded) === undefined) {
       await call.committed(queue.jobs);
       return job === undefined ? {} : { jobs: [jobOf(job)] };
     }
@@ -54,7 +54,9 @@ export function listJobs(call: JobCall, queue: ServedQueue, body: Body<'list' | 
   };
   return withinBudget(call, queue, async () => {
     const page = await queue.jobs.run((jobs) => jobs.list(query));
-    const jobs = body.withStacks ? await withStacks(queue, page.jobs) : page.jobs.map((job) => jobOf(job));
+    const jobs = body.withStacks
+      ? await withStacks(queue, page.jobs)
+      : (await queue.jobs.readNotes(page.jobs)).map((job) => jobOf(job));
     return { jobs, value: page.hasMore ? 1 : 0 };
   });
 }
@@ -86,8 +88,8 @@ function pageOf<Item>(item: Item | undefined): { readonly items: readonly Item[]
 }
 
 async function withStacks(queue: ServedQueue, jobs: readonly HostedJob[]): Promise<ReturnType<typeof jobOf>[]> {
-  const stacks = await queue.jobs.readStacks(jobs);
-  return jobs.map((job, at) => ({ ...jobOf(job), stack: stacks[at] ?? '' }));
+  const [resolved, stacks] = await Promise.all([queue.jobs.readNotes(jobs), queue.jobs.readStacks(jobs)]);
+  return resolved.map((job, at) => ({ ...jobOf(job), stack: stacks[at] ?? '' }));
 }
 
 async function recordOf(call: JobCall, { jobs }: ServedQueue, { payload, offset }: HostedJob): Promise<CallResult> {

@@ -31,7 +31,7 @@ export async function waitForJob(
     return found === undefined || isFinished(found) ? resolve(found) : queue.onFinished(body.id, resolve);
   });
   requireJobRights(call.body, call.context.access);
-  if (job === undefined || typeof job.result !== 'number') {
+  if (job === undefined || (typeof job.result !== 'number' && job.offloaded === undefined)) {
     await call.committed(queue.jobs);
     return job === undefined ? {} : { jobs: [jobOf(job, typeof job.result === 'object' ? job.result : null)] };
   }
@@ -122,18 +122,13 @@ async function readReport(
   { job, outputs, outputCount }: Omit<MachineReport, 'isNews'>,
   reads: number,
 ): Promise<CallResult> {
-  const stored = outputs.map(({ value }) => value);
-  const values = await queue.jobs.readValues(job.result === undefined ? stored : [...stored, job.result]);
-  if (values === undefined) {
+  const report = await queue.jobs.readReport({ job, outputs });
+  if (report === undefined) {
     if (reads < READS_MAX) return {};
     const about = `the job at offset ${job.offset} of ${queue.jobs.partition.name}`;
     throw new ApiError('KAFKA_STORAGE_ERROR', `the result or output of ${about} is no longer in the log`);
   }
-  return {
-    jobs: [jobOf(job, values[outputs.length] ?? null)],
-    outputs: outputs.map(({ attempt }, at) => ({ attempt, value: values[at]! })),
-    value: outputCount,
-  };
+  return { jobs: [jobOf(report.job, report.result)], outputs: report.outputs, value: outputCount };
 }
 
 function sightingOf({ offset, outputs, state, starts, progress }: NonNullable<Body<'watchJob'>['seen']>): JobSighting {

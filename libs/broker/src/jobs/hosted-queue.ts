@@ -1,22 +1,36 @@
-import { ApiError, asError, type Epoch, ExponentialBackoff, type Offset, type Timer } from '@trunkline/kernel';
+import type { Eviction } from '@trunkline/jobs';
+import {
+  ApiError,
+  asError,
+  type Epoch,
+  ExponentialBackoff,
+  type Offset,
+  PausableClock,
+  type Timer,
+} from '@trunkline/kernel';
 import type { AppendInfo } from '@trunkline/log';
 import { JOB_STORE_CONFIG } from '@trunkline/metadata';
 import type { RecordBatch } from '@trunkline/records';
 import type { Partition } from '../replica/partition.js';
 import type { PartitionWatcher } from '../replica/partition-types.js';
 import type { QueueHooks } from '../replica/queue-hooks.js';
+import { isInternalBatch } from './internal-batch.js';
 import { JobEvents } from './job-events.js';
 import { JobLeader } from './job-leader.js';
+import type { MemoryUser } from './job-memory.js';
 import type { JobServices } from './job-services.js';
 import { firstQueueOffset, loadJournal } from './load-journal.js';
+import { runSliced } from './sliced-steps.js';
 
 export interface HostedQueueServices extends JobServices {
-  /** Returns the error for new jobs while the broker's memory for jobs is used up. */
-  readonly fullError: () => ApiError | undefined;
+  /** Returns the error for new jobs of a queue that has used up its share of the memory. */
+  readonly fullError: (queue: HostedQueue) => ApiError;
   readonly onClosed: (queue: HostedQueue) => void;
 }
 
 const RELOAD_BACKOFF = { initialMs: 1_000, maxMs: 60_000 } as const;
+/** A shorter load, such as that of a new queue, is not a problem. */
+const SLOW_LOAD_MS = 1_000;
 
 /** Throws unless this broker leads the partition, and its topic is a queue of the job store. */
 export function mustLeadQueue(partition: Partition): void {
@@ -26,12 +40,13 @@ export function mustLeadQueue(partition: Partition): void {
 }
 
 /** A queue's partition during one leader epoch. It loads the jobs, and loads them again after a failure. */
-export class HostedQueue implements QueueHooks, PartitionWatcher {
+export class HostedQueue implements QueueHooks, PartitionWatcher, MemoryUser {
   /** Defined while the jobs are loaded. */
   leader: JobLeader | undefined;
   readonly #epoch: Epoch;
   readonly #backoff = new ExponentialBackoff(RELOAD_BACKOFF);
   #loading: Promise<void> | undefined;
+  #loadStartedMs = 0;
   #failure: ApiError | undefined;
   #reload: Timer | undefined;
   #closed: ApiError | undefined;
@@ -49,7 +64,17 @@ export class HostedQueue implements QueueHooks, PartitionWatcher {
 
   /** What keeps jobs of this partition from running. */
   get problem(): string | undefined {
-    return this.#failure?.detail ?? this.leader?.problem;
+    const isSlow = !this.isLoaded && this.services.clock.monotonicMs() - this.#loadStartedMs >= SLOW_LOAD_MS;
+    return this.#failure?.detail ?? (isSlow ? 'its jobs are being loaded, and requests wait' : this.leader?.problem);
+  }
+
+  /** Until then, the number of its jobs is unknown. */
+  get isLoaded(): boolean {
+    return this.leader?.isRecovering === false;
+  }
+
+  get isShrinking(): boolean {
+    return this.leader?.isShrinking ?? true;
   }
 
   find(): JobLeader | Promise<JobLeader> {
@@ -60,9 +85,18 @@ export class HostedQueue implements QueueHooks, PartitionWatcher {
   }
 
   admit(batch: RecordBatch): void {
-    const error = this.services.fullError();
+    const { memory, compression } = this.services;
+    memory.reclaim();
+    if (!memory.rejects(this)) return;
     // The retry of a stored batch must succeed, or its sender would take a job that runs for rejected.
-    if (error !== undefined && this.partition.log.isDuplicate?.(batch) !== true) throw error;
+    if (this.partition.log.isDuplicate?.(batch) === true) return;
+    // A service stores its schedules when it starts, and it must start to drain the queue.
+    if (!memory.isExhausted && isInternalBatch(batch, compression)) return;
+    throw this.services.fullError(this);
+  }
+
+  evict(eviction: Eviction): number {
+    return this.leader?.evict(eviction) ?? 0;
   }
 
   appended(): void {
@@ -111,6 +145,7 @@ export class HostedQueue implements QueueHooks, PartitionWatcher {
   }
 
   #startLoading(): void {
+    this.#loadStartedMs = this.services.clock.monotonicMs();
     this.#loading = this.#load()
       .catch((reason: unknown) => this.#fail(reason))
       .finally(() => (this.#loading = undefined));
@@ -123,12 +158,37 @@ export class HostedQueue implements QueueHooks, PartitionWatcher {
     const events = new JobEvents((reason) =>
       services.onProblem(partition, `a watcher failed: ${asError(reason).stack}`),
     );
-    const { random } = services;
+    const { random, clock, memory } = services;
     const options = { seed: random.below(2 ** 31), epoch: random.uuid(), isJournaled: true, listener: events };
-    const loaded = await loadJournal(partition.log, options, nextSlice, firstQueueOffset(partition));
+    const charge = (bytes: number): void => {
+      if (this.#closed === undefined) memory.charge(this, bytes);
+    };
+    const { replay, ...loaded } = await loadJournal(
+      partition.log,
+      options,
+      nextSlice,
+      firstQueueOffset(partition),
+      charge,
+    );
+    const leaseClock = new PausableClock(clock);
+    const machine = await runSliced(
+      replay.finishInSteps({ wallMs: clock.nowMs(), monotonicMs: leaseClock.lastMs }),
+      clock,
+      nextSlice,
+    );
     checkLeadership();
     const onFailed = (reason: unknown): void => this.#fail(reason);
-    const leader = new JobLeader({ partition, services, events, loaded, checkLeadership, onFailed });
+    const leader = new JobLeader({
+      partition,
+      services,
+      events,
+      loaded,
+      machine,
+      leaseClock,
+      charge,
+      checkLeadership,
+      onFailed,
+    });
     this.leader = leader;
     leader.update();
     // The failure stays in health until the records that may have caused it are indexed.
@@ -152,5 +212,6 @@ export class HostedQueue implements QueueHooks, PartitionWatcher {
     const { leader } = this;
     this.leader = undefined;
     leader?.close(reason);
+    this.services.memory.remove(this);
   }
 }

@@ -1,10 +1,11 @@
-import type { JobMachine, JobReplay, JobStats, Now } from '@trunkline/jobs';
-import { ApiError, type Offset, PausableClock, type Timer } from '@trunkline/kernel';
+import type { Eviction, JobMachine, JobStats, MachineReport, Now } from '@trunkline/jobs';
+import { ApiError, type Offset, type PausableClock, type Timer } from '@trunkline/kernel';
 import type { ExpiredSegment } from '@trunkline/log';
 import type { Partition } from '../replica/partition.js';
 import type { JobEvents } from './job-events.js';
 import { JobIndexer } from './job-indexer.js';
 import { JobJournal } from './job-journal.js';
+import { JobOffloader } from './job-offloader.js';
 import { jobOperations } from './job-operations.js';
 import type { HostedJob, JobOperations, JobPartition, JobWatcher } from './job-partition.js';
 import type { JobServices } from './job-services.js';
@@ -13,13 +14,18 @@ import { decodeCopy } from './queue-records.js';
 import { QueueRetention } from './queue-retention.js';
 import { RecordReader } from './record-reader.js';
 import type { StoredRecord } from './stored-record.js';
-import { readStacks, readValues } from './stored-values.js';
+import { type ResolvedReport, readByHandle, readNotes, readReport, readStacks } from './stored-values.js';
 
 export interface JobLeaderOptions {
   readonly partition: Partition;
   readonly services: JobServices;
   readonly events: JobEvents;
-  readonly loaded: JournalExtent & { readonly replay: JobReplay };
+  readonly loaded: JournalExtent;
+  readonly machine: JobMachine;
+  /** The machine was restored at its latest reading. */
+  readonly leaseClock: PausableClock;
+  /** Called with the memory that the queue now takes. */
+  readonly charge: (bytes: number) => void;
   /** Throws once the leader epoch has ended. */
   readonly checkLeadership: () => void;
   /** The machine may no longer match the log. The callee must call {@link JobLeader.close}. */
@@ -56,6 +62,7 @@ export class JobLeader implements JobPartition {
   readonly #journal: JobJournal;
   readonly #reader: RecordReader;
   readonly #retention: QueueRetention;
+  readonly #offloader: JobOffloader;
   readonly #operations: JobOperations;
   readonly #leaseClock: PausableClock;
   /** Whether the latest timer found leases that could not be renewed. */
@@ -65,7 +72,6 @@ export class JobLeader implements JobPartition {
   #isDisowning = false;
   #flushedOffset: number;
   #unjournaledBytes = 0;
-  #chargedBytes = 0;
   #timer: { readonly atMs: number; readonly handle: Timer } | undefined;
   #ended: ApiError | undefined;
 
@@ -74,8 +80,9 @@ export class JobLeader implements JobPartition {
     this.partition = partition;
     this.#services = services;
     this.#events = options.events;
-    this.#leaseClock = new PausableClock(services.clock);
-    const machine = (this.#machine = loaded.replay.finish(this.#now()));
+    this.#leaseClock = options.leaseClock;
+    this.#leaseClock.read(-Infinity); // The time of the load does not count against the leases.
+    const machine = (this.#machine = options.machine);
     this.#flushedOffset = machine.nextOffset;
     const checkLeadership = (): void => this.#check();
     const shared = { ...services, partition, machine, checkLeadership, nextSlice: () => this.#nextSlice() };
@@ -95,11 +102,21 @@ export class JobLeader implements JobPartition {
       onUnreadable: (problem) => services.onProblem(partition, problem),
     });
     this.#retention = new QueueRetention({ ...shared, journal, reader: this.#reader });
-    this.#operations = jobOperations(machine, journal, services.isFull);
+    this.#offloader = new JobOffloader({ ...shared, journal, onStep: () => this.#afterChanges(false, this.#now()) });
+    this.#operations = jobOperations(machine, journal, () => this.#offloader.isActive);
   }
 
   get unfinishedCount(): number {
     return this.#machine.unfinishedCount;
+  }
+
+  /** Its counts are too low until it has indexed the records that it inherited. */
+  get isRecovering(): boolean {
+    return this.#indexer.isRecovering;
+  }
+
+  get isShrinking(): boolean {
+    return this.#offloader.isCatchingUp;
   }
 
   get problem(): string | undefined {
@@ -149,8 +166,16 @@ export class JobLeader implements JobPartition {
     return this.#reader.read(handles, (record) => (record.isWrapped ? decodeCopy(record) : record));
   }
 
-  readValues(values: readonly (Uint8Array | number)[]): Promise<Uint8Array[] | undefined> {
-    return readValues(this.#reader, this.partition, values);
+  readReport(report: Pick<MachineReport, 'job' | 'outputs'>): Promise<ResolvedReport | undefined> {
+    return readReport(this.#reader, this.partition, report);
+  }
+
+  readNotes(jobs: readonly HostedJob[]): Promise<HostedJob[]> {
+    return readNotes(this.#reader, jobs);
+  }
+
+  readByHandle(handles: readonly number[]): Promise<ReadonlyMap<number, Uint8Array | undefined>> {
+    return readByHandle(this.#reader, handles);
   }
 
   readStacks(jobs: readonly HostedJob[]): Promise<(string | undefined)[]> {
@@ -232,12 +257,18 @@ export class JobLeader implements JobPartition {
     await this.#retention.release(offset);
   }
 
+  /** Appends nothing: the next request journals the change. */
+  evict(eviction: Eviction): number {
+    const count = this.#machine.evict(eviction, this.#now());
+    this.#charge();
+    return count;
+  }
+
   close(reason: ApiError): void {
     if (this.#ended !== undefined) return;
     this.#ended = reason;
     this.#timer?.handle.cancel();
     this.#reader.close();
-    this.#services.memory.bytes -= this.#chargedBytes;
     for (const { reject } of this.#pending.splice(0)) reject(reason);
     this.#events.end(reason);
   }
@@ -296,12 +327,18 @@ export class JobLeader implements JobPartition {
   #afterChanges(hasChanged: boolean, now: Now): void {
     if (hasChanged) this.#events.notify();
     if (this.#ended !== undefined) return;
-    const unindexed = this.partition.log.endOffset - this.#machine.nextOffset;
-    const bytes = this.#machine.sizeBytes + UNINDEXED_BYTES * unindexed;
-    this.#services.memory.bytes += bytes - this.#chargedBytes;
-    this.#chargedBytes = bytes;
+    this.#charge();
+    const sweeping = this.#offloader.check();
+    if (sweeping !== undefined) void this.#inBackground(sweeping);
+    this.#charge();
+    this.#services.memory.reclaim();
     if (this.#journal.isSnapshotDue) void this.#inBackground(this.#journal.snapshot());
     if (!this.#indexer.isRecovering) this.#schedule(now);
+  }
+
+  #charge(): void {
+    const unindexed = this.partition.log.endOffset - this.#machine.nextOffset;
+    this.options.charge(this.#machine.sizeBytes + UNINDEXED_BYTES * unindexed);
   }
 
   /** A timer that is too early is kept, because deadlines move with every lease. */
@@ -334,7 +371,7 @@ export class JobLeader implements JobPartition {
     }
   }
 
-  /** Snapshots and retention start again later if too few replicas are in sync. */
+  /** Snapshots, sweeps and retention start again later if too few replicas are in sync. */
   #inBackground(work: Promise<void>): Promise<void> {
     return work.catch((reason: unknown) => {
       const isTransient = reason instanceof ApiError && reason.code.startsWith('NOT_ENOUGH_REPLICAS');

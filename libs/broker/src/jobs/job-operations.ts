@@ -1,4 +1,4 @@
-import type { JobMachine } from '@trunkline/jobs';
+import type { JobMachine, JobSettlement, MachineSettlement } from '@trunkline/jobs';
 import type { JobJournal } from './job-journal.js';
 import type { JobOperations } from './job-partition.js';
 import { INLINE_BYTES_MAX, storeStack, storeValue } from './stored-values.js';
@@ -7,7 +7,7 @@ import { INLINE_BYTES_MAX, storeStack, storeValue } from './stored-values.js';
 export function jobOperations(
   machine: JobMachine,
   journal: Pick<JobJournal, 'appendRecord'>,
-  isFull: () => boolean,
+  isOffloading: () => boolean,
 ): JobOperations {
   return {
     get isUntouched(): boolean {
@@ -16,19 +16,7 @@ export function jobOperations(
     get nextOffset(): number {
       return machine.nextOffset;
     },
-    // Values are exempt from the disk reserve, so none is appended unless the machine will keep it.
-    settle: (settlement, now) => {
-      if ((settlement.kind === 'fail' || settlement.kind === 'retry') && settlement.stack !== undefined) {
-        const stack = machine.acceptsOutcome(settlement.token) ? storeStack(journal, settlement.stack) : undefined;
-        return machine.settle({ ...settlement, stack }, now);
-      }
-      if (settlement.kind !== 'complete' || settlement.result === undefined) return machine.settle(settlement, now);
-      const isLost = !machine.acceptsOutcome(settlement.token);
-      return machine.settle(
-        { ...settlement, result: isLost ? undefined : storeValue(journal, settlement.result) },
-        now,
-      );
-    },
+    settle: (settlement, now) => machine.settle(withStoredValues(settlement, machine, journal), now),
     emit: (token, index, items) => {
       const { admission, keptCount } = machine.planOutput(
         token,
@@ -36,12 +24,13 @@ export function jobOperations(
         items.map(({ length }) => ({ bytes: length })),
       );
       if (admission !== 'stored') return admission;
-      // A full store must not stop running jobs, so their output goes to the log instead.
-      const inlineBytesMax = isFull() ? 0 : INLINE_BYTES_MAX;
+      // An item with a record of its own would keep its whole range in memory.
+      const inlineBytesMax = isOffloading() ? Infinity : INLINE_BYTES_MAX;
       const repeated = items.length - keptCount;
-      const stored = items
-        .slice(repeated)
-        .map((item) => ({ value: storeValue(journal, item, inlineBytesMax), bytes: item.length }));
+      const stored = items.slice(repeated).map((item) => ({
+        value: item.length > inlineBytesMax ? storeValue(journal, item) : item,
+        bytes: item.length,
+      }));
       return machine.emit(token, index + repeated, stored).admission;
     },
     hasAvailable: machine.hasAvailable.bind(machine),
@@ -76,4 +65,18 @@ export function jobOperations(
     updates: machine.updates.bind(machine),
     watchUpdates: machine.watchUpdates.bind(machine),
   };
+}
+
+/** Values are exempt from the disk reserve, so none is appended unless the machine will keep it. */
+function withStoredValues(
+  settlement: JobSettlement,
+  machine: JobMachine,
+  journal: Pick<JobJournal, 'appendRecord'>,
+): MachineSettlement {
+  const { token } = settlement;
+  if ((settlement.kind === 'fail' || settlement.kind === 'retry') && settlement.stack !== undefined) {
+    return { ...settlement, stack: machine.acceptsOutcome(token) ? storeStack(journal, settlement.stack) : undefined };
+  }
+  if (settlement.kind !== 'complete' || settlement.result === undefined) return settlement;
+  return { ...settlement, result: machine.acceptsOutcome(token) ? storeValue(journal, settlement.result) : undefined };
 }

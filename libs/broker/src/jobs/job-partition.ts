@@ -1,7 +1,16 @@
-import type { JobMachine, JobSettlement, MachineJob, MachineLease, Now, OutputAdmission } from '@trunkline/jobs';
+import type {
+  JobMachine,
+  JobSettlement,
+  MachineJob,
+  MachineLease,
+  MachineReport,
+  Now,
+  OutputAdmission,
+} from '@trunkline/jobs';
 import type { ApiError } from '@trunkline/kernel';
 import type { Partition } from '../replica/partition.js';
 import type { StoredRecord } from './stored-record.js';
+import type { ResolvedReport } from './stored-values.js';
 
 export { JOB_STORE_CONFIG } from '@trunkline/metadata';
 
@@ -45,10 +54,16 @@ export interface JobPartition {
   readRecords(handles: readonly number[]): (StoredRecord | undefined)[] | Promise<(StoredRecord | undefined)[]>;
 
   /**
-   * Returns the bytes of results and items of output. Resolves with undefined if retention has deleted one since `run`
+   * Reads a job's notes, result and items of output. Resolves with undefined if retention has deleted one since `run`
    * returned its handle, and rejects with KAFKA_STORAGE_ERROR if one is unreadable.
    */
-  readValues(values: readonly (Uint8Array | number)[]): Promise<Uint8Array[] | undefined>;
+  readReport(report: Pick<MachineReport, 'job' | 'outputs'>): Promise<ResolvedReport | undefined>;
+
+  /** The jobs with their offloaded progress and errors. What is unreadable is left out, and shows in health. */
+  readNotes(jobs: readonly HostedJob[]): Promise<HostedJob[]>;
+
+  /** The values of handles, such as those of offloaded checkpoints. One that is unreadable is undefined. */
+  readByHandle(handles: readonly number[]): Promise<ReadonlyMap<number, Uint8Array | undefined>>;
 
   /** The stack trace of each job. It is undefined if the job has none, or if it is unreadable, which shows in health. */
   readStacks(jobs: readonly HostedJob[]): Promise<(string | undefined)[]>;
@@ -116,7 +131,7 @@ export interface JobOperations extends Pick<JobMachine, UnchangedOperation> {
 /** Its `payload` is a handle for {@link JobPartition.readRecords}. */
 export type LeasedJob = MachineLease;
 
-/** Its `payload` is a handle for {@link JobPartition.readRecords}, and its `result` is for {@link JobPartition.readValues}. */
+/** Its `payload` is a handle for {@link JobPartition.readRecords}, and its `result` is for {@link JobPartition.readReport}. */
 export type HostedJob = MachineJob;
 
 /**

@@ -197,12 +197,12 @@ describe('a full store', () => {
     const [{ token }] = await queue.claim({ count: 1 });
     const outcomes = await queue.run((jobs, now) => [
       jobs.checkpoint(token, '1'),
-      jobs.emit(token, 0, [Uint8Array.of(120)]),
-      typeof jobs.report('0')!.outputs[0]!.value,
+      jobs.emit(token, 0, [utf8('x'.repeat(10_000))]),
       jobs.changeTenant('shop', { concurrency: 5 }, now),
     ]);
-    expect(outcomes).toEqual([true, 'stored', 'number', true]);
-    expect(await queue.output('0')).toEqual(['1 x']);
+    expect(outcomes).toEqual([true, 'stored', true]);
+    expect(await queue.run((jobs) => typeof jobs.report('0')!.outputs[0]!.value)).toBe('number');
+    expect(await queue.output('0')).toEqual([`1 ${'x'.repeat(10_000)}`]);
   });
 
   it('appends no result or output that it does not keep', async () => {

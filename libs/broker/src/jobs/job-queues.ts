@@ -1,9 +1,11 @@
 import type { JobStats } from '@trunkline/jobs';
 import { ApiError, type Logger } from '@trunkline/kernel';
+import { JOB_STORE_FEATURE, type MetadataManager } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { Partition } from '../replica/partition.js';
 import { RateLimitedLog } from '../core/rate-limited-log.js';
 import { HostedQueue, type HostedQueueServices, mustLeadQueue } from './hosted-queue.js';
+import { JobMemory } from './job-memory.js';
 import type { JobPartition, JobPartitions } from './job-partition.js';
 import type { JobPlatform } from './job-services.js';
 import { firstQueueOffset } from './load-journal.js';
@@ -13,27 +15,42 @@ import { type UnmarkOptions, unmarkQueue } from './unmark-queue.js';
 export interface JobQueuesOptions extends JobPlatform, UnmarkOptions {
   readonly config: BrokerConfig;
   readonly logger: Logger;
+  readonly metadata: Pick<MetadataManager, 'image'>;
   /** trunkline.job.store.max.bytes */
   readonly bytesMax: number;
 }
 
 /** The queues that a broker leads. */
 export interface JobStoreStats {
+  /** A queue that is loading counts with what has been read of it. */
   readonly memoryBytes: number;
   readonly memoryBytesMax: number;
+  /** The queues that reject new jobs. */
+  readonly fullCount: number;
+  /** The queues that are missing from `queues`, because their jobs are not loaded yet. */
+  readonly loadingCount: number;
+  /** The finished jobs that were forgotten before their time, since the start. */
+  readonly evictedCount: number;
   readonly queues: readonly (JobStats & { readonly topic: string; readonly partition: number })[];
 }
+
+/** A broker that supports this level of the job store's feature can load offloaded values. */
+const OFFLOAD_LEVEL = 2;
+const QUEUES_NAMED_MAX = 5;
 
 /** Hosts every partition of a queue that this broker leads, whether or not it has workers. */
 export class JobQueues implements JobPartitions {
   readonly #hosted = new Map<Partition, HostedQueue>();
   readonly #services: HostedQueueServices;
   readonly #log: RateLimitedLog;
+  readonly #evictionLog: RateLimitedLog;
+  #evictedCount = 0;
   #closed: ApiError | undefined;
 
   constructor(private readonly options: JobQueuesOptions) {
     const { config, clock, random, logger, crc32c, compression, scheduler, replicas } = options;
     this.#log = new RateLimitedLog(logger, clock, 2);
+    this.#evictionLog = new RateLimitedLog(logger, clock, 1);
     this.#services = {
       clock,
       random,
@@ -41,11 +58,11 @@ export class JobQueues implements JobPartitions {
       compression,
       scheduler,
       cache: new WindowCache(),
-      memory: { bytes: 0 },
+      memory: new JobMemory(options.bytesMax, (count) => this.#evicted(count)),
       silentMs: config.integer('broker.session.timeout.ms'),
       unmark: (topic) => unmarkQueue(topic, options),
-      isFull: () => this.#isFull,
-      fullError: () => this.#fullError(),
+      canOffload: () => this.#canOffload(),
+      fullError: (queue) => this.#fullError(queue),
       onProblem: ({ name }, problem) => this.#log.warn(`queue ${name}: ${problem}`),
       onClosed: ({ partition }) => this.#hosted.delete(partition),
     };
@@ -56,8 +73,8 @@ export class JobQueues implements JobPartitions {
   /** The unfinished jobs of all queues. For a queue that is not loaded yet, every record counts. */
   get backlog(): number {
     let count = 0;
-    for (const [partition, { leader }] of this.#hosted)
-      count += leader?.unfinishedCount ?? partition.log.endOffset - firstQueueOffset(partition);
+    for (const [partition, { leader, isLoaded }] of this.#hosted)
+      count += isLoaded ? leader!.unfinishedCount : partition.log.endOffset - firstQueueOffset(partition);
     return count;
   }
 
@@ -68,14 +85,22 @@ export class JobQueues implements JobPartitions {
   problems(): readonly string[] {
     const queues = [...this.#hosted.values()].filter(({ problem }) => problem !== undefined);
     const problems = queues.map(({ partition, problem }) => `queue ${partition.name}: ${problem}`);
-    return this.#isFull ? [this.#fullMessage, ...problems] : problems;
+    const full = this.#fullQueues();
+    return full.length > 0 ? [this.#fullMessage(full), ...problems] : problems;
   }
 
   stats(): JobStoreStats {
-    const queues = [...this.#hosted.values()].flatMap(({ partition: { topic, index }, leader }) =>
-      leader === undefined ? [] : [{ topic, partition: index, ...leader.stats() }],
+    const queues = [...this.#hosted.values()].flatMap(({ partition: { topic, index }, leader, isLoaded }) =>
+      isLoaded ? [{ topic, partition: index, ...leader!.stats() }] : [],
     );
-    return { memoryBytes: this.#services.memory.bytes, memoryBytesMax: this.options.bytesMax, queues };
+    return {
+      memoryBytes: this.#services.memory.bytes,
+      memoryBytesMax: this.options.bytesMax,
+      fullCount: this.#fullQueues().length,
+      loadingCount: this.#hosted.size - queues.length,
+      evictedCount: this.#evictedCount,
+      queues,
+    };
   }
 
   close(): void {
@@ -103,19 +128,33 @@ export class JobQueues implements JobPartitions {
     return queue;
   }
 
-  get #isFull(): boolean {
-    const { bytes } = this.#services.memory;
-    return bytes > 0 && bytes >= this.options.bytesMax;
+  #canOffload(): boolean {
+    return [...this.options.metadata.image.brokers.values()].every(({ features }) =>
+      features.some(
+        ({ name, maxSupportedVersion }) => name === JOB_STORE_FEATURE && maxSupportedVersion >= OFFLOAD_LEVEL,
+      ),
+    );
   }
 
-  get #fullMessage(): string {
-    const remedy = `drain or purge its queues, or raise trunkline.job.store.max.bytes (${this.options.bytesMax})`;
-    return `the job store of broker ${this.options.config.nodeId} is full, so new jobs are rejected; ${remedy}`;
+  #evicted(count: number): void {
+    this.#evictedCount += count;
+    const limit = `trunkline.job.store.max.bytes (${this.options.bytesMax})`;
+    this.#evictionLog.warn(`the job store has reached ${limit}, so its oldest finished jobs are forgotten early`);
   }
 
-  #fullError(): ApiError | undefined {
-    if (!this.#isFull) return undefined;
-    this.#log.warn(this.#fullMessage);
-    return new ApiError('POLICY_VIOLATION', this.#fullMessage);
+  #fullQueues(): HostedQueue[] {
+    return [...this.#hosted.values()].filter((queue) => this.#services.memory.rejects(queue));
+  }
+
+  #fullMessage(queues: readonly HostedQueue[]): string {
+    const names = queues.slice(0, QUEUES_NAMED_MAX).map(({ partition }) => partition.topic);
+    const remedy = `drain or purge ${names.join(', ')}, or raise trunkline.job.store.max.bytes (${this.options.bytesMax})`;
+    return `the job store of broker ${this.options.config.nodeId} is full, so new jobs are rejected by its largest queues; ${remedy}`;
+  }
+
+  #fullError(queue: HostedQueue): ApiError {
+    const message = this.#fullMessage([queue]);
+    this.#log.warn(message);
+    return new ApiError('POLICY_VIOLATION', message);
   }
 }

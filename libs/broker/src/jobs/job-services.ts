@@ -1,6 +1,7 @@
 import type { Clock, Compression, Crc32c, Random } from '@trunkline/kernel';
 import type { Partition } from '../replica/partition.js';
 import type { Scheduler } from '../server/scheduler.js';
+import type { JobMemory } from './job-memory.js';
 import type { WindowCache } from './record-reader.js';
 
 export interface JobPlatform {
@@ -14,10 +15,9 @@ export interface JobPlatform {
 /** What the queues of a broker share. */
 export interface JobServices extends JobPlatform {
   readonly cache: WindowCache;
-  /** The estimated memory of all machines. */
-  readonly memory: { bytes: number };
-  /** Whether that memory is used up. */
-  readonly isFull: () => boolean;
+  readonly memory: JobMemory;
+  /** Whether every registered broker can load a journal with offloaded values. */
+  readonly canOffload: () => boolean;
   /** A leader that no follower has fetched from for this long may have been replaced. */
   readonly silentMs: number;
   /** Removes a topic's mark, and resolves once this broker has applied that. */

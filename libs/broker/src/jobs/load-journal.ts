@@ -37,6 +37,7 @@ export async function loadJournal(
   options: JobMachineOptions,
   nextSlice: NextSlice,
   firstOffset: number = log.startOffset,
+  onProgress?: (sizeBytes: number) => void,
 ): Promise<JournalExtent & { readonly replay: JobReplay }> {
   const replay = new JobReplay(options);
   const { endOffset } = log;
@@ -54,6 +55,7 @@ export async function loadJournal(
     else {
       journalBytes += batch.sizeBytes;
       replay.apply(entry);
+      onProgress?.(replay.sizeBytes);
     }
   });
   return { replay, replayFrom, journalBytes, otherBytes };

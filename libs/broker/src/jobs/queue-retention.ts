@@ -1,5 +1,5 @@
 import type { JobMachine } from '@trunkline/jobs';
-import { ApiError, type Crc32c, type Offset, type Random } from '@trunkline/kernel';
+import { ApiError, type Clock, type Crc32c, type Offset, type Random } from '@trunkline/kernel';
 import type { ExpiredSegment } from '@trunkline/log';
 import { BATCH_HEADER_BYTES } from '@trunkline/records';
 import type { Partition } from '../replica/partition.js';
@@ -7,6 +7,7 @@ import type { JobJournal } from './job-journal.js';
 import type { NextSlice } from './load-journal.js';
 import { encodeCopy } from './queue-records.js';
 import type { RecordReader } from './record-reader.js';
+import { runSliced } from './sliced-steps.js';
 import type { StoredRecord } from './stored-record.js';
 
 export interface QueueRetentionOptions {
@@ -14,6 +15,7 @@ export interface QueueRetentionOptions {
   readonly machine: JobMachine;
   readonly journal: JobJournal;
   readonly reader: RecordReader;
+  readonly clock: Clock;
   readonly crc32c: Crc32c;
   readonly random: Random;
   readonly nextSlice: NextSlice;
@@ -46,12 +48,12 @@ export class QueueRetention {
       const { machine, partition, nextSlice } = this.options;
       await nextSlice();
       const indexed = segments.filter(({ endOffset }) => endOffset <= machine.nextOffset);
-      const handles = this.#handlesBefore(indexed.at(-1)?.endOffset ?? 0);
+      const handles = await this.#handlesBefore(indexed.at(-1)?.endOffset ?? 0);
       const averageBytes = await this.#averageBytes(handles);
       const plan = this.#plan(indexed, handles, averageBytes);
       if (plan === undefined) return;
-      await this.#copyForward(handles.slice(0, plan.copyCount), averageBytes, plan.freedBytes);
-      const limit = this.#firstNeeded(plan.endOffset);
+      await this.#copyForward(handles.subarray(0, plan.copyCount), averageBytes, plan.freedBytes);
+      const limit = await this.#firstNeeded(plan.endOffset);
       const start = indexed.findLast(({ endOffset }) => endOffset <= limit)?.endOffset;
       if (start === undefined) return;
       await this.#release(start);
@@ -63,7 +65,7 @@ export class QueueRetention {
 
   /** Prepares DeleteRecords. Rejects with POLICY_VIOLATION if a record below `offset` is still needed. */
   async release(offset: Offset): Promise<void> {
-    const needed = this.#firstNeeded(offset);
+    const needed = await this.#firstNeeded(offset);
     if (needed >= offset) return this.#release(offset);
     const { name } = this.options.partition;
     const message = `${name} is a queue, and offset ${needed} holds an unfinished job, a failed one, a result or output`;
@@ -73,15 +75,17 @@ export class QueueRetention {
     );
   }
 
-  #firstNeeded(limit: number): number {
-    const { machine } = this.options;
-    return Math.min(limit, machine.nextOffset, this.#handlesBefore(limit)[0] ?? limit);
+  async #firstNeeded(limit: number): Promise<number> {
+    const indexed = Math.min(limit, this.options.machine.nextOffset);
+    return (await this.#handlesBefore(indexed))[0] ?? indexed;
   }
 
   /** A leader of an earlier release may have deleted stack traces, which it does not know. They must not block retention. */
-  #handlesBefore(limit: number): number[] {
-    const { machine, partition } = this.options;
-    return machine.handlesBefore(limit).filter((handle) => handle >= partition.log.startOffset);
+  async #handlesBefore(limit: number): Promise<Float64Array> {
+    const { machine, partition, clock, nextSlice } = this.options;
+    const handles = await runSliced(machine.handlesBeforeInSteps(limit), clock, nextSlice);
+    const first = handles.findIndex((handle) => handle >= partition.log.startOffset);
+    return handles.subarray(first < 0 ? handles.length : first);
   }
 
   /** Commits a journal that needs nothing below `offset`. The machine must have no handle below it. */
@@ -99,7 +103,7 @@ export class QueueRetention {
   /** Finds the longest prefix of the segments whose deletion is worth its copies and its snapshot. */
   #plan(
     segments: readonly ExpiredSegment[],
-    handles: readonly number[],
+    handles: Float64Array,
     averageBytes: number,
   ): { readonly endOffset: number; readonly copyCount: number; readonly freedBytes: number } | undefined {
     const { machine, journal, partition } = this.options;
@@ -119,7 +123,7 @@ export class QueueRetention {
   }
 
   /** Estimates the size of a copy from a sample, because the machine does not know the sizes of headers and results. */
-  async #averageBytes(handles: readonly number[]): Promise<number> {
+  async #averageBytes(handles: Float64Array): Promise<number> {
     const { reader, random } = this.options;
     const count = Math.min(SAMPLE_SIZE, handles.length);
     const stride = handles.length / count;
@@ -132,12 +136,12 @@ export class QueueRetention {
   }
 
   /** Stops early if the estimate was so wrong that the copies reach `bytesMax`. An unreadable record stays in place. */
-  async #copyForward(handles: readonly number[], averageBytes: number, bytesMax: number): Promise<void> {
-    const { machine, journal, reader, nextSlice } = this.options;
+  async #copyForward(handles: Float64Array, averageBytes: number, bytesMax: number): Promise<void> {
+    const { machine, journal, reader, clock, nextSlice } = this.options;
     const count = Math.max(1, Math.min(COPY_STEP.records, Math.floor(COPY_STEP.bytes / averageBytes)));
     const moves = new Map<number, number>();
     for (let [at, copiedBytes] = [0, 0]; at < handles.length && copiedBytes < bytesMax; at += count) {
-      const step = handles.slice(at, at + count);
+      const step = Array.from(handles.subarray(at, at + count));
       const copies = await reader.read(step, (record) => this.#copyOf(record));
       await nextSlice();
       for (const [index, copy] of copies.entries()) {
@@ -146,12 +150,12 @@ export class QueueRetention {
         copiedBytes += copy.length;
       }
       if (moves.size >= MOVES_PER_RELOCATION) {
-        machine.relocate(moves);
+        await runSliced(machine.relocateInSteps(moves), clock, nextSlice);
         moves.clear();
       }
       await journal.committed();
     }
-    if (moves.size > 0) machine.relocate(moves);
+    if (moves.size > 0) await runSliced(machine.relocateInSteps(moves), clock, nextSlice);
   }
 
   #copyOf(record: StoredRecord): Uint8Array {

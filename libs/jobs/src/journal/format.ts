@@ -1,7 +1,8 @@
 import { JOB_LIMITS } from '../limits.js';
 import type { Counters, JobTable } from '../table/job-table.js';
+import type { Packing } from '../table/packable-map.js';
 import { Details, FREE } from '../table/rows.js';
-import { type EntryReader, type EntryWriter, InvalidJournal } from './entry-bytes.js';
+import { EntryReader, EntryWriter, InvalidJournal } from './entry-bytes.js';
 
 /*
  * An entry is: VERSION, its flags, the counters, any number of items, and END. An item is JOB with an offset and the
@@ -11,6 +12,8 @@ import { type EntryReader, type EntryWriter, InvalidJournal } from './entry-byte
  * The changes of one flush are atomic. They may take several entries, and apply only once the last has been read.
  */
 export const VERSION = 1;
+/** Takes the place of `VERSION` once a value has been offloaded, so that an earlier broker rejects the journal. */
+export const OFFLOADED_VERSION = 2;
 export const FLAG = { isFirst: 1, isLast: 2 } as const;
 export const ITEM = {
   end: 0,
@@ -24,6 +27,7 @@ export const ITEM = {
   output: 8,
   outputRemoved: 9,
   discards: 10,
+  outputRange: 11,
 } as const;
 
 /** Which optional parts an image has. */
@@ -76,7 +80,7 @@ export function writeImage(writer: EntryWriter, { rows, ids, kinds, tenants, set
   const id = ids.get(slot);
   if (id === undefined) writer.number(0);
   else writer.bytes(id);
-  const details = rows.details.get(slot);
+  const details = rows.details.peek(slot);
   const owners = rows.tenant[slot] === 0 && rows.set[slot] === 0 ? 0 : PART.owners;
   const maxAttempts = rows.maxAttempts[slot] || undefined;
   if (details === undefined && maxAttempts === undefined) writer.number(owners);
@@ -110,9 +114,34 @@ export function readImage(reader: EntryReader, table: JobTable, slot: number): v
   const idLength = reader.number();
   if (idLength > 0) ids.load(slot, reader.entry, reader.skip(idLength), idLength);
   const parts = reader.number();
-  if ((parts & PART.details) !== 0) readDetails(reader, parts, table, slot);
+  if ((parts & PART.details) !== 0) {
+    const details = new Details();
+    const notes = readDetails(reader, parts, details, slot);
+    if (notes?.maxAttempts !== undefined) rows.maxAttempts[slot] = notes.maxAttempts;
+    if (notes?.isBare !== true) rows.details.add(slot, details);
+  }
   if ((parts & PART.owners) === 0) rows.setOwners(slot, 0, 0);
   else rows.setOwners(slot, table.tenants.acquire(reader.text()).number, table.sets.names.acquire(reader.text()));
+}
+
+const packer = new EntryWriter();
+const DETAILS_PACKING: Packing<Details> = {
+  pack(details) {
+    writeDetails(packer, details, 0, undefined);
+    return packer.take();
+  },
+  unpack(bytes, slot) {
+    const reader = new EntryReader(bytes);
+    const details = new Details();
+    readDetails(reader, reader.number(), details, slot);
+    return details;
+  },
+};
+
+/** Keeps a job's details in the journal's format until they are next changed. Leases, also expired ones, prevent that. */
+export function packDetails({ rows }: JobTable, slot: number): void {
+  const details = rows.details.ifUnpacked(slot);
+  if ((details?.lease ?? details?.expired) === undefined) rows.details.pack(slot, DETAILS_PACKING);
 }
 
 function writeDetails(writer: EntryWriter, details: Details, owners: number, maxAttempts: number | undefined): void {
@@ -145,8 +174,7 @@ function writeDetails(writer: EntryWriter, details: Details, owners: number, max
   else if (result !== undefined) writer.bytes(result);
 }
 
-function readDetails(reader: EntryReader, parts: number, table: JobTable, slot: number): void {
-  const details = table.rows.detailsOf(slot);
+function readDetails(reader: EntryReader, parts: number, details: Details, slot: number): Notes | undefined {
   details.isRestarted = (parts & PART.restarted) !== 0;
   details.starts = reader.number();
   details.retries = reader.number();
@@ -160,10 +188,8 @@ function readDetails(reader: EntryReader, parts: number, table: JobTable, slot: 
     const [token, worker, claim, leaseMs] = [reader.number(), reader.text(), reader.number(), reader.number()];
     details.lease = { slot, token, worker, claim, leaseMs, expiresAtMs: 0, isPurged: (parts & PART.purged) !== 0 };
   }
-  if ((parts & PART.notes) !== 0) {
-    const notes = readNotes(reader);
-    if (notes.maxAttempts !== undefined) table.rows.maxAttempts[slot] = notes.maxAttempts;
-    if (notes.isBare === true) return table.dropDetails(slot);
+  const notes = (parts & PART.notes) === 0 ? undefined : readNotes(reader);
+  if (notes !== undefined) {
     details.stack = notes.stack;
     ({ progress: details.progress, error: details.error, failedAttempts: details.failedAttempts } = notes);
     details.minLeaseMs = notes.minLeaseMs ?? 0;
@@ -172,7 +198,7 @@ function readDetails(reader: EntryReader, parts: number, table: JobTable, slot: 
   }
   if ((parts & PART.resultHandle) !== 0) details.result = reader.number();
   if ((parts & PART.resultBytes) !== 0) details.result = Uint8Array.from(reader.bytes());
-  table.charge(details);
+  return notes;
 }
 
 function readNotes(reader: EntryReader): Notes {

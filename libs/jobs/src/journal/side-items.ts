@@ -1,6 +1,8 @@
+import { type Checkpoint, checkpointOf, isOffloaded } from '../table/checkpoints.js';
 import { JobSet } from '../table/job-sets.js';
 import type { JobTable } from '../table/job-table.js';
 import type { JournaledMap } from '../table/journaled-map.js';
+import { OutputRange } from '../table/output-range.js';
 import { CANCELLED, COMPLETED } from '../table/rows.js';
 import type { TenantDefaults, TenantSettings } from '../tenant-types.js';
 import { type EntryReader, type EntryWriter, InvalidJournal } from './entry-bytes.js';
@@ -67,6 +69,22 @@ const RETENTION: Codec<{ readonly keepMs: number; readonly keepCount: number }> 
   read: (reader) => ({ keepMs: reader.number(), keepCount: reader.number() }),
 };
 
+/** Takes the place of a checkpoint's length. */
+const OFFLOADED = -1;
+const CHECKPOINT: Codec<Checkpoint> = {
+  write(writer, checkpoint) {
+    if (typeof checkpoint === 'string') writer.text(checkpoint);
+    else if (!isOffloaded(checkpoint)) writer.bytes(checkpoint);
+    else for (const number of [OFFLOADED, checkpoint.handle, checkpoint.bytes, checkpoint.hash]) writer.number(number);
+  },
+  read(reader) {
+    const length = reader.number();
+    if (length === OFFLOADED) return { handle: reader.number(), bytes: reader.number(), hash: reader.number() };
+    const start = reader.skip(length);
+    return checkpointOf(reader.entry.subarray(start, start + length));
+  },
+};
+
 const SET_STATES = ['open', 'sealed', 'ended'] as const;
 const SET: Codec<JobSet, string> = {
   write(writer, set) {
@@ -92,7 +110,7 @@ const MAPS: readonly Pick<MapItems<unknown, unknown>, 'type' | 'write' | 'read' 
   new MapItems<string, TenantDefaults>(ITEM.tenantDefaults, (table) => table.tenants.defaults, TEXT, SETTINGS),
   new MapItems<string, TenantSettings>(ITEM.tenant, (table) => table.tenants.settings, TEXT, SETTINGS),
   new MapItems(ITEM.set, (table) => table.sets.byName, TEXT, SET),
-  new MapItems(ITEM.checkpoint, (table) => table.checkpoints, NUMBER, TEXT),
+  new MapItems(ITEM.checkpoint, (table) => table.checkpoints, NUMBER, CHECKPOINT),
 ];
 
 export function writeSideChanges(writer: EntryWriter, table: JobTable, beforeItem: () => void): void {
@@ -102,15 +120,15 @@ export function writeSideChanges(writer: EntryWriter, table: JobTable, beforeIte
       items.write(writer, table, key);
     }
   }
-  for (const [offset, positions] of table.outputs.takeChanged()) {
-    if (positions.length === 0) {
+  for (const [offset, ranges] of table.outputs.takeChanged()) {
+    if (ranges.size === 0) {
       beforeItem();
       writer.number(ITEM.outputRemoved);
       writer.number(offset);
     }
-    for (const position of positions) {
+    for (const [range, from] of ranges) {
       beforeItem();
-      writeOutput(writer, table, offset, position);
+      writeOutput(writer, offset, range, from);
     }
   }
   const codes = table.discards.takeChanged();
@@ -127,18 +145,18 @@ export function* writeSideItems(writer: EntryWriter, table: JobTable, isFull: ()
       items.write(writer, table, key);
     }
   }
-  for (const offset of table.outputs.offsets()) {
-    const { length } = table.outputs.of(offset);
-    for (let position = 0; position < length; position++) {
+  for (const offset of Array.from(table.outputs.offsets())) {
+    for (const range of table.outputs.of(offset).slice()) {
       if (isFull()) yield;
       if (table.outputs.of(offset).length === 0) break;
-      writeOutput(writer, table, offset, position);
+      writeOutput(writer, offset, range, range.position);
     }
   }
 }
 
 export function readSideItem(reader: EntryReader, table: JobTable, type: number): void {
   if (type === ITEM.output) return readOutput(reader, table);
+  if (type === ITEM.outputRange) return readOutputRange(reader, table);
   if (type === ITEM.outputRemoved) return table.outputs.unload(reader.number());
   if (type === ITEM.discards) {
     const codes: number[] = [];
@@ -158,16 +176,38 @@ function writeDiscards(writer: EntryWriter, codes: readonly number[]): void {
   for (let at = 0; at < codes.length; at++) writer.number(codes[at]! - (at === 0 ? 0 : codes[at - 1]!));
 }
 
-function writeOutput(writer: EntryWriter, { outputs }: JobTable, offset: number, position: number): void {
-  const { attempt, token, indexInLease, bytes, value } = outputs.of(offset)[position]!;
-  for (const number of [ITEM.output, offset, position, attempt, token, indexInLease, bytes]) writer.number(number);
-  writer.number(typeof value === 'number' ? value + 1 : 0);
-  if (typeof value !== 'number') writer.bytes(value);
+/** Writes an offloaded range as one item, and the output of any other one by one, from a position on. */
+function writeOutput(writer: EntryWriter, offset: number, range: OutputRange, from: number): void {
+  const { position, attempt, token, indexInLease, count, handle } = range;
+  if (handle !== undefined) {
+    for (const number of [ITEM.outputRange, offset, position, attempt, token, indexInLease, range.bytes, count, handle])
+      writer.number(number);
+    return;
+  }
+  for (const [at, { value, bytes }] of range.items(from).entries()) {
+    const index = indexInLease + (from - position) + at;
+    for (const number of [ITEM.output, offset, from + at, attempt, token, index, bytes]) writer.number(number);
+    writer.number(typeof value === 'number' ? value + 1 : 0);
+    if (typeof value !== 'number') writer.bytes(value);
+  }
+}
+
+function readOutputRange(reader: EntryReader, { outputs }: JobTable): void {
+  const [offset, position] = [reader.number(), reader.number()];
+  const range = new OutputRange(position, {
+    attempt: reader.number(),
+    token: reader.number(),
+    indexInLease: reader.number(),
+  });
+  range.bytes = reader.number();
+  range.count = reader.number();
+  range.offloadTo(reader.number());
+  outputs.loadRange(offset, range);
 }
 
 function readOutput(reader: EntryReader, { outputs }: JobTable): void {
   const [offset, position, attempt] = [reader.number(), reader.number(), reader.number()];
   const [token, indexInLease, bytes, handle] = [reader.number(), reader.number(), reader.number(), reader.number() - 1];
-  const value = handle < 0 ? new Uint8Array(reader.bytes()) : handle;
+  const value = handle < 0 ? reader.bytes() : handle;
   outputs.load(offset, position, { value, bytes, attempt, token, indexInLease });
 }

@@ -1,12 +1,16 @@
 import { JobTable, type JobTableOptions } from '../table/job-table.js';
 import { release } from '../table/release.js';
 import { DELAYED, FREE, NONE, PARKED, isFinished, reportedState } from '../table/rows.js';
+import { type Steps, forEachIndex } from '../table/steps.js';
 import type { Tenants } from '../table/tenants.js';
 import type { Now } from '../types.js';
 import { EntryReader, InvalidJournal } from './entry-bytes.js';
-import { COUNTER_NAMES, FLAG, ITEM, VERSION, readImage } from './format.js';
+import { COUNTER_NAMES, FLAG, ITEM, OFFLOADED_VERSION, VERSION, packDetails, readImage } from './format.js';
 import { OffsetIndex } from './offset-index.js';
 import { readSideItem } from './side-items.js';
+
+/** Further details are packed as they are read, so that a journal of any size fits the heap. */
+const DETAILS_HEAP_BYTES_MAX = 1024 * 1024;
 
 /** Rebuilds a table from journal entries: first the rows, and at the end their indexes. */
 export class TableLoader {
@@ -20,10 +24,16 @@ export class TableLoader {
     this.#byOffset = new OffsetIndex(this.#table.rows);
   }
 
+  get sizeBytes(): number {
+    return this.#table.sizeBytes;
+  }
+
   apply(entry: Uint8Array): void {
     const reader = new EntryReader(entry);
     const version = reader.number();
-    if (version !== VERSION) throw new InvalidJournal(`the journal has an entry of the unknown version ${version}`);
+    if (version === OFFLOADED_VERSION) this.#table.hasOffloaded = true;
+    else if (version !== VERSION)
+      throw new InvalidJournal(`the journal has an entry of the unknown version ${version}`);
     const flags = reader.number();
     // A flush that lost its end in a crash or a leader change was never acknowledged.
     if ((flags & FLAG.isFirst) !== 0) this.#pending = [];
@@ -34,25 +44,25 @@ export class TableLoader {
   }
 
   /** Every lease gets its whole time again, because renewals are not journaled. */
-  finish({ wallMs, monotonicMs }: Now, earlier?: Tenants): JobTable {
+  *finish({ wallMs, monotonicMs }: Now, earlier?: Tenants): Steps<JobTable> {
     this.#byOffset.discard();
-    this.#table.changes.whileRestoring(() => this.#buildIndexes(monotonicMs));
+    yield* this.#table.changes.whileRestoring(this.#buildIndexes(monotonicMs));
     this.#table.sets.restore();
     this.#table.tenants.restore(wallMs, earlier);
     return this.#table;
   }
 
-  #buildIndexes(monotonicMs: number): void {
+  *#buildIndexes(monotonicMs: number): Steps {
     const table = this.#table;
     const { rows } = table;
     const keyed = new Int32Array(rows.size);
     let keyedCount = 0;
-    table.ids.buildIndex();
+    yield* table.ids.buildIndex();
     table.leases.nowMs = monotonicMs;
-    for (let slot = 0; slot < rows.end; slot++) {
+    yield* forEachIndex(rows.end, (slot) => {
       const state = rows.state[slot]!;
-      if (state === FREE) continue;
-      const details = rows.details.get(slot);
+      if (state === FREE) return;
+      const details = rows.details.ifUnpacked(slot);
       const lease = details?.lease;
       if (details !== undefined) table.expired.restore(details, slot);
       if (!isFinished(state)) table.countUnfinished(slot, 1);
@@ -64,8 +74,8 @@ export class TableLoader {
         if (lease === undefined) table.offer(slot);
       } else if (lease !== undefined || (reportedState(state) !== DELAYED && !isFinished(state)))
         keyed[keyedCount++] = slot;
-    }
-    table.restoreKeys(keyed.subarray(0, keyedCount));
+    });
+    yield* table.restoreKeys(keyed.subarray(0, keyedCount));
     release(keyed);
   }
 
@@ -79,7 +89,7 @@ export class TableLoader {
       }
       const offset = reader.number();
       const known = this.#byOffset.find(offset);
-      if (item === ITEM.job) readImage(reader, table, known === NONE ? this.#allocate(offset) : this.#clear(known));
+      if (item === ITEM.job) this.#readJob(reader, known === NONE ? this.#allocate(offset) : this.#clear(known));
       else if (known !== NONE) this.#remove(known);
     }
     while (!reader.isAtEnd) {
@@ -87,6 +97,14 @@ export class TableLoader {
       if (slot === NONE) throw new InvalidJournal('the journal has the key of a job that it lacks');
       table.rows.baseKey[slot] = reader.number();
     }
+  }
+
+  #readJob(reader: EntryReader, slot: number): void {
+    const table = this.#table;
+    readImage(reader, table, slot);
+    if (table.rows.details.heapBytes <= DETAILS_HEAP_BYTES_MAX) return;
+    packDetails(table, slot);
+    table.hasPackedText = true;
   }
 
   #allocate(offset: number): number {

@@ -1,4 +1,5 @@
 import { FREE, type Rows } from './rows.js';
+import type { Steps } from './steps.js';
 
 const CHANGED = 1;
 /** The journal has an image of the job, so its removal must be journaled too. */
@@ -40,10 +41,10 @@ export class ChangeTracker {
   }
 
   /** Runs `restore` on rows that the journal already has. A list of them as changes would take 16 bytes for each. */
-  whileRestoring(restore: () => void): void {
+  *whileRestoring(restore: Steps): Steps {
     const { flags, end } = this.rows;
     flags.fill(CHANGED, 0, end);
-    restore();
+    yield* restore;
     for (let slot = 0; slot < end; slot++) flags[slot] = this.rows.state[slot] === FREE ? 0 : JOURNALED;
     this.take();
   }

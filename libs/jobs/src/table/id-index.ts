@@ -2,6 +2,7 @@ import { hashBytes } from './hashes.js';
 import { release } from './release.js';
 import { FREE, GROWTH_FACTOR, type Rows } from './rows.js';
 import { SlotIndex } from './slot-index.js';
+import { type Steps, forEachIndex } from './steps.js';
 
 /** An entry is the id's hash (4 bytes), its length (2 bytes), and its UTF-8. */
 const HEADER_BYTES = 6;
@@ -21,6 +22,7 @@ export class IdIndex {
   constructor(
     private readonly rows: Rows,
     private readonly seed: number,
+    private readonly onChanged: (slot: number) => void,
   ) {}
 
   /** `NONE` if no job has it. */
@@ -37,12 +39,14 @@ export class IdIndex {
   set(slot: number, id: Uint8Array): void {
     this.load(slot, id, 0, id.length);
     this.#index.add(slot);
+    this.onChanged(slot);
   }
 
   delete(slot: number): void {
     if (this.rows.idAt[slot] === 0) return;
     this.#index.remove(slot);
     this.unload(slot);
+    this.onChanged(slot);
   }
 
   /** For a replay: stores an id that cannot be found until `buildIndex`. */
@@ -68,12 +72,27 @@ export class IdIndex {
   }
 
   /** Indexes the loaded ids. */
-  buildIndex(): void {
+  *buildIndex(): Steps {
     const { idAt, end } = this.rows;
     let count = 0;
     for (let slot = 0; slot < end; slot++) if (idAt[slot] !== 0) count += 1;
     this.#index.reserve(count);
-    for (let slot = 0; slot < end; slot++) if (idAt[slot] !== 0) this.#index.add(slot);
+    yield* forEachIndex(end, (slot) => {
+      if (idAt[slot] !== 0) this.#index.add(slot);
+    });
+  }
+
+  /** Negative if the id of slot `a` sorts before that of `b`, bytewise. */
+  compare(a: number, b: number): number {
+    const bytes = this.#bytes;
+    const atA = this.rows.idAt[a]!;
+    const atB = this.rows.idAt[b]!;
+    const size = Math.min(this.#sizeAt(atA), this.#sizeAt(atB));
+    for (let index = HEADER_BYTES; index < size; index++) {
+      const difference = bytes[atA + index]! - bytes[atB + index]!;
+      if (difference !== 0) return difference;
+    }
+    return this.#sizeAt(atA) - this.#sizeAt(atB);
   }
 
   /** Negative if the slot's id sorts before `id`, bytewise. */

@@ -1,7 +1,9 @@
 import { JOB_STATES } from '../job-states.js';
 import { DEFAULT_JOB_RETENTION } from '../limits.js';
 import type { JobRetention } from '../types.js';
+import { BlockBounds } from './block-bounds.js';
 import { ChangeTracker } from './change-tracker.js';
+import { type Checkpoint, sizeOfCheckpoint } from './checkpoints.js';
 import { Discards } from './discards.js';
 import { ExpiredLeases } from './expired-leases.js';
 import { IdIndex } from './id-index.js';
@@ -15,6 +17,7 @@ import { ReadyJobs } from './ready-jobs.js';
 import { DELAYED, type Details, FAILED, type Lease, NONE, POSTPONED, RETRYING, Rows, WAITING } from './rows.js';
 import { isFinished, reportedState } from './rows.js';
 import { SlotHeap } from './slot-heap.js';
+import { type Steps, forEachIndex, sortInSteps } from './steps.js';
 import { Tenants } from './tenants.js';
 
 export interface JobTableOptions {
@@ -40,13 +43,10 @@ export class Counters {
   purgedToken = 0;
 }
 
-/** Estimates: a job's columns with its share of the indexes, and the objects of its details and of a kind. */
+/** Estimates: a job's columns with its share of the indexes, and the objects of a kind and of an expired lease. */
 const ROW_BYTES = 100;
-const DETAILS_BYTES = 300;
 const KIND_BYTES = 1_000;
-const ERROR_BYTES = 150;
 const EXPIRED_LEASE_BYTES = 200;
-const CHECKPOINT_BYTES = 100;
 
 /**
  * The presence of this key in `failedRetention` stores `keepsPayloads`. A broker from before format version 11 keeps an
@@ -77,30 +77,36 @@ export class JobTable {
   readonly leases = new LeaseTable();
   readonly expired = new ExpiredLeases();
   readonly ids: IdIndex;
+  readonly offsetBounds = BlockBounds.byOffset(this.rows);
+  readonly idBounds: BlockBounds;
   readonly changes: ChangeTracker;
   readonly tenants: Tenants;
   readonly sets: JobSets;
   readonly discards: Discards;
   readonly outputs: Outputs;
   /** By the offsets of their jobs. They are no part of an image, which is journaled at each change of its job. */
-  readonly checkpoints: JournaledMap<number, string>;
+  readonly checkpoints: JournaledMap<number, Checkpoint>;
   /** The limits of failed jobs have the key `''`. See also `PAYLOADS_KEY`. */
   readonly failedRetention: JournaledMap<string, NonNullable<JobRetention['failed']>>;
   /** The unfinished internal jobs. */
   internalCount = 0;
   /** By state code, without internal jobs. A finished job counts while it is in a heap. */
   readonly counts = JOB_STATES.map(() => 0);
-  #chargedBytes = 0;
+  /** A value has been offloaded, so a broker from before format version 11 would misread the journal. */
+  hasOffloaded = false;
+  /** Packed details may have text that can be offloaded. */
+  hasPackedText = false;
 
   constructor({ seed = 0, isJournaled = false }: JobTableOptions) {
-    this.ids = new IdIndex(this.rows, seed);
+    this.ids = new IdIndex(this.rows, seed, (slot) => this.idBounds.invalidate(slot));
+    this.idBounds = BlockBounds.byId(this.rows, this.ids);
     this.changes = new ChangeTracker(this.rows, isJournaled);
     this.tenants = new Tenants(this.rows, this.changes);
     this.ready = new ReadyJobs(this.rows, this.counters, this.tenants);
     this.sets = new JobSets(this.changes);
     this.discards = new Discards(this.changes);
     this.outputs = new Outputs(this.changes);
-    this.checkpoints = new JournaledMap(this.changes, (json) => CHECKPOINT_BYTES + 2 * json.length);
+    this.checkpoints = new JournaledMap(this.changes, sizeOfCheckpoint);
     this.failedRetention = new JournaledMap(this.changes);
   }
 
@@ -114,12 +120,15 @@ export class JobTable {
   }
 
   get sizeBytes(): number {
-    const { rows, ids, kinds, tenants, sets, discards, outputs, checkpoints } = this;
-    const objectBytes =
-      rows.details.size * DETAILS_BYTES + kinds.size * KIND_BYTES + this.expired.size * EXPIRED_LEASE_BYTES;
-    const sideBytes =
-      tenants.sizeBytes + sets.sizeBytes + discards.sizeBytes + outputs.sizeBytes + checkpoints.sizeBytes;
-    return rows.size * ROW_BYTES + ids.liveBytes + objectBytes + sideBytes + this.#chargedBytes;
+    const { rows, ids, kinds, tenants, sets, discards } = this;
+    const objectBytes = kinds.size * KIND_BYTES + this.expired.size * EXPIRED_LEASE_BYTES;
+    const sideBytes = tenants.sizeBytes + sets.sizeBytes + discards.sizeBytes;
+    return rows.size * ROW_BYTES + ids.liveBytes + objectBytes + sideBytes + this.grownBytes;
+  }
+
+  /** What the jobs have grown by since their admission. */
+  get grownBytes(): number {
+    return this.rows.details.sizeBytes + this.outputs.sizeBytes + this.checkpoints.sizeBytes;
   }
 
   /** Counts a job as unfinished in its tenant and set, or no longer. `enter` and `leave` of such states lie in between. */
@@ -136,6 +145,7 @@ export class JobTable {
   /** Counts a job in its state, and puts it in the heap of that state unless that is `ready`. */
   enter(slot: number, state: number): void {
     this.rows.state[slot] = state;
+    this.#invalidateBounds(slot);
     this.changes.changed(slot);
     if (isFinished(state) && this.rows.idAt[slot] === 0) return;
     this.#count(slot, state, 1);
@@ -177,20 +187,21 @@ export class JobTable {
   }
 
   /** Builds the lists of the keys from their jobs, and overwrites `slots`. The leases must have been added. */
-  restoreKeys(slots: Int32Array): void {
+  *restoreKeys(slots: Int32Array): Steps {
     const { rows, keys } = this;
     const { order, rank } = rows;
-    let [isSorted, turns] = [true, 0];
-    for (let at = 0; at < slots.length; at++) {
-      if (at > 0 && order[slots[at - 1]!]! > order[slots[at]!]!) isSorted = false;
+    let turns = 0;
+    yield* forEachIndex(slots.length, (at) => {
       if (rank[slots[at]!] !== 0) turns += 1;
-    }
-    if (!isSorted) slots.sort((a, b) => order[a]! - order[b]!);
+    });
+    yield* sortInSteps(slots, (a, b) => order[a]! - order[b]!);
     keys.reserve(turns); // Usually the first job of each key has a turn, and no other.
     // Two loops, so that the processor can overlap the cache misses of the first.
     let firsts = 0;
-    for (let at = 0; at < slots.length; at++) if (keys.append(slots[at]!)) slots[firsts++] = slots[at]!;
-    for (let at = 0; at < firsts; at++) this.#offerFirst(slots[at]!);
+    yield* forEachIndex(slots.length, (at) => {
+      if (keys.append(slots[at]!)) slots[firsts++] = slots[at]!;
+    });
+    yield* forEachIndex(firsts, (at) => this.#offerFirst(slots[at]!));
   }
 
   addLease(lease: Lease): void {
@@ -212,20 +223,11 @@ export class JobTable {
 
   /** Must follow each change of a job's progress, errors or result. */
   charge(details: Details): void {
-    const { progress, error, failedAttempts, result, stack } = details;
-    let bytes = 2 * (progress?.length ?? 0) + (typeof result === 'object' ? result.length : 0);
-    if (error !== undefined) bytes += ERROR_BYTES + 2 * error.text.length;
-    if (typeof stack === 'string') bytes += 2 * stack.length;
-    if (failedAttempts !== undefined)
-      for (const each of failedAttempts) bytes += ERROR_BYTES + 2 * each.error.text.length;
-    this.#chargedBytes += bytes - details.chargedBytes;
-    details.chargedBytes = bytes;
+    this.rows.details.charge(details);
   }
 
   dropDetails(slot: number): void {
-    const details = this.rows.details.get(slot);
-    this.#chargedBytes -= details?.chargedBytes ?? 0;
-    this.expired.clear(details);
+    this.expired.clear(this.rows.details.ifUnpacked(slot));
     this.rows.details.delete(slot);
   }
 
@@ -235,12 +237,18 @@ export class JobTable {
     this.releaseNames(slot);
     this.changes.removed(slot);
     this.rows.free(slot);
+    this.#invalidateBounds(slot);
   }
 
   releaseNames(slot: number): void {
     this.kinds.release(this.rows.kind[slot]!);
     this.tenants.release(this.rows.tenant[slot]!);
     this.sets.names.release(this.rows.set[slot]!);
+  }
+
+  #invalidateBounds(slot: number): void {
+    this.offsetBounds.invalidate(slot);
+    this.idBounds.invalidate(slot);
   }
 
   #count(slot: number, state: number, change: 1 | -1): void {

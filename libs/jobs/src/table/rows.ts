@@ -1,5 +1,5 @@
-import { NumberMap } from '@trunkline/kernel';
 import type { FailedAttempt, JobError } from '../types.js';
+import { PackableMap } from './packable-map.js';
 import { release } from './release.js';
 
 /** The codes of `JOB_STATES`. */
@@ -62,14 +62,33 @@ export class Details {
   expired: ExpiredLease[] | undefined;
   /** Its leases last at least this long, because an earlier run has outlasted its own. */
   minLeaseMs = 0;
-  progress: string | undefined;
-  error: JobError | undefined;
-  failedAttempts: readonly FailedAttempt[] | undefined;
+  /** A number in these five fields is a handle of the host's. */
+  progress: string | number | undefined;
+  error: JobError | number | undefined;
+  failedAttempts: readonly (FailedAttempt | number)[] | undefined;
   result: Uint8Array | number | undefined;
-  /** The stack trace of `error`, or a handle of the host's. */
+  /** The stack trace of `error`. */
   stack: string | number | undefined;
-  /** The size of the five fields above, as last counted. */
+  /** Its size, as last counted. */
   chargedBytes = 0;
+}
+
+/** Estimates of the objects, without their text. */
+const DETAILS_BYTES = 300;
+const ERROR_BYTES = 150;
+const RESULT_BYTES = 200;
+const HANDLE_BYTES = 8;
+
+function sizeOfDetails({ progress, error, failedAttempts, result, stack }: Details): number {
+  let bytes = DETAILS_BYTES;
+  if (typeof progress === 'string') bytes += 2 * progress.length;
+  if (typeof result === 'object') bytes += RESULT_BYTES + result.length;
+  if (typeof error === 'object') bytes += ERROR_BYTES + 2 * error.text.length;
+  if (typeof stack === 'string') bytes += 2 * stack.length;
+  if (failedAttempts === undefined) return bytes;
+  for (const each of failedAttempts)
+    bytes += typeof each === 'number' ? HANDLE_BYTES : ERROR_BYTES + 2 * each.error.text.length;
+  return bytes;
 }
 
 /** The jobs of a queue as columns of typed arrays, so that a waiting job costs no object. A slot indexes them all. */
@@ -114,7 +133,7 @@ export class Rows {
   priority = new Uint8Array(0);
   /** Belongs to `ChangeTracker`. */
   flags = new Uint8Array(0);
-  readonly details = new NumberMap<Details>();
+  readonly details = new PackableMap<Details>(sizeOfDetails);
   size = 0;
   /** Every slot in use is below this. */
   end = 0;
@@ -175,7 +194,7 @@ export class Rows {
   /** Creates them if necessary. */
   detailsOf(slot: number): Details {
     let details = this.details.get(slot);
-    if (details === undefined) this.details.set(slot, (details = new Details()));
+    if (details === undefined) this.details.add(slot, (details = new Details()));
     return details;
   }
 

@@ -3,14 +3,82 @@ import { NONE } from './rows.js';
 
 const BITS_MIN = 4;
 
-/** A hash table of slots with linear probing. The keys stay in the rows. */
+/** A larger index is split into shards, which grow one at a time. Rehashing millions of slots would take seconds. */
+const UNSHARDED_MAX = 65_536;
+const SHARD_BITS = 7;
+const SHARDS = 1 << SHARD_BITS;
+
+/** A hash table of slots. The keys stay in the rows. */
 export class SlotIndex {
-  #bits = BITS_MIN;
-  #slots = new Int32Array(1 << BITS_MIN).fill(NONE);
-  #size = 0;
+  #shards: Shard[];
 
   /** Only the low 32 bits of a hash are used. */
-  constructor(private readonly hashOf: (slot: number) => number) {}
+  constructor(private readonly hashOf: (slot: number) => number) {
+    this.#shards = [new Shard(hashOf, 0, 0.5)];
+  }
+
+  /** The slot with this hash that `matches` accepts, or `NONE`. */
+  find<Key>(hash: number, key: Key, matches: (slot: number, key: Key) => boolean): number {
+    return this.#shardOf(hash).find(hash, key, matches);
+  }
+
+  add(slot: number): void {
+    if (this.#shards.length === 1 && this.#shards[0]!.size >= UNSHARDED_MAX) this.reserve(2 * UNSHARDED_MAX);
+    this.#shardOf(this.hashOf(slot)).add(slot);
+  }
+
+  /** Grows the table so that it holds about this many slots. */
+  reserve(count: number): void {
+    const unsharded = this.#shards.length === 1 && count > UNSHARDED_MAX ? this.#shards[0] : undefined;
+    if (unsharded !== undefined) {
+      // The shards fill at the same rate, so with one load limit they would all grow together.
+      this.#shards = Array.from(
+        { length: SHARDS },
+        (_, at) => new Shard(this.hashOf, SHARD_BITS, 0.4 + (0.2 * at) / SHARDS),
+      );
+    }
+    for (const shard of this.#shards) shard.reserve(count / this.#shards.length);
+    for (const slot of unsharded?.slots() ?? []) this.add(slot);
+  }
+
+  /** Both slots must have the same hash. */
+  replace(slot: number, by: number): void {
+    this.#shardOf(this.hashOf(slot)).replace(slot, by);
+  }
+
+  remove(slot: number): void {
+    this.#shardOf(this.hashOf(slot)).remove(slot);
+  }
+
+  /** Frees its memory. It must not be used afterwards. */
+  discard(): void {
+    for (const shard of this.#shards) shard.discard();
+  }
+
+  #shardOf(hash: number): Shard {
+    return this.#shards[this.#shards.length === 1 ? 0 : spread(hash) >>> (32 - SHARD_BITS)]!;
+  }
+}
+
+function spread(hash: number): number {
+  return Math.imul(hash, 0x9e3779b1);
+}
+
+/** A table with linear probing, for the hashes that share their first `shardBits` bits. */
+class Shard {
+  size = 0;
+  #bits = BITS_MIN;
+  #slots = new Int32Array(1 << BITS_MIN).fill(NONE);
+
+  constructor(
+    private readonly hashOf: (slot: number) => number,
+    private readonly shardBits: number,
+    private readonly loadMax: number,
+  ) {}
+
+  slots(): Int32Array {
+    return this.#slots.filter((slot) => slot !== NONE);
+  }
 
   /** The slot with this hash that `matches` accepts, or `NONE`. */
   find<Key>(hash: number, key: Key, matches: (slot: number, key: Key) => boolean): number {
@@ -21,15 +89,15 @@ export class SlotIndex {
   }
 
   add(slot: number): void {
-    this.reserve(++this.#size);
+    this.reserve(++this.size);
     this.#slots[this.#positionOf(NONE, slot)] = slot;
   }
 
   /** Grows the table so that it holds this many slots. */
   reserve(count: number): void {
     const previous = this.#slots;
-    if (2 * count <= previous.length) return;
-    this.#bits = 32 - Math.clz32(2 * count - 1);
+    if (count <= this.loadMax * previous.length) return;
+    this.#bits = 32 - Math.clz32(Math.ceil(count / this.loadMax) - 1);
     this.#slots = new Int32Array(1 << this.#bits).fill(NONE);
     for (const each of previous) if (each !== NONE) this.#slots[this.#positionOf(NONE, each)] = each;
     release(previous);
@@ -51,7 +119,7 @@ export class SlotIndex {
       hole = at;
     }
     slots[hole] = NONE;
-    this.#size -= 1;
+    this.size -= 1;
   }
 
   /** Frees its memory. It must not be used afterwards. */
@@ -68,6 +136,6 @@ export class SlotIndex {
   }
 
   #homeOf(hash: number): number {
-    return Math.imul(hash, 0x9e3779b1) >>> (32 - this.#bits);
+    return (spread(hash) << this.shardBits) >>> (32 - this.#bits);
   }
 }

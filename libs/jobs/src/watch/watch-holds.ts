@@ -1,11 +1,12 @@
 import { JOB_LIMITS } from '../limits.js';
+import { movedHandle, movedNotes, noteHandles } from '../offload/notes.js';
 import type { MachineJob } from '../queries.js';
-import type { StoredOutput } from '../table/outputs.js';
+import type { OutputRange } from '../table/output-range.js';
 
 /** A job with all its output. */
 export interface JobImage {
   readonly job: MachineJob;
-  readonly items: readonly StoredOutput[];
+  readonly ranges: readonly OutputRange[];
 }
 
 interface Hold {
@@ -61,23 +62,26 @@ export class WatchHolds {
     }
   }
 
-  /** The host's handles of the results and output that are kept. */
+  /** The host's handles of the results, notes and output that are kept. */
   handles(): number[] {
     const images = new Set(Array.from(this.#all, ({ image }) => image));
     return [...images]
-      .flatMap((image) => (image === undefined ? [] : [image.job.result, ...image.items.map(({ value }) => value)]))
+      .filter((image) => image !== undefined)
+      .flatMap(({ job, ranges }) => [
+        job.result,
+        ...noteHandles(job.offloaded),
+        ...ranges.flatMap((range) => range.handles()),
+      ])
       .filter((value) => typeof value === 'number');
   }
 
   relocate(moves: ReadonlyMap<number, number>): void {
-    const moved = <T>(value: T): T | number => (typeof value === 'number' ? (moves.get(value) ?? value) : value);
     for (const hold of this.#all) {
       if (hold.image === undefined) continue;
-      const { job, items } = hold.image;
-      hold.image = {
-        job: { ...job, result: moved(job.result) },
-        items: items.map((item) => ({ ...item, value: moved(item.value) })),
-      };
+      const { job, ranges } = hold.image;
+      for (const range of ranges) range.relocate(moves);
+      const notes = job.offloaded && { offloaded: movedNotes(job.offloaded, moves) };
+      hold.image = { job: { ...job, ...notes, result: movedHandle(job.result, moves) }, ranges };
     }
   }
 

@@ -22,7 +22,7 @@ export const SUPPORTED_FEATURES: readonly FeatureRange[] = [
   { name: 'transaction.version', minSupportedVersion: 0, maxSupportedVersion: 2 },
   { name: 'group.version', minSupportedVersion: 0, maxSupportedVersion: 1 },
   { name: 'share.version', minSupportedVersion: 0, maxSupportedVersion: 1 },
-  { name: JOB_STORE_FEATURE, minSupportedVersion: 0, maxSupportedVersion: 1 },
+  { name: JOB_STORE_FEATURE, minSupportedVersion: 0, maxSupportedVersion: 2 },
   { name: ADMIN_FEATURE, minSupportedVersion: 0, maxSupportedVersion: 1 },
 ];
 

@@ -1,0 +1,77 @@
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { INTERNAL_ID_PREFIX } from '@trunkline/jobs';
+import { ApiError, utf8 } from '@trunkline/kernel';
+import { startTestBroker, type TestBroker, until } from '@trunkline/testing';
+import { jobsOf, TestQueue, YEAR_MS } from '../../test/test-queue.js';
+import type { HostedQueue } from './hosted-queue.js';
+
+const BYTES_MAX = 100_000;
+const ERROR = { code: 'HANDLER_FAILED', text: 'unavailable '.repeat(40) };
+let node: TestBroker;
+const large = new TestQueue(() => node, 'large');
+const small = new TestQueue(() => node, 'small');
+const stats = () => node.broker.components.jobs.stats();
+
+beforeEach(async () => {
+  node = await startTestBroker({ config: { 'trunkline.job.store.max.bytes': `${BYTES_MAX}` } });
+  for (const queue of [large, small]) await queue.create().then(() => queue.jobs());
+});
+afterEach(() => node.stop());
+
+it('rejects only the jobs of the queue that has filled the store, and still takes its schedules', async () => {
+  await large.add(jobsOf(1_500, () => ({ value: '' })));
+  await expect(large.add([{ value: '' }])).rejects.toThrow(/job store .*is full.*purge large,/);
+  await large.add([{ id: `${INTERNAL_ID_PREFIX}hourly`, value: '' }], { compression: 'gzip' });
+  await small.add(jobsOf(20, (index) => ({ id: `${index}`, value: '' })));
+  await small.drain();
+  expect({ small: await small.counts(), fullCount: stats().fullCount, problems: large.problems }).toEqual({
+    small: { completed: 20 },
+    fullCount: 1,
+    problems: [expect.stringContaining('purge large,')],
+  });
+});
+
+it('forgets the oldest completed jobs for new ones, before any failed job', async () => {
+  await large.add([{ id: 'failed', value: '' }]);
+  await large.settle({ kind: 'fail', token: (await large.claim())[0]!.token, error: ERROR });
+  for (let round = 0; round < 20; round++) {
+    await large.add(jobsOf(50, (index) => ({ id: `${round}-${index}`, value: '' })));
+    await large.drain();
+  }
+  const [failed, first, last] = await Promise.all(['failed', '0-0', '19-0'].map((id) => large.lookup(id)));
+  expect({ error: failed?.error, first, last: last?.state }).toEqual({ error: ERROR, last: 'completed' });
+  expect(stats().evictedCount).toBe(1_000 - (await large.counts()).completed!);
+});
+
+it('keeps offloaded errors, progress and output through retention and a restart', async () => {
+  await large.add(jobsOf(60, (index) => ({ id: `${index}`, value: '' })));
+  const leases = await large.claim();
+  const words = Array.from({ length: 200 }, (_, index) => `word ${index}`);
+  const progress = JSON.stringify('p'.repeat(900));
+  await large.run((jobs, now) => {
+    for (const { token } of leases) {
+      jobs.emit(token, 0, words.map(utf8));
+      jobs.progress(token, progress);
+      jobs.settle({ kind: 'retry', token, attempt: 2, delayMs: YEAR_MS, error: ERROR }, now);
+    }
+  });
+  await until('the sweep has ended', () => stats().memoryBytes < BYTES_MAX / 2);
+  await large.add([{ value: 'x'.repeat(900_000) }]);
+  await large.drain();
+  const { endOffset } = large.partition.log;
+  await large.applyRetention(Date.now() + YEAR_MS);
+  await node.restart();
+  expect(await large.lookup('7')).toMatchObject({ progress, error: ERROR, failedAttempts: [{ error: ERROR }] });
+  expect(await large.output('7')).toEqual(words.map((word) => `1 ${word}`));
+  expect(large.partition.log.startOffset).toBe(endOffset);
+});
+
+it('reports a queue that is loading as such, and not as empty', async () => {
+  await large.add(jobsOf(10, () => ({ value: '' })));
+  (large.partition.queue as HostedQueue).close(new ApiError('NOT_LEADER_OR_FOLLOWER', 'a new epoch'));
+  const loading = large.jobs();
+  expect(stats()).toMatchObject({ loadingCount: 1, queues: [{ topic: 'small' }] });
+  await loading;
+  await large.counts();
+  expect(stats()).toMatchObject({ loadingCount: 0, queues: [{}, { counts: { waiting: 10 } }] });
+});

@@ -1,0 +1,92 @@
+import type { JobMachine, Steps } from '@trunkline/jobs';
+import type { JobJournal } from './job-journal.js';
+import type { JobServices } from './job-services.js';
+import type { NextSlice } from './load-journal.js';
+import { encodeResult } from './queue-records.js';
+
+export interface JobOffloaderOptions extends Pick<JobServices, 'memory' | 'canOffload'> {
+  readonly machine: JobMachine;
+  readonly journal: JobJournal;
+  readonly nextSlice: NextSlice;
+  /** Called after each step in the background. */
+  readonly onStep: () => void;
+}
+
+/** The most steps that one request pays for. */
+const STEPS_PER_REQUEST_MAX = 8;
+
+/** Decides when a queue moves what its jobs have grown by from memory to its log. */
+export class JobOffloader {
+  #sweep: Steps | undefined;
+  #isRunning = false;
+  #isOverdue = false;
+  /** The machine's `grownBytes` at the last check. */
+  #checkedBytes = 0;
+  /** Its growth since the latest sweep started. */
+  #unsweptBytes = 0;
+  /** The latest sweep could only pack, because a broker of an earlier release was registered. */
+  #isIncomplete = false;
+
+  constructor(private readonly options: JobOffloaderOptions) {}
+
+  get isSweeping(): boolean {
+    return this.#sweep !== undefined;
+  }
+
+  /** Whether the sweep has much more than usual to free, as after a load. */
+  get isCatchingUp(): boolean {
+    return this.isSweeping && this.#isOverdue;
+  }
+
+  /** Whether new output will be offloaded soon. */
+  get isActive(): boolean {
+    return this.options.memory.needsOffloading && this.options.canOffload();
+  }
+
+  /** Call it after each change of the machine. Returns the background work that it has started, if any. */
+  check(): Promise<void> | undefined {
+    const { machine } = this.options;
+    const growth = machine.grownBytes - this.#checkedBytes;
+    this.#unsweptBytes = Math.max(0, this.#unsweptBytes + growth);
+    this.#checkedBytes += growth;
+    this.#sweep ??= this.#startIfDue();
+    // A request frees twice what it has added, so that no number of workers can outpace the sweep.
+    const targetBytes = machine.grownBytes - 2 * growth;
+    for (let steps = 0; this.isSweeping && machine.grownBytes > targetBytes && steps < STEPS_PER_REQUEST_MAX; steps++)
+      this.#step();
+    return this.isSweeping && !this.#isRunning ? this.#finish() : undefined;
+  }
+
+  #startIfDue(): Steps | undefined {
+    const { machine, journal, memory, canOffload } = this.options;
+    if (!memory.needsOffloading) return undefined;
+    if (this.#unsweptBytes <= memory.sweepIntervalBytes && !(this.#isIncomplete && canOffload())) return undefined;
+    this.#isOverdue = this.#unsweptBytes > 2 * memory.sweepIntervalBytes;
+    this.#unsweptBytes = 0;
+    this.#isIncomplete = !canOffload();
+    return machine.offload(this.#isIncomplete ? undefined : (value) => journal.appendRecord(encodeResult(value)));
+  }
+
+  #step(): void {
+    const { machine, journal } = this.options;
+    const before = machine.grownBytes;
+    if (this.#sweep?.next().done === true) this.#sweep = undefined;
+    this.#checkedBytes += machine.grownBytes - before;
+    journal.flush();
+  }
+
+  async #finish(): Promise<void> {
+    const { journal, nextSlice, onStep } = this.options;
+    this.#isRunning = true;
+    try {
+      while (this.isSweeping) {
+        await journal.committed();
+        await nextSlice();
+        this.#step();
+        onStep();
+      }
+    } finally {
+      this.#isRunning = false;
+    }
+  }
+}
