@@ -162,7 +162,7 @@ export type {
 } from '@trunkline/jobs';
 export { type JobFields, jobHeaders, jobNameProblem } from './engine-kit/job-headers.js';
 export { checkContract, checkOptionNames } from './core/input-types.js';
-export type { PayloadCopy } from './send/payload-copies.js';
+export type { PayloadCopy } from './core/claims.js';
 export { combineObservers } from './core/combined-observers.js';
 export {
   checkKindName,

@@ -123,7 +123,7 @@ export class PostgresOutbox {
   ): Promise<{ readonly id: string } | void> {
     const { prepared } = this.#options.bus;
     const created = await prepared.create(contract, value, options);
-    const copy = await prepared.payloadCopies.create(contract, created);
+    const copy = prepared.payloadCopies.of(created);
     if (!('tracked' in contract)) return await this.#table.add(sql, created, copy);
     const { message } = created;
     const id = message.headers.get(HEADER.jobId) ?? message.headers.get(HEADER.ceId)!;

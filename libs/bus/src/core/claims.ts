@@ -22,6 +22,11 @@ export interface PayloadOwner {
   readonly queue?: string | undefined;
 }
 
+/** A payload of the claim store, for keeping beside its unsent message. */
+export interface PayloadCopy extends Pick<PayloadOwner, 'queue'> {
+  readonly bytes: Uint8Array;
+}
+
 /** The payloads of a queue, as one of its workers sees them. */
 export interface QueuePayloads {
   /** The `queue` that they were stored with. */

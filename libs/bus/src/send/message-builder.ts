@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
-import { keepsJobPayloads } from '../core/claims.js';
+import { type PayloadCopy, keepsJobPayloads } from '../core/claims.js';
 import { isPromise } from '../core/codec.js';
 import type { BusContext } from '../core/context.js';
 import type { Queue, Topic } from '../core/contract.js';
@@ -54,6 +54,7 @@ export class MessageBuilder {
     contract: OneWayContract,
     { payload, headers }: SendExchange,
     options: EnqueueOptions,
+    onClaimed?: (copy: PayloadCopy) => void,
   ): PreparedMessage | Promise<PreparedMessage> {
     const { name, codec } = contract;
     const { encoder, clock, engine } = this.deps;
@@ -75,7 +76,7 @@ export class MessageBuilder {
       checkKeyless(contract, payload);
     }
     const isTombstone = payload === null && contract.kind === 'topic' && contract.tombstones;
-    const packed = isTombstone ? null : encoder.pack(codec, name, payload as never, headers, dueAtMs, queue);
+    const packed = isTombstone ? null : encoder.pack(codec, name, payload as never, headers, dueAtMs, queue, onClaimed);
     if (!isPromise(packed)) return this.#complete(name, message, packed, dueAtMs, needsCheck);
     return packed.then((value) => this.#complete(name, message, value, dueAtMs, true));
   }

@@ -2,34 +2,27 @@ import {
   type ClaimCheck,
   type ClaimTicket,
   addTicket,
-  keepsJobPayloads,
+  type PayloadCopy,
   storePayload,
   ticketOf,
 } from '../core/claims.js';
 import type { BusContext } from '../core/context.js';
 import { TrunklineError } from '../core/error.js';
-import type { OneWayContract, PreparedMessage } from './message-builder.js';
-
-/** A payload of the claim store, for keeping beside its unsent message. */
-export interface PayloadCopy {
-  readonly bytes: Uint8Array;
-  /** The queue whose workers remove the stored payload, if any. */
-  readonly queue?: string | undefined;
-}
+import type { PreparedMessage } from './message-builder.js';
 
 /** Lets a prepared message wait for longer than the claim store keeps its payload. */
 export class PayloadCopies {
-  constructor(private readonly deps: Pick<BusContext, 'claims' | 'engine'>) {}
+  readonly #copies = new WeakMap<PreparedMessage, PayloadCopy>();
 
-  /** Undefined if the payload is in the message itself. */
-  async create({ kind, name }: OneWayContract, { message }: PreparedMessage): Promise<PayloadCopy | undefined> {
-    const { claims } = this.deps;
-    const ticket = ticketOf(message.headers, name);
-    if (claims === undefined || ticket === undefined) return undefined;
-    return {
-      bytes: await claims.get(ticket),
-      queue: kind === 'queue' && keepsJobPayloads(this.deps) ? name : undefined,
-    };
+  constructor(private readonly deps: Pick<BusContext, 'claims'>) {}
+
+  keep(prepared: PreparedMessage, copy: PayloadCopy): void {
+    this.#copies.set(prepared, copy);
+  }
+
+  /** Undefined if the payload is in the message itself. It is synchronous, so that concurrent sends keep their order. */
+  of(prepared: PreparedMessage): PayloadCopy | undefined {
+    return this.#copies.get(prepared);
   }
 
   /** Stores the payload again if that is due, and resolves with the message and its new ticket. Otherwise undefined. */

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
-import { addTicket, storePayload } from '../core/claims.js';
+import { type PayloadCopy, addTicket, storePayload } from '../core/claims.js';
 import type { Codec } from '../core/codec.js';
 import type { BusContext } from '../core/context.js';
 import { EncodedPayload, UNDEFINED_PAYLOAD, encodePayload } from '../core/encoding.js';
@@ -26,12 +26,14 @@ export class PayloadEncoder {
     headers: Map<string, Uint8Array>,
     dueAtMs?: number,
     queue?: string,
+    onClaimed?: (copy: PayloadCopy) => void,
   ): Uint8Array | Promise<Uint8Array> {
     const { claims, limits } = this.settings;
     if (claims === undefined) return this.encode(codec, channel, payload, headers);
     const value = this.#encode(codec, channel, payload, headers);
     const isSmall = value.byteLength <= Math.min(claims.overBytes, limits.maxMessageBytes);
     if (isSmall || value === UNDEFINED_PAYLOAD) return value;
+    onClaimed?.({ bytes: value, queue });
     return storePayload(claims, value, { dueAtMs, queue }).then((ticket) => {
       addTicket(headers, ticket);
       return EMPTY_BYTES;

@@ -1,5 +1,6 @@
 import { utf8 } from '@trunkline/kernel';
 import { type Channels, channelsOf } from '../core/channels.js';
+import type { PayloadCopy } from '../core/claims.js';
 import type { BusContext } from '../core/context.js';
 import type { Queue, Topic } from '../core/contract.js';
 import type { MessageHeaders, OutgoingMessage } from '../core/engine.js';
@@ -24,7 +25,7 @@ export interface StoredJobRouter {
   routesOf(messages: readonly OutgoingMessage[]): Promise<readonly (StoredJobRoute | undefined)[]>;
 }
 
-interface PreparedDependencies extends Pick<BusContext, 'limits' | 'claims' | 'engine'> {
+interface PreparedDependencies extends Pick<BusContext, 'limits' | 'claims'> {
   readonly channels: Channels;
   readonly sender: Sender;
   readonly batcher: SendBatcher;
@@ -67,11 +68,14 @@ export class PreparedMessages {
       );
     }
     let built: PreparedMessage | undefined;
-    await this.deps.sender.build(contract, value, options, async (prepared) => {
-      built = prepared;
+    let copy: PayloadCopy | undefined;
+    const output = async (prepared: PreparedMessage): Promise<void> => {
+      built = contract.kind === 'queue' && needsOnePartition(contract) ? pinned(prepared) : prepared;
       this.#created.add(prepared.message.headers);
-    });
-    if (built !== undefined) return contract.kind === 'queue' && needsOnePartition(contract) ? pinned(built) : built;
+      if (copy !== undefined) this.payloadCopies.keep(built, copy);
+    };
+    await this.deps.sender.build(contract, value, options, output, (claimed) => void (copy = claimed));
+    if (built !== undefined) return built;
     throw new TrunklineError(
       'MISUSE',
       `${contract.name}: a send interceptor did not call next, so there is no message to prepare`,

@@ -1,4 +1,5 @@
 import type { Channels } from '../core/channels.js';
+import type { PayloadCopy } from '../core/claims.js';
 import { isPromise } from '../core/codec.js';
 import type { DeliveryTransaction, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/error.js';
@@ -63,6 +64,7 @@ export class Sender {
     payload: unknown,
     options: EnqueueOptions,
     output: (prepared: PreparedMessage) => Promise<unknown>,
+    onClaimed?: (copy: PayloadCopy) => void,
   ): Promise<unknown> {
     const { sendPipeline, builder, claimOrder, flowIds } = this.deps;
     if (contract.kind === 'queue') checkJobOptions(contract, options);
@@ -75,7 +77,7 @@ export class Sender {
       (exchange) => {
         const hasOwnHeadersOnly = exchange.headers.size === 0;
         claimOrder.checkCapacity(contract.name);
-        const built = builder.build(contract, exchange, options);
+        const built = builder.build(contract, exchange, options, onClaimed);
         if (isPromise(built) || !claimOrder.isIdle) {
           const proceed = (prepared: PreparedMessage): Promise<unknown> => {
             flowIds.addTo(prepared.message, cause);
