@@ -314,4 +314,6 @@ export interface JobStats {
   readonly counts: Readonly<Record<JobState, number>>;
   /** The longest wait among the jobs that are next to start in each priority and kind. 0 if there is none. */
   readonly oldestWaitingMs: number;
+  /** The internal jobs that wait for a worker: due schedules, and the seals of ended sets. Absent if there are none. */
+  readonly internalWaiting?: number | undefined;
 }

@@ -133,10 +133,17 @@ function queueOperationOf(call: JobCall, queue: ServedQueue): Operation | undefi
   }
   if (stats !== null) {
     return (jobs, now) => {
-      const { counts, oldestWaitingMs } = jobs.stats(now);
+      const { counts, oldestWaitingMs, internalWaiting = 0 } = jobs.stats(now);
       const keyTimes = stats.keys.map((key) => jobs.keyTimes(key));
       return {
-        stats: { counts: countsOf(counts), oldestWaitingMs, workers: queue.workers.count, keyTimes },
+        stats: {
+          counts: countsOf(counts),
+          oldestWaitingMs,
+          workers: queue.workers.count,
+          keyTimes,
+          internalWaiting,
+          nowMs: now.wallMs,
+        },
       };
     };
   }

@@ -6,6 +6,7 @@ import { RedeliverAfter } from '../core/engine-errors.js';
 import type { Delivery, Failures } from '../core/engine.js';
 import { errorSummary } from '../core/error-text.js';
 import { type ErrorCode, Reject, RetryLater, TrunklineError, isStoreUnavailable } from '../core/error.js';
+import { latestDueAtMs } from '../core/expiry.js';
 import { HEADER, headerNumber } from '../core/headers.js';
 import type { Interceptor } from '../core/interceptor.js';
 import { positionOf } from '../core/log-position.js';
@@ -134,7 +135,11 @@ export class DeliveryPipeline {
       );
       return await this.#giveUp(delivery, reason, crashes, consumer);
     }
-    if (this.#isExpired(delivery)) return await this.#expire(delivery, consumer);
+    const expiresAtMs = headerNumber(delivery.headers, HEADER.expiresAt);
+    if (expiresAtMs !== undefined) {
+      const nowMs = this.#nowMs();
+      if (expiresAtMs <= (isPromise(nowMs) ? await nowMs : nowMs)) return await this.#expire(delivery, consumer);
+    }
     let payload: unknown;
     try {
       const decoded = this.#decode(delivery);
@@ -235,9 +240,8 @@ export class DeliveryPipeline {
     return group !== undefined && !equalsAscii(group, this.#options.deadLetters.group);
   }
 
-  #isExpired({ headers }: Delivery): boolean {
-    const expiresAt = headerNumber(headers, HEADER.expiresAt);
-    return expiresAt !== undefined && expiresAt <= this.#deps.clock.nowMs();
+  #nowMs(): number | Promise<number> {
+    return this.#options.tracker?.nowMs?.() ?? this.#deps.clock.nowMs();
   }
 
   async #failed(
@@ -275,7 +279,9 @@ export class DeliveryPipeline {
     consumer.journal?.record(consumer, delivery, 'retried', startedMs, reason);
     const count = breakerDelayMs === undefined ? attempts : usedAttempts;
     const failures: Failures = { count, firstMs: this.#firstFailedMs(delivery) };
-    const delayMs = requestedDelayMs ?? breakerDelayMs ?? this.#retries.delayMs(retry, attempts, reason);
+    let delayMs = requestedDelayMs ?? breakerDelayMs ?? this.#retries.delayMs(retry, attempts, reason);
+    const latestMs = isOutage ? Infinity : latestDueAtMs(delivery.headers);
+    if (latestMs < Infinity) delayMs = Math.min(delayMs, Math.max(0, latestMs - (await this.#nowMs())));
     consumer.failureLog.retrying(message, reason, delayMs);
     this.#deps.observer?.retried(this.#options.by, delivery, reason, delayMs);
     if (this.#options.tracker !== undefined)

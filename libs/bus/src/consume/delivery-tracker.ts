@@ -23,6 +23,8 @@ export interface DeliveryTracker {
   holds?(delivery: Delivery): Promise<boolean>;
   /** Never rejects. */
   retrying(delivery: Delivery, reason: unknown, maxAttempts: number, delayMs: number): Promise<void>;
+  /** The time that decides whether a job has expired. Never rejects. Default: that of this process. */
+  nowMs?(): number | Promise<number>;
   expired(delivery: Delivery): Promise<void>;
   /** Called after the dead letter is written. */
   failed(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void>;

@@ -110,6 +110,8 @@ export interface StoredQueue {
   /** The record of a listed job, unless the store has freed it. */
   record(offset: number): Promise<JobRecord | undefined>;
   stats(): Promise<QueueStats>;
+  /** The server's time in milliseconds since the epoch. Without it, each process relies on its own clock. */
+  time?(): Promise<number | undefined>;
   /** Resolves with false if the job is not in a state that the change applies to. */
   change(id: string, change: JobChange): Promise<boolean>;
   /**

@@ -92,8 +92,8 @@ export class StoredQueueSchedules implements QueueSchedules {
     return this.#use((queue) => queue.order.run(internalId, () => operation(queue)));
   }
 
-  #records({ stored }: OpenQueue): ScheduleRecords {
-    return new ScheduleRecords(this.#deps, this.#queue.name, stored);
+  #records({ stored, clock }: OpenQueue): ScheduleRecords {
+    return new ScheduleRecords({ ...this.#deps, clock }, this.#queue.name, stored);
   }
 
   async #statusOf({ id = '', dueAtMs }: StoredJob, record: JobRecord): Promise<ScheduleStatus> {

@@ -84,6 +84,8 @@ export interface MovingStores {
 
 /** What sets, tenants, stored schedules and watches need of a queue of the server-side store. */
 export interface OpenQueue {
+  /** Has the time of the queue's server once `sync` has resolved. */
+  readonly clock: { nowMs(): number; sync(): Promise<void> | undefined };
   readonly stored: StoredQueue;
   readonly order: CallOrder;
   readonly members: PendingMembers;

@@ -4,6 +4,7 @@ import { highChannel } from '../core/channels.js';
 import { asOrdinaryJob } from '../core/job-names.js';
 import { needsOnePartition } from '../core/job-partitions.js';
 import type { OutgoingMessage } from '../core/engine.js';
+import { latestDueAtMs } from '../core/expiry.js';
 import { HEADER, headerNumber } from '../core/headers.js';
 import { HIGH_DEDUPE_PREFIX } from '../core/queue-moves.js';
 import type { TrackedEnqueueOptions } from '../core/send-options.js';
@@ -41,7 +42,7 @@ export function jobRecord(
   const headers = new Map(message.headers);
   if (ifExists !== 'skip') headers.set(JOB_HEADER.ifExists, utf8(ifExists));
   if (isDelayed) {
-    headers.set(JOB_HEADER.dueAt, utf8(String(Math.ceil(dueAtMs))));
+    headers.set(JOB_HEADER.dueAt, utf8(String(Math.ceil(Math.min(dueAtMs, latestDueAtMs(headers))))));
     headers.set(HEADER.delayFor, utf8(channel)); // A worker that owns partitions moves such a job to its delay log.
   }
   if (isHigh) headers.set(JOB_HEADER.priority, HIGHEST_PRIORITY);

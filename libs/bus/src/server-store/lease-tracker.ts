@@ -19,6 +19,7 @@ import type { PayloadEncoder } from '../send/payload-encoder.js';
 import { LeasedAttempt } from './leased-attempt.js';
 import { LeasedJob } from './leased-job.js';
 import type { SlowedTenants } from './slowed-tenants.js';
+import type { StoreClock } from './store-clock.js';
 import { encodeResult } from './stored-result.js';
 
 const DONE = Promise.resolve();
@@ -39,6 +40,7 @@ export class LeaseTracker implements DeliveryTracker {
   constructor(
     private readonly queue: AnyQueue,
     private readonly encoder: PayloadEncoder,
+    private readonly storeClock: StoreClock,
     private readonly worker?: QueueWorker,
   ) {
     this.#tracked = isTracked(queue) ? queue : undefined;
@@ -106,6 +108,11 @@ export class LeaseTracker implements DeliveryTracker {
   retrying(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void> {
     this.#noteError(LeasedJob.of(delivery), reason, maxAttempts);
     return DONE;
+  }
+
+  nowMs(): number | Promise<number> {
+    const { storeClock } = this;
+    return storeClock.sync()?.then(() => storeClock.nowMs()) ?? storeClock.nowMs();
   }
 
   expired(delivery: Delivery): Promise<void> {

@@ -8,18 +8,22 @@ import { wrongType } from '../core/input-types.js';
 import { survivesHeader } from '../core/job-names.js';
 import type { JobRecord, StoredJob, StoredQueue } from '../core/job-store.js';
 import type { ManualRun } from '../queues/feature-types.js';
+import type { OpenQueue } from '../queues/queue-store.js';
 import type { Recurrence } from '../queues/recurrence.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { type CarriedJob, SCHEDULE_PREFIX, carriedJob, internalRecord, sendInternal } from './internal-record.js';
 import { jobRecord } from './job-record.js';
+import { StoreClock } from './store-clock.js';
 import { definitionOf, storedRecurrence } from './stored-recurrence.js';
 
 /** It leaves space for a time and a UUID in the id of a run. */
 const ID_LENGTH_MAX = 200;
+/** A next time that skips one more than this far ahead was computed by a clock that has since been set back. */
+const CLOCK_STEP_MS = 60_000;
 /** These differ between two calls that set the same schedule. */
 const VOLATILE_HEADERS: readonly string[] = [HEADER.ceId, HEADER.ceTime, HEADER.ceSource];
 
-export interface ScheduleRecordDependencies extends Pick<BusContext, 'clock' | 'random'> {
+export interface ScheduleRecordDependencies extends Pick<BusContext, 'random'>, Pick<OpenQueue, 'clock'> {
   readonly batcher: Pick<SendBatcher, 'send'>;
 }
 
@@ -36,7 +40,8 @@ export function scheduleRecords(
   queue: string,
   stored: StoredQueue,
 ): ScheduleRecords {
-  return new ScheduleRecords({ clock, random, batcher: { send: (record) => engine.publish([record]) } }, queue, stored);
+  const batcher = { send: (record: OutgoingMessage) => engine.publish([record]) };
+  return new ScheduleRecords({ clock: new StoreClock(clock, stored), random, batcher }, queue, stored);
 }
 
 /** The id of a schedule's internal job. Throws `MISUSE` for an invalid schedule id. */
@@ -101,16 +106,21 @@ export class ScheduleRecords {
     return tracked ? { jobId } : {};
   }
 
-  #lookup(id: string): Promise<StoredJob | undefined> {
-    return this.stored.lookup(internalScheduleId(this.queue, id), { withRecord: true });
+  /** Also reads the server's time, so that no request lies between the lookup and a change. */
+  async #lookup(id: string): Promise<StoredJob | undefined> {
+    await this.deps.clock.sync();
+    return await this.stored.lookup(internalScheduleId(this.queue, id), { withRecord: true });
   }
 
   /** Resolves with false if the id was taken after the lookup. */
   async #store(id: string, existing: StoredJob | undefined, wanted: CarriedJob): Promise<boolean> {
     const firstMs = this.#firstTime(id, wanted);
     const current = existing?.record && readable(existing.record);
+    const latestMs = storedRecurrence(wanted.recurrence).next(this.deps.clock.nowMs() + CLOCK_STEP_MS) ?? Infinity;
     const hasSameTimes =
-      current !== undefined && JSON.stringify(current.recurrence) === JSON.stringify(wanted.recurrence);
+      (existing?.dueAtMs ?? 0) <= latestMs &&
+      current !== undefined &&
+      JSON.stringify(current.recurrence) === JSON.stringify(wanted.recurrence);
     if (hasSameTimes && isSameJob(current.message, wanted.message)) return true;
     // A new payload must not skip a run that is due. With the same message id, that run is not repeated either.
     const keptAtMs = hasSameTimes && existing?.dueAtMs ? this.#timeToKeep(wanted, existing.dueAtMs) : undefined;

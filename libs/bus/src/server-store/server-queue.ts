@@ -33,7 +33,9 @@ import { countStoredJobs, listStoredJobs } from './job-list.js';
 import { jobRecord } from './job-record.js';
 import { subscribeToJobs } from './job-subscription.js';
 import { LeaseTracker } from './lease-tracker.js';
+import { RemovedSchedules } from './removed-schedules.js';
 import { SlowedTenants } from './slowed-tenants.js';
+import { StoreClock } from './store-clock.js';
 import { StoredJobOperations } from './stored-job.js';
 import { StoredSchedule } from './stored-schedule.js';
 import { tickRecord } from './stored-ticks.js';
@@ -59,11 +61,15 @@ export class ServerQueue implements ServerQueueStore {
     readonly channel: string;
     readonly stored: StoredQueue;
     readonly order: CallOrder;
+    readonly storeClock: StoreClock;
   };
+  readonly #removedSchedules: RemovedSchedules;
 
   constructor(deps: ServerQueueDependencies, channel: string, stored: StoredQueue) {
-    this.#deps = { ...deps, channel, stored, order: new CallOrder(deps, channel) };
-    this.open = { stored, order: this.#deps.order, members: new PendingMembers() };
+    const storeClock = new StoreClock(deps.clock, stored);
+    this.#deps = { ...deps, channel, stored, storeClock, order: new CallOrder(deps, channel) };
+    this.#removedSchedules = new RemovedSchedules(this.#deps);
+    this.open = { stored, clock: storeClock, order: this.#deps.order, members: new PendingMembers() };
   }
 
   channelsOf(): readonly ChannelSpec[] {
@@ -87,8 +93,9 @@ export class ServerQueue implements ServerQueueStore {
 
   /** `maxWaiting` does not apply, because the job's sender has already received its response. */
   send(prepared: PreparedMessage, queue: AnyQueue | undefined): Promise<void> {
-    const { channel, clock, batcher } = this.#deps;
-    return batcher.send(jobRecord(channel, prepared, { queue, nowMs: clock.nowMs() }));
+    const { channel, storeClock, batcher } = this.#deps;
+    const send = (): Promise<void> => batcher.send(jobRecord(channel, prepared, { queue, nowMs: storeClock.nowMs() }));
+    return this.#clockFor(prepared)?.then(send) ?? send();
   }
 
   sendTick(name: string, tick: OutgoingMessage): Promise<void> {
@@ -119,8 +126,8 @@ export class ServerQueue implements ServerQueueStore {
   }
 
   async backlog(): Promise<Backlog> {
-    const { counts, oldestWaitingMs } = await this.#deps.stored.stats();
-    return { jobs: counts.waiting + counts.running + counts.retrying, oldestWaitingMs };
+    const { counts, oldestWaitingMs, internalWaiting = 0 } = await this.#deps.stored.stats();
+    return { jobs: counts.waiting + counts.running + counts.retrying + internalWaiting, oldestWaitingMs };
   }
 
   sourceOf(queue: AnyQueue, handled?: HandledKinds): DeliverySource {
@@ -131,7 +138,11 @@ export class ServerQueue implements ServerQueueStore {
     const selection = { retention, handled, internal, slowed, partitions: queue.partitions };
     return {
       channels: [],
-      tracker: new LeaseTracker(queue, this.#deps.encoder, { ...this.#deps, kinds: handled, slowed }),
+      tracker: new LeaseTracker(queue, this.#deps.encoder, this.#deps.storeClock, {
+        ...this.#deps,
+        kinds: handled,
+        slowed,
+      }),
       prepare: () => this.#deps.onWorker(queue, this),
       subscribe: (options, deliver) => subscribeToJobs(this.#deps, selection, options, deliver),
       lag: async () => (await this.backlog()).jobs,
@@ -139,7 +150,8 @@ export class ServerQueue implements ServerQueueStore {
   }
 
   schedule(schedule: ScheduleDefinition): ScheduleRunner {
-    return new StoredSchedule(this.#deps, schedule);
+    schedule.consumer.onClose(this.#removedSchedules.keep(schedule.name));
+    return new StoredSchedule({ ...this.#deps, clock: this.#deps.storeClock }, schedule);
   }
 
   async workers(): Promise<number> {
@@ -159,14 +171,30 @@ export class ServerQueue implements ServerQueueStore {
   }
 
   idle(): Promise<void> {
-    return this.#deps.order.idle();
+    const { storeClock, order } = this.#deps;
+    return storeClock.syncing?.then(() => order.idle()) ?? order.idle();
+  }
+
+  /** A delayed job waits for the server's time, and the jobs after it wait too, so that they keep their order. */
+  #clockFor({ dueAtMs }: PreparedMessage): Promise<void> | undefined {
+    const { storeClock } = this.#deps;
+    return dueAtMs === undefined ? storeClock.syncing : storeClock.sync();
   }
 
   /** Resolves with whether the job was added, if the store was asked and knows. Throws or rejects. */
   #enqueue(prepared: PreparedMessage, queue: AnyQueue, options: TrackedEnqueueOptions): Promise<boolean | void> {
-    const { channel, clock, batcher } = this.#deps;
-    const { id, ifExists } = options;
-    const record = jobRecord(channel, prepared, { queue, ifExists, nowMs: clock.nowMs() });
+    const syncing = this.#clockFor(prepared);
+    return syncing?.then(() => this.#add(prepared, queue, options)) ?? this.#add(prepared, queue, options);
+  }
+
+  #add(prepared: PreparedMessage, queue: AnyQueue, options: TrackedEnqueueOptions): Promise<boolean | void> {
+    const { channel, storeClock, batcher } = this.#deps;
+    const { id, ifExists, at } = options;
+    const { message, dueAtMs } = prepared;
+    // The builder has added `delayMs` to the time of this process.
+    const job =
+      dueAtMs === undefined || at !== undefined ? prepared : { message, dueAtMs: dueAtMs + storeClock.offsetMs };
+    const record = jobRecord(channel, job, { queue, ifExists, nowMs: storeClock.nowMs() });
     const transaction = transactionOf(options);
     if (transaction !== undefined) {
       // The store decides only after the commit, when the sender could not be notified of a rejection.

@@ -9,12 +9,14 @@ import type { PayloadEncoder } from '../send/payload-encoder.js';
 import { type JobSubscriptionDependencies, subscribeToJobs } from './job-subscription.js';
 import { LeaseTracker } from './lease-tracker.js';
 import { OverlapTimer } from './overlap-timer.js';
+import type { StoreClock } from './store-clock.js';
 import { StoredTicks, type StoredTicksDependencies } from './stored-ticks.js';
 
 const BLOCKER_ID = 'next tick';
 
 interface ScheduleDependencies extends JobSubscriptionDependencies, StoredTicksDependencies {
   readonly encoder: PayloadEncoder;
+  readonly clock: StoreClock;
 }
 
 /**
@@ -52,8 +54,9 @@ export class StoredSchedule implements ScheduleRunner {
       channels: [],
       defersDeadLetters: true,
       sharedQueue: deps.channel,
-      tracker: new LeaseTracker(ticks, deps.encoder),
+      tracker: new LeaseTracker(ticks, deps.encoder, deps.clock),
       prepare: async () => {
+        await deps.clock.sync();
         await this.#addNext(schedule.resumesAfterMs ?? deps.clock.nowMs());
         this.#watchdog.start();
       },
@@ -71,6 +74,8 @@ export class StoredSchedule implements ScheduleRunner {
 
   async tick(run: ScheduledRun, message: Message): Promise<boolean> {
     const { atMs } = run;
+    // A tick that seems early shows that the server's clock has been set forward.
+    await this.deps.clock.sync(atMs > this.deps.clock.nowMs() ? 0 : undefined);
     const nowMs = this.deps.clock.nowMs();
     const isRetry = message instanceof DeliveredMessage && message.delivery.failures !== undefined;
     const isRegular = !isRetry && !message.headers.has(HEADER.redrives);

@@ -145,7 +145,14 @@ export class JobPartitionClient implements TopicPartition {
   }
 
   async stats(): Promise<JobStats & { readonly workers: number }> {
-    return statsOf(await this.#request({ stats: {} }));
+    const result = await this.#request({ stats: {} });
+    const internalWaiting = result.stats?.internalWaiting ?? 0;
+    return { ...statsOf(result), ...(internalWaiting > 0 && { internalWaiting }) };
+  }
+
+  /** The time of the partition's leader. A broker of an earlier release does not report it. */
+  async time(): Promise<number | undefined> {
+    return (await this.#request({ stats: {} })).stats?.nowMs || undefined;
   }
 
   /** Resolves with undefined if the id is unknown. */

@@ -129,7 +129,11 @@ export class KafkaQueue implements StoredQueue {
     const all = await this.#onAll((partition) => partition.stats());
     const counts = sumJobCounts(all.map((stats) => stats.counts));
     const oldestWaitingMs = Math.max(...all.map((stats) => stats.oldestWaitingMs));
-    return { counts, oldestWaitingMs, workers: all[0]!.workers };
+    return { ...all[0]!, counts, oldestWaitingMs };
+  }
+
+  time(): Promise<number | undefined> {
+    return this.#first.time().catch(rethrow);
   }
 
   async change(id: string, change: JobChange): Promise<boolean> {

@@ -124,6 +124,10 @@ export class MemoryStoredQueue implements StoredQueue {
     return { ...this.#machine().stats(nowOf(this.host.clock)), workers: this.queue.members.size };
   }
 
+  async time(): Promise<number> {
+    return this.host.clock.nowMs();
+  }
+
   async change(id: string, change: JobChange): Promise<boolean> {
     return this.#change((machine, now) => machine.change(id, change, now));
   }

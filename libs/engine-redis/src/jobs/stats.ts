@@ -12,6 +12,8 @@ export interface PartitionStats extends QueueStats {
   readonly position: number;
   /** When the next delayed or retrying job is due, or 0 if there are no delayed jobs. */
   readonly nextDueMs: number;
+  /** The server's time. */
+  readonly nowMs: number;
 }
 
 export async function partitionStats(partition: JobPartition): Promise<PartitionStats> {
@@ -63,6 +65,8 @@ function readStats(reader: ValueReader): PartitionStats {
     workers: reader.integer(),
     position: reader.integer(),
     nextDueMs: reader.integer(),
+    internalWaiting: reader.integer(),
+    nowMs: reader.integer(),
   };
 }
 

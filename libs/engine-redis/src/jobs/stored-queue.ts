@@ -134,8 +134,14 @@ export class RedisStoredQueue implements StoredQueue {
   }
 
   async stats(): Promise<QueueStats> {
-    const { counts, oldestWaitingMs, workers } = totalStats(await Promise.all(this.partitions.all.map(partitionStats)));
-    return { counts, oldestWaitingMs, workers };
+    const all = await Promise.all(this.partitions.all.map(partitionStats));
+    const { counts, oldestWaitingMs, workers } = totalStats(all);
+    const { internalWaiting = 0 } = all[0]!;
+    return { counts, oldestWaitingMs, workers, ...(internalWaiting > 0 && { internalWaiting }) };
+  }
+
+  async time(): Promise<number> {
+    return (await partitionStats(this.partitions.all[0]!)).nowMs;
   }
 
   async change(id: string, change: JobChange): Promise<boolean> {

@@ -310,6 +310,8 @@ const result = struct({
       oldestWaitingMs: float64,
       workers: int32,
       keyTimes: tagged(0, array(struct({ anyMs: float64, normalMs: float64 }))),
+      internalWaiting: tagged(1, float64),
+      nowMs: tagged(2, float64),
     }),
   ),
   admissions: withDefault(array(int8), []),

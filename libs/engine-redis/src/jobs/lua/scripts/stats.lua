@@ -1,7 +1,7 @@
 -- Counts jobs and workers.
 -- Arguments: none. Result: { the count of each state, for how many ms the oldest ready job has been available, the
 -- workers, the offset of the first unfinished job, when the next delayed or retrying job is due (0 without delayed
--- jobs) }.
+-- jobs), the ready internal jobs, the time }.
 local features = require('lib.features')
 local reading = require('lib.reading')
 local records = require('lib.records')
@@ -20,11 +20,14 @@ return request.respond(function()
     if string.byte(job.lane) > 0 then oldest = math.min(oldest, job.since) end
   end
   if state.extension then oldest = math.min(oldest, features.tenants.oldest_ready()) end
+  local internal = 'r' .. records.INTERNAL_LANE
   return {
     state.counts,
     now - oldest,
     redis.call('ZCOUNT', storage.workers_key, '(' .. storage.text(now), '+inf'),
     math.min(reading.lowest_seq({ states.DELAYED, states.WAITING, states.RUNNING, states.RETRYING }) - 1, state.cursor),
     state.counts[states.DELAYED] > 0 and due_at < storage.NEVER and due_at or 0,
+    state.extension and redis.call('ZLEXCOUNT', storage.index_key, '[' .. internal, '(' .. internal .. '\255') or 0,
+    now,
   }
 end)
