@@ -86,7 +86,7 @@ describe('on a broker', () => {
       bus
         .native(KafkaClient)
         .admin()
-        .topics.deleteRecords([{ topic: name, partition: 0, offset }]),
+        .topics.deleteRecords([{ topic: name, partition: 0, before: offset }]),
   });
 });
 
