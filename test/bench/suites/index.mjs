@@ -25,6 +25,7 @@ import {
 } from './job-queues.mjs';
 import { jobSetSuite } from './job-set.mjs';
 import { jobWatchersSuite } from './job-watchers.mjs';
+import { storeListSuite, storeOutputSuite, storeStallsSuite } from './store-limits.mjs';
 import { kafkaSuite } from './kafka.mjs';
 import { librarySteadySuite, librarySuite } from './library.mjs';
 import { librdkafkaFailoverSuite } from './librdkafka-failover.mjs';
@@ -68,6 +69,9 @@ export const JOBS = [
   'stored-schedules',
   'job-set',
   'job-watchers',
+  'store-output',
+  'store-stalls',
+  'store-list',
   'unused-features',
   'job-regression',
 ];
@@ -119,6 +123,9 @@ export const suites = {
   'stored-schedules': storedSchedulesSuite,
   'job-set': jobSetSuite,
   'job-watchers': jobWatchersSuite,
+  'store-output': storeOutputSuite,
+  'store-stalls': storeStallsSuite,
+  'store-list': storeListSuite,
   'unused-features': unusedFeaturesSuite,
   'job-regression': jobRegressionSuite,
   'sample-query': querySampleSuite,

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { INTERNAL_ID_PREFIX } from '@trunkline/jobs';
 import { ApiError, utf8 } from '@trunkline/kernel';
 import { startTestBroker, type TestBroker, until } from '@trunkline/testing';
@@ -64,6 +64,18 @@ it('keeps offloaded errors, progress and output through retention and a restart'
   expect(await large.lookup('7')).toMatchObject({ progress, error: ERROR, failedAttempts: [{ error: ERROR }] });
   expect(await large.output('7')).toEqual(words.map((word) => `1 ${word}`));
   expect(large.partition.log.startOffset).toBe(endOffset);
+});
+
+it('offloads nothing until every registered broker can load it', async () => {
+  const [registration] = node.broker.components.metadata.image.brokers.values();
+  const features = registration!.features.map((feature) => ({ ...feature, maxSupportedVersion: 1 }));
+  const earlierRelease = jest.replaceProperty(registration!, 'features', features);
+  await large.add(jobsOf(50, (index) => ({ id: `${index}`, value: '' })));
+  await large.settle(...(await large.claim()).map(({ token }) => ({ kind: 'fail' as const, token, error: ERROR })));
+  const isOffloaded = () => large.run((jobs) => jobs.lookup('0')!.offloaded !== undefined);
+  expect(await isOffloaded()).toBe(false);
+  earlierRelease.restore();
+  await until('the error is offloaded', isOffloaded);
 });
 
 it('reports a queue that is loading as such, and not as empty', async () => {
