@@ -24,7 +24,7 @@ export interface QueryConfig {
 export interface QueryLimits {
   /** In characters. */
   readonly maxSqlLength: number;
-  /** The time from the start to the last row, without the waits for the reader. */
+  /** The time from the start to the last row, without the waits for the reader and an allowance per row. */
   readonly timeoutMs: number;
   /** The rows in a single response (`query.run`). */
   readonly maxResponseRows: number;

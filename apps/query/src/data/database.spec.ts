@@ -134,11 +134,22 @@ describe('the query database', () => {
     }
   });
 
-  it('adds up the time of all batches', async () => {
-    const read = async (): Promise<void> => {
-      for await (const _ of (await database.query('FROM range(1_000_000_000_000)', never, 100)).rows);
+  it.each([
+    ['lets a slow query finish while it yields many rows', 'true', 'finished'],
+    ['adds up the time of batches with few rows', 'hash(range) % 10 = 0', 'QUERY_TIMED_OUT'],
+  ])('%s', async (_, filter, outcome) => {
+    jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate'] });
+    const read = async (): Promise<string> => {
+      const { rows } = await database.query(`FROM range(50_000) WHERE ${filter}`, never, 1_000);
+      for (;;) {
+        const next = rows.next();
+        jest.advanceTimersByTime(300);
+        if ((await next).done === true) return 'finished';
+      }
     };
-    await expect(read()).rejects.toMatchObject({ code: 'QUERY_TIMED_OUT' });
+    const result = await read().catch(({ code }: QueryError) => code);
+    jest.useRealTimers();
+    expect(result).toBe(outcome);
   });
 
   it('stops a query that is cancelled before it starts', async () => {

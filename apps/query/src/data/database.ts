@@ -129,9 +129,8 @@ async function* rowsOf(result: DuckDBResult, connection: DuckDBConnection, watch
       if (chunk === null || chunk.rowCount === 0) break;
       watchdog.check();
       rowCount += chunk.rowCount;
-      const rows = rowsOfChunk(chunk);
-      watchdog.pause();
-      yield rows;
+      watchdog.pause(chunk.rowCount);
+      yield rowsOfChunk(chunk);
       watchdog.resume();
       watchdog.check();
     }

@@ -1,6 +1,9 @@
 import type { DuckDBConnection } from '@duckdb/node-api';
 import { QueryError } from './query-error.js';
 
+/** Rows earn time, because concurrent downloads slow each other down. The row limit bounds the total. */
+const ALLOWANCE_PER_ROW_MS = 0.2;
+
 /** Interrupts a query on timeout or cancellation, and remembers which of the two happened. */
 export class QueryWatchdog {
   #timer: NodeJS.Timeout | undefined;
@@ -21,9 +24,10 @@ export class QueryWatchdog {
   }
 
   /** Stops the clock while the query waits for its reader, so that a slow download does not time out. */
-  pause(): void {
+  pause(rowCount: number): void {
     clearTimeout(this.#timer);
-    this.#usedMs += performance.now() - this.#resumedAtMs;
+    const elapsedMs = performance.now() - this.#resumedAtMs;
+    this.#usedMs = Math.max(0, this.#usedMs + elapsedMs - rowCount * ALLOWANCE_PER_ROW_MS);
   }
 
   resume(): void {
