@@ -44,6 +44,8 @@ export class UnsubscribeController implements OnModuleInit {
     server.removeContentTypeParser(FORM_TYPE);
     server.addContentTypeParser(FORM_TYPE, options, ({ url }, _body, done) => {
       if (url.startsWith('/unsubscribe')) done(null, {});
+      else if (url === '/newsletters/csv')
+        done(null, {}); // That route explains what it needs.
       else done(new UnsupportedMediaTypeException("send JSON, with the header 'content-type: application/json'"));
     });
   }
