@@ -42,7 +42,11 @@ export class BusStatus {
     const counts = { pendingRequests: requests.pending, openStreams, lateReplies: inbox.late };
     const internal = [cancellations, routes, pauses, delays, logStore.tracked, leftovers, subscriptions.discovery];
     const health = healthOf(state, [...consumers.values()], internal, inbox, counts, prepared.stalled);
-    return reason === undefined ? withCodecProblem(health, this.contracts) : { ...health, reason };
+    if (reason !== undefined) return { ...health, reason };
+    const { engine, fullChannels } = this.components;
+    const whyFull = state === 'running' ? (fullChannels.problem ?? engine.capabilities.whyFull?.()) : undefined;
+    if (whyFull !== undefined) return { ...health, status: 'down', reason: whyFull, isServerFull: true };
+    return withCodecProblem(health, this.contracts);
   }
 
   metrics(): BusMetrics {

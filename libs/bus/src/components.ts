@@ -19,6 +19,7 @@ import { Delays } from './log-store/delays/delays.js';
 import { MessageBuilder } from './send/message-builder.js';
 import { PayloadEncoder } from './send/payload-encoder.js';
 import { PreparedMessages, sendOrThrow } from './send/prepared.js';
+import { FullChannels } from './send/full-channels.js';
 import { SendBatcher } from './send/send-batcher.js';
 import { type SendOrder, createClaimOrder } from './send/send-order.js';
 import { SendPipeline } from './send/send-pipeline.js';
@@ -34,6 +35,7 @@ import { type TelemetrySettings, telemetrySettings } from './telemetry/telemetry
 export interface Components extends BusContext {
   readonly channels: Channels;
   readonly batcher: SendBatcher;
+  readonly fullChannels: FullChannels;
   readonly codecs: CodecPreparer;
   readonly encoder: PayloadEncoder;
   readonly claimOrder: SendOrder;
@@ -65,7 +67,8 @@ export function createComponents(options: BusOptions): Components {
   const context = createContext(options);
   const { engine, clock, limits } = context;
   const channels = new Channels(engine);
-  const batcher = new SendBatcher(engine, limits);
+  const fullChannels = new FullChannels(clock);
+  const batcher = new SendBatcher(engine, limits, (channel, error) => fullChannels.record(channel, error));
   const encoder = new PayloadEncoder(context);
   const claimOrder = createClaimOrder(context);
   const validator = booleanOption('validateOnSend', options.validateOnSend)
@@ -98,6 +101,7 @@ export function createComponents(options: BusOptions): Components {
     ...context,
     channels,
     batcher,
+    fullChannels,
     codecs,
     encoder,
     claimOrder,

@@ -12,6 +12,9 @@ const CODES: Readonly<Partial<Record<KafkaError['code'], ErrorCode>>> = {
   UNKNOWN_TOPIC_OR_PARTITION: 'ENGINE_REFUSED',
 };
 
+/** The protocol has no code for a full job store, so the broker's message identifies it. */
+const STORE_FULL = /job store .*is full/;
+
 /** Translates a client error: `ENGINE_UNAVAILABLE` if it is temporary, `ENGINE_REFUSED` if it is permanent. */
 export function asTrunklineError(reason: unknown): TrunklineError {
   if (reason instanceof TrunklineError) return reason;
@@ -19,7 +22,10 @@ export function asTrunklineError(reason: unknown): TrunklineError {
   const code = CODES[reason.code] ?? (reason.retriable ? 'ENGINE_UNAVAILABLE' : 'ENGINE_REFUSED');
   const about = reason.about === undefined ? '' : `${reason.about}: `;
   const advice = reason.advice === undefined ? '' : `; ${reason.advice}`;
-  return new TrunklineError(code, `${about}${describeCauses(reason)}${advice}`, { cause: reason });
+  const detail = about + describeCauses(reason);
+  if (reason.code === 'POLICY_VIOLATION' && STORE_FULL.test(detail))
+    return new TrunklineError('ENGINE_UNAVAILABLE', detail, { cause: reason, details: { isServerFull: true } });
+  return new TrunklineError(code, detail + advice, { cause: reason });
 }
 
 /**

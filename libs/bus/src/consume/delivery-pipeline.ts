@@ -6,6 +6,7 @@ import { RedeliverAfter } from '../core/engine-errors.js';
 import type { Delivery, Failures } from '../core/engine.js';
 import { errorSummary } from '../core/error-text.js';
 import { type ErrorCode, Reject, RetryLater, TrunklineError, isStoreUnavailable } from '../core/error.js';
+import { serverFullError } from '../core/server-full.js';
 import { latestDueAtMs } from '../core/expiry.js';
 import { HEADER, headerNumber } from '../core/headers.js';
 import type { Interceptor } from '../core/interceptor.js';
@@ -174,7 +175,8 @@ export class DeliveryPipeline {
     } catch (thrown) {
       const reason = caught(thrown);
       consumer.outcomes.add(startedMs, reason);
-      const failure = reason instanceof CodecUnavailable ? this.#outageRetry(delivery, reason) : reason;
+      const outage = outageOf(reason);
+      const failure = outage === undefined ? reason : this.#outageRetry(delivery, outage);
       return await this.#failed(delivery, failure, message, consumer, startedMs);
     }
     consumer.breaker?.succeeded(delivery);
@@ -229,7 +231,7 @@ export class DeliveryPipeline {
     return decodePayload(codec, delivery, this.#deps);
   }
 
-  /** An outage of the claim store or of a codec's service does not count as an attempt. */
+  /** A full server, or an outage of the claim store or of a codec's service, does not count as an attempt. */
   #outageRetry(delivery: Delivery, cause: TrunklineError): RetryLater {
     return new RetryLater(retryDelayMs(OUTAGE_BACKOFF, delivery.attempt, this.#deps.random), cause.message, { cause });
   }
@@ -266,7 +268,8 @@ export class DeliveryPipeline {
     const requestedDelayMs = reason instanceof RetryLater ? reason.delayMs : undefined;
     const usedAttempts = delivery.failures?.count ?? 0;
     const attempts = usedAttempts + (requestedDelayMs === undefined ? 1 : 0);
-    const isOutage = reason instanceof RetryLater && isStoreUnavailable(reason.cause);
+    const isOutage =
+      reason instanceof RetryLater && (isStoreUnavailable(reason.cause) || serverFullError(reason) !== undefined);
     if (isOutage) consumer.blockers.set(positionOf(delivery), reason.message, delivery);
     else consumer.blockers.clear(positionOf(delivery));
     const isLast = attempts >= retry.attempts || (delivery.attempt >= DELIVERIES_MAX && !isOutage);
@@ -342,4 +345,10 @@ const PERMANENT_CODES: readonly ErrorCode[] = ['INVALID_PAYLOAD', 'DECODE_FAILED
 
 function isPermanent(reason: unknown): boolean {
   return reason instanceof TrunklineError && PERMANENT_CODES.includes(reason.code);
+}
+
+/** The outage that made a handler fail, unless the handler has chosen its outcome. */
+function outageOf(reason: unknown): TrunklineError | undefined {
+  if (reason instanceof Reject || reason instanceof RetryLater) return undefined;
+  return reason instanceof CodecUnavailable ? reason : serverFullError(reason);
 }

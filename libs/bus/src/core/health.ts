@@ -52,6 +52,8 @@ export interface BusHealth {
   readonly inbox?: { readonly state: HandlerHealth['state']; readonly reason?: string; readonly partition: number };
   /** Why a background start has not finished, or why an internal channel or an outbox relay is stalled. */
   readonly reason?: string;
+  /** Present while a full server rejects the sends of this process. The status is then `down`, with a `reason`. */
+  readonly isServerFull?: true;
   readonly pendingRequests: number;
   readonly openStreams: number;
   /** Replies that arrived after their request had ended. */

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from '@trunkline/kernel';
+import { serverFullError } from '../core/server-full.js';
 
 /** The check runs this long before a due time, so that a tick that it sends is still on time. */
 const LEAD_MS = 500;
@@ -38,6 +39,17 @@ export class ScheduleWatchdog {
 
   start(): void {
     this.#watch(this.clock.nowMs());
+  }
+
+  /** Starts once the first tick is sent. A full server only delays that tick, because the service may have to drain it. */
+  async startAfter(firstSend: Promise<void>): Promise<void> {
+    try {
+      await firstSend;
+      this.start();
+    } catch (reason) {
+      if (serverFullError(reason) === undefined) throw reason;
+      this.retry(reason);
+    }
   }
 
   stop(): void {

@@ -8,6 +8,8 @@ import { IdleWaiter } from '../core/waiting.js';
 /** Called once for each message, without an error if the engine has stored it. */
 export type SendCallback = (error?: TrunklineError) => void;
 
+type SendListener = (channel: string, error: TrunklineError | undefined) => void;
+
 type BatcherLimits = Pick<BusLimits, 'maxMessageBytes' | 'maxPendingSends' | 'maxPendingSendBytes'>;
 
 interface QueuedSend {
@@ -28,10 +30,12 @@ export class SendBatcher {
 
   readonly #engine: Pick<BusEngine, 'publish'>;
   readonly #limits: BatcherLimits;
+  readonly #onSettled: SendListener | undefined;
 
-  constructor(engine: Pick<BusEngine, 'publish'>, limits: BatcherLimits) {
+  constructor(engine: Pick<BusEngine, 'publish'>, limits: BatcherLimits, onSettled?: SendListener) {
     this.#engine = engine;
     this.#limits = limits;
+    this.#onSettled = onSettled;
   }
 
   /** The number of messages that the engine has not yet acknowledged. */
@@ -110,7 +114,9 @@ export class SendBatcher {
       send.isSettled = true;
       this.#pendingBytes -= send.message.value?.byteLength ?? 0;
       this.#pending -= 1;
-      send.callback(errorOf?.(index));
+      const error = errorOf?.(index);
+      this.#onSettled?.(send.message.channel, error);
+      send.callback(error);
     }
     this.#empty.changed();
   }

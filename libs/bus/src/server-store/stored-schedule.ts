@@ -57,8 +57,7 @@ export class StoredSchedule implements ScheduleRunner {
       tracker: new LeaseTracker(ticks, deps.encoder, deps.clock),
       prepare: async () => {
         await deps.clock.sync();
-        await this.#addNext(schedule.resumesAfterMs ?? deps.clock.nowMs());
-        this.#watchdog.start();
+        await this.#watchdog.startAfter(this.#addNext(schedule.resumesAfterMs ?? deps.clock.nowMs()));
       },
       subscribe: (options, deliver) =>
         subscribeToJobs(

@@ -117,6 +117,9 @@ export const METRICS: readonly MetricDefinition[] = [
     "1 if the handler's circuit breaker is open or half-open, otherwise 0",
     ({ breaker }) => (breaker === undefined ? undefined : Number(breaker !== 'closed')),
   ),
+  busMetric('gauge', 'trunkline_server_full', '1 while a full server rejects sends, otherwise 0', (health) =>
+    Number(health.isServerFull === true),
+  ),
   busMetric(
     'gauge',
     'trunkline_requests_pending',

@@ -85,6 +85,11 @@ export interface EngineCapabilities {
   readonly runtime?: Runtime;
   /** Called when the bus starts to close, so that the engine can log what the shutdown is waiting for. */
   readonly shutdownStarted?: () => void;
+  /**
+   * For health: the rejection of a full server, while the engine is retrying that send. If the send finally fails, its
+   * error must be `ENGINE_UNAVAILABLE` with the details `{ isServerFull: true }`.
+   */
+  readonly whyFull?: () => string | undefined;
   readonly admin?: EngineAdmin;
 }
 

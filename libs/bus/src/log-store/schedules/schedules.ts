@@ -56,8 +56,7 @@ export class Schedule implements ScheduleRunner {
       subscribe: (options, deliver) => ticks.subscribe({ ...options, commitsImmediately: true }, deliver),
       prepare: async () => {
         await ticks.prepare?.();
-        await this.#sendNext(deps.clock.nowMs());
-        watchdog.start();
+        await watchdog.startAfter(this.#sendNext(deps.clock.nowMs()));
       },
     };
   }
