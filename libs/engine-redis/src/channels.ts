@@ -209,25 +209,31 @@ export class Channels {
   }
 
   #cache(channel: string, reply: unknown): ChannelConfig {
-    const [partitions, retentionMs, brief, work, store, move] = reply as readonly (string | null)[];
-    this.#grow(channel, Number(partitions));
-    const isJobState = /\.tl-(jobs|snapshots)$/.test(channel);
-    const isDeadLetters = channel.endsWith('.dead');
-    const config = {
-      partitions: Math.max(Number(partitions), this.#known.get(channel)?.partitions ?? 0),
-      retentionMs: Number(retentionMs),
-      isEphemeral: brief === '1',
-      isWork: work === '1',
-      isStored: store === '1',
-      isMoved: store === '1' && move !== null,
-      isCompact: Number(retentionMs) === FOREVER_MS,
-      isTelemetry: /trunkline\.(announcements|journal)$/.test(channel),
-      isJobState,
-      isDeadLetters,
-      isEssential: isJobState || isDeadLetters || channel.endsWith('.redriven') || channel.endsWith('trunkline.pauses'),
-    };
+    const stored = configOf(channel, reply);
+    this.#grow(channel, stored.partitions);
+    const config = { ...stored, partitions: Math.max(stored.partitions, this.#known.get(channel)?.partitions ?? 0) };
     if (this.#known.size >= MAX_CACHED_CHANNELS) this.#known.clear();
     this.#known.set(channel, config);
     return config;
   }
+}
+
+/** Takes the values of {@link CONFIG_FIELDS}. */
+export function configOf(channel: string, reply: unknown): ChannelConfig {
+  const [partitions, retentionMs, brief, work, store, move] = reply as readonly (string | null)[];
+  const isJobState = /\.tl-(jobs|snapshots)$/.test(channel);
+  const isDeadLetters = channel.endsWith('.dead');
+  return {
+    partitions: Number(partitions),
+    retentionMs: Number(retentionMs),
+    isEphemeral: brief === '1',
+    isWork: work === '1',
+    isStored: store === '1',
+    isMoved: store === '1' && move !== null,
+    isCompact: Number(retentionMs) === FOREVER_MS,
+    isTelemetry: /trunkline\.(announcements|journal)$/.test(channel),
+    isJobState,
+    isDeadLetters,
+    isEssential: isJobState || isDeadLetters || channel.endsWith('.redriven') || channel.endsWith('trunkline.pauses'),
+  };
 }

@@ -21,6 +21,8 @@ export interface RedisContext {
   readonly reads: Connection;
   /** Polls the partitions of all readers together. */
   readonly polls: { readonly interval: SharedInterval; readonly batch: BatchedScript };
+  /** Checks the idle queues of the job store together. */
+  readonly queueChecks: BatchedScript;
   readonly heartbeat: Heartbeat;
   readonly notifications: Notifications;
   /**

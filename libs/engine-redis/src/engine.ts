@@ -24,12 +24,14 @@ import { POLL_PARTITIONS, READER_POLL_MS } from './batched-scripts.js';
 import { Channels } from './channels.js';
 import { BatchedScript } from './connection/batched-script.js';
 import { Connection } from './connection/connection.js';
+import { Evictor } from './evictor.js';
 import { acquireRatePermit, updatePermits } from './global-limits.js';
 import { countLag, countMembers, hasPosition, oldestUnfinished } from './group-stats.js';
 import { Heartbeat } from './group/heartbeat.js';
 import { moveGroup } from './group/move-group.js';
 import { inspectChannels } from './inspection.js';
 import { jobStoreCapability } from './jobs/capability.js';
+import { CHECK_QUEUES } from './jobs/idle-check.js';
 import { RedisJobStore } from './jobs/store.js';
 import { Keys, workersGroup } from './keys.js';
 import { LeasingSubscription } from './leases/leasing-subscription.js';
@@ -122,6 +124,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       insertsDeliveries: true,
       runtime: nodeRuntime,
       shutdownStarted: () => this.#running?.outages.shutdownStarted(),
+      whyFull: () => this.#running?.publisher.whyFull,
       admin: {
         inspect: () => this.#withContext(inspectChannels),
         offsetRanges: (channel, times = {}) => this.#withContext((context) => offsetRanges(context, channel, times)),
@@ -235,6 +238,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
         interval: new SharedInterval(settings.clock, READER_POLL_MS),
         batch: new BatchedScript(reads, POLL_PARTITIONS),
       },
+      queueChecks: new BatchedScript(reads, CHECK_QUEUES),
       heartbeat: new Heartbeat(reads, settings),
       notifications,
       presence,
@@ -262,7 +266,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     const outages = new OutageLog(logger, settings.clock);
     for (const connection of [writes, reads, notifications, presence]) connection.reportOutages(outages);
     const jobs = new RedisJobStore(context);
-    const [publisher, bestEffort] = [new Publisher(context), new Publisher(context)];
+    const [publisher, bestEffort] = [new Publisher(context, new Evictor(context)), new Publisher(context)];
     this.#running = { context, outages, jobs, publisher, bestEffort, routers: new RouterServers(context) };
   }
 

@@ -3,10 +3,13 @@ import { asError } from '@trunkline/kernel';
 
 /** Redis errors for which a retry may succeed, each with advice for the user. */
 const TRANSIENT_ERRORS: readonly (readonly [RegExp, string])[] = [
-  [/^OOM /, 'Redis is out of memory; raise its maxmemory, or lower retentionMs or replayMs'],
+  [/^OOM /, 'Redis is out of memory; raise its maxmemory, or drain or purge its queues'],
   [/^MISCONF /, 'Redis cannot write to its disk; see its log'],
   [/^(LOADING|BUSY|TRYAGAIN|CLUSTERDOWN|MASTERDOWN|READONLY|MOVED|ASK|NOREPLICAS|UNBLOCKED) ?/, 'try again'],
 ];
+
+const REBUILD_ADVICE =
+  "restore a backup, or stop the queue's workers and delete its jobs:state key, which makes every record in its stream a new job";
 
 const DENIED = /^(NOAUTH|WRONGPASS|NOPERM)\b|invalid username-password|invalid password/i;
 
@@ -20,6 +23,9 @@ export function asTrunklineError(reason: unknown, where: string): TrunklineError
   const error = asError(reason);
   const message = error.message;
   if (DENIED.test(message)) return permanentError(where, message, 'check its ACL and the credentials of the engine');
+  if (message.includes('accessing undeclared key'))
+    return permanentError(where, message, 'start Dragonfly with --default_lua_flags=allow-undeclared-keys');
+  if (message.startsWith('NOINDEX ')) return permanentError(where, message, REBUILD_ADVICE);
   const transient = TRANSIENT_ERRORS.find(([pattern]) => pattern.test(message));
   if (transient !== undefined) return engineError('ENGINE_UNAVAILABLE', where, message, transient[1]);
   if (error.name === 'ReplyError')
@@ -46,5 +52,6 @@ function permanentError(where: string, message: string, advice: string): Trunkli
 }
 
 function engineError(code: ErrorCode, where: string, message: string, advice: string): TrunklineError {
-  return new TrunklineError(code, `Redis at ${where}: ${message.slice(0, 500)}; ${advice}`);
+  const details = message.startsWith('OOM ') ? { isServerFull: true } : undefined;
+  return new TrunklineError(code, `Redis at ${where}: ${message.slice(0, 500)}; ${advice}`, { details });
 }

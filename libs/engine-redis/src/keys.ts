@@ -33,6 +33,7 @@ const MAX_NAME_LENGTH = 100;
  * tl:{orders/3}:jobs:records         hash    the job store: jobs, results, IDs, keys and leases
  * tl:{orders/3}:jobs:index           zset    the job store: ready, delayed and finished jobs, and lease expiries
  * tl:{orders/3}:jobs:workers         zset    the job store: workers, scored by their expiry time
+ * tl:{orders/3}:jobs:idle            zset    the job store: workers without a job, scored by since when
  * tl:{orders/3}:jobs:recent          hash    the job store: the latest batches, kept for a second
  * tl:{orders/3}:jobs:updates         list    the job store: the latest updates, while somebody follows the queue
  * tl:{orders/3}:jobs:output:<seq>    list    the job store: a job's output

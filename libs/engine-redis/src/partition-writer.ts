@@ -35,6 +35,8 @@ export class PartitionWriter {
   #waiting: PendingMessage[] = [];
   #batchNumber = 0;
   #isSending = false;
+  /** The error of the latest attempt, while messages are pending. Those that expire unsent get it too. */
+  #failure: TrunklineError | undefined;
   #jobs: JobAppender | undefined;
   readonly #backoff = new ExponentialBackoff(RETRY_BACKOFF);
 
@@ -45,7 +47,13 @@ export class PartitionWriter {
     private readonly sender: string,
     private readonly stalls: StallDetector,
     private readonly settled: (pending: PendingMessage) => void,
+    private readonly onFull: (keys: PartitionKeys, bytes: number) => void,
   ) {}
+
+  get whyFull(): string | undefined {
+    if (this.#failure === undefined || !isOutOfMemory(this.#failure)) return undefined;
+    return `cannot send to ${this.keys.channel}: ${this.#failure.detail}`;
+  }
 
   /** The job store may take the channel at any time. */
   get #config(): ChannelConfig {
@@ -62,6 +70,7 @@ export class PartitionWriter {
   async #sendAll(): Promise<void> {
     while (this.#waiting.length > 0) await this.#sendBatch(this.#takeBatch());
     this.#isSending = false;
+    this.#failure = undefined;
   }
 
   #takeBatch(): readonly PendingMessage[] {
@@ -83,18 +92,19 @@ export class PartitionWriter {
   async #sendBatch(batch: readonly PendingMessage[]): Promise<void> {
     this.#batchNumber += 1;
     let remaining = batch;
-    let failure: TrunklineError | undefined;
     while (remaining.length > 0) {
-      remaining = this.#dropExpired(remaining, failure);
+      remaining = this.#dropExpired(remaining, this.#failure);
       if (remaining.length === 0) return;
       try {
         await this.#append(remaining);
+        this.#failure = undefined;
         this.context.trimmer.used(this.keys, this.#config, remaining.length, bytesOf(remaining));
         return this.#settle(remaining);
       } catch (reason) {
-        failure = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+        const failure = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
         if (!failure.retriable) return this.#settle(remaining, failure);
-        if (isOutOfMemory(failure)) void this.context.trimmer.trim(this.keys, this.#config);
+        this.#failure = failure;
+        if (isOutOfMemory(failure)) this.onFull(this.keys, bytesOf(remaining));
       }
       await sleep(this.context.settings.clock, this.#backoff.next());
     }
@@ -117,7 +127,7 @@ export class PartitionWriter {
     const encoded = encodeBatch(head, batch);
     let admissions: readonly JobAdmission[] | undefined;
     if (this.#config.isStored) {
-      this.#jobs ??= new JobAppender(this.context, this.keys, this.sender);
+      this.#jobs ??= new JobAppender(this.context, this.keys, this.sender, (bytes) => this.onFull(this.keys, bytes));
       admissions = await this.#jobs.append(keys, encoded, batch);
     } else {
       await writes.run(this.#config.isEssential ? APPEND_WHEN_FULL : APPEND, [...keys, groups], [encoded]);

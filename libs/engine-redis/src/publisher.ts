@@ -11,6 +11,7 @@ import { alignedClock } from './aligned-clock.js';
 import type { ChannelConfig } from './channels.js';
 import { CURRENT_MARK } from './connection/release-mark.js';
 import { FIXED_FIELDS, fieldsOf } from './delivery.js';
+import type { Evictor } from './evictor.js';
 import { PartitionWriter, type PendingMessage } from './partition-writer.js';
 import type { RedisContext } from './context.js';
 import { partitionOfKey } from './partitioning.js';
@@ -43,8 +44,17 @@ export class Publisher {
   #isClosed = false;
   #idle: (() => void) | undefined;
 
-  constructor(private readonly context: RedisContext) {
+  constructor(
+    private readonly context: RedisContext,
+    private readonly evictor?: Evictor,
+  ) {
     this.#stalls = new StallDetector(alignedClock(context.settings.clock), context.settings.requestTimeoutMs);
+  }
+
+  /** The rejection of a send that is being retried because Redis is full. */
+  get whyFull(): string | undefined {
+    if (this.#count === 0) return undefined;
+    return [...this.#writers.values()].flat().find(({ whyFull }) => whyFull !== undefined)?.whyFull;
   }
 
   publish(messages: readonly OutgoingMessage[]): Promise<void> {
@@ -132,6 +142,7 @@ export class Publisher {
             this.#sender,
             this.#stalls,
             settled,
+            (keys, bytes) => void this.evictor?.makeSpace(keys, bytes),
           )
         );
       });

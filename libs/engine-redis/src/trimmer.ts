@@ -3,11 +3,10 @@ import type { Logger, Timer } from '@trunkline/kernel';
 import type { ChannelConfig } from './channels.js';
 import { Compactor } from './compactor.js';
 import type { Connection } from './connection/connection.js';
-import { isOutOfMemory } from './errors.js';
 import { JobPartition } from './jobs/job-partition.js';
 import type { PartitionKeys } from './keys.js';
 import type { RedisSettings } from './options.js';
-import { CHECK_MEMORY, TRIM } from './scripts.js';
+import { TRIM } from './scripts.js';
 
 /** How often the partitions that this process uses are trimmed. */
 const TRIM_INTERVAL_MS = 10_000;
@@ -94,12 +93,8 @@ export class Trimmer {
 
   /** Trims one partition now. Never rejects: a failed trim is repeated next time. */
   async trim(keys: PartitionKeys, config: ChannelConfig): Promise<void> {
-    const { retentionMs, isWork } = config;
-    const limits = await this.#replayLimits(keys, config);
-    const args = [retentionMs, ...limits, isWork ? retentionMs : 0];
     try {
-      if (config.isStored && (await this.#sweep(keys, [...limits.slice(0, 2), retentionMs]))) return;
-      await this.connection.run(TRIM, [keys.log, keys.end, keys.due, keys.groups], args);
+      await this.#trimTo(keys, config, this.#replayLimits(config));
       if (config.isCompact) await this.#compactor.compact(keys, config);
     } catch (reason) {
       const { code, message } = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
@@ -109,6 +104,18 @@ export class Trimmer {
       this.#hasWarned = true;
       this.logger.warn(`cannot trim ${keys.log}, so it keeps growing: ${message}`);
     }
+  }
+
+  /** Deletes the messages of at least this age that are kept only for replay. */
+  async dropReplay(keys: PartitionKeys, config: ChannelConfig, ageMs: number): Promise<void> {
+    await this.#trimTo(keys, config, [ageMs, ageMs === 0 ? 0 : Number.MAX_SAFE_INTEGER, 0, 0]);
+  }
+
+  async #trimTo(keys: PartitionKeys, config: ChannelConfig, limits: readonly number[]): Promise<void> {
+    const { retentionMs, isWork, isStored } = config;
+    if (isStored && (await this.#sweep(keys, [...limits.slice(0, 2), retentionMs]))) return;
+    const args = [retentionMs, ...limits, isWork ? retentionMs : 0];
+    await this.connection.run(TRIM, [keys.log, keys.end, keys.due, keys.groups], args);
   }
 
   /** Trims a partition of the job store. Resolves with false if it has become a plain one. */
@@ -121,18 +128,12 @@ export class Trimmer {
   }
 
   /** The arguments of {@link TRIM} for messages that every group has acknowledged. */
-  async #replayLimits(keys: PartitionKeys, config: ChannelConfig): Promise<readonly number[]> {
-    const { retentionMs, isEphemeral, isCompact, isWork } = config;
+  #replayLimits(config: ChannelConfig): readonly number[] {
+    const { retentionMs, isEphemeral, isCompact } = config;
     const { replayMs, maxReplayMessages } = this.settings;
     if (isCompact || config.isDeadLetters === true) return [retentionMs, Number.MAX_SAFE_INTEGER, 0, 0];
     if (config.isTelemetry === true) return [retentionMs, TELEMETRY_MESSAGES, 1, TELEMETRY_BYTES];
     if (isEphemeral) return [Math.min(EPHEMERAL_MS, retentionMs), EPHEMERAL_MESSAGES, 1, EPHEMERAL_BYTES];
-    // Finished jobs are kept only for replay. On a full Redis they would block senders long after the queue is drained.
-    const messages = isWork && (await this.#isFull(keys)) ? 0 : maxReplayMessages;
-    return [Math.min(replayMs, retentionMs), messages, 0, 0];
-  }
-
-  #isFull({ log }: PartitionKeys): Promise<boolean> {
-    return this.connection.run(CHECK_MEMORY, [log], []).then(() => false, isOutOfMemory);
+    return [Math.min(replayMs, retentionMs), maxReplayMessages, 0, 0];
   }
 }

@@ -1,14 +1,14 @@
 import type { Timer } from '@trunkline/kernel';
 import { RETRY_BACKOFF } from '../connection/client.js';
-import { ValueReader } from '../value-reader.js';
+import { Backstop } from './backstop.js';
 import { CrashDetector } from './crash-detector.js';
+import { IdleCheck } from './idle-check.js';
 import type { JobPartition } from './job-partition.js';
 import type { QueuePartitions } from './queue-partitions.js';
 import { readList } from './replies.js';
 import { jobTiming } from './timing.js';
+import { type WakeMessage, readWakeMessage, wakeAllMessage } from './wake-message.js';
 
-/** Starts a message of lua/lib/events.lua. Any other message on the log's channel comes from a plain append. */
-const WAKE_MARKER = '!'.charCodeAt(0);
 /** The delay of the first poll after a claim. Each poll returns the delay of the next. */
 const FIRST_POLL_MS = 1_000;
 
@@ -18,16 +18,24 @@ export interface MonitoredWorker {
   readonly channel: string;
   /** Jobs of these kinds may be ready. Without kinds, the worker should claim in any case. */
   wake(kinds?: readonly string[]): void;
+  /** Whether it has a pending claim for this kind. */
+  wants(kind: string): boolean;
+}
+
+interface PartitionMonitor {
+  readonly detector: CrashDetector;
+  readonly idleCheck: IdleCheck;
+  readonly backstop: Backstop;
 }
 
 /**
  * Wakes the workers that a process has for one queue. It follows notifications, and polls only while jobs are leased,
- * when a job is due, another sender has appended, or the store's periodic check calls it.
+ * when a job is due, another sender has appended, or the periodic check finds a change.
  */
 export class QueueMonitor {
   readonly #workers = new Set<MonitoredWorker>();
   readonly #subscriptions = new Map<string, Promise<() => void>>();
-  readonly #detectors = new Map<JobPartition, CrashDetector>();
+  readonly #partitions = new Map<JobPartition, PartitionMonitor>();
   #timer: Timer | undefined;
   #timerAtMs = Infinity;
   #isPolling = false;
@@ -44,6 +52,7 @@ export class QueueMonitor {
   remove(worker: MonitoredWorker): void {
     if (!this.#workers.delete(worker) || this.#workers.size > 0) return;
     this.#cancelTimer();
+    for (const { backstop } of this.#partitions.values()) backstop.expect([], true);
     for (const subscription of this.#subscriptions.values()) subscription.then((stop) => stop()).catch(() => {});
     this.#subscriptions.clear();
   }
@@ -51,6 +60,12 @@ export class QueueMonitor {
   /** Polls soon. The polls continue while any worker has a lease, as heartbeats and to detect crashes. */
   expectLeases(): void {
     this.#pollIn(FIRST_POLL_MS);
+  }
+
+  /** The periodic check. It polls only if something has changed. */
+  check(): void {
+    const names = [...this.#workers].map(({ name }) => name);
+    if (names.length > 0) for (const partition of this.queue.all) this.#monitorOf(partition).idleCheck.run(names);
   }
 
   /** Calls during a poll cause one more afterwards. */
@@ -76,7 +91,10 @@ export class QueueMonitor {
   async #pollAll(workers?: readonly MonitoredWorker[]): Promise<void> {
     await Promise.all(
       this.queue.all.map(async (partition) => {
-        await Promise.all([this.#listen(partition.keys.log), this.#listen(partition.jobKeys.index)]);
+        await Promise.all([
+          this.#listen(partition, partition.keys.log),
+          this.#listen(partition, partition.jobKeys.index),
+        ]);
         await this.#pollPartition(partition, workers ?? [...this.#workers]);
       }),
     );
@@ -92,34 +110,63 @@ export class QueueMonitor {
     if (reader.integer() === 1) this.queue.freed(partition, 0);
     const others = new Set(readList(reader, () => reader.text()));
     for (const { channel } of this.#workers) others.delete(channel);
-    void this.#detectorOf(partition).check([...others]);
+    const { detector, idleCheck } = this.#monitorOf(partition);
+    idleCheck.isIdle = kinds.length === 0;
+    void detector.check([...others]);
   }
 
-  #detectorOf(partition: JobPartition): CrashDetector {
-    const detector =
-      this.#detectors.get(partition) ??
-      new CrashDetector(this.queue.context.reads, partition, (delayMs) => this.#pollIn(delayMs));
-    this.#detectors.set(partition, detector);
-    return detector;
+  #monitorOf(partition: JobPartition): PartitionMonitor {
+    const { context } = this.queue;
+    const monitor = this.#partitions.get(partition) ?? {
+      detector: new CrashDetector(context.reads, partition, (delayMs) => this.#pollIn(delayMs)),
+      idleCheck: new IdleCheck(context, partition, () => this.poll()),
+      backstop: new Backstop(context.settings.clock, (kinds) => this.#wakeAll(kinds)),
+    };
+    this.#partitions.set(partition, monitor);
+    return monitor;
   }
 
-  #listen(name: string): Promise<unknown> {
+  #listen(partition: JobPartition, name: string): Promise<unknown> {
     let subscription = this.#subscriptions.get(name);
     if (subscription === undefined) {
-      subscription = this.queue.context.notifications.listen(name, (message) => message && this.#receive(message));
+      subscription = this.queue.context.notifications.listen(
+        name,
+        (message) => message && this.#receive(partition, message),
+      );
       this.#subscriptions.set(name, subscription);
       subscription.catch(() => this.#subscriptions.get(name) === subscription && this.#subscriptions.delete(name));
     }
     return subscription;
   }
 
-  #receive(message: Buffer): void {
-    this.expectLeases(); // Most claims are not announced, but the jobs that they take are.
-    if (message[0] !== WAKE_MARKER) return this.poll();
-    const reader = new ValueReader(message, 1);
-    const length = reader.count() - 1;
-    this.#pollIn(reader.integer());
-    this.#wake(Array.from({ length }, () => reader.text()));
+  #receive(partition: JobPartition, bytes: Buffer): void {
+    const message = readWakeMessage(bytes);
+    if (message === undefined) {
+      this.expectLeases();
+      return this.poll();
+    }
+    this.#pollIn(message.pollInMs);
+    if (message.idleWorkers.length === 0) this.#wakeAll(message.kinds);
+    else this.#wakeChosen(partition, message);
+  }
+
+  #wakeChosen(partition: JobPartition, { pollInMs, kinds, isComplete, idleWorkers }: WakeMessage): void {
+    const named = [...this.#workers].filter(({ name }) => idleWorkers.includes(name));
+    if (named.length > 0) this.expectLeases();
+    const chosen = named.find(({ name }) => name === idleWorkers[0]);
+    const unwanted = kinds.filter((kind) => chosen?.wants(kind) !== true);
+    this.#monitorOf(partition).backstop.expect(chosen && this.#workers.size === 1 ? [] : kinds, isComplete);
+    if (chosen === undefined || kinds.length === 0) return;
+    // Even a claim for other kinds is needed, because it lists the worker as idle again.
+    chosen.wake();
+    if (unwanted.length === 0) return;
+    const args = [partition.jobKeys.index, wakeAllMessage(pollInMs, unwanted)];
+    this.queue.context.reads.command('publish', args).catch(() => {}); // The backstops cover a failure.
+  }
+
+  #wakeAll(kinds: readonly string[]): void {
+    this.expectLeases(); // The claims that follow may not be announced.
+    this.#wake(kinds);
   }
 
   #wake(kinds?: readonly string[]): void {

@@ -1,5 +1,5 @@
 import { APPEND_PRELUDE, senderScript, workerScript } from '../script.js';
-import { appendBody } from '../scripts.js';
+import { type AppendHooks, appendBody } from '../scripts.js';
 import { luaLoader, luaSwitch } from './lua-bundle.js';
 import { LUA_MODULES } from './lua-modules.js';
 import { SCRIPTS } from './lua.generated.js';
@@ -12,18 +12,35 @@ const LOADER = luaLoader(LUA_MODULES);
 /** Runs the `JobScript` that its third argument names. */
 export const JOB_REQUEST = workerScript(`local script_name = ARGV[3]\n${luaSwitch('script_name', SCRIPTS)}`, LOADER);
 
+/** A queue whose stream is smaller than this is not what fills Redis. */
+const RESERVE_BYTES = 262_144;
+
+const JOBS_PRELUDE = `${LOADER}${APPEND_PRELUDE}local appending = require('lib.appending')`;
+
+const APPEND_HOOKS: AppendHooks = {
+  time: "require('lib.storage').now",
+  repeatedResult: 'appending.repeated_result(args[1])',
+  beforeWriting: 'if not appending.prepare_append() then return 1 end',
+  afterEntry: 'appending.note_entry(seq, id, fields, count)',
+  afterDuplicate: 'appending.note_skipped(seq, id)',
+  afterDelaying: 'appending.note_skipped(seq, false)',
+  beforeNotifying:
+    'local message = appending.index_appended(args[1], before, seq) if seq > before then notification = message end',
+  result: 'appending.append_result()',
+};
+
+/** Some managed services have no MEMORY USAGE. The batch then serves as a sample. */
+const REQUIRE_RESERVE = `
+local used = redis.pcall('MEMORY', 'USAGE', KEYS[1])
+if type(used) ~= 'number' then used = redis.call('XLEN', KEYS[1]) * #ARGV[1] / ARGV[3] end
+if used >= ${RESERVE_BYTES} then return redis.error_reply('OOM no space is left for ' .. KEYS[1]) end
+`;
+
 /** `APPEND` for a queue of the store. lua/lib/appending.lua lists its further keys and arguments. */
-export const APPEND_JOBS = senderScript(
-  appendBody({
-    time: "require('lib.storage').now",
-    repeatedResult: 'appending.repeated_result(args[1])',
-    beforeWriting: 'if not appending.prepare_append() then return 1 end',
-    afterEntry: 'appending.note_entry(seq, id, fields, count)',
-    afterDuplicate: 'appending.note_skipped(seq, id)',
-    afterDelaying: 'appending.note_skipped(seq, false)',
-    beforeNotifying:
-      'local message = appending.index_appended(args[1], before, seq) if seq > before then notification = message end',
-    result: 'appending.append_result()',
-  }),
-  `${LOADER}${APPEND_PRELUDE}local appending = require('lib.appending')`,
+export const APPEND_JOBS = senderScript(appendBody(APPEND_HOOKS), JOBS_PRELUDE);
+
+/** {@link APPEND_JOBS} at `maxmemory`. It fails with `OOM` unless the partition is nearly empty. */
+export const APPEND_JOBS_TO_RESERVE = workerScript(
+  appendBody({ ...APPEND_HOOKS, beforeWriting: REQUIRE_RESERVE + APPEND_HOOKS.beforeWriting }),
+  JOBS_PRELUDE,
 );

@@ -105,7 +105,7 @@ export class RedisJobStore implements JobStore {
     if (this.#isClosed) return;
     const { settings } = this.context;
     this.#timer = settings.clock.after(jobTiming(settings).checkMs, () => {
-      this.#check();
+      for (const queue of this.#queues.values()) queue.check({ isPeriodic: true });
       this.#scheduleCheck();
     });
   }

@@ -157,8 +157,9 @@ export class RedisStoredQueue implements StoredQueue {
   }
 
   /** Does what notifications and failed requests may have left undone. */
-  check(): void {
-    this.#monitor.poll();
+  check({ isPeriodic = false } = {}): void {
+    if (isPeriodic) this.#monitor.check();
+    else this.#monitor.poll();
     this.#updates.checkAll();
     for (const { ends, changes } of this.#waits) for (const waits of [ends, changes]) waits.checkAll();
     for (const worker of this.#workers) worker.undoLostClaim().catch(() => {}); // The next check repeats it.

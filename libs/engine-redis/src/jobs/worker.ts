@@ -42,6 +42,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
   /** The kinds of the latest claim. */
   #kinds: readonly string[] = [];
   #takesInternal = false;
+  #isClaiming = false;
   /** Jobs may have become ready since the latest claim was sent. */
   #isWoken = false;
   #endWait: (() => void) | undefined;
@@ -80,11 +81,13 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
   }
 
   wake(kinds?: readonly string[]): void {
-    const takes = (kind: string): boolean =>
-      this.#kinds.includes(kind) || (this.#takesInternal && kind === INTERNAL_ID_PREFIX);
-    if (kinds !== undefined && !kinds.some(takes)) return;
+    if (kinds !== undefined && !kinds.some((kind) => this.#takes(kind))) return;
     this.#isWoken = true;
     this.#endWait?.();
+  }
+
+  wants(kind: string): boolean {
+    return this.#isClaiming && this.#takes(kind);
   }
 
   async claim(demand: JobDemand, signal: AbortSignal): Promise<{ jobs: readonly ClaimedJob[]; sinceMs: number }> {
@@ -95,15 +98,20 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
       const detail = `a worker can claim at most ${JOB_LIMITS.claimKindsMax} kinds of jobs, got ${this.#kinds.length}`;
       throw new TrunklineError('ENGINE_REFUSED', `queue ${this.queue.channel}: ${detail}`);
     }
-    for (;;) {
-      if (this.#lostClaim !== undefined) await this.undoLostClaim();
-      this.#isWoken = false;
-      const sinceMs = this.queue.context.settings.clock.monotonicMs();
-      const jobs = await this.#claimFromAny(demand);
-      if (jobs.length === 0) await this.#waitForWake(signal);
-      else this.monitor.expectLeases();
-      if (jobs.length > 0 || signal.aborted) return { jobs, sinceMs };
-      this.#requireOpen();
+    this.#isClaiming = true;
+    try {
+      for (;;) {
+        if (this.#lostClaim !== undefined) await this.undoLostClaim();
+        this.#isWoken = false;
+        const sinceMs = this.queue.context.settings.clock.monotonicMs();
+        const jobs = await this.#claimFromAny(demand);
+        if (jobs.length === 0) await this.#waitForWake(signal);
+        else this.monitor.expectLeases();
+        if (jobs.length > 0 || signal.aborted) return { jobs, sinceMs };
+        this.#requireOpen();
+      }
+    } finally {
+      this.#isClaiming = false;
     }
   }
 
@@ -176,6 +184,10 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
+  }
+
+  #takes(kind: string): boolean {
+    return this.#kinds.includes(kind) || (this.#takesInternal && kind === INTERNAL_ID_PREFIX);
   }
 
   /** Tries the partitions in rotation, so that none starves. */

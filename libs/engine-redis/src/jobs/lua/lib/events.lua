@@ -1,9 +1,12 @@
 -- What a step announces through pub/sub. Each message is a MessagePack array, and none has a payload.
 --   the channel `index`     '!', then the ms until `wake_at`, and the kinds of the jobs that became ready.
+--                           If workers are idle, two more values follow: 1 if no other kind has ready jobs, and the
+--                           first idle workers. The first of them claims, and all of them watch for its crash.
 --                           An append sends this on the channel `log` instead.
 --   the channel `records`   the id and seq of each awaited job that has finished, or the id and 0 if a watched job
 --                           has changed
 --   a worker's channel      the key `log`, then the tokens of its revoked leases
+local idle_workers = require('lib.idle_workers')
 local pending = require('lib.pending')
 local storage = require('lib.storage')
 
@@ -12,7 +15,7 @@ local state = require('lib.partition').state
 
 local MAX_WAIT_MS = 86400000
 
-local wakes_earlier = false
+local wakes_earlier, has_claimed = false, false
 
 local function wake_in_ms() return math.min(math.max(0, state.wake_at - now), MAX_WAIT_MS) end
 
@@ -22,15 +25,26 @@ local function wake_at(time)
   end
 end
 
--- Returns the message for idle workers, or nil if they have nothing to do.
+-- Makes the next message state what a claim has left for the idle workers.
+local function report_claim() has_claimed = true end
+
+-- Returns the message for idle workers, or nil if they have nothing to do. Call it after the commit.
 local function take_wake_message()
-  if not wakes_earlier and not next(pending.ready_lanes) then return nil end
-  local message = { wake_in_ms() }
-  for lane in pairs(pending.ready_lanes) do
-    message[#message + 1] = string.sub(lane, 4)
+  local has_news = wakes_earlier or next(pending.ready_lanes)
+  local workers = (has_news or has_claimed) and idle_workers.first() or {}
+  if not has_news and not workers[1] then return nil end
+  local kinds, is_complete = {}, false
+  if has_claimed and workers[1] then
+    kinds = require('lib.ready_kinds').list()
+    is_complete = #kinds < storage.STEP_JOBS
   end
-  pending.ready_lanes, wakes_earlier = {}, false
-  return '!' .. cmsgpack.pack(message)
+  for lane in pairs(is_complete and {} or pending.ready_lanes) do
+    kinds[#kinds + 1] = string.sub(lane, 4)
+  end
+  pending.ready_lanes, wakes_earlier, has_claimed = {}, false, false
+  if kinds[1] and workers[1] then idle_workers.remove(workers[1]) end
+  table.insert(kinds, 1, wake_in_ms())
+  return '!' .. cmsgpack.pack(kinds) .. (workers[1] and cmsgpack.pack(is_complete and 1 or 0, workers) or '')
 end
 
 local function write_events()
@@ -44,6 +58,7 @@ end
 return {
   wake_in_ms = wake_in_ms,
   wake_at = wake_at,
+  report_claim = report_claim,
   take_wake_message = take_wake_message,
   write_events = write_events,
 }

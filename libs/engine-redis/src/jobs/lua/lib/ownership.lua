@@ -8,7 +8,7 @@ local function workers_group() return string.match(storage.lock_key, '}:lease:(.
 
 -- Takes the partition, also after Redis has lost it. The store starts at the group's position, and leaves the group
 -- there, so that no trimmer deletes a record. Returns the state, or false if other workers were first.
-local function take(last_seq)
+local function take(last_seq, index_mark)
   if
     redis.call('EXISTS', storage.lock_key) == 1
     and redis.call('HGET', storage.lock_key, 'member') ~= constants.STORE_OWNER
@@ -28,8 +28,7 @@ local function take(last_seq)
     storage.write('XGROUP', 'SETID', storage.log_key, group, '0')
   end
   start = start and start <= last_seq and start or 0
-  -- A long member keeps Redis from storing a small set as a list, which it would search linearly.
-  storage.write('ZADD', storage.index_key, '0', string.rep('~', 65))
+  storage.write('ZADD', storage.index_key, '0', index_mark)
   storage.flush()
   return {
     cursor = start,

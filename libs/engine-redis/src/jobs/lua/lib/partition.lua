@@ -3,6 +3,8 @@ local storage = require('lib.storage')
 
 -- The value of `state` after the queue has become a plain channel.
 local DISOWNED = 'disowned'
+-- Every index has this member. Its length keeps Redis from storing a small set as a list, which it would search linearly.
+local INDEX_MARK = string.rep('~', 65)
 
 local function decode_state(stored)
   local values = cmsgpack.unpack(stored)
@@ -33,10 +35,22 @@ local state = stored_state and stored_state ~= DISOWNED and decode_state(stored_
 -- Without a state of this log, `open` fills the table.
 if not state or state.cursor > last_seq then state = {} end
 
+-- Without the index no job would start, and the sweep would delete the records of unfinished ones.
+local function require_index()
+  if storage.first_members('~', 1)[1] then return end
+  if state.extension or math.max(unpack(state.counts)) > 0 then
+    error(redis.error_reply('NOINDEX the key ' .. storage.index_key .. ' was deleted or evicted, so no job can start'))
+  end
+  storage.write('ZADD', storage.index_key, '0', INDEX_MARK)
+end
+
 -- Call it before any use of the state. Returns false if the store does not own the partition.
 local function open()
-  if state.cursor then return true end
-  local created = stored_state ~= DISOWNED and require('lib.ownership').take(last_seq)
+  if state.cursor then
+    require_index()
+    return true
+  end
+  local created = stored_state ~= DISOWNED and require('lib.ownership').take(last_seq, INDEX_MARK)
   if not created then return false end
   for name, value in pairs(created) do
     state[name] = value

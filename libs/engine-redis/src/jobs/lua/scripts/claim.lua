@@ -4,7 +4,9 @@
 -- Result: { the batches of `find_batches`, the jobs and spans }. Each of those is its first token, its size, its ids,
 -- kind and history, and either its first offset in a batch or its entries (0 for a deleted one). The history is 0, or
 -- { starts, attempt, crashes, 1 if restarted, failures or 0, checkpoint or 0, the due time of an internal job or '' }.
+local events = require('lib.events')
 local features = require('lib.features')
+local idle_workers = require('lib.idle_workers')
 local lease_pages = require('lib.lease_pages')
 local ordering = require('lib.ordering')
 local pending = require('lib.pending')
@@ -175,12 +177,17 @@ return request.respond(function()
       lease_from_key(job)
     end
   end
-  if #leased == 0 then return { {}, {} } end
+  if #leased == 0 then
+    if next(kinds) then idle_workers.add(worker) end
+    return { {}, {} }
+  end
   local latest = storage.get_field('w' .. worker)
   -- The worker has given this claim up, which was delayed in the network. Nothing of it is committed.
   if latest and struct.unpack('>d', latest) >= number then error(redis.error_reply('TRYAGAIN the claim was undone')) end
   -- The record is removed together with the worker.
   if not latest then storage.write('ZADD', storage.workers_key, 'NX', storage.text(now), worker) end
   pending.fields['w' .. worker], state.is_touched = struct.pack('>ddd', number, leased[1].token, state.token), true
+  idle_workers.remove(worker)
+  events.report_claim()
   return describe_leases()
 end)

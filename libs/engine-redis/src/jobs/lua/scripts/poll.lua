@@ -3,10 +3,10 @@
 -- Result: { the ms until the next poll, the kinds with ready jobs, 1 if that list is incomplete, 1 if the log has entries
 -- that no job needs, the channels of the workers whose subscriptions to check }.
 local events = require('lib.events')
-local features = require('lib.features')
+local idle_workers = require('lib.idle_workers')
 local pending = require('lib.pending')
 local presence = require('lib.presence')
-local reading = require('lib.reading')
+local ready_kinds = require('lib.ready_kinds')
 local request = require('lib.request')
 local states = require('lib.states')
 local storage = require('lib.storage')
@@ -21,17 +21,14 @@ return request.respond(function()
   for _, worker in ipairs(gone) do
     pending.fields['w' .. worker] = false
     storage.write('ZREM', storage.workers_key, worker)
+    idle_workers.remove(worker)
   end
-  local members, kinds = {}, select(2, reading.lane_heads('r'))
-  if state.extension and state.extension.named_jobs > 0 then features.tenants.add_lanes(kinds) end
+  local members, kinds = {}, ready_kinds.list()
   for at = 2, #args do
     members[2 * at - 3], members[2 * at - 2] = storage.text(now + args[1]), args[at]
     presence.workers[args[at] .. '~'] = 0
   end
   storage.write_all('ZADD', storage.workers_key, members)
-  for at, lane in ipairs(kinds) do
-    kinds[at] = string.sub(lane, 4)
-  end
   local counts = state.counts
   local needed = counts[states.DELAYED]
     + counts[states.WAITING]
