@@ -373,6 +373,11 @@ export const ACQUIRE_PERMIT = workerScript(`
 local now, count = now_ms(), tonumber(ARGV[1])
 local function left_ms()
   local oldest = redis.call('LINDEX', KEYS[1], text(-count))
+  if oldest and tonumber(oldest) > now then
+    -- The clock has stepped back. The permits from the future count as acquired now.
+    for _ = 1, count do redis.call('RPUSH', KEYS[1], text(now)) end
+    oldest = now
+  end
   return oldest and math.max(0, tonumber(oldest) + ARGV[2] - now) or 0
 end
 local left = left_ms()

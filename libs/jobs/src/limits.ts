@@ -29,6 +29,10 @@ export const JOB_LIMITS = {
   tenantSettingsMax: 100_000,
   /** A tenant's rate may catch up on this much lateness. */
   tenantRateSlackMs: 50,
+  /** Default limits of tenants that are set again cannot be removed for this long. */
+  tenantDefaultsHoldMs: 10_000,
+  /** If the clock steps back by this much, the waits for rates are computed again. */
+  clockStepMs: 1_000,
   setBytesMax: 256,
   /** A set without unfinished members or seal is forgotten after this time, or when this many later ones are idle. */
   idleSetMs: 604_800_000,

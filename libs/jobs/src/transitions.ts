@@ -125,10 +125,14 @@ export class Transitions {
     const { table } = this;
     const { slot } = lease;
     const before = table.rows.state[slot]!;
-    if (state === 'running' && table.rows.state[slot] === WAITING) countStart(this.table, slot, nowMs);
+    if (state === 'running' && table.rows.state[slot] === WAITING) {
+      countStart(this.table, slot, nowMs);
+      table.tenants.startWaiter(table.rows.tenant[slot]!, nowMs);
+    }
     if (state === 'waiting' && table.rows.state[slot] === RUNNING && this.#undoStart(lease, nowMs)) {
       table.leave(slot);
       table.enter(slot, WAITING);
+      table.tenants.countWaiter(table.rows.tenant[slot]!, 1);
     }
     return this.#announce(slot, before);
   }
@@ -138,7 +142,10 @@ export class Transitions {
     const before = this.table.rows.state[slot]!;
     this.table.deleteLease(lease);
     if (isFinished(before)) return this.#endRevoked(slot);
-    if (before === WAITING) countStart(this.table, slot, nowMs);
+    if (before === WAITING) {
+      countStart(this.table, slot, nowMs);
+      this.table.tenants.countWaiter(this.table.rows.tenant[slot]!, -1);
+    }
     this.#apply(lease, settlement, nowMs);
     this.#announce(slot, before);
   }
@@ -156,6 +163,7 @@ export class Transitions {
     const isInternal = rows.isInternal(slot);
     const successor = successors.size === 0 ? undefined : successors.get(rows.offset[slot]!);
     if (rows.state[slot] === PARKED && !isInternal) successors.delete(rows.rank[slot]!);
+    if (lease !== undefined && rows.state[slot] === WAITING) table.tenants.countWaiter(rows.tenant[slot]!, -1);
     table.expired.clear(details);
     table.leave(slot);
     table.countUnfinished(slot, -1);
@@ -216,6 +224,7 @@ export class Transitions {
         recordFailureDetails(this.table, slot, settlement);
         return this.#suspend(slot, RETRYING, nowMs + settlement.delayMs);
       case 'release':
+        if (!settlement.hasStarted) this.#refundRate(lease, nowMs);
         if (!settlement.hasStarted && !this.#undoStart(lease, nowMs)) return;
         if (details.starts === 0 && !details.isRestarted) resetUnstarted(this.table, slot, details);
         return settlement.delayMs ? this.#suspend(slot, POSTPONED, nowMs + settlement.delayMs) : this.#giveBack(slot);
@@ -225,6 +234,11 @@ export class Transitions {
         details.crashes += 1;
         return this.#giveBack(slot);
     }
+  }
+
+  /** A token is the time of its lease in microseconds, or later. */
+  #refundRate({ slot, token }: Lease, nowMs: number): void {
+    this.table.tenants.refundPick(this.table.rows.tenant[slot]!, Math.min(nowMs, Math.floor(token / 1_000)));
   }
 
   #repeat(slot: number, dueAtMs: number, nowMs: number): void {

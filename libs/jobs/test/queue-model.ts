@@ -73,6 +73,7 @@ export class QueueModel {
   }
 
   advance(nowMs: number): void {
+    this.tenants.advance(nowMs);
     this.expire(({ lease }) => lease!.untilMs <= nowMs, nowMs);
     this.#promote(nowMs);
     this.#forget(nowMs);
@@ -161,6 +162,7 @@ export class QueueModel {
     if (job !== undefined && !isFinished(job) && job.state !== state) {
       Object.assign(job, { state, starts: job.starts + (state === 'running' ? 1 : -1) });
       if (state === 'waiting') this.#cancelIfPurged(job, job.lease!.isPurged, nowMs);
+      else this.tenants.startWaiter(job.tenant, nowMs);
     }
     this.#forget(nowMs);
     return job !== undefined && !isFinished(job);
@@ -315,6 +317,7 @@ export class QueueModel {
         if (settlement.kind === 'expire') job.crashes += 1;
         else if (!settlement.hasStarted) {
           job.starts -= 1;
+          this.tenants.refund(job.tenant, Math.floor(settlement.token / 1_000));
           this.#cancelIfPurged(job, isPurged, nowMs);
         }
       }

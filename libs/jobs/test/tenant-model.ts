@@ -1,9 +1,13 @@
 import type { TenantChange, TenantDefaults, TenantSettings } from '../src/index.js';
+import { START_MS } from './machine-helpers.js';
 import { type ModelJob, UNFINISHED, byBytes, countIn, isFinished } from './model-job.js';
 
 /** The rules of tenants. It never forgets one, and counts jobs whenever it needs their number. */
 export class TenantModel {
   #defaults: TenantDefaults = {};
+  #heldUntilMs = 0;
+  #isRemoved = false;
+  #nowMs = START_MS;
   #pass = 0;
   readonly #settings = new Map<string, TenantSettings>();
   readonly #passes = new Map<string, number>();
@@ -26,22 +30,43 @@ export class TenantModel {
     const after: TenantSettings = Object.fromEntries(entries.filter(([, value]) => value));
     if (JSON.stringify(before.rate) !== JSON.stringify(after.rate)) this.#nextMs.delete(name);
     this.#settings.set(name, after);
+    this.#capWaits();
+  }
+
+  advance(nowMs: number): void {
+    this.#nowMs = nowMs;
+    if (this.#isRemoved && this.#heldUntilMs <= nowMs) this.setDefaults({});
   }
 
   setDefaults(defaults: TenantDefaults): void {
-    if (JSON.stringify(defaults.rate) !== JSON.stringify(this.#defaults.rate)) this.#nextMs.clear();
-    this.#defaults = defaults;
+    if (JSON.stringify(defaults) === JSON.stringify(this.#defaults)) this.#heldUntilMs = this.#nowMs + 10_000;
+    else if (JSON.stringify(defaults) === '{}' && this.#heldUntilMs > this.#nowMs) this.#isRemoved = true;
+    else [this.#defaults, this.#heldUntilMs, this.#isRemoved] = [defaults, 0, false];
+    this.#capWaits();
+  }
+
+  startWaiter(name: string, nowMs: number): void {
+    this.#moveNext(name, (nextMs, intervalMs) => Math.max(nextMs, nowMs - 50 + intervalMs));
+  }
+
+  refund(name: string, leasedMs: number): void {
+    this.#moveNext(name, (nextMs, intervalMs) => (nextMs > leasedMs + intervalMs ? nextMs : nextMs - intervalMs));
   }
 
   /** Call it before the tenant gets another unfinished job. */
   arrive(name: string): void {
     if (name === '' || this.jobs().some((job) => job.tenant === name && !isFinished(job))) return;
     this.#passes.set(name, this.#pass);
+    this.#capWaits([name]);
   }
 
   isEligible(name: string, nowMs: number): boolean {
     const { concurrency = this.#defaults.concurrency ?? Infinity, isPaused, heldUntilMs } = this.#of(name, nowMs);
-    const isLimited = this.#leases(name) >= concurrency || (this.#nextMs.get(name) ?? 0) > nowMs;
+    const { rate = this.#defaults.rate } = this.#of(name, nowMs);
+    const hasWaiter = () =>
+      this.jobs().some((job) => job.tenant === name && job.lease && job.state === 'waiting' && !job.isInternal);
+    const isLimited =
+      this.#leases(name) >= concurrency || (rate && ((this.#nextMs.get(name) ?? 0) > nowMs || hasWaiter()));
     return name === '' || !(isLimited || isPaused === true || heldUntilMs !== undefined);
   }
 
@@ -59,11 +84,20 @@ export class TenantModel {
     return name;
   }
 
-  /** Passes and the times of rates are not journaled. */
+  /** Passes and renewals are not journaled. */
   restart(): void {
     this.#pass = 0;
     this.#passes.clear();
-    this.#nextMs.clear();
+    this.#heldUntilMs = this.#nowMs + 10_000;
+  }
+
+  #capWaits(names = this.list(this.#nowMs).map(({ name }) => name)): void {
+    for (const name of names) this.#moveNext(name, (nextMs, intervalMs) => Math.min(nextMs, this.#nowMs + intervalMs));
+  }
+
+  #moveNext(name: string, move: (nextMs: number, intervalMs: number) => number): void {
+    const { rate = this.#defaults.rate } = this.#of(name, this.#nowMs);
+    if (rate) this.#nextMs.set(name, move(this.#nextMs.get(name) ?? 0, rate.perMs / rate.count));
   }
 
   #of(name: string, nowMs: number): TenantSettings {

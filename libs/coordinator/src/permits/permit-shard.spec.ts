@@ -41,6 +41,13 @@ describe('PermitShard', () => {
     }
   });
 
+  it('waits for one window at most after the clock has stepped back', () => {
+    const { send } = load([], 0);
+    for (let count = 0; count < 3; count++) send(rate(), 3_600_000);
+    expect(send(rate(), 0)).toEqual({ granted: 0, nextMs: 1_000 });
+    expect(send(rate(), 1_000)).toEqual({ granted: 1, nextMs: 0 });
+  });
+
   it('restarts leases after a load, writes nothing for a renewal, and does not revive an expired holder', () => {
     const first = load([], 0);
     first.send(hold('a', 0, 2), 0);

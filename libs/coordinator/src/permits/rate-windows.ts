@@ -29,7 +29,15 @@ export class RateWindows {
 
   /** The time until a permit is available; 0 if one is available now. */
   waitMs(request: RateRequest, nowMs: number): number {
-    const oldest = this.#windows.get(keyOf(request))?.at(-request.count);
+    const window = this.#windows.get(keyOf(request)) ?? [];
+    // After the clock has stepped back, the permits from the future count as acquired now.
+    const expiresAtMs = Math.ceil(nowMs + request.perMs);
+    if (window.length >= request.count && window.at(-request.count)!.expiresAtMs > expiresAtMs) {
+      for (const [at, permit] of window.entries()) {
+        if (permit.expiresAtMs > expiresAtMs) window[at] = { ...permit, expiresAtMs };
+      }
+    }
+    const oldest = window.at(-request.count);
     return Math.max(0, (oldest?.expiresAtMs ?? 0) - nowMs);
   }
 

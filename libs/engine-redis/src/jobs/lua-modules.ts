@@ -42,6 +42,8 @@ export const LUA_MODULES: LuaFiles = {
     MAX_TENANT_BYTES: JOB_LIMITS.tenantBytesMax,
     MAX_TENANT_SETTINGS: JOB_LIMITS.tenantSettingsMax,
     RATE_SLACK_MS: JOB_LIMITS.tenantRateSlackMs,
+    DEFAULTS_HOLD_MS: JOB_LIMITS.tenantDefaultsHoldMs,
+    CLOCK_STEP_MS: JOB_LIMITS.clockStepMs,
     MAX_SET_BYTES: JOB_LIMITS.setBytesMax,
     IDLE_SET_MS: JOB_LIMITS.idleSetMs,
     MAX_IDLE_SETS: JOB_LIMITS.idleSetsMax,

@@ -1,8 +1,7 @@
 import { JobTable, type JobTableOptions } from '../table/job-table.js';
 import { release } from '../table/release.js';
-import { DELAYED, FREE, NONE, PARKED, isFinished, reportedState } from '../table/rows.js';
+import { DELAYED, FREE, NONE, PARKED, WAITING, isFinished, reportedState } from '../table/rows.js';
 import { type Steps, forEachIndex } from '../table/steps.js';
-import type { Tenants } from '../table/tenants.js';
 import type { Now } from '../types.js';
 import { EntryReader, InvalidJournal } from './entry-bytes.js';
 import { COUNTER_NAMES, FLAG, ITEM, OFFLOADED_VERSION, VERSION, packDetails, readImage } from './format.js';
@@ -44,11 +43,11 @@ export class TableLoader {
   }
 
   /** Every lease gets its whole time again, because renewals are not journaled. */
-  *finish({ wallMs, monotonicMs }: Now, earlier?: Tenants): Steps<JobTable> {
+  *finish({ wallMs, monotonicMs }: Now, _earlier?: unknown): Steps<JobTable> {
     this.#byOffset.discard();
     yield* this.#table.changes.whileRestoring(this.#buildIndexes(monotonicMs));
     this.#table.sets.restore();
-    this.#table.tenants.restore(wallMs, earlier);
+    this.#table.tenants.restore(wallMs);
     return this.#table;
   }
 
@@ -70,6 +69,7 @@ export class TableLoader {
       table.enter(slot, state);
       if (lease !== undefined)
         table.addLease({ ...lease, expiresAtMs: monotonicMs + Math.max(lease.leaseMs, details!.minLeaseMs) });
+      if (lease !== undefined && state === WAITING) table.tenants.countWaiter(rows.tenant[slot]!, 1);
       if (rows.key[slot] === 0) {
         if (lease === undefined) table.offer(slot);
       } else if (lease !== undefined || (reportedState(state) !== DELAYED && !isFinished(state)))

@@ -15,7 +15,7 @@ export interface TenantJobs {
   handle: number;
 }
 
-/** What the scheduler knows of a tenant. Only its settings are journaled. */
+/** What the scheduler knows of a tenant. Only its settings and `nextAtMs` are journaled. */
 export class Tenant {
   /** Its leases, divided by its weight. */
   load = 0;
@@ -23,11 +23,15 @@ export class Tenant {
   readonly sortKey: string;
   isEligible = true;
   leases = 0;
+  /** Its leased jobs that wait in their worker for a permit. */
+  waiters = 0;
   unfinished = 0;
   /** The rows that refer to it, including those of finished jobs. */
   uses = 0;
   /** Its rate permits no lease before this time. */
   nextAtMs = 0;
+  /** The `nextAtMs` that was last passed to the journal. */
+  journaledAtMs = 0;
   /** When time next changes it. It is in the heap of timers unless this is 0. */
   wakeAtMs = 0;
   heapIndex = NONE;

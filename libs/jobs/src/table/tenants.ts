@@ -2,6 +2,7 @@ import { JOB_LIMITS, STEPS_MAX } from '../limits.js';
 import { changedSettings, isSameRate } from '../tenant-settings.js';
 import type { NameQuery, TenantChange, TenantDefaults, TenantInfo, TenantSettings } from '../tenant-types.js';
 import type { ChangeTracker } from './change-tracker.js';
+import { DefaultLimits, type LimitRecord } from './default-limits.js';
 import { JournaledMap } from './journaled-map.js';
 import { type NamePage, pageByName } from './name-order.js';
 import { ObjectHeap } from './object-heap.js';
@@ -19,8 +20,8 @@ export class Tenants {
   readonly unnamed = new Tenant('', 0);
   readonly ready: ReadyTenants;
   readonly settings: JournaledMap<string, TenantSettings>;
-  /** Its only key is `''`. */
-  readonly defaults: JournaledMap<string, TenantDefaults>;
+  readonly defaults: JournaledMap<string, LimitRecord>;
+  readonly #limits: DefaultLimits;
   readonly #byNumber: (Tenant | undefined)[] = [this.unnamed];
   readonly #byName = new Map<string, Tenant>();
   readonly #unusedNumbers: number[] = [];
@@ -34,6 +35,7 @@ export class Tenants {
     this.ready = new ReadyTenants(rows);
     this.settings = new JournaledMap(changes, () => SETTINGS_BYTES);
     this.defaults = new JournaledMap(changes);
+    this.#limits = new DefaultLimits(this.defaults);
   }
 
   get sizeBytes(): number {
@@ -42,7 +44,7 @@ export class Tenants {
 
   /** When `advance` is next needed. */
   get wakeAtMs(): number {
-    return this.#timers.first?.wakeAtMs ?? Infinity;
+    return Math.min(this.#timers.first?.wakeAtMs ?? Infinity, this.#limits.endsAtMs);
   }
 
   at(number: number): Tenant {
@@ -80,6 +82,7 @@ export class Tenants {
     if (tenant.unfinished === 0) tenant.pass = this.#pass;
     tenant.unfinished += change;
     this.#unfinished += change;
+    if (change === 1 && tenant.unfinished === 1 && tenant.nextAtMs !== 0) this.#refresh(tenant);
   }
 
   countLease(number: number, change: 1 | -1): void {
@@ -95,14 +98,42 @@ export class Tenants {
     const tenant = this.at(number);
     this.#pass = Math.max(this.#pass, tenant.pass);
     tenant.pass = this.#pass + 1 / (tenant.settings?.weight ?? 1);
-    const rate = number === 0 ? undefined : (tenant.settings?.rate ?? this.defaults.get('')?.rate);
-    if (rate === undefined) return;
-    tenant.nextAtMs = Math.max(tenant.nextAtMs, this.#nowMs - JOB_LIMITS.tenantRateSlackMs) + rate.perMs / rate.count;
+    const intervalMs = this.#intervalOf(tenant);
+    if (intervalMs === undefined) return;
+    tenant.nextAtMs = Math.max(tenant.nextAtMs, this.#nowMs - JOB_LIMITS.tenantRateSlackMs) + intervalMs;
+  }
+
+  /** A tenant with a rate gets no lease while one of its jobs waits for a permit, or they could start together. */
+  countWaiter(number: number, change: 1 | -1): void {
+    if (number === 0) return;
+    this.at(number).waiters += change;
+    this.#refresh(this.at(number));
+  }
+
+  /** A job that has waited for a permit starts, so its tenant's rate counts from now. */
+  startWaiter(number: number, nowMs: number): void {
+    const tenant = this.at(number);
+    const intervalMs = this.#intervalOf(tenant);
+    this.#nowMs = nowMs;
+    if (intervalMs !== undefined) {
+      tenant.nextAtMs = Math.max(tenant.nextAtMs, nowMs - JOB_LIMITS.tenantRateSlackMs + intervalMs);
+    }
+    this.countWaiter(number, -1);
+  }
+
+  /** A job that is released without a start does not count against the rate, unless a later lease builds on it. */
+  refundPick(number: number, leasedAtMs: number): void {
+    const tenant = this.at(number);
+    const intervalMs = this.#intervalOf(tenant);
+    if (intervalMs === undefined || tenant.nextAtMs > leasedAtMs + intervalMs) return;
+    tenant.nextAtMs = Math.max(0, tenant.nextAtMs - intervalMs);
+    this.#refresh(tenant);
   }
 
   /** Ends the holds and the waits for a rate that have passed. */
   advance(nowMs: number): void {
     this.#nowMs = nowMs;
+    if (this.#limits.endsAtMs <= nowMs) this.#replaceDefaults({});
     for (let step = 0; step < STEPS_MAX && this.wakeAtMs <= nowMs; step++) this.#refresh(this.#timers.first!);
   }
 
@@ -121,26 +152,40 @@ export class Tenants {
   }
 
   /** Scans all tenants, unless the defaults stay the same. */
-  setDefaults({ concurrency, rate }: TenantDefaults, nowMs: number): void {
+  setDefaults(defaults: TenantDefaults, nowMs: number): void {
     this.advance(nowMs);
-    const previous = this.defaults.get('');
-    const keepsRate = isSameRate(previous?.rate, rate);
-    if (keepsRate && previous?.concurrency === concurrency) return;
-    this.defaults.set('', { concurrency, rate: rate && { count: rate.count, perMs: rate.perMs } });
-    for (const tenant of this.#byName.values()) {
-      if (!keepsRate) tenant.nextAtMs = 0;
-      this.#refresh(tenant);
-    }
+    this.#replaceDefaults(defaults);
   }
 
-  /** Applies the settings that a replay has loaded. `earlier` passes on its waits for a rate, which no journal has. */
-  restore(nowMs: number, earlier?: Tenants): void {
-    this.#nowMs = nowMs;
+  /** Applies the settings and the waits for a rate that a replay has loaded. */
+  restore(nowMs: number): void {
     for (const [name, settings] of this.settings.entries) this.#open(name).settings = settings;
-    for (const { name, nextAtMs } of earlier === undefined ? [] : earlier.#byName.values()) {
-      this.#open(name).nextAtMs = nextAtMs;
+    for (const [name, { nextAtMs = 0 }] of this.defaults.entries) {
+      if (name !== '') Object.assign(this.#open(name), { nextAtMs, journaledAtMs: nextAtMs });
     }
+    this.resetClock(nowMs);
+  }
+
+  /** Continues from a time that may be earlier than the last one. Scans all tenants. */
+  resetClock(nowMs: number): void {
+    this.#nowMs = nowMs;
+    this.#limits.renew(nowMs);
     for (const tenant of this.#byName.values()) this.#refresh(tenant);
+  }
+
+  #replaceDefaults(defaults: TenantDefaults): void {
+    if (this.#limits.set(defaults, this.#nowMs)) for (const tenant of this.#byName.values()) this.#refresh(tenant);
+  }
+
+  #journalWait(tenant: Tenant, nextAtMs: number): void {
+    tenant.journaledAtMs = nextAtMs;
+    this.defaults.set(tenant.name, nextAtMs === 0 ? undefined : { nextAtMs });
+  }
+
+  /** The time between two starts, if it has a rate. */
+  #intervalOf({ number, settings }: Tenant): number | undefined {
+    const rate = number === 0 ? undefined : (settings?.rate ?? this.#limits.current?.rate);
+    return rate && rate.perMs / rate.count;
   }
 
   #open(name: string): Tenant {
@@ -158,20 +203,27 @@ export class Tenants {
     if ((tenant.settings?.heldUntilMs ?? Infinity) <= nowMs) {
       this.settings.set(tenant.name, (tenant.settings = changedSettings(tenant.settings!, {}, nowMs)));
     }
-    const { settings, leases, nextAtMs } = tenant;
+    const intervalMs = this.#intervalOf(tenant);
+    // No wait exceeds one interval, even if the rate has risen or the clock has stepped back.
+    if (intervalMs !== undefined && tenant.isKnown) tenant.nextAtMs = Math.min(tenant.nextAtMs, nowMs + intervalMs);
+    const { settings, leases, waiters, nextAtMs } = tenant;
+    if (nextAtMs !== tenant.journaledAtMs) this.#journalWait(tenant, nextAtMs);
     const isUnused = tenant.uses === 0 && settings === undefined;
     // An unused tenant stays while its rate remembers it, or jobs that arrive one by one would escape the rate.
     const rateEndMs = isUnused && nextAtMs !== 0 ? nextAtMs + JOB_LIMITS.tenantRateSlackMs : nextAtMs;
     const wakeAtMs = settings?.heldUntilMs ?? (nextAtMs > nowMs ? nextAtMs : rateEndMs > nowMs ? rateEndMs : 0);
-    const concurrency = settings?.concurrency ?? this.defaults.get('')?.concurrency ?? Infinity;
+    const concurrency = settings?.concurrency ?? this.#limits.current?.concurrency ?? Infinity;
     const isStopped = settings?.isPaused === true || settings?.heldUntilMs !== undefined;
-    tenant.isEligible = !isStopped && leases < concurrency && nextAtMs <= nowMs;
+    const isWithinRate = intervalMs === undefined || (nextAtMs <= nowMs && waiters === 0);
+    tenant.isEligible = !isStopped && leases < concurrency && isWithinRate;
     tenant.load = leases / (settings?.weight ?? 1);
     this.ready.reorder(tenant);
     tenant.wakeAtMs = wakeAtMs;
     if (wakeAtMs !== 0) return this.#timers.put(tenant);
     this.#timers.remove(tenant);
     if (!isUnused) return;
+    // A replay also drops tenants, before `restore` has given them their waits.
+    if (tenant.journaledAtMs !== 0) this.#journalWait(tenant, 0);
     this.#byName.delete(tenant.name);
     this.#byNumber[tenant.number] = undefined;
     this.#unusedNumbers.push(tenant.number);

@@ -17,6 +17,12 @@ local counters = state.extension
 -- From now on, the core passes its events on to hooks.lua.
 local function use() state.extension = counters end
 
+-- A limit's wait counts from now, so a step of the clock must be noticed: see clock_steps.lua.
+local function note_wait()
+  use()
+  counters.paced_at = math.max(counters.paced_at or 0, require('lib.storage').now)
+end
+
 -- Sets a field of a table that may not exist yet.
 local function with(values, name, value)
   values = values or {}
@@ -24,4 +30,4 @@ local function with(values, name, value)
   return values
 end
 
-return { counters = counters, use = use, with = with }
+return { counters = counters, use = use, note_wait = note_wait, with = with }

@@ -7,10 +7,8 @@ local tenants = require('features.tenants')
 local picking = require('lib.picking')
 local records = require('lib.records')
 local storage = require('lib.storage')
-local limits = require('limits')
 
 local ext = require('features.extension').counters
-local now = storage.now
 
 local fairness = {}
 
@@ -146,10 +144,8 @@ end
 local function pick_named(candidate, wanted)
   local name = candidate.name
   local tenant = tenants.open(name)
-  local rate, weight = tenants.rate_of(tenant), tenants.weight_of(tenant)
-  if rate then
-    tenant[tenants.NEXT_AT] = math.max(tenant[tenants.NEXT_AT], now - limits.RATE_SLACK_MS) + rate[2] / rate[1]
-  end
+  local weight = tenants.weight_of(tenant)
+  tenants.count_pick(tenant)
   ext.pass = math.max(ext.pass, tenant[tenants.PASS])
   tenant[tenants.PASS], pick_counts[name] = ext.pass + 1 / weight, (pick_counts[name] or 0) + 1
   picked[#picked + 1], picked_load = tenant, math.min(picked_load, (tenant[tenants.LEASES] + 1) / weight)

@@ -1,9 +1,10 @@
 -- The named tenants: their counts, their limits, and the index of those that may get a lease. Their jobs form no spans.
 --
--- `ext`: named_jobs (unfinished), pass, with_settings, defaults, rate_epoch (it rises with each new default rate),
+-- `ext`: named_jobs (unfinished), pass, with_settings, defaults, defaults_held_until (the end of their last renewal),
+--   defaults_removed (they end then), rate_epoch (scripts from before format version 11 raise it to end all waits),
 --   review_after (tenants after this member still have the earlier defaults), and for the unnamed tenant unnamed_pass,
 --   unnamed_purged_token and unnamed_leases (absent until there has been a named one).
--- `extra`: is_ready.
+-- `extra`: is_ready, is_waiter.
 -- `records`: T name                          a tenant
 -- `index`:   T name                          a tenant that has jobs, leases or settings
 --            u length name lane turn seq     its job that can start
@@ -22,6 +23,7 @@
 --   SETTINGS         false, or concurrency, rate (count and ms), weight, is_paused and held_until
 --   WAS_CONFIGURED   whether its record has settings
 --   NEW_LANES        false, or the set of the lanes that its record lacks
+--   WAITERS          its leased jobs that wait in their worker for a permit; stored in the upper bits of IS_KNOWN
 local extension = require('features.extension')
 local events = require('lib.events')
 local pending = require('lib.pending')
@@ -38,7 +40,8 @@ local tenants = {}
 
 local TENANT_FORMAT = '>I4I4I4I4I4dddddBBc0'
 local LEASES, PASS, PURGED_TOKEN, NEXT_AT, TIMER, IS_KNOWN, RANK = 5, 6, 7, 8, 9, 10, 11
-local NAME, LANES, SETTINGS, WAS_CONFIGURED, NEW_LANES = 12, 13, 14, 15, 16
+local NAME, LANES, SETTINGS, WAS_CONFIGURED, NEW_LANES, WAITERS = 12, 13, 14, 15, 16, 17
+local MAX_STORED_WAITERS = 127
 local NO_SETTINGS = {}
 
 -- The tenants that this step has read, by name and in order. All of them are written, and in that order Redis changes
@@ -79,8 +82,8 @@ end
 
 function tenants.decode(name)
   local stored = storage.get_field('T' .. name)
-  if not stored then return { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, '', name, {}, false, false, false } end
-  local delayed, waiting, running, retrying, leases, pass, purged_token, next_at, rate_epoch, timer, is_known, rank, at =
+  if not stored then return { 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, '', name, {}, false, false, false, 0 } end
+  local delayed, waiting, running, retrying, leases, pass, purged_token, next_at, rate_epoch, timer, flags, rank, at =
     struct.unpack(TENANT_FORMAT, stored)
   local offset, lanes = cmsgpack.unpack_one(stored, at - 1)
   local settings = decode_settings(string.sub(stored, offset + 1))
@@ -94,13 +97,14 @@ function tenants.decode(name)
     purged_token,
     rate_epoch == ext.rate_epoch and next_at or 0,
     timer,
-    is_known,
+    flags % 2,
     rank,
     name,
     lanes,
     settings,
     settings ~= false,
     false,
+    math.floor(flags / 2),
   }
 end
 
@@ -121,7 +125,41 @@ end
 
 function tenants.weight_of(tenant) return tenant[SETTINGS] and tenant[SETTINGS].weight or 1 end
 
-function tenants.rate_of(tenant) return tenant[SETTINGS] and tenant[SETTINGS].rate or (ext.defaults or NO_SETTINGS).rate end
+-- The time between two starts, if it has a rate.
+local function interval_of(tenant)
+  local rate = tenant[SETTINGS] and tenant[SETTINGS].rate or (ext.defaults or NO_SETTINGS).rate
+  return rate and rate[2] / rate[1]
+end
+
+function tenants.count_pick(tenant)
+  local interval = interval_of(tenant)
+  if not interval then return end
+  tenant[NEXT_AT] = math.max(tenant[NEXT_AT], now - limits.RATE_SLACK_MS) + interval
+  extension.note_wait()
+end
+
+-- A job that is released without a start does not count against the rate, unless a later lease builds on it.
+function tenants.refund_pick(job)
+  local tenant = tenants.open(job.extra.tenant)
+  local interval, leased_at = interval_of(tenant), math.min(now, math.floor(job.ended_token / 1000))
+  if not interval or tenant[NEXT_AT] > leased_at + interval then return end
+  tenant[NEXT_AT] = math.max(0, tenant[NEXT_AT] - interval)
+end
+
+-- A tenant with a rate gets no lease until this job changes its state, or their jobs could start together.
+function tenants.add_waiter(job)
+  local tenant = tenants.open(job.extra.tenant)
+  tenant[WAITERS], job.extra.is_waiter = tenant[WAITERS] + 1, true
+end
+
+-- A job that has waited for a permit starts, so its tenant's rate counts from now.
+function tenants.start_waiter(job)
+  local tenant = tenants.open(job.extra.tenant)
+  local interval = interval_of(tenant)
+  if not interval then return end
+  tenant[NEXT_AT] = math.max(tenant[NEXT_AT], now - limits.RATE_SLACK_MS + interval)
+  extension.note_wait()
+end
 
 function tenants.is_eligible(tenant)
   local settings = tenant[SETTINGS] or NO_SETTINGS
@@ -129,7 +167,7 @@ function tenants.is_eligible(tenant)
   if settings.is_paused or (settings.held_until or 0) > now or concurrency and tenant[LEASES] >= concurrency then
     return false
   end
-  return tenant[NEXT_AT] <= now or not tenants.rate_of(tenant)
+  return tenant[NEXT_AT] <= now and tenant[WAITERS] == 0 or not interval_of(tenant)
 end
 
 -- Call it before a job starts to count as unfinished.
@@ -141,6 +179,9 @@ end
 function tenants.count(job, change)
   local tenant = tenants.open(job.extra.tenant)
   tenant[job.state], ext.named_jobs = tenant[job.state] + change, ext.named_jobs + change
+  if job.extra.is_waiter then
+    tenant[WAITERS], job.extra.is_waiter = math.max(0, tenant[WAITERS] - 1), nil
+  end
 end
 
 function tenants.count_leases(job, change)
@@ -207,11 +248,19 @@ function tenants.oldest_ready()
 end
 
 function tenants.next_time()
-  return ext.review_after and now or ext.unnamed_leases and require('lib.timers').first_time('z') or storage.NEVER
+  if ext.review_after then return now end
+  local timer = ext.unnamed_leases and require('lib.timers').first_time('z') or storage.NEVER
+  return ext.defaults_removed and math.min(timer, ext.defaults_held_until) or timer
+end
+
+function tenants.replace_defaults(defaults)
+  ext.defaults, ext.review_after = defaults, ext.unnamed_leases and 'T'
+  ext.defaults_held_until, ext.defaults_removed = nil, nil
 end
 
 -- Writing a tenant applies the time and the defaults.
 function tenants.advance()
+  if ext.defaults_removed and ext.defaults_held_until <= now then tenants.replace_defaults({}) end
   if not ext.unnamed_leases then return end
   local fields = ext.review_after and storage.first_members('T', storage.STEP_JOBS, ext.review_after) or {}
   ext.review_after = fields[storage.STEP_JOBS]
@@ -269,8 +318,11 @@ local function write_tenant(tenant)
     settings, tenant[SETTINGS] = false, false
   end
   ext.with_settings = ext.with_settings + (settings and 1 or 0) - (tenant[WAS_CONFIGURED] and 1 or 0)
-  write_rank(tenant)
   local is_known = (settings or tenant[LEASES] > 0 or unfinished_of(tenant) > 0) and 1 or 0
+  -- No wait exceeds one interval, even if the rate has risen or the clock has stepped back.
+  local interval = is_known == 1 and tenant[NEXT_AT] > now and interval_of(tenant)
+  if interval then tenant[NEXT_AT] = math.min(tenant[NEXT_AT], now + interval) end
+  write_rank(tenant)
   if is_known ~= tenant[IS_KNOWN] then pending.members['T' .. name] = is_known == 1 end
   local timer = math.min(timer_of(tenant, is_known == 1), storage.NEVER - 1)
   if timer ~= tenant[TIMER] and tenant[TIMER] > 0 then
@@ -299,7 +351,7 @@ local function write_tenant(tenant)
       tenant[NEXT_AT],
       ext.rate_epoch,
       timer,
-      is_known,
+      is_known + 2 * math.min(tenant[WAITERS], MAX_STORED_WAITERS),
       #tenant[RANK],
       tenant[RANK]
     ) .. cmsgpack.pack(tenant[LANES]) .. (bytes_by_settings[settings] or cmsgpack.pack(settings))

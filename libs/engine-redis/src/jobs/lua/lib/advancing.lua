@@ -72,6 +72,10 @@ end
 
 -- Does one step of what is due, and commits it.
 local function run_due()
+  if state.extension and state.extension.recall_after then
+    features.clock_steps.recall_postponed()
+    steps.commit()
+  end
   expire_leases()
   run_timers('t')
   if state.extension then advance_features() end
@@ -80,6 +84,7 @@ local function run_due()
   if state.extension then
     state.wake_at =
       math.min(state.wake_at, timers.first_time('s'), features.tenants.next_time(), features.sets.next_time())
+    if state.extension.recall_after then state.wake_at = now end
   end
   steps.commit()
 end

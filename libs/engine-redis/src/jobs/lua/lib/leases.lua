@@ -61,11 +61,13 @@ end
 local function give_back(job, has_started, delay_ms)
   if not has_started then
     undo_start(job)
+    if records.extra_of(job).tenant then features.tenants.refund_pick(job) end
     if is_purged(job) then return transitions.finish(job, states.CANCELLED) end
     if job.starts == 0 and not records.extra_of(job).is_restarted then records.set_extra(job, 'progress', nil) end
   end
   records.set_state(job, states.WAITING)
   if delay_ms and delay_ms > 0 then
+    features.extension.note_wait()
     job.turn = 0
     records.set_extra(job, 'postponed_until', math.min(now + delay_ms, storage.NEVER - 1))
     transitions.set_timer(job, job.extra.postponed_until)

@@ -38,6 +38,7 @@ local function forget_finished()
 end
 
 local function advance()
+  if state.extension and (state.extension.paced_at or 0) > now then features.clock_steps.stepped_back() end
   if state.wake_at <= now then require('lib.advancing').run_due() end
   forget_finished()
 end

@@ -35,16 +35,23 @@ end
 
 local function has_new_rate(before, after) return cmsgpack.pack(before.rate or 0) ~= cmsgpack.pack(after.rate or 0) end
 
+-- Setting the same defaults again renews them, and their removal then waits until nobody does.
 local function set_defaults()
   local before, defaults = ext.defaults or {}, apply({})
-  if has_new_rate(before, defaults) then
-    ext.rate_epoch = ext.rate_epoch + 1
-  elseif before.concurrency == defaults.concurrency then
-    return 1
+  if before.concurrency == defaults.concurrency and not has_new_rate(before, defaults) then
+    if not next(defaults) then return 1 end
+    ext.defaults_held_until = now + limits.DEFAULTS_HOLD_MS
+    extension.note_wait()
+  elseif not next(defaults) and (ext.defaults_held_until or 0) > now then
+    ext.defaults_removed = true
+    events.wake_at(ext.defaults_held_until)
+  else
+    extension.use()
+    state.is_touched = true
+    tenants.replace_defaults(defaults)
+    tenants.advance()
+    events.wake_at(now)
   end
-  extension.use()
-  ext.defaults, ext.review_after, state.is_touched = defaults, ext.unnamed_leases and 'T', true
-  events.wake_at(now)
   return 1
 end
 
