@@ -17,7 +17,7 @@ const FETCH_MS = 5_000;
 
 export interface BreakerDependencies extends Pick<BusContext, 'clock' | 'random' | 'logger'> {
   readonly handlerName: string;
-  /** Pauses or resumes the handler's subscription. */
+  /** Stops or resumes the deliveries to its handler. */
   readonly setPaused: (isPaused: boolean) => void;
 }
 
@@ -75,7 +75,8 @@ export class CircuitBreaker {
 
   /** Returns undefined if the delivery may run now, and otherwise the error to reject it with. Call `end` in both cases. */
   admit(delivery: Delivery): RedeliverAfter | undefined {
-    if (this.#isBlocking) return new RedeliverAfter(this.#waitMs, { until: (redeliver) => this.#wait(redeliver) });
+    if (this.#isBlocking)
+      return new RedeliverAfter(this.#waitMs, { until: (redeliver) => this.#wait(redeliver), postpone: () => 0 });
     const run = { sequence: ++this.#sequence, hasReachedHandler: false };
     this.#runs.set(delivery, run);
     if (this.#state === 'closed') return undefined;

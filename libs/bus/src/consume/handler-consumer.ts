@@ -16,13 +16,13 @@ import type { FlowIds } from '../telemetry/flow-ids.js';
 import type { Journal } from '../telemetry/journal.js';
 import { AbortableMessages } from './abortable-messages.js';
 import { Blockers } from './blockers.js';
-import type { CircuitBreaker } from './circuit-breaker.js';
 import type { RunningMessages } from './concurrency-limiter.js';
 import { ConsumerDrain } from './consumer-drain.js';
 import { lagOfConsumer } from './consumer-lag.js';
 import type { ConsumerSpec } from './consumer-spec.js';
 import { FailureLog } from './failure-log.js';
 import { HandlerLosses } from './handler-losses.js';
+import type { KindBreakers } from './kind-breakers.js';
 import { RejoiningSubscription, subscribe } from './rejoining-subscription.js';
 import type { SkippedRuns } from './skipped-runs.js';
 
@@ -56,7 +56,7 @@ export class HandlerConsumer implements RegisteredHandler {
   /** Set if it runs a schedule. */
   skippedRuns: SkippedRuns | undefined;
   /** Set if its handler has the option `breaker`. */
-  breaker: CircuitBreaker | undefined;
+  breaker: KindBreakers | undefined;
   /** Deliveries that its handler acknowledges without running application code. They do not count as handled. */
   ignored: WeakSet<Delivery> | undefined;
   /** Set if its positions are checkpointed. */

@@ -14,6 +14,7 @@ import { SlidingWindowRates } from '../engine-kit/sliding-window-rates.js';
 import { ConcurrencyLimiter, type RunningMessages } from './concurrency-limiter.js';
 import { RateLimiter } from './rate-limiter.js';
 import type { SharedLease } from './shared-lease.js';
+import { TenantWeights } from './tenant-weights.js';
 
 export type LimitDependencies = Pick<BusContext, 'engine' | 'clock' | 'random' | 'logger' | 'limits'>;
 
@@ -146,7 +147,14 @@ export class HandlerLimits {
       limit.global === true
         ? engine.capabilities.rates!.acquire({ group, name, count, perMs })
         : this.#shared.windows.acquire({ group, name, count, perMs }, clock.monotonicMs());
-    return new RateLimiter(limit, { handlerName: this.handler.name, clock, logger, acquire });
+    return new RateLimiter(limit, {
+      handlerName: this.handler.name,
+      clock,
+      logger,
+      acquire,
+      weightOf: new TenantWeights(this.deps).of,
+      hasTenantRate: () => (this.stored.tenantRate ?? this.handler.options.tenantRate) !== undefined,
+    });
   }
 
   #updatePermits(): void {
@@ -174,7 +182,7 @@ export class HandlerLimits {
 
 /**
  * A worker leases only the jobs that it can start soon, and leaves the rest to other workers: those that its rate
- * allows within a second, or one for each permit. With `by` it must look past waiting jobs, because later ones may have
+ * allows within a second, or one for each permit. A rate with `by` sets no such limit, because later jobs may have
  * permits.
  */
 function waitingLimit(
@@ -182,10 +190,9 @@ function waitingLimit(
   globalConcurrency: number | undefined,
   concurrency: number,
 ): number | undefined {
-  if (rate?.by !== undefined) return undefined;
-  const byRate = rate === undefined ? Infinity : Math.min(1_000, Math.ceil((rate.count * 1_000) / rate.perMs));
-  if (globalConcurrency === undefined) return rate && byRate;
-  return Math.min(byRate, globalConcurrency, concurrency);
+  const isUniform = rate !== undefined && rate.by === undefined;
+  const byRate = isUniform ? Math.min(1_000, Math.ceil((rate.count * 1_000) / rate.perMs)) : undefined;
+  return globalConcurrency === undefined ? byRate : Math.min(byRate ?? Infinity, globalConcurrency, concurrency);
 }
 
 function tenantDefaults({

@@ -1,12 +1,12 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
+import type { SendOrder } from './send-order.js';
+import { TenantRotation, type Waiter } from './tenant-rotation.js';
 
-type Waiter = () => void;
-
-/** The waiters of one priority, in arrival order. */
+/** The waiters of one priority. */
 interface Level {
   /** Messages that were woken but lost the permit to another. They go first. */
   readonly retrying: Set<Waiter>;
-  readonly arrivals: Set<Waiter>;
+  readonly arrivals: TenantRotation;
 }
 
 /**
@@ -21,6 +21,8 @@ export class PermitQueue {
   #favored: number | undefined;
   #lastFavored = 0;
 
+  constructor(private readonly weightOf: (tenant: string) => number) {}
+
   get isEmpty(): boolean {
     return this.#levels.size === 0;
   }
@@ -30,9 +32,14 @@ export class PermitQueue {
     return level === undefined ? 0 : level.retrying.size + level.arrivals.size;
   }
 
+  /** See {@link TenantRotation.aheadOf}. */
+  aheadOf(priority: number, job: SendOrder & { readonly tenant: string }, postponed: number): number {
+    return this.#levels.get(priority)?.arrivals.aheadOf(job.tenant, job, postponed) ?? 0;
+  }
+
   /** `hasWaited` is true for a message that was woken and did not get a permit. */
   add(priority: number, hasWaited: boolean, waiter: Waiter): void {
-    const level = this.#levels.get(priority) ?? { retrying: new Set(), arrivals: new Set() };
+    const level = this.#levels.get(priority) ?? { retrying: new Set(), arrivals: new TenantRotation(this.weightOf) };
     this.#levels.set(priority, level);
     (hasWaited ? level.retrying : level.arrivals).add(waiter);
     if (!hasWaited || priority !== this.#favored) return;
@@ -52,8 +59,9 @@ export class PermitQueue {
     if (this.isEmpty) return undefined;
     const priority = this.#nextPriority();
     const { retrying, arrivals } = this.#levels.get(priority)!;
-    const [waiter] = retrying.size > 0 ? retrying : arrivals;
-    this.delete(priority, waiter!);
+    const [waiter = arrivals.take()] = retrying;
+    retrying.delete(waiter);
+    if (this.sizeOf(priority) === 0) this.#levels.delete(priority);
     return waiter;
   }
 

@@ -1,22 +1,50 @@
 import type { Clock } from '@trunkline/kernel';
+import { type SendOrder, countEarlier } from './send-order.js';
 
-/** The bounds of the longest delay. A change of the rate or of the number of workers takes effect after it. */
-const HORIZON_MS = { min: 10_000, max: 300_000 };
-const SWEEP_SIZE_MIN = 1_024;
+/** A wait up to this long takes one delay. */
+const DIRECT_MS = 5_000;
+/** The longest delay grows with the backlog. A change of the rate takes effect after it. */
+const HORIZON_MS = { perJob: 50, max: 300_000 };
+/** A job that is overdue by this much has gone to another worker. */
+const OVERDUE_MS = 500;
+const REMEMBERED_MAX = 20_000;
 
-interface PostponedMessage {
-  /** The messages with its name and priority that wait for a permit in this process. */
-  readonly waitingHere: number;
-  /** The time until the next permit, or 0. */
-  readonly nextMs: number;
-  readonly sentAtMs: number;
+export interface BacklogJob extends SendOrder {
+  /** Its priority and the name of its rate limit. */
+  readonly level: string;
+  readonly tenant: string;
 }
 
-/** Spaces the messages that wait in the store for a rate limit, so that each returns when it is likely to get a permit. */
+interface TenantBacklog {
+  /** In send order. Like the other times, `returnsMs` is on the monotonic clock. */
+  jobs: (SendOrder & { returnsMs: number })[];
+  /** When the last of the jobs returns that are not remembered. */
+  overflowMs: number;
+}
+
+interface Level {
+  readonly tenants: Map<string, TenantBacklog>;
+  /** At index `n`, the jobs in the first `n` rounds among the tenants, as of the last sweep. */
+  rounds: readonly number[];
+}
+
+/** The position of a job among the postponed ones of its level. */
+export interface BacklogPosition {
+  /** The earlier jobs of its tenant. */
+  readonly own: number;
+  /** Those, and the jobs of other tenants that alternate with them. */
+  readonly ahead: number;
+  readonly tenants: number;
+}
+
+/**
+ * The jobs that a worker has given back to the store until their rate limit is near. Each returns after half of its wait,
+ * so jobs pass by faster than one worker can start them, and an added worker finds some.
+ */
 export class PostponedBacklog {
-  /** By name, the monotonic time at which its last message returns. */
-  readonly #lastMs = new Map<string, number>();
-  #sweepSize = SWEEP_SIZE_MIN;
+  readonly #levels = new Map<string, Level>();
+  #remembered = 0;
+  #sweepAtMs = 0;
 
   constructor(
     private readonly clock: Clock,
@@ -24,21 +52,72 @@ export class PostponedBacklog {
     private readonly intervalMs: number,
   ) {}
 
-  /** Returns the message's delay. */
-  add(name: string, { waitingHere, nextMs, sentAtMs }: PostponedMessage): number {
+  get isEmpty(): boolean {
+    return this.#levels.size === 0;
+  }
+
+  /** Forgets a job that is back in this process, and returns its position. */
+  take(job: BacklogJob): BacklogPosition {
+    this.#sweep();
+    const level = this.#levels.get(job.level);
+    if (level === undefined) return { own: 0, ahead: 0, tenants: 0 };
+    const { tenants, rounds } = level;
+    const jobs = tenants.get(job.tenant)?.jobs ?? [];
+    const own = countEarlier(jobs, job);
+    if (jobs[own]?.offset === job.offset) this.#remembered -= jobs.splice(own, 1).length;
+    return { own, ahead: Math.max(own, rounds[own] ?? rounds.at(-1)!), tenants: tenants.size };
+  }
+
+  /** Adds a job that is needed again in `waitMs`, and returns its delay. */
+  add(job: BacklogJob, waitMs: number): number {
     const nowMs = this.clock.monotonicMs();
-    const afterOthersMs = (this.#lastMs.get(name) ?? -Infinity) + this.intervalMs - nowMs;
-    const delayMs = Math.max(1, afterOthersMs, nextMs + waitingHere * this.intervalMs);
-    // The horizon grows with the message's age, so a long backlog is claimed less and less often.
-    const horizonMs = Math.min(HORIZON_MS.max, Math.max(HORIZON_MS.min, this.clock.nowMs() - sentAtMs));
-    if (delayMs > horizonMs) return horizonMs;
-    this.#lastMs.set(name, nowMs + delayMs);
-    if (this.#lastMs.size >= this.#sweepSize) this.#sweep(nowMs);
+    const backlog = this.#open(job);
+    const horizonMs = Math.min(HORIZON_MS.max, DIRECT_MS + this.#remembered * HORIZON_MS.perJob);
+    const delayMs = Math.max(1, Math.min(waitMs, horizonMs, Math.max(DIRECT_MS, waitMs / 2)));
+    if (this.#remembered >= REMEMBERED_MAX) {
+      const spacedMs = Math.min(horizonMs, Math.max(delayMs, backlog.overflowMs + this.intervalMs / 2 - nowMs));
+      backlog.overflowMs = nowMs + spacedMs;
+      return spacedMs;
+    }
+    const { timestampMs, offset } = job;
+    backlog.jobs.splice(countEarlier(backlog.jobs, job), 0, { timestampMs, offset, returnsMs: nowMs + delayMs });
+    this.#remembered += 1;
     return delayMs;
   }
 
-  #sweep(nowMs: number): void {
-    for (const [name, lastMs] of this.#lastMs) if (lastMs <= nowMs) this.#lastMs.delete(name);
-    this.#sweepSize = Math.max(SWEEP_SIZE_MIN, 2 * this.#lastMs.size);
+  #open(job: BacklogJob): TenantBacklog {
+    const level: Level = this.#levels.get(job.level) ?? { tenants: new Map(), rounds: [0] };
+    const backlog = level.tenants.get(job.tenant) ?? { jobs: [], overflowMs: -Infinity };
+    this.#levels.set(job.level, level);
+    level.tenants.set(job.tenant, backlog);
+    return backlog;
   }
+
+  #sweep(): void {
+    const nowMs = this.clock.monotonicMs();
+    if (nowMs < this.#sweepAtMs) return;
+    this.#remembered = 0;
+    let backlogs = 0;
+    for (const [name, level] of this.#levels) {
+      for (const [tenant, backlog] of level.tenants) {
+        backlog.jobs = backlog.jobs.filter(({ returnsMs }) => returnsMs + OVERDUE_MS > nowMs);
+        if (backlog.jobs.length === 0 && backlog.overflowMs <= nowMs) level.tenants.delete(tenant);
+      }
+      level.rounds = roundsOf(level.tenants.values());
+      this.#remembered += level.rounds.at(-1)!;
+      backlogs += level.tenants.size;
+      if (level.tenants.size === 0) this.#levels.delete(name);
+    }
+    // A longer sweep runs less often.
+    this.#sweepAtMs = nowMs + OVERDUE_MS * (1 + backlogs / REMEMBERED_MAX);
+  }
+}
+
+function roundsOf(backlogs: Iterable<TenantBacklog>): number[] {
+  const rounds = [0];
+  for (const { jobs } of backlogs) {
+    for (let round = 1; round <= jobs.length; round++) rounds[round] = (rounds[round] ?? 0) + 1;
+  }
+  for (let round = 1; round < rounds.length; round++) rounds[round]! += rounds[round - 1]!;
+  return rounds;
 }

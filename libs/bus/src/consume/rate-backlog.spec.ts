@@ -73,7 +73,8 @@ describe('a rate-limited backlog in the job store', () => {
     expect({ runs: seen.length, jobs: positions.size }).toEqual({ runs: 3_001, jobs: 3_001 });
     expect(jobs.filter((index) => positions.get(`${index}`)! > positions.get(`${index + 1_500}`)!)).toEqual([]);
     expect(seen.filter(({ attempt }) => attempt !== 1)).toEqual([]);
-    expect(claims()).toBeLessThan(6 * jobs.length);
+    // A job returns whenever half of its wait has passed, so that added workers find it.
+    expect(claims()).toBeLessThan(9 * jobs.length);
   });
 
   it('does not hold up a job when thousands of tenants are at their limits', async () => {

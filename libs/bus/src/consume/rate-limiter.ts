@@ -8,7 +8,7 @@ import { RATE_MAX } from '../core/group-limits.js';
 import type { RateLimit } from '../core/handler-options.js';
 import type { Message } from '../core/message.js';
 import { PermitQueue } from './permit-queue.js';
-import { PostponedBacklog } from './postponed-backlog.js';
+import { type BacklogJob, PostponedBacklog } from './postponed-backlog.js';
 
 export interface RateLimiterDependencies {
   /** The handler's name, for messages. */
@@ -17,6 +17,10 @@ export interface RateLimiterDependencies {
   readonly logger: Logger;
   /** Acquires a permit for a name, if one is available. */
   readonly acquire: (name: string) => RatePermit | Promise<RatePermit>;
+  /** Default: 1. */
+  readonly weightOf?: (channel: string, tenant: string) => number;
+  /** Whether tenants have a rate. The store leases no further job of such a tenant while one waits here. Default: false. */
+  readonly hasTenantRate?: () => boolean;
 }
 
 /** A message that needs a permit. */
@@ -43,9 +47,14 @@ const LOWEST_PRIORITY = JOB_LIMITS.priorityLevels;
  */
 const LOOK_AHEAD_SHARE = { backlog: 0.5, prioritized: 0.75, firstOfPriority: 0.9 };
 
+/** With `by`, a job keeps its lease if it may start within this time. Otherwise it waits in the store. */
+const SOON_MS = { usual: 2_000, withTenantRate: 250 };
+
 interface WaitQueue {
   readonly waiters: PermitQueue;
   timer: Timer | undefined;
+  /** No permit is available before this monotonic time. */
+  permitAtMs: number;
 }
 
 /**
@@ -58,6 +67,7 @@ export class RateLimiter {
   readonly #postponed: PostponedBacklog;
   #failure: string | undefined;
   #isRetired = false;
+  #arrivals = 0;
 
   constructor(
     readonly limit: RateLimit,
@@ -131,41 +141,82 @@ export class RateLimiter {
   #onPermit(request: PermitRequest, { isAcquired, nextMs }: RatePermit): RedeliverAfter | undefined {
     if (!isAcquired) return this.#postpone(request, nextMs);
     const { name } = request;
+    if (!this.#postponed.isEmpty) this.#postponed.take(backlogJobOf(request));
     const queue = this.#queues.get(name);
     if (queue === undefined) return undefined;
     queue.waiters.acquired(request.priority);
-    if (nextMs > 0) this.#wakeIn(name, queue, nextMs);
+    if (nextMs > 0) this.#expectPermit(name, queue, nextMs);
     else this.#wake(name, queue, 2); // Each wakes two more, so concurrency ramps up quickly.
     return undefined;
   }
 
   /** `nextMs` is the time until the next permit, if it is known. */
   #postpone(request: PermitRequest, nextMs: number | undefined): RedeliverAfter {
-    const { name, localState, message, priority } = request;
-    const until = (redeliver: () => void): Timer => this.#join(request, redeliver, nextMs);
+    const { localState, hasWaited } = request;
+    // Only a job store calls `postpone`. Its jobs return in any order, whereas other messages arrive in theirs.
+    let job: BacklogJob | undefined;
     const postpone = (usedShare: number): number | undefined => {
-      const queue = this.#queues.get(name);
-      const waitingHere = queue?.waiters.sizeOf(priority) ?? 0;
-      if (usedShare < lookAheadShare(priority, waitingHere, queue !== undefined)) return undefined;
-      const postponed = { waitingHere, nextMs: nextMs ?? 0, sentAtMs: message.timestampMs };
-      return this.#postponed.add(`${priority}/${name}`, postponed);
+      job = backlogJobOf(request);
+      return this.#delayInStore(request, job, nextMs, usedShare);
     };
-    const selective = this.limit.by !== undefined && { isSelective: true, postpone };
+    const until = (redeliver: () => void): Timer => this.#join(request, job, redeliver, nextMs);
+    const selective = this.limit.by !== undefined && { isSelective: true, ...(!hasWaited && { postpone }) };
     return new RedeliverAfter(nextMs ?? this.limit.perMs, { localState, until, ...selective });
   }
 
-  #join({ name, hasWaited, priority }: PermitRequest, redeliver: () => void, nextMs: number | undefined): Timer {
-    if (this.#isRetired) return this.dependencies.clock.after(0, redeliver);
-    const queue = this.#queues.get(name) ?? { waiters: new PermitQueue(), timer: undefined };
+  /** Returns undefined if the job should wait in this process. */
+  #delayInStore(
+    { name, priority, message }: PermitRequest,
+    job: BacklogJob,
+    knownMs: number | undefined,
+    usedShare: number,
+  ): number | undefined {
+    const [{ count, perMs }, { clock, hasTenantRate, weightOf }] = [this.limit, this.dependencies];
+    const queue = this.#queues.get(name);
+    const nextMs = knownMs ?? Math.max(0, (queue?.permitAtMs ?? 0) - clock.monotonicMs());
+    const postponed = this.#postponed.take(job);
+    const waitingHere = queue?.waiters.sizeOf(priority) ?? 0;
+    if (usedShare >= lookAheadShare(priority, waitingHere, queue !== undefined)) {
+      const ahead = waitingHere + Math.max(postponed.ahead, postponed.tenants - 1);
+      return this.#postponed.add(job, nextMs + (ahead * perMs) / count);
+    }
+    const ahead = postponed.ahead + (queue?.waiters.aheadOf(priority, job, postponed.own) ?? 0);
+    // A tenant with a weight advances faster, but at most as if it were alone.
+    const weight = postponed.tenants > 1 && ahead >= count ? (weightOf?.(message.channel, job.tenant) ?? 1) : 1;
+    const speed = Math.max(1, Math.min(weight, postponed.tenants));
+    // All permits of a window may become available together, so only whole windows are certain to pass.
+    const waitMs = nextMs + Math.floor(ahead / speed / count) * perMs;
+    const blocksTenant = job.tenant !== '' && hasTenantRate?.() === true;
+    const soonMs = blocksTenant ? SOON_MS.withTenantRate : SOON_MS.usual;
+    if (waitMs <= soonMs || (ahead === 0 && !blocksTenant)) return undefined;
+    return this.#postponed.add(job, waitMs - soonMs / 2);
+  }
+
+  #join(request: PermitRequest, job: BacklogJob | undefined, wake: () => void, nextMs: number | undefined): Timer {
+    if (this.#isRetired) return this.dependencies.clock.after(0, wake);
+    const { name, hasWaited, priority, message } = request;
+    const queue = this.#queues.get(name) ?? this.#createQueue(message.channel);
     this.#queues.set(name, queue);
-    queue.waiters.add(priority, hasWaited, redeliver);
-    if (nextMs !== undefined || queue.timer === undefined) this.#wakeIn(name, queue, nextMs ?? 0);
+    const { tenant = '', timestampMs = 0, offset = this.#arrivals++ } = job ?? {};
+    const waiter = { tenant, timestampMs, offset, wake };
+    queue.waiters.add(priority, hasWaited, waiter);
+    if (nextMs !== undefined || queue.timer === undefined) this.#expectPermit(name, queue, nextMs ?? 0);
     return {
       cancel: () => {
-        queue.waiters.delete(priority, redeliver);
+        queue.waiters.delete(priority, waiter);
         this.#removeIfEmpty(name, queue);
       },
     };
+  }
+
+  #createQueue(channel: string): WaitQueue {
+    const waiters = new PermitQueue((tenant) => this.dependencies.weightOf?.(channel, tenant) ?? 1);
+    return { waiters, timer: undefined, permitAtMs: 0 };
+  }
+
+  #expectPermit(name: string, queue: WaitQueue, nextMs: number): void {
+    queue.permitAtMs = this.dependencies.clock.monotonicMs() + nextMs;
+    this.#wakeIn(name, queue, nextMs);
   }
 
   #wakeIn(name: string, queue: WaitQueue, delayMs: number): void {
@@ -178,7 +229,7 @@ export class RateLimiter {
 
   #wake(name: string, queue: WaitQueue, count: number): void {
     const woken: (() => void)[] = [];
-    while (woken.length < count && !queue.waiters.isEmpty) woken.push(queue.waiters.take()!);
+    while (woken.length < count && !queue.waiters.isEmpty) woken.push(queue.waiters.take()!.wake);
     this.#removeIfEmpty(name, queue);
     for (const redeliver of woken) redeliver();
   }
@@ -189,6 +240,10 @@ export class RateLimiter {
     queue.timer?.cancel();
     this.#queues.delete(name);
   }
+}
+
+function backlogJobOf({ name, priority, message: { tenant = '', timestampMs, offset } }: PermitRequest): BacklogJob {
+  return { level: `${priority}/${name}`, tenant, timestampMs, offset };
 }
 
 function lookAheadShare(priority: number, waitingHere: number, hasQueue: boolean): number {

@@ -8,7 +8,7 @@ import type { ChannelSpec, DeliveryOrder, SubscriptionMode } from '../core/engin
 import { TrunklineError, unsupportedFeature } from '../core/error.js';
 import type { BatchHandler, Batched, WorkOptions } from '../core/handler-options.js';
 import type { HandlerKind, Interceptor } from '../core/interceptor.js';
-import { labelOf } from '../core/job-kinds.js';
+import { kindNameOf, labelOf } from '../core/job-kinds.js';
 import type { HandledBy } from '../core/observer.js';
 import type { HandlerRetryPolicy } from '../core/retry.js';
 import { type RunTimes, checkedRunTimes } from '../core/run-times.js';
@@ -16,7 +16,7 @@ import type { GroupRedrives } from '../redrives/group-redrives.js';
 import { withRedrives } from '../redrives/redriven-event.js';
 import { BatchCollector } from './batches.js';
 import { breakerPolicy } from './breaker-policy.js';
-import { CircuitBreaker } from './circuit-breaker.js';
+import type { CircuitBreaker } from './circuit-breaker.js';
 import type { RunningMessages } from './concurrency-limiter.js';
 import { type DeadLetterDependencies, DeadLetterWriter } from './dead-letter-writer.js';
 import { type PipelineDependencies, type PipelineOptions, DeliveryPipeline } from './delivery-pipeline.js';
@@ -29,6 +29,7 @@ import { HandlerTimeout } from './handler-timeout.js';
 import { idempotentWithin } from './idempotent.js';
 import type { Handler } from './intercepted-handler.js';
 import { MemoryDedupeStore } from './memory-dedupe-store.js';
+import { type KindBreakerDependencies, KindBreakers } from './kind-breakers.js';
 import { SharedLease } from './shared-lease.js';
 
 /** One handler of a consumer. A worker has one for each kind of job. */
@@ -49,17 +50,18 @@ export interface ConsumerDefinition extends HandlerDefinition {
   readonly group: string;
   /** Divides the deliveries among the first handler and those that `add` prepares later. They share the limits. */
   readonly route?:
-    | ((
-        first: DeliveryPipeline,
-        add: (definition: HandlerDefinition) => DeliveryPipeline,
-      ) => Pick<DeliveryPipeline, 'deliver'>)
-    | undefined;
+    ((first: DeliveryPipeline, add: (definition: HandlerDefinition) => DeliveryPipeline) => DeliveryRouter) | undefined;
   /** For a worker. Default: the engine's `subscribe`. */
   readonly source?: SourceChoice;
   /** For a subscriber. */
   readonly redrives?: GroupRedrives;
   /** Default: limits of its own. */
   readonly limits?: SharedLimits | undefined;
+}
+
+interface DeliveryRouter extends Pick<DeliveryPipeline, 'deliver'> {
+  /** Stops the claims of exactly these kinds. */
+  pauseKinds?(kinds: ReadonlySet<string>): void;
 }
 
 export type RetryingConsumerDependencies = ConsumerDependencies & PipelineDependencies & DeadLetterDependencies;
@@ -74,20 +76,29 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const first = prepareHandler(deps, name, by, spec, lease);
   const running = (): RunningMessages => consumer.running;
   const limits = new HandlerLimits(deps, { name, group, options, shared: spec.limits, running, lease });
-  const breaker = createBreaker(deps, name, options, (isPaused) => consumer.setBreakerPaused(isPaused));
+  const breaker = createBreaker(deps, name, options, (kinds, areAll) => {
+    pipeline.pauseKinds?.(kinds);
+    consumer.setBreakerPaused(areAll);
+  });
   const expiries = kind === 'work' ? new ExpiryNotices(deps, group) : undefined;
   const payloadQueue = kind === 'work' && keepsJobPayloads(deps) ? contract.name : undefined;
   const deadLetters = new DeadLetterWriter(deps, group, deadLetterSpec(group), payloadQueue);
   const shared = { by, tombstones, limits, expiries, deadLetters };
-  const pipelineOf = (prepared: PreparedHandler): DeliveryPipeline =>
-    createPipeline(deps, shared, prepared, breaker, source);
+  const pipelineOf = (prepared: PreparedHandler, handled = contract): DeliveryPipeline =>
+    createPipeline(
+      deps,
+      shared,
+      prepared,
+      breaker?.ofKind(handled.kind === 'queue' ? kindNameOf(handled) : ''),
+      source,
+    );
   const addHandler = (definition: HandlerDefinition): DeliveryPipeline => {
     const further = prepareHandler(deps, name, by, definition, lease);
     lease.include(`${kind} ${labelOf(definition.contract)}`, runTimesOf(kind, definition).leaseMs);
     consumer.blockers.watch(further.timeout?.problem);
-    return pipelineOf(further);
+    return pipelineOf(further, definition.contract);
   };
-  const pipeline = spec.route?.(pipelineOf(first), addHandler) ?? pipelineOf(first);
+  const pipeline: DeliveryRouter = spec.route?.(pipelineOf(first), addHandler) ?? pipelineOf(first);
   const commits = (): CommitListener | undefined =>
     options.transactional === true ? source?.current?.tracker?.commits : undefined;
   const consumer: HandlerConsumer = new HandlerConsumer(
@@ -183,10 +194,10 @@ function createBreaker(
   { clock, random, logger }: PipelineDependencies,
   handlerName: string,
   options: WorkOptions,
-  setPaused: (isPaused: boolean) => void,
-): CircuitBreaker | undefined {
+  setPaused: KindBreakerDependencies['setPaused'],
+): KindBreakers | undefined {
   const policy = breakerPolicy(handlerName, options.breaker);
-  return policy && new CircuitBreaker(policy, { clock, random, logger, handlerName, setPaused });
+  return policy && new KindBreakers(policy, { clock, random, logger, handlerName, setPaused });
 }
 
 interface PreparedHandler extends Pick<HandlerDefinition, 'codec' | 'retry' | 'handler'> {

@@ -56,7 +56,7 @@ export interface RedeliverOptions extends ErrorOptions {
    */
   readonly isSelective?: boolean;
   /**
-   * With `isSelective`: an engine may call this before `until`, with the used share of its look-ahead from 0 to 1. If it
+   * With `until`: an engine may call this first, with the used share of its look-ahead from 0 to 1. If it
    * returns a number, the engine leaves the message in its store for that many milliseconds instead.
    */
   readonly postpone?: (usedShare: number) => number | undefined;

@@ -19,6 +19,7 @@ interface Route {
 /** Passes each job of a worker to the handler of its kind. */
 export class KindRouter implements HandledKinds {
   names: readonly string[] = [];
+  paused: ReadonlySet<string> = new Set();
   onChange: (() => void) | undefined;
   readonly #routes = new Map<string, Route>();
   /** It keeps removed kinds, whose running jobs have yet to store their results. */
@@ -52,6 +53,11 @@ export class KindRouter implements HandledKinds {
     this.#routes.delete(kind);
     this.#changed();
     await route?.idle.wait();
+  }
+
+  pauseKinds(kinds: ReadonlySet<string>): void {
+    this.paused = kinds;
+    this.onChange?.();
   }
 
   deliver(delivery: Delivery, consumer: HandlerConsumer): Promise<void> {

@@ -40,8 +40,10 @@ export interface QueueStore {
 /** The kinds of job that a worker has handlers for. The empty name stands for the jobs without a kind. */
 export interface HandledKinds {
   readonly names: readonly string[];
+  /** The kinds that their circuit breakers have stopped. */
+  readonly paused: ReadonlySet<string>;
   contractOf(kind: string): AnyQueue | undefined;
-  /** Set by the worker's subscription, which must claim again when `names` changes. */
+  /** Set by the worker's subscription, which must claim again when `names` or `paused` changes. */
   onChange: (() => void) | undefined;
 }
 

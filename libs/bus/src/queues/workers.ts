@@ -115,6 +115,13 @@ export class Workers {
       throw new TrunklineError('MISUSE', `${subject}: ${limit}`);
     }
     const different = differentOption(shared, options);
+    if (different === 'rate' && shared.rate?.by !== options.rate?.by && shared.rate?.by && options.rate?.by) {
+      const advice = 'its kinds share the rate, so define the function once and pass it to each';
+      throw new TrunklineError(
+        'MISUSE',
+        `${subject}: rate.by is not the same function as in another handler of this queue; ${advice}`,
+      );
+    }
     if (different !== undefined) {
       const detail = `${different} differs from another handler of this queue; its kinds share it, so give each the same`;
       throw new TrunklineError('MISUSE', `${subject}: ${detail}`);

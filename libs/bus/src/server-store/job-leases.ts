@@ -1,4 +1,4 @@
-import { type JobDemand, JOB_LIMITS } from '@trunkline/jobs';
+import { type JobDemand, JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
 import type { Clock } from '@trunkline/kernel';
 import type { ClaimedJob, JobWorker, LeaseReference, StoredQueue } from '../core/job-store.js';
 import type { ClaimRequest, LeaseSource, Settlement } from '../engine-kit/leases/lease-source.js';
@@ -32,6 +32,8 @@ export interface JobLeasesDependencies {
   readonly internal?: InternalJobs | undefined;
   readonly spare?: SpareClaims | undefined;
   readonly slowed?: SlowedTenants | undefined;
+  /** Runs before each claim that follows a failure, because the store may have lost the worker's settings. */
+  readonly recover?: (() => Promise<void>) | undefined;
   /** Makes the dispatcher claim again. */
   readonly wake: () => void;
 }
@@ -78,6 +80,7 @@ export class JobLeases implements LeaseSource<LeasedJob> {
     // The dispatcher reports a failure until a claim resolves, which on an idle queue would be never.
     const recovery = this.#hasFailed ? clock.after(RECOVERY_CLAIM_MS, () => claiming.abort()) : undefined;
     try {
+      if (this.#hasFailed) await this.deps.recover?.();
       const spareClaim = spare?.giveWay();
       if (spareClaim !== undefined) await spareClaim;
       const takesInternal = internal !== undefined && internal.capacity > 0;
@@ -158,7 +161,8 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   }
 
   queued(lease: LeasedJob): void {
-    if (!lease.hasStarted && lease.id !== undefined)
+    // A tenant's rate must count from the job's start, and not from its lease.
+    if (!lease.hasStarted && (lease.id !== undefined || lease.delivery.headers.has(JOB_HEADER.tenant)))
       lease.permitWait ??= new PermitWait(this.deps.clock, lease.worker, lease);
   }
 

@@ -58,7 +58,7 @@ export function subscribeToJobs(
     if (selection.retention?.keepsPayloads === true) await requireAdmin(deps.stored, deps.channel, 'keepPayloads');
     let subscription: JobSubscription | undefined;
     const tenants = selection.internal && new TenantDefaultsWriter(deps.clock, deps.stored);
-    if (given.tenants !== undefined) await tenants?.start(given.tenants);
+    if (given.tenants !== undefined) await tenants?.start(given.tenants, selection.handled?.names ?? []);
     const worker = await deps.stored.join({
       leaseMs: given.leaseMs,
       retention: selection.retention,
@@ -81,6 +81,10 @@ export function subscribeToJobs(
   });
 }
 
+function claimedKinds({ names, paused }: HandledKinds): readonly string[] {
+  return names.filter((name) => !paused.has(name));
+}
+
 class JobSubscription implements Subscription {
   readonly leases: JobLeases;
   readonly #dispatcher: LeaseDispatcher<LeasedJob>;
@@ -99,7 +103,10 @@ class JobSubscription implements Subscription {
     deliver: Deliver,
   ) {
     const { clock, stored, logger, channel } = deps;
-    const demand = { kinds: handled?.names ?? kinds, ignoresKeys: subscription.order === 'none' };
+    const demand = {
+      kinds: handled === undefined ? kinds : claimedKinds(handled),
+      ignoresKeys: subscription.order === 'none',
+    };
     const isLocal = worker.isLocal === true;
     let lastError: string | undefined;
     const backlog = new BacklogProbe(clock, stored);
@@ -125,12 +132,14 @@ class JobSubscription implements Subscription {
       internal,
       spare,
       slowed,
+      recover: deps.tenants?.renew,
       wake: () => this.#dispatcher.wake(),
     });
     if (handled !== undefined) {
       this.#unhandled = new UnhandledKinds(clock, stored, handled, () => deps.tenants?.rate);
       handled.onChange = () => {
-        demand.kinds = handled.names;
+        demand.kinds = claimedKinds(handled);
+        this.#dispatcher.withdraw(({ kind }) => handled.paused.has(kind));
         this.leases.interrupt();
       };
     }

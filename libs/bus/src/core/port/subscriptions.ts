@@ -69,7 +69,7 @@ export interface SubscriptionOptions {
   readonly leaseLost?: (channel: string, partition: number, offset: number) => void;
   /** How long the process may block before another member gets its messages. An engine may ignore it. Default: the engine's. */
   readonly leaseMs?: number;
-  /** With leases: how many messages may wait in this member for a `RedeliverOptions.until`. Default: 1,000. */
+  /** With leases: how many messages may wait in this member for a `RedeliverOptions.until` that is not selective. Default: 1,000. */
   readonly waitingMax?: number;
   /** For the workers of a job store, which the bus runs itself: the limits of each tenant. An engine ignores it. */
   readonly tenants?: TenantDefaults;

@@ -56,6 +56,8 @@ export class HeldLeases<L extends Lease> {
     ended: 0,
   };
   bytes = 0;
+  /** The `queued` messages that are selective. */
+  selective = 0;
   readonly #all = new InFlight<HeldLease<L>>();
   readonly #normal = new ReadyList<L>();
   readonly #preferred = new ReadyList<L>();
@@ -98,6 +100,7 @@ export class HeldLeases<L extends Lease> {
   /** Changes the state. A message leaves `ready` only through `nextReady`, or by ending. */
   move(held: HeldLease<L>, state: HeldState): void {
     this.counts[held.state] -= 1;
+    if (held.isSelective) this.selective += Number(state === 'queued') - Number(held.state === 'queued');
     held.state = state;
     held.timer?.cancel();
     held.timer = undefined;

@@ -167,6 +167,12 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     this.#abandon(lost, undefined);
   }
 
+  /** Releases the matching messages that have not started. */
+  withdraw(matches: (lease: L) => boolean): void {
+    this.#giveBack((held) => !isRetriedHere(held) && matches(held.lease));
+    this.#pump();
+  }
+
   /** Nothing starts until `resume`. Running deliveries continue, and other members get the prefetched messages. */
   pause(): void {
     this.#isPaused = true;
@@ -231,7 +237,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
       running: holdsUpOthers(isIsolating || isOutOfBytes || this.inFlight >= this.#concurrency),
       held: holdsUpOthers(this.#held.size >= this.#heldMax),
       // Each permit frees a position until the next claim, so a full list is seldom exactly at its limit.
-      queued: holdsUpOthers(isOutOfBytes || (queued >= this.#waitingMax / 2 && source.looksPastReleases !== true)),
+      queued: holdsUpOthers(isOutOfBytes || (queued >= WAITING_MAX / 2 && source.looksPastReleases !== true)),
     };
     return findStall([...this.#held.select(() => true), ...this.#abandoned], limits, source, clock.monotonicMs());
   }
@@ -303,9 +309,16 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     const freeSlots = this.#freeSlots() - ready;
     const missing = freeSlots + prefetch - behind;
     if (freeSlots <= 0 && missing < prefetch / 2) return 0;
-    const limit = queued > 0 ? this.#waitingMax - queued : Infinity;
+    const limit = queued > 0 ? Math.min(this.#freePositions(true), this.#freePositions(false)) : Infinity;
     const wanted = this.#expectsSuspect ? 1 : Math.max(freeSlots, missing);
     return Math.min(wanted, limit, this.#heldMax - this.#held.size);
+  }
+
+  /** How many more messages may wait for an event. `waitingMax` is for events that later messages would wait for too. */
+  #freePositions(isSelective: boolean): number {
+    const { counts, selective } = this.#held;
+    const used = isSelective ? selective : counts.queued - selective;
+    return used === 0 ? Infinity : (isSelective ? WAITING_MAX : this.#waitingMax) - used;
   }
 
   #stored(batch: readonly Settlement<L>[], roundTripMs: number): void {
@@ -384,18 +397,18 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   #queue(held: HeldLease<L>, requested: RedeliverAfter, until: (again: () => void) => Timer): void {
     const isNew = held.delivery === held.lease.delivery;
     const isStopped = this.#isPaused || this.#isClosing || this.#isolation.isActive;
-    const mayPostpone = isNew && !isStopped && this.#options.source.looksPastReleases === true;
+    const mayPostpone = !isRetriedHere(held) && !isStopped && this.#options.source.looksPastReleases === true;
     const delayMs = mayPostpone ? requested.postpone?.(this.#usedShare()) : undefined;
     if (delayMs !== undefined) {
       this.#window.finished(this.#options.clock.monotonicMs() - held.sinceMs);
       return this.#postpone(held, delayMs);
     }
     this.#window.reset();
-    if (isStopped || (isNew && this.#held.counts.queued >= this.#waitingMax)) return this.#release(held);
+    if (isStopped || (isNew && this.#freePositions(requested.isSelective) <= 0)) return this.#release(held);
     held.delivery = redeliveryOf(held.delivery, requested);
+    held.isSelective = requested.isSelective;
     this.#held.move(held, 'queued');
     this.#options.source.queued?.(held.lease);
-    held.isSelective = requested.isSelective;
     held.timer = until(() => this.#redeliver(held));
     this.#release(held.nextInRun);
   }
@@ -403,7 +416,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   /** How much of the positions or bytes is used. Claims need the rest to look past the waiting messages. */
   #usedShare(): number {
     const { counts, bytes } = this.#held;
-    return counts.queued === 0 ? 0 : Math.max(counts.queued / this.#waitingMax, bytes / (bytes + this.#bytesFree()));
+    return counts.queued === 0 ? 0 : Math.max(counts.queued / WAITING_MAX, bytes / (bytes + this.#bytesFree()));
   }
 
   #redeliver(held: HeldLease<L>): void {
