@@ -245,6 +245,14 @@ export class JobMachine extends MachineView {
     return purgeJobs(this.#transitions, purge, now.wallMs, { countMax, endOffset });
   }
 
+  /** Ends `isUntouched`, and returns its former value. */
+  touch(): boolean {
+    if (!this.isUntouched) return false;
+    this.table.counters.touched = 1;
+    this.table.changes.countersChanged();
+    return true;
+  }
+
   /** Removes finished jobs, and returns their number. With `countMax` a host can do that in slices. */
   clean(cleaning: JobCleaning & JobScope, now: Now, countMax = Infinity): number {
     return cleanJobs(this.#transitions, cleaning, now.wallMs, countMax);

@@ -264,6 +264,8 @@ class FuzzedSession {
       { changeFinished: { attemptId, id, kind: round.below(2), ifFailedAt } },
       { listStates: { ...page, ...scope, states: [round.below(7), round.below(7)] } },
       { countScope: scope },
+      { skipBacklog: { endOffset: round.between([-1, 8]) } },
+      { disownDrained: { endOffset: -1 } },
       { cleanScope: { attemptId, ...scope, state: round.between([4, 6]), olderThanMs: 0 } },
     ]);
   }

@@ -26,6 +26,8 @@ const on = (api: apis.AnyApi, needs: Case['needs'], more: Omit<Case, 'api' | 'ne
 const TAGGED_JOB_CALLS = {
   changeFinished: { attemptId: ZERO_UUID, id: 'a', kind: 0 },
   listStates: { order: 0, states: [], kind: null, limit: 1, afterId: null, afterOffset: -1 },
+  skipBacklog: { endOffset: -1 },
+  disownDrained: { endOffset: -1 },
   countScope: { kind: null },
   cleanScope: { attemptId: ZERO_UUID, state: 4, olderThanMs: 0, kind: null },
 };
@@ -133,10 +135,13 @@ export const CASES: readonly Case[] = [
       'changeTenant',
       'tenantDefaults',
       'disown',
+      'skipBacklog',
       'release',
     ] as const
   ).map((name) => jobCall(name, ['Group:Read', 'Topic:Read'])),
-  ...(['hold', 'take'] as const).map((name) => jobCall(name, ['Group:Read', 'Topic:Read', 'Topic:Write'])),
+  ...(['hold', 'take', 'disownDrained'] as const).map((name) =>
+    jobCall(name, ['Group:Read', 'Topic:Read', 'Topic:Write']),
+  ),
   jobCall('change', ['Topic:Write']),
   jobCall('changeFinished', ['Topic:Write']),
   jobCall('cancelSet', ['Topic:Write']),

@@ -22,6 +22,8 @@ export function requireJobRights(call: DecodedJobCall, access: Access | undefine
     call.changeTenant ??
     call.tenantDefaults ??
     call.disown ??
+    call.disownDrained ??
+    call.skipBacklog ??
     call.hold ??
     call.release ??
     call.take ??
@@ -29,7 +31,7 @@ export function requireJobRights(call: DecodedJobCall, access: Access | undefine
   ) {
     access.enforce('Read', 'Group', `${topic}.workers`);
     access.enforce('Read', 'Topic', topic);
-    if (call.hold ?? call.take) requireMoveRight(topic, access);
+    if (call.hold ?? call.take ?? call.disownDrained) requireMoveRight(topic, access);
   } else if (call.change ?? call.changeFinished ?? call.cancelSet) {
     access.enforce('Write', 'Topic', topic); // A sender can already discard a job, by replacing it.
   } else if (call.read !== null || lookup?.withRecord === true || (call.stats?.keys.length ?? 0) > 0) {
@@ -54,5 +56,5 @@ function requireMoveRight(topic: string, access: Access): void {
   const error = access.check('Write', 'Topic', topic);
   if (error === undefined) return;
   const grant = `grant ${printable(access.principal)} Write on the topic ${printable(topic, 255)}`;
-  throw new ApiError(error.code, `only a writer can move a topic to the job store; ${grant}`);
+  throw new ApiError(error.code, `only a writer can move a topic to the job store or back; ${grant}`);
 }

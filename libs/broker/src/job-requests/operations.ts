@@ -3,10 +3,12 @@ import { fromUtf8 } from '@trunkline/kernel';
 import { type DecodedJobCall, FINISHED_JOB_CHANGES, JOB_CHANGES, JOB_OUTPUT_ADMISSIONS } from '@trunkline/protocol';
 import type { JobOperations } from '../jobs/job-partition.js';
 import { claimJobs } from './claim.js';
+import { disownDrained } from './disown-drained.js';
 import { countsOf, scopeOf, settlementOf } from './encoding.js';
 import type { CallResult, JobCall } from './job-call.js';
 import { listJobs, listSets, listTenants, lookUp, readRecord } from './lookups.js';
 import type { ServedQueue } from './served-queue.js';
+import { skipBacklog } from './skip-backlog.js';
 import { tenantChangeOf, tenantDefaultsOf } from './tenant-changes.js';
 import { waitForAdmissions, waitForJob, waitForUpdates, watchJob, watchQueue } from './waits.js';
 
@@ -21,7 +23,11 @@ type Operation = (jobs: JobOperations, now: Now) => CallResult;
 export function runOperation(call: JobCall, queue: ServedQueue): Promise<CallResult> {
   const { changeFinished, listStates, countScope, cleanScope } = call.body;
   const running = dispatch(call, queue);
-  if ((changeFinished ?? listStates ?? countScope ?? cleanScope) === null) return running;
+  if (
+    (changeFinished ?? listStates ?? countScope ?? cleanScope ?? call.body.skipBacklog ?? call.body.disownDrained) ===
+    null
+  )
+    return running;
   return running.then((result) => ({ ...result, isAdmin: true }));
 }
 
@@ -40,6 +46,8 @@ async function dispatch(call: JobCall, queue: ServedQueue): Promise<CallResult> 
   if (body.admissions !== null) return await waitForAdmissions(call, queue, body.admissions);
   if (body.watchJob !== null) return await watchJob(call, queue, body.watchJob);
   if (disown !== null) return { value: Number(queue.workers.count === 0 && (await queue.jobs.disown())) };
+  if (body.disownDrained !== null) return await disownDrained(call, queue, body.disownDrained.endOffset);
+  if (body.skipBacklog !== null) return await skipBacklog(call, queue, body.skipBacklog.endOffset);
   if (body.watchQueue !== null) return await watchQueue(call, queue);
   const operation = leaseOperationOf(call, queue) ?? queueOperationOf(call, queue);
   const running =

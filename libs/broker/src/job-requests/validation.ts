@@ -60,6 +60,15 @@ export function validateCall(call: DecodedJobCall): void {
   validateOutputCall(call);
   validateQueueCall(call);
   validateAdminCall(call);
+  validateEndOffset(call);
+}
+
+function validateEndOffset({ skipBacklog, disownDrained, partition }: DecodedJobCall): void {
+  const body = skipBacklog ?? disownDrained;
+  if (body === null) return;
+  requireInteger('endOffset', body.endOffset, -1);
+  if (disownDrained !== null && body.endOffset >= 0)
+    requireRange('the partition that disowns a queue', partition, 0, 0);
 }
 
 function validateAdminCall({ changeFinished, listStates, countScope, cleanScope }: DecodedJobCall): void {

@@ -201,10 +201,11 @@ export class JobLeader implements JobPartition {
     this.#events.watchers.delete(watcher);
   }
 
-  async disown(): Promise<boolean> {
-    if (this.partition.config.moved !== undefined) return false;
+  async disown(
+    isPossible = (jobs: JobOperations): boolean => jobs.isUntouched && !this.partition.config.moved,
+  ): Promise<boolean> {
     try {
-      if (!(await this.run((jobs) => (this.#isDisowning = jobs.isUntouched)))) return false;
+      if (!(await this.run((jobs) => (this.#isDisowning = isPossible(jobs))))) return false;
     } catch (reason) {
       if (this.partition.config.isQueue === true) throw reason;
       return true; // An earlier call has succeeded.

@@ -13,6 +13,9 @@ export function jobOperations(
     get isUntouched(): boolean {
       return machine.isUntouched;
     },
+    get unfinishedCount(): number {
+      return machine.unfinishedCount;
+    },
     get nextOffset(): number {
       return machine.nextOffset;
     },
@@ -59,6 +62,7 @@ export function jobOperations(
     setTenantDefaults: machine.setTenantDefaults.bind(machine),
     set: machine.set.bind(machine),
     listSets: machine.listSets.bind(machine),
+    touch: machine.touch.bind(machine),
     cancelSet: machine.cancelSet.bind(machine),
     report: machine.report.bind(machine),
     watch: machine.watch.bind(machine),

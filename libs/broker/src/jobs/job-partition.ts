@@ -81,12 +81,15 @@ export interface JobPartition {
   /**
    * Turns the topic into a plain one if it was created as a queue and this partition is untouched, and resolves with true
    * once this broker's metadata shows that. Operations wait meanwhile. Partition 0 decides for the topic, so call it only there.
+   * `isPossible` replaces that condition.
    */
-  disown(): Promise<boolean>;
+  disown(isPossible?: (jobs: JobOperations) => boolean): Promise<boolean>;
 }
 
 type UnchangedOperation =
   | 'isUntouched'
+  | 'touch'
+  | 'unfinishedCount'
   | 'nextOffset'
   | 'hasAvailable'
   | 'claim'

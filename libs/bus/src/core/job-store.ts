@@ -54,6 +54,18 @@ export interface JobStore {
    * the whole state. The operations of its `StoredQueue` afterwards reject with `UNSUPPORTED`.
    */
   disown(channel: string): Promise<boolean>;
+  /**
+   * Like `disown`, for a queue that has been used. The group `<channel>.workers` continues after the finished jobs, whose
+   * states are discarded. Resolves with undefined if the channel is plain now, and otherwise with what prevents that.
+   * Stored schedules and seals count as `jobs`. It may be called again after a failure.
+   */
+  disownDrained?(channel: string): Promise<'workers' | 'jobs' | undefined>;
+  /**
+   * For a worker with `from: 'latest'`: cancels the waiting jobs of a queue that `disown` would accept and that has no
+   * workers. Neither has an effect afterwards. Concurrent calls wait for the cancellations. Resolves with the number that
+   * this call has cancelled, or with undefined if the server cannot do it.
+   */
+  skipBacklog?(channel: string): Promise<number | undefined>;
   /** Without it, a plain channel stays on the log-based store. */
   readonly moves?: QueueMoves;
   /**

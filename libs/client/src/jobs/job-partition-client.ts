@@ -24,6 +24,7 @@ import {
   FINISHED_JOB_CHANGES,
   JOB_ADMISSIONS,
   JOB_CHANGES,
+  JOB_DISOWN_OBSTACLES,
   JOB_EXCHANGE_LIMITS,
   JOB_MOVE_STAGES,
   JOB_ORDERS,
@@ -193,6 +194,23 @@ export class JobPartitionClient implements TopicPartition {
 
   async disown(): Promise<boolean> {
     return (await this.#request({ disown: {} })).value === 1;
+  }
+
+  /** Without `endOffset`, it only checks. Resolves with the end of the jobs, or with what prevents it. */
+  async disownDrained(endOffset = -1): Promise<number | keyof typeof JOB_DISOWN_OBSTACLES> {
+    const { value } = await this.#requestAdmin({ disownDrained: { endOffset } });
+    if (value >= 0) return value;
+    return value === JOB_DISOWN_OBSTACLES.workers ? 'workers' : 'jobs';
+  }
+
+  /** The offset for {@link skipBacklog}. Undefined if it is too late for that. */
+  async backlogEnd(): Promise<number | undefined> {
+    const end = await this.skipBacklog(-1);
+    return end < 0 ? undefined : end;
+  }
+
+  async skipBacklog(endOffset: number): Promise<number> {
+    return (await this.#requestAdmin({ skipBacklog: { endOffset } })).value;
   }
 
   /** Waits until the queue can no longer be disowned, however long the partition is unavailable. */

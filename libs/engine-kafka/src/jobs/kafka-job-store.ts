@@ -1,9 +1,10 @@
 import type { ChannelSpec, JobStore, QueueStats, StoredQueue } from '@trunkline/bus/engine';
-import { type Cluster, JobClient, JobPartitionClient } from '@trunkline/client';
+import { type Cluster, JobClient, JobPartitionClient, KafkaError } from '@trunkline/client';
 import type { Channels } from '../channels.js';
 import type { KafkaSettings } from '../options.js';
 import type { Publisher } from '../publisher.js';
 import { AdmissionReader } from './admission-reader.js';
+import { disownDrained } from './disown-drained.js';
 import { KafkaQueue } from './kafka-queue.js';
 import { KafkaQueueMoves } from './kafka-queue-moves.js';
 import type { KafkaWorker } from './kafka-worker.js';
@@ -55,6 +56,31 @@ export class KafkaJobStore implements JobStore {
     }
     this.channels.markPlain(channel);
     return true;
+  }
+
+  async disownDrained(channel: string): Promise<'workers' | 'jobs' | undefined> {
+    try {
+      const obstacle = await disownDrained(this.cluster, this.channels.admin, await this.#partitionsOf(channel));
+      if (obstacle !== undefined) return obstacle;
+    } catch (reason) {
+      if (!isPlainTopic(reason)) rethrow(reason);
+    }
+    this.channels.markPlain(channel);
+    return undefined;
+  }
+
+  async skipBacklog(channel: string): Promise<number | undefined> {
+    try {
+      const partitions = await this.#partitionsOf(channel);
+      const ends = await Promise.all(partitions.map((partition) => partition.backlogEnd()));
+      // This skips nothing, but keeps a later start from skipping the jobs that are sent from now on.
+      if (ends.includes(undefined)) return await partitions[0]!.skipBacklog(0);
+      const counts = await Promise.all(partitions.map((partition, at) => partition.skipBacklog(ends[at]!)));
+      return counts.reduce((sum, count) => sum + count, 0);
+    } catch (reason) {
+      const isEarlierBroker = reason instanceof KafkaError && reason.is('UNSUPPORTED_VERSION');
+      return isEarlierBroker || isPlainTopic(reason) ? undefined : rethrow(reason);
+    }
   }
 
   /** Resolves with undefined unless the group is that of the workers of a queue of the store. */
@@ -115,6 +141,12 @@ export class KafkaJobStore implements JobStore {
 
   async #statsOf(channel: string, group: string): Promise<QueueStats | undefined> {
     return group === `${channel}.workers` ? await (await this.find(channel))?.stats() : undefined;
+  }
+
+  async #partitionsOf(channel: string): Promise<JobPartitionClient[]> {
+    const first = new JobPartitionClient(this.#client, channel, 0);
+    await first.probe();
+    return Array.from({ length: first.partitionCount }, (_, at) => new JobPartitionClient(this.#client, channel, at));
   }
 
   async #exists(channel: string): Promise<boolean> {

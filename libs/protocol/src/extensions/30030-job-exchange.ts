@@ -85,6 +85,16 @@ const adminOperations = {
   /** Returns `counts`. */
   countScope: tagged(2, optional(struct(scope))),
   cleanScope: tagged(3, optional(struct({ attemptId: uuid, state: int8, olderThanMs: float64, ...scope }))),
+  /**
+   * Cancels the waiting jobs below `endOffset` if the partition is untouched, and touches it. `value` is their number.
+   * With -1 it only checks: `value` is the end of the jobs, or -1 if the partition is touched or has workers.
+   */
+  skipBacklog: tagged(4, optional(struct({ endOffset: float64 }))),
+  /**
+   * Makes the topic plain if partition 0 is drained and ends at `endOffset`; -1 only checks any partition. `value` is the
+   * end of the jobs, or one of `JOB_DISOWN_OBSTACLES`.
+   */
+  disownDrained: tagged(5, optional(struct({ endOffset: float64 }))),
 };
 
 /** At most one is set. A call without an operation only checks that the partition belongs to the job store. */
@@ -346,6 +356,8 @@ export type JobExchangeRequest = RequestOf<typeof JobExchange>;
 export type JobExchangeResponse = ResponseOf<typeof JobExchange>;
 
 export type JobOperationName = keyof typeof operations;
+export const JOB_DISOWN_OBSTACLES = { workers: -1, jobs: -2 } as const;
+
 export const JOB_OPERATION_NAMES = Object.keys(operations) as readonly JobOperationName[];
 
 export type DecodedJobCall = Decoded<typeof call>;

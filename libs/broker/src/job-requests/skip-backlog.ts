@@ -1,0 +1,27 @@
+import type { CallResult, JobCall } from './job-call.js';
+import type { ServedQueue } from './served-queue.js';
+
+const latestSkips = new WeakMap<ServedQueue, Promise<unknown>>();
+
+/** The calls for a partition run one at a time, so that no worker starts on a backlog that another is still skipping. */
+export async function skipBacklog(call: JobCall, queue: ServedQueue, endOffset: number): Promise<CallResult> {
+  const run = (): Promise<number> => (endOffset < 0 ? backlogEnd(queue) : cancelBacklog(queue, endOffset));
+  const running = latestSkips.get(queue)?.then(run, run) ?? run();
+  latestSkips.set(queue, running);
+  const value = await running;
+  await call.committed(queue.jobs);
+  return { value };
+}
+
+async function backlogEnd(queue: ServedQueue): Promise<number> {
+  return await queue.jobs.run((jobs) =>
+    queue.canBeDisowned(jobs) && queue.workers.count === 0 ? jobs.nextOffset : -1,
+  );
+}
+
+async function cancelBacklog(queue: ServedQueue, endOffset: number): Promise<number> {
+  if (!(await queue.jobs.run((jobs) => jobs.touch())) || endOffset === 0) return 0;
+  return await queue.jobs.inSlices((jobs, now, countMax) =>
+    jobs.purge({ includesDelayed: false }, now, countMax, endOffset),
+  );
+}

@@ -1,0 +1,71 @@
+import { TrunklineError } from '@trunkline/bus/engine';
+import type { Admin, Cluster, JobPartitionClient } from '@trunkline/client';
+import { unfinishedRanges } from '../group-stats.js';
+import { groupTypeOf } from '../leases/group-type.js';
+
+type Obstacle = 'workers' | 'jobs';
+
+const TIMEOUT_MS = 30_000;
+/** The store's own records also move a partition's end. */
+const ATTEMPTS_MAX = 5;
+/** Their contents are from before a queue's move to the job store, and the log-based store would take them as current. */
+const OUTDATED_SUFFIXES = ['.high', '.tl-jobs', '.tl-snapshots'];
+
+/**
+ * See `JobStore.disownDrained`. The group gets its offsets while the store still has the queue, so no worker can start
+ * without them, and an interruption changes nothing for the store.
+ */
+export async function disownDrained(
+  cluster: Cluster,
+  admin: Admin,
+  partitions: readonly JobPartitionClient[],
+): Promise<Obstacle | undefined> {
+  const first = partitions[0]!;
+  let ends = await drainedEnds(partitions);
+  if (typeof ends === 'string') return ends;
+  if ((await first.stage()) === 'importing' || (await hasDelayedJobs(cluster, admin, first.topic))) return 'jobs';
+  await requireNoOutdatedTopics(admin, first.topic);
+  for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
+    const committed: readonly number[] = ends;
+    await commitOffsets(cluster, admin, first.topic, committed);
+    ends = await drainedEnds(partitions);
+    if (typeof ends === 'string') return ends;
+    const isUnchanged = ends.every((end, partition) => end === committed[partition]);
+    if (isUnchanged && (await first.disownDrained(ends[0])) === ends[0]) return undefined;
+  }
+  return 'jobs';
+}
+
+async function drainedEnds(partitions: readonly JobPartitionClient[]): Promise<readonly number[] | Obstacle> {
+  const ends = await Promise.all(partitions.map((partition) => partition.disownDrained()));
+  return ends.find((end) => typeof end === 'string') ?? ends.map(Number);
+}
+
+async function commitOffsets(cluster: Cluster, admin: Admin, topic: string, ends: readonly number[]): Promise<void> {
+  const group = `${topic}.workers`;
+  if ((await groupTypeOf(cluster, admin, group, TIMEOUT_MS)) === 'share') {
+    const starts = ends.map((startOffset, partition) => ({ topic, partition, startOffset }));
+    return await admin.shareGroups.convert(group, 'classic', starts);
+  }
+  const offsets = ends.map((offset, partition) => ({ topic, partition, offset, metadata: '' }));
+  (await admin.groups.alterOffsets(group, offsets, { timeoutMs: TIMEOUT_MS })).check();
+}
+
+async function hasDelayedJobs(cluster: Cluster, admin: Admin, queue: string): Promise<boolean> {
+  const [log] = await existing(admin, [`${queue}.tl-delays`]);
+  return log !== undefined && (await unfinishedRanges(cluster, admin, log, `${log}.keepers`)).length > 0;
+}
+
+async function requireNoOutdatedTopics(admin: Admin, queue: string): Promise<void> {
+  const outdated = await existing(
+    admin,
+    OUTDATED_SUFFIXES.map((suffix) => queue + suffix),
+  );
+  if (outdated.length === 0) return;
+  const remedy = `delete ${outdated.join(', ')} once they have no lag`;
+  throw new TrunklineError('ENGINE_REFUSED', `${queue} has topics from before its move to the job store; ${remedy}`);
+}
+
+async function existing(admin: Admin, topics: readonly string[]): Promise<string[]> {
+  return (await admin.topics.list()).map(({ name }) => name).filter((name) => topics.includes(name));
+}
