@@ -6,9 +6,7 @@ import type { UseSources } from './uses.js';
  * A worker of another service may still need partitions.
  */
 export function storedQueues({ consumers, declarations, channels, schedules }: UseSources): Set<string> {
-  const needsLog = new Set(
-    consumers.filter(({ mode, from }) => !('leases' in mode) || from === 'latest').map(({ channel }) => channel),
-  );
+  const needsLog = new Set(consumers.filter(({ mode }) => !('leases' in mode)).map(({ channel }) => channel));
   const contracts = [
     ...consumers.flatMap(({ channel }) => channels.contractOf(channel) ?? []),
     ...declarations.sends,

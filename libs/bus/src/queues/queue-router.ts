@@ -4,6 +4,7 @@ import { HEADER } from '../core/headers.js';
 import { headerText } from '../core/message.js';
 import { jobStoreFeature } from '../send/job-options.js';
 import type { StoredJobRoute, StoredJobRouter } from '../send/prepared.js';
+import { type QueueSettings, queueSettingsOf } from '../send/queue-settings.js';
 import type { ServerQueueStore } from './queue-store.js';
 import type { StoreSelector } from './store-selector.js';
 
@@ -19,20 +20,17 @@ export class QueueRouter implements StoredJobRouter {
 
   async routesOf(messages: readonly OutgoingMessage[]): Promise<readonly (StoredJobRoute | undefined)[]> {
     const names = messages.map(contractNameOf);
-    const knownQueues = new Set(
-      names.filter((name, at) => name !== messages[at]!.channel || jobStoreFeature(messages[at]!) !== undefined),
-    );
-    const routes = [...new Set(names)].map(
-      async (name) => [name, await this.#route(name, knownQueues.has(name))] as const,
-    );
+    const settings = new Map<string, QueueSettings | undefined>();
+    for (const [at, name] of names.entries()) settings.set(name, settings.get(name) ?? settingsOf(name, messages[at]!));
+    const routes = [...settings].map(async ([name, own]) => [name, await this.#route(name, own)] as const);
     const byName = new Map(await Promise.all(routes));
     return names.map((name) => byName.get(name));
   }
 
-  async #route(name: string, isQueue: boolean): Promise<StoredJobRoute | undefined> {
+  async #route(name: string, settings: QueueSettings | undefined): Promise<StoredJobRoute | undefined> {
     const queue = this.channels.contractOf(name);
     if (queue !== undefined && queue.kind !== 'queue') return undefined;
-    const store = await (queue === undefined ? this.#unknown(name, isQueue) : this.stores.find(name, queue));
+    const store = await (queue === undefined ? this.#unknown(name, settings) : this.stores.find(name, queue));
     if (store === undefined) return undefined;
     // The dead letters of a schedule that has moved name its former channel, which has no workers.
     const schedule = await this.stores.findSchedule(name);
@@ -40,17 +38,25 @@ export class QueueRouter implements StoredJobRouter {
     return (prepared) => store.send(prepared, queue);
   }
 
-  async #unknown(name: string, isQueue: boolean): Promise<ServerQueueStore | undefined> {
+  async #unknown(name: string, settings: QueueSettings | undefined): Promise<ServerQueueStore | undefined> {
     if (this.#plain.has(name)) {
       if (!(await this.stores.hasMoved(name))) return undefined;
       this.#plain.delete(name);
     }
-    // If only `<queue>.high` were created, the job store could take the queue later, and nothing would read that channel.
     const exists = this.channels.isReady(name);
-    const store = await (isQueue ? this.stores.open(name) : this.stores.find(name));
+    const store = await (settings?.ownsPartitions === false
+      ? this.stores.open(name, settings.spec)
+      : this.stores.find(name));
     if (exists && store === undefined) this.#plain.add(name);
     return store;
   }
+}
+
+/** Undefined unless the message is known to be a job. An earlier release shows that only by a job's options. */
+function settingsOf(name: string, message: OutgoingMessage): QueueSettings | undefined {
+  // If only `<queue>.high` were created, the job store could take the queue later, and nothing would read that channel.
+  const hasJobOption = name !== message.channel || jobStoreFeature(message) !== undefined;
+  return queueSettingsOf(message) ?? (hasJobOption ? { spec: {}, ownsPartitions: false } : undefined);
 }
 
 /** A topic's name may end in `.high` too, so the event type decides. */

@@ -5,11 +5,14 @@ import { TrunklineError } from '../core/error.js';
 import type { JobStore, StoredQueue } from '../core/job-store.js';
 import type { AnyQueue, MovingStore, MovingStores, QueueStore, ServerQueueStore } from './queue-store.js';
 
-export interface SelectorDependencies extends Pick<BusContext, 'engine' | 'service'> {
+export interface SelectorDependencies extends Pick<BusContext, 'engine' | 'service' | 'clock' | 'logger'> {
   readonly logStore: QueueStore;
   readonly movingStores: MovingStores;
   readonly serverStore: (channel: string, stored: StoredQueue) => ServerQueueStore;
 }
+
+/** How often a process that uses a queue of the job store checks that it has not been migrated to partitions. */
+const RECHECK_MS = 5_000;
 
 /** Undefined stands for the log-based store. */
 type Choice = ServerQueueStore | undefined;
@@ -34,8 +37,9 @@ export class StoreSelector {
   readonly #chosen = new Map<string, Choice>();
   readonly #opening = new Map<string, Promise<Choice>>();
   readonly #moving = new Map<string, MovingStore>();
-  /** The queues that this process must not create on the server-side store, and whether they must stay off it. */
-  readonly #needingLog = new Map<string, boolean>();
+  /** The queues whose workers in this process own partitions. */
+  readonly #needingLog = new Set<string>();
+  readonly #checkedMs = new Map<string, number>();
   readonly #storedSchedules = new Set<string>();
 
   constructor(private readonly deps: SelectorDependencies) {}
@@ -52,9 +56,10 @@ export class StoreSelector {
   use<T>(queue: AnyQueue, operation: (store: QueueStore) => Promise<T>): Promise<T> {
     const { name } = queue;
     const jobs = this.#jobs;
+    this.#recheck(name);
     if (jobs === undefined || this.#chosen.has(name)) return operation(this.#chosen.get(name) ?? this.#onLog(queue));
     const needsLog = queue.sharing === 'partitions' || this.#needingLog.has(name);
-    const opening = this.#open(name, () => (needsLog ? jobs.find(name) : openWhole(jobs, queue)));
+    const opening = this.#open(name, () => (needsLog ? jobs.find(name) : this.#openWhole(jobs, queue)));
     return opening.then((store) => operation(store ?? this.#onLog(queue)));
   }
 
@@ -97,10 +102,10 @@ export class StoreSelector {
   }
 
   /** Like `find`, but creates a queue without a contract if it does not exist. */
-  async open(channel: string): Promise<Choice> {
+  async open(channel: string, spec: Omit<ChannelSpec, 'channel'> = {}): Promise<Choice> {
     const jobs = this.#jobs;
     if (jobs === undefined || this.#chosen.has(channel)) return await this.find(channel);
-    return await this.#open(channel, () => jobs.open({ channel, isWork: true }), 'open');
+    return await this.#open(channel, () => this.#create(jobs, { ...spec, channel, isWork: true }), 'open');
   }
 
   /** Makes the next use open the queue again. Returns false if it was not opened on the server-side store. */
@@ -111,8 +116,8 @@ export class StoreSelector {
   }
 
   /** A worker of this process will call {@link moveToLog}. */
-  expectLog(name: string, ownsPartitions: boolean): void {
-    this.#needingLog.set(name, ownsPartitions);
+  expectLog(name: string): void {
+    this.#needingLog.add(name);
   }
 
   /** Takes the queue from the server-side store if a sender has created it there. Resolves with false if it is too late. */
@@ -125,6 +130,20 @@ export class StoreSelector {
     if (isMoved) this.#chosen.set(name, undefined);
     else if (this.#chosen.get(name) === undefined) this.#chosen.delete(name);
     return isMoved;
+  }
+
+  /** Applies a worker's `from: 'latest'` to a queue of the server-side store. On a log, the subscription does that. */
+  async skipBacklog(queue: AnyQueue): Promise<void> {
+    const { name } = queue;
+    const { logger } = this.deps;
+    await this.storeOf(queue);
+    if (this.#chosen.get(name) === undefined) return;
+    const count = await this.#jobs?.skipBacklog?.(name);
+    if (count === undefined) {
+      if (await this.moveToLog(queue))
+        logger.warn(`${name}: the queue is log-based, because this server's job store cannot apply from: 'latest'`);
+    } else if (count > 0)
+      logger.warn(`${name}: cancelled ${count} waiting job(s), because its first worker has from: 'latest'`);
   }
 
   /** A schedule that already has a channel of its own is on the log-based store until that channel has moved. */
@@ -152,9 +171,45 @@ export class StoreSelector {
     for (const store of this.#chosen.values()) await store?.idle();
   }
 
+  /** A send succeeds on either store, so nothing else shows a process that only sends that its queue has left. */
+  #recheck(name: string): void {
+    const nowMs = this.deps.clock.monotonicMs();
+    const checkedMs = this.#checkedMs.get(name);
+    if (checkedMs !== undefined && nowMs - checkedMs < RECHECK_MS) return;
+    this.#checkedMs.set(name, nowMs);
+    if (checkedMs !== undefined) this.#forgetIfPlain(name).catch(() => {}); // A later use checks again.
+  }
+
+  async #forgetIfPlain(name: string): Promise<void> {
+    const current = (): Choice => this.#chosen.get(name) ?? this.#moving.get(name)?.moved;
+    const store = current();
+    if (store === undefined || this.#jobs?.disownDrained === undefined) return;
+    if ((await this.#jobs.moves?.stageOf(name)) !== 'log' || !(await this.#exists(name))) return;
+    await store.idle(); // Later calls must not overtake its pending ones.
+    if (current() !== store) return;
+    this.#chosen.delete(name);
+    this.#moving.delete(name);
+  }
+
+  /** A queue whose move is unfinished counts as moving, so that this process waits for its jobs or imports them. */
+  async #openWhole(jobs: JobStore, queue: AnyQueue): Promise<StoredQueue | undefined> {
+    const stored = await this.#create(jobs, channelsOf(queue)[0]!);
+    if (stored === undefined) return undefined;
+    return (await jobs.moves?.stageOf(queue.name)) === 'importing' ? undefined : stored;
+  }
+
+  async #create(jobs: JobStore, spec: ChannelSpec): Promise<StoredQueue | undefined> {
+    const stored = await jobs.open(spec);
+    if (stored === undefined && jobs.moves?.takesQueues === true && !(await this.#exists(spec.channel))) {
+      const cause = 'a process of an earlier release may be connected';
+      this.deps.logger.warn(`${spec.channel}: the new queue is log-based until its workers move it, because ${cause}`);
+    }
+    return stored;
+  }
+
   #onLog(queue: AnyQueue): QueueStore {
     const { name } = queue;
-    if (queue.sharing === 'partitions' || this.#needingLog.get(name) === true) return this.deps.logStore;
+    if (queue.sharing === 'partitions' || this.#needingLog.has(name)) return this.deps.logStore;
     return (
       this.#moving.get(name) ??
       this.#movingStore(queue, async () => {
@@ -207,15 +262,4 @@ export class StoreSelector {
   async #exists(channel: string): Promise<boolean> {
     return (await this.deps.engine.capabilities.hasChannel?.(channel)) ?? true;
   }
-}
-
-/** A queue whose move is unfinished counts as moving, so that this process waits for its jobs or imports them. */
-async function openWhole(jobs: JobStore, queue: AnyQueue): Promise<StoredQueue | undefined> {
-  const stored = await jobs.open(specOf(queue));
-  if (stored === undefined) return undefined;
-  return (await jobs.moves?.stageOf(queue.name)) === 'importing' ? undefined : stored;
-}
-
-function specOf(queue: AnyQueue): ChannelSpec {
-  return channelsOf(queue)[0]!;
 }

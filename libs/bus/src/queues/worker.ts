@@ -39,11 +39,13 @@ export function createWorker(
 ): HandlerConsumer {
   const { stores } = deps;
   const ownership = partitionOption(queue, options);
-  // Only a log can start at its end. Once jobs have been leased, the group has a position and `from` has no effect.
-  const prefersLog = ownership !== undefined || options.from === 'latest';
   const features = (): readonly string[] => jobStoreFeatures(queue, options, kinds);
+  // A store that has lost its data looks new, but this worker must not skip the jobs since then.
+  let skipsBacklog = options.from === 'latest';
   const storeOf = async (): Promise<QueueStore> => {
-    if (prefersLog && !(await stores.moveToLog(queue)) && ownership !== undefined) throw leased(queue.name, ownership);
+    if (ownership !== undefined && !(await stores.moveToLog(queue))) throw leased(queue.name, ownership);
+    if (skipsBacklog) await stores.skipBacklog(queue);
+    skipsBacklog = false;
     const store = await stores.storeOf(queue);
     const [feature] = features();
     if (feature !== undefined) await requireJobStore(stores, queue, feature);
@@ -59,7 +61,7 @@ export function createWorker(
     (first, add) => kinds.connect(queue, first, add),
   );
   deps.cleanUpPayloads?.(withoutKind(queue), consumer);
-  if (prefersLog) stores.expectLog(queue.name, ownership !== undefined);
+  if (ownership !== undefined) stores.expectLog(queue.name);
   return consumer;
 }
 
@@ -150,6 +152,6 @@ function leased(queue: string, option: string): TrunklineError {
   const problem = `${option} needs partitions, but this queue is in the engine's job store, and has workers or jobs that were leased or changed`;
   return new TrunklineError(
     'UNSUPPORTED',
-    `work ${queue}: ${problem}; remove the option, or use a queue with a new name`,
+    `work ${queue}: ${problem}; remove the option, or drain the queue, stop its workers and run: trunkline queues migrate ${queue} --to partitions`,
   );
 }

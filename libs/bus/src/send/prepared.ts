@@ -13,6 +13,7 @@ import type { EnqueueOptions, PublishOptions, TrackedEnqueueOptions } from '../c
 import { jobStoreFeature } from './job-options.js';
 import type { PreparedMessage } from './message-builder.js';
 import { PayloadCopies } from './payload-copies.js';
+import { queueSettingsOf, withQueueSettings, withoutQueueSettings } from './queue-settings.js';
 import type { SendBatcher } from './send-batcher.js';
 import { checkPrepared } from './send-checks.js';
 import type { Delays, Sender } from './sender.js';
@@ -70,7 +71,7 @@ export class PreparedMessages {
     let built: PreparedMessage | undefined;
     let copy: PayloadCopy | undefined;
     const output = async (prepared: PreparedMessage): Promise<void> => {
-      built = contract.kind === 'queue' && needsOnePartition(contract) ? pinned(prepared) : prepared;
+      built = contract.kind === 'queue' ? forRelay(prepared, contract) : prepared;
       this.#created.add(prepared.message.headers);
       if (copy !== undefined) this.payloadCopies.keep(built, copy);
     };
@@ -99,17 +100,18 @@ export class PreparedMessages {
     const { channels, batcher, delays, limits, router } = this.deps;
     const messages = prepared.map(({ message }) => message);
     const found = await router.routesOf(messages);
-    const names = new Set(messages.flatMap(({ channel }, at) => (found[at] === undefined ? [channel] : [])));
-    await channels.create([...names].flatMap((name) => specsOf(channels, name)));
+    const plain = new Map(messages.filter((_, at) => found[at] === undefined).map((each) => [each.channel, each]));
+    await channels.create([...plain.values()].flatMap((message) => specsOf(channels, message)));
     // Another process may have created a queue in the job store first.
-    const routes = names.size === 0 ? found : await router.routesOf(messages);
+    const routes = plain.size === 0 ? found : await router.routesOf(messages);
     const sent = prepared.map(async (each, at) => {
       const { dueAtMs } = each;
-      const message = asOrdinaryJob(each.message);
+      const message = asOrdinaryJob(withoutQueueSettings(each.message));
       checkPrepared(message, dueAtMs, limits);
       const feature = routes[at] === undefined ? jobStoreFeature(message) : undefined;
       if (feature !== undefined) throw needsJobStore(message.channel, feature);
-      await (routes[at]?.(each) ?? (dueAtMs === undefined ? batcher.send(message) : delays.send(message, dueAtMs)));
+      await (routes[at]?.({ ...each, message }) ??
+        (dueAtMs === undefined ? batcher.send(message) : delays.send(message, dueAtMs)));
     });
     const results = await Promise.allSettled(sent);
     return results.map((result) => {
@@ -124,6 +126,12 @@ export async function sendOrThrow(messages: PreparedMessages, message: PreparedM
   if (error !== undefined) throw error;
 }
 
+/** Adds what a process without the contract needs to send the job. */
+function forRelay<T, In>(prepared: PreparedMessage, queue: Queue<T, In>): PreparedMessage {
+  const job = { ...prepared, message: withQueueSettings(prepared.message, queue) };
+  return needsOnePartition(queue) ? pinned(job) : job;
+}
+
 function pinned(prepared: PreparedMessage): PreparedMessage {
   const { message } = prepared;
   if (message.key === undefined || message.headers.has(HEADER.jobId)) return prepared;
@@ -131,8 +139,10 @@ function pinned(prepared: PreparedMessage): PreparedMessage {
   return { ...prepared, message: { ...message, headers } };
 }
 
-/** Uses the contract's settings if this process knows it, and otherwise the engine's defaults. */
-function specsOf(channels: Channels, name: string): ReturnType<typeof channelsOf> {
-  const contract = channels.contractOf(name);
-  return contract === undefined ? [{ channel: name }] : channelsOf(contract);
+/** Uses the contract's settings if this process knows it, and otherwise those in the message. */
+function specsOf(channels: Channels, message: OutgoingMessage): ReturnType<typeof channelsOf> {
+  const contract = channels.contractOf(message.channel);
+  return contract === undefined
+    ? [{ ...queueSettingsOf(message)?.spec, channel: message.channel }]
+    : channelsOf(contract);
 }

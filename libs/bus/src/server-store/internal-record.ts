@@ -5,6 +5,7 @@ import { TrunklineError } from '../core/error.js';
 import { HEADER } from '../core/headers.js';
 import type { JobRecord } from '../core/job-store.js';
 import type { RecurrenceDefinition } from '../queues/recurrence.js';
+import { withoutQueueSettings } from '../send/queue-settings.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { sendAndCheck } from './admission.js';
 
@@ -56,7 +57,7 @@ export function internalRecord(
   const headers = new Map(Object.entries(texts).map(([name, text]) => [name, utf8(text)]));
   headers.set(HEADER.contentType, CONTENT_TYPE);
   if (key !== undefined) headers.set(CARRIED_HEADER.key, key);
-  for (const [name, header] of message.headers) headers.set(CARRIED_HEADER.prefix + name, header);
+  for (const [name, header] of withoutQueueSettings(message).headers) headers.set(CARRIED_HEADER.prefix + name, header);
   return { channel: queue, partition: 0, value, headers };
 }
 
@@ -72,7 +73,13 @@ export function carriedJob(record: JobRecord): CarriedJob {
   const key = record.headers.get(CARRIED_HEADER.key);
   return {
     ...settings,
-    message: { channel, value: record.value, headers, ...(key && { key }), ...(dedupe && { dedupe }) },
+    message: withoutQueueSettings({
+      channel,
+      value: record.value,
+      headers,
+      ...(key && { key }),
+      ...(dedupe && { dedupe }),
+    }),
   };
 }
 

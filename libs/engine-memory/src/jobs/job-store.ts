@@ -1,5 +1,6 @@
 import type { ChannelSpec, JobStore, StoredQueue } from '@trunkline/bus/engine';
 import { MemoryMoves } from './moves.js';
+import { nowOf } from './queue.js';
 import { type JobStoreHost, MemoryStoredQueue } from './stored-queue.js';
 
 /** One engine's access to the queues of a {@link MemoryStore}. */
@@ -29,6 +30,17 @@ export class MemoryJobStore implements JobStore {
   async disown(channel: string): Promise<boolean> {
     this.#host.requireOpen();
     return this.#host.store.disown(channel);
+  }
+
+  async skipBacklog(channel: string): Promise<number> {
+    const { store, clock, requireOpen } = this.#host;
+    requireOpen();
+    const [queue, now] = [store.queueOf(channel), nowOf(clock)];
+    if (queue === undefined || queue.moveStage !== undefined) return 0;
+    const machine = queue.machineAt(now);
+    if (!machine.touch() || queue.members.size > 0) return 0;
+    queue.changed();
+    return machine.purge({ includesDelayed: false }, now);
   }
 
   async close(): Promise<void> {

@@ -135,6 +135,7 @@ export class TrackedEngine implements BusEngine {
     return {
       open: (spec) => activity.track(store.open(spec)).then(wrap),
       find: (channel) => activity.track(store.find(channel)).then(wrap),
+      skipBacklog: (channel) => activity.track(Promise.resolve(store.skipBacklog?.(channel))),
       disown: (channel) => activity.track(store.disown(channel)),
       ...(store.moves !== undefined && { moves: store.moves }),
       intercept: (worker) =>

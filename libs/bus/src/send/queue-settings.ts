@@ -1,0 +1,53 @@
+import { utf8 } from '@trunkline/kernel';
+import type { Queue } from '../core/contract.js';
+import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
+import { headerText } from '../core/message.js';
+
+/* A prepared job has the settings of its queue in a header, so that a relay without the contract can create the queue. */
+
+const SETTINGS_HEADER = 'tl-queue';
+
+type Settings = Partial<Pick<Queue<unknown>, 'partitions' | 'retentionMs' | 'sharing'>>;
+
+export interface QueueSettings {
+  readonly spec: Omit<ChannelSpec, 'channel'>;
+  readonly ownsPartitions: boolean;
+}
+
+export function withQueueSettings(
+  message: OutgoingMessage,
+  { partitions, retentionMs, sharing }: Settings,
+): OutgoingMessage {
+  // JSON has no Infinity.
+  const text = JSON.stringify({ partitions, retentionMs: retentionMs?.toString(), sharing });
+  return { ...message, headers: new Map(message.headers).set(SETTINGS_HEADER, utf8(text)) };
+}
+
+export function withoutQueueSettings(message: OutgoingMessage): OutgoingMessage {
+  if (!message.headers.has(SETTINGS_HEADER)) return message;
+  const headers = new Map(message.headers);
+  headers.delete(SETTINGS_HEADER);
+  return { ...message, headers };
+}
+
+/** Undefined for an event, and for a job that an earlier release has prepared. An invalid setting gets its default. */
+export function queueSettingsOf({ headers }: OutgoingMessage): QueueSettings | undefined {
+  const text = headerText(headers, SETTINGS_HEADER);
+  if (text === undefined) return undefined;
+  const settings = parse(text);
+  const [partitions, retentionMs] = [Number(settings.partitions), Number(settings.retentionMs)];
+  const spec = {
+    ...(Number.isInteger(partitions) && partitions > 0 && { partitions }),
+    ...(retentionMs > 0 && { retentionMs }),
+    isWork: true,
+  };
+  return { spec, ownsPartitions: settings.sharing === 'partitions' };
+}
+
+function parse(text: string): Partial<Record<keyof Settings, unknown>> {
+  try {
+    return Object(JSON.parse(text)) as object;
+  } catch {
+    return {};
+  }
+}
