@@ -7,7 +7,7 @@ import { utf8 } from '@trunkline/kernel';
 import { until } from '@trunkline/testing';
 import { TrunklineServer, type TrunklineServerOptions } from './index.js';
 
-const TOPICS = ['echo.reply', 'kReplies', 'payouts', 'payouts.high', 'trunkline.pauses'];
+const TOPICS = ['echo.reply', 'kReplies', 'payouts', 'payouts.high', 'support.replies', 'trunkline.pauses'];
 let server: TrunklineServer;
 afterEach(() => server.close());
 
@@ -20,7 +20,7 @@ it.each<[Partial<TrunklineServerOptions>, string[]]>([
   const Payouts = queue('payouts', json());
   const ran: string[] = [];
   server = new TrunklineServer({ service: 'orders', engine, ...options });
-  server.bus.declare([Payouts]);
+  server.bus.declare([Payouts, queue('support.replies', json())]);
   server.addHandler('echo', async (name: string) => ran.push(name));
   await new Promise((resolve) => void server.listen(resolve));
   await engine.ensure(allowed.map((channel) => ({ channel })));

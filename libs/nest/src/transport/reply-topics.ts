@@ -11,7 +11,7 @@ const ACCEPTED_MAX = 1_000;
 
 /** Decides which topics a request may name for its response, which the server writes with its own rights. */
 export class ReplyTopics {
-  /** The topics without a standard name that have passed the default check. */
+  /** The topics that have passed the default check. */
   readonly #accepted = new Set<string>();
 
   /** Throws `MISUSE` for an invalid list. */
@@ -34,11 +34,14 @@ export class ReplyTopics {
 
   /** Spring's callers choose any name, so only the channels that are known to serve another purpose are excluded. */
   async #isAllowedByDefault(topic: string): Promise<boolean> {
-    if (STANDARD.test(topic) || this.#accepted.has(topic)) return true;
+    if (this.#accepted.has(topic)) return true;
     if (INTERNAL.test(topic) || (await this.#isQueue(topic.replace(/\.high$/, '')))) return false;
     if (this.#accepted.size < ACCEPTED_MAX) {
       this.#accepted.add(topic);
-      this.warn(`a request names the reply topic ${topic}; set replyTopics to limit where callers can send responses`);
+      if (!STANDARD.test(topic))
+        this.warn(
+          `a request names the reply topic ${topic}; set replyTopics to limit where callers can send responses`,
+        );
     }
     return true;
   }
