@@ -201,7 +201,7 @@ export interface StoredTenants {
   list(query: NameQuery): Promise<Page<TenantInfo>>;
   /** Resolves with false if that would exceed `JOB_LIMITS.tenantSettingsMax`. */
   change(name: string, change: TenantChange): Promise<boolean>;
-  /** Replaces the defaults. */
+  /** Replaces the defaults. Setting the same ones again defers their removal by `JOB_LIMITS.tenantDefaultsHoldMs`. */
   setDefaults(defaults: TenantDefaults): Promise<void>;
 }
 

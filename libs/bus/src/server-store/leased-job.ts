@@ -36,7 +36,7 @@ export class LeasedJob implements Lease, LeaseReference {
   readonly kind: string;
   id: string | undefined;
   hasStarted = false;
-  /** Set while a tracked job waits for a permit to start. */
+  /** Set while a job with an id or a tenant waits for a permit to start. */
   permitWait: PermitWait | undefined;
   /** The job was cancelled or replaced. */
   isRevoked = false;
