@@ -2,6 +2,7 @@ import { invariant, utf8 } from '@trunkline/kernel';
 import { admit, asInternal, isFailedAt, isInternalId } from './admission.js';
 import { cancelMembers, purgeJobs } from './cancellation.js';
 import { type MachineLease, claimJobs } from './claim.js';
+import { ClockSteps } from './clock-steps.js';
 import { handlesBefore, relocate } from './handles.js';
 import { changeEntries, snapshotEntries } from './journal/journal-writer.js';
 import { TableLoader } from './journal/table-loader.js';
@@ -48,6 +49,7 @@ const SHRINK_BYTES_MAX = 16 * 1024 * 1024;
  */
 export class JobMachine extends MachineView {
   #transitions: Transitions;
+  readonly #clockSteps = new ClockSteps();
 
   /** `table` is for `JobReplay`. */
   constructor(
@@ -91,6 +93,12 @@ export class JobMachine extends MachineView {
 
   /** Applies the passing of time: leases expire, jobs become due, tenants resume, and old jobs and sets are forgotten. */
   advance(now: Now): void {
+    this.#clockSteps.observe(this.#transitions, now.wallMs);
+    this.advanceAsOf(now);
+  }
+
+  /** Like {@link advance}, for a time that may lie in the past although the clock has not stepped back. */
+  advanceAsOf(now: Now): void {
     const { tenants, sets } = this.table;
     this.#transitions.observers.advance(now);
     tenants.advance(now.wallMs);
@@ -378,7 +386,7 @@ export class JobMachine extends MachineView {
     if (this.sizeBytes > SHRINK_BYTES_MAX) return;
     const loader = new TableLoader(this.options);
     for (const entry of this.snapshot()) loader.apply(entry);
-    this.table = runSteps(loader.finish(now, this.table.tenants));
+    this.table = runSteps(loader.finish(now));
     this.#transitions = new Transitions(this.table, this.options.listener ?? {}, this.#transitions.observers);
   }
 }

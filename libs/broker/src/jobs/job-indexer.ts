@@ -106,7 +106,7 @@ export class JobIndexer {
     const enqueuedAtMs = timestampMs < 0 ? now.wallMs : timestampMs;
     // An inherited record is added as of its own time, so that the jobs that have since become overdue keep their order.
     const addedAt = offset < this.#inheritedEnd ? { ...now, wallMs: Math.min(enqueuedAtMs, now.wallMs) } : now;
-    if (addedAt !== now) this.machine.advance(addedAt);
+    if (addedAt !== now) this.machine.advanceAsOf(addedAt);
     // A spread of the options would be much slower.
     const job: NewJob = {
       id,

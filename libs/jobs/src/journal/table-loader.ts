@@ -43,7 +43,7 @@ export class TableLoader {
   }
 
   /** Every lease gets its whole time again, because renewals are not journaled. */
-  *finish({ wallMs, monotonicMs }: Now, _earlier?: unknown): Steps<JobTable> {
+  *finish({ wallMs, monotonicMs }: Now): Steps<JobTable> {
     this.#byOffset.discard();
     yield* this.#table.changes.whileRestoring(this.#buildIndexes(monotonicMs));
     this.#table.sets.restore();

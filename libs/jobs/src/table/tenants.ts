@@ -29,6 +29,7 @@ export class Tenants {
   /** The unfinished jobs of all named tenants. */
   #unfinished = 0;
   #pass = 0;
+  /** Only `resetClock` lowers it. */
   #nowMs = 0;
 
   constructor(rows: Rows, changes: ChangeTracker) {
@@ -114,7 +115,7 @@ export class Tenants {
   startWaiter(number: number, nowMs: number): void {
     const tenant = this.at(number);
     const intervalMs = this.#intervalOf(tenant);
-    this.#nowMs = nowMs;
+    this.#nowMs = Math.max(this.#nowMs, nowMs);
     if (intervalMs !== undefined) {
       tenant.nextAtMs = Math.max(tenant.nextAtMs, nowMs - JOB_LIMITS.tenantRateSlackMs + intervalMs);
     }
@@ -132,7 +133,7 @@ export class Tenants {
 
   /** Ends the holds and the waits for a rate that have passed. */
   advance(nowMs: number): void {
-    this.#nowMs = nowMs;
+    this.#nowMs = Math.max(this.#nowMs, nowMs);
     if (this.#limits.endsAtMs <= nowMs) this.#replaceDefaults({});
     for (let step = 0; step < STEPS_MAX && this.wakeAtMs <= nowMs; step++) this.#refresh(this.#timers.first!);
   }

@@ -1,0 +1,33 @@
+import { expect, it } from '@jest/globals';
+import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
+import type { Clock } from '@trunkline/kernel';
+import { VirtualClock } from '@trunkline/platform';
+import { seedsToRun } from './engines/redis-job-model-setup.js';
+import type { Environment } from './queue-limits/fleet.js';
+import { brokenPromises } from './queue-limits/promises.js';
+
+function virtualEnvironment(): Environment {
+  const [clock, store] = [new VirtualClock(), new MemoryStore()];
+  let offsetMs = 0;
+  const serverClock: Clock = {
+    nowMs: () => clock.nowMs() + offsetMs,
+    monotonicMs: () => clock.monotonicMs(),
+    after: (delayMs, run) => clock.after(delayMs, run),
+  };
+  return {
+    clock,
+    periodMs: 1_000,
+    backlog: 100,
+    engine: () => new MemoryEngine({ clock: serverClock, store }),
+    pass: (ms) => clock.pass(ms),
+    virtual: { stepServerClock: (ms) => void (offsetMs += ms) },
+  };
+}
+
+it.each(seedsToRun(40))(
+  'keeps the promises of a random combination of limits, with seed %i',
+  async (seed) => {
+    expect(await brokenPromises(virtualEnvironment(), seed)).toEqual([]);
+  },
+  60_000,
+);
