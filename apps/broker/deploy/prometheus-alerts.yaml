@@ -152,6 +152,12 @@ groups:
   # These metrics come from your services. A loss is often found at start-up, before the first scrape, which increase() misses.
   - name: trunkline-services
     rules:
+      - alert: TrunklineServerFull
+        expr: avg_over_time(trunkline_server_full[5m]) > 0.2
+        labels:
+          severity: critical
+        annotations:
+          summary: 'A full broker or Redis rejects the sends of {{ $labels.instance }}. Drain or purge the largest queue, or add memory.'
       - alert: TrunklineMessagesMissed
         expr: increase(trunkline_messages_missed_total[1h]) > 0 or (trunkline_messages_missed_total > 0 unless trunkline_messages_missed_total offset 1h)
         labels:

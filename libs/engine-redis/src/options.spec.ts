@@ -54,6 +54,7 @@ describe('an error of ioredis', () => {
   });
 
   it.each([
+    ['ERR script tried accessing undeclared key', 'ENGINE_REFUSED', '--default_lua_flags=allow-undeclared-keys'],
     ['OOM command not allowed when used memory > maxmemory.', 'ENGINE_UNAVAILABLE', 'raise its maxmemory'],
     ['LOADING Redis is loading the dataset in memory', 'ENGINE_UNAVAILABLE', 'try again'],
     ['WRONGTYPE Operation against a key holding the wrong kind of value', 'ENGINE_REFUSED', 'no other program changes'],

@@ -45,7 +45,7 @@ export const ERROR_CODES = {
   OVERLOADED: { retriable: true },
   /** A stream lost a frame or its responder. */
   STREAM_BROKEN: { retriable: true },
-  /** The engine is unreachable or timed out. */
+  /** The engine is unreachable or timed out. With `details.isServerFull`, its server is full. */
   ENGINE_UNAVAILABLE: { retriable: true },
   /** The engine rejected the operation permanently. */
   ENGINE_REFUSED: { retriable: false },
