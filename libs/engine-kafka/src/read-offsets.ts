@@ -16,6 +16,7 @@ import {
 } from '@trunkline/client';
 import { type Timer, asError } from '@trunkline/kernel';
 import { deliveryOf } from './delivery.js';
+import { summaryCapacity } from './summary-codec.js';
 
 /** A read fails if the broker returns nothing for this long. */
 const IDLE_TIMEOUT_MS = 10_000;
@@ -29,10 +30,13 @@ const FETCH_OPTIONS = {
 const CONNECTION = 'rereads';
 
 /** Returns undefined for a subscription that parks no messages. */
-export function partitionLog(cluster: Cluster, { isEvents, missed }: SubscriptionOptions): PartitionLog | undefined {
+export function partitionLog(
+  cluster: Cluster,
+  { isEvents, missed, mode }: SubscriptionOptions,
+): PartitionLog | undefined {
   const read: PartitionLog['read'] = (topic, partition, offsets) =>
     new Promise((resolve, reject) => new OffsetRead(cluster, { topic, partition }, offsets, resolve, reject).start());
-  return isEvents === true ? { read, missed } : undefined;
+  return isEvents === true ? { read, missed, ...(mode.kind === 'group' && { summaryCapacity }) } : undefined;
 }
 
 class OffsetRead implements FetchSink {

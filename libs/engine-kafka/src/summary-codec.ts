@@ -6,6 +6,19 @@ const [SINGLE, KEY, KEY_WITH_HASH, KINDS] = [0, 1, 2, 3];
 /** The maximum length of the two leading numbers, and of a hash. */
 const HEADER_LENGTH = 22;
 const HASH_LENGTH = 7;
+/** The length that a commit has for the messages, beside a crash record with all its started offsets. */
+const RESERVED_LENGTH = 3_200;
+
+/** How many messages always fit, however they are spread over `span` offsets. */
+export function summaryCapacity(span: number): number {
+  let capacity = 1;
+  for (let digits = 1; digits <= HEADER_LENGTH / 2; digits++) {
+    // Each character that a message takes beyond `digits` uses up at least this much of the span.
+    const distance = Math.floor(32 ** digits / KINDS);
+    capacity = Math.max(capacity, Math.floor((RESERVED_LENGTH - span / distance) / digits));
+  }
+  return capacity;
+}
 
 /**
  * Encodes the end, the finished count and the unfinished messages. The hashes get half of the space that remains. If even

@@ -239,7 +239,7 @@ export class PartitionDispatcher {
     for (const entry of startable) this.#ready.push(entry);
     if (queue.position !== positionBefore) this.#emit(queue, 'moved');
     this.#resumeIfDrained(queue);
-    this.#pump();
+    this.#releaseDeferred(queue);
   }
 
   #resumeIfDrained(queue: PartitionQueue): void {

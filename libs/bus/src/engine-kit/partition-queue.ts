@@ -29,6 +29,8 @@ export class PartitionQueue {
   retryingBytes = 0;
   /** The offset after the last finished message. */
   finishedUntil = 0;
+  /** The summary fits into a commit, whichever messages before this offset finish. */
+  summarizableUntil = 0;
   /** Whether it is still finding the unfinished messages of an inherited summary. Nothing starts, so that it stays valid. */
   isRestoring = false;
   /** The ready messages that the look-ahead holds back. */
@@ -238,6 +240,14 @@ export class PartitionQueue {
     }
     // A rate-limited message starts eventually, whereas retries may never succeed.
     return isHeld && !isQueued ? Math.min(this.progressedMs, sinceMs ?? Infinity) : sinceMs;
+  }
+
+  /** At least the number of keys, and of messages without one, that are unfinished before `offset`. */
+  unfinishedKeysBefore(offset: number): number {
+    const keys = new Set<number | Entry>();
+    for (let entry = this.entries.first; entry !== undefined && entry.offset < offset; entry = entry.next)
+      keys.add(entry.orderKey === UNORDERED ? entry : entry.orderKey);
+    return keys.size + this.parked.free.size;
   }
 
   *runningEntries(): Iterable<Entry> {

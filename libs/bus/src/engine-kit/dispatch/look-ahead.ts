@@ -1,11 +1,13 @@
 import type { Entry, PartitionQueue } from '../partition-queue.js';
 import type { ParkedKey } from './parked-keys.js';
-import type { DispatcherOptions } from './types.js';
+import type { DispatcherOptions, PartitionLog } from './types.js';
 
 /** Parked messages that were read again take this share of the look-ahead, so that fetching continues beside them. */
 const REREAD_SHARE = 0.25;
 /** A partition that is at a limit for less time is not stalled: short retries clear by themselves. */
 const STALL_AFTER_MS = 5_000;
+/** One count of the unfinished keys admits at most this many further offsets. */
+const OFFSETS_PER_COUNT = 1_000;
 
 /** The limits on the unfinished messages of a dispatcher's partitions. */
 export class LookAhead {
@@ -13,6 +15,7 @@ export class LookAhead {
   readonly #maxTotalBytes: number;
   readonly #maxParked: number;
   readonly #isRequests: boolean;
+  readonly #summaryCapacity: PartitionLog['summaryCapacity'];
 
   constructor(
     options: DispatcherOptions,
@@ -22,6 +25,7 @@ export class LookAhead {
     this.#maxTotalBytes = options.lookAheadBytesMax ?? 67_108_864;
     this.#maxParked = options.maxParkedMessages ?? 250_000;
     this.#isRequests = options.requeue !== undefined;
+    this.#summaryCapacity = options.log?.summaryCapacity;
   }
 
   /** Whether a partition uses at least `fraction` of the capacity that its retries leave. */
@@ -36,9 +40,13 @@ export class LookAhead {
   }
 
   /** A fetch may deliver far more than the look-ahead. Starting them all could leave more retries than a commit can name. */
-  defers({ queue, retry, offset }: Entry): boolean {
+  defers({ queue, retry, offset, delivery }: Entry): boolean {
     if (queue.isRestoring) return true;
-    return queue.retrying >= this.#maxCount && retry === undefined && offset >= queue.finishedUntil;
+    if (retry !== undefined || offset < queue.finishedUntil) return false;
+    if (queue.retrying >= this.#maxCount) return true;
+    return (
+      offset >= queue.summarizableUntil && delivery?.insertion === undefined && !this.#extendSummary(queue, offset)
+    );
   }
 
   /** How many messages of a free key to read at a time. */
@@ -49,16 +57,29 @@ export class LookAhead {
 
   /** Describes the limit at which retries have stopped a partition, if they have. */
   stallOf(queue: PartitionQueue, nowMs: number): string | undefined {
-    if (!queue.full || nowMs - queue.progressedMs < STALL_AFTER_MS) return undefined;
+    const isStopped = queue.full || (queue.deferred.length > 0 && !queue.isRestoring);
+    if (!isStopped || nowMs - queue.progressedMs < STALL_AFTER_MS) return undefined;
     const limit = this.#reachedLimit(queue);
     if (limit === undefined) return undefined;
     const name = `${queue.channel}/${queue.partition}`;
     return `${name} is stalled at the limit of ${limit}; fix the cause of the failures, which start at offset ${queue.position}`;
   }
 
-  #reachedLimit({ retrying, retryingBytes, parked, hasRetries }: PartitionQueue): string | undefined {
+  /** Returns false if a commit could not record that the message at `offset` has finished. */
+  #extendSummary(queue: PartitionQueue, offset: number): boolean {
+    if (this.#summaryCapacity === undefined) return true;
+    if (offset > (queue.deferred[0]?.offset ?? Infinity)) return false;
+    const capacity = this.#summaryCapacity(offset + OFFSETS_PER_COUNT - queue.position);
+    const remaining = capacity - queue.unfinishedKeysBefore(offset);
+    // Each further offset adds at most one key.
+    if (remaining > 0) queue.summarizableUntil = offset + Math.min(remaining, OFFSETS_PER_COUNT);
+    return remaining > 0;
+  }
+
+  #reachedLimit({ retrying, retryingBytes, parked, hasRetries, deferred }: PartitionQueue): string | undefined {
     if (retrying >= this.#maxCount) return `${this.#maxCount} messages that wait for a retry`;
     if (retryingBytes >= this.#maxBytes) return `${Math.floor(this.#maxBytes)} bytes that wait for a retry`;
+    if (hasRetries && deferred.length > 0) return 'blocked keys that a commit can name';
     if (!hasRetries || parked.count < this.#maxParked) return undefined;
     return `${this.#maxParked} messages that wait for the retry of an earlier one with their key`;
   }

@@ -113,6 +113,8 @@ export interface PartitionLog {
   /** Reads the messages at ascending offsets. It must settle within a deadline, and is called again if it rejects. */
   readonly read: (channel: string, partition: number, offsets: readonly number[]) => Promise<StoredMessages>;
   readonly missed?: SubscriptionOptions['missed'];
+  /** How many unfinished keys among `span` offsets a stored summary can name. At least 1. Default: any number. */
+  readonly summaryCapacity?: ((span: number) => number) | undefined;
 }
 
 export interface StoredMessages {
