@@ -35,8 +35,11 @@ const LOOKUP_CONNECTION = 'lookups';
 /** Where to resume when the position is past the end of the log. */
 export type ResetPolicy = 'start' | 'end';
 
-/** Called when a partition is read from an earlier offset again, because its log was truncated or its topic re-created. */
-export type Rewound = (partition: TopicPartition, isRecreated: boolean) => void;
+/**
+ * Called when a partition is read from an earlier offset again, because its log was truncated or its topic re-created.
+ * `resetTo` is set if the position was past the end of the log, so that the reset policy chose the offset.
+ */
+export type Rewound = (partition: TopicPartition, isRecreated: boolean, resetTo: number | undefined) => void;
 
 interface HistoryRange {
   readonly partition: TopicPartition;
@@ -276,13 +279,22 @@ export class PartitionReader {
     if (error.code === 'OFFSET_OUT_OF_RANGE' && target > state.nextOffset) return this.#skipDeleted(state, target);
     const isRecreated = error.code === 'UNKNOWN_TOPIC_ID';
     const isRewound = isRecreated || target < state.assigned.position;
+    const resetTo = isRewound && error.code === 'OFFSET_OUT_OF_RANGE' ? target : undefined;
+    if (resetTo !== undefined && this.missed !== undefined) this.#logReset(state, resetTo);
     state.assigned.revoke();
     state.assigned = this.dispatcher.assign(state.topic, state.partition, target);
     state.nextOffset = target;
     this.#fetcher.seek(state.topic, state.partition, target);
     if (target >= (state.catchUpFrom ?? Infinity)) this.history?.reachedEnd(state.assigned, target);
     this.history?.moved(state.topic, state.partition, target);
-    if (isRewound) this.rewound({ topic: state.topic, partition: state.partition }, isRecreated);
+    if (isRewound) this.rewound({ topic: state.topic, partition: state.partition }, isRecreated, resetTo);
+  }
+
+  #logReset(state: ReadState, offset: number): void {
+    this.cluster.ports.logger.warn(
+      `the position ${state.assigned.position} in ${nameOfPartition(state)} is past the end of the log, as after a restore ` +
+        `from a backup; continuing at offset ${offset}, so messages may be ${this.reset === 'start' ? 'redelivered' : 'missed'}`,
+    );
   }
 
   /** Continues at the start of the log. The messages that were fetched before they were deleted still run. */

@@ -115,7 +115,7 @@ export class KafkaSubscription implements Subscription {
       this.#dispatcher,
       options.isQuiet === true ? { ...settings, fetchWaitMs: QUIET_WAIT_FACTOR * settings.fetchWaitMs } : settings,
       reset,
-      (partition, isRecreated) => this.#member?.rewound(partition, isRecreated),
+      this.#rewound.bind(this),
       history,
       mode.kind === 'history' ? offsetCount(mode) : Infinity,
       options.missed,
@@ -246,6 +246,11 @@ export class KafkaSubscription implements Subscription {
     // The rebalance may wait for a blocked member.
     const timeoutMs = Math.max(READY_TIMEOUT_MS, leaseMs === undefined ? 0 : leaseMs + sessionTimeoutMs);
     await awaitReady(this.cluster, channels, joined, cause, timeoutMs);
+  }
+
+  #rewound(partition: TopicPartition, isRecreated: boolean, resetTo: number | undefined): void {
+    this.#member?.rewound(partition, isRecreated);
+    if (resetTo !== undefined) this.options.positions?.started(partition.topic, partition.partition, resetTo, false);
   }
 
   #watchTopics(topics: readonly TopicImage[]): void {

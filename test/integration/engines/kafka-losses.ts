@@ -27,6 +27,16 @@ export function testKafkaLosses(start: () => Promise<RunningBroker>): void {
     expect(fixture.reports).toEqual([`missed up to ${count} messages`]);
   });
 
+  it('reports what a group skips because its position is past the end of the log', async () => {
+    await fixture.handle([0], { from: 'latest' });
+    await fixture.publish(1, 2, 3);
+    await fixture.server.seek(fixture.orders.name, fixture.group, 100);
+    const { handler } = await fixture.start({ from: 'latest' });
+    await until('the report', () => fixture.reports.length > 0, WAIT_MS);
+    expect(handler.health().missed).toBeGreaterThanOrEqual(3);
+    expect(fixture.logger.messages('warn')).toContainEqual(expect.stringMatching(/100 .* past the end.* offset 4/));
+  });
+
   it('does not count transaction markers as expired dead letters', async () => {
     const options = { transactional: true };
     await fixture.publish(-1, -2, -3, -4);

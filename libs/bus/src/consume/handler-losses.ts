@@ -41,7 +41,7 @@ export class HandlerLosses {
     this.#addMissed(until - from);
     this.deps.logger.error(
       `${this.handler.name}: missed up to ${counted(until - from, 'message')} of ${channel}/${partition}, because ` +
-        `its group's position expired or was deleted; reset the group to offset ${from} to handle those that remain`,
+        `its group's position expired or was deleted or invalid; reset the group to offset ${from} to handle those that remain`,
       { fromOffset: from, untilOffset: until },
     );
   }
