@@ -69,6 +69,10 @@ const managedTopic: Feature = (prefix) => {
       expect(await letters.redrive()).toMatchObject({ redriven: 1 });
       expect(await letters.redrive()).toMatchObject({ redriven: 0 });
       await probe.until('the dead letter is redelivered', () => attempts === 2);
+      await subscribers.pause();
+      await subscribers.moveTo('earliest');
+      await subscribers.resume();
+      await probe.until('the event is replayed', () => attempts === 3);
     },
   };
 };

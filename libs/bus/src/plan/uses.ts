@@ -51,7 +51,7 @@ export function useSources(
  * function that the running bus uses for it.
  */
 export function usesOf(sources: UseSources): ResourceUse[] {
-  return [...essentialUses(sources), ...redriveUses(sources), ...repairUses(sources)];
+  return [...essentialUses(sources), ...redriveUses(sources), ...repairUses(sources), ...moveUses(sources)];
 }
 
 /** The uses without which a bus does not start. */
@@ -96,6 +96,16 @@ function repairUses(sources: UseSources): ResourceUse[] {
   });
   const managed = [...declarations.manages].filter(([, { name }]) => !isStored(name));
   return [...hooks, ...handles, ...managed.flatMap(([group, contract]) => jobStateUses(`manage ${group}`, contract))];
+}
+
+/** A move commits the positions of a group, which takes the rights of its members. */
+function moveUses(sources: UseSources): ResourceUse[] {
+  return [...sources.declarations.manages].flatMap(([group, contract]): ResourceUse[] => {
+    const by = `move ${group}`;
+    return contract.kind === 'topic'
+      ? [{ by, kind: 'purge', group }, ...contractUses(sources, by, 'read', contract)]
+      : [];
+  });
 }
 
 /** The uses that a bus can do without. */

@@ -59,6 +59,6 @@ export type ResourceUse = { readonly by: string } & (
   | { readonly kind: 'reply'; readonly channel: string } // It writes to a channel that another bus ensures, such as an inbox.
   | { readonly kind: 'join'; readonly subscription: GroupSubscription }
   | { readonly kind: 'count'; readonly group: string } // It counts the members or the lag.
-  | { readonly kind: 'purge'; readonly group: string } // It purges the queue of the job store that this group works on.
+  | { readonly kind: 'purge'; readonly group: string } // It purges the group's queue in the job store, or moves its positions.
   | { readonly kind: 'permits'; readonly group: string } // It uses `rates` or `permits`.
 );
