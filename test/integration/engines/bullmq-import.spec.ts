@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Bus, allKinds, json, queue } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
-import { kafka } from '@trunkline/engine-kafka';
+import { KafkaClient, kafka } from '@trunkline/engine-kafka';
 import { importBullMq, redis } from '@trunkline/engine-redis';
 import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
 import { FlowProducer, Queue, Worker } from 'bullmq';
@@ -15,17 +15,44 @@ const HOUR_MS = 3_600_000;
 const ODD_IDS = ['a:b:c', '{tag} x/y', '<b>"ü"</b>😀', 'line\nbreak\u0000', '007', '__proto__'];
 const ODD_NAMES = ['send:mail', '{x}', '<img src=x>', '日本語 😀', '__proto__', ' '];
 
-async function startBroker() {
-  const broker = await EmbeddedBroker.start({ memory: true, listeners: 'PLAINTEXT://127.0.0.1:0' });
+async function startBroker(set: Record<string, string> = {}) {
+  const broker = await EmbeddedBroker.start({ memory: true, listeners: 'PLAINTEXT://127.0.0.1:0', set });
   return { url: broker.bootstrap, close: () => broker.close() };
 }
 
 describeUnless(whyLeftOut('redis-server'), 'importing from BullMQ', () => {
   describe('into the broker', () => imports(startBroker, true));
   describe('into Redis', () => imports(startRedis, false));
+
+  it('without the right to its lock, the command warns and imports, and importBullMq names the right', async () => {
+    const old = await startRedis();
+    const broker = await startBroker({
+      'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+      'allow.everyone.if.no.acl.found': 'true',
+    });
+    const bus = await startBus(kafka({ brokers: [broker.url] }), { service: 'shop' });
+    const source = new Queue('mail', { connection: { host: '127.0.0.1', port: Number(new URL(old.url).port) } });
+    try {
+      const { acls } = bus.native(KafkaClient).admin();
+      const group = { resourceType: 'group', resourceName: 'mail.tl-imports', patternType: 'literal' } as const;
+      (await acls.create([{ ...group, principal: 'User:*', host: '*', operation: 'all', permission: 'deny' }])).check();
+      await until('the ACL applies', async () => (await acls.describe(group)).length === 1, WAIT_MS);
+      await source.add('job', 1);
+      const Mail = queue('mail', json(), { tracked: true });
+      const error = await importBullMq(bus, Mail, { from: old.url }).catch(String);
+      const command = ['queues', 'import-bullmq', 'mail', '--from', old.url, '--yes'];
+      const advice = expect.stringContaining('Read on the group mail.tl-imports');
+      expect(await new TestCli(() => broker.url).run(command)).toMatchObject({ code: 0, stderr: advice });
+      expect(error).toEqual(advice);
+      expect(await bus.jobs(Mail).counts()).toMatchObject({ waiting: 1 });
+    } finally {
+      await Promise.all([source.close(), bus.close()]);
+      await Promise.all([broker.close(), old.close()]);
+    }
+  });
 });
 
-function imports(startServer: typeof startBroker, isBroker: boolean) {
+function imports(startServer: () => ReturnType<typeof startBroker>, isBroker: boolean) {
   let [server, old] = [] as Awaited<ReturnType<typeof startServer>>[];
   let client: Redis;
   let app: Bus;

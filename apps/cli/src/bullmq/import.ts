@@ -41,6 +41,7 @@ export async function importBullMq(session: Session, queue: string, options: Imp
     timeoutMs: session.timeoutMs,
     signal,
     warn: (text) => print.note(`warning: ${text}`),
+    onLockDenied: (problem) => print.note(`warning: ${problem}; run only one import into ${queue} at a time`),
   }).catch((reason: unknown) => {
     throw isDryRun ? reason : failure(reason, 'The import is incomplete. Repeat the command to continue it.');
   });

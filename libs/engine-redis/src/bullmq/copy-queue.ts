@@ -18,6 +18,8 @@ interface CopyOptions {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
   readonly warn: (text: string) => void;
+  /** Lets the import run if the login may not take its lock. Default: the import fails. */
+  readonly onLockDenied?: (problem: string) => void;
 }
 
 /** The import that `importBullMq` and the CLI share. Resolves with undefined if BullMQ has no such queue. */
@@ -28,7 +30,7 @@ export async function copyBullMqQueue(options: CopyOptions): Promise<BullMqImpor
   try {
     const source = new BullMqSource(client, options.fromPrefix, options.fromQueue);
     if (!(await source.exists())) return undefined;
-    if (!plan.isDryRun) await lock.acquire(signal);
+    if (!plan.isDryRun) await lock.acquire(signal, options.onLockDenied);
     return await copy(source, lock, options);
   } finally {
     client.disconnect();

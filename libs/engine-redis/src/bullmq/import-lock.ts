@@ -15,23 +15,32 @@ export class ImportLock {
   readonly #released = new AbortController();
   #sequence = 0;
   #usableUntilMs = 0;
+  #isDenied = false;
 
   constructor(
     private readonly engine: BusEngine,
     private readonly queue: string,
   ) {}
 
-  /** Waits for as long as another import is running. */
-  async acquire(signal: AbortSignal): Promise<void> {
-    while ((await this.#update(0, 1)) === 0) {
-      await sleep(nodeClock, POLL_MS, signal);
-      signal.throwIfAborted();
+  /** Waits for as long as another import is running. With `onDenied`, a login that may not lock continues without it. */
+  async acquire(signal: AbortSignal, onDenied?: (problem: string) => void): Promise<void> {
+    try {
+      while ((await this.#update(0, 1)) === 0) {
+        await sleep(nodeClock, POLL_MS, signal);
+        signal.throwIfAborted();
+      }
+    } catch (cause) {
+      if (!(cause instanceof TrunklineError) || cause.code !== 'ENGINE_REFUSED') throw cause;
+      const problem = `cannot lock out other imports, which takes Read on the group ${this.queue}.tl-imports: ${cause.message}`;
+      if (onDenied === undefined) throw new TrunklineError('ENGINE_REFUSED', problem, { cause });
+      this.#isDenied = true;
+      return onDenied(problem);
     }
     void this.#keepRenewing();
   }
 
   check(): void {
-    if (nodeClock.monotonicMs() < this.#usableUntilMs) return;
+    if (this.#isDenied || nodeClock.monotonicMs() < this.#usableUntilMs) return;
     const detail = `${this.queue}: the import could not renew its lock for ${USABLE_MS} ms; repeat it to continue`;
     throw new TrunklineError('ENGINE_UNAVAILABLE', detail);
   }
