@@ -141,9 +141,13 @@ export class StoredClaims implements ClaimCheck {
   }
 
   /** Called by an outbox. True once a tenth of the payload's retention has passed. */
-  needsRenewal({ key }: ClaimTicket, { queue }: PayloadOwner): boolean {
-    const expiresAtMs = Math.min(expiryOf(key), queue === undefined ? Infinity : new QueueKeys(queue).expiryOf(key));
-    return expiresAtMs - this.#clock.nowMs() < FRESH_SHARE * this.#retentionMs;
+  needsRenewal(ticket: ClaimTicket, owner: PayloadOwner): boolean {
+    return this.expiryOf(ticket, owner) - this.#clock.nowMs() < FRESH_SHARE * this.#retentionMs;
+  }
+
+  /** Called by an outbox. In milliseconds since the epoch. */
+  expiryOf({ key }: ClaimTicket, { queue }: PayloadOwner): number {
+    return Math.min(expiryOf(key), queue === undefined ? Infinity : new QueueKeys(queue).expiryOf(key));
   }
 
   /** Called by the workers of a queue. Removes its expired payloads, except those that a job or dead letter refers to. */

@@ -5,6 +5,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, it, jest } from '@j
 import { type Bus, json, queue, topic } from '@trunkline/bus';
 import { type PayloadStore, claimCheck, folder } from '@trunkline/claims';
 import { embedded } from '@trunkline/engine-embedded';
+import { memory } from '@trunkline/engine-memory';
 import { VirtualClock } from '@trunkline/platform';
 import { PostgresOutbox, pgTransactions } from '@trunkline/postgres';
 import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/testing';
@@ -83,6 +84,30 @@ describeUnless(whyLeftOut('postgresql'), 'the jobs and large payloads of an outb
     expect(await bus.job(Measure, 'job').result()).toBe(LARGE.length);
     await until('all have arrived', () => lengths.length === 3, WAIT_MS);
     expect(lengths).toEqual([1, LARGE.length, 3]);
+  });
+
+  it('keeps a row whose payload has expired while the relay has no claim store', async () => {
+    const claims = claimCheck({ store, clock: new VirtualClock(Date.now() - 15 * DAY_MS) });
+    const writer = await startBus(memory(), { service: 'writer', claims });
+    const plain = await startBus(memory(), { service: 'relay' });
+    const transaction = pgTransactions(pool);
+    const relay = new PostgresOutbox({ bus: plain, transaction });
+    const rows = async () => (await pool.query('SELECT 1 FROM trunkline_outbox')).rowCount;
+    try {
+      await outbox.publish(pool, Uploaded, LARGE);
+      await new PostgresOutbox({ bus: writer, transaction }).publish(pool, Uploaded, LARGE);
+      relay.start();
+      await until('the recent row is sent', async () => (await rows()) !== 2, WAIT_MS);
+      expect(await rows()).toBe(1);
+      await until('health is down', () => plain.health().status === 'down', WAIT_MS);
+      expect(relay.lastError).toContain('the claims option');
+    } finally {
+      await relay.close();
+      await Promise.all([writer.close(), plain.close()]);
+    }
+    outbox.start();
+    await relayed();
+    expect(await readdir(directory)).toHaveLength(3);
   });
 
   it('renews a payload that is about to expire once, however often its send fails', async () => {

@@ -25,6 +25,8 @@ export interface PayloadOwner {
 /** A payload of the claim store, for keeping beside its unsent message. */
 export interface PayloadCopy extends Pick<PayloadOwner, 'queue'> {
   readonly bytes: Uint8Array;
+  /** When the payload that the writer stored expires, if that is known. */
+  readonly expiresAtMs?: number | undefined;
 }
 
 /** The payloads of a queue, as one of its workers sees them. */
@@ -59,6 +61,8 @@ export interface ClaimCheck {
    * Without this method, the outbox does so only if the payload is lost.
    */
   needsRenewal?(ticket: ClaimTicket, owner: PayloadOwner): boolean;
+  /** When a payload may be removed. From then on, an outbox relay without a claim check holds its message. */
+  expiryOf?(ticket: ClaimTicket, owner: PayloadOwner): number;
   /**
    * Removes payloads that the queue no longer needs. Each of its workers calls this when it has started, and again after
    * the resolved number of milliseconds.

@@ -14,10 +14,11 @@ import type { PreparedMessage } from './message-builder.js';
 export class PayloadCopies {
   readonly #copies = new WeakMap<PreparedMessage, PayloadCopy>();
 
-  constructor(private readonly deps: Pick<BusContext, 'claims'>) {}
+  constructor(private readonly deps: Pick<BusContext, 'claims' | 'clock'>) {}
 
   keep(prepared: PreparedMessage, copy: PayloadCopy): void {
-    this.#copies.set(prepared, copy);
+    const ticket = ticketOf(prepared.message.headers, prepared.message.channel);
+    this.#copies.set(prepared, { ...copy, expiresAtMs: ticket && this.deps.claims?.expiryOf?.(ticket, copy) });
   }
 
   /** Undefined if the payload is in the message itself. It is synchronous, so that concurrent sends keep their order. */
@@ -28,9 +29,13 @@ export class PayloadCopies {
   /** Stores the payload again if that is due, and resolves with the message and its new ticket. Otherwise undefined. */
   async renew(
     { message, dueAtMs }: PreparedMessage,
-    { bytes, queue }: PayloadCopy,
+    { bytes, queue, expiresAtMs }: PayloadCopy,
   ): Promise<PreparedMessage['message'] | undefined> {
-    const { claims } = this.deps;
+    const { claims, clock } = this.deps;
+    if (claims === undefined && clock.nowMs() >= (expiresAtMs ?? Infinity)) {
+      const advice = "give the relay's bus the claims option of the writer, so that it can store the row's copy";
+      throw new TrunklineError('STORE_UNAVAILABLE', `${message.channel}: a large payload has expired; ${advice}`);
+    }
     const ticket = ticketOf(message.headers, message.channel);
     if (claims === undefined || ticket === undefined) return undefined;
     const owner = { dueAtMs, queue };

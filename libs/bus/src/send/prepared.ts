@@ -26,7 +26,7 @@ export interface StoredJobRouter {
   routesOf(messages: readonly OutgoingMessage[]): Promise<readonly (StoredJobRoute | undefined)[]>;
 }
 
-interface PreparedDependencies extends Pick<BusContext, 'limits' | 'claims'> {
+interface PreparedDependencies extends Pick<BusContext, 'limits' | 'claims' | 'clock'> {
   readonly channels: Channels;
   readonly sender: Sender;
   readonly batcher: SendBatcher;
