@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { fromUtf8, sleep, utf8 } from '@trunkline/kernel';
 import { BusWorld } from '@trunkline/testing';
@@ -44,9 +44,13 @@ async function shop(
 }
 
 /** Lets an instance reject these orders, and stops it. */
-async function deadLetter(orders: readonly (number | null)[], options: SubscribeOptions = {}): Promise<void> {
+async function deadLetter(
+  orders: readonly (number | null)[],
+  options: SubscribeOptions = {},
+  keyOf = (order: number): string => String(order % 10),
+): Promise<void> {
   const broken = await shop(() => Promise.reject(new Reject('a bug')), options);
-  await Promise.all(orders.map((order) => operator.publish(Placed, order, { key: String((order ?? 0) % 10) })));
+  await Promise.all(orders.map((order) => operator.publish(Placed, order, { key: keyOf(order ?? 0) })));
   await world.pass(1);
   await broken.close();
 }
@@ -80,6 +84,40 @@ it('runs more events than fit into memory once each, in the order of their key',
   await shop(record);
   const byKey = (orders: readonly number[]): number[] => orders.toSorted((left, right) => (left % 10) - (right % 10));
   expect(byKey(seen as number[])).toEqual(byKey(range(1_200)));
+});
+
+describe('while redriven events wait for a retry', () => {
+  const HEALTHY = -1;
+  async function redriveBeforeHealthy(count: number, keyOf: (order: number) => string): Promise<Bus> {
+    await deadLetter(range(count), {}, keyOf);
+    await deadLetter([HEALTHY]);
+    await redrive();
+    const handler = (order: number | null, { attempt }: Message): void => {
+      if (order !== HEALTHY && attempt === 1 && keyOf(order!) === String(order)) throw new Error('still broken');
+      record(order);
+    };
+    const bus = await shop(handler, { retry: { attempts: 2, backoff: fixed(60_000) } });
+    await world.pass(10_000);
+    return bus;
+  }
+
+  it.each([
+    ['many keys', String],
+    ['one key', () => '0'],
+  ])('those of %s do not stop a later key', async (_, keyOf) => {
+    const bus = await redriveBeforeHealthy(1_100, keyOf);
+    expect({ seen, status: bus.health().status }).toEqual({ seen: [HEALTHY], status: 'up' });
+    await world.pass(120_000);
+    expect(seen).toHaveLength(1_101);
+    if (keyOf !== String) expect(seen).toEqual([HEALTHY, ...range(1_100)]);
+  });
+
+  it('health is down at the limit, until they succeed', async () => {
+    const bus = await redriveBeforeHealthy(4_000, String);
+    expect(bus.health()).toMatchObject({ status: 'down', lanes: [{ reason: expect.stringContaining('4000 events') }] });
+    await world.pass(120_000);
+    expect({ runs: seen.length, status: bus.health().status }).toEqual({ runs: 4_001, status: 'up' });
+  }, 60_000);
 });
 
 it.each<[string, SubscribeOptions]>([

@@ -1,12 +1,13 @@
-import { backoffDelayMs, sleep, soon } from '@trunkline/kernel';
+import { type Timer, backoffDelayMs, sleep, soon } from '@trunkline/kernel';
 import type { ChannelSpec, OwnedPartition } from '../core/engine.js';
 import { errorMessage } from '../core/thrown-value.js';
 import { redriveSpec } from './records.js';
 import { RedriveLog, type RedriveLogDependencies, type WaitingEvent } from './redrive-log.js';
+import { RedriveWindow } from './redrive-window.js';
 import { RedrivenEvent } from './redriven-event.js';
 
-/** The redriven events that one subscriber holds in memory. It reads more once half of them are finished. */
-const WINDOW = { events: 1_000, bytes: 16_777_216 };
+/** How often a subscriber with a backlog reads past its blocked events. Each check scans the whole index. */
+const BLOCKED_CHECK_MS = 1_000;
 const BACKOFF = { initialMs: 200, maxMs: 5_000 };
 
 /**
@@ -27,6 +28,9 @@ export class GroupRedrives {
   #isOutdated = false;
   /** The window was too small for the events of its partitions. */
   #hasBacklog = false;
+  #blockedCheck: Timer | undefined;
+  #skipsBlocked = false;
+  #stall: string | undefined;
   #failure: string | undefined;
   #reported: string | undefined;
 
@@ -50,7 +54,7 @@ export class GroupRedrives {
   readonly problem = (): string | undefined => {
     const stuck = [...this.#inserted.values()].find((each) => each.problem !== undefined && each.partition.isOwned);
     const cause = this.#failure ?? this.#log?.problem ?? stuck?.problem;
-    if (cause === undefined) return undefined;
+    if (cause === undefined) return this.#stall;
     const advice = /AUTHORIZATION|NOPERM/.test(cause) ? '; allow this service Read and Write on it' : '';
     return `redriven events are waiting, because ${this.spec.channel} cannot be used: ${cause}${advice}`;
   };
@@ -69,6 +73,7 @@ export class GroupRedrives {
 
   close(): void {
     this.#closed.abort();
+    this.#blockedCheck?.cancel();
     this.#log?.close();
   }
 
@@ -98,6 +103,12 @@ export class GroupRedrives {
       if (failures > 0) await sleep(this.deps.clock, backoffDelayMs(BACKOFF, failures), signal);
     }
     this.#isFilling = false;
+    if (!this.#hasBacklog || signal.aborted) return;
+    this.#blockedCheck ??= this.deps.clock.after(BLOCKED_CHECK_MS, () => {
+      this.#blockedCheck = undefined;
+      this.#skipsBlocked = true;
+      this.#wake();
+    });
   }
 
   async #fill(log: RedriveLog): Promise<void> {
@@ -125,12 +136,13 @@ export class GroupRedrives {
   /** The oldest events that this subscriber should run and that fit into the window, with their partitions. */
   async #next(log: RedriveLog): Promise<ReadonlyMap<WaitingEvent, OwnedPartition>> {
     const next = new Map<WaitingEvent, OwnedPartition>();
-    let bytes = [...this.#inserted.keys()].reduce((sum, event) => sum + event.bytes, 0);
-    const isFilledTo = (share: number): boolean =>
-      this.#inserted.size + next.size >= share * WINDOW.events || bytes >= share * WINDOW.bytes;
-    let isCounted = false;
+    const window = new RedriveWindow(this.#inserted.values(), this.#skipsBlocked);
+    if (this.#skipsBlocked || window.needsRefill) this.#stall = undefined;
+    this.#skipsBlocked = false;
     this.#hasBacklog = true;
-    if (isFilledTo(0.5)) return next;
+    if (!window.needsRefill) return next;
+    let isCounted = false;
+    let hasSkipped = false;
     for (const event of log.waiting) {
       if (this.#inserted.has(event) || event.isRunning === true) continue;
       if (event.partition >= this.#partitionCount && !isCounted) {
@@ -140,11 +152,16 @@ export class GroupRedrives {
       // The topic may have been created again with fewer partitions.
       const partition = this.#partitions.get(event.partition % this.#partitionCount);
       if (partition?.isOwned !== true) continue;
-      next.set(event, partition);
-      bytes += event.bytes;
-      if (isFilledTo(1)) return next;
+      if (window.skips(event)) hasSkipped = true;
+      else if (window.isFull) {
+        this.#stall = window.stall;
+        return next;
+      } else {
+        next.set(event, partition);
+        window.add(event);
+      }
     }
-    this.#hasBacklog = false;
+    this.#hasBacklog = hasSkipped;
     return next;
   }
 

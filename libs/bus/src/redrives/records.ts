@@ -1,6 +1,7 @@
 import { EMPTY_BYTES, fromUtf8, utf8 } from '@trunkline/kernel';
 import type { ChannelSpec, Delivery, Failures, OutgoingMessage } from '../core/engine.js';
 import { HEADER, headerNumber } from '../core/headers.js';
+import { fnv1a } from '../engine-kit/fnv1a.js';
 
 /** What the next owner of its partition must know about an unfinished event. */
 export interface RunState {
@@ -102,6 +103,11 @@ export function eventRecord(channel: string, letter: Letter, message: OutgoingMe
 
 export function originPartitionOf({ headers }: Delivery): number {
   return headerNumber(headers, HEADER.originPartition) ?? 0;
+}
+
+export function originKeyHashOf({ headers }: Delivery): number | undefined {
+  const key = headers.get(ORIGIN_KEY);
+  return key && fnv1a(key);
 }
 
 /** The event in a record, as it was first delivered. `topic` is the subscriber's own, never one that a header names. */

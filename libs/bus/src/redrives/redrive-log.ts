@@ -6,7 +6,14 @@ import { type LogPosition, isNewer } from '../core/log-position.js';
 import { waitAtMost } from '../core/waiting.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { SendBatcher } from '../send/send-batcher.js';
-import { type RunState, barrierRecord, redriveRecordKey, originPartitionOf, runStateOf } from './records.js';
+import {
+  type RunState,
+  barrierRecord,
+  redriveRecordKey,
+  originKeyHashOf,
+  originPartitionOf,
+  runStateOf,
+} from './records.js';
 
 export interface RedriveLogDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger' | 'uniqueId'> {
   readonly channels: Channels;
@@ -17,6 +24,7 @@ export interface RedriveLogDependencies extends Pick<BusContext, 'engine' | 'clo
 export interface WaitingEvent {
   readonly id: string;
   readonly partition: number;
+  readonly keyHash: number | undefined;
   readonly redrivenAtMs: number;
   readonly bytes: number;
   /** The offset of its latest record. */
@@ -163,6 +171,7 @@ export class RedriveLog {
       redrivenAtMs,
       bytes,
       partition: originPartitionOf(record),
+      keyHash: originKeyHashOf(record),
       isHandled: this.#finished.has(id),
     };
     event.offset = offset;

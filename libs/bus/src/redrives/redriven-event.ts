@@ -30,6 +30,8 @@ export function withRedrives(deliver: Deliver): Deliver {
 export class RedrivenEvent {
   /** Why its latest record could not be written. */
   problem: string | undefined;
+  /** An attempt has failed since its redrive. */
+  hasFailed: boolean;
   #inheritedDueMs: number;
   #hasStarted = false;
   /** A transaction with its outcome failed, but may have been committed. */
@@ -41,6 +43,7 @@ export class RedrivenEvent {
     readonly partition: OwnedPartition,
   ) {
     this.#inheritedDueMs = waiting.run?.dueMs ?? 0;
+    this.hasFailed = this.#inheritedDueMs > 0;
   }
 
   insert(record: Delivery): void {
@@ -83,6 +86,7 @@ export class RedrivenEvent {
       await handle(delivery);
     } catch (reason) {
       if (!this.#hasStarted) throw reason;
+      this.hasFailed = true;
       const { delayMs = 0, failures = delivery.failures } = reason instanceof RedeliverAfter ? reason : {};
       const dueMs = this.context.clock.nowMs() + delayMs;
       // Without this record, another owner only counts the run as a crash instead of a failure.
