@@ -39,6 +39,7 @@ interface LifecycleDependencies extends RetrierDependencies, Pick<BusContext, 's
   readonly delays: Delays;
   readonly logStore: LogStore;
   readonly leftovers: { close(): void };
+  readonly failures: { drain(): Promise<void> };
   readonly stores: StoreSelector;
   readonly batcher: SendBatcher;
   readonly sender: Sender;
@@ -376,6 +377,7 @@ export class Lifecycle implements HandlerControl {
         await logStore.tracked.idle();
       }),
     );
+    await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), this.#deps.failures.drain());
     jobs.close();
     await Promise.allSettled(
       [cancellations, pauses, inbox, routes, logStore.tracked, losses].map((each) => each.close()),

@@ -9,8 +9,11 @@ export interface FailedJobActions {
   retryEach(ids: readonly string[]): Promise<boolean[]>;
   /** Retries each matching job once, and resolves with their number. */
   retryAll(filter: JobScope): Promise<number>;
-  /** Discards the dead letters of the failed jobs that this cleaning is about to remove. */
-  beforeClean(cleaning: JobScope & { readonly olderThanMs?: number | undefined }): Promise<void>;
+  /** Discards the dead letters of the matching failed jobs, and lets `apply` remove those jobs from their store. */
+  clean(
+    cleaning: JobScope & { readonly olderThanMs?: number | undefined },
+    apply: (olderThanMs: number) => Promise<number>,
+  ): Promise<number>;
 }
 
 /**
@@ -26,5 +29,7 @@ export interface FailureRecords {
   failedJobs(queue: string): FailedJobActions;
   /** For a hook that starts now. */
   checkFor(queue: string, isTracked: boolean): FailureCheck;
+  /** Lets the running batches close their dead letters. Later ones reject with `CLOSED`. */
+  drain(): Promise<void>;
   close(): void;
 }

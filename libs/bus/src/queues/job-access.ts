@@ -104,13 +104,11 @@ export class JobAccess {
   }
 
   async #clean(queue: string, jobs: JobsOperations, options: JobCleanOptions): Promise<number> {
-    const { state, olderThanMs } = options;
-    if (state === 'failed') {
-      // This removes nothing. If the store rejects it, no dead letter has been discarded yet.
-      await jobs.clean({ ...options, olderThanMs: Number.MAX_SAFE_INTEGER });
-      await this.deps.failures.failedJobs(queue).beforeClean({ ...scopeOf(options), olderThanMs });
-    }
-    return await jobs.clean(options);
+    if (options.state !== 'failed') return await jobs.clean(options);
+    const cleaning = { ...scopeOf(options), olderThanMs: options.olderThanMs };
+    return await this.deps.failures
+      .failedJobs(queue)
+      .clean(cleaning, (olderThanMs) => jobs.clean({ ...options, olderThanMs }));
   }
 
   /** It waits for the connection exactly as `enqueue` does, so that neither overtakes the other. */

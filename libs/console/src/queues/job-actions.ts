@@ -73,12 +73,12 @@ export class JobActions {
     const { queues } = this.deps;
     if (isFiltered(cleaning) || !(await queues.stats(name)).isTracked) await queues.stored(name);
     const backend = await queues.backend(name);
-    if (cleaning.state === 'failed') {
-      // This matches no job. A missing right or an earlier broker must show before any dead letter is discarded.
-      await backend.clean({ ...cleaning, olderThanMs: Number.MAX_SAFE_INTEGER });
-      await this.#withLetters(name, (failed) => failed.beforeClean(cleaning));
-    }
-    return { removed: await backend.clean(cleaning).finally(() => this.deps.inventory.invalidate()) };
+    const remove = (olderThanMs: number): Promise<number> => backend.clean({ ...cleaning, olderThanMs });
+    const removing =
+      cleaning.state === 'failed'
+        ? this.#withLetters(name, (failed) => failed.clean(cleaning, remove))
+        : backend.clean(cleaning);
+    return { removed: await removing.finally(() => this.deps.inventory.invalidate()) };
   }
 
   /** Without the right to close dead letters, the bus would go ahead with a warning that the console's user never sees. */

@@ -53,12 +53,21 @@ export class FailedJobs implements FailedJobActions {
     return (await this.retryEach(ids)).filter(Boolean).length;
   }
 
-  async beforeClean(cleaning: Parameters<FailedJobActions['beforeClean']>[0]): Promise<void> {
+  async clean(...[cleaning, remove]: Parameters<FailedJobActions['clean']>): Promise<number> {
+    const { clock } = this.failures.deps;
+    const { olderThanMs = 0 } = cleaning;
+    // This matches no job. A missing right or an earlier broker must show before any dead letter is discarded.
+    await remove(Number.MAX_SAFE_INTEGER);
     const jobs = await this.failures.jobs();
-    if (jobs === undefined) return;
-    const untilMs = cleaning.olderThanMs ? this.failures.deps.clock.nowMs() - cleaning.olderThanMs : Infinity;
+    if (jobs === undefined) return await remove(olderThanMs);
+    const ids = await jobs.failedIds(cleaning);
+    const listedMs = clock.monotonicMs();
+    const untilMs = olderThanMs > 0 ? clock.nowMs() - olderThanMs : Infinity;
     const apply: Action['apply'] = ({ finishedAtMs }) => Promise.resolve(finishedAtMs <= untilMs);
-    await this.#run(jobs, await jobs.failedIds(cleaning), { change: 'clean', apply });
+    await this.#run(jobs, ids, { change: 'clean', apply });
+    // A job that has failed or reached the age since the listing stays, because its dead letter is open.
+    const elapsedMs = Math.floor(clock.monotonicMs() - listedMs);
+    return await remove(Math.min(olderThanMs + elapsedMs, Number.MAX_SAFE_INTEGER));
   }
 
   async #run(jobs: JobSource, ids: readonly string[], action: Action): Promise<ReadonlyMap<string, Result>> {

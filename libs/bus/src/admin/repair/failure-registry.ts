@@ -4,6 +4,7 @@ import type { FailedJobActions, FailureCheck, FailureRecords } from '../../queue
 import { FailedJobs } from './failed-jobs.js';
 import { type FailureDependencies, GroupFailures } from './group-failures.js';
 import { HookCheck } from './hook-check.js';
+import { RunningRepairs } from './running-repairs.js';
 
 /** How long a group's index is reused, so that a series of actions reads each dead letter once. */
 const KEEP_MS = 300_000;
@@ -12,14 +13,15 @@ const KEEP_MS = 300_000;
 export class FailureRegistry implements FailureRecords {
   readonly #groups = new Map<string, { readonly failures: GroupFailures; readonly timer: Timer }>();
   readonly #closing = new AbortController();
+  readonly #repairs = new RunningRepairs();
 
   /** The dependencies are resolved on first use, because the stores depend on this object. */
-  constructor(private readonly deps: () => Omit<FailureDependencies, 'signal'>) {}
+  constructor(private readonly deps: () => Omit<FailureDependencies, 'signal' | 'repairs'>) {}
 
   of(group: string): GroupFailures {
     const known = this.#groups.get(group);
     if (known !== undefined) return known.failures;
-    const deps = { ...this.deps(), signal: this.#closing.signal };
+    const deps = { ...this.deps(), signal: this.#closing.signal, repairs: this.#repairs };
     const failures = new GroupFailures(deps, group);
     if (!deps.signal.aborted)
       this.#groups.set(group, { failures, timer: deps.clock.after(KEEP_MS, () => this.#groups.delete(group)) });
@@ -32,6 +34,10 @@ export class FailureRegistry implements FailureRecords {
 
   checkFor(queue: string, isTracked: boolean): FailureCheck {
     return new HookCheck(() => this.of(`${queue}.${WORKERS}`), isTracked, this.deps().clock.nowMs());
+  }
+
+  drain(): Promise<void> {
+    return this.#repairs.drain();
   }
 
   close(): void {

@@ -42,6 +42,8 @@ export class HookCheck implements FailureCheck {
       if (holder?.isOwn !== true || holder.job.state === 'failed') return 'failed';
       const state = isLetter ? await stateOf(failures, letter) : 'open';
       if (state === 'redriven' || state === 'discarded') return 'failed';
+      // Without the markers, a retry looks like a failure that was never recorded. A hook runs at least once.
+      if (state === 'unknown' && holder.job.state !== 'running') return 'failed';
       return holder.isFinished && state === 'open' ? 'obsolete' : 'pending';
     };
     return await pollWhile(failures.deps.clock, (verdict) => verdict === 'pending', lookUp).catch(
@@ -61,7 +63,7 @@ export class HookCheck implements FailureCheck {
 async function stateOf(
   failures: GroupFailures,
   letter: IndexedLetter,
-): Promise<'open' | 'locked' | 'redriven' | 'discarded'> {
+): Promise<'unknown' | 'open' | 'locked' | 'redriven' | 'discarded'> {
   const { ledger, deps } = failures;
   try {
     if ((await deps.engine.capabilities.hasChannel?.(ledger.specs.markers.channel)) !== true) return 'open';
@@ -71,6 +73,6 @@ async function stateOf(
       (resolutions.locks.isLocked(letter.offset, deps.clock.nowMs()) ? 'locked' : 'open')
     );
   } catch (reason) {
-    return failures.tolerate(reason, UNCHECKED) ?? 'open';
+    return failures.tolerate(reason, UNCHECKED) ?? 'unknown';
   }
 }

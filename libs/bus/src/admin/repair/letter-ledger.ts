@@ -10,9 +10,11 @@ import { DeadLetterMarkers, type LetterOutcome } from '../dead-letter-records.js
 import { type IndexedLetter, LetterIndex } from './letter-index.js';
 import { LetterLocks, lockValue, unlockValue } from './letter-locks.js';
 import { LogReplay } from './log-replay.js';
+import type { RunningRepairs } from './running-repairs.js';
 
 export interface LedgerDependencies extends Pick<BusContext, 'engine' | 'clock' | 'uniqueId'> {
   readonly channels: Channels;
+  readonly repairs: RunningRepairs;
 }
 
 /** The open dead letters of one message, after an attempt to lock them. */
@@ -22,6 +24,8 @@ export interface LockedMessage {
   /** The markers are written when the lock ends. `redrives` is the message's new count. */
   close(outcome: LetterOutcome, redrives?: number): void;
 }
+
+type LockedAction<T> = (messages: readonly LockedMessage[]) => Promise<T>;
 
 /** The contents of `<group>.redriven`. */
 export class Resolutions extends DeadLetterMarkers {
@@ -62,12 +66,12 @@ export class LetterLedger {
    * Runs `action` while no other process can act on the messages of these dead letters. Writing the lock also proves that
    * this process may write the markers, before anything has run. A crash leaves the dead letters open.
    */
-  async locking<T>(
-    index: LetterIndex,
-    letters: readonly IndexedLetter[],
-    action: (messages: readonly LockedMessage[]) => Promise<T>,
-  ): Promise<T> {
+  async locking<T>(index: LetterIndex, letters: readonly IndexedLetter[], action: LockedAction<T>): Promise<T> {
     if (letters.length === 0) return await action([]);
+    return await this.deps.repairs.run(this.specs.letters.channel, () => this.#withLock(index, letters, action));
+  }
+
+  async #withLock<T>(index: LetterIndex, letters: readonly IndexedLetter[], action: LockedAction<T>): Promise<T> {
     const token = this.deps.uniqueId();
     const related = letters.map((letter) => index.ofSameMessage(letter));
     const offsets = new Set(related.flat().map(({ offset }) => offset));

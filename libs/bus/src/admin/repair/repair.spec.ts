@@ -164,6 +164,39 @@ describe.each([true, false])('with jobStore: %p', (jobStore) => {
     expect(await paid()).toEqual(['new']);
   });
 
+  it('keeps a job that fails during a cleaning, together with its dead letter', async () => {
+    const { bus, engine, box, fail } = await setUp(jobStore);
+    await fail('old');
+    const publish = engine.publish.bind(engine);
+    engine.publish = async (messages) => {
+      if (messages[0].channel === MARKERS) await new Promise((resolve) => world.clock.after(500, resolve));
+      await publish(messages);
+    };
+    const removed = bus.jobs(Pay).clean({ state: 'failed' });
+    await world.pass(100);
+    await fail('new');
+    await world.pass(2_000);
+    expect(await removed).toBe(1);
+    expect(await bus.jobs(Pay).counts()).toMatchObject({ failed: 1 });
+    expect(await box.redrive({ dryRun: true })).toMatchObject({ matched: 1 });
+  });
+
+  it('calls a hook that may not read the markers for a job that was retried meanwhile', async () => {
+    const { bus, engine, fail, paid } = await setUp(jobStore);
+    const seen = [];
+    const hook = bus.onJobFailed(Pay, (name) => void seen.push(name));
+    hook.pause();
+    await fail('ada', { id: 'a' });
+    await bus.job(Pay, 'a').retry();
+    expect(await paid()).toEqual(['ada']);
+    const { hasChannel } = engine.capabilities;
+    engine.capabilities.hasChannel = (channel) =>
+      channel === MARKERS ? Promise.reject(new TrunklineError('ENGINE_REFUSED', 'denied')) : hasChannel(channel);
+    hook.resume();
+    await world.pass(1_000);
+    expect(seen).toEqual(['ada']);
+  });
+
   it('does not call a new hook for a job that was redriven', async () => {
     const { bus, box, fail } = await setUp(jobStore);
     for (const name of ['redriven', 'open']) await fail(name);
