@@ -11,6 +11,7 @@ import { type TestConsole, startBus, startTestConsole } from '../../../libs/cons
 import { WAIT_MS, eventually } from '../../../libs/console/test/overview-scenario.js';
 
 const HOUR_MS = 3_600_000;
+const FAILED = ['failed', 'corrected', 'removed'];
 const Orders = topic('orders', json<string>());
 const Refunds = topic('refunds', json<string>());
 const Mail = queue('mail', json<string>(), { priorities: true });
@@ -31,6 +32,8 @@ const connect = (username: string, jobStore = true) =>
   });
 
 type Right = `${'read' | 'write' | 'create' | 'describe'} ${'topic' | 'group' | 'cluster'} ${string}`;
+
+type Action = [name: string, path: string, body: object, rights: Right[]];
 
 const READ_RIGHTS: Right[] = ['read topic *', 'describe group *', 'describe cluster kafka-cluster'];
 
@@ -82,7 +85,7 @@ async function effects() {
   const ranges = await Promise.all(
     ['orders', 'reports'].map((name) => api.engine.capabilities.admin!.offsetRanges!(name, {})),
   );
-  const jobs = await Promise.all(['early', 'unwanted', 'failed'].map((id) => app.job(Reports, id).status()));
+  const jobs = await Promise.all(['early', 'unwanted', ...FAILED].map((id) => app.job(Reports, id).status()));
   return [ranges, jobs.map((job) => job?.state)];
 }
 
@@ -90,6 +93,13 @@ describe.each([true, false])('with jobStore: %s', (jobStore) => {
   /** The rights in the job store, and on the log-based store. */
   const either = (stored: Right[], onLog: Right[]) => (jobStore ? stored : onLog);
   const changeRights = either(write('reports'), write('reports', 'reports.tl-jobs'));
+  const repairRights = [...changeRights, ...write('reports.workers.redriven')];
+  const workerRights: Right[] = ['read group reports.workers'];
+  const storeActions: Action[] = [
+    ['a pause of an idle tenant', '/queues/reports/tenant/pause', { tenant: 'idle' }, workerRights],
+    ['an edit of a stored schedule', '/queues/reports/schedule/edit', { id: 'yearly', payload: '"new"' }, changeRights],
+    ['a run of a stored schedule', '/queues/reports/schedule/run', { id: 'yearly' }, changeRights],
+  ];
 
   beforeAll(async () => {
     const users = ['shop', 'console', 'reader', 'restricted'].map((name) => `user_${name}="secret"`).join(' ');
@@ -114,16 +124,17 @@ describe.each([true, false])('with jobStore: %s', (jobStore) => {
     await Promise.all([
       ...[1, 2].map(() => app.publish(Orders, 'invalid')),
       app.publish(Refunds, 'invalid'),
-      app.enqueue(Reports, 'invalid', { id: 'failed' }),
+      ...FAILED.map((id) => app.enqueue(Reports, 'invalid', { id })),
       ...['early', 'unwanted'].map((id) => app.enqueue(Reports, 'valid', { id, delayMs: HOUR_MS })),
     ]);
     (await admin.groups.alterOffsets('idle', [{ topic: 'orders', partition: 0, offset: 2 }])).check();
     await until(
       'all have failed',
-      () => handlers.map((each) => each.health().deadLettered).join() === '2,1,1',
+      () => handlers.map((each) => each.health().deadLettered).join() === `2,1,${FAILED.length}`,
       WAIT_MS,
     );
-    await app.job(Reports, 'failed').result().catch(String);
+    for (const id of FAILED) await app.job(Reports, id).result().catch(String);
+    if (jobStore) await app.schedules(Reports).set('yearly', { recurrence: every(8_760 * HOUR_MS), payload: 'valid' });
     await grant(write('unrelated')); // A producer gets its id only if it may write somewhere.
     api = await startConsole('console');
   }, 3 * WAIT_MS);
@@ -143,7 +154,7 @@ describe.each([true, false])('with jobStore: %s', (jobStore) => {
   });
 
   // A `create` right comes first, because the topic exists once an attempt has had it. No two rows create the same topic.
-  it.each<[string, string, object, Right[]]>([
+  it.each<Action>([
     ['a publish', ...send('orders'), write('orders')],
     ['an urgent job', ...send('mail', { priority: 'high' }), write(jobStore ? 'mail' : 'mail.high')],
     [
@@ -193,8 +204,31 @@ describe.each([true, false])('with jobStore: %s', (jobStore) => {
       'a retry',
       '/queues/reports/job/retry',
       { id: 'failed' },
-      ['create topic reports.workers.redriven', ...changeRights, ...write('reports.workers.redriven')],
+      ['create topic reports.workers.redriven', ...repairRights],
     ],
+    ['a correction', '/queues/reports/job/correct', { id: 'corrected', payload: '"valid"' }, repairRights],
+    [
+      'a removal',
+      '/queues/reports/job/remove',
+      { id: 'removed' },
+      write(jobStore ? 'reports' : 'reports.tl-jobs', 'reports.workers.redriven'),
+    ],
+    ['a retry of a selection', '/queues/reports/jobs/retry', { ids: ['failed'] }, repairRights],
+    ['a retry of all jobs', '/queues/reports/jobs/retry-all', {}, repairRights],
+    [
+      'a redrive of jobs',
+      '/dead-letters/redrive',
+      { ...firstLetter('reports.workers'), untilOffset: 100 },
+      repairRights,
+    ],
+    [
+      'a cleaning',
+      '/queues/reports/clean',
+      { state: 'failed' },
+      [...either(workerRights, write('reports.tl-jobs')), ...write('reports.workers.redriven')],
+    ],
+    ['limits', '/queues/mail/limits', { limits: { concurrency: 2 } }, write('trunkline.pauses')],
+    ...(jobStore ? storeActions : []),
   ])('needs exactly the documented rights for %s, and names one that is missing', async (_, path, body, rights) => {
     const act = () => api.post<{ jobId?: string }>(path, { ...body, confirm: true });
     await until('no job is pending', async () => !/waiting|running/.test(JSON.stringify(await effects())), WAIT_MS);

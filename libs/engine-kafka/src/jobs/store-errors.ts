@@ -13,6 +13,11 @@ export function rethrow(reason: unknown): never {
     const detail = `${reason.about}: the broker is of an earlier release, which lacks this job feature; upgrade all brokers`;
     throw new MissingJobAdmin(detail, { cause: reason });
   }
+  if (reason instanceof KafkaError && reason.is('GROUP_AUTHORIZATION_FAILED')) {
+    const queue = /^topic ([^/ ]+)/.exec(reason.about)?.[1] ?? '<queue>';
+    const detail = `${reason.message}; Read on the group ${queue}.workers is required`;
+    throw new TrunklineError('ENGINE_REFUSED', detail, { cause: reason });
+  }
   if (!isPlainTopic(reason)) throw asTrunklineError(reason);
   const detail = `${(reason as KafkaError).about}: the topic is no longer a queue of the job store`;
   throw new TrunklineError('UNSUPPORTED', detail, { cause: reason });
