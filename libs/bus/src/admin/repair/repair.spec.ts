@@ -222,6 +222,20 @@ describe.each([true, false])('with jobStore: %p', (jobStore) => {
   });
 });
 
+it('waits for another operator even if its own first attempt was slow', async () => {
+  const { bus, engine, box, fail } = await setUp(true);
+  await fail('ada');
+  await box.redrive({ dryRun: true });
+  const publish = engine.publish.bind(engine);
+  const write = (text) => publish([{ channel: MARKERS, value: utf8(text), headers: new Map() }]);
+  await write('lock other 0');
+  const loaded = new Promise((resolve) => world.clock.after(6_000, resolve));
+  engine.publish = (messages) => loaded.then(() => publish(messages));
+  world.clock.after(7_000, () => void write('unlock other'));
+  const [retried] = await Promise.all([bus.jobs(Pay).retry(), world.pass(9_000)]);
+  expect(retried).toBe(1);
+});
+
 it('resumes a redriven job at its checkpoint', async () => {
   const { bus } = await setUp(true);
   const Bill = queue('bill', json(), { tracked: true });
