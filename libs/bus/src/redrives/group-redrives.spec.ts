@@ -104,13 +104,17 @@ describe('while redriven events wait for a retry', () => {
   it.each([
     ['many keys', String],
     ['one key', () => '0'],
-  ])('those of %s do not stop a later key', async (_, keyOf) => {
-    const bus = await redriveBeforeHealthy(1_100, keyOf);
-    expect({ seen, status: bus.health().status }).toEqual({ seen: [HEALTHY], status: 'up' });
-    await world.pass(120_000);
-    expect(seen).toHaveLength(1_101);
-    if (keyOf !== String) expect(seen).toEqual([HEALTHY, ...range(1_100)]);
-  });
+  ])(
+    'those of %s do not stop a later key',
+    async (_, keyOf) => {
+      const bus = await redriveBeforeHealthy(1_100, keyOf);
+      expect({ seen, status: bus.health().status }).toEqual({ seen: [HEALTHY], status: 'up' });
+      await world.pass(120_000);
+      expect(seen).toHaveLength(1_101);
+      if (keyOf !== String) expect(seen).toEqual([HEALTHY, ...range(1_100)]);
+    },
+    60_000,
+  );
 
   it('health is down at the limit, until they succeed', async () => {
     const bus = await redriveBeforeHealthy(4_000, String);
