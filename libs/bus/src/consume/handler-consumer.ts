@@ -270,7 +270,7 @@ export class HandlerConsumer implements RegisteredHandler {
     if (this.#running.size === 0) await closed;
   }
 
-  async close(deadlineMs: number): Promise<void> {
+  async close(deadlineMs = DEFAULT_DRAIN_MS): Promise<void> {
     this.#stopping?.drain.endWithin(deadlineMs);
     if (this.#closed) return await this.#stopping?.closed;
     this.#markClosed();

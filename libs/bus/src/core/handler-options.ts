@@ -110,8 +110,8 @@ export interface RegisteredHandler {
   /** No new deliveries start, and running ones finish. It lasts until `resume`, even if it is called before `start`. */
   pause(): void;
   resume(): void;
-  /** Stops fetching, waits at most `deadlineMs` for running deliveries, commits, and leaves the group. */
-  close(deadlineMs: number): Promise<void>;
+  /** Stops fetching, waits at most `deadlineMs` for running deliveries, commits, and leaves the group. Default: 10 s. */
+  close(deadlineMs?: number): Promise<void>;
   /** Resolves when the handler is consuming. Rejects with the reason if it cannot start. */
   ready(): Promise<void>;
   health(): HandlerHealth;

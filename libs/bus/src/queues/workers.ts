@@ -8,6 +8,7 @@ import type { RegisteredHandler } from '../core/handler-options.js';
 import { checkOptionNames, typeName, wrongType } from '../core/input-types.js';
 import { handledContracts, isJobKind, kindNameOf, labelOf, queueOfAllKinds } from '../core/job-kinds.js';
 import type { Message } from '../core/message.js';
+import { DEFAULT_DRAIN_MS } from '../core/run-times.js';
 import { waitAtMost } from '../core/waiting.js';
 import type { CodecPreparer } from '../send/codec-preparer.js';
 import { FailureHook, type HookDependencies, hookName } from './failure-hook.js';
@@ -174,7 +175,7 @@ function handleOf(
     },
     pause: () => consumer.pause(),
     resume: () => consumer.resume(),
-    close: (deadlineMs) => (closed ??= close(deadlineMs)),
+    close: (deadlineMs = DEFAULT_DRAIN_MS) => (closed ??= close(deadlineMs)),
     ready,
     health: () => (closed === undefined ? consumer.health() : { ...consumer.health(), state: 'closed' }),
   };

@@ -81,7 +81,7 @@ export class PatternSubscriber extends SubscriberSet {
     await super.ready();
   }
 
-  override async close(deadlineMs: number): Promise<void> {
+  override async close(deadlineMs?: number): Promise<void> {
     this.#settle();
     await super.close(deadlineMs);
   }

@@ -46,7 +46,7 @@ export class SubscriberSet implements RegisteredHandler {
     await Promise.all([...this.members.values()].map((member) => member.ready()));
   }
 
-  async close(deadlineMs: number): Promise<void> {
+  async close(deadlineMs?: number): Promise<void> {
     this.#isClosed = true;
     await Promise.all([...this.members.values()].map((member) => member.close(deadlineMs)));
   }
