@@ -1,8 +1,14 @@
+import type { StoredQueue } from '@trunkline/bus/engine';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { requireTopic } from '../records/require-topic.js';
 import { channelsOf } from './channels.js';
-import { findStored, holdsSchedules } from './stored.js';
+import { findStored, holdsSchedules, unfinishedJobs } from './stored.js';
+
+const OBSTACLES = {
+  workers: 'it has workers; stop them',
+  jobs: 'it has unfinished jobs, stored schedules or sealed sets; let its workers finish the jobs, delete the rest',
+};
 
 export interface MigrateOptions {
   readonly to: 'leases' | 'partitions';
@@ -13,13 +19,12 @@ export async function migrate(session: Session, name: string, { to }: MigrateOpt
   await requireTopic(session, name);
   const engine = await session.engine();
   const method = to === 'leases' ? 'migrateToLeases' : 'migrateToPartitions';
-  const isStored = (await findStored(session, name)) !== undefined;
-  if (isStored && to === 'partitions') {
-    const advice = `define a queue with a new name and sharing: 'partitions'`;
-    throw new CliError(`${name} is in the job store, whose workers always lease jobs; ${advice}`);
-  }
-  const outcome = isStored
-    ? 'unchanged'
+  const stored = await findStored(session, name);
+  // An interrupted migration can leave a queue that only looks plain.
+  if (to === 'partitions') await leaveJobStore(session, name, stored);
+  const ofStored = to === 'partitions' ? 'migrated' : 'unchanged';
+  const outcome = stored
+    ? ofStored
     : await engine.capabilities.admin?.[method]?.(await channelsOf(session, name), `${name}.workers`);
   if (outcome === undefined) throw new CliError(`the ${engine.name} engine cannot migrate a queue to ${to}`);
   const text =
@@ -27,4 +32,21 @@ export async function migrate(session: Session, name: string, { to }: MigrateOpt
       ? `migrated ${name} to ${to}; start its workers again`
       : `nothing to migrate: ${name} does not use ${to === 'leases' ? 'partitions' : 'leases'}`;
   session.print.result({ queue: name, to, outcome }, () => text);
+}
+
+async function leaveJobStore(session: Session, name: string, stored: StoredQueue | undefined): Promise<void> {
+  const stats = await stored?.stats();
+  if (stats !== undefined) {
+    const { completed, failed, cancelled, delayed } = stats.counts;
+    if (stats.workers > 0) throw blocked(name, 'workers');
+    if (unfinishedJobs(stats) + delayed > 0) throw blocked(name, 'jobs');
+    const finished = completed + failed + cancelled;
+    if (finished > 0) await session.confirm(`discard the states and results of ${finished} finished job(s) of ${name}`);
+  }
+  const obstacle = await (await session.engine()).capabilities.jobs?.disownDrained?.(name);
+  if (obstacle !== undefined) throw blocked(name, obstacle);
+}
+
+function blocked(name: string, obstacle: keyof typeof OBSTACLES): CliError {
+  return new CliError(`${name} is in the job store, and ${OBSTACLES[obstacle]}, then try again`);
 }

@@ -8,6 +8,8 @@ export function jobStoreCapability({ jobStore }: RedisSettings, store: () => Red
     open: async (spec) => await store().open(spec),
     find: async (channel) => await store().find(channel),
     disown: async (channel) => await store().disown(channel),
+    disownDrained: async (channel) => await store().disownDrained(channel),
+    skipBacklog: async (channel) => await store().skipBacklog(channel),
     moves: {
       takesQueues: jobStore,
       stageOf: async (channel) => await store().moves.stageOf(channel),

@@ -1,11 +1,12 @@
-import type { ChannelSpec, JobStore, StoredQueue } from '@trunkline/bus/engine';
+import { type ChannelSpec, type JobStore, type StoredQueue, TrunklineError } from '@trunkline/bus/engine';
 import type { Timer } from '@trunkline/kernel';
 import type { ChannelConfig } from '../channels.js';
 import type { RedisContext } from '../context.js';
 import { hasPlainTraces } from '../moves/plain-traces.js';
 import { RedisQueueMoves } from '../moves/queue-moves.js';
-import type { JobPartition } from './job-partition.js';
+import { disownPartitions } from './disown.js';
 import { QueuePartitions } from './queue-partitions.js';
+import { skipBacklog } from './skip-backlog.js';
 import { RedisStoredQueue } from './stored-queue.js';
 import { jobTiming } from './timing.js';
 
@@ -42,21 +43,38 @@ export class RedisJobStore implements JobStore {
   }
 
   async disown(channel: string): Promise<boolean> {
-    const { channels, reads } = this.context;
+    const { channels } = this.context;
     const config = await channels.refresh(channel);
     if (config?.isStored !== true) return true;
     if (config.isMoved) return false;
-    const partitions = this.#queueOf(channel, config).partitions.all;
-    const canDisown = await Promise.all(partitions.map((partition) => disownPartition(partition, 'check')));
-    if (canDisown.includes(false)) return false;
-    for (const [index, partition] of partitions.entries()) {
-      if (await disownPartition(partition, 'apply')) continue;
-      // A worker was faster. Without their state, the earlier partitions are indexed again.
-      for (const { jobKeys } of partitions.slice(0, index)) await reads.command('del', [jobKeys.state]);
-      return false;
-    }
+    if (!(await disownPartitions(this.#queueOf(channel, config).partitions, 'untouched'))) return false;
     await channels.disown(channel);
     return true;
+  }
+
+  async disownDrained(channel: string): Promise<'workers' | 'jobs' | undefined> {
+    const { channels } = this.context;
+    const config = await channels.refresh(channel);
+    if (config?.isStored !== true) return undefined;
+    if (config.isMoved) {
+      // Any process that has cached these settings would take the partitions again, and lock their owners out.
+      const remedy = "define a queue with a new name and sharing: 'partitions'";
+      throw new TrunklineError(
+        'UNSUPPORTED',
+        `${channel} is in the job store after a move, which is final on Redis; ${remedy}`,
+      );
+    }
+    const queue = this.#queueOf(channel, config);
+    if (!(await disownPartitions(queue.partitions, 'drained')))
+      return (await queue.stats()).workers > 0 ? 'workers' : 'jobs';
+    await channels.disown(channel);
+    return undefined;
+  }
+
+  async skipBacklog(channel: string): Promise<number | undefined> {
+    const config = await this.context.channels.refresh(channel);
+    if (config?.isStored !== true) return undefined;
+    return config.isMoved ? 0 : await skipBacklog(this.#queueOf(channel, config).partitions);
   }
 
   async close(): Promise<void> {
@@ -113,8 +131,4 @@ export class RedisJobStore implements JobStore {
   #check(): void {
     if (!this.#isClosed) for (const queue of this.#queues.values()) queue.check();
   }
-}
-
-async function disownPartition(partition: JobPartition, step: 'check' | 'apply'): Promise<boolean> {
-  return (await partition.requestIfOwned('disown', [step === 'check' ? 1 : 0]))?.integer() !== 0;
 }
