@@ -10,6 +10,9 @@ export const JOB_HEADER = {
   ifExists: 'tl-if-exists',
   /** In milliseconds since the epoch. */
   dueAt: 'tl-not-before',
+  expiresAt: 'tl-expires-at',
+  /** Any value. */
+  awaited: 'tl-awaited',
   priority: 'tl-priority',
   kind: 'tl-kind',
   tenant: 'tl-tenant',
@@ -26,6 +29,12 @@ export const JOB_HEADER = {
   retry: 'tl-retry',
 } as const;
 
+/**
+ * No job has this offset. A watch that has seen it gets the id's job or, for a few seconds, the outcome of an awaited job
+ * that retention has dropped.
+ */
+export const AWAITED_OFFSET = 2 ** 48;
+
 const DIGITS_MAX = 15;
 const ZERO = 0x30;
 const ATTEMPTS_PREFIX = utf8('{"attempts":');
@@ -40,7 +49,8 @@ export function jobOptionsOf(headers: { get(name: string): Uint8Array | null | u
   const history = id && bounded(headers.get(JOB_HEADER.history), JOB_LIMITS.historyBytesMax);
   const tenant = bounded(headers.get(JOB_HEADER.tenant), JOB_LIMITS.tenantBytesMax);
   const set = bounded(headers.get(JOB_HEADER.set), JOB_LIMITS.setBytesMax);
-  const maxWaiting = decimal(headers.get(JOB_HEADER.maxWaiting));
+  const limit = decimal(headers.get(JOB_HEADER.maxWaiting));
+  const maxWaiting = limit === undefined || headers.get(JOB_HEADER.redrives) ? undefined : limit;
   const corrects = id && decimal(headers.get(JOB_HEADER.corrects));
   const policy = ifExists && !headers.get(JOB_HEADER.redrives) ? fromUtf8(ifExists) : undefined;
   return {
@@ -49,7 +59,9 @@ export function jobOptionsOf(headers: { get(name: string): Uint8Array | null | u
     follows: policy === 'after',
     corrects: corrects === undefined || headers.get(JOB_HEADER.redrives) ? undefined : corrects,
     maxAttempts: id && attemptsIn(headers.get(JOB_HEADER.retry)),
-    maxWaiting: maxWaiting === undefined || headers.get(JOB_HEADER.redrives) ? undefined : maxWaiting,
+    maxWaiting,
+    expiresAtMs: (id ?? maxWaiting) === undefined ? undefined : decimal(headers.get(JOB_HEADER.expiresAt)),
+    isAwaited: id && headers.get(JOB_HEADER.awaited) ? true : undefined,
     tenant: tenant && fromUtf8(tenant),
     set: set && fromUtf8(set),
     dueAtMs: decimal(headers.get(JOB_HEADER.dueAt)),

@@ -84,6 +84,7 @@ class Run {
       tenant: this.pick(...this.tenants),
       set: this.pick(...this.sets),
       dueAtMs: this.pick(undefined, undefined, this.nowMs + this.pick(-5, 20, 20, 300)),
+      expiresAtMs: this.pick(undefined, undefined, this.nowMs + this.pick(0, 20, 300)),
       priority: this.pick(undefined, undefined, 1, 1, 5),
       kind: this.pick(undefined, undefined, undefined, 'x', 'y'),
       history: id !== undefined && this.random.below(4) === 0 ? this.history() : undefined,
@@ -91,8 +92,9 @@ class Run {
       maxAttempts: id === undefined ? undefined : this.pick(undefined, 7),
       ...overrides,
     };
-    this.admissions.set(job.offset, this.model.add(job, this.nowMs));
-    const isAdded = this.admissions.get(job.offset) === 'added';
+    const admission = this.model.add(job, this.nowMs);
+    this.admissions.set(job.offset, admission === 'cancelled' ? 'taken' : admission);
+    const isAdded = admission === 'added' || admission === 'cancelled';
     if (isAdded) this.handles.add(job.offset);
     same(this.machine.add(job, this.now), isAdded);
   }

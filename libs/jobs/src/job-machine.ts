@@ -1,5 +1,5 @@
 import { invariant, utf8 } from '@trunkline/kernel';
-import { admit, asInternal, isFailedAt, isInternalId } from './admission.js';
+import { admit, arrivesCancelled, asInternal, isFailedAt, isInternalId, joinSet, yieldsId } from './admission.js';
 import { cancelMembers, purgeJobs } from './cancellation.js';
 import { type MachineLease, claimJobs } from './claim.js';
 import { ClockSteps } from './clock-steps.js';
@@ -60,21 +60,29 @@ export class JobMachine extends MachineView {
     this.#transitions = new Transitions(table, options.listener ?? {}, new Observers(options.epoch ?? ''));
   }
 
-  /** Returns false if the record is discarded. {@link admission} has the reason. */
+  /** Returns false if the record is discarded. {@link admission} has the reason, and also covers a cancelled set. */
   add(record: NewJob, now: Now): boolean {
     const { ids, rows, counters, discards, successors } = this.table;
     invariant(record.offset >= counters.nextOffset, 'records are added in the order of their offsets');
     this.skipTo(record.offset + 1);
     const job = isInternalId(record.id) ? asInternal(record) : record;
-    const existing = job.id === undefined ? NONE : ids.find(job.id);
-    const admission = admit(this.table, job, existing);
-    if (existing !== NONE || admission !== 'added' || job !== record || (job.history ?? job.set) !== undefined) {
+    const holder = job.id === undefined ? NONE : ids.find(job.id);
+    const existing = holder === NONE || yieldsId(this.table, holder, job, now.wallMs) ? NONE : holder;
+    const admission = admit(this.table, job, existing, now.wallMs);
+    if (holder !== NONE || admission !== 'added' || job !== record || (job.history ?? job.set) !== undefined) {
       counters.touched = 1;
     }
     if (admission === 'taken' || admission === 'full') {
+      if (admission === 'taken') joinSet(this.table, existing, job, now.wallMs);
       discards.add(job.offset, admission);
       return false;
     }
+    if (holder !== existing) {
+      ids.delete(holder);
+      this.table.changes.changed(holder);
+    }
+    if (arrivesCancelled(this.table, job)) discards.add(job.offset, 'taken');
+    if (job.isAwaited === true) this.#transitions.observers.expectResult(job.offset);
     const replaced = admission === 'follows' ? (successors.get(rows.offset[existing]!) ?? NONE) : existing;
     if (job.corrects !== undefined) this.#transitions.handOver(existing, job.offset);
     if (replaced !== NONE) this.#transitions.discard(replaced, now.wallMs, job.set);

@@ -23,6 +23,7 @@ export function allocateRow(table: JobTable, job: NewJob): number {
     rows.baseKey[slot] = hashKey(job.key, JOB_LIMITS.priorityLevels, tenant.salt);
   }
   rows.setOwners(slot, tenant.number, sets.names.acquire(job.set ?? ''));
+  if (job.expiresAtMs !== undefined && history?.state === undefined) table.expiries.set(slot, job.expiresAtMs);
   if (history !== undefined) importHistory(table, slot, history);
   return slot;
 }

@@ -73,7 +73,8 @@ export function statsOf(table: JobTable, nowMs: number): JobStats {
     const availableAtMs = rows.details.get(slot)?.availableAtMs ?? 0;
     oldestMs = Math.min(oldestMs, Math.max(rows.enqueuedAtMs[slot]!, rows.dueAtMs[slot]!, availableAtMs));
   }
-  return { counts: byState(counts), oldestWaitingMs: nowMs - oldestMs };
+  const stats = { counts: byState(counts), oldestWaitingMs: nowMs - oldestMs };
+  return ready.internal.size === 0 ? stats : { ...stats, internalWaiting: ready.internal.size };
 }
 
 export function countJobs(table: JobTable, scope: JobScope): JobStats['counts'] {

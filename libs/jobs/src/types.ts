@@ -19,9 +19,9 @@ export interface JobOptions {
   /** An unfinished job with this id is discarded. Otherwise the new one is. */
   readonly replaces?: boolean | undefined;
   /**
-   * If a `running` job has this id, the new one is its successor: `delayed` without a due time or an id until that job
+   * If a started job has this id, the new one is its successor: `delayed` without a due time or an id until that job
    * has finished, and then added as if its record had just arrived. It replaces an earlier successor, and is cancelled
-   * when the running job is cancelled or replaced. If that job is unfinished in another state, the new one is discarded.
+   * when that job is cancelled or replaced. If that job has yet to start for the first time, the new one is discarded.
    */
   readonly follows?: boolean | undefined;
   /**
@@ -41,9 +41,18 @@ export interface JobOptions {
   /**
    * The job is a member of this set. An internal job seals the set instead: it is `delayed` without a due time until the
    * set has no unfinished member. It is discarded if the set has been sealed before.
+   *
+   * If a member's id is taken by a job without a set, that job becomes a member instead.
    */
   readonly set?: string | undefined;
   readonly dueAtMs?: number | undefined;
+  /**
+   * Only with an id or `maxWaiting`. From this time on, the job does not count towards `maxWaiting`, and unless it has a
+   * lease or a successor, it loses its id to a new job. It stays until a worker reports its expiry.
+   */
+  readonly expiresAtMs?: number | undefined;
+  /** Its sender may be about to request its result. See `AWAITED_OFFSET`. */
+  readonly isAwaited?: boolean | undefined;
   /** From 1, the highest, to `JOB_LIMITS.priorityLevels`. Default: the lowest. */
   readonly priority?: number | undefined;
   /** Only a claim that names this kind gets the job. Default: `''`. */
@@ -95,6 +104,7 @@ export interface NewJob extends JobOptions {
  *
  * - `added`: it became a job, or is not one that the store could have discarded.
  * - `taken`: its id was in use, its set was sealed already, or the job that it corrects had changed.
+ *   Also for a member of a cancelled set, which is kept as `cancelled`.
  * - `full`: it exceeded its `maxWaiting`.
  * - `unknown`: `JOB_LIMITS.discardedMax` later records were discarded, so the store no longer knows.
  */

@@ -17,7 +17,7 @@ export interface ModelJob {
   readonly priority: number;
   readonly kind: string;
   readonly tenant: string;
-  readonly set: string | undefined;
+  set: string | undefined;
   readonly isInternal: boolean;
   id: string | undefined;
   key: string | undefined;
@@ -28,6 +28,7 @@ export interface ModelJob {
   turn: number;
   enqueuedMs: number;
   dueMs: number;
+  expiresMs: number;
   finishedMs: number;
   starts: number;
   attempt: number;
@@ -62,6 +63,7 @@ export function modelJobOf(given: NewJob, nowMs: number): ModelJob {
     kind,
     tenant,
     dueMs,
+    expiresMs: isInternal ? Infinity : (given.expiresAtMs ?? Infinity),
     key: key === null ? undefined : JSON.stringify([tenant, fromUtf8(key)]),
     state: isSeal ? 'parked' : (history?.state ?? (dueMs === 0 ? 'waiting' : 'delayed')),
     enqueuedMs: history?.enqueuedAtMs ?? given.timestampMs,

@@ -41,14 +41,20 @@ export class QueueModel {
     );
   }
 
-  add(given: NewJob, nowMs: number): JobAdmission {
+  add(given: NewJob, nowMs: number): JobAdmission | 'cancelled' {
     const job = modelJobOf(given, nowMs);
-    const existing = job.id === undefined ? undefined : this.find(job.id);
+    const holder = job.id === undefined ? undefined : this.find(job.id);
+    const isNew = !job.isInternal && (given.history ?? given.corrects) === undefined;
+    const existing = holder !== undefined && isNew && this.#yieldsId(holder, nowMs) ? undefined : holder;
     const corrects = given.corrects !== undefined && !job.isInternal;
     if (corrects && (existing?.state !== 'failed' || existing.offset !== given.corrects)) return 'taken';
     if (corrects) Object.assign(job, { checkpoint: existing!.checkpoint, outputs: existing!.outputs });
-    const admission = this.#admit(job, given, existing);
+    const admission = this.#admit(job, given, existing, nowMs);
+    const isSetCancelled = this.sets.byName.get(job.set ?? '')?.isCancelled === true;
+    if (admission === 'taken' && isNew && job.set !== undefined && !isSetCancelled)
+      this.sets.open((existing!.set ??= job.set));
     if (admission !== 'added') return admission;
+    if (holder !== existing) holder!.id = undefined;
     if (existing !== undefined && !isFinished(existing) && given.replaces !== true) {
       const earlier = this.#successorOf(existing);
       if (earlier !== undefined) this.#finish(earlier, 'cancelled', nowMs, job.set);
@@ -69,7 +75,7 @@ export class QueueModel {
     }
     if (isImportedOutcome || job.set !== undefined) this.#forget(nowMs);
     if (job.dueMs !== 0 && !isImportedOutcome) this.#promote(nowMs);
-    return 'added';
+    return job.state === 'cancelled' && !isImportedOutcome ? 'cancelled' : 'added';
   }
 
   advance(nowMs: number): void {
@@ -200,7 +206,8 @@ export class QueueModel {
       if (job.set !== undefined) this.sets.open(job.set);
       this.tenants.arrive(job.tenant);
       Object.assign(job, { state: 'waiting', order: ++this.#sequence, turn: 0, enqueuedMs: nowMs });
-      if (change === 'retry') Object.assign(job, { starts: 0, attempt: 1, crashes: 0, minLeaseMs: 0 });
+      if (change === 'retry')
+        Object.assign(job, { starts: 0, attempt: 1, crashes: 0, minLeaseMs: 0, expiresMs: Infinity });
       this.#settleDown();
     }
     return true;
@@ -241,19 +248,31 @@ export class QueueModel {
     return this.jobs.filter((job) => !job.isInternal && (job.id !== undefined || !isFinished(job)));
   }
 
-  #admit(job: ModelJob, { replaces, follows, history, maxWaiting = Infinity }: NewJob, existing: ModelJob | undefined) {
+  #admit(
+    job: ModelJob,
+    { replaces, follows, history, maxWaiting = Infinity }: NewJob,
+    existing: ModelJob | undefined,
+    nowMs: number,
+  ) {
     if (job.state === 'parked' && (this.sets.byName.get(job.set!)?.state ?? 'open') !== 'open') return 'taken';
     const replaced = existing === undefined || isFinished(existing) ? undefined : existing;
     if (history !== undefined && !job.isInternal) {
       if (replaced !== undefined || (existing?.enqueuedMs ?? -1) >= history.enqueuedAtMs) return 'taken';
     } else if (replaced !== undefined && replaces !== true) {
-      if (follows !== true || replaced.state !== 'running' || job.isInternal) return 'taken';
+      if (follows !== true || replaced.starts === 0 || job.isInternal) return 'taken';
     }
     const counts = (each: ModelJob) =>
       !isFinished(each) && each.isInternal === job.isInternal && (job.isInternal || each.state !== 'running');
-    if (isFinished(job) || (replaced !== undefined && (counts(replaced) || this.#successorOf(replaced))))
+    if (
+      isFinished(job) ||
+      (replaced !== undefined && ((replaces === true && counts(replaced)) || this.#successorOf(replaced)))
+    )
       return 'added';
-    return this.jobs.filter(counts).length >= maxWaiting ? 'full' : 'added';
+    return this.jobs.filter((each) => counts(each) && each.expiresMs > nowMs).length >= maxWaiting ? 'full' : 'added';
+  }
+
+  #yieldsId(job: ModelJob, nowMs: number): boolean {
+    return job.expiresMs <= nowMs && !isFinished(job) && (job.lease ?? this.#successorOf(job)) === undefined;
   }
 
   #successorOf(job: ModelJob): ModelJob | undefined {

@@ -63,6 +63,7 @@ async function compareRun(seed: number) {
       tenant: oneOf(['', 'acme', 'acme']),
       set: currentSet(),
       maxWaiting: oneOf([1, 9, 9]),
+      expiresAt: oneOf(['', '', timeMs + 1]),
     };
     const headers = { id: anyId(), priority: hasPriorities ? oneOf([1, 2]) : 1, ...features };
     await send(job('', headers, oneOf(['ada', 'ada', 'ada', undefined])));

@@ -124,6 +124,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       set(JOB_HEADER.ifExists, 0.4, 'after');
       set(JOB_HEADER.tenant, uniform ? 0.02 : featureShares.tenant, oneOf([...TENANTS, '', 't'.repeat(257)]));
       set(JOB_HEADER.set, uniform ? uniform['set']! : featureShares.set, uniform ? SETS[0] : oneOf([...SETS, '']));
+      set(JOB_HEADER.expiresAt, uniform ? 0.02 : 0.3, oneOf([0, 'soon', timeMs, timeMs + 1_000, timeMs + 5_000]));
       set(JOB_HEADER.maxWaiting, uniform ? 0 : 0.1, oneOf([0, 2, 10, 50, 'many']));
     }
     const value = utf8(`${values.length} ${'v'.repeat(below(20))}`);
@@ -294,11 +295,11 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     },
     async stats() {
       machine.advance(now());
-      const { counts, oldestWaitingMs } = await queue.stats();
+      const { counts, oldestWaitingMs, internalWaiting } = await queue.stats();
       const expected = machine.stats(now());
       // The stores may look at different named tenants.
       const isExact = machine.listTenants({ limit: 1 }).items.length === 0;
-      return isExact ? [{ counts, oldestWaitingMs }, expected] : [counts, expected.counts];
+      return isExact ? [{ counts, oldestWaitingMs, internalWaiting }, expected] : [counts, expected.counts];
     },
   };
   const weights = {

@@ -118,6 +118,8 @@ export class JobIndexer {
       tenant,
       set,
       dueAtMs,
+      expiresAtMs: options.expiresAtMs,
+      isAwaited: options.isAwaited,
       priority,
       kind,
       history,
@@ -127,6 +129,7 @@ export class JobIndexer {
       timestampMs: enqueuedAtMs,
       key,
     };
-    if (!this.machine.add(job, addedAt)) this.lastDiscarded = offset;
+    const isAdded = this.machine.add(job, addedAt);
+    if (!isAdded || (set !== undefined && this.machine.admission(offset) !== 'added')) this.lastDiscarded = offset;
   }
 }

@@ -174,6 +174,7 @@ const UNCOUNTED_HEADERS = [
   JOB_HEADER.maxWaiting,
   JOB_HEADER.history,
   JOB_HEADER.corrects,
+  JOB_HEADER.awaited,
 ];
 
 /** Describes how the headers of a received message exceed the limits. Undefined if they do not. */

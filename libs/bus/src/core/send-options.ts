@@ -56,7 +56,7 @@ export interface TrackedEnqueueOptions extends Omit<EnqueueOptions, 'dedupeMs'> 
   readonly id?: string;
   /**
    * What happens if an unfinished job has this id. `skip` keeps that job. `replace` discards it, and aborts its signal if
-   * it is running; with `delayMs`, that is a debounce. `after` acts like `skip`, unless that job is running: then the
+   * it is running; with `delayMs`, that is a debounce. `after` acts like `skip`, unless that job has started: then the
    * new one runs after it, and replaces any other that waits to. `after` needs the job store. Default: `skip`.
    */
   readonly ifExists?: 'skip' | 'replace' | 'after';

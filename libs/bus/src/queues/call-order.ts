@@ -16,6 +16,7 @@ export interface JobCall {
   /** The id was generated, so no other call can name it yet. */
   readonly isIdNew?: boolean;
   readonly key?: string | Uint8Array | undefined;
+  readonly set?: string | undefined;
   /** Set for an enqueue outside a transaction. Unless it is `after`, the call may be merged with its neighbors. */
   readonly ifExists?: TrackedEnqueueOptions['ifExists'];
 }
@@ -83,9 +84,9 @@ export class CallOrder {
     uniqueId: () => string,
     prepare: (withId: TrackedEnqueueOptions & { readonly id: string }, inOrder: InOrder) => Promise<unknown>,
   ): Promise<EnqueuedJob> {
-    const { id = uniqueId(), ifExists = 'skip', key } = options;
+    const { id = uniqueId(), ifExists = 'skip', key, set } = options;
     const isIdNew = options.id === undefined;
-    const call = { id, isIdNew, key, ifExists: transactionOf(options) === undefined ? ifExists : undefined };
+    const call = { id, isIdNew, key, set, ifExists: transactionOf(options) === undefined ? ifExists : undefined };
     let created: boolean | undefined;
     // The outcome is taken here, because a send interceptor need not return it.
     const noting =
@@ -95,8 +96,9 @@ export class CallOrder {
         // An interceptor may send again, and then find its own job.
         if (created !== true) created = typeof outcome === 'boolean' ? outcome : undefined;
       };
-    await this.prepared(call, (inOrder) => prepare({ ...options, id }, isIdNew ? inOrder : noting(inOrder)));
-    return { id, created: isIdNew || created };
+    const isCertain = isIdNew && set === undefined;
+    await this.prepared(call, (inOrder) => prepare({ ...options, id }, isCertain ? inOrder : noting(inOrder)));
+    return { id, created: isIdNew ? created !== false : created };
   }
 
   /** Resolves when the earlier calls with this id have finished. Undefined if there are none. */
@@ -182,6 +184,7 @@ export class CallOrder {
       candidates.push(this.#stopWaiting(first));
       let next = isMergeable(first) ? first.idNode?.next?.value : undefined;
       for (; next !== undefined && isMergeable(next) && isReady(next); next = next.idNode?.next?.value) {
+        if (next.call.set !== first.call.set) break;
         group.push(next);
         candidates.push(this.#stopWaiting(next));
       }
@@ -196,7 +199,7 @@ export class CallOrder {
       try {
         const value = await winner.step!.action();
         for (const [at, slot] of remaining.entries())
-          slot.step!.resolve(slot === winner ? value : mergedOutcome(slot, at));
+          slot.step!.resolve(slot === winner ? value : mergedOutcome(slot, at, value));
         break;
       } catch (reason) {
         // An outage would fail the others too. Any other error is about this call only.
@@ -231,8 +234,8 @@ function isMergeable({ call }: Slot): boolean {
 }
 
 /** Whether an enqueue that was not sent would have added a job. Only the first of a group could have found the id free. */
-function mergedOutcome({ call }: Slot, position: number): boolean | undefined {
-  if (call.ifExists === 'replace') return true;
+function mergedOutcome({ call }: Slot, position: number, sent: unknown): boolean | undefined {
+  if (call.ifExists === 'replace') return sent !== false;
   return position === 0 ? undefined : false;
 }
 

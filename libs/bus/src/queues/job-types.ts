@@ -17,8 +17,8 @@ export type UntrackedQueue<T, In = T> = Queue<T, In> & { readonly tracked?: fals
 export interface EnqueuedJob {
   readonly id: string;
   /**
-   * False if an unfinished job had the id and was kept. For a given id, it is undefined if that is not known: in a
-   * transaction, on the log-based store, or if the engine failed after it had stored the record.
+   * False if an unfinished job had the id and was kept, or if the job's set is cancelled. For a given id, it is undefined
+   * if that is not known: in a transaction, on the log-based store, or if the engine failed after it had stored the record.
    */
   readonly created?: boolean | undefined;
 }

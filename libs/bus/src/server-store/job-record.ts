@@ -1,6 +1,7 @@
 import { JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
 import { highChannel } from '../core/channels.js';
+import { isTracked } from '../core/contract.js';
 import { asOrdinaryJob } from '../core/job-names.js';
 import { needsOnePartition } from '../core/job-partitions.js';
 import type { OutgoingMessage } from '../core/engine.js';
@@ -8,10 +9,12 @@ import { latestDueAtMs } from '../core/expiry.js';
 import { HEADER, headerNumber } from '../core/headers.js';
 import { HIGH_DEDUPE_PREFIX } from '../core/queue-moves.js';
 import type { TrackedEnqueueOptions } from '../core/send-options.js';
+import { dropsFinishedJobs } from '../queues/job-retention.js';
 import type { AnyQueue } from '../queues/queue-store.js';
 import type { PreparedMessage } from '../send/message-builder.js';
 
 const HIGHEST_PRIORITY = utf8('1');
+const AWAITED = utf8('1');
 
 export interface RecordOptions {
   /** The queue's contract, if this process knows it. */
@@ -38,7 +41,13 @@ export function jobRecord(
       : Math.min(headerNumber(message.headers, JOB_HEADER.priority) ?? 0, JOB_LIMITS.priorityLevels);
     if (level > 0) record.dedupe = { ...message.dedupe, id: HIGH_DEDUPE_PREFIX.repeat(level) + message.dedupe.id };
   }
-  if (!isHigh && !isDelayed && ifExists === 'skip') return record;
+  // The job may finish, and be dropped, before its sender can request the result.
+  const isAwaited =
+    queue !== undefined &&
+    isTracked(queue) &&
+    dropsFinishedJobs(queue) &&
+    (queue.result !== undefined || ifExists === 'after');
+  if (!isHigh && !isDelayed && !isAwaited && ifExists === 'skip') return record;
   const headers = new Map(message.headers);
   if (ifExists !== 'skip') headers.set(JOB_HEADER.ifExists, utf8(ifExists));
   if (isDelayed) {
@@ -46,6 +55,7 @@ export function jobRecord(
     headers.set(HEADER.delayFor, utf8(channel)); // A worker that owns partitions moves such a job to its delay log.
   }
   if (isHigh) headers.set(JOB_HEADER.priority, HIGHEST_PRIORITY);
+  if (isAwaited) headers.set(JOB_HEADER.awaited, AWAITED);
   record.headers = headers;
   return record;
 }

@@ -34,6 +34,7 @@ import { jobRecord } from './job-record.js';
 import { subscribeToJobs } from './job-subscription.js';
 import { LeaseTracker } from './lease-tracker.js';
 import { RemovedSchedules } from './removed-schedules.js';
+import { SentSuccessors } from './sent-successors.js';
 import { SlowedTenants } from './slowed-tenants.js';
 import { StoreClock } from './store-clock.js';
 import { StoredJobOperations } from './stored-job.js';
@@ -62,12 +63,14 @@ export class ServerQueue implements ServerQueueStore {
     readonly stored: StoredQueue;
     readonly order: CallOrder;
     readonly storeClock: StoreClock;
+    readonly successors: SentSuccessors;
   };
   readonly #removedSchedules: RemovedSchedules;
 
   constructor(deps: ServerQueueDependencies, channel: string, stored: StoredQueue) {
     const storeClock = new StoreClock(deps.clock, stored);
-    this.#deps = { ...deps, channel, stored, storeClock, order: new CallOrder(deps, channel) };
+    const successors = new SentSuccessors(stored);
+    this.#deps = { ...deps, channel, stored, storeClock, successors, order: new CallOrder(deps, channel) };
     this.#removedSchedules = new RemovedSchedules(this.#deps);
     this.open = { stored, clock: storeClock, order: this.#deps.order, members: new PendingMembers() };
   }
@@ -188,8 +191,8 @@ export class ServerQueue implements ServerQueueStore {
   }
 
   #add(prepared: PreparedMessage, queue: AnyQueue, options: TrackedEnqueueOptions): Promise<boolean | void> {
-    const { channel, storeClock, batcher } = this.#deps;
-    const { id, ifExists, at } = options;
+    const { channel, storeClock, batcher, successors } = this.#deps;
+    const { id, ifExists, at, set } = options;
     const { message, dueAtMs } = prepared;
     // The builder has added `delayMs` to the time of this process.
     const job =
@@ -202,7 +205,13 @@ export class ServerQueue implements ServerQueueStore {
       return transaction.publish([record]);
     }
     const { maxWaiting } = queue;
-    if (maxWaiting !== undefined || (id !== undefined && ifExists !== 'replace'))
+    if (id !== undefined && ifExists === 'after') {
+      return sendAndCheck(batcher, record, maxWaiting).then((isAdded) => {
+        if (isAdded !== false) successors.add(id, record);
+        return isAdded;
+      });
+    }
+    if (maxWaiting !== undefined || set !== undefined || (id !== undefined && ifExists !== 'replace'))
       return sendAndCheck(batcher, record, maxWaiting);
     return ifExists === 'replace' ? batcher.send(record).then(() => true) : batcher.send(record);
   }

@@ -1,4 +1,4 @@
-import { FINISHED_STATES, type JobChange, type JobSighting, JOB_LIMITS } from '@trunkline/jobs';
+import { AWAITED_OFFSET, FINISHED_STATES, type JobChange, type JobSighting, JOB_LIMITS } from '@trunkline/jobs';
 import { decodePayload } from '../core/decoding.js';
 import { TrunklineError } from '../core/error.js';
 import { adminOf } from '../core/job-admin.js';
@@ -9,10 +9,12 @@ import type { FailureRecords } from '../queues/failure-records.js';
 import { type CorrectionDependencies, payloadCorrection } from '../queues/job-correction.js';
 import { jobCancelled, jobFailed, jobNotFound } from '../queues/job-errors.js';
 import { payloadOf } from '../queues/job-payload.js';
+import { dropsFinishedJobs } from '../queues/job-retention.js';
 import type { AnyTrackedQueue, JobProgress, JobStatus, JobStatusOptions } from '../queues/job-types.js';
 import type { AnyQueue, JobOperations } from '../queues/queue-store.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { correctJob } from './corrected-job.js';
+import type { SentSuccessors } from './sent-successors.js';
 import { decodeResult } from './stored-result.js';
 
 interface StoredJobDependencies extends CorrectionDependencies {
@@ -20,6 +22,7 @@ interface StoredJobDependencies extends CorrectionDependencies {
   readonly stored: StoredQueue;
   readonly failures: FailureRecords;
   readonly order: CallOrder;
+  readonly successors: SentSuccessors;
 }
 
 /** The operations on one job id, through the job store. */
@@ -42,7 +45,8 @@ export class StoredJobOperations implements JobOperations {
     const { name, result: codec, keepFinishedMs, keepFinishedCount } = this.queue;
     await deps.order.earlierCalls(id);
     signal.throwIfAborted();
-    const job = await (dropsFinishedJobs(this.queue) ? this.#watchToEnd(signal) : deps.stored.finished(id, signal));
+    const finding = deps.successors.predecessorOf(id, signal);
+    const job = await (finding === undefined ? this.#finished(signal) : this.#finishedAfter(await finding, signal));
     if (job === undefined) throw jobNotFound(name, id, keepFinishedMs, keepFinishedCount);
     if (job.state === 'cancelled') throw jobCancelled(name, id);
     if (job.state === 'failed') throw jobFailed(name, id, job.error ?? { code: 'HANDLER_FAILED', text: '' });
@@ -87,24 +91,31 @@ export class StoredJobOperations implements JobOperations {
     return contract;
   }
 
+  #finished(signal: AbortSignal): Promise<StoredJob | undefined> {
+    if (!dropsFinishedJobs(this.queue)) return this.deps.stored.finished(this.id, signal);
+    return this.#watchToEnd({ offset: AWAITED_OFFSET, outputs: 0 }, signal);
+  }
+
+  async #finishedAfter(predecessor: StoredJob | undefined, signal: AbortSignal): Promise<StoredJob | undefined> {
+    const ended = predecessor && (await this.#watchToEnd(sightingOf(predecessor), signal));
+    // A successor is cancelled with its predecessor.
+    if (ended !== undefined && (ended.offset !== predecessor?.offset || ended.state === 'cancelled')) return ended;
+    return (await this.#finished(signal)) ?? ended;
+  }
+
   /** The store holds a watched job, so its end is not missed if it finishes while this process is disconnected. */
-  async #watchToEnd(signal: AbortSignal): Promise<StoredJob | undefined> {
-    for (let seen: JobSighting | undefined; ;) {
+  async #watchToEnd(first: JobSighting, signal: AbortSignal): Promise<StoredJob | undefined> {
+    for (let seen = first; ;) {
       const job = (await this.deps.stored.watch(this.id, seen, signal))?.job;
       if (job === undefined || FINISHED_STATES.includes(job.state)) return job;
-      const { offset, state, starts, progress } = job;
-      seen = { offset, state, starts, progress, outputs: JOB_LIMITS.outputItemsMax }; // This skips the output.
+      seen = sightingOf(job);
     }
   }
 }
 
-function dropsFinishedJobs({
-  keepFinishedMs,
-  keepFinishedCount,
-  keepFailedMs,
-  keepFailedCount,
-}: AnyTrackedQueue): boolean {
-  return [keepFinishedMs, keepFinishedCount, keepFailedMs, keepFailedCount].includes(0);
+/** It skips the job's output. */
+function sightingOf({ offset, state, starts, progress }: StoredJob): JobSighting {
+  return { offset, state, starts, progress, outputs: JOB_LIMITS.outputItemsMax };
 }
 
 /** Like {@link statusOf}. The contract supplies the attempt limit if the store does not know it. */

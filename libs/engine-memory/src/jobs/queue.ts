@@ -83,7 +83,7 @@ export class MemoryQueue implements JobSink {
     const isAdded = this.#machine.add({ ...options, offset, bytes, timestampMs, key, result }, now);
     if (!isAdded) this.#free(offset);
     this.changed();
-    return isAdded ? 'added' : this.#machine.admission(offset);
+    return isAdded && options.set === undefined ? 'added' : this.#machine.admission(offset);
   }
 
   /** The machine, brought up to the caller's time. */

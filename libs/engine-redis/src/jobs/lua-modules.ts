@@ -22,6 +22,8 @@ export const LUA_MODULES: LuaFiles = {
     ID: JOB_HEADER.id,
     IF_EXISTS: JOB_HEADER.ifExists,
     DUE_AT: JOB_HEADER.dueAt,
+    EXPIRES_AT: JOB_HEADER.expiresAt,
+    AWAITED: JOB_HEADER.awaited,
     PRIORITY: JOB_HEADER.priority,
     KIND: JOB_HEADER.kind,
     REDRIVES: JOB_HEADER.redrives,

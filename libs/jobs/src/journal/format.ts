@@ -58,14 +58,16 @@ export const COUNTER_NAMES = [
 interface Notes extends Pick<Details, 'progress' | 'error' | 'failedAttempts' | 'expired' | 'stack'> {
   minLeaseMs: number | undefined;
   maxAttempts: number | undefined;
-  /** The job has no details. Its image has empty ones, because only they can carry `maxAttempts`. */
+  expiresAtMs: number | undefined;
+  /** The job has no details. Its image has empty ones, because only they can carry the two fields above. */
   isBare: true | undefined;
 }
 
 const NO_DETAILS = new Details();
 
 /** Writes everything but the offset. */
-export function writeImage(writer: EntryWriter, { rows, ids, kinds, tenants, sets }: JobTable, slot: number): void {
+export function writeImage(writer: EntryWriter, table: JobTable, slot: number): void {
+  const { rows, ids, kinds, tenants, sets, expiries } = table;
   writer.number(rows.state[slot]!);
   writer.number(rows.priority[slot]!);
   // The handle is usually the offset itself, which then takes one byte.
@@ -83,8 +85,9 @@ export function writeImage(writer: EntryWriter, { rows, ids, kinds, tenants, set
   const details = rows.details.peek(slot);
   const owners = rows.tenant[slot] === 0 && rows.set[slot] === 0 ? 0 : PART.owners;
   const maxAttempts = rows.maxAttempts[slot] || undefined;
-  if (details === undefined && maxAttempts === undefined) writer.number(owners);
-  else writeDetails(writer, details ?? NO_DETAILS, owners, maxAttempts);
+  const expiresAtMs = expiries.of(slot);
+  if ((details ?? maxAttempts ?? expiresAtMs) === undefined) writer.number(owners);
+  else writeDetails(writer, details ?? NO_DETAILS, owners, maxAttempts, expiresAtMs);
   if (owners === 0) return;
   writer.bytes(tenants.at(rows.tenant[slot]!).bytes);
   writer.bytes(sets.names.bytesOf(rows.set[slot]!));
@@ -114,10 +117,12 @@ export function readImage(reader: EntryReader, table: JobTable, slot: number): v
   const idLength = reader.number();
   if (idLength > 0) ids.load(slot, reader.entry, reader.skip(idLength), idLength);
   const parts = reader.number();
+  table.expiries.set(slot, undefined);
   if ((parts & PART.details) !== 0) {
     const details = new Details();
     const notes = readDetails(reader, parts, details, slot);
     if (notes?.maxAttempts !== undefined) rows.maxAttempts[slot] = notes.maxAttempts;
+    table.expiries.set(slot, notes?.expiresAtMs);
     if (notes?.isBare !== true) rows.details.add(slot, details);
   }
   if ((parts & PART.owners) === 0) rows.setOwners(slot, 0, 0);
@@ -127,7 +132,7 @@ export function readImage(reader: EntryReader, table: JobTable, slot: number): v
 const packer = new EntryWriter();
 const DETAILS_PACKING: Packing<Details> = {
   pack(details) {
-    writeDetails(packer, details, 0, undefined);
+    writeDetails(packer, details, 0);
     return packer.take();
   },
   unpack(bytes, slot) {
@@ -144,10 +149,17 @@ export function packDetails({ rows }: JobTable, slot: number): void {
   if ((details?.lease ?? details?.expired) === undefined) rows.details.pack(slot, DETAILS_PACKING);
 }
 
-function writeDetails(writer: EntryWriter, details: Details, owners: number, maxAttempts: number | undefined): void {
+function writeDetails(
+  writer: EntryWriter,
+  details: Details,
+  owners: number,
+  maxAttempts?: number,
+  expiresAtMs?: number,
+): void {
   const { lease, progress, error, failedAttempts, result, expired, stack } = details;
   const minLeaseMs = details.minLeaseMs || undefined;
-  const hasNotes = (progress ?? error ?? failedAttempts ?? expired ?? minLeaseMs ?? maxAttempts) !== undefined;
+  const hasNotes =
+    (progress ?? error ?? failedAttempts ?? expired ?? minLeaseMs ?? maxAttempts ?? expiresAtMs) !== undefined;
   const resultPart = result === undefined ? 0 : typeof result === 'number' ? PART.resultHandle : PART.resultBytes;
   const parts = (details.isRestarted ? PART.restarted : 0) | (lease ? PART.lease : 0) | (hasNotes ? PART.notes : 0);
   writer.number(PART.details | parts | resultPart | owners | (lease?.isPurged === true ? PART.purged : 0));
@@ -167,7 +179,17 @@ function writeDetails(writer: EntryWriter, details: Details, owners: number, max
   }
   if (hasNotes) {
     const isBare = details === NO_DETAILS || undefined;
-    const notes: Notes = { progress, error, failedAttempts, expired, minLeaseMs, stack, maxAttempts, isBare };
+    const notes: Notes = {
+      progress,
+      error,
+      failedAttempts,
+      expired,
+      minLeaseMs,
+      stack,
+      maxAttempts,
+      expiresAtMs,
+      isBare,
+    };
     writer.text(JSON.stringify(notes));
   }
   if (typeof result === 'number') writer.number(result);

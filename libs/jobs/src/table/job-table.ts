@@ -6,6 +6,7 @@ import { ChangeTracker } from './change-tracker.js';
 import { type Checkpoint, sizeOfCheckpoint } from './checkpoints.js';
 import { Discards } from './discards.js';
 import { ExpiredLeases } from './expired-leases.js';
+import { Expiries } from './expiries.js';
 import { IdIndex } from './id-index.js';
 import { JobSets } from './job-sets.js';
 import { JournaledMap } from './journaled-map.js';
@@ -15,7 +16,7 @@ import { Names } from './names.js';
 import { Outputs } from './outputs.js';
 import { ReadyJobs } from './ready-jobs.js';
 import { DELAYED, type Details, FAILED, type Lease, NONE, POSTPONED, RETRYING, Rows, WAITING } from './rows.js';
-import { isFinished, reportedState } from './rows.js';
+import { RUNNING, isFinished, reportedState } from './rows.js';
 import { SlotHeap } from './slot-heap.js';
 import { type Steps, forEachIndex, sortInSteps } from './steps.js';
 import { Tenants } from './tenants.js';
@@ -76,6 +77,7 @@ export class JobTable {
   readonly successors = new Map<number, number>();
   readonly leases = new LeaseTable();
   readonly expired = new ExpiredLeases();
+  readonly expiries = new Expiries();
   readonly ids: IdIndex;
   readonly offsetBounds = BlockBounds.byOffset(this.rows);
   readonly idBounds: BlockBounds;
@@ -122,7 +124,7 @@ export class JobTable {
   get sizeBytes(): number {
     const { rows, ids, kinds, tenants, sets, discards } = this;
     const objectBytes = kinds.size * KIND_BYTES + this.expired.size * EXPIRED_LEASE_BYTES;
-    const sideBytes = tenants.sizeBytes + sets.sizeBytes + discards.sizeBytes;
+    const sideBytes = tenants.sizeBytes + sets.sizeBytes + discards.sizeBytes + this.expiries.sizeBytes;
     return rows.size * ROW_BYTES + ids.liveBytes + objectBytes + sideBytes + this.grownBytes;
   }
 
@@ -134,6 +136,7 @@ export class JobTable {
   /** Counts a job as unfinished in its tenant and set, or no longer. `enter` and `leave` of such states lie in between. */
   countUnfinished(slot: number, change: 1 | -1): void {
     const { rows, tenants, sets } = this;
+    if (change === -1) this.expiries.set(slot, undefined);
     if (rows.isInternal(slot)) this.internalCount += change;
     if (rows.tenant[slot] !== 0) tenants.countJob(tenants.at(rows.tenant[slot]!), change);
     if (rows.set[slot] === 0) return;
@@ -235,6 +238,7 @@ export class JobTable {
   remove(slot: number): void {
     this.dropDetails(slot);
     this.releaseNames(slot);
+    this.expiries.set(slot, undefined);
     this.changes.removed(slot);
     this.rows.free(slot);
     this.#invalidateBounds(slot);
@@ -257,6 +261,7 @@ export class JobTable {
     const code = reportedState(state);
     this.counts[code]! += change;
     if (isFinished(state)) return;
+    if (state !== RUNNING) this.expiries.countWaiting(slot, change);
     if (rows.tenant[slot] !== 0) this.tenants.at(rows.tenant[slot]!).counts[code]! += change;
     if (rows.set[slot] !== 0) this.sets.at(rows.set[slot]!)!.counts[code]! += change;
   }

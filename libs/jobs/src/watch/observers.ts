@@ -1,7 +1,8 @@
 import { utf8 } from '@trunkline/kernel';
+import { AWAITED_OFFSET } from '../job-headers.js';
 import { JOB_STATES } from '../job-states.js';
 import { JOB_LIMITS } from '../limits.js';
-import { idOf } from '../queries.js';
+import { describeJob, idOf } from '../queries.js';
 import type { JobTable } from '../table/job-table.js';
 import { NONE, reportedState } from '../table/rows.js';
 import type { Now } from '../types.js';
@@ -20,6 +21,8 @@ export class Observers {
   readonly holds = new WatchHolds();
   readonly #watches = new Map<string, Set<Watch>>();
   readonly #logWaits = new Set<{ readonly notify: () => void }>();
+  /** The offsets of the jobs whose senders may request their results. */
+  readonly #awaited = new Set<number>();
   #log: UpdateLog | undefined;
   /** On the monotonic clock. */
   #logUntilMs = 0;
@@ -36,16 +39,26 @@ export class Observers {
 
   /** A watcher whose job has been forgotten gets that job, even if a new one has the id. */
   report(table: JobTable, id: string, seen: JobSighting | undefined): MachineReport | undefined {
-    const kept = seen && this.holds.imageOf(id, seen.offset);
-    if (kept !== undefined) return this.#hold(id, reportOf(kept, seen), seen, kept);
     const slot = table.ids.find(utf8(id));
+    const wantsCurrent = seen === undefined || (seen.offset === AWAITED_OFFSET && slot !== NONE);
+    const kept = wantsCurrent ? undefined : this.holds.imageOf(id, seen.offset);
+    if (kept !== undefined) return this.#hold(id, reportOf(kept, seen), seen, kept);
     return slot === NONE ? undefined : this.#hold(id, reportOf(imageOf(table, slot), seen), seen);
+  }
+
+  expectResult(offset: number): void {
+    // In so long a backlog, the earlier senders have had time to start waiting.
+    if (this.#awaited.size >= JOB_LIMITS.watchHoldsMax) this.#awaited.clear();
+    this.#awaited.add(offset);
   }
 
   /** Call it before the table forgets a finished job. */
   forgetting(table: JobTable, slot: number): void {
-    const id = this.holds.isEmpty ? undefined : idOf(table, slot);
-    if (id !== undefined) this.holds.keep(id, () => imageOf(table, slot));
+    const isAwaited = this.#awaited.size > 0 && this.#awaited.delete(table.rows.offset[slot]!);
+    const id = this.holds.isEmpty && !isAwaited ? undefined : idOf(table, slot);
+    if (id === undefined) return;
+    this.holds.keep(id, () => imageOf(table, slot));
+    this.holds.keepOutcome(id, isAwaited ? describeJob(table, slot) : undefined);
   }
 
   updates(after: string | undefined, now: Now): JobUpdates {

@@ -1,7 +1,11 @@
+import { AWAITED_OFFSET } from '../job-headers.js';
 import { JOB_LIMITS } from '../limits.js';
 import { movedHandle, movedNotes, noteHandles } from '../offload/notes.js';
 import type { MachineJob } from '../queries.js';
 import type { OutputRange } from '../table/output-range.js';
+
+/** Several seconds of results at a high rate, and a few megabytes. */
+const OUTCOMES_MAX = 10_000;
 
 /** A job with all its output. */
 export interface JobImage {
@@ -26,6 +30,9 @@ export class WatchHolds {
   readonly #all = new Set<Hold>();
   /** Their time starts with the next `advance`, because a wait may end without the machine knowing the time. */
   readonly #renewed = new Set<Hold>();
+  /** A ring of the holds for awaited jobs. */
+  readonly #outcomes: Hold[] = [];
+  #nextOutcome = 0;
 
   get isEmpty(): boolean {
     return this.#all.size === 0;
@@ -50,6 +57,18 @@ export class WatchHolds {
   keep(id: string, createImage: () => JobImage): void {
     let image: JobImage | undefined;
     for (const hold of this.#byId.get(id) ?? []) hold.image ??= image ??= createImage();
+  }
+
+  /** Replaces what a watcher with `AWAITED_OFFSET` gets once the id is unknown. */
+  keepOutcome(id: string, job: MachineJob | undefined): void {
+    const earlier = this.#byId.get(id)?.find(({ offset }) => offset === AWAITED_OFFSET);
+    if (earlier !== undefined) this.#delete(earlier);
+    if (job === undefined) return;
+    const oldest = this.#outcomes[this.#nextOutcome];
+    if (oldest !== undefined && this.#all.has(oldest)) this.#delete(oldest);
+    this.renew(id, AWAITED_OFFSET, { job, ranges: [] });
+    this.#outcomes[this.#nextOutcome] = this.#byId.get(id)!.at(-1)!;
+    this.#nextOutcome = (this.#nextOutcome + 1) % OUTCOMES_MAX;
   }
 
   advance(monotonicMs: number): void {
@@ -86,6 +105,7 @@ export class WatchHolds {
   }
 
   #delete(hold: Hold): void {
+    hold.image = undefined;
     this.#all.delete(hold);
     this.#renewed.delete(hold);
     const others = this.#byId.get(hold.id)!.filter((each) => each !== hold);

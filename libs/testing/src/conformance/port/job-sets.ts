@@ -67,7 +67,7 @@ function describeMembers(kit: Kit): void {
     const running = await worker.claimOne();
     expect(await queue.port.sets.cancel(set)).toBe(3);
     await until('the lease is revoked', () => worker.revoked.includes(running.token));
-    expect(await queue.admit({ set, id: 'late' })).toEqual(['added']);
+    expect(await queue.admit({ set, id: 'late' })).toEqual(['taken']);
     expect(await queue.port.lookup('late')).toMatchObject({ state: 'cancelled', set });
     const counts = { ...NO_JOBS, cancelled: 4 };
     expect(await queue.port.sets.get(set)).toEqual({ name: set, state: 'ended', isCancelled: true, counts });

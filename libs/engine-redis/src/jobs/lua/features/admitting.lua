@@ -21,7 +21,7 @@ local read_options = {}
 -- Returns the table for the options of the next record. All records share it.
 function admitting.empty_options()
   read_options.tenant, read_options.set, read_options.max_waiting, read_options.history = false, false, false, false
-  read_options.corrects = false
+  read_options.corrects, read_options.expires_at, read_options.is_awaited = false, false, false
   return read_options
 end
 
@@ -35,7 +35,7 @@ function admitting.check_options(options, id, lane, key, redrives, fields)
   local has_past = id ~= '' and not redrives and not is_internal
   options.corrects = options.corrects and has_past and indexing.decimal(options.corrects)
   if is_internal then
-    options.tenant, options.history = false, false
+    options.tenant, options.history, options.expires_at, options.is_awaited = false, false, false, false
     return records.INTERNAL_LANE, ''
   end
   local tenant = options.tenant
@@ -51,13 +51,18 @@ function admitting.check_options(options, id, lane, key, redrives, fields)
     key = 'K' .. string.sub(ordering.key_name(lane, struct.pack('>Hc0', #tenant, tenant) .. fields[4]), 2)
   end
   options.tenant, options.history = tenant, history
+  options.expires_at = options.expires_at and (id ~= '' or options.max_waiting) and indexing.decimal(options.expires_at)
+  options.is_awaited = options.is_awaited and id ~= ''
   options.is_plain = not (tenant or history or options.max_waiting or options.corrects)
+    and not (options.expires_at or options.is_awaited)
   return lane, key
 end
 
 function admitting.set_options(job, options)
   if options.tenant then job.extra = extension.with(job.extra, 'tenant', options.tenant) end
   if options.set then job.extra = extension.with(job.extra, 'set', options.set) end
+  if options.expires_at then job.extra = extension.with(job.extra, 'expires_at', options.expires_at) end
+  if options.is_awaited then job.is_awaited = true end
   if options.corrects then job.corrected_seq = options.corrects + 1 end
   if options.history or options.max_waiting then
     job.history, job.max_waiting = options.history, options.max_waiting
@@ -65,12 +70,15 @@ function admitting.set_options(job, options)
 end
 
 -- `holder` is the unfinished job with its id, if any.
-local function exceeds_max_waiting(job, holder)
+local function exceeds_max_waiting(job, holder, policy)
   if not job.max_waiting or job.history and job.history.state then return false end
   if job.lane == records.INTERNAL_LANE then return not holder and ext.internal_jobs >= job.max_waiting end
-  if holder and (holder.state ~= states.RUNNING or records.extra_of(holder).successor) then return false end
+  if holder and (policy == 'replace' and holder.state ~= states.RUNNING or records.extra_of(holder).successor) then
+    return false
+  end
   local counts = state.counts
-  return counts[states.DELAYED] + counts[states.WAITING] + counts[states.RETRYING] >= job.max_waiting
+  local waiting = counts[states.DELAYED] + counts[states.WAITING] + counts[states.RETRYING]
+  return waiting >= job.max_waiting and waiting - features.expiry.expired_count() >= job.max_waiting
 end
 
 local function is_taken(job, holder, policy)
@@ -80,7 +88,7 @@ local function is_taken(job, holder, policy)
   if not holder then return false end
   if job.history then return not features.imports.is_newer_import(job.history, holder) end
   if holder.state >= states.COMPLETED or policy == 'replace' then return false end
-  return policy ~= 'after' or holder.state ~= states.RUNNING or is_internal
+  return policy ~= 'after' or holder.starts == 0 or is_internal
 end
 
 local function insert_with_id(job, holder)
@@ -101,9 +109,18 @@ end
 
 function admitting.add(job, policy)
   local holder, set = job.id ~= '' and spans.job_with_id(job.id), records.extra_of(job).set
+  local is_new = not job.history and not job.corrected_seq and job.lane ~= records.INTERNAL_LANE
+  local expired
+  if holder and is_new and records.extra_of(holder).expires_at and features.expiry.yields_id(holder) then
+    expired, holder = holder, nil
+  end
   local unfinished = holder and holder.state < states.COMPLETED and holder
-  if is_taken(job, holder, policy) then return transitions.discard(job, 't') end
-  if exceeds_max_waiting(job, unfinished) then return transitions.discard(job, 'f') end
+  if is_taken(job, holder, policy) then
+    if set and is_new then features.sets.join(holder, set) end
+    return transitions.discard(job, 't')
+  end
+  if exceeds_max_waiting(job, unfinished, policy) then return transitions.discard(job, 'f') end
+  if expired then features.expiry.hand_over_id(expired, job) end
   local is_cancelled = set
     and job.lane ~= records.INTERNAL_LANE
     and not job.corrected_seq
@@ -117,9 +134,13 @@ function admitting.add(job, policy)
   else
     insert_with_id(job, holder)
   end
+  if job.is_awaited and job.state < states.COMPLETED then features.outcomes.expect(job) end
   if not set then return end
   features.sets.growing = nil
-  if is_cancelled and job.state < states.COMPLETED then transitions.finish(job, states.CANCELLED) end
+  if is_cancelled and job.state < states.COMPLETED then
+    transitions.discards[job.seq] = 't'
+    transitions.finish(job, states.CANCELLED)
+  end
   features.sets.review(set)
 end
 

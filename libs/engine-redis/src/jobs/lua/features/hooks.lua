@@ -25,6 +25,7 @@ function hooks.changing(job, job_state)
 end
 
 function hooks.restarting(job)
+  records.set_extra(job, 'expires_at', nil)
   features.failed_retention.unlist(job)
   features.sets.count_finished(job, -1)
   if records.extra_of(job).tenant then features.tenants.admit(job) end

@@ -65,6 +65,13 @@ function sets.count(job, change)
   end_idleness(set, job.extra.set)
 end
 
+-- A member was discarded because this job does its work, so its set must wait for this job.
+function sets.join(holder, name)
+  if records.extra_of(holder).set or sets.is_cancelled(name) then return end
+  records.set_extra(holder, 'set', name)
+  sets.count(holder, 1)
+end
+
 -- A set may have been forgotten while its finished members were retained.
 function sets.count_finished(job, sign)
   local name = records.extra_of(job).set

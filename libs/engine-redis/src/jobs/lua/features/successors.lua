@@ -1,4 +1,4 @@
--- A successor waits for the end of the running job with its id. Until then it is delayed, without a timer or an id.
+-- A successor waits for the end of the started job with its id. Until then it is delayed, without a timer or an id.
 -- `extra`: successor and predecessor (seqs), later_due_at.
 local extension = require('features.extension')
 local features = require('lib.features')

@@ -21,6 +21,8 @@ local OPTION_NAMES = {
   [headers.MAX_WAITING] = 'max_waiting',
   [headers.HISTORY] = 'history',
   [headers.CORRECTS] = 'corrects',
+  [headers.EXPIRES_AT] = 'expires_at',
+  [headers.AWAITED] = 'is_awaited',
 }
 
 -- The jobs and spans that were read and not added yet, the fields that adding them reads, and by seq what a job does

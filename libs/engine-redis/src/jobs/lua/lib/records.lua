@@ -141,6 +141,7 @@ local function count_job(job, sign)
   if not job.extra or job_state >= states.COMPLETED then return end
   if job.extra.tenant then features.tenants.count(job, change) end
   if job.extra.set then features.sets.count(job, change) end
+  if job.extra.expires_at then features.expiry.count(job, change) end
 end
 
 local function set_state(job, job_state)

@@ -80,6 +80,7 @@ local function delete_if_unused(job)
   if extra.has_large_result then pending.fields[records.result_field(job)] = false end
   if extra.output or extra.checkpoint_bytes then features.output.remove(job) end
   if extra.held_from then features.watching.release(job) end
+  if extra.keeps_outcome then features.outcomes.release(job) end
   records.jobs[job.seq], pending.jobs[job.seq] = false, true
 end
 
@@ -101,6 +102,7 @@ local function drop(job)
     return
   end
   records.set_extra(job, 'is_dropped', true)
+  if job.extra.keeps_outcome then features.outcomes.keep(job) end
   if job.extra.is_awaited and job.extra.held_until and features.watching.is_held(job) then
     return features.watching.keep(job)
   end

@@ -32,6 +32,7 @@ return request.respond(function()
     local id, known_seq, seq, outputs, job_state, starts, progress = unpack(args, last - VALUES_PER_JOB + 1, last)
     -- The seen job may have ended between two waits, and its watcher needs that end even if a new job has the id.
     local job = awaited_job(id, known_seq) or awaited_job(id, seq) or replacement_of(id, seq) or spans.job_with_id(id)
+    if not job and seq > 0 then job = awaited_job(id, features.outcomes.kept_seq(id)) end
     if not job then
       result[at] = 0
     elseif
