@@ -14,7 +14,7 @@ export function rethrow(reason: unknown): never {
     throw new MissingJobAdmin(detail, { cause: reason });
   }
   if (reason instanceof KafkaError && reason.is('GROUP_AUTHORIZATION_FAILED')) {
-    const queue = /^topic ([^/ ]+)/.exec(reason.about ?? '')?.[1] ?? '<queue>';
+    const queue = /^(.+)\/\d+$/.exec(reason.about ?? '')?.[1] ?? '<queue>';
     const detail = `${reason.about}: ${reason.code}: Read on the group ${queue}.workers is required`;
     throw new TrunklineError('ENGINE_REFUSED', detail, { cause: reason });
   }
