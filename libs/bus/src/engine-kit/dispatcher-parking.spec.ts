@@ -20,6 +20,7 @@ class Group {
   readonly gaps: LogGap[] = [];
   logStart = 0;
   isReadable = true;
+  summaryCapacity = Infinity;
   dispatcher!: PartitionDispatcher;
   partition!: AssignedPartition;
   owned!: OwnedPartition;
@@ -92,7 +93,7 @@ class Group {
       lookAheadMax: 16,
       clock: this.clock,
       deliver,
-      log: { read, missed: (gap) => this.gaps.push(gap) },
+      log: { read, missed: (gap) => this.gaps.push(gap), summaryCapacity: () => this.summaryCapacity },
       assigned: (owned) => (this.owned = owned),
       ...this.options,
     });
@@ -119,8 +120,10 @@ it('handles each message once and in key order, whatever fails and whenever the 
     fc.array(key, { minLength: 900, maxLength: 900 }),
     fc.array(fc.oneof(fc.nat(20), fc.nat(899)), { minLength: 2, maxLength: 12 }),
     fc.array(step, { minLength: 10, maxLength: 20 }),
-    async (keys, failing, steps) => {
+    fc.constantFrom(Infinity, Infinity, 2, 4),
+    async (keys, failing, steps, capacity) => {
       const group = new Group(keys);
+      group.summaryCapacity = capacity;
       for (const offset of failing) group.failing.add(offset);
       for (const [action, count] of steps) {
         if (action === 'read') await group.read(count);
@@ -130,12 +133,14 @@ it('handles each message once and in key order, whatever fails and whenever the 
           group.clock.advance(RETRY_MS);
           for (let tick = 0; tick < count; tick++) await Promise.resolve(); // The next step interrupts the key's backlog.
         }
+        expect(group.partition.progress.summary?.unfinished.length ?? 0).toBeLessThanOrEqual(capacity);
       }
       await group.read();
       const retrying = group.partition.progress.retries.map(({ offset }) => offset);
       const waits = (offset: number) =>
         retrying.some((at) => at === offset || (at < offset && keys[at] && keys[at] === keys[offset]));
-      expect(group.handled.length).toBe(range(900).filter((offset) => !waits(offset)).length);
+      if (retrying.length < capacity)
+        expect(group.handled.length).toBe(range(900).filter((offset) => !waits(offset)).length);
       await group.fixAll();
       group.expectComplete();
     },
