@@ -169,7 +169,21 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
       await until('the sender to use the log-based store', isRejected, WAIT_MS);
     });
 
-    if (!isBroker) return;
+    if (!isBroker) {
+      it('deletes the output of finished jobs', async () => {
+        const jobs = queue('streamed', json<number>(), { tracked: true, output: json<number>() });
+        const keys = () =>
+          (server as Awaited<ReturnType<typeof startRedis>>).cli('keys', '*{streamed/0}:jobs:output:*');
+        const bus = await start();
+        bus.work(jobs, (job, message) => message.emit(job));
+        await bus.job(jobs, (await bus.enqueue(jobs, 1)).id).result();
+        await bus.drain(WAIT_MS);
+        expect(keys()).not.toBe('');
+        expect({ code: (await migrate(jobs.name)).code, keys: keys() }).toEqual({ code: 0, keys: '' });
+      });
+      return;
+    }
+
     it('takes back a queue that has moved to the job store', async () => {
       const jobs = queue('moved', json<number>(), { partitions: 2 });
       const sender = await start(false);
