@@ -173,7 +173,7 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
       it('deletes the output of finished jobs', async () => {
         const jobs = queue('streamed', json<number>(), { tracked: true, output: json<number>() });
         const keys = () =>
-          (server as Awaited<ReturnType<typeof startRedis>>).cli('keys', '*{streamed/0}:jobs:output:*');
+          (server as Awaited<ReturnType<typeof startRedis>>).cli('keys', '*{streamed/0}:jobs:output:*').trim();
         const bus = await start();
         bus.work(jobs, (job, message) => message.emit(job));
         await bus.job(jobs, (await bus.enqueue(jobs, 1)).id).result();
