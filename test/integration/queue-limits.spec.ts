@@ -24,7 +24,10 @@ function virtualEnvironment(): Environment {
   };
 }
 
-it.each(seedsToRun(40))(
+/** One worker lost every race for a global permit, and stalled the tenants of its jobs. */
+const STARVED_WORKER_SEED = 156;
+
+it.each([...seedsToRun(40), STARVED_WORKER_SEED])(
   'keeps the promises of a random combination of limits, with seed %i',
   async (seed) => {
     expect(await brokenPromises(virtualEnvironment(), seed)).toEqual([]);

@@ -50,11 +50,16 @@ const LOOK_AHEAD_SHARE = { backlog: 0.5, prioritized: 0.75, firstOfPriority: 0.9
 /** With `by`, a job keeps its lease if it may start within this time. Otherwise it waits in the store. */
 const SOON_MS = { usual: 2_000, withTenantRate: 250 };
 
+/** The longest head start that a process gives the others for a global permit. */
+const YIELD = { maxMs: 20, windowShare: 0.01 };
+
 interface WaitQueue {
   readonly waiters: PermitQueue;
   timer: Timer | undefined;
   /** No permit is available before this monotonic time. */
   permitAtMs: number;
+  /** When it last got a permit, or began to wait. */
+  servedAtMs: number;
 }
 
 /**
@@ -145,6 +150,7 @@ export class RateLimiter {
     const queue = this.#queues.get(name);
     if (queue === undefined) return undefined;
     queue.waiters.acquired(request.priority);
+    queue.servedAtMs = this.dependencies.clock.monotonicMs();
     if (nextMs > 0) this.#expectPermit(name, queue, nextMs);
     else this.#wake(name, queue, 2); // Each wakes two more, so concurrency ramps up quickly.
     return undefined;
@@ -195,7 +201,7 @@ export class RateLimiter {
   #join(request: PermitRequest, job: BacklogJob | undefined, wake: () => void, nextMs: number | undefined): Timer {
     if (this.#isRetired) return this.dependencies.clock.after(0, wake);
     const { name, hasWaited, priority, message } = request;
-    const queue = this.#queues.get(name) ?? this.#createQueue(message.channel);
+    const queue = this.#queues.get(name) ?? this.#createQueue(message.channel, hasWaited);
     this.#queues.set(name, queue);
     const { tenant = '', timestampMs = 0, offset = this.#arrivals++ } = job ?? {};
     const waiter = { tenant, timestampMs, offset, wake };
@@ -209,14 +215,19 @@ export class RateLimiter {
     };
   }
 
-  #createQueue(channel: string): WaitQueue {
+  #createQueue(channel: string, hasWaited: boolean): WaitQueue {
     const waiters = new PermitQueue((tenant) => this.dependencies.weightOf?.(channel, tenant) ?? 1);
-    return { waiters, timer: undefined, permitAtMs: 0 };
+    const servedAtMs = hasWaited ? -Infinity : this.dependencies.clock.monotonicMs();
+    return { waiters, timer: undefined, permitAtMs: 0, servedAtMs };
   }
 
   #expectPermit(name: string, queue: WaitQueue, nextMs: number): void {
     queue.permitAtMs = this.dependencies.clock.monotonicMs() + nextMs;
-    this.#wakeIn(name, queue, nextMs);
+    const { global: isGlobal = false, perMs } = this.limit;
+    // All processes wake for the same permit. The one that has waited longest goes first, or the fastest would always win.
+    const waitedWindows = (queue.permitAtMs - queue.servedAtMs) / perMs;
+    const yieldMs = isGlobal ? Math.min(YIELD.maxMs, perMs * YIELD.windowShare) / (1 + waitedWindows) : 0;
+    this.#wakeIn(name, queue, nextMs + yieldMs);
   }
 
   #wakeIn(name: string, queue: WaitQueue, delayMs: number): void {
