@@ -8,6 +8,7 @@ import { againstLimit, againstTenth, compareJobs } from '../lib/compare-jobs.mjs
 import { createBus } from '../lib/create-bus.mjs';
 import { median, nowMs, scaled, timeOperations } from '../lib/measure.mjs';
 import { withProbedBroker } from '../lib/probed-broker.mjs';
+import { DEFAULT_FLUSH } from '../lib/servers.mjs';
 
 const ITEMS = 2_000;
 const RETENTION_CHECK_MS = 5_000;
@@ -27,7 +28,13 @@ async function withBus({ port }, use) {
 
 function compare(report, runs, options, title, rows, measure) {
   const named = rows.map((row) => ({ against: [], ...row, name: `${title}: ${row.name}` }));
-  return compareJobs(report, runs, options, { rows: named, engines: ['broker'], peers: [], measure });
+  return compareJobs(report, runs, options, {
+    rows: named,
+    engines: ['broker'],
+    brokers: [{ flush: DEFAULT_FLUSH }],
+    peers: [],
+    measure,
+  });
 }
 
 function stream(bus, jobs) {

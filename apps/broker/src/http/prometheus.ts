@@ -1,4 +1,5 @@
 import type { Broker, BrokerStats } from '@trunkline/broker';
+import { registerJobMetrics } from './job-metrics.js';
 import { MetricRegistry } from './metric-registry.js';
 
 /**
@@ -21,7 +22,7 @@ export class Prometheus {
     this.#cleaner();
     this.#coordinator();
     this.#shares();
-    this.#jobs();
+    registerJobMetrics(this.#registry, () => this.#stats.jobs);
     this.#calls();
     this.#accessControl();
     this.#certificates(broker);
@@ -252,36 +253,6 @@ export class Prometheus {
     for (const [name, help] of counters) {
       this.#registry.counter(`${prefix}_records_${name}_total`, help, () => this.#stats.shares?.records[name] ?? 0);
     }
-  }
-
-  /** Metrics of the job store's queues that this node leads. */
-  #jobs(): void {
-    const prefix = 'trunkline_job_store';
-    this.#gauges(prefix, [
-      [
-        'memory_bytes',
-        'Estimated memory of the jobs; NaN while a queue is loading',
-        ({ jobs }) => (jobs?.loadingCount ? NaN : (jobs?.memoryBytes ?? 0)),
-      ],
-      ['memory_max_bytes', 'Memory at which new jobs are rejected', ({ jobs }) => jobs?.memoryBytesMax ?? 0],
-      ['full_queues', 'Queues that reject new jobs', ({ jobs }) => jobs?.fullCount ?? 0],
-      ['loading_queues', 'Queues whose jobs are not loaded yet', ({ jobs }) => jobs?.loadingCount ?? 0],
-    ]);
-    this.#registry.counter(
-      `${prefix}_evicted_jobs_total`,
-      'Finished jobs that were forgotten early',
-      () => this.#stats.jobs?.evictedCount ?? 0,
-    );
-    const queues = (): NonNullable<BrokerStats['jobs']>['queues'] => this.#stats.jobs?.queues ?? [];
-    this.#registry.labelledGauge(`${prefix}_jobs`, 'Jobs in each state', ['queue', 'partition', 'state'], (set) => {
-      for (const { topic: queue, partition, counts } of queues())
-        for (const [state, count] of Object.entries(counts)) set({ queue, partition: String(partition), state }, count);
-    });
-    const help = 'Wait of the oldest job that a worker could start';
-    this.#registry.labelledGauge(`${prefix}_oldest_waiting_seconds`, help, ['queue', 'partition'], (set) => {
-      for (const { topic: queue, partition, oldestWaitingMs } of queues())
-        set({ queue, partition: String(partition) }, oldestWaitingMs / 1000);
-    });
   }
 
   /** Metrics of the calls that this node routes. */
