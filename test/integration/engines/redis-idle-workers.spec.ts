@@ -27,7 +27,7 @@ describeUnless(whyLeftOut('redis-server'), 'idle workers on Redis', () => {
     if (fate === 'has died') server.cli('zadd', keyOf('jobs:idle'), '0', 'dead');
     else await claim(await other.join(), 1, NOW);
     // Neither polls nor checks are due this soon, and only a dead worker needs a backstop.
-    const maxDelayMs = fate === 'has died' ? 500 : 0;
+    const maxDelayMs = fate === 'has died' ? 999 : 0;
     const clock: Clock = {
       nowMs: () => nodeClock.nowMs(),
       monotonicMs: () => nodeClock.monotonicMs(),

@@ -2,8 +2,8 @@ import { randomInt } from 'node:crypto';
 import type { Clock, Timer } from '@trunkline/kernel';
 
 /** The delay is random, so that the first process to claim spares the others. */
-const MIN_DELAY_MS = 20;
-const MAX_DELAY_MS = 200;
+const MIN_DELAY_MS = 250;
+const MAX_DELAY_MS = 1_000;
 
 /** Wakes the workers of a process if the worker that Redis chose does not claim, because it is blocked or has died. */
 export class Backstop {

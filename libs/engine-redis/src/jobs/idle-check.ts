@@ -31,7 +31,7 @@ return results`);
 
 /** Stands in for the periodic poll of a partition while nothing changes, at one command instead of ten. */
 export class IdleCheck {
-  /** Whether the latest poll found no ready job. */
+  /** Whether the latest poll found no ready job, and no worker to check for a crash. */
   isIdle = false;
   #hash: unknown;
   #skipped = 0;

@@ -111,7 +111,7 @@ export class QueueMonitor {
     const others = new Set(readList(reader, () => reader.text()));
     for (const { channel } of this.#workers) others.delete(channel);
     const { detector, idleCheck } = this.#monitorOf(partition);
-    idleCheck.isIdle = kinds.length === 0;
+    idleCheck.isIdle = kinds.length === 0 && others.size === 0;
     void detector.check([...others]);
   }
 
@@ -120,7 +120,7 @@ export class QueueMonitor {
     const monitor = this.#partitions.get(partition) ?? {
       detector: new CrashDetector(context.reads, partition, (delayMs) => this.#pollIn(delayMs)),
       idleCheck: new IdleCheck(context, partition, () => this.poll()),
-      backstop: new Backstop(context.settings.clock, (kinds) => this.#wakeAll(kinds)),
+      backstop: new Backstop(context.settings.clock, (kinds) => this.#wake(kinds)),
     };
     this.#partitions.set(partition, monitor);
     return monitor;

@@ -3,15 +3,23 @@
 local storage = require('lib.storage')
 
 local key = string.sub(storage.state_key, 1, -6) .. 'idle'
+-- This many idle workers watch for the crashes of the others.
+local WATCHERS = 3
 
 local function add(worker) redis.pcall('ZADD', key, 'NX', storage.text(storage.now), worker) end
 
 local function remove(worker) redis.pcall('ZREM', key, worker) end
 
--- Returns up to three workers.
+-- Returns the watchers.
 local function first()
-  local workers = redis.pcall('ZRANGE', key, '0', '2')
+  local workers = redis.pcall('ZRANGE', key, '0', tostring(WATCHERS - 1))
   return workers.err and {} or workers
 end
 
-return { add = add, remove = remove, first = first }
+-- Whether a worker is idle, and not a watcher.
+local function is_spare(worker)
+  local rank = redis.pcall('ZRANK', key, worker)
+  return type(rank) == 'number' and rank >= WATCHERS
+end
+
+return { add = add, remove = remove, first = first, is_spare = is_spare }

@@ -37,10 +37,13 @@ return request.respond(function()
     + counts[states.FAILED]
   if state.extension then needed = needed + state.extension.internal_jobs end
   local has_leases, channels = presence.has_leases(), {}
-  for channel in pairs((has_leases or gone[1]) and presence.workers or {}) do
+  -- If processes have several workers, all watchers may be in one.
+  local is_spare = has_leases and #args == 2 and idle_workers.is_spare(args[2])
+  for channel, absent_since in pairs((has_leases or gone[1]) and presence.workers or {}) do
     table.insert(channels, channel)
+    is_spare = is_spare and absent_since == 0
   end
-  local poll_ms = math.min(events.wake_in_ms(), has_leases and presence.poll_ms or storage.NEVER)
+  local poll_ms = math.min(events.wake_in_ms(), has_leases and not is_spare and presence.poll_ms or storage.NEVER)
   local has_unused = redis.call('XLEN', storage.log_key) > needed
   return { poll_ms, kinds, #kinds >= storage.STEP_JOBS and 1 or 0, has_unused and 1 or 0, channels }
 end)
