@@ -73,6 +73,7 @@ function periodsOf(all, runs) {
     slowSends,
     freezes: [...untilNext(signals('SIGSTOP'), signals('SIGCONT')), ...blocks],
     kills: untilNext(signals('SIGKILL'), all('exit')).map(untilNoticed),
+    fulls: untilNext(all('full'), all('drained')).filter(({ rejectsAllWrites }) => rejectsAllWrites),
     outages: untilNext(all('down'), all('up')).map(untilNoticed),
   };
 }
@@ -82,6 +83,7 @@ function isFailureExplained(call, periods) {
   const hitsService = (period) => serviceOf(period.instance) === call.service && overlap(period, call);
   const outages = periods.outages.filter((outage) => overlap(outage, call));
   if (outages.some(({ isOnlyNode }) => isOnlyNode)) return true;
+  if (code === 'OVERLOADED' && periods.fulls.some((full) => overlap(full, call))) return true;
   if (code === 'TIMED_OUT' && outages.length > 0 && periods.slowSends.some((send) => overlap(send, call))) return true;
   if (code === 'RESPONDER_LOST' && !call.redeliver && (outages.length > 0 || periods.kills.some(hitsService)))
     return true;

@@ -23,10 +23,11 @@ export async function runDay({ system, programs, directory, seed, hasKills, isSh
     const sender = await fleet.start('web');
     load = new Load(sender, workloads, seed);
     await waitForEveryWorkload(fleet, history, workloads);
-    for (const { run, afterMs, ...step } of scriptOf({ seed, hasKills, isShort })) {
+    for (const { run, afterMs, skipsPeers, ...step } of scriptOf({ seed, hasKills, isShort })) {
+      if (skipsPeers && system.isPeer) continue;
       await sleep(afterMs);
       log.write('step', { name: run.name, ...step });
-      await run({ fleet, server, load, blocking, history, log, hasKills }, step);
+      await run({ fleet, sender, server, load, blocking, history, log, hasKills }, step);
       await waitForEveryWorkload(fleet, history, workloads);
     }
     load.stop();

@@ -10,9 +10,18 @@ import { startNats } from '../bench/lib/servers.mjs';
 import { trunklineNodes } from '../bench/lib/three-nodes.mjs';
 import { TIMEOUT_MS } from './wait.mjs';
 
+/** Limits that the disturbance `full` reaches within seconds, and the ordinary load never does. */
+const BROKER_LIMIT = ['trunkline.job.store.max.bytes', '3000000'];
+const REDIS_LIMIT = ['--maxmemory', '48mb'];
+
 async function oneBroker(program, directory) {
   const address = `127.0.0.1:${await freePort()}`;
-  const args = [`--listeners=PLAINTEXT://${address}`, `--data-dir=${join(directory, 'broker')}`];
+  const args = [
+    `--listeners=PLAINTEXT://${address}`,
+    `--data-dir=${join(directory, 'broker')}`,
+    '--set',
+    BROKER_LIMIT.join('='),
+  ];
   let broker;
   const node = {
     start: async () => (broker = await startProcess(program, ['start', ...args, '--set', 'http.listener=off'])),
@@ -25,7 +34,7 @@ async function oneBroker(program, directory) {
 
 async function threeBrokers(program) {
   const ports = await Promise.all([freePort(), freePort(), freePort()]);
-  const cluster = await trunklineNodes({}, program, ports);
+  const cluster = await trunklineNodes(Object.fromEntries([BROKER_LIMIT]), program, ports);
   await cluster.start();
   const nodes = cluster.ids.map((id) => ({
     start: () => cluster.start([id]).then(() => waitUntilInSync(cluster)),
@@ -52,7 +61,7 @@ async function waitUntilInSync(cluster) {
 
 /** Like the broker, this Redis flushes each write before it responds. */
 async function redisServer() {
-  const server = await startRedis();
+  const server = await startRedis(...REDIS_LIMIT);
   const stop = () => {
     server.cli('shutdown');
     return server.kill();

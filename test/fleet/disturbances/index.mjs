@@ -1,6 +1,7 @@
-// A disturbance is a function of the day, `{ fleet, server, load, blocking, history, log, hasKills }`, and of its step
+// A disturbance is a function of the day, `{ fleet, sender, server, load, blocking, history, log, hasKills }`, and of its step
 // in the script, `{ durationMs, instance }`. It resolves when it is over.
 import { deploy, scale } from './deploys.mjs';
+import { full } from './full.mjs';
 import { kill } from './kill.mjs';
 import { restart } from './restart.mjs';
 import { block, pause } from './stalls.mjs';
@@ -12,5 +13,6 @@ export const DISTURBANCES = [
   { run: block, durationMs: [14_000, 55_000] },
   { run: pause, durationMs: [14_000, 55_000] },
   { run: restart, durationMs: [12_000, 20_000] },
+  { run: full, skipsPeers: true },
   { run: kill, isKill: true },
 ];

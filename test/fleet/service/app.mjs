@@ -31,7 +31,7 @@ export async function startApp({ imports, providers = [], controllers, transport
 }
 
 /** `backlog` and `failures` take the name of a workload, and return its numbers of unfinished and failed items. */
-export function serve({ send, health, backlog, failures }) {
+export function serve({ send, ...commands }) {
   async function sendAndRecord(workload, item) {
     const { id, key, priority, isBroken } = item;
     const { pattern, service, options } = workloads.find(({ name }) => name === workload);
@@ -44,6 +44,6 @@ export function serve({ send, health, backlog, failures }) {
       log.write('rejected', { id, code: error.code, text: String(error) });
     }
   }
-  serveCommands({ send: sendAndRecord, health, backlog, failures });
+  serveCommands({ send: sendAndRecord, ...commands });
   process.send('ready');
 }

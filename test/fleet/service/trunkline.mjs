@@ -3,6 +3,7 @@ import { Bus, Respond, Schedule, Subscribe, TrunklineModule, Work, call, every, 
 import { kafka } from 'trunkline/kafka';
 import { redis } from 'trunkline/redis';
 import { decorateMethod, handledWorkloads, handler, serve, settings, startApp, workloads } from './app.mjs';
+import { overflow } from './overflow.mjs';
 import { Operator, recordCopies, rejectIfBroken } from './repairs.mjs';
 
 const PATTERNS = {
@@ -56,7 +57,8 @@ function providerOf(workload) {
 }
 
 const { service, address } = settings;
-const engine = address.brokers === undefined ? redis(address) : kafka(address);
+const createEngine = () => (address.brokers === undefined ? redis(address) : kafka(address));
+const engine = createEngine();
 // The sender declares its calls, so that creating its inbox does not count against the timeout of the first ones.
 const calls = handledWorkloads.length > 0 ? [] : [...bindings.values()].flatMap(({ contract }) => contract ?? []);
 const app = await startApp({
@@ -74,6 +76,7 @@ for (const { name, brokenEvery } of handledWorkloads.length > 0 ? [] : workloads
 
 serve({
   send: (name, item) => bindings.get(name).send(item),
+  overflow: () => overflow(createEngine),
   health: () => bus.health(),
   backlog: (name) => bindings.get(name).backlog(),
   async failures(name) {
