@@ -35,6 +35,7 @@ import { networkSuite } from './network.mjs';
 import { overheadSuite, serviceStartSuite } from './overhead.mjs';
 import { produceFetchSuite } from './produce-fetch.mjs';
 import { jobLatencySuite, queueSuite } from './queue.mjs';
+import { redisCommandsSuite } from './redis-commands.mjs';
 import { redisSuite } from './redis.mjs';
 import { releaseSuite } from './release.mjs';
 import { rollsSuite } from './rolls.mjs';
@@ -103,6 +104,7 @@ export const suites = {
   calls: callsSuite,
   'call-overload': callOverloadSuite,
   'idle-fleet': idleFleetSuite,
+  'idle-workers': redisCommandsSuite,
   library: librarySuite,
   'library-steady': librarySteadySuite,
   release: releaseSuite,
