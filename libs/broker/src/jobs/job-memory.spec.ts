@@ -32,13 +32,13 @@ it('rejects only the jobs of the queue that has filled the store, and still take
 });
 
 it('forgets the oldest completed jobs for new ones, before any failed job', async () => {
-  await large.add([{ id: 'failed', value: '' }]);
-  await large.settle({ kind: 'fail', token: (await large.claim())[0]!.token, error: ERROR });
+  await large.add(jobsOf(20, (index) => ({ id: `failed-${index}`, value: '' })));
+  await large.settle(...(await large.claim()).map(({ token }) => ({ kind: 'fail' as const, token, error: ERROR })));
   for (let round = 0; round < 20; round++) {
     await large.add(jobsOf(50, (index) => ({ id: `${round}-${index}`, value: '' })));
     await large.drain();
   }
-  const [failed, first, last] = await Promise.all(['failed', '0-0', '19-0'].map((id) => large.lookup(id)));
+  const [failed, first, last] = await Promise.all(['failed-0', '0-0', '19-0'].map((id) => large.lookup(id)));
   expect({ error: failed?.error, first, last: last?.state }).toEqual({ error: ERROR, last: 'completed' });
   expect(stats().evictedCount).toBe(1_000 - (await large.counts()).completed!);
 });

@@ -110,11 +110,14 @@ it('restores an offloaded range whose items a replay has grouped differently', (
   host.machine.emit(token, 0, texts.slice(0, 700).map(itemOf));
   host.machine.takeChanges();
   host.machine.emit(token, 700, texts.slice(700).map(itemOf));
+  host.machine.emit(token, 2_500, [{ value: 5, bytes: 1 }]); // Keeps the last range in memory.
   host.journal = [...host.machine.snapshot()];
   runSteps(host.machine.offload(host.store));
   host.restart();
-  expect([0, 1_000, 2_000].flatMap((from) => host.read('a', from).outputs)).toEqual(texts.map((text) => `1 ${text}`));
-  expect(host.machine.grownBytes).toBeLessThan(1_000);
+  for (const from of [0, 1_000, 1_500]) {
+    expect(host.read('a', from).outputs).toEqual(texts.slice(from, from + 1_000).map((text) => `1 ${text}`));
+  }
+  expect(host.values.size).toBe(2);
 });
 
 it('offloads the errors that a replay has packed, and leaves little of a job that has failed ten times', () => {
