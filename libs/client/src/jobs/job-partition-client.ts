@@ -146,9 +146,7 @@ export class JobPartitionClient implements TopicPartition {
   }
 
   async stats(): Promise<JobStats & { readonly workers: number }> {
-    const result = await this.#request({ stats: {} });
-    const internalWaiting = result.stats?.internalWaiting ?? 0;
-    return { ...statsOf(result), ...(internalWaiting > 0 && { internalWaiting }) };
+    return statsOf(await this.#request({ stats: {} }));
   }
 
   /** The time of the partition's leader. A broker of an earlier release does not report it. */

@@ -115,7 +115,8 @@ export function updatesOf({ updates }: DecodedJobResult): JobUpdates {
 
 export function statsOf({ stats }: DecodedJobResult): JobStats & { readonly workers: number } {
   if (stats === null) throw new KafkaError('PROTOCOL_VIOLATION', 'the result has no stats');
-  return { ...stats, counts: countsOf(stats.counts) };
+  const { counts, oldestWaitingMs, workers, internalWaiting } = stats;
+  return { counts: countsOf(counts), oldestWaitingMs, workers, ...(internalWaiting > 0 && { internalWaiting }) };
 }
 
 function recordsOf(

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { type ClaimCheck, cron, every, fixed, json, queue } from '@trunkline/bus';
+import type { BusEngine } from '@trunkline/bus/engine';
 import { until } from '../../until.js';
 import { type Kit, WAIT_MS, atLeast } from '../kit.js';
 import { logBasedBus } from './job-kinds.js';
@@ -47,15 +48,8 @@ function describeRuns(kit: Kit): void {
 
   it('collapses the missed times of many schedules into one run each, and survives a purge', async () => {
     const jobs = queue(kit.name('jobs'), json<number>(), { tracked: true, concurrency: 2 });
-    const clock = kit.clock();
-    const behind = kit.bus('admin', {
-      clock: {
-        nowMs: () => Date.now() - 3 * 366 * 86_400_000,
-        monotonicMs: () => clock.monotonicMs(),
-        after: (ms, run) => clock.after(ms, run),
-      },
-    });
-    await behind.start();
+    const behind = await started(kit, 'admin');
+    backdate(behind.connection.engine, 3 * 366 * 86_400_000);
     const [bus, seen, ids] = [await started(kit, 'shop'), [] as number[], [...Array(300).keys()]];
     await Promise.all(ids.map((id) => behind.schedules(jobs).set(`${id}`, { recurrence: YEARLY, payload: id })));
     await bus.schedules(jobs).set('0', { recurrence: YEARLY, payload: 0, key: 'changed' });
@@ -70,6 +64,15 @@ function describeRuns(kit: Kit): void {
     expect(seen.toSorted((first, second) => first - second)).toEqual([...ids, 300]);
     expect(await bus.jobs(jobs).counts()).toMatchObject({ completed: 301, waiting: 0, running: 0, delayed: 0 });
   });
+}
+
+/** Makes the queues that an engine opens from now on report an earlier time. */
+function backdate(engine: BusEngine, byMs: number): void {
+  const store = engine.capabilities.jobs!;
+  const [open, find] = [store.open.bind(store), store.find.bind(store)];
+  const time = async (): Promise<number> => Date.now() - byMs;
+  store.open = (spec) => open(spec).then((stored) => stored && Object.assign(stored, { time }));
+  store.find = (channel) => find(channel).then((stored) => stored && Object.assign(stored, { time }));
 }
 
 function describeChanges(kit: Kit): void {
