@@ -10,6 +10,7 @@ import type { JobRecord, StoredJob, StoredQueue } from '../core/job-store.js';
 import type { ManualRun } from '../queues/feature-types.js';
 import type { OpenQueue } from '../queues/queue-store.js';
 import type { Recurrence } from '../queues/recurrence.js';
+import { withoutQueueSettings } from '../send/queue-settings.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { type CarriedJob, SCHEDULE_PREFIX, carriedJob, internalRecord, sendInternal } from './internal-record.js';
 import { jobRecord } from './job-record.js';
@@ -121,7 +122,7 @@ export class ScheduleRecords {
       (existing?.dueAtMs ?? 0) <= latestMs &&
       current !== undefined &&
       JSON.stringify(current.recurrence) === JSON.stringify(wanted.recurrence);
-    if (hasSameTimes && isSameJob(current.message, wanted.message)) return true;
+    if (hasSameTimes && isSameJob(current.message, withoutQueueSettings(wanted.message))) return true;
     // A new payload must not skip a run that is due. With the same message id, that run is not repeated either.
     const keptAtMs = hasSameTimes && existing?.dueAtMs ? this.#timeToKeep(wanted, existing.dueAtMs) : undefined;
     const messageId = current?.message.headers.get(HEADER.ceId);
