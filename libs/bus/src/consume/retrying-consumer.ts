@@ -29,7 +29,7 @@ import { HandlerTimeout } from './handler-timeout.js';
 import { idempotentWithin } from './idempotent.js';
 import type { Handler } from './intercepted-handler.js';
 import { MemoryDedupeStore } from './memory-dedupe-store.js';
-import { type KindBreakerDependencies, KindBreakers } from './kind-breakers.js';
+import { KindBreakers } from './kind-breakers.js';
 import { SharedLease } from './shared-lease.js';
 
 /** One handler of a consumer. A worker has one for each kind of job. */
@@ -76,22 +76,13 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const first = prepareHandler(deps, name, by, spec, lease);
   const running = (): RunningMessages => consumer.running;
   const limits = new HandlerLimits(deps, { name, group, options, shared: spec.limits, running, lease });
-  const breaker = createBreaker(deps, name, options, (kinds, areAll) => {
-    pipeline.pauseKinds?.(kinds);
-    consumer.setBreakerPaused(areAll);
-  });
+  const breaker = createBreaker(deps, name, options, () => [consumer, pipeline]);
   const expiries = kind === 'work' ? new ExpiryNotices(deps, group) : undefined;
   const payloadQueue = kind === 'work' && keepsJobPayloads(deps) ? contract.name : undefined;
   const deadLetters = new DeadLetterWriter(deps, group, deadLetterSpec(group), payloadQueue);
   const shared = { by, tombstones, limits, expiries, deadLetters };
   const pipelineOf = (prepared: PreparedHandler, handled = contract): DeliveryPipeline =>
-    createPipeline(
-      deps,
-      shared,
-      prepared,
-      breaker?.ofKind(handled.kind === 'queue' ? kindNameOf(handled) : ''),
-      source,
-    );
+    createPipeline(deps, shared, prepared, breaker?.ofKind(handledKind(handled)), source);
   const addHandler = (definition: HandlerDefinition): DeliveryPipeline => {
     const further = prepareHandler(deps, name, by, definition, lease);
     lease.include(`${kind} ${labelOf(definition.contract)}`, runTimesOf(kind, definition).leaseMs);
@@ -190,13 +181,22 @@ function createPipeline(
   });
 }
 
+function handledKind(contract: HandlerDefinition['contract']): string {
+  return contract.kind === 'queue' ? kindNameOf(contract) : '';
+}
+
 function createBreaker(
   { clock, random, logger }: PipelineDependencies,
   handlerName: string,
   options: WorkOptions,
-  setPaused: KindBreakerDependencies['setPaused'],
+  targets: () => readonly [HandlerConsumer, DeliveryRouter],
 ): KindBreakers | undefined {
   const policy = breakerPolicy(handlerName, options.breaker);
+  const setPaused = (kinds: ReadonlySet<string>, areAll: boolean): void => {
+    const [consumer, router] = targets();
+    router.pauseKinds?.(kinds);
+    consumer.setBreakerPaused(areAll);
+  };
   return policy && new KindBreakers(policy, { clock, random, logger, handlerName, setPaused });
 }
 
