@@ -79,6 +79,16 @@ describeUnless(whyLeftOut('redis-server'), 'a full Redis', () => {
     );
   });
 
+  it('lets a service start although its first tick is rejected', async () => {
+    const server = await fixture.server('--maxmemory', '1');
+    const bus = fixture.bus({ url: server.url, jobStore: false, requestTimeoutMs: 2_000, deliveryTimeoutMs: 4_000 });
+    const digest = bus.schedule('digest', every(1_000), () => {});
+    await bus.start();
+    expect(bus.health()).toMatchObject({ state: 'running', isServerFull: true });
+    server.cli('config', 'set', 'maxmemory', '0');
+    await until('a run', () => digest.health().handled > 0 && bus.health().status === 'up', WAIT_MS);
+  });
+
   it('runs the jobs of other queues, and shows a send that is still pending in health', async () => {
     const server = await fixture.server();
     const bus = fixture.bus({ url: server.url });

@@ -10,7 +10,27 @@ const WAIT_MS = 30_000;
 const Mail = queue(CHANNEL, text());
 const idleWorkers = (server: RedisServer): number => Number(server.cli('zcard', keyOf('jobs:idle')));
 
+function withoutTimersOver(maxDelayMs: number): Clock {
+  return {
+    nowMs: () => nodeClock.nowMs(),
+    monotonicMs: () => nodeClock.monotonicMs(),
+    after: (delayMs, run) => nodeClock.after(delayMs, delayMs <= maxDelayMs ? run : () => {}),
+  };
+}
+
 describeUnless(whyLeftOut('redis-server'), 'idle workers on Redis', () => {
+  it('send one claim for one job', async () => {
+    const server = await fixture.server();
+    const { engine, queue: stored, join } = await openQueue(server, { clock: withoutTimersOver(0) });
+    const claims = numbered('worker', 8).map(async () => await claim(await join(), 1));
+    await until('all are idle', () => idleWorkers(server) === 8, WAIT_MS);
+    server.cli('config', 'resetstat');
+    await engine.publish([job('a')]);
+    await Promise.race(claims);
+    await stored.stats(); // It follows any other claim on the connection.
+    expect(server.cli('info', 'commandstats')).toContain('cmdstat_evalsha:calls=3,');
+  });
+
   it('share a burst of jobs', async () => {
     const server = await fixture.server();
     const processes = await Promise.all(numbered('worker', 4).map(() => openQueue(server)));
@@ -27,12 +47,7 @@ describeUnless(whyLeftOut('redis-server'), 'idle workers on Redis', () => {
     if (fate === 'has died') server.cli('zadd', keyOf('jobs:idle'), '0', 'dead');
     else await claim(await other.join(), 1, NOW);
     // Neither polls nor checks are due this soon, and only a dead worker needs a backstop.
-    const maxDelayMs = fate === 'has died' ? 999 : 0;
-    const clock: Clock = {
-      nowMs: () => nodeClock.nowMs(),
-      monotonicMs: () => nodeClock.monotonicMs(),
-      after: (delayMs, run) => nodeClock.after(delayMs, delayMs <= maxDelayMs ? run : () => {}),
-    };
+    const clock = withoutTimersOver(fate === 'has died' ? 999 : 0);
     const waiting = claim(await (await openQueue(server, { clock })).join());
     await until('both are idle', () => idleWorkers(server) === 2, WAIT_MS);
     await other.engine.publish([job('a')]);
