@@ -14,6 +14,8 @@ export interface TestJob {
   readonly id?: string;
   readonly key?: string;
   readonly dueAtMs?: number;
+  readonly expiresAtMs?: number;
+  readonly maxWaiting?: number;
   readonly timestampMs?: number;
   readonly history?: JobHistory;
   readonly tenant?: string;
@@ -27,6 +29,8 @@ export function recordOf({
   id,
   key,
   dueAtMs,
+  expiresAtMs,
+  maxWaiting,
   history,
   tenant,
   set,
@@ -37,6 +41,8 @@ export function recordOf({
     [JOB_HEADER.tenant]: tenant,
     [JOB_HEADER.set]: set,
     [JOB_HEADER.dueAt]: dueAtMs,
+    [JOB_HEADER.expiresAt]: expiresAtMs,
+    [JOB_HEADER.maxWaiting]: maxWaiting,
     [JOB_HEADER.history]: history && JSON.stringify(history),
   });
   const headers = options.flatMap(([name, text]) =>

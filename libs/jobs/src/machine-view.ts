@@ -77,6 +77,11 @@ export class MachineView {
     return slot === undefined ? undefined : describeJob(table, slot);
   }
 
+  /** Whether a job has expired and waits for a worker to report that. */
+  hasExpiredJobs(now: Now): boolean {
+    return this.table.expiries.havePassed(1, now.wallMs);
+  }
+
   list(query: MultiStateQuery): MachinePage {
     return listJobs(this.table, { ...query, limit: Math.min(query.limit, JOB_LIMITS.pageSizeMax) });
   }

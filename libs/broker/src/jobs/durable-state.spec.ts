@@ -4,6 +4,7 @@ import { utf8 } from '@trunkline/kernel';
 import { startTestBroker, startTestCluster, until } from '@trunkline/testing';
 import type { SendRequest } from '../../test/requests.js';
 import { TestQueue, YEAR_MS } from '../../test/test-queue.js';
+import type { JobLeader } from './job-leader.js';
 
 const LARGE = 'o'.repeat(1_000);
 const SEAL = `${INTERNAL_ID_PREFIX}seal`;
@@ -147,3 +148,22 @@ describe('tenants, sets, checkpoints and output', () => {
     await finish(queueAt(leader()!), filled);
   });
 });
+
+it.each([{ id: 'code' }, { maxWaiting: 1 }])(
+  'keeps a job that was admitted only because another had expired: %j',
+  async (options) => {
+    const node = await startTestBroker();
+    stop = () => node.stop();
+    const queue = new TestQueue(() => node);
+    await queue.create();
+    const leader = (await queue.jobs()) as JobLeader;
+    const expiresAtMs = Date.now() - 1_000;
+    const late = { ...options, timestampMs: expiresAtMs - 1 };
+    await queue.add([{ ...late, value: 'old', expiresAtMs }]);
+    const offset = await queue.add([{ ...late, value: 'new' }]);
+    // A sender requests the admission unless its acknowledgement has it.
+    expect(leader.hasAdded(offset, offset) ? 'added' : await queue.run((jobs) => jobs.admission(offset))).toBe('added');
+    await node.restart();
+    expect(await queue.drain()).toEqual(['old', 'new']);
+  },
+);

@@ -16,8 +16,8 @@ const NO_HEADERS: ReadonlyMap<string, Uint8Array> = new Map();
  * watermark: whatever follows from a record is journaled after it, and so is lost with it.
  */
 export class JobIndexer {
-  /** The offset of the latest record that did not become a job. */
-  lastDiscarded = -1;
+  /** The offset of the latest record that did not become a job, or that might not in a replay without the journal. */
+  lastUncertain = -1;
   /** The batches of the latest read that are left, last first, and the offset after that read. */
   #read: { readonly batches: RecordBatch[]; readonly nextOffset: number } | undefined;
   #cursor: RecordCursor | undefined;
@@ -129,7 +129,9 @@ export class JobIndexer {
       timestampMs: enqueuedAtMs,
       key,
     };
-    const isAdded = this.machine.add(job, addedAt);
-    if (!isAdded || (set !== undefined && this.machine.admission(offset) !== 'added')) this.lastDiscarded = offset;
+    // A later leader would judge the expiry by the record's time, so the sender must wait for the journal.
+    const dependsOnTime = (id ?? maxWaiting) !== undefined && this.machine.hasExpiredJobs(addedAt);
+    const isAdded = this.machine.add(job, addedAt) && (set === undefined || this.machine.admission(offset) === 'added');
+    if (!isAdded || dependsOnTime) this.lastUncertain = offset;
   }
 }

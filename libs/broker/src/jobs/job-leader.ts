@@ -127,9 +127,9 @@ export class JobLeader implements JobPartition {
     return this.#machine.stats(this.#now());
   }
 
-  /** Whether these new records are indexed, and all became jobs. */
+  /** Whether these new records are indexed, and would become jobs under any leader. */
   hasAdded(baseOffset: number, lastOffset: number): boolean {
-    return this.#machine.nextOffset > lastOffset && this.#indexer.lastDiscarded < baseOffset;
+    return this.#machine.nextOffset > lastOffset && this.#indexer.lastUncertain < baseOffset;
   }
 
   run<T>(operation: (jobs: JobOperations, now: Now) => T): T | Promise<T> {
