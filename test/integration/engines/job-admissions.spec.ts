@@ -24,6 +24,9 @@ describeOnEachHost((start) => {
     await until('all have ended', () => events.length === 4, WAIT_MS);
     expect(events.sort()).toEqual(['new a', 'new c', 'old a EXPIRED', 'old b EXPIRED']);
     expect(await api.job(Codes, 'a').result()).toBe('new');
+    // A bulk retry must not run the job that a newer one has superseded.
+    await worker.drain(WAIT_MS);
+    expect(await api.jobs(Codes).counts()).toMatchObject({ failed: 1, completed: 2 });
   });
 
   it('counts a due schedule and the seal of an ended set in the backlog', async () => {

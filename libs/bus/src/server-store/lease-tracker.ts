@@ -5,7 +5,7 @@ import { isTracked } from '../core/contract.js';
 import type { Delivery } from '../core/engine.js';
 import { errorStack } from '../core/error-text.js';
 import { SlowTenant, TrunklineError } from '../core/error.js';
-import { HEADER } from '../core/headers.js';
+import { HEADER, headerNumber } from '../core/headers.js';
 import type { StoredQueue } from '../core/job-store.js';
 import { positionOf } from '../core/log-position.js';
 import { type DeliveredMessage, headerText } from '../core/message.js';
@@ -145,7 +145,11 @@ export class LeaseTracker implements DeliveryTracker {
 
   /** Gives an id to the job of an untracked sender or an outbox. Resolves with false if the id is taken. */
   async #adopt(job: LeasedJob): Promise<boolean> {
-    const given = headerText(job.delivery.headers, HEADER.ceId);
+    const { headers } = job.delivery;
+    const expiresAtMs = headers.has(HEADER.jobId) ? headerNumber(headers, HEADER.expiresAt) : undefined;
+    // A newer job has taken its id. Under another id it would stay `failed`, and a bulk retry would run it.
+    if (expiresAtMs !== undefined && expiresAtMs <= (await this.nowMs())) return true;
+    const given = headerText(headers, HEADER.ceId);
     const id = given && given.length <= JOB_ID_LENGTH_MAX ? given : positionOf(job.delivery);
     try {
       // After a lost response, the job that has the id may be this one.
