@@ -153,6 +153,19 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
       expect(ran).toEqual([3]);
     });
 
+    it('repeats no job, and reuses their ids, when workers then move the queue back', async () => {
+      const jobs = queue('returned', json<number>(), { tracked: true });
+      for (const [job, options] of [{}, OWNER, {}].entries()) {
+        if (options === OWNER) expect(await migrate(jobs.name)).toMatchObject({ code: 0 });
+        const [observer, worker] = [await start(), await work(jobs, options)];
+        if (job === 2) await until('it has moved', async () => (await stageOf(jobs.name)) === 'stored', WAIT_MS);
+        await worker.enqueue(jobs, job, { id: 'a' });
+        await observer.job(jobs, 'a').result();
+        await worker.drain(WAIT_MS);
+      }
+      expect(ran).toEqual([0, 1, 2]);
+    });
+
     it('is noticed by a process that only sends', async () => {
       const jobs = queue('noticed', json<number>(), { tracked: true });
       const sender = await start();
