@@ -34,10 +34,18 @@ export interface NewsletterBatch {
   readonly readers: readonly Reader[];
   /** False on the log-based store, which has neither sets nor tenants. */
   readonly hasSet: boolean;
+  /** Whether an earlier request has added e-mails to the set. */
+  readonly isRepeat: boolean;
 }
 
+/** `forgotten`: nothing was queued, because some readers may have received the newsletter already. */
+export type BatchOutcome = 'queued' | 'forgotten';
+
 /** Some readers of a newsletter, whose e-mails are to be queued. The key is the newsletter's id. */
-export const ExpandNewsletter = queue('email.newsletter-batches', json<NewsletterBatch>(), { tracked: true });
+export const ExpandNewsletter = queue('email.newsletter-batches', json<NewsletterBatch>(), {
+  tracked: true,
+  result: json<BatchOutcome>(),
+});
 
 /** The job that follows the last e-mail of a newsletter. */
 export const ReportNewsletter = queue('email.newsletter-reports', proto(NewsletterFinishedSchema));

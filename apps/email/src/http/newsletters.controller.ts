@@ -20,7 +20,8 @@ import type { EmailConfig } from '../config.js';
 import { placeholdersOf } from '../lists/placeholders.js';
 import { InvalidList, ReaderList } from '../lists/reader-list.js';
 import { Attachments } from '../mail/attachments.js';
-import { NewsletterCancelled, Newsletters } from '../mail/newsletters.js';
+import { NewsletterClosed } from '../mail/newsletter-batches.js';
+import { Newsletters } from '../mail/newsletters.js';
 import { decodeAttachments } from './attachments.dto.js';
 import { receiveList } from './list-upload.js';
 import {
@@ -90,6 +91,6 @@ export class NewslettersController {
 
 function throwHttpError(reason: unknown): never {
   if (reason instanceof InvalidList) throw new BadRequestException(reason.message);
-  if (reason instanceof NewsletterCancelled) throw new ConflictException(reason.message);
+  if (reason instanceof NewsletterClosed) throw new ConflictException(reason.message);
   throwUnavailable(reason);
 }

@@ -43,6 +43,14 @@ it('reports bad rows by line, and keeps the rows after an unclosed quote', async
   );
 });
 
+it('reports an address whose domain is in another encoding', async () => {
+  const list = Buffer.concat([Buffer.from('email\na@müller.example\n'), Buffer.from('b@müller.example', 'latin1')]);
+  expect(await read(list, 'Hi')).toMatchObject({
+    readers: ['a@müller.example Hi'],
+    errors: [{ line: 3, reason: expect.stringContaining('give its encoding') }],
+  });
+});
+
 it('uses the default for an empty field', async () => {
   expect((await read('email,name\na@a.example,', '{{ name | reader }}')).readers).toEqual(['a@a.example reader']);
 });

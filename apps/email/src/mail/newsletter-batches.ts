@@ -1,10 +1,13 @@
 import { Injectable } from '@nestjs/common';
-import { Bus, Work } from 'trunkline';
-import { ExpandNewsletter, type NewsletterBatch, SendEmail } from '../contracts.js';
+import { Bus, type JobState, Work } from 'trunkline';
+import { type BatchOutcome, ExpandNewsletter, type NewsletterBatch, SendEmail } from '../contracts.js';
 import { EmailComposer, type Reader } from './email-composer.js';
 
 /** The JSON length of a batch's readers: a few hundred of them. */
 const BATCH_LENGTH = 16_000;
+
+/** The newsletter's id takes no more readers. */
+export class NewsletterClosed extends Error {}
 
 /**
  * Queues one e-mail per reader and newsletter. A job's id is free again once it has finished, so the job is looked up
@@ -21,22 +24,39 @@ export class NewsletterBatches {
   async queue(common: Omit<NewsletterBatch, 'readers'>, all: AsyncIterable<Reader> | Iterable<Reader>): Promise<void> {
     for await (const readers of inBatches(all)) {
       const { id } = await this.bus.enqueue(ExpandNewsletter, { ...common, readers }, { key: common.newsletter.id });
-      await this.bus.job(ExpandNewsletter, id).result();
+      if ((await this.bus.job(ExpandNewsletter, id).result()) === 'queued') continue;
+      throw new NewsletterClosed(
+        `the job store has forgotten who received newsletter ${common.newsletter.id}; send to the remaining readers with another id`,
+      );
     }
   }
 
   @Work(ExpandNewsletter, { order: 'key', concurrency: 4 })
-  async expand({ newsletter, readers, hasSet }: NewsletterBatch): Promise<void> {
-    const queueOnce = async (reader: Reader): Promise<void> => {
-      const email = this.composer.newsletter(newsletter, reader.to, reader.fields);
-      if ((await this.bus.job(SendEmail, email.id).status()) !== undefined) return;
+  async expand({ newsletter, readers, hasSet, isRepeat }: NewsletterBatch): Promise<BatchOutcome> {
+    const emails = readers.map(({ to, fields }) => this.composer.newsletter(newsletter, to, fields));
+    const jobs = await Promise.all(emails.map(({ id }) => this.bus.job(SendEmail, id).status()));
+    const unknown = emails.filter((_, index) => jobs[index] === undefined);
+    if (isRepeat && unknown.length > 0 && (await this.#hasForgottenJobs(newsletter.id))) return 'forgotten';
+    const enqueues = unknown.map(async (email) => {
       const key = email.to.toLowerCase();
       // Domains take turns as tenants, so a slow one cannot occupy every connection.
       const grouping = hasSet && { set: newsletter.id, tenant: key.slice(key.lastIndexOf('@') + 1) };
       await this.bus.enqueue(SendEmail, email, { id: email.id, dedupeId: email.id, key, ...grouping });
-    };
-    await Promise.all(readers.map(queueOnce));
+    });
+    await Promise.all(enqueues);
+    return 'queued';
   }
+
+  /** A full store forgets finished jobs early, but their set still counts them. */
+  async #hasForgottenJobs(set: string): Promise<boolean> {
+    const kept = await this.bus.jobs(SendEmail).counts({ set });
+    return countNotFailed(kept) < countNotFailed(await this.bus.jobSet(SendEmail, set).counts());
+  }
+}
+
+/** A failed e-mail was not delivered, so it may be queued again. */
+function countNotFailed(counts: Readonly<Record<JobState, number>>): number {
+  return Object.values(counts).reduce((sum, count) => sum + count, 0) - counts.failed;
 }
 
 /** Within a batch, only the first reader with an address is kept. */

@@ -113,6 +113,22 @@ describe('on the job store', () => {
     expect((await newsletter(['ada@a.example'])).statusCode).toBe(409);
   });
 
+  it('a repeated request is rejected once the store has forgotten who received the newsletter', async () => {
+    await start(true);
+    server.rejections.set('gone@a.example', '550 5.1.1 no such mailbox');
+    const jobs = app.get(Bus).jobs(SendEmail);
+    const status = async () => (await app.inject('/newsletters/n-1')).json();
+    await newsletter(['ada@a.example', 'gone@a.example']);
+    await until('it has finished', async () => (await status()).isFinished);
+    await jobs.clean({ state: 'failed' });
+    expect((await newsletter(['ada@a.example', 'bob@a.example'])).statusCode).toBe(202);
+    await until('both are sent', async () => (await status()).sent === 2);
+    await jobs.clean({ state: 'completed' });
+    const repeated = await newsletter(['ada@a.example']);
+    expect(repeated.json()).toMatchObject({ statusCode: 409, message: expect.stringContaining('forgotten') });
+    expect(await status()).toMatchObject({ waiting: 0, sent: 2 });
+  });
+
   it('a finished query is e-mailed once, and its text stays text', async () => {
     await start(true);
     const sql = `SELECT '<img src=x> <%= 1 + 1 %>'\nBcc: eve@a.example`;

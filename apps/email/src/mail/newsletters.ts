@@ -4,15 +4,13 @@ import { Bus, TrunklineError, Work } from 'trunkline';
 import { ReportNewsletter, SendEmail } from '../contracts.js';
 import { type NewsletterFinished, NewsletterFinishedSchema } from '../gen/trunkline/email/v1/email_pb.js';
 import { EmailComposer, type Newsletter, type NewsletterCounts, type Reader } from './email-composer.js';
-import { NewsletterBatches } from './newsletter-batches.js';
+import { NewsletterBatches, NewsletterClosed } from './newsletter-batches.js';
 import { Notifications } from './notifications.js';
 
 export interface NewsletterStatus extends NewsletterCounts {
   readonly isFinished: boolean;
   readonly waiting: number;
 }
-
-export class NewsletterCancelled extends Error {}
 
 /** Sends each newsletter as a set of jobs, which the job store counts. */
 @Injectable()
@@ -32,10 +30,11 @@ export class Newsletters {
   ): Promise<void> {
     const { id, subject } = newsletter;
     const hasSet = await this.#canUseSet(id, reportTo);
-    if (hasSet && (await this.status(id))?.isCancelled === true) {
-      throw new NewsletterCancelled(`newsletter ${id} was cancelled; use another id`);
+    const earlier = hasSet ? await this.status(id) : undefined;
+    if (earlier?.isCancelled === true) {
+      throw new NewsletterClosed(`newsletter ${id} was cancelled; use another id`);
     }
-    await this.batches.queue({ newsletter, hasSet }, readers);
+    await this.batches.queue({ newsletter, hasSet, isRepeat: earlier !== undefined }, readers);
     if (!hasSet) return;
     const payload = create(NewsletterFinishedSchema, { id, subject, reportTo });
     await this.bus.jobSet(SendEmail, id).seal({ queue: ReportNewsletter, payload });
