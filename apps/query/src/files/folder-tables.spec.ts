@@ -17,12 +17,17 @@ const EQUIVALENT = {
   german: `\ufeff${SALES.replaceAll(',', ';').replace('.', ',').replaceAll('\n', '\r\n')}`,
   utf16: Buffer.from(`\ufeff${SALES.replaceAll(',', '\t')}`, 'utf16le'),
   ansi: Buffer.from(SALES.replaceAll('\n', '\r'), 'latin1'),
+  captioned: `Sales\n${SALES}`,
   titled: `Sales,,\r\n\n${SALES},,\n`,
 };
 const OTHERS = {
   ambiguous: 'a;b;c;d\n1.234;1,234;01/02/2024;12345678901234567890123\n',
   ragged: 'a,b\n1,2\n3,4,5\n6,7,8\n',
   unclosed: 'a,b\n1,"2\n3,4\n',
+  prices: 'price\n1,5\n-2,25\n',
+  declared: 'sep=;\na;b\nx;y\n',
+  people: 'name\nSmith, Ada\nJones, Bob\n',
+  unnamed: 'id,\n1,x\n2,y\n',
   twin: 'a\nx\n',
 };
 let database: QueryDatabase;
@@ -61,6 +66,11 @@ it('guesses neither ambiguous values nor an encoding', async () => {
   await expect(detectEncoding(join(folder, 'ansi.csv'), undefined)).rejects.toThrow('QUERY_FILES_ENCODING');
 });
 
+it('reads one column of decimal commas, and a file that declares its separator', async () => {
+  expect(await all('SELECT price FROM prices')).toEqual([[1.5], [-2.25]]);
+  expect(await all('SELECT a, b FROM declared')).toEqual([['x', 'y']]);
+});
+
 it('converts a file again only after it has changed', async () => {
   const other = mkdtempSync(join(dir, 'other-'));
   const convertedAtMs = async (): Promise<number> => {
@@ -81,6 +91,8 @@ it('joins a CSV and a Parquet file of the same name', async () => {
 it.each([
   ['ragged', /ragged.csv cannot be read: .*Line: 3.*Columns: 2 Found: 3/],
   ['unclosed', /Line: 2.*unterminated quote/],
+  ['people', /row 2 could be the header or data/],
+  ['unnamed', /row 2 could be the header or data/],
   ['broken', /cannot be read as Parquet/],
   ['link', /links and folders are not followed/],
 ])('names the reason why %s cannot be queried', async (name, reason) => {
