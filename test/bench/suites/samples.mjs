@@ -105,7 +105,7 @@ async function exportOrders(rows) {
 
 async function compare(report, tenth, what, run) {
   const [small, large] = [await run(tenth), await run(10 * tenth)];
-  for (const [role, goal] of [['service', LEVEL], ['broker']]) {
+  for (const [role, goal] of Object.entries({ service: LEVEL, broker: undefined })) {
     const name = `${(10 * tenth).toLocaleString('en')} ${what}: peak memory of the ${role}`;
     report.add({ name, unit: 'MB', ours: large[role], yardstickName: 'a tenth', yardstick: small[role], goal });
   }

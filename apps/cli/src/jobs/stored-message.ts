@@ -26,7 +26,9 @@ export async function payloadAsText(
   id: string,
   options: ContractsOption,
 ): Promise<string | undefined> {
-  const note = (problem: string): undefined => void session.print.note(`the payload is ${problem}`);
+  const note = (problem: string): undefined => {
+    session.print.note(`the payload is ${problem}`);
+  };
   const message = await storedMessage(session, queue, id);
   if (message === undefined) return note("not kept in this state; see the queue's option keepPayloads");
   const { value, headers } = message;

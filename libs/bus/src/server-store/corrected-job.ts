@@ -60,7 +60,7 @@ export function retryWithValue(
   id: string,
   value: Uint8Array,
 ): Promise<boolean> {
-  const send = async (message: OutgoingMessage): Promise<void> => void (await engine.publish([message]));
+  const send = (message: OutgoingMessage): Promise<void> => engine.publish([message]);
   return correctJob({ stored, batcher: { send } }, queue, id, () => valueCorrection(value));
 }
 

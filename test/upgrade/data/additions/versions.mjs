@@ -2,32 +2,41 @@
 // runs with the code of that version, `read(store)`, which runs with the current code, and `expected(store)`. It may
 // also export `inspectFiles()`, which runs before the brokers open the fixture; `read` gets its result as a second argument.
 import * as backup from './scenarios/backup.mjs';
+import * as blockedKey from './scenarios/blocked-key.mjs';
 import * as brokerAdmin from './scenarios/broker-admin.mjs';
+import * as checkpoints from './scenarios/checkpoints.mjs';
 import * as compaction from './scenarios/compaction.mjs';
 import * as consumerGroups from './scenarios/consumer-groups.mjs';
 import * as cordon from './scenarios/cordon.mjs';
 import * as earlyOutput from './scenarios/early-output.mjs';
+import * as expiredJobs from './scenarios/expired-jobs.mjs';
 import * as flows from './scenarios/flows.mjs';
 import * as inbox from './scenarios/inbox.mjs';
 import * as initialCopy from './scenarios/initial-copy.mjs';
 import * as jobFeatures from './scenarios/job-features.mjs';
 import * as jobPayloads from './scenarios/job-payloads.mjs';
+import * as jobRepairs from './scenarios/job-repairs.mjs';
 import * as leases from './scenarios/leases.mjs';
 import * as limits from './scenarios/limits.mjs';
 import * as migratedQueue from './scenarios/migrated-queue.mjs';
 import * as movedQueue from './scenarios/moved-queue.mjs';
 import * as namedBroadcast from './scenarios/named-broadcast.mjs';
+import * as offloadedValues from './scenarios/offloaded-values.mjs';
+import * as outboxPayload from './scenarios/outbox-payload.mjs';
 import * as paddedIndex from './scenarios/padded-index.mjs';
 import * as partitionedQueue from './scenarios/partitioned-queue.mjs';
 import * as pattern from './scenarios/pattern.mjs';
 import * as patternNote from './scenarios/pattern-note.mjs';
 import * as recordedCalls from './scenarios/recorded-calls.mjs';
+import * as redrivenEvents from './scenarios/redriven-events.mjs';
+import * as repairs from './scenarios/repairs.mjs';
 import * as schedule from './scenarios/schedule.mjs';
 import * as security from './scenarios/security.mjs';
 import * as segmentMarkers from './scenarios/segment-markers.mjs';
 import * as shareGroups from './scenarios/share-groups.mjs';
 import * as slowLeases from './scenarios/slow-leases.mjs';
 import * as storedJobs from './scenarios/stored-jobs.mjs';
+import * as tenantWaits from './scenarios/tenant-waits.mjs';
 import * as trackedJobs from './scenarios/tracked-jobs.mjs';
 import * as transactions from './scenarios/transactions.mjs';
 import * as unsyncedTopic from './scenarios/unsynced-topic.mjs';
@@ -76,4 +85,13 @@ export const VERSIONS = {
   v8: { stores: { 'single-node': { jobPayloads } } },
   v9: { stores: { ...onBrokers({ slowLeases }), redis: { slowLeases } } },
   v10: { stores: { 'single-node': { recordedCalls }, redis: { recordedCalls } } },
+  v11: {
+    writerSettings: { cluster: offloadedValues.WRITER_SETTINGS },
+    stores: {
+      'single-node': { repairs, jobRepairs, redrivenEvents, blockedKey, checkpoints, expiredJobs, tenantWaits },
+      cluster: { offloadedValues },
+      redis: { repairs, jobRepairs, redrivenEvents, blockedKey, expiredJobs },
+      postgres: { outboxPayload },
+    },
+  },
 };

@@ -69,7 +69,7 @@ describeUnless(whyUnavailable(THIRD_RELEASE), 'repairs beside the third release'
     await expectRepairsUnsupported(await startBus(current, { port }));
   });
 
-  for (const [store, options] of [['job'], ['log-based', { sharing: 'partitions' }]]) {
+  for (const [store, options] of Object.entries({ job: undefined, 'log-based': { sharing: 'partitions' } })) {
     itUnless(whyNoRedis, `hold for its workers on Redis, in the ${store} store`, async () => {
       const server = closedLater(await startRedis());
       await repairWithCurrent(server, options);
