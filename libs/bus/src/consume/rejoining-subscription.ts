@@ -29,6 +29,8 @@ export async function subscribe(
 
 /** A subscription that can leave its paused group for a while, so that the group's positions can be changed. */
 export class RejoiningSubscription implements Subscription {
+  /** Absent if the engine's subscriptions lack it. */
+  readonly resize?: (capacity: SubscriptionCapacity) => void;
   #current: Subscription | undefined;
   /** Resolves when it has rejoined, or is closed. */
   #absence: Promise<void> | undefined;
@@ -49,6 +51,7 @@ export class RejoiningSubscription implements Subscription {
     private readonly subscribePaused: () => Promise<Subscription>,
   ) {
     this.#current = first;
+    if (first.resize !== undefined) this.resize = (capacity) => this.#resize(capacity);
   }
 
   get hasLeft(): boolean {
@@ -91,7 +94,7 @@ export class RejoiningSubscription implements Subscription {
     this.rejoin();
   }
 
-  resize(capacity: SubscriptionCapacity): void {
+  #resize(capacity: SubscriptionCapacity): void {
     this.#capacity = capacity;
     this.#current?.resize?.(capacity);
   }
