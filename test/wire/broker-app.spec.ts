@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { AddOffsetsToTxn, ApiVersions, Fetch, FindCoordinator, InitProducerId, Metadata } from '@trunkline/protocol';
-import { RawClient, freePort, until } from '@trunkline/testing';
+import { RawClient, freePort, until, itUnless, whyNotPosix } from '@trunkline/testing';
 
 const BIN = fileURLToPath(new URL('../../apps/broker/bin/trunkline-broker.js', import.meta.url));
 const STEP_TIMEOUT_MS = 30_000;
@@ -62,15 +62,19 @@ function start(flags: readonly string[] = [], environment: Readonly<Record<strin
 const software = { clientSoftwareName: 'test', clientSoftwareVersion: '1' };
 
 describe('the broker program', () => {
-  it('prints one line when it accepts connections, logs to stderr, and exits with code 0 on SIGTERM', async () => {
-    const program = await start(['--log-level', 'debug']).ready();
-    const client = await RawClient.connect(port);
-    expect((await client.send(ApiVersions, 3, software)).errorCode).toBe(0);
-    expect(await program.stop()).toBe(0);
-    await client.closed;
-    expect(program.stdout).toBe(`ready PLAINTEXT://127.0.0.1:${port}\n`);
-    expect(program.stderr).toContain('SIGTERM: shutting down');
-  });
+  itUnless(
+    whyNotPosix('signals'),
+    'prints one line when it accepts connections, logs to stderr, and exits with code 0 on SIGTERM',
+    async () => {
+      const program = await start(['--log-level', 'debug']).ready();
+      const client = await RawClient.connect(port);
+      expect((await client.send(ApiVersions, 3, software)).errorCode).toBe(0);
+      expect(await program.stop()).toBe(0);
+      await client.closed;
+      expect(program.stdout).toBe(`ready PLAINTEXT://127.0.0.1:${port}\n`);
+      expect(program.stderr).toContain('SIGTERM: shutting down');
+    },
+  );
 
   it('reads settings from a file, the environment and flags', async () => {
     writeFileSync(join(dir, 'server.properties'), 'num.partitions=2\nnode.id=42\n');
@@ -82,7 +86,7 @@ describe('the broker program', () => {
     client.close();
   });
 
-  it('keeps its data after a graceful shutdown and after a kill', async () => {
+  itUnless(whyNotPosix('signals'), 'keeps its data after a graceful shutdown and after a kill', async () => {
     const clusters: (string | null)[] = [];
     for (const signal of ['SIGTERM', 'SIGKILL', 'SIGTERM'] as const) {
       const program = await start().ready();
@@ -96,7 +100,7 @@ describe('the broker program', () => {
     expect(new Set(clusters).size).toBe(1);
   });
 
-  it('exits immediately although a fetch is waiting', async () => {
+  itUnless(whyNotPosix('signals'), 'exits immediately although a fetch is waiting', async () => {
     const program = await start().ready();
     const client = await RawClient.connect(port);
     await client.send(Metadata, 9, { topics: [{ name: 'quiet' }], allowAutoTopicCreation: true });
@@ -136,7 +140,7 @@ describe('a failed start exits with code 1 and an error message', () => {
     client.close();
   });
 
-  it('when the directory cannot be created', async () => {
+  itUnless(whyNotPosix('paths'), 'when the directory cannot be created', async () => {
     writeFileSync(join(dir, 'file'), '');
     expect(await stderrOfFailure(start(['--data-dir', join(dir, 'file', 'below')]))).toContain(
       'the path is not a directory',

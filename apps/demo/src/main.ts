@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { asError } from '@trunkline/kernel';
+import { shellHints } from '@trunkline/platform';
 import { type DemoConfig, demoConfig } from './config.js';
 import type { DemoConsole } from './console.js';
 import { Inbox } from './inbox.js';
@@ -87,6 +88,7 @@ async function start(config: DemoConfig): Promise<void> {
 }
 
 function printUsage({ host, brokerPort, emailPort, queryPort, inboxPort }: DemoConfig, consoleUrl: string): void {
+  const { quote } = shellHints;
   const order = '{"email":"you@example.com","name":"You","items":[{"product":"clock","quantity":1,"price":9.5}]}';
   const sql = 'SELECT product, sum(quantity) FROM orders GROUP BY 1';
   log(`
@@ -99,8 +101,8 @@ query service    http://${host}:${queryPort}/docs
 broker           ${host}:${brokerPort} (for any Kafka client, such as kcat)
 
 try
-  curl http://${host}:${emailPort}/orders -H 'content-type: application/json' -d '${order}'
-  curl -G http://${host}:${queryPort}/query --data-urlencode 'sql=${sql}'
+  curl http://${host}:${emailPort}/orders -H ${quote('content-type: application/json')} -d ${quote(order)}
+  curl -G http://${host}:${queryPort}/query --data-urlencode ${quote(`sql=${sql}`)}
   npm run trunkline -- tail orders.placed${brokerPort === DEFAULT_PORT ? '' : ` --brokers ${host}:${brokerPort}`}
 
 Press Ctrl-C to stop all services. The data is kept for the next start.

@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
+import { terminateChild } from '@trunkline/platform';
 
 /** The number of stderr lines that are kept to explain an unexpected exit. */
 const MAX_STDERR_LINES = 20;
@@ -24,8 +25,7 @@ export class Service {
     // The child gets its own process group, so Ctrl-C reaches only the demo, which then stops the services in order.
     this.#child = spawn(process.execPath, ['--import', PRELOAD, file, ...args], {
       env: { ...process.env, ...environment },
-      // The IPC channel carries no messages. It closes when the demo exits for any reason, and the services then exit
-      // too.
+      // The IPC channel closes when the demo exits for any reason, and the services then exit too.
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       detached: true,
     });
@@ -56,7 +56,7 @@ export class Service {
   /** Sends SIGTERM, and SIGKILL if the process is still running after `timeoutMs`. */
   async stop(timeoutMs: number): Promise<void> {
     this.#stopping = true;
-    this.#child.kill('SIGTERM');
+    terminateChild(this.#child);
     const killTimer = setTimeout(() => this.#child.kill('SIGKILL'), timeoutMs);
     await this.#exited;
     clearTimeout(killTimer);

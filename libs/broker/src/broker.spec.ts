@@ -5,7 +5,14 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import type { Disk, DiskFile } from '@trunkline/kernel';
 import { NodeDisk, NodeNetwork } from '@trunkline/platform';
 import { ApiVersions, Metadata } from '@trunkline/protocol';
-import { InProcessNetwork, LinkClient, type TestBroker, startTestBroker } from '@trunkline/testing';
+import {
+  InProcessNetwork,
+  LinkClient,
+  type TestBroker,
+  startTestBroker,
+  itUnless,
+  whyNotPosix,
+} from '@trunkline/testing';
 import { StartFault, handler } from './index.js';
 
 let broker: TestBroker | undefined;
@@ -107,7 +114,7 @@ describe('the listeners of a broker', () => {
     expect(reported).toEqual([[inside?.advertised], [{ host: 'outside.example', port: 7777 }]]);
   });
 
-  it('advertise the TCP address to clients of a Unix socket', async () => {
+  itUnless(whyNotPosix('sockets'), 'advertise the TCP address to clients of a Unix socket', async () => {
     const network = new NodeNetwork();
     const path = join(directory(), 'broker.sock');
     const config = {

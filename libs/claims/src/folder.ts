@@ -1,7 +1,7 @@
-import { type FileHandle, mkdir, open, readdir, rename, rm } from 'node:fs/promises';
+import { type FileHandle, mkdir, open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SerialQueue, asError } from '@trunkline/kernel';
-import { nodeRandom } from '@trunkline/platform';
+import { NodeDisk, nodeRandom, retryWhileBusy } from '@trunkline/platform';
 import type { PayloadStore } from './payload-store.js';
 
 /**
@@ -15,6 +15,7 @@ export function folder(path: string): PayloadStore {
 class FolderStore implements PayloadStore {
   /** Holds the running read and the next one. */
   readonly #reads = new SerialQueue('folder listing', 2);
+  readonly #disk = new NodeDisk();
   #created: Promise<unknown> | undefined;
   #nextRead: Promise<readonly string[]> | undefined;
 
@@ -33,8 +34,8 @@ class FolderStore implements PayloadStore {
         await file.writeFile(payload);
         await file.sync();
       });
-      await rename(temporary, target);
-      await withFile(this.path, 'r', (file) => file.sync()); // Otherwise a power failure could undo the rename.
+      await this.#disk.rename(temporary, target);
+      await this.#disk.syncDir(this.path); // Otherwise a power failure could undo the rename.
     } catch (reason) {
       await rm(temporary, { force: true });
       throw reason;
@@ -62,7 +63,7 @@ class FolderStore implements PayloadStore {
   }
 
   async delete(key: string): Promise<void> {
-    await rm(join(this.path, key), { force: true });
+    await retryWhileBusy(() => rm(join(this.path, key), { force: true }));
   }
 
   async list(limit: number, after = ''): Promise<readonly string[]> {

@@ -1,3 +1,4 @@
+import { fileURLToPath } from 'node:url';
 import { beforeEach, expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
@@ -152,6 +153,6 @@ it('removes the temporary file of a sender that crashed', async () => {
 });
 
 it('has nothing to do in a folder that no sender has created yet', async () => {
-  claims = claimsOn(folder(new URL('missing', import.meta.url).pathname));
+  claims = claimsOn(folder(fileURLToPath(new URL('missing', import.meta.url))));
   expect(await cleanUpOn(0)).toBeGreaterThanOrEqual(DAY_MS);
 });

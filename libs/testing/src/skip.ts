@@ -24,6 +24,11 @@ export function whyFileMissing(path: string | URL): string | undefined {
   return `${typeof path === 'string' ? path : fileURLToPath(path)} is missing`;
 }
 
+/** On Windows, the reason to skip tests that need a POSIX `feature`, such as `signals`. Undefined elsewhere. */
+export function whyNotPosix(feature: string): string | undefined {
+  return process.platform === 'win32' ? `needs POSIX ${feature}` : undefined;
+}
+
 /** Like `describe`, but with a `reason` it skips the tests and adds the reason to their name. */
 export function describeUnless(reason: string | undefined, name: string, behaviours: () => void): void {
   if (reason === undefined) describe(name, behaviours);

@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
+import { terminateChild } from '@trunkline/platform';
 import { withoutKafkaVariables } from '../environment/kafka-variables.js';
 
 /** A node exited before it was ready. The node has written the reason to stderr. */
@@ -39,7 +40,9 @@ export function startNode(id: number, args: readonly string[]): NodeProcess {
     );
   });
   ready.catch(() => {}); // Prevents an unhandled rejection; callers that await it still see the error.
-  return { id, pid: child.pid ?? -1, ready, exited, kill: (signal) => void child.kill(signal) };
+  const kill = (signal: NodeJS.Signals): void =>
+    signal === 'SIGTERM' ? terminateChild(child) : void child.kill(signal);
+  return { id, pid: child.pid ?? -1, ready, exited, kill };
 }
 
 function exitOf(child: ChildProcess): Promise<number | NodeJS.Signals> {

@@ -1,7 +1,7 @@
 import { chmod, mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { TextFileError, parseJsonText, readTextFile } from '@trunkline/platform';
+import { TextFileError, parseJsonText, readTextFile, retryWhileBusy } from '@trunkline/platform';
 import { CliError } from './errors.js';
 import { isRecord } from './json.js';
 
@@ -77,7 +77,7 @@ export async function writeContexts(path: string, contexts: Contexts): Promise<v
   try {
     await writeFile(temporaryPath, `${JSON.stringify(contexts, null, 2)}\n`, { mode: 0o600 });
     await chmod(temporaryPath, 0o600); // `mode` has no effect if the file already existed.
-    await rename(temporaryPath, path);
+    await retryWhileBusy(() => rename(temporaryPath, path));
   } finally {
     await rm(temporaryPath, { force: true });
   }

@@ -8,6 +8,8 @@ import { type RunningCommand, TestCli, startCommand } from '../in-process.js';
 let dev: RunningCommand;
 let brokers = '';
 const cli = new TestCli(() => brokers);
+const unquoted = (line: string): string =>
+  process.platform === 'win32' ? line.replaceAll(/\\(")|"/g, '$1') : line.replaceAll("'", '');
 
 beforeAll(async () => {
   dev = startCommand(['dev', '--port', '0']);
@@ -17,7 +19,7 @@ afterAll(() => dev.interrupt());
 
 describe('trunkline dev', () => {
   it('suggests commands that work, and logs a topic, a queue and a call', async () => {
-    const commands = [...dev.stdout().matchAll(/^ {2}trunkline (.+)$/gm)].map(([, line]) => line!.replaceAll("'", ''));
+    const commands = [...dev.stdout().matchAll(/^ {2}trunkline (.+)$/gm)].map(([, line]) => unquoted(line!));
     for (const command of commands) await cli.output(...command.split(' ').filter((word) => word !== '-f'));
     await until('everything is handled', () => dev.stderr().split('\n').length > 5);
     expect(dev.stderr().split('\n')).toEqual(

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { Bus } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
-import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { nodeClock, nodeRandom, shellHints } from '@trunkline/platform';
 import { listen } from '../console/console.js';
 import { CONSOLE_PORT } from '../console/port.js';
 import { CliError } from '../core/errors.js';
@@ -57,21 +57,22 @@ function isAddressInUse(reason: unknown): boolean {
 
 /** Example commands for each messaging pattern. */
 export function exampleCommands(bootstrap: string): string {
-  const setup = bootstrap === DEFAULT_BROKER ? '' : `\n  export TRUNKLINE_BROKERS=${bootstrap}\n`;
-  return `A sample service is running and logs each message here. Try these in another terminal.
+  const { terminal, setVariable, quote } = shellHints;
+  const setup = bootstrap === DEFAULT_BROKER ? '' : `\n  ${setVariable} TRUNKLINE_BROKERS=${bootstrap}\n`;
+  return `A sample service is running and logs each message here. Try these in another ${terminal}.
 If trunkline is not on your PATH, put "npm exec --no --" before each.
 ${setup}
 Topic: every subscribing service gets each event
-  trunkline produce sample.events '{"order":1}'
+  trunkline produce sample.events ${quote('{"order":1}')}
   trunkline tail sample.ticks -f
 
 Queue: one worker runs each job, and a failed job becomes a dead letter
-  trunkline produce sample.jobs '{"to":"ada"}' '{"fail":true}'
+  trunkline produce sample.jobs ${quote('{"to":"ada"}')} ${quote('{"fail":true}')}
   trunkline queues list
   trunkline dead show sample.jobs
 
 Call: a request gets one response, or a stream
-  trunkline request sample.hello '{"name":"Ada"}'
+  trunkline request sample.hello ${quote('{"name":"Ada"}')}
   trunkline request sample.count 3 --stream
 
 Press Ctrl-C to stop.`;

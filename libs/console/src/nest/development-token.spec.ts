@@ -2,6 +2,7 @@ import { chmodSync, mkdtempSync, readdirSync, rmSync, utimesSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { itUnless, whyNotPosix } from '@trunkline/testing';
 import { developmentToken } from './development-token.js';
 
 let parent: string;
@@ -25,7 +26,7 @@ it('is replaced after a day', () => {
   expect(developmentToken('shop', parent)).not.toBe(first);
 });
 
-it('is not read from a directory that other users can access', () => {
+itUnless(whyNotPosix('permissions'), 'is not read from a directory that other users can access', () => {
   chmodSync(onlyEntry(parent), 0o777);
   expect(developmentToken('shop', parent)).not.toBe(first);
 });

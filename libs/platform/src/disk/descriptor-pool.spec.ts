@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { DiskFile } from '@trunkline/kernel';
+import { itUnless, whyNotPosix } from '@trunkline/testing';
 import { NodeDisk } from './node-disk.js';
 
 describe('a disk with few descriptors', () => {
@@ -33,14 +34,18 @@ describe('a disk with few descriptors', () => {
     expect(descriptors.size).toBeLessThanOrEqual(8); // The system reuses the numbers of closed descriptors.
   });
 
-  it('follows files whose directory is renamed, also while that is in flight', async () => {
-    await Promise.all([disk.rename(`${dir}/a`, `${dir}/b`), expectContents()]);
-    await disk.makeDir(`${dir}/a`);
-    for (const n of files.keys()) fs.writeFileSync(`${dir}/a/${n}`, 'another file');
-    await expectContents();
-  });
+  itUnless(
+    whyNotPosix('renames'),
+    'follows files whose directory is renamed, also while that is in flight',
+    async () => {
+      await Promise.all([disk.rename(`${dir}/a`, `${dir}/b`), expectContents()]);
+      await disk.makeDir(`${dir}/a`);
+      for (const n of files.keys()) fs.writeFileSync(`${dir}/a/${n}`, 'another file');
+      await expectContents();
+    },
+  );
 
-  it('keeps a file readable that is removed or replaced while it is open', async () => {
+  itUnless(whyNotPosix('renames'), 'keeps a file readable that is removed or replaced while it is open', async () => {
     fs.writeFileSync(`${dir}/other`, 'another file');
     await disk.remove(`${dir}/a/0`);
     await disk.rename(`${dir}/other`, `${dir}/a/1`);

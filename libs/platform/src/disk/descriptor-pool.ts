@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { systemCode } from '@trunkline/kernel';
+import { retryWhileBusy } from './busy-files.js';
 
 /** Starts one system call on a descriptor, and reports its result as Node's callbacks do. */
 export type Operation<T> = (fd: number, done: (error: Error | null, result: T) => void) => void;
@@ -136,7 +137,10 @@ export class DescriptorPool {
     const moving = [...(this.#byPath.get(source) ?? [])];
     for (const file of moving) file.nextPath = target + file.path.slice(source.length);
     try {
-      await fs.promises.rename(from, to);
+      await retryWhileBusy(
+        () => fs.promises.rename(from, to),
+        () => [...this.#open].some((file) => file.path === target),
+      );
       for (const file of moving) {
         if (file.isClosed || file.isUnlinked) continue;
         this.#unindex(file);

@@ -1,10 +1,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import fs, { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { itUnless, whyFileMissing } from '@trunkline/testing';
+import { itUnless, whyFileMissing, whyNotPosix } from '@trunkline/testing';
 import type { DiskFile } from '@trunkline/kernel';
 import { NodeDisk } from './node-disk.js';
 
@@ -117,7 +117,9 @@ describe('a directory on disk', () => {
   it('that cannot be created fails instead of hanging', async () => {
     writeFileSync(`${dir}/file`, '');
     await expect(disk.makeDir(`${dir}/file`)).rejects.toMatchObject({ code: 'EEXIST' });
-    await expect(disk.makeDir(`${dir}/file/below`)).rejects.toMatchObject({ code: 'ENOTDIR' });
+    await expect(disk.makeDir(`${dir}/file/below`)).rejects.toMatchObject({
+      code: process.platform === 'win32' ? 'EEXIST' : 'ENOTDIR',
+    });
     if (existsSync('/proc')) await expect(disk.makeDir('/proc/none/such')).rejects.toThrow('/proc/none');
   });
 
@@ -149,7 +151,7 @@ describe('a lock', () => {
   it('has one holder at a time, and is available again after release', async () => {
     const lock = await disk.lock(`${dir}/.lock`);
     await expect(disk.lock(`${dir}/.lock`)).rejects.toMatchObject({ code: 'ELOCKED' });
-    await expect(new NodeDisk().lock(`${dir}/../${dir.split('/').at(-1)}/.lock`)).rejects.toMatchObject({
+    await expect(new NodeDisk().lock(`${dir}/../${basename(dir)}/.lock`)).rejects.toMatchObject({
       code: 'ELOCKED',
     });
     await lock.release();
@@ -174,7 +176,7 @@ describe('a lock', () => {
     await (await disk.lock(`${dir}/.lock`)).release();
   });
 
-  it('in an unwritable directory fails with the file system error', async () => {
+  itUnless(whyNotPosix('permissions'), 'in an unwritable directory fails with the file system error', async () => {
     await expect(disk.lock(`${dir}/missing/.lock`)).rejects.toMatchObject({ code: 'ENOENT' });
     if (isRoot) return; // Permissions do not apply to root.
     chmodSync(dir, 0o500);

@@ -1,6 +1,7 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { byteLength, type Disk, type DiskFile, SerialQueue, systemCode } from '@trunkline/kernel';
+import { retryWhileBusy } from './busy-files.js';
 import { DescriptorPool, type Operation, openDescriptor, type PooledFile } from './descriptor-pool.js';
 import { takeLock } from '../lock/take-lock.js';
 
@@ -190,7 +191,7 @@ export class NodeDisk implements Disk {
 
   async remove(name: string): Promise<void> {
     this.#pool.keepOpen(name);
-    await fs.promises.rm(name, { recursive: true, force: true });
+    await retryWhileBusy(() => fs.promises.rm(name, { recursive: true, force: true }));
   }
 
   syncDir(dir: string): Promise<void> {

@@ -6,6 +6,7 @@ import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import type { Address, Link, Listener } from '@trunkline/kernel';
+import { itUnless, whyNotPosix } from '@trunkline/testing';
 import { mergeSmall } from './node-link.js';
 import { NodeNetwork } from './node-network.js';
 import { receivesIntoSlabs } from './slab-receive.js';
@@ -211,7 +212,7 @@ describe('listening', () => {
     await server.until(() => server.bytes === 10);
   });
 
-  it('on a Unix socket replaces a stale socket file, but not one in use', async () => {
+  itUnless(whyNotPosix('sockets'), 'on a Unix socket replaces a stale socket file, but not one in use', async () => {
     const dir = mkdtempSync(join(tmpdir(), 'trunkline-net-'));
     const path = join(dir, 'broker.sock');
     try {

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { stripTypeScriptTypes } from 'node:module';
 import { afterAll, describe, expect, it } from '@jest/globals';
+import { terminateChild } from './end-with-parent.js';
 
 describe('endWithParent', () => {
   const dir = mkdtempSync(join(tmpdir(), 'trunkline-parent-'));
@@ -28,11 +29,18 @@ describe('endWithParent', () => {
     expect(await once(child, 'exit')).toEqual([7, null]);
   });
 
+  it('shuts down gracefully when the parent requests it', async () => {
+    const child = start(`process.on('SIGTERM', () => process.exit(7)); ${keepRunning}`, 'ipc');
+    await once(child.stdout!, 'data');
+    terminateChild(child);
+    expect(await once(child, 'close')).toEqual([7, null]);
+  });
+
   it('kills a process that does not exit in time', async () => {
     const child = start(`process.on('SIGTERM', () => {}); ${keepRunning}`, 'ipc');
     await once(child.stdout!, 'data');
     child.disconnect();
-    expect(await once(child, 'exit')).toEqual([null, 'SIGKILL']);
+    expect(await once(child, 'exit')).toEqual(process.platform === 'win32' ? [1, null] : [null, 'SIGKILL']);
   });
 
   it('lets the process write to closed pipes during shutdown', async () => {
