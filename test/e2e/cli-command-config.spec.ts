@@ -107,3 +107,17 @@ it.each([
   expect({ failed: code !== 0, stderr }).toEqual({ failed: true, stderr: expect.stringMatching(message) });
   expect(stdout + stderr).not.toContain('hunter');
 });
+
+it('says that a login is missing if the file is empty', async () => {
+  const set = {
+    'sasl.enabled.mechanisms': 'PLAIN',
+    'listener.name.sasl_plaintext.plain.sasl.jaas.config': `${PLAIN_MODULE} user_ops="hunter2";`,
+  };
+  const address = `127.0.0.1:${await freePort()}`;
+  const secured = await EmbeddedBroker.start({ memory: true, listeners: `SASL_PLAINTEXT://${address}`, set });
+  const args = ['topics', 'list', '--brokers', address, '--command-config', file('empty.properties', '')];
+  expect(await startCommand(args).result.finally(() => secured.close())).toMatchObject({
+    code: 1,
+    stderr: expect.stringMatching(/contains no settings\n.*probably requires a login/),
+  });
+});

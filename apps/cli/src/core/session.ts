@@ -18,6 +18,7 @@ import { contextFile, readContexts } from './context-file.js';
 import type { Shutdown } from './shutdown.js';
 import { CliError } from './errors.js';
 import type { Host } from './host.js';
+import { requiresLogin } from './login-probe.js';
 import { Printer } from './printer.js';
 import { isRedis } from '../redis/target.js';
 import { type Credentials, type Target, chooseTarget } from './target.js';
@@ -172,6 +173,11 @@ export class Session {
       throw new CliError(
         `cannot connect to a broker at ${brokers.join(', ')} (from ${chosenBy}): ${detail}; ${advice}`,
         { cause: reason },
+      );
+    }
+    if (sasl === undefined && (await requiresLogin(client, this.signal))) {
+      throw new CliError(
+        `the broker at ${brokers.join(', ')} (from ${chosenBy}) closes every connection, so it probably requires a login; give SASL settings with --command-config or --context`,
       );
     }
     return client;
