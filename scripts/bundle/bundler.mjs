@@ -17,6 +17,7 @@ const NODE_MODULES = builtinModules.flatMap((name) => [name, `node:${name}`]);
  * @property {'esm' | 'cjs'} format
  * @property {boolean} inlineWorkspaces Whether `@trunkline/*` imports are bundled too.
  * @property {readonly string[]} [inlinePackages] Third-party packages to bundle, with everything that they import.
+ * @property {(code: string) => string} [edit] Changes the code of each output file, without moving a line.
  */
 
 /**
@@ -25,7 +26,14 @@ const NODE_MODULES = builtinModules.flatMap((name) => [name, `node:${name}`]);
  * @param {Bundle} bundle
  * @returns {Promise<import('rolldown').OutputChunk[]>}
  */
-export async function writeBundle({ input, dir, format, inlineWorkspaces, inlinePackages = [] }) {
+export async function writeBundle({
+  input,
+  dir,
+  format,
+  inlineWorkspaces,
+  inlinePackages = [],
+  edit = (code) => code,
+}) {
   /** @type {(id: string, importer?: string) => boolean} */
   const isInlined = (id, importer = '') =>
     (inlineWorkspaces && id.startsWith('@trunkline/')) ||
@@ -43,7 +51,13 @@ export async function writeBundle({ input, dir, format, inlineWorkspaces, inline
       ...(format === 'esm' ? [esmExternalRequirePlugin({ external: NODE_MODULES })] : []),
       { name: 'compiled modules', load: { filter: { id: /[\\/]dist[\\/].*\.js$/ }, handler: loadCompiled } },
       { name: 'third-party maps', generateBundle: (_, files) => removeThirdPartyMaps(files) },
-      { name: 'ascii', generateBundle: (_, files) => escapeNonAscii(Object.values(files)) },
+      {
+        name: 'final edits',
+        generateBundle: (_, files) => {
+          for (const file of Object.values(files))
+            if (file.type === 'chunk') file.code = escapeNonAscii(edit(file.code));
+        },
+      },
     ],
   });
   try {
@@ -122,12 +136,12 @@ function mainWorkspaceOf(moduleIds) {
  * A single wider character makes Node decode a file more slowly, and keep its source in twice the memory. Comments are
  * removed by now, so such characters are in strings and regular expressions, where an escape means the same.
  *
- * @param {readonly (import('rolldown').OutputChunk | import('rolldown').OutputAsset)[]} files
- * @returns {void}
+ * @param {string} code
+ * @returns {string}
  */
-function escapeNonAscii(files) {
+function escapeNonAscii(code) {
   const escape = (/** @type {string} */ unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
-  for (const file of files) if (file.type === 'chunk') file.code = file.code.replaceAll(/[\u0080-\uffff]/g, escape);
+  return code.replaceAll(/[\u0080-\uffff]/g, escape);
 }
 
 /** @param {string} id @returns {boolean} */

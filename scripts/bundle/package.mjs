@@ -5,6 +5,7 @@ import { isBuiltin } from 'node:module';
 import { basename } from 'node:path';
 import { replaceDirectory, writeBundle } from './bundler.mjs';
 import { collectDeclarations, packageOf, writeDeclarations } from './declarations.mjs';
+import { withBundlerFallbacks } from './lazy-requires.mjs';
 import { BUNDLED_PACKAGES, licenseNotices } from './third-party.mjs';
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
@@ -24,7 +25,8 @@ export async function bundlePackage() {
   const declarations = collectDeclarations(entries.map((entry) => `libs/entries/dist/${entry}.d.ts`));
   const optionalPeers = Object.keys(manifest.peerDependenciesMeta);
   await replaceDirectory('dist', async (dist) => {
-    const common = { inlineWorkspaces: true, inlinePackages: BUNDLED_PACKAGES };
+    const edit = (/** @type {string} */ code) => withBundlerFallbacks(code, Object.keys(manifest.optionalDependencies));
+    const common = { inlineWorkspaces: true, inlinePackages: BUNDLED_PACKAGES, edit };
     const write = (format, program) =>
       writeBundle({ ...common, input: { ...libraryInput, ...program }, dir: `${dist}/${format}`, format });
     const chunks = [...(await write('esm', cliInput)), ...(await write('cjs', brokerInput))];
