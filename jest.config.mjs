@@ -11,8 +11,8 @@ function oneProject(name) {
 }
 
 function allProjects() {
-  // `mutant` repeats the files of `unit`, with a planted bug.
-  const projects = Object.entries(PROJECTS).filter(([name]) => name !== 'mutant');
+  // `mutant` repeats the files of `unit`, with a planted bug, and `windows` repeats some under Wine.
+  const projects = Object.entries(PROJECTS).filter(([name]) => name !== 'mutant' && name !== 'windows');
   return {
     maxWorkers: 1,
     testTimeout: Math.max(...projects.map(([, { testTimeout = 0 }]) => testTimeout)),

@@ -39,7 +39,7 @@ function build() {
     const out = `apps/${app}/src/gen`;
     if (lastModifiedMs(out) > lastModifiedMs('proto')) continue;
     const plugin = {
-      local: ['node', 'node_modules/@bufbuild/protoc-gen-es/bin/protoc-gen-es'],
+      local: [process.execPath, 'node_modules/@bufbuild/protoc-gen-es/bin/protoc-gen-es'],
       out,
       opt: ['target=ts', 'import_extension=js'],
     };

@@ -1,6 +1,6 @@
 // `npm run test:engines`: tests the bus, the broker and real clients against real servers. It lists missing programs,
 // and fails in CI if a required one is missing. TRUNKLINE_KAFKA_VERSION selects an Apache Kafka version other than
-// 4.3.1; `npm run test:engines:3.9` uses it to test the client against 3.9.
+// 4.3.1, and so does a first argument of --kafka=VERSION.
 import { spawn, spawnSync } from 'node:child_process';
 import {
   APACHE_KAFKA_DEFAULT_VERSION as DEFAULT_VERSION,
@@ -12,6 +12,8 @@ import { postgresFolder } from '../libs/testing/src/postgres-folder.ts';
 
 /** The specs with fixed ports use other offsets from the same base. */
 const SHARED_PORT = Number(process.env.TRUNKLINE_TEST_PORT ?? 30_100) - 10;
+const paths = process.argv.slice(2);
+if (paths[0]?.startsWith('--kafka=')) process.env.TRUNKLINE_KAFKA_VERSION = paths.shift().split('=')[1];
 const kafkaVersion = apacheKafkaVersion();
 const versions = new Set([DEFAULT_VERSION, kafkaVersion]);
 const runs = (command, args) => spawnSync(command, args, { stdio: 'ignore' }).status === 0;
@@ -42,7 +44,6 @@ if (required.some((program) => missing.includes(program)) && process.env.CI) {
   process.exit(1);
 }
 const names = missing.map(([name]) => name).join(',');
-const paths = process.argv.slice(2);
 const kafka = await startShared();
 const child = spawn(
   process.execPath,

@@ -9,7 +9,7 @@ const ENTRIES =
   /^libs\/(?:(?:bus|nest)\/src\/api|(?:nest\/src\/\w+|console\/src\/nest)\/index|(?!bus|nest)[\w-]+\/src\/index)\.ts$/;
 
 const sources = FOLDERS.flatMap((folder) =>
-  readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((name) => `${folder}/${name}`),
+  readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((name) => `${folder}/${name.replaceAll('\\', '/')}`),
 )
   .filter((path) => path.endsWith('.ts') && !path.endsWith('.spec.ts'))
   .map((path) => ({ path, text: readFileSync(path, 'utf8') }));

@@ -27,3 +27,8 @@ it('every file that states the version agrees with the root package.json', () =>
   const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
   expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
 });
+
+it('no npm script uses syntax that cmd.exe lacks', () => {
+  const posixOnly = /(^|&& )\w+=|['$;]/;
+  expect(Object.values<string>(root.scripts).filter((script) => posixOnly.test(script))).toEqual([]);
+});

@@ -1,5 +1,5 @@
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const rootDir = fileURLToPath(new URL('../..', import.meta.url));
@@ -17,7 +17,8 @@ export function readSourceTree(): SourceTree {
     for (const entry of readdirSync(folder, { withFileTypes: true })) {
       const path = join(folder, entry.name);
       if (entry.isDirectory() && !SKIPPED.has(entry.name)) walk(path);
-      else if (entry.isFile() && isKept(entry.name)) tree.set(relative(rootDir, path), readFileSync(path, 'utf8'));
+      else if (entry.isFile() && isKept(entry.name))
+        tree.set(relative(rootDir, path).replaceAll(sep, '/'), readFileSync(path, 'utf8'));
     }
   };
   for (const folder of FOLDERS) if (existsSync(join(rootDir, folder))) walk(join(rootDir, folder));

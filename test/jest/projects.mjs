@@ -1,5 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { base } from './base.mjs';
+import { workspaceSources } from './workspace-sources.mjs';
 
 /** These start clusters or processes and wait in real time. They would take `npm test` over five minutes. */
 const SLOW_UNIT = [
@@ -38,7 +39,7 @@ const unit = {
   maxWorkers: Math.max(4, Math.floor(availableParallelism() / 2)),
   testSequencer: '<rootDir>/test/jest/longest-first.mjs',
   testTimeout: 30_000, // Long enough for a busy machine, while a hang is still detected.
-  testMatch: process.env.SLOW === '1' ? SLOW_UNIT : [...UNIT, ...SLOW_UNIT.map((pattern) => `!${pattern}`)],
+  testMatch: [...UNIT, ...SLOW_UNIT.map((pattern) => `!${pattern}`)],
 };
 
 /** `SHORT=1` leaves these out to keep CI within its time limit. They restart servers, start JVMs or wait for timeouts. */
@@ -120,6 +121,29 @@ const installedPackage = {
   testMatch: ['<rootDir>/test/package/*.spec.ts'],
 };
 
+// `npm run test:windows`: the installed package, and the specs that touch files and processes, under Wine.
+const windows = {
+  ...base,
+  maxWorkers: 1,
+  testTimeout: 300_000,
+  testEnvironment: unit.testEnvironment,
+  roots: ['<rootDir>/libs', '<rootDir>/apps', '<rootDir>/test'], // Listing node_modules is slow under Wine.
+  moduleNameMapper: { ...base.moduleNameMapper, ...workspaceSources() },
+  testMatch: [
+    'test/{windows,architecture}/*',
+    'test/examples/reference',
+    'libs/platform/src/{disk,process,text-file}/*',
+    'libs/platform/src/network/node-network',
+    'libs/log/src/*/{foreign-files,log-manager,idle-restart,partition-log,recovery}',
+    'libs/broker/src/broker',
+    'libs/claims/src/{claims,retention,queue-cleanup}',
+    'libs/console/src/nest/development-token',
+    'libs/engine-embedded/src/{embedded,restart,directory-wait,memory-disk}',
+    'apps/broker/src/{properties,settings,environment/kafka-variables}',
+    'apps/cli/src/{command-config/target,contexts/contexts,records/produce}',
+  ].map((name) => `**/${name}.spec.ts`),
+};
+
 // `npm run test:upgrade`: the released API, the released data formats, and released processes beside current ones.
 // Needs redis-server, PostgreSQL and the git history; a test that lacks one of them is skipped with the reason.
 const upgrade = {
@@ -158,11 +182,13 @@ const mutant = {
 
 export const PROJECTS = {
   unit,
+  slow: { ...unit, testMatch: SLOW_UNIT },
   engines,
   clusters,
   e2e,
   console: browser,
   package: installedPackage,
+  windows,
   upgrade,
   types,
   streams,

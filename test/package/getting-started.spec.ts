@@ -26,7 +26,7 @@ describe.each([
     await project.run('nest', 'new', 'shop', '--package-manager=npm', '--skip-git', '--skip-install', ...flags);
     cpSync(join(project.dir, 'shop'), project.dir, { recursive: true });
     project.delete('shop');
-    await project.run('npm', 'install', tarball()); // git-url.spec.ts tests the page's install command.
+    await project.run('npm', 'install', tarball());
     await writeFiles(project);
   });
   afterAll(async () => {

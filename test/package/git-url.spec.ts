@@ -32,7 +32,7 @@ function contentsOf(dir: string): Record<string, string> {
 it('installs the same files from a git URL as from the tarball', async () => {
   await commitWorkingTree();
   app.write('package.json', '{}');
-  await app.run('npm', 'install', `git+${pathToFileURL(repository.dir).href}`);
+  await app.run('npm', 'install', `git+${pathToFileURL(repository.dir).href}`, '@nestjs/common', '@nestjs/core');
   await app.run('tar', '-xzf', tarball());
 
   expect(contentsOf('node_modules/trunkline')).toEqual(contentsOf('package'));
