@@ -61,8 +61,8 @@ export class FailedJobs implements FailedJobActions {
     const jobs = await this.failures.jobs();
     if (jobs === undefined) return await remove(olderThanMs);
     const ids = await jobs.failedIds(cleaning);
+    const untilMs = olderThanMs > 0 ? ((await jobs.time?.()) ?? clock.nowMs()) - olderThanMs : Infinity;
     const listedMs = clock.monotonicMs();
-    const untilMs = olderThanMs > 0 ? clock.nowMs() - olderThanMs : Infinity;
     const apply: Action['apply'] = ({ finishedAtMs }) => Promise.resolve(finishedAtMs <= untilMs);
     await this.#run(jobs, ids, { change: 'clean', apply });
     // A job that has failed or reached the age since the listing stays, because its dead letter is open.

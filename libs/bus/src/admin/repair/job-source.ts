@@ -19,6 +19,8 @@ export interface KnownJob {
 /** The jobs of one queue on either store, without the queue's contract. */
 export interface JobSource {
   find(id: string): Promise<KnownJob | undefined>;
+  /** The time by which the store judges a job's age. Default: that of this process. */
+  time?(): Promise<number | undefined>;
   /** The ids of the failed jobs, oldest first. */
   failedIds(filter: JobScope): Promise<readonly string[]>;
   /** Adds a job, and resolves with the reason if it was not admitted. */

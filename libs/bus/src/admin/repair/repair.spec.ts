@@ -252,6 +252,21 @@ it('resumes a redriven job at its checkpoint', async () => {
   expect(seen).toEqual([undefined, 80]);
 });
 
+it('keeps the dead letter of a young job when a process whose clock is ahead cleans', async () => {
+  const { box, fail } = await setUp(true);
+  const { clock } = world;
+  const ahead = {
+    nowMs: () => clock.nowMs() + 3_600_000,
+    monotonicMs: () => clock.monotonicMs(),
+    after: clock.after.bind(clock),
+  };
+  const operator = world.bus('operator', { clock: ahead });
+  await operator.start();
+  await fail('ada');
+  expect(await operator.jobs(Pay).clean({ state: 'failed', olderThanMs: 60_000 })).toBe(0);
+  expect(await box.redrive()).toMatchObject({ redriven: 1 });
+});
+
 it('retries the failed jobs of one tenant', async () => {
   const { bus, box, fail, paid } = await setUp(true);
   for (const tenant of ['acme', 'globex', 'acme']) await fail(tenant, { tenant });

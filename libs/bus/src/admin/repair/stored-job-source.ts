@@ -36,6 +36,10 @@ export class StoredJobSource implements JobSource {
     };
   }
 
+  async time(): Promise<number | undefined> {
+    return await this.store.open.stored.time?.();
+  }
+
   async failedIds({ kind, tenant, set }: JobScope): Promise<readonly string[]> {
     const query = { order: 'oldest', state: 'failed', kind, tenant, set, limit: JOB_LIMITS.pageSizeMax } as const;
     const ids: string[] = [];
