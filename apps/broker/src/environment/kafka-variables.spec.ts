@@ -1,6 +1,6 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { flagValues } from '../flags.js';
 import { readSettings } from '../settings.js';
@@ -67,7 +67,7 @@ describe('KAFKA_* variables', () => {
       'log.dirs': 'C:\\new',
       'ssl.keystore.key': 'a\nb',
       'ssl.endpoint.identification.algorithm': '',
-      'ssl.keystore.location': '/etc/kafka/secrets/node.p12',
+      'ssl.keystore.location': resolve('/etc/kafka/secrets/node.p12'),
       'ssl.keystore.password': 'hunter2',
       'java.security.auth.login.config': '/etc/jaas.conf',
     });

@@ -3,22 +3,28 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { type DiskFile, type Epoch, type Offset, silentLogger, utf8, type Uuid } from '@trunkline/kernel';
-import { compression, crc32c, nodeClock, NodeDisk } from '@trunkline/platform';
+import { compression, crc32c, nodeClock, NodeDisk, NodeLife } from '@trunkline/platform';
 import { buildBatch, RecordBatch } from '@trunkline/records';
 import { ManualClock } from '@trunkline/testing';
 import { DEFAULT_LOG_CONFIG, LogManager, type LogIdentity, type LogManagerOptions } from '../index.js';
 
 let dir: string;
+/** Closes the files that a test leaves open, which Windows could not remove. */
+let life: NodeLife;
 beforeEach(() => {
+  life = new NodeLife();
   dir = mkdtempSync(join(tmpdir(), 'logs-'));
 });
-afterEach(() => rmSync(dir, { recursive: true, force: true }));
+afterEach(async () => {
+  await life.end();
+  rmSync(dir, { recursive: true, force: true });
+});
 
 const orders: LogIdentity = { topic: 'orders', topicId: 'abcdefghijklmnopqrstuv' as Uuid, partition: 0 };
 const mails: LogIdentity = { topic: 'mails', topicId: 'mmmmmmmmmmmmmmmmmmmmmm' as Uuid, partition: 3 };
 
 function open(more: Partial<LogManagerOptions> = {}): Promise<LogManager> {
-  const disk = new NodeDisk();
+  const disk = life.disk(new NodeDisk());
   return LogManager.open({ disk, clock: nodeClock, crc32c, compression, logger: silentLogger, dir, ...more });
 }
 

@@ -85,6 +85,16 @@ class LogLoader {
     await this.#openDir();
     await this.#readCheckpoints();
     const segments = await this.#findSegments();
+    try {
+      return await this.#loadFrom(segments);
+    } catch (reason) {
+      // A repair renames the directory, which Windows rejects while a file in it is open.
+      if (reason instanceof DamagedLog) await Promise.allSettled(segments.map((segment) => segment.close()));
+      throw reason;
+    }
+  }
+
+  async #loadFrom(segments: Segment[]): Promise<LoadedLog> {
     await this.#checkMarkers(segments);
     const endOffset = segments.length === 0 ? await this.#startEmpty(segments) : await this.#restore(segments);
     if (endOffset < this.#startOffset) {

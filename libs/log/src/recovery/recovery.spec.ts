@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { type DiskFile, type Epoch, type Logger, type Offset, silentLogger, utf8, type Uuid } from '@trunkline/kernel';
-import { compression, crc32c, nodeClock, NodeDisk } from '@trunkline/platform';
+import { compression, crc32c, nodeClock, NodeDisk, NodeLife } from '@trunkline/platform';
 import { batchesIn, buildBatch, RecordBatch } from '@trunkline/records';
 import { DEFAULT_LOG_CONFIG, type LogOptions, PartitionLog } from '../index.js';
 import { MARKER_GUARD_FILE } from '../files/log-files.js';
@@ -12,19 +12,25 @@ import type { LogConfig } from '../log.js';
 let root: string;
 let dir: string;
 let warnings: string[];
+/** Closes the files that a test leaves open, which Windows could not remove. */
+let life: NodeLife;
 beforeEach(() => {
+  life = new NodeLife();
   root = mkdtempSync(join(tmpdir(), 'recovery-'));
   dir = `${root}/orders-0`;
   warnings = [];
 });
-afterEach(() => rmSync(root, { recursive: true, force: true }));
+afterEach(async () => {
+  await life.end();
+  rmSync(root, { recursive: true, force: true });
+});
 
 const logger: Logger = { ...silentLogger, warn: (message) => void warnings.push(message) };
 const FIRST = '00000000000000000000.log';
 
 function open(clean: boolean, config: Partial<LogConfig> = {}, more: Partial<LogOptions> = {}): Promise<PartitionLog> {
   return PartitionLog.open({
-    disk: new NodeDisk(),
+    disk: life.disk(new NodeDisk()),
     clock: nodeClock,
     crc32c,
     compression,
@@ -61,6 +67,8 @@ async function killed(count: number, config: Partial<LogConfig> = {}): Promise<v
   while (ending('.snapshot').length < ending('.log').length - 1 || ending('.tmp').length > 0) {
     await new Promise((resolve) => setImmediate(resolve));
   }
+  await life.end();
+  life = new NodeLife();
 }
 
 async function stopped(count: number, config: Partial<LogConfig> = {}): Promise<void> {
