@@ -136,7 +136,7 @@ const windows = {
     'libs/platform/src/network/node-network',
     'libs/log/src/*/{foreign-files,log-manager,idle-restart,partition-log,recovery}',
     'libs/broker/src/broker',
-    'libs/claims/src/{claims,retention,queue-cleanup}',
+    'libs/claims/src/{claimed-messages,retention,queue-cleanup}', // The others use fetch, which fails under Wine 8.
     'libs/console/src/nest/development-token',
     'libs/engine-embedded/src/{embedded,restart,directory-wait,memory-disk}',
     'apps/broker/src/{properties,settings,environment/kafka-variables}',
