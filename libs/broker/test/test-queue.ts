@@ -15,6 +15,7 @@ export interface TestJob {
   readonly key?: string;
   readonly dueAtMs?: number;
   readonly expiresAtMs?: number;
+  readonly ifExists?: string;
   readonly maxWaiting?: number;
   readonly timestampMs?: number;
   readonly history?: JobHistory;
@@ -30,6 +31,7 @@ export function recordOf({
   key,
   dueAtMs,
   expiresAtMs,
+  ifExists,
   maxWaiting,
   history,
   tenant,
@@ -42,6 +44,7 @@ export function recordOf({
     [JOB_HEADER.set]: set,
     [JOB_HEADER.dueAt]: dueAtMs,
     [JOB_HEADER.expiresAt]: expiresAtMs,
+    [JOB_HEADER.ifExists]: ifExists,
     [JOB_HEADER.maxWaiting]: maxWaiting,
     [JOB_HEADER.history]: history && JSON.stringify(history),
   });

@@ -167,3 +167,21 @@ it.each([{ id: 'code' }, { maxWaiting: 1 }])(
     expect(await queue.drain()).toEqual(['old', 'new']);
   },
 );
+
+it('makes a successor wait for the journal only if an earlier release would discard it', async () => {
+  const node = await startTestBroker();
+  stop = () => node.stop();
+  const queue = new TestQueue(() => node);
+  await queue.create();
+  const leader = (await queue.jobs()) as JobLeader;
+  const isConfirmed = async () => {
+    const offset = await queue.add([{ id: 'a', ifExists: 'after', value: 'next' }]);
+    await queue.counts();
+    return leader.hasAdded(offset, offset);
+  };
+  await queue.add([{ id: 'a', value: 'first' }]);
+  const [first] = await queue.claim();
+  const whileRunning = await isConfirmed();
+  await queue.settle({ kind: 'retry', token: first!.token, attempt: 2, delayMs: YEAR_MS });
+  expect({ whileRunning, whileRetrying: await isConfirmed() }).toEqual({ whileRunning: true, whileRetrying: false });
+});
