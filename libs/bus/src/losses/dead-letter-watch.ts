@@ -82,7 +82,7 @@ export class DeadLetterWatch {
   async #claim(checkpoint: Checkpoint): Promise<boolean> {
     const { channel } = this.#channels.letters;
     await this.store.write([[channel, checkpoint]]);
-    // Once the checkpoint is stored nobody counts these letters again, so a failed read must not suppress the report.
+    // Once the checkpoint is stored these letters are not counted again, so a failed read must not suppress the report.
     const versions = await this.store.read(channel).catch(() => []);
     const first = versions.find(({ offset }) => offset === checkpoint.offset) ?? checkpoint;
     return first.instance === checkpoint.instance;

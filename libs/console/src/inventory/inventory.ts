@@ -27,7 +27,7 @@ export class Inventory {
   readonly source: Source;
   /** Undefined unless the engine speaks the Kafka protocol. */
   readonly admin: Admin | undefined;
-  /** Receives each new result of `queues`, whoever requested it. */
+  /** Receives each new result of `queues`, from any caller. */
   onQueues: ((list: QueueList) => void) | undefined;
   readonly #cluster: Cached<ClusterState>;
   readonly #deadLetters: Cached<readonly DeadLetterCount[]>;

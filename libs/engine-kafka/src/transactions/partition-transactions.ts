@@ -151,7 +151,7 @@ export class PartitionTransactions {
 
   /**
    * It commits the unchanged offset, so that the coordinator fences a former member. That offset cannot show whether a
-   * failed commit took effect, so the delivery is rejected, and whoever inserted it finds out.
+   * failed commit took effect, so the delivery is rejected, and its inserter checks that.
    */
   async #commitInserted(transaction: HandlerTransaction): Promise<void> {
     const producer = await transaction.sendAlone([]);

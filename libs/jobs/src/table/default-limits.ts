@@ -8,7 +8,7 @@ import type { JournaledMap } from './journaled-map.js';
  * because a broker from before format version 11 rejects unknown types but ignores unknown keys.
  */
 export interface LimitRecord extends TenantDefaults {
-  /** A worker without limits has started, so they end once nobody renews them. */
+  /** A worker without limits has started, so they end once no worker renews them. */
   readonly isRemoved?: true;
   readonly nextAtMs?: number;
 }

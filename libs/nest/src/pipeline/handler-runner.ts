@@ -51,7 +51,7 @@ export class HandlerRunner {
   }
 }
 
-/** Undefined for a handler whose return value nobody receives. */
+/** Undefined for a handler whose return value is unused. */
 function resultLogOf({ metadata, label }: DiscoveredHandler): ChangedResultLog | undefined {
   const isStored =
     metadata.kind === 'work' &&
