@@ -136,11 +136,11 @@ const windows = {
     'libs/platform/src/network/node-network',
     'libs/log/src/*/{foreign-files,log-manager,idle-restart,partition-log,recovery}',
     'libs/broker/src/broker',
-    'libs/claims/src/{claimed-messages,retention,queue-cleanup}', // The others use fetch, which fails under Wine 8.
+    'libs/claims/src/queue-cleanup', // claims.spec.ts uses fetch, which fails under Wine 8.
     'libs/console/src/nest/development-token',
     'libs/engine-embedded/src/{embedded,restart,directory-wait,memory-disk}',
     'apps/broker/src/{properties,settings,environment/kafka-variables}',
-    'apps/cli/src/{command-config/target,contexts/contexts,records/produce}',
+    'apps/cli/src/{command-config/target,records/produce}',
   ].map((name) => `**/${name}.spec.ts`),
 };
 

@@ -50,7 +50,7 @@ it('the broker locks its directory, keeps the records of a CRLF file over a kill
   writeFileSync(join(app, 'orders.jsonl'), '{"id":1}\r\n{"id":2}\r\n');
   await cli('topics', 'create', 'orders', '--partitions', '1');
   await cli('produce', 'orders', '-f', 'orders.jsonl');
-  await expect(startBroker('127.0.0.1:0')).rejects.toThrow('in use');
+  await expect(startBroker('127.0.0.1:0')).rejects.toThrow('locked by another process');
 
   await broker.kill();
   await startBroker(address);
@@ -65,7 +65,10 @@ it('the commands that trunkline dev suggests work in cmd.exe', async () => {
   await until('the hints are printed', () => dev.lines.includes('Press Ctrl-C to stop.'));
   const [setAddress, ...commands] = dev.lines.filter((line) => line.startsWith('  ') && !line.endsWith(' -f'));
   expect(setAddress).toMatch(/^ +set TRUNKLINE_BROKERS=/);
-  const lines = [setAddress, ...commands.map((line) => `${line.replace('trunkline', `node ${CLI}`)} || exit 1`)];
+  const lines = [
+    setAddress,
+    ...commands.flatMap((line) => [line.replace('trunkline', `node ${CLI}`), 'if errorlevel 1 exit 1']),
+  ];
   writeFileSync(join(app, 'hints.cmd'), `${lines.join('\r\n')}\r\n`);
   expect((await promisify(exec)('hints.cmd', { cwd: app })).stdout).toContain('hello Ada');
   for (const line of ['topic sample.events: received {"order":1}', 'queue sample.jobs: completed {"to":"ada"}'])

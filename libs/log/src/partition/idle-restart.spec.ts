@@ -17,7 +17,7 @@ describe('records without a timestamp', () => {
     try {
       const fixture = new LogFixture(new NodeDisk());
       const { clock } = fixture;
-      const dir = join(root, 'orders-0');
+      const dir = `${root}/orders-0`;
       const first = await fixture.open(config, { dir });
       appendTo(first, UNTIMED);
       await first.close();
