@@ -1,6 +1,5 @@
 import { type JobMachine, jobOptionsOf, type NewJob, type Now } from '@trunkline/jobs';
-import { fromUtf8 } from '@trunkline/kernel';
-import { ApiError, type Compression, type Offset } from '@trunkline/kernel';
+import { ApiError, type Compression, type Offset, fromUtf8 } from '@trunkline/kernel';
 import type { LogRead } from '@trunkline/log';
 import { NamedHeaders, type RecordBatch, RecordCursor } from '@trunkline/records';
 import type { Partition } from '../replica/partition.js';
