@@ -60,6 +60,9 @@ it('runs a stored schedule daily, and once for all the times of a pause', async 
   await test.time.advance(DAY_MS);
   const ids = [2, 3, 4, 7].map((day) => `flow-7@${Date.UTC(2030, 0, day, 3)}`);
   expect(spy.calls.map(({ message }) => Reflect.get(message, 'jobId') as string)).toEqual(ids);
+  await flows.editAndRun();
+  await test.idle();
+  expect(flows.runs).toEqual([7, 7, 7, 7, 8]);
 });
 
 /** Reads a stream of events until it ends or contains `last`, and then disconnects. */

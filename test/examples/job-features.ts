@@ -74,6 +74,9 @@ export class Flows {
 
   async enable() {
     await this.bus.schedules(Runs).set('flow-7', { recurrence: cron('0 3 * * *'), payload: { flow: 7 } });
+  }
+
+  async editAndRun() {
     const schedules = this.bus.schedules(Runs);
     const schedule = await schedules.get('flow-7');
     if (schedule) await schedules.set('flow-7', { ...schedule, payload: { flow: 8 } });

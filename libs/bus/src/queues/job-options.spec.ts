@@ -9,14 +9,14 @@ let harness: BusWorld;
 beforeEach(() => void (harness = new BusWorld()));
 afterEach(() => harness.close());
 
-it.each([{ kind: 'resize' }, { olderThan: 60_000 }])('removes no job if clean is given %j', async (filter) => {
+it.each([{ kinds: 'resize' }, { olderThan: 60_000 }])('removes no job if clean is given %j', async (filter) => {
   const bus = harness.bus('shop');
   bus.work(Media, () => {});
   await bus.start();
   await bus.enqueue(Media, 'a');
   await harness.pass(1_000);
   await expect(bus.jobs(Media).clean({ state: 'completed', ...filter })).rejects.toThrow(
-    /MISUSE.*media: clean has no option "\w+"; use state or olderThanMs/,
+    /MISUSE.*media: clean has no option "\w+"; use state, olderThanMs, kind, tenant or set/,
   );
   expect(await bus.jobs(Media).counts()).toMatchObject({ completed: 1 });
 });
@@ -49,7 +49,7 @@ it('rejects a failure hook that could never run, or whose option would be ignore
   expect(() => bus.onJobFailed(undefined as never, () => {})).toThrow('must be a queue or kind, got undefined');
   expect(() => bus.onJobFailed(Media, undefined as never)).toThrow('the handler must be a function, got undefined');
   expect(() => bus.onJobFailed(Media, () => {}, { retry: { attempts: 1 } } as never)).toThrow(
-    'onJobFailed media has no option "retry"; use concurrency or from',
+    'onJobFailed media has no option "retry"; use concurrency, from or skipUndecodable',
   );
 });
 
