@@ -20,7 +20,9 @@ export const RUN_WITHOUT_CRASHES = [
   'are redriven only to the group that failed',
   'are running once they have their permit',
   'blocks only its key, which keeps its order',
-  'moving a paused group',
+  'replays from a time once',
+  'needs no instance, and skips unfinished events',
+  'changes nothing while a handler runs',
 ];
 
 /** Apache Kafka takes about ten seconds to elect new leaders, and these tests have shorter deadlines. */

@@ -66,7 +66,7 @@ export const REDIS_LUA = [
     ],
     ['counts crashes across a new checkpoint', 'scripts/checkpoint', "records.set_extra(job, 'crashes', nil)", ''],
     ['exceeds the concurrency of a tenant', 'features/tenants', '>= concurrency', '> concurrency'],
-    ['exceeds maxWaiting', 'features/admitting', '[states.RETRYING] >= job', '[states.RETRYING] > job'],
+    ['exceeds maxWaiting', 'features/admitting', 'return waiting >= job', 'return waiting > job'],
     ['ends a set while its last member is replaced', 'features/sets', 'sets.growing == name or ', ''],
     ['runs the successor of a cancelled job', 'features/successors', 'job.state == states.CANCELLED', 'false'],
     ['stores repeated output twice', 'features/output', 'stored.count - before - index + 1', '1'],
