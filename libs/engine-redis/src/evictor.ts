@@ -34,11 +34,17 @@ export class Evictor {
   async makeSpace(target: PartitionKeys, bytes: number): Promise<void> {
     const { clock } = this.context.settings;
     const startedMs = clock.monotonicMs();
-    if (startedMs < this.#nextMs) return;
+    if (startedMs < this.#nextMs) return await this.#trimQueue(target).catch(() => {});
     this.#nextMs = Infinity;
     const hasSpace = await this.#evict(target, bytes).catch(() => false);
     const nowMs = clock.monotonicMs();
     this.#nextMs = hasSpace ? nowMs : nowMs + RETRY_MS + (nowMs - startedMs);
+  }
+
+  /** It is cheap, so a queue that was just drained or purged accepts jobs without waiting for the next eviction. */
+  async #trimQueue(keys: PartitionKeys): Promise<void> {
+    const config = this.context.channels.known(keys.channel);
+    if (config?.isWork === true) await this.context.trimmer.dropReplay(keys, config, 0);
   }
 
   /** A partition that fails, for example because the ACL hides it, does not stop the others. */
