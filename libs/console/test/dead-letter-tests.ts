@@ -47,8 +47,9 @@ function redriveTests(fixture: OperationsFixture) {
       api.post<{ redriven: number }>('/dead-letters/redrive', { ...dryRun.selection, confirm }),
     );
     expect((await Promise.all(clicks)).map(({ redriven }) => redriven).sort((a, b) => a - b)).toEqual([0, 2]);
+    await until('the redriven events are handled', () => handled.length >= 2, WAIT_MS);
     await publish('last');
-    await until('the redriven events are handled', () => handled.includes('last'), WAIT_MS);
+    await until('the last event is handled', () => handled.includes('last'), WAIT_MS);
     expect(handled).toEqual(['item 1', 'item 22', 'last']);
 
     const { selection } = await fixture.scan({ group, q: 'broken' });
