@@ -45,6 +45,8 @@ export class SimMember {
     isEager: boolean,
   ) {
     const { random } = host.sim;
+    // OffsetCommit has no sequence number, so only a reset keeps an abandoned commit from overwriting a later one.
+    host.network.machine(host.name).canReset = true;
     const isAuto = random.chance(40);
     const consumer = host.client().consumer({
       reset: 'earliest',

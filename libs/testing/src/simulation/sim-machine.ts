@@ -7,6 +7,8 @@ export class SimMachine {
   refuses = false;
   /** While true, its process neither sends nor receives. Its connections stay open. */
   isPaused = false;
+  /** Whether `reset` discards undelivered bytes, as on plain TCP. Otherwise it acts like `destroy`, as with TLS. */
+  canReset = false;
   readonly #killedIncarnations = new Set<number>();
 
   constructor(readonly name: string) {}

@@ -111,6 +111,13 @@ export class SimEnd implements Link {
     this.wires.cross('destroyed', () => this.close());
   }
 
+  reset(): void {
+    this.destroy();
+    if (!this.machine.canReset || !this.#isOrphan) return;
+    this.#isOrphan = false;
+    this.#drop();
+  }
+
   /** Breaks the connection. Each side sees the reset after its own delay. */
   cut(): void {
     this.#drop();
