@@ -11,6 +11,8 @@ export class CallConnection {
   state: 'down' | 'up' | 'unrouted' = 'down';
   /** Why it is down. Undefined before the first result. */
   error: TrunklineError | undefined;
+  /** When it last stopped being up, on the monotonic clock. */
+  lostAtMs = -Infinity;
   #downSinceMs: number;
 
   constructor(
@@ -30,6 +32,7 @@ export class CallConnection {
 
   change(state: CallConnection['state'], error?: TrunklineError): void {
     if (this.state !== 'down') this.#downSinceMs = this.clock.monotonicMs();
+    if (this.state === 'up') this.lostAtMs = this.#downSinceMs;
     this.state = state;
     this.error = error;
   }

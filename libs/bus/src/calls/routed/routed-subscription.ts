@@ -5,7 +5,7 @@ import {
   type ProbeFrame,
   decodeMessage,
 } from '@trunkline/calls';
-import { soon } from '@trunkline/kernel';
+import { sleep, soon } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { Deliver, Delivery, Subscription, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
 import { HEADER } from '../../core/headers.js';
@@ -22,6 +22,8 @@ import { RoutedRuns } from './routed-runs.js';
 const ATTACH_TIMEOUT_MS = 30_000;
 /** How long a closing responder waits for the requests that are already on their way to it. */
 const LEAVE_TIMEOUT_MS = 1_000;
+/** How long after the loss of its router a closing responder stays, so that callers can find replies that were lost. */
+const LINGER_MS = 2_000;
 const DONE = Promise.resolve();
 
 export interface RoutedSubscriptionDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger'> {
@@ -248,14 +250,23 @@ export class RoutedSubscription implements Subscription {
     if (!this.#isDetached && !this.#isReplaced) this.attachment.report();
   }
 
+  /** A router in this process loses no replies. */
+  get #lingersUntilMs(): number {
+    const mayHaveLostReplies = this.#count > 0 && this.deps.engine.capabilities.multiProcess === true;
+    return mayHaveLostReplies ? this.connection.lostAtMs + LINGER_MS : -Infinity;
+  }
+
   async #close(deadlineMs: number): Promise<void> {
     const { clock } = this.deps;
+    const untilMs = clock.monotonicMs() + deadlineMs;
     this.#isLeaving = true;
     this.#report();
     const leave = async (): Promise<void> => {
       const isUp = this.connection.state === 'up';
       const told = isUp ? this.attachment.confirmed(LEAVE_TIMEOUT_MS).catch(() => {}) : DONE;
       await Promise.all([told, waitAtMost(clock, deadlineMs, this.#runs.idle())]);
+      const lingerMs = Math.min(untilMs, this.#lingersUntilMs) - clock.monotonicMs();
+      if (lingerMs > 0) await sleep(clock, lingerMs);
       this.#isDetached = true;
       this.#slots.close();
       this.#blocking.close();
