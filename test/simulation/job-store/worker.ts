@@ -13,6 +13,7 @@ export class StoreWorker extends BusProcess {
     host: SimHost,
     private readonly ledger: StoreLedger,
     private readonly onStart: (message: Message) => void,
+    private readonly cutOff: (durationMs: number) => void,
   ) {
     super(host, 'workers', (bus) => {
       bus.work(PlainJobs, async ({ value }, message) => void (await this.#work(value, message)));
@@ -95,7 +96,10 @@ export class StoreWorker extends BusProcess {
       const isRevoked = Reflect.get(signal.reason as Error, 'code') === 'JOB_CANCELLED';
       sim.recordFault(isRevoked ? 'running job revoked' : 'running job aborted', `${value} on ${worker}`);
     });
-    await this.host.pause(this.#durationMs(mayBeSlow));
+    const durationMs = this.#durationMs(mayBeSlow);
+    // A random isolation rarely covers a whole lease of a running job.
+    if (durationMs > LEASE_MS && offset % 4 === 0) this.cutOff(durationMs);
+    await this.host.pause(durationMs);
     sim.trace(`${worker}: job ${value} returns`);
     this.#end(run);
     return run;

@@ -1,7 +1,7 @@
 import { JobExchange } from '@trunkline/protocol';
 import { recordDisconnects } from '../leases/disconnects.js';
 import type { LeaseEnvironment } from '../leases/environment.js';
-import { disturbWorkers } from '../leases/worker-faults.js';
+import { disturbWorkers, isolate } from '../leases/worker-faults.js';
 import type { SimHost } from '../system/host.js';
 import { findViolations } from './checks.js';
 import { QueueMonitor } from './queue-monitor.js';
@@ -105,6 +105,7 @@ export class StoreWorkload {
   #addWorker(): void {
     const host = this.env.host('worker');
     recordDisconnects(host, this.env.nodes, this.#ledger.blindPeriods, JobExchange.key);
-    this.#workers.push(new StoreWorker(host, this.#ledger, (message) => this.monitor.jobStarted(message)));
+    const cutOff = (durationMs: number): void => isolate(host, this.env, durationMs);
+    this.#workers.push(new StoreWorker(host, this.#ledger, (message) => this.monitor.jobStarted(message), cutOff));
   }
 }

@@ -22,8 +22,8 @@ export function disturbWorkers(env: LeaseEnvironment, workers: readonly Worker[]
   else isolate(worker.host, env);
 }
 
-/** Blocks the routes between a worker and every node, in one direction or both. */
-function isolate({ sim, network, name }: SimHost, { nodes }: LeaseEnvironment): void {
+/** Blocks the routes between a worker and every node, in one direction or both. The default duration is random. */
+export function isolate({ sim, network, name }: SimHost, { nodes }: LeaseEnvironment, durationMs?: number): void {
   const direction = sim.random.below(4);
   const routes = nodes.flatMap((node) => [
     ...(direction === 0 ? [] : [[name, node.name] as const]),
@@ -31,7 +31,7 @@ function isolate({ sim, network, name }: SimHost, { nodes }: LeaseEnvironment): 
   ]);
   sim.recordFault('isolated worker', name);
   for (const [from, to] of routes) network.block(from, to);
-  sim.schedule(sim.random.below(FAULT_MS_MAX) * 1000, 'fault timer', new Lifetime(), () => {
+  sim.schedule((durationMs ?? sim.random.below(FAULT_MS_MAX)) * 1000, 'fault timer', new Lifetime(), () => {
     for (const [from, to] of routes) network.unblock(from, to);
   });
 }

@@ -196,6 +196,8 @@ export class TopicChangeWorkload implements Workload {
     this.#clockJumps += 1;
     for (const member of this.#members.slice()) this.#crash(member);
     this.#committed = new Set();
+    // While a group has this topic, its offsets last as long as its events.
+    await deleteTopic(this.#client, `${EVENTS_GROUP}.dead`);
     // The retention period starts when the group is empty, which a session timeout and a rebalance can delay.
     await this.#publisher.host.pause(EXPIRY_WAIT_MS);
     sim.advanceWallClock(CLOCK_JUMP_MS);
