@@ -12,6 +12,12 @@ const subscribe = (bus, group, handler) => {
   return bus.subscribe(Changes, handler, { broadcast: true, group, retry: { attempts: 1 } }).ready();
 };
 
+/** On a single node, pattern-note.mjs denies this right at first. The dead letters must stay open meanwhile. */
+function unlessDenied(error) {
+  if (!/a redrive needs Write on .*trunkline\.pauses/.test(error.message)) throw error;
+  return false;
+}
+
 export async function write(store) {
   const { bus } = await store.startBus('gateway');
   for (const group of GROUPS) {
@@ -33,7 +39,7 @@ export async function read(store) {
   for (const group of GROUPS) {
     const box = deadLettersOf(bus, group);
     for await (const { error } of box.list()) found[group].errors.push(error.text);
-    await box.redrive();
+    await waitFor('the right to redrive', () => box.redrive().then(() => true, unlessDenied));
   }
   await waitFor('the redriven events', () => GROUPS.every((group) => found[group].events.length > 0));
   await bus.publish(Changes, 'last');

@@ -39,6 +39,8 @@ export async function read(store) {
   await bus.subscribe(Tenants, (event) => void events.push(event), { from: 'latest' }).ready();
   for (const name of ['old', 'new']) await bus.publish(tenant(name), `${name} last`);
   await waitFor('the last events', () => events.includes('old last') && events.includes('new last'));
+  // The redrives of named-broadcast.mjs wait for this right.
+  (await store.newClient().admin().acls.delete([NO_WRITE[1]])).check();
   return [...new Set(events)].toSorted((a, b) => a.localeCompare(b));
 }
 
