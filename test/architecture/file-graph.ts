@@ -35,17 +35,19 @@ export function importCycles(tree: SourceTree): string[] {
 
 /**
  * Imports within a lib that go from a lower folder to a higher one, and files in folders that `folders` does not list.
- * The files at the root of `src` are the highest.
+ * The files at the root of `src` are the highest. A subfolder may be listed after its parent. Aliases have no rank.
  */
 export function folderViolations(tree: SourceTree, lib: string, folders: readonly string[]): string[] {
   const root = `libs/${lib}/src/`;
   const rank = (path: string): number => {
-    const [folder = '', ...rest] = path.slice(root.length).split('/');
-    return rest.length === 0 ? folders.length : folders.indexOf(folder);
+    if (posix.dirname(path) + '/' === root) return folders.length;
+    return folders.findLastIndex((folder) => path.startsWith(`${root}${folder}/`));
   };
+  const isUpward = (from: string, to: string): boolean =>
+    rank(to) > rank(from) && ![from, to].some((path) => path.startsWith(`${root}compat/aliases/`));
   return [...fileGraph(new Map([...tree].filter(([path]) => path.startsWith(root))))].flatMap(([path, imports]) =>
     rank(path) === -1
       ? [`${path}: its folder is not in layer-table.ts`]
-      : imports.filter((to) => rank(to) > rank(path)).map((to) => `${path} -> ${to}`),
+      : imports.filter((to) => isUpward(path, to)).map((to) => `${path} -> ${to}`),
   );
 }

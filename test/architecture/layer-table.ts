@@ -120,11 +120,10 @@ export const BUS_FOLDERS = [
   'consume',
   'topics',
   'queues',
-  'log-store',
-  'server-store',
-  'moves',
-  'job-features',
-  'job-payloads',
+  'queues/log-store',
+  'queues/job-store',
+  'queues/features',
+  'queues/payloads',
   'calls',
   'streams',
   'admin',
@@ -133,6 +132,7 @@ export const BUS_FOLDERS = [
   'announcements',
   'plan',
   'lifecycle',
+  'compat',
 ];
 
 /** The folders of `libs/broker/src`, lowest first, under the same rule. */

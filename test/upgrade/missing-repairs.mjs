@@ -2,7 +2,7 @@ import { expect } from '@jest/globals';
 import { Reject, fixed, queue, text } from '@trunkline/bus';
 import { waitFor } from './wait.mjs';
 
-/** For a started bus whose job store predates `StoredQueue.admin`: each repair is rejected, and changes nothing. */
+/** For a started bus whose job store predates `EngineQueue.admin`: each repair is rejected, and changes nothing. */
 export async function expectRepairsUnsupported(bus) {
   const Payouts = queue('payouts', text(), { tracked: true, retry: { attempts: 3, backoff: fixed(3_600_000) } });
   bus.work(Payouts, (id) => Promise.reject(id === 'failed' ? new Reject('closed') : new Error('outage')));

@@ -26,9 +26,9 @@ export { Bus } from './bus.js';
 export { BatchFailed } from './consume/batches.js';
 export { idempotent } from './consume/idempotent.js';
 export { MemoryDedupeStore } from './consume/memory-dedupe-store.js';
-export type { AnnouncementOptions, BusOptions, JournalOptions } from './core/bus-options.js';
-export { type CallError, callError } from './core/call-error.js';
-export type { ClaimCheck, ClaimTicket, PayloadOwner, QueuePayloads } from './core/claims.js';
+export type { AnnouncementOptions, BusOptions, JournalOptions } from './core/options/bus-options.js';
+export { type CallError, callError } from './core/errors/call-error.js';
+export type { ClaimCheck, ClaimTicket, PayloadOwner, QueuePayloads } from './core/messages/claims.js';
 export {
   type Codec,
   type CodecContext,
@@ -42,7 +42,7 @@ export {
   json,
   schema,
   text,
-} from './core/codec.js';
+} from './core/contracts/codec.js';
 export {
   type Call,
   type CallOptions,
@@ -62,7 +62,7 @@ export {
   call,
   queue,
   topic,
-} from './core/contract.js';
+} from './core/contracts/contract.js';
 export type {
   JobKind,
   JobKindOptions,
@@ -70,7 +70,7 @@ export type {
   TrackedJobKind,
   TrackedJobKindOptions,
   TrackedQueueWithKinds,
-} from './core/job-kinds.js';
+} from './core/contracts/job-kinds.js';
 export type {
   ContractUsage,
   NamedGroup,
@@ -80,9 +80,9 @@ export type {
   LogStoreFallback,
   PlannedTopic,
   ResourcePlan,
-} from './core/resources.js';
+} from './core/port/resources.js';
 export type { Claim, Claimant, DedupeStore } from './core/dedupe-store.js';
-export type { AnyEngine, Engine, EngineFeatures } from './core/deprecated-port/types.js';
+export type { AnyEngine, Engine, EngineFeatures } from './compat/aliases/engine-types.js';
 export type {
   BusEngine,
   Delivery,
@@ -102,7 +102,7 @@ export {
   RetryLater,
   SlowTenant,
   TrunklineError,
-} from './core/error.js';
+} from './core/errors/error.js';
 export type {
   BatchHandler,
   BatchOptions,
@@ -123,10 +123,10 @@ export type {
   UploadHandler,
   WorkHandler,
   WorkOptions,
-} from './core/handler-options.js';
-export { HEADER } from './core/headers.js';
-export type { GroupLimitChanges, GroupLimits } from './core/group-limits.js';
-export type { BreakerState, BusHealth, HandlerHealth } from './core/health.js';
+} from './core/options/handler-options.js';
+export { HEADER } from './core/messages/headers.js';
+export type { GroupLimitChanges, GroupLimits } from './core/options/group-limits.js';
+export type { BreakerState, BusHealth, HandlerHealth } from './core/monitoring/health.js';
 export {
   type Exchange,
   type HandlerKind,
@@ -140,8 +140,8 @@ export {
   timeout,
 } from './core/interceptor.js';
 export type { Items } from './core/iterators.js';
-export { type BusLimits, type LimitOptions, DEFAULT_BUS_LIMITS } from './core/limits.js';
-export { type Message, type UploadMessage, headerText } from './core/message.js';
+export { type BusLimits, type LimitOptions, DEFAULT_BUS_LIMITS } from './core/options/limits.js';
+export { type Message, type UploadMessage, headerText } from './core/messages/message.js';
 export {
   type Backlog,
   type BusMetrics,
@@ -152,10 +152,10 @@ export {
   type SendMetrics,
   DURATION_BOUNDS_S,
   errorType,
-} from './core/metrics.js';
+} from './core/monitoring/metrics.js';
 export type { JobFailure, JobFailureHandler, JobFailureOptions } from './queues/job-failure.js';
-export { allKinds } from './core/job-kinds.js';
-export type { BusObserver, HandledBy, ObservedRun } from './core/observer.js';
+export { allKinds } from './core/contracts/job-kinds.js';
+export type { BusObserver, HandledBy, ObservedRun } from './core/monitoring/observer.js';
 export {
   type Backoff,
   type BackoffFunction,
@@ -167,7 +167,7 @@ export {
   DEFAULT_RETRY,
   exponential,
   fixed,
-} from './core/retry.js';
+} from './core/options/retry.js';
 export type {
   EnqueueOptions,
   GatherOptions,
@@ -177,7 +177,7 @@ export type {
   SendOptions,
   StreamOptions,
   TrackedEnqueueOptions,
-} from './core/send-options.js';
+} from './core/options/send-options.js';
 export {
   type BatchResults,
   type EnqueuedJob,
@@ -202,7 +202,7 @@ export {
   type UntrackedQueue,
   JOB_STATES,
 } from './queues/job-types.js';
-export { type CronOptions, cron } from './queues/cron.js';
+export { type CronOptions, cron } from './queues/schedules/cron.js';
 export type {
   EditedSchedule,
   FinalJob,
@@ -219,9 +219,9 @@ export type {
   TenantLimits,
   TenantStatus,
 } from './queues/feature-types.js';
-export { type Recurrence, type RecurrenceDefinition, every } from './queues/recurrence.js';
+export { type Recurrence, type RecurrenceDefinition, every } from './queues/schedules/recurrence.js';
 export type { JobChangeEvent, JobEvent, JobWatchOptions, QueueEvent, WatchOptions } from './queues/watch-types.js';
-export type { TenantLimitOptions, TenantRate } from './core/tenant-limits.js';
+export type { TenantLimitOptions, TenantRate } from './core/options/tenant-limits.js';
 export type { PreparedMessage } from './send/message-builder.js';
 export type { PreparedMessages } from './send/prepared.js';
 export { type TableOptions, Table } from './topics/table.js';

@@ -2,7 +2,7 @@ import type { DeadLetterBox } from './admin/dead-letter-box.js';
 import type { HistoryOptions, PastMessage } from './admin/decoded-history.js';
 import type { HandlerGroup } from './admin/handler-group.js';
 import type { ClassOf } from './admin/native.js';
-import type { Call, Contract, Queue, StreamCall, Topic, UploadCall } from './core/contract.js';
+import type { Call, Contract, Queue, StreamCall, Topic, UploadCall } from './core/contracts/contract.js';
 import type {
   BatchHandler,
   Batched,
@@ -17,8 +17,8 @@ import type {
   UploadHandler,
   WorkHandler,
   WorkOptions,
-} from './core/handler-options.js';
-import type { BusHealth } from './core/health.js';
+} from './core/options/handler-options.js';
+import type { BusHealth } from './core/monitoring/health.js';
 import type { Items } from './core/iterators.js';
 import type {
   EnqueueOptions,
@@ -27,8 +27,8 @@ import type {
   PublishOptions,
   RequestOptions,
   StreamOptions,
-} from './core/send-options.js';
-import type { Recurrence } from './queues/recurrence.js';
+} from './core/options/send-options.js';
+import type { Recurrence } from './queues/schedules/recurrence.js';
 import type { Table, TableOptions } from './topics/table.js';
 
 /** The operations of a bus. `Bus` implements them, and so must a test double. */

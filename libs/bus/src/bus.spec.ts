@@ -3,15 +3,15 @@ import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { ManualClock, until, withoutRouters } from '@trunkline/testing';
 import { Bus } from './bus.js';
-import type { BusOptions } from './core/bus-options.js';
-import { bytes, json, text } from './core/codec.js';
-import { call, queue, topic } from './core/contract.js';
-import type { EngineFeatures } from './core/deprecated-port/types.js';
+import type { BusOptions } from './core/options/bus-options.js';
+import { bytes, json, text } from './core/contracts/codec.js';
+import { call, queue, topic } from './core/contracts/contract.js';
+import type { EngineFeatures } from './compat/aliases/engine-types.js';
 import type { BusEngine, OutgoingMessage, SubscriptionOptions } from './core/engine.js';
-import { TrunklineError } from './core/error.js';
-import { HEADER } from './core/headers.js';
-import type { Message } from './core/message.js';
-import { fixed } from './core/retry.js';
+import { TrunklineError } from './core/errors/error.js';
+import { HEADER } from './core/messages/headers.js';
+import type { Message } from './core/messages/message.js';
+import { fixed } from './core/options/retry.js';
 
 /** A memory engine that records its calls and can reject selected messages. */
 class RecordingEngine extends MemoryEngine {

@@ -7,7 +7,7 @@ import { type Assembly, assemble } from './assembly.js';
 import type { BusApi } from './bus-api.js';
 import { type Components, createComponents } from './components.js';
 import type { Handler } from './consume/intercepted-handler.js';
-import type { BusOptions } from './core/bus-options.js';
+import type { BusOptions } from './core/options/bus-options.js';
 import {
   type Call,
   type Contract,
@@ -17,8 +17,8 @@ import {
   type TrackedQueue,
   type UploadCall,
   isTracked,
-} from './core/contract.js';
-import { type AdaptedEngine, adaptEngine } from './core/deprecated-port/adapter.js';
+} from './core/contracts/contract.js';
+import { type AdaptedEngine, adaptEngine } from './compat/aliases/engine-adapter.js';
 import type {
   BatchHandler,
   Batched,
@@ -33,11 +33,11 @@ import type {
   UploadHandler,
   WorkHandler,
   WorkOptions,
-} from './core/handler-options.js';
-import type { BusHealth } from './core/health.js';
+} from './core/options/handler-options.js';
+import type { BusHealth } from './core/monitoring/health.js';
 import type { Items } from './core/iterators.js';
-import type { Backlog, BusMetrics } from './core/metrics.js';
-import type { ContractUsage, PlanOptions, ResourcePlan } from './core/resources.js';
+import type { Backlog, BusMetrics } from './core/monitoring/metrics.js';
+import type { ContractUsage, PlanOptions, ResourcePlan } from './core/port/resources.js';
 import type {
   EnqueueOptions,
   GatherOptions,
@@ -46,7 +46,7 @@ import type {
   RequestOptions,
   StreamOptions,
   TrackedEnqueueOptions,
-} from './core/send-options.js';
+} from './core/options/send-options.js';
 import type { JobSet, QueueSchedules, TenantHandle } from './queues/feature-types.js';
 import type { JobFailureHandler, JobFailureOptions } from './queues/job-failure.js';
 import type {
@@ -58,7 +58,7 @@ import type {
   UntrackedQueue,
 } from './queues/job-types.js';
 import type { HandlerControl } from './lifecycle/lifecycle.js';
-import type { Recurrence } from './queues/recurrence.js';
+import type { Recurrence } from './queues/schedules/recurrence.js';
 import type { PreparedMessages } from './send/prepared.js';
 import type { TopicSource } from './topics/subscriptions.js';
 import type { TableOptions, Table } from './topics/table.js';

@@ -2,20 +2,20 @@ import { FailureRegistry } from './admin/repair/failure-registry.js';
 import { CancellationListener } from './calls/cancellation-listener.js';
 import { Inbox } from './calls/inbox.js';
 import { CallRoutes } from './calls/routed/call-routes.js';
-import type { BusOptions } from './core/bus-options.js';
+import type { BusOptions } from './core/options/bus-options.js';
 import { Channels } from './core/channels.js';
-import { keepsJobPayloads } from './core/claims.js';
+import { keepsJobPayloads } from './core/messages/claims.js';
 import { type BusContext, booleanOption, createContext } from './core/context.js';
-import { cleanUpPayloads } from './job-payloads/payload-cleanup.js';
-import { LogStore } from './log-store/log-store.js';
-import { Leftovers } from './moves/leftovers.js';
-import { QueueMover } from './moves/queue-mover.js';
+import { cleanUpPayloads } from './queues/payloads/payload-cleanup.js';
+import { LogStore } from './queues/log-store/log-store.js';
+import { Leftovers } from './compat/moves/leftovers.js';
+import { QueueMover } from './compat/moves/queue-mover.js';
 import { QueueRouter } from './queues/queue-router.js';
-import type { MovingStore } from './queues/queue-store.js';
+import type { MovingBackend } from './queues/queue-backend.js';
 import { StoreSelector } from './queues/store-selector.js';
-import type { WorkerDependencies } from './queues/worker.js';
+import type { WorkerDependencies } from './queues/workers/worker.js';
 import { CodecPreparer } from './send/codec-preparer.js';
-import { Delays } from './log-store/delays/delays.js';
+import { Delays } from './queues/log-store/delays/delays.js';
 import { MessageBuilder } from './send/message-builder.js';
 import { PayloadEncoder } from './send/payload-encoder.js';
 import { PreparedMessages, sendOrThrow } from './send/prepared.js';
@@ -25,7 +25,7 @@ import { type SendOrder, createClaimOrder } from './send/send-order.js';
 import { SendPipeline } from './send/send-pipeline.js';
 import { SendValidator } from './send/send-validator.js';
 import { Sender } from './send/sender.js';
-import { ServerQueue } from './server-store/server-queue.js';
+import { JobStoreAdapter } from './queues/job-store/job-store-adapter.js';
 import { Semaphore } from './streams/semaphore.js';
 import { FlowIds } from './telemetry/flow-ids.js';
 import { Journal } from './telemetry/journal.js';
@@ -84,7 +84,7 @@ export function createComponents(options: BusOptions): Components {
   const failures: FailureRegistry = new FailureRegistry(() => ({ ...context, channels, stores }));
   const sending = { ...context, failures, channels, batcher, encoder, sender };
   const logStore = new LogStore({ ...sending, delays });
-  const movingStore = (name: string): MovingStore | undefined => stores.movingStoreOf(name);
+  const movingStore = (name: string): MovingBackend | undefined => stores.movingStoreOf(name);
   const leftovers: Leftovers = new Leftovers({ ...context, logStore, delays, movingStore });
   const onWorker = leftovers.watch.bind(leftovers);
   const stores: StoreSelector = new StoreSelector({
@@ -92,7 +92,7 @@ export function createComponents(options: BusOptions): Components {
     logStore,
     movingStores: new QueueMover({ ...context, channels, logStore, delays }),
     serverStore: (channel, stored) =>
-      new ServerQueue({ ...sending, onWorker, sendFinal: (job) => sendOrThrow(prepared, job) }, channel, stored),
+      new JobStoreAdapter({ ...sending, onWorker, sendFinal: (job) => sendOrThrow(prepared, job) }, channel, stored),
   });
   const router = new QueueRouter(channels, stores);
   const prepared = new PreparedMessages({ ...sending, delays, router });

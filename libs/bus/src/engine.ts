@@ -4,36 +4,43 @@ export { busTopics, topicOfGroup } from './admin/bus-topics.js';
 export { DEFAULT_MAX_REDRIVES, failedJobsOf } from './admin/dead-letter-box.js';
 export { deadLetterChannels, markedOffset } from './core/dead-letter-channels.js';
 export { highChannel } from './core/channels.js';
-export { HIGH_DEDUPE_PREFIX } from './core/queue-moves.js';
-export { JobInspector, type InspectedJob } from './log-store/jobs/job-inspector.js';
-export { JobOperator } from './log-store/jobs/job-operator.js';
+export { HIGH_DEDUPE_PREFIX } from './core/port/queue-moves.js';
+export { JobInspector, type InspectedJob } from './queues/log-store/jobs/job-inspector.js';
+export { JobOperator } from './queues/log-store/jobs/job-operator.js';
 export { schedulesChannel } from './queues/store-selector.js';
-export { manualTickRecord, tickRecord } from './server-store/stored-ticks.js';
+export { manualTickRecord, tickRecord } from './queues/job-store/schedules/stored-ticks.js';
 export {
   type QueueSummary,
   type ScheduleSummary,
   serviceOfSchedules,
   summarizeQueue,
   summarizeSchedules,
-} from './server-store/queue-summary.js';
-export { subscribeToJobs } from './server-store/job-subscription.js';
-export { needsOnePartition } from './core/job-partitions.js';
-export { decodeResult } from './server-store/stored-result.js';
-export { SCHEDULE_PREFIX, carriedJob } from './server-store/internal-record.js';
-export { type ScheduleRecords, scheduleRecords } from './server-store/schedule-records.js';
-export { storedRecurrence } from './server-store/stored-recurrence.js';
-export { statusOf as storedJobStatus } from './server-store/stored-job.js';
-export { manualTick } from './log-store/schedules/manual-tick.js';
+} from './queues/job-store/queue-summary.js';
+export { subscribeToJobs } from './queues/job-store/worker/job-subscription.js';
+export { needsOnePartition } from './core/jobs/job-partitions.js';
+export { decodeResult } from './queues/job-store/stored-result.js';
+export { SCHEDULE_PREFIX, carriedJob } from './queues/job-store/internal-record.js';
+export { type ScheduleRecords, scheduleRecords } from './queues/job-store/schedules/schedule-records.js';
+export { storedRecurrence } from './queues/job-store/schedules/stored-recurrence.js';
+export { statusOf as storedJobStatus } from './queues/job-store/stored-job.js';
+export { manualTick } from './queues/log-store/schedules/manual-tick.js';
 export { type DelayedMessage, delayedMessage, isDelayLog } from './admin/delayed-message.js';
 export { DeadLetterMarkers, toDeadLetter } from './admin/dead-letter-records.js';
-export type { InspectedChannel, InspectedGroup } from './core/inspection.js';
-export { isPromise } from './core/codec.js';
-export { type RedeliverOptions, PublishFailed, RedeliverAfter } from './core/engine-errors.js';
-export { adaptEngine, wrapEngine } from './core/deprecated-port/adapter.js';
-export { EngineWithAliases } from './core/deprecated-port/aliases.js';
-export { lacksFeature } from './core/deprecated-port/missing-features.js';
-export { countsCrashes, crashFields, crashesOf } from './core/deprecated-port/renamed-fields.js';
-export type { AdaptedEngine, AnyEngine, Engine, EngineFeatures, RatePlace } from './core/deprecated-port/types.js';
+export type { InspectedChannel, InspectedGroup } from './core/port/inspection.js';
+export { isPromise } from './core/contracts/codec.js';
+export { type RedeliverOptions, PublishFailed, RedeliverAfter } from './core/errors/engine-errors.js';
+export { adaptEngine, wrapEngine } from './compat/aliases/engine-adapter.js';
+export { EngineWithAliases } from './compat/aliases/engine-members.js';
+export { lacksFeature } from './compat/aliases/missing-features.js';
+export { countsCrashes, crashFields, crashesOf } from './compat/aliases/renamed-fields.js';
+export type {
+  AdaptedEngine,
+  AnyEngine,
+  Engine,
+  EngineFeatures,
+  RatePlace,
+  StoredQueue,
+} from './compat/aliases/engine-types.js';
 export type {
   BusEngine,
   CallLink,
@@ -70,11 +77,11 @@ export type {
   SubscriptionOptions,
   SubscriptionStatus,
 } from './core/engine.js';
-export { type ErrorCode, TrunklineError } from './core/error.js';
-export { decodeLimitRecord, withLimit } from './core/group-limits.js';
-export { HEADER } from './core/headers.js';
-export { type BusLimits, resolveLimits } from './core/limits.js';
-export type { PlannedAcl, PlannedGroup, PlannedResources, PlannedTopic } from './core/resources.js';
+export { type ErrorCode, TrunklineError } from './core/errors/error.js';
+export { decodeLimitRecord, withLimit } from './core/options/group-limits.js';
+export { HEADER } from './core/messages/headers.js';
+export { type BusLimits, resolveLimits } from './core/options/limits.js';
+export type { PlannedAcl, PlannedGroup, PlannedResources, PlannedTopic } from './core/port/resources.js';
 export { IdleWaiter, waitAtMost } from './core/waiting.js';
 export {
   type AssignedPartition,
@@ -127,15 +134,15 @@ export type {
   AnnouncedSend,
   AnnouncedSettings,
   Announcement,
-} from './core/announcement.js';
-export type { JournalEntry } from './core/journal-entry.js';
+} from './core/monitoring/announcement.js';
+export type { JournalEntry } from './core/monitoring/journal-entry.js';
 export { BEST_EFFORT_CLOSE_MS, type SharedChannels, sharedChannels } from './core/shared-channels.js';
 export { FlowIds } from './telemetry/flow-ids.js';
-export type * from './core/job-store.js';
-export { MissingJobAdmin, adminOf } from './core/job-admin.js';
-export { retryWithValue } from './server-store/corrected-job.js';
-export { listJobsFrom } from './server-store/job-list.js';
-export type * from './core/queue-moves.js';
+export type * from './core/port/job-store.js';
+export { MissingJobAdmin, adminOf } from './core/jobs/job-admin.js';
+export { retryWithValue } from './queues/job-store/corrected-job.js';
+export { listJobsFrom } from './queues/job-store/job-list.js';
+export type * from './core/port/queue-moves.js';
 export {
   INTERNAL_ID_PREFIX,
   JOB_HEADER,
@@ -161,9 +168,9 @@ export type {
   MultiStateQuery,
 } from '@trunkline/jobs';
 export { type JobFields, jobHeaders, jobNameProblem } from './engine-kit/job-headers.js';
-export { checkContract, checkOptionNames } from './core/input-types.js';
-export type { PayloadCopy } from './core/claims.js';
-export { combineObservers } from './core/combined-observers.js';
+export { checkContract, checkOptionNames } from './core/options/input-types.js';
+export type { PayloadCopy } from './core/messages/claims.js';
+export { combineObservers } from './core/monitoring/combined-observers.js';
 export {
   checkKindName,
   handledContracts,
@@ -172,5 +179,5 @@ export {
   kindNameOf,
   kindsOf,
   withoutKind,
-} from './core/job-kinds.js';
+} from './core/contracts/job-kinds.js';
 export { subscriberGroup } from './admin/subscriber-group.js';

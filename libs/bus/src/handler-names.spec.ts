@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
-import { json } from './core/codec.js';
-import { call, topic } from './core/contract.js';
-import { every } from './queues/recurrence.js';
+import { json } from './core/contracts/codec.js';
+import { call, topic } from './core/contracts/contract.js';
+import { every } from './queues/schedules/recurrence.js';
 
 it('finds every handler by the name that health shows', () => {
   const bus = new BusWorld().bus('shop');

@@ -1,2 +1,2 @@
 export * from './api.js';
-export * from './deprecated.js';
+export * from './compat/aliases/exports.js';

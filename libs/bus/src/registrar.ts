@@ -3,8 +3,8 @@ import type { Components } from './components.js';
 import type { HandlerConsumer } from './consume/handler-consumer.js';
 import type { HandlerRegistry } from './consume/handler-registry.js';
 import type { Handler } from './consume/intercepted-handler.js';
-import { HANDLER_OPTIONS, type HandlerMethod } from './queues/known-handler-options.js';
-import type { Call, Contract, Queue, StreamCall, Topic, UploadCall } from './core/contract.js';
+import { HANDLER_OPTIONS, type HandlerMethod } from './queues/workers/known-handler-options.js';
+import type { Call, Contract, Queue, StreamCall, Topic, UploadCall } from './core/contracts/contract.js';
 import type {
   Batched,
   RegisteredHandler,
@@ -16,16 +16,16 @@ import type {
   SubscribeOptions,
   UploadHandler,
   WorkOptions,
-} from './core/handler-options.js';
-import { UnknownOptionLog } from './core/unknown-option-log.js';
+} from './core/options/handler-options.js';
+import { UnknownOptionLog } from './core/options/unknown-option-log.js';
 import type { JobFailureHandler, JobFailureOptions } from './queues/job-failure.js';
-import type { Recurrence } from './queues/recurrence.js';
-import { createSchedule } from './queues/schedule.js';
-import { Workers } from './queues/workers.js';
+import type { Recurrence } from './queues/schedules/recurrence.js';
+import { createSchedule } from './queues/schedules/schedule.js';
+import { Workers } from './queues/workers/workers.js';
 import { createStreamConsumer, createUploadConsumer } from './streams/stream-responder.js';
 import { Subscriptions, type TopicSource } from './topics/subscriptions.js';
 import { type TableOptions, Table } from './topics/table.js';
-import { checkContract } from './core/input-types.js';
+import { checkContract } from './core/options/input-types.js';
 
 /** Creates the consumer of each kind of handler, registers it, and reports its unknown options. */
 export class Registrar {

@@ -1,9 +1,9 @@
 import { MemoryEngine } from '@trunkline/engine-memory';
 import type { BusWorld } from '@trunkline/testing';
-import { wrapEngine } from '../src/core/deprecated-port/adapter.js';
+import { wrapEngine } from '../src/compat/aliases/engine-adapter.js';
 import type { EngineCapabilities } from '../src/core/engine.js';
-import { TrunklineError } from '../src/core/error.js';
-import type { JobStore, JobWorker, JobWorkerOptions, StoredQueue } from '../src/core/job-store.js';
+import { TrunklineError } from '../src/core/errors/error.js';
+import type { JobStore, JobWorker, JobWorkerOptions, EngineQueue } from '../src/core/port/job-store.js';
 
 export const LEASE_MS = 3_000;
 
@@ -20,7 +20,7 @@ export function patched<T extends object>(target: T, members: Partial<Record<key
 }
 
 export interface Faults {
-  readonly queue?: (inner: StoredQueue) => Partial<StoredQueue>;
+  readonly queue?: (inner: EngineQueue) => Partial<EngineQueue>;
   readonly worker?: (inner: JobWorker, options: JobWorkerOptions) => Partial<JobWorker>;
   readonly capabilities?: Partial<EngineCapabilities>;
   readonly joinOptions?: Partial<JobWorkerOptions>;
@@ -42,7 +42,7 @@ export function createRemoteBus(
     hasAvailable: undefined,
     hasSuccessor: undefined,
   };
-  const queueOf = (stored: StoredQueue | undefined) =>
+  const queueOf = (stored: EngineQueue | undefined) =>
     stored &&
     patched(stored, {
       ...queue?.(stored),

@@ -8,7 +8,7 @@ import {
   EngineWithAliases,
   OutageLog,
   type OutgoingMessage,
-  type StoredQueue,
+  type EngineQueue,
   type Subscription,
   type SubscriptionOptions,
   TrunklineError,
@@ -283,7 +283,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
   }
 
   /** The queue of the job store that a group works on, if it does. */
-  async #storedQueue(channels: readonly string[], group: string): Promise<StoredQueue | undefined> {
+  async #storedQueue(channels: readonly string[], group: string): Promise<EngineQueue | undefined> {
     const channel = channels.find((each) => workersGroup(each) === group);
     return channel === undefined ? undefined : await this.#requireRunning().jobs.find(channel);
   }

@@ -116,7 +116,7 @@ export interface JobRetention {
   readonly keepFinishedCount: number;
   /** Limits of their own for failed jobs, which then do not count towards the other two. */
   readonly failed?: { readonly keepMs: number; readonly keepCount: number } | undefined;
-  /** Tracked jobs that are completed or cancelled from now on keep their records. It needs `StoredQueue.admin`. */
+  /** Tracked jobs that are completed or cancelled from now on keep their records. It needs `EngineQueue.admin`. */
   readonly keepsPayloads?: boolean | undefined;
 }
 

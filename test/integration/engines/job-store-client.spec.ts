@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join as joinPath } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import type { ClaimedJob, JobQuery, StoredQueue } from '@trunkline/bus/engine';
+import type { ClaimedJob, JobQuery, EngineQueue } from '@trunkline/bus/engine';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine, type KafkaOptions } from '@trunkline/engine-kafka';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
@@ -138,7 +138,7 @@ describe('a queue with several partitions', () => {
     return { engine, channel, queue };
   }
 
-  async function listed(queue: StoredQueue, order: JobQuery['order']): Promise<string> {
+  async function listed(queue: EngineQueue, order: JobQuery['order']): Promise<string> {
     let page = await queue.list({ order, limit: 2 });
     const all = [...page.jobs];
     while (page.hasMore) {

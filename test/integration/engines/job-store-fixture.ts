@@ -1,4 +1,4 @@
-import type { BusEngine, ClaimedJob, JobDemand, JobWorker, OutgoingMessage, StoredQueue } from '@trunkline/bus/engine';
+import type { BusEngine, ClaimedJob, JobDemand, JobWorker, OutgoingMessage, EngineQueue } from '@trunkline/bus/engine';
 import { type Link, fromUtf8, utf8 } from '@trunkline/kernel';
 import { NodeNetwork } from '@trunkline/platform';
 import { JobExchange, apiByKey } from '@trunkline/protocol';
@@ -6,11 +6,11 @@ import { JobExchange, apiByKey } from '@trunkline/protocol';
 export const DEMAND: JobDemand = { count: 100, bytes: 1_000_000, perKeyMax: 1 };
 export const NEVER = new AbortController().signal;
 
-export async function openQueue(engine: BusEngine, channel: string, partitions?: number): Promise<StoredQueue> {
+export async function openQueue(engine: BusEngine, channel: string, partitions?: number): Promise<EngineQueue> {
   return (await engine.capabilities.jobs!.open({ channel, isWork: true, ...(partitions && { partitions }) }))!;
 }
 
-export const join = (queue: StoredQueue): Promise<JobWorker> => queue.join({ onRevoked: () => {} });
+export const join = (queue: EngineQueue): Promise<JobWorker> => queue.join({ onRevoked: () => {} });
 
 export function job(channel: string, value: string, more: { id?: string; key?: string; partition?: number } = {}) {
   const { id, key, partition = 0 } = more;

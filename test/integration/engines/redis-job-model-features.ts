@@ -1,4 +1,4 @@
-import type { JobWorker, LeaseReference, StoredJob, StoredQueue } from '@trunkline/bus/engine';
+import type { JobWorker, LeaseReference, StoredJob, EngineQueue } from '@trunkline/bus/engine';
 import type { JobMachine, JobRetention, JobSighting, MachineJob, Now } from '@trunkline/jobs';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 
@@ -8,7 +8,7 @@ export const TENANTS = ['a', 'B', 'a\0', '{é}', '😀', 't'.repeat(256)];
 export const SETS = ['import', 'a', '{é}', 's'.repeat(256), 'x', 'y', 'z'];
 
 export interface Context {
-  readonly queue: StoredQueue;
+  readonly queue: EngineQueue;
   readonly worker: JobWorker;
   readonly machine: JobMachine;
   readonly now: () => Now;
@@ -37,7 +37,7 @@ export function featureOperations(context: Context, retention: JobRetention): Op
   };
 }
 
-export async function removeSettings({ tenants }: StoredQueue): Promise<void> {
+export async function removeSettings({ tenants }: EngineQueue): Promise<void> {
   const change = { concurrency: null, rate: null, weight: null, isPaused: false, holdMs: null };
   for (const name of TENANTS) await tenants.change(name, change);
 }

@@ -3,7 +3,7 @@ import { JOB_HEADER, JOB_STATES, type JobRetention, type JobState, jobOptionsOf 
 import { utf8 } from '@trunkline/kernel';
 import { type Context, type Operations, SETS, TENANTS } from './redis-job-model-features.js';
 
-// The operations of redis-job-store-model.spec.ts that use `StoredQueue.admin`, and what comes with it.
+// The operations of redis-job-store-model.spec.ts that use `EngineQueue.admin`, and what comes with it.
 
 const RETRY_HEADERS = ['{"attempts":3}', '{"attempts":100,"backoff":{}}', '{"attempts":101}', '{"attempts":2.5}', '{}'];
 

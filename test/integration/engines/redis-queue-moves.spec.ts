@@ -2,7 +2,7 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { type Delivery, JOB_HEADER, type StoredQueue, jobHistoryHeader } from '@trunkline/bus/engine';
+import { type Delivery, JOB_HEADER, type EngineQueue, jobHistoryHeader } from '@trunkline/bus/engine';
 import type { RedisEngine, RedisOptions } from '@trunkline/engine-redis';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
@@ -49,7 +49,7 @@ function work(engine: RedisEngine, channel: string, deliver: (value: string) => 
 }
 
 /** Completes `count` jobs, and returns their sorted values. */
-async function complete(queue: StoredQueue, count: number) {
+async function complete(queue: EngineQueue, count: number) {
   const worker = await queue.join({ onRevoked: () => {} });
   const values: string[] = [];
   for (const signal = AbortSignal.timeout(10_000); values.length < count && !signal.aborted;) {

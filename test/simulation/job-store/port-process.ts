@@ -1,4 +1,4 @@
-import { type StoredQueue, TrunklineError } from '@trunkline/bus/engine';
+import { type EngineQueue, TrunklineError } from '@trunkline/bus/engine';
 import type { KafkaEngine } from '@trunkline/engine-kafka';
 import { createEngine } from '../system/bus-process.js';
 import type { SimHost } from '../system/host.js';
@@ -10,7 +10,7 @@ export const NEVER = new AbortController().signal;
 
 interface Opened {
   readonly engine: KafkaEngine;
-  readonly queue: StoredQueue;
+  readonly queue: EngineQueue;
 }
 
 /** A process that uses the queue of sets through the store's port. */

@@ -1,4 +1,4 @@
-import type { StoredQueue } from '@trunkline/bus/engine';
+import type { EngineQueue } from '@trunkline/bus/engine';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { announcedQueue } from '../queues/announced.js';
@@ -27,7 +27,7 @@ export async function requireTracked(session: Session, name: string): Promise<vo
     throw new CliError(`${name} is not a tracked queue; define it with tracked: true`);
 }
 
-export async function requireTrackedStore(session: Session, name: string, feature: string): Promise<StoredQueue> {
+export async function requireTrackedStore(session: Session, name: string, feature: string): Promise<EngineQueue> {
   const stored = await requireStored(session, name, feature);
   await requireTracked(session, name);
   return stored;

@@ -1,4 +1,4 @@
-import type { StoredQueue } from '@trunkline/bus/engine';
+import type { EngineQueue } from '@trunkline/bus/engine';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { requireTopic } from '../records/require-topic.js';
@@ -34,7 +34,7 @@ export async function migrate(session: Session, name: string, { to }: MigrateOpt
   session.print.result({ queue: name, to, outcome }, () => text);
 }
 
-async function leaveJobStore(session: Session, name: string, stored: StoredQueue | undefined): Promise<void> {
+async function leaveJobStore(session: Session, name: string, stored: EngineQueue | undefined): Promise<void> {
   const stats = await stored?.stats();
   if (stats !== undefined) {
     const { completed, failed, cancelled, delayed } = stats.counts;

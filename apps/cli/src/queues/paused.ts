@@ -8,7 +8,7 @@ import { textOf } from '../core/payload.js';
 import type { Session } from '../core/session.js';
 import { readRecords } from '../records/read.js';
 import { requireTopic } from '../records/require-topic.js';
-import { SCHEDULE_SUFFIX, type StoredSchedule, storedSchedules } from './stored.js';
+import { SCHEDULE_SUFFIX, type DeclaredSchedule, declaredSchedules } from './stored.js';
 
 /** The topic in which the bus records paused groups, after its `sharedTopicPrefix`. */
 const PAUSES = 'trunkline.pauses';
@@ -33,7 +33,7 @@ export async function drain(session: Session, name: string): Promise<void> {
 }
 
 /** The store counts only the workers of all schedules together, so it cannot say how many must report to a drain. */
-async function runFinished(session: Session, name: string, { stored, name: kind }: StoredSchedule): Promise<void> {
+async function runFinished(session: Session, name: string, { stored, name: kind }: DeclaredSchedule): Promise<void> {
   const untilMs = nodeClock.monotonicMs() + session.timeoutMs;
   do {
     await sleep(nodeClock, POLL_MS); // The first delay lets the pause reach the workers.
@@ -42,8 +42,8 @@ async function runFinished(session: Session, name: string, { stored, name: kind 
   throw new CliError(`a run of ${name} did not finish within ${session.timeoutMs} ms; the schedule stays paused`);
 }
 
-async function storedSchedule(session: Session, name: string): Promise<StoredSchedule | undefined> {
-  return name.endsWith(SCHEDULE_SUFFIX) ? (await storedSchedules(session)).get(name) : undefined;
+async function storedSchedule(session: Session, name: string): Promise<DeclaredSchedule | undefined> {
+  return name.endsWith(SCHEDULE_SUFFIX) ? (await declaredSchedules(session)).get(name) : undefined;
 }
 
 export async function workersOf(session: Session, name: string): Promise<HandlerGroup> {

@@ -4,12 +4,12 @@ import { readRecords } from '../records/read.js';
 import { schedulesOf } from '../redis/lists.js';
 import { delayedByTopic } from './delayed.js';
 import { type ListedSchedule, schedulesTable } from './format.js';
-import { SCHEDULE_SUFFIX, type StoredQueues, storedQueues, storedSchedules } from './stored.js';
+import { SCHEDULE_SUFFIX, type StoredQueues, storedQueues, declaredSchedules } from './stored.js';
 
 export async function schedules(session: Session): Promise<void> {
   const [redis, inStore, moved] = await Promise.all([
     session.redis(),
-    storedSchedules(session),
+    declaredSchedules(session),
     // The channel of a schedule that was moved is an empty queue of the job store.
     storedQueues(session, (channel) => channel.endsWith(SCHEDULE_SUFFIX)),
   ]);

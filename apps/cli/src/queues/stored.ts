@@ -1,7 +1,7 @@
 import {
   type QueueStats,
   type ScheduleSummary,
-  type StoredQueue,
+  type EngineQueue,
   serviceOfSchedules,
   summarizeSchedules,
 } from '@trunkline/bus/engine';
@@ -13,20 +13,20 @@ import { requireTopic } from '../records/require-topic.js';
 export const SCHEDULE_SUFFIX = '.schedule';
 
 /** Queues of the job store by channel. */
-export type StoredQueues = ReadonlyMap<string, StoredQueue>;
+export type StoredQueues = ReadonlyMap<string, EngineQueue>;
 
-export interface StoredSchedule extends ScheduleSummary {
+export interface DeclaredSchedule extends ScheduleSummary {
   /** The queue of its service. */
-  readonly stored: StoredQueue;
+  readonly stored: EngineQueue;
 }
 
 /** Undefined unless the job store owns this channel. */
-export async function findStored(session: Session, channel: string): Promise<StoredQueue | undefined> {
+export async function findStored(session: Session, channel: string): Promise<EngineQueue | undefined> {
   return (await storedQueues(session, (name) => name === channel)).get(channel);
 }
 
 /** Throws CliError unless `name` is a queue of the job store. */
-export async function requireStored(session: Session, name: string, feature: string): Promise<StoredQueue> {
+export async function requireStored(session: Session, name: string, feature: string): Promise<EngineQueue> {
   if (holdsSchedules(name)) throw new CliError(`${name} is a schedule, not a queue`);
   const stored = await findStored(session, name);
   if (stored !== undefined) return stored;
@@ -61,7 +61,7 @@ async function candidates(session: Session, isWanted: (channel: string) => boole
 }
 
 /** The schedules in the job store, by the name of the channel that each has on the log-based store. */
-export async function storedSchedules(session: Session): Promise<ReadonlyMap<string, StoredSchedule>> {
+export async function declaredSchedules(session: Session): Promise<ReadonlyMap<string, DeclaredSchedule>> {
   const queues = await storedQueues(session, (channel) => serviceOfSchedules(channel) !== undefined);
   const schedules = [...queues].map(async ([channel, stored]) =>
     (await summarizeSchedules(stored)).map(

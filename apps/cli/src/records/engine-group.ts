@@ -1,4 +1,4 @@
-import { type BusEngine, type StoredQueue, subscribeToJobs } from '@trunkline/bus/engine';
+import { type BusEngine, type EngineQueue, subscribeToJobs } from '@trunkline/bus/engine';
 import { silentLogger, sleep } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { CliError } from '../core/errors.js';
@@ -15,7 +15,7 @@ export async function consumeEngineGroup(
   session: Session,
   engine: BusEngine,
   read: GroupRead,
-  { leases, stored }: { readonly leases: boolean; readonly stored: StoredQueue | undefined },
+  { leases, stored }: { readonly leases: boolean; readonly stored: EngineQueue | undefined },
 ): Promise<number> {
   const { topic, group, from, follow, stop } = read;
   let printed = 0;

@@ -1,4 +1,4 @@
-import { serviceOfSchedules } from '../server-store/queue-summary.js';
+import { serviceOfSchedules } from '../queues/job-store/queue-summary.js';
 
 /**
  * The topics that the bus creates for its own use. A suffix alone is not enough: `air.control` may be a user's topic, so

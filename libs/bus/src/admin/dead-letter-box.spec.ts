@@ -2,12 +2,12 @@ import { afterEach, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { utf8 } from '@trunkline/kernel';
 import { BusWorld } from '@trunkline/testing';
-import { bytes } from '../core/codec.js';
-import { queue } from '../core/contract.js';
-import { PublishFailed } from '../core/engine-errors.js';
+import { bytes } from '../core/contracts/codec.js';
+import { queue } from '../core/contracts/contract.js';
+import { PublishFailed } from '../core/errors/engine-errors.js';
 import type { OutgoingMessage } from '../core/engine.js';
-import { Reject, TrunklineError } from '../core/error.js';
-import type { LimitOptions } from '../core/limits.js';
+import { Reject, TrunklineError } from '../core/errors/error.js';
+import type { LimitOptions } from '../core/options/limits.js';
 import { readHistory } from '../engine-kit/read-history.js';
 
 const Job = queue('job', bytes());

@@ -1,7 +1,7 @@
 import { sleep } from '@trunkline/kernel';
 import { type BusContext, booleanOption } from '../core/context.js';
 import { deadLetterSpec } from '../core/dead-letter-channels.js';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { FailedJobActions } from '../queues/failure-records.js';
 import { toDeadLetter } from './dead-letter-records.js';

@@ -1,8 +1,8 @@
 import { markedOffset } from '../core/dead-letter-channels.js';
 import type { Delivery, MessageHeaders } from '../core/engine.js';
-import { HEADER, headerNumber } from '../core/headers.js';
-import { headerText } from '../core/message.js';
-import { JOB_ID_LENGTH_MAX } from '../core/tracking-options.js';
+import { HEADER, headerNumber } from '../core/messages/headers.js';
+import { headerText } from '../core/messages/message.js';
+import { JOB_ID_LENGTH_MAX } from '../core/options/tracking-options.js';
 import type { DeadLetter } from './dead-letter.js';
 
 export type LetterOutcome = 'redriven' | 'discarded';

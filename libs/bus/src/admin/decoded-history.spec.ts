@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
 import type { Bus } from '../bus.js';
-import { text } from '../core/codec.js';
-import { queue } from '../core/contract.js';
+import { text } from '../core/contracts/codec.js';
+import { queue } from '../core/contracts/contract.js';
 
 const Job = queue('job', text(), { priorities: true });
 

@@ -1,15 +1,15 @@
 import { type Channels, channelsOf } from '../core/channels.js';
-import type { Codec } from '../core/codec.js';
+import type { Codec } from '../core/contracts/codec.js';
 import type { BusContext } from '../core/context.js';
-import type { Queue, Topic } from '../core/contract.js';
-import { decodePayload } from '../core/decoding.js';
+import type { Queue, Topic } from '../core/contracts/contract.js';
+import { decodePayload } from '../core/contracts/decoding.js';
 import type { HistoryPoint } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { HEADER } from '../core/headers.js';
-import { typeName } from '../core/input-types.js';
-import { isJobKind, kindInHeaders, payloadCodec } from '../core/job-kinds.js';
-import { isInternalRecord } from '../core/job-names.js';
-import { type Message, DeliveredMessage } from '../core/message.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { HEADER } from '../core/messages/headers.js';
+import { typeName } from '../core/options/input-types.js';
+import { isJobKind, kindInHeaders, payloadCodec } from '../core/contracts/job-kinds.js';
+import { isInternalRecord } from '../core/jobs/job-names.js';
+import { type Message, DeliveredMessage } from '../core/messages/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import { type StoreSelector, schedulesChannel } from '../queues/store-selector.js';
 

@@ -1,6 +1,6 @@
 import type { MessageHeaders } from '../core/engine.js';
-import { HEADER, headerNumber } from '../core/headers.js';
-import { headerText } from '../core/message.js';
+import { HEADER, headerNumber } from '../core/messages/headers.js';
+import { headerText } from '../core/messages/message.js';
 
 /** A record of a delay log. Times are milliseconds since the epoch. */
 export interface DelayedMessage {

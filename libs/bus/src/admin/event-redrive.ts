@@ -2,7 +2,7 @@ import { deadLetterSpec } from '../core/dead-letter-channels.js';
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 import { sharedChannels } from '../core/shared-channels.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { barrierRecord, eventRecord, noticeRecord, redriveSpec } from '../redrives/records.js';

@@ -1,10 +1,10 @@
 import { backoffDelayMs, sleep, utf8 } from '@trunkline/kernel';
 import { MOVE_SUFFIX } from '../consume/group-pauses.js';
 import type { BusContext } from '../core/context.js';
-import { type Contract, checkedTimeout } from '../core/contract.js';
+import { type Contract, checkedTimeout } from '../core/contracts/contract.js';
 import type { EngineAdmin } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { typeName } from '../core/input-types.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { typeName } from '../core/options/input-types.js';
 import type { PositionTarget } from '../core/port/positions.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 

@@ -11,8 +11,8 @@ import {
   groupName,
   isBroadcastCall,
   isCall,
-} from '../core/contract.js';
-import { TrunklineError, unsupportedFeature } from '../core/error.js';
+} from '../core/contracts/contract.js';
+import { TrunklineError, unsupportedFeature } from '../core/errors/error.js';
 import {
   type GroupLimitChanges,
   type GroupLimits,
@@ -20,11 +20,11 @@ import {
   decodeLimitRecord,
   encodeLimitChanges,
   withLimit,
-} from '../core/group-limits.js';
-import { HEADER, headerNumber } from '../core/headers.js';
-import { needsJobStore } from '../core/job-kinds.js';
-import { equalsAscii } from '../core/message.js';
-import { TENANT_LIMIT_NAMES } from '../core/tenant-limits.js';
+} from '../core/options/group-limits.js';
+import { HEADER, headerNumber } from '../core/messages/headers.js';
+import { needsJobStore } from '../core/contracts/job-kinds.js';
+import { equalsAscii } from '../core/messages/message.js';
+import { TENANT_LIMIT_NAMES } from '../core/options/tenant-limits.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { StoreSelector } from '../queues/store-selector.js';
 import type { SendBatcher } from '../send/send-batcher.js';

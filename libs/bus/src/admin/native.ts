@@ -1,5 +1,5 @@
 import type { BusEngine } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 
 /** A class that can be used with `instanceof`. */
 export type ClassOf<T> = abstract new (...args: never[]) => T;

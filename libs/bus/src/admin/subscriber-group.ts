@@ -1,5 +1,5 @@
-import { bytes } from '../core/codec.js';
-import { type Contract, RESPONDERS, WORKERS, topic } from '../core/contract.js';
+import { bytes } from '../core/contracts/codec.js';
+import { type Contract, RESPONDERS, WORKERS, topic } from '../core/contracts/contract.js';
 import type { HandlerGroup } from './handler-group.js';
 
 const NOT_SUBSCRIBERS = new Set([WORKERS, RESPONDERS, 'keepers']);

@@ -1,7 +1,7 @@
-import type { AnnouncedCodec, AnnouncedContract, AnnouncedSettings } from '../core/announcement.js';
-import type { Codec } from '../core/codec.js';
-import { handlerCodecs, senderCodecs } from '../core/contract-codecs.js';
-import { type Contract, isBroadcastCall, isTracked } from '../core/contract.js';
+import type { AnnouncedCodec, AnnouncedContract, AnnouncedSettings } from '../core/monitoring/announcement.js';
+import type { Codec } from '../core/contracts/codec.js';
+import { handlerCodecs, senderCodecs } from '../core/contracts/contract-codecs.js';
+import { type Contract, isBroadcastCall, isTracked } from '../core/contracts/contract.js';
 
 type AnyCodec = Codec<unknown, never>;
 

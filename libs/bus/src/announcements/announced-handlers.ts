@@ -1,8 +1,8 @@
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
-import type { AnnouncedHandler, AnnouncedOutcomes } from '../core/announcement.js';
-import type { HandlerHealth } from '../core/health.js';
+import type { AnnouncedHandler, AnnouncedOutcomes } from '../core/monitoring/announcement.js';
+import type { HandlerHealth } from '../core/monitoring/health.js';
 import type { HandlerKind } from '../core/interceptor.js';
-import { DETAILED_BOUNDS_MS, type Outcomes } from '../core/metrics.js';
+import { DETAILED_BOUNDS_MS, type Outcomes } from '../core/monitoring/metrics.js';
 import { reportedText } from '../telemetry/reported-text.js';
 import { definedSettings } from './announced-contracts.js';
 

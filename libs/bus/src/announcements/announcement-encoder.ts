@@ -1,6 +1,6 @@
 import { utf8 } from '@trunkline/kernel';
-import type { AnnouncedContract, AnnouncedHandler, Announcement } from '../core/announcement.js';
-import type { Contract } from '../core/contract.js';
+import type { AnnouncedContract, AnnouncedHandler, Announcement } from '../core/monitoring/announcement.js';
+import type { Contract } from '../core/contracts/contract.js';
 import { announcedContract } from './announced-contracts.js';
 
 /** Space for the fields `contracts` and `omitted`, apart from the contracts themselves. */

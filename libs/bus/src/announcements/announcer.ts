@@ -1,9 +1,9 @@
 import type { Timer } from '@trunkline/kernel';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
-import type { AnnouncedSettings, Announcement } from '../core/announcement.js';
+import type { AnnouncedSettings, Announcement } from '../core/monitoring/announcement.js';
 import type { BusContext } from '../core/context.js';
-import type { Contract } from '../core/contract.js';
-import type { BusHealth } from '../core/health.js';
+import type { Contract } from '../core/contracts/contract.js';
+import type { BusHealth } from '../core/monitoring/health.js';
 import type { SendPipeline } from '../send/send-pipeline.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
 import type { Journal } from '../telemetry/journal.js';

@@ -1,4 +1,4 @@
-import type { JsonSchema } from '../core/codec.js';
+import type { JsonSchema } from '../core/contracts/codec.js';
 import type { AsyncApiDocument } from './document.js';
 import { schemaMismatches } from './schema-mismatches.js';
 

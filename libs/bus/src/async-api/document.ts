@@ -1,8 +1,8 @@
 import { JOB_HEADER } from '@trunkline/jobs';
-import type { Codec, JsonSchema } from '../core/codec.js';
-import { type Contract, type DeclaredError, isCall } from '../core/contract.js';
-import { HEADER } from '../core/headers.js';
-import { kindsOf, withoutKind } from '../core/job-kinds.js';
+import type { Codec, JsonSchema } from '../core/contracts/codec.js';
+import { type Contract, type DeclaredError, isCall } from '../core/contracts/contract.js';
+import { HEADER } from '../core/messages/headers.js';
+import { kindsOf, withoutKind } from '../core/contracts/job-kinds.js';
 
 /** Options of {@link asyncApi}. */
 export interface AsyncApiOptions {

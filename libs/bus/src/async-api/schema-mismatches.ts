@@ -1,4 +1,4 @@
-import type { JsonSchema } from '../core/codec.js';
+import type { JsonSchema } from '../core/contracts/codec.js';
 
 /** One reason why a value that the writer's schema allows fails the reader's schema. */
 export interface SchemaMismatch {

@@ -2,9 +2,16 @@ import { fromUtf8 } from '@trunkline/kernel';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { BusContext } from '../core/context.js';
 import type { Delivery } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { type ReplyAddress, HEADER, copyTraceContext, headerNumber, idHeader, parseReplyTo } from '../core/headers.js';
-import { DeliveredMessage } from '../core/message.js';
+import { TrunklineError } from '../core/errors/error.js';
+import {
+  type ReplyAddress,
+  HEADER,
+  copyTraceContext,
+  headerNumber,
+  idHeader,
+  parseReplyTo,
+} from '../core/messages/headers.js';
+import { DeliveredMessage } from '../core/messages/message.js';
 import type { CancellationListener } from './cancellation-listener.js';
 import { RoutedRequest } from './routed/routed-delivery.js';
 

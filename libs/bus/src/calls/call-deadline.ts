@@ -1,6 +1,6 @@
 import type { Clock } from '@trunkline/kernel';
-import { isPromise } from '../core/codec.js';
-import { TrunklineError, abortedError } from '../core/error.js';
+import { isPromise } from '../core/contracts/codec.js';
+import { TrunklineError, abortedError } from '../core/errors/error.js';
 
 const NOT_SENT_ADVICE = 'check the connection, the send interceptors and the codec';
 const NOT_DECODED_ADVICE = 'check the codec, and its schema registry or the claim store';

@@ -1,10 +1,10 @@
 import { InFlightMap } from '@trunkline/kernel';
 import { controlChannel } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import { lacksFeature } from '../core/deprecated-port/missing-features.js';
+import { lacksFeature } from '../compat/aliases/missing-features.js';
 import type { Delivery, Subscription, SubscriptionStatus } from '../core/engine.js';
-import { HEADER } from '../core/headers.js';
-import { headerText } from '../core/message.js';
+import { HEADER } from '../core/messages/headers.js';
+import { headerText } from '../core/messages/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import { CancelledRequests } from './cancelled-requests.js';
 

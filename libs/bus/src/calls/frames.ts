@@ -1,9 +1,9 @@
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
-import { type RemoteFailure, CallFailed, Reject, RemoteError, TrunklineError } from '../core/error.js';
-import { type ReplyAddress, HEADER, boundedText, headerNumber } from '../core/headers.js';
-import { headerText } from '../core/message.js';
-import { errorMessage, propertyOf } from '../core/thrown-value.js';
+import { type RemoteFailure, CallFailed, Reject, RemoteError, TrunklineError } from '../core/errors/error.js';
+import { type ReplyAddress, HEADER, boundedText, headerNumber } from '../core/messages/headers.js';
+import { headerText } from '../core/messages/message.js';
+import { errorMessage, propertyOf } from '../core/errors/thrown-value.js';
 
 /** The values of `tl-frame`: the messages between caller and responder other than a plain reply. */
 export const FRAME = {

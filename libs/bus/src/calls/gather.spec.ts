@@ -3,8 +3,8 @@ import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
 import { Bus } from '../bus.js';
-import { json, text } from '../core/codec.js';
-import { call } from '../core/contract.js';
+import { json, text } from '../core/contracts/codec.js';
+import { call } from '../core/contracts/contract.js';
 
 const HOUR = { timeoutMs: 3_600_000 };
 const Echo = call('echo', { request: text(), reply: { ...json<number>(), encode: text().encode }, broadcast: true });

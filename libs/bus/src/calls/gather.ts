@@ -1,11 +1,11 @@
 import type { BusContext } from '../core/context.js';
-import { type Call, isBroadcastCall } from '../core/contract.js';
-import { type DecoderSettings, decodePayload } from '../core/decoding.js';
+import { type Call, isBroadcastCall } from '../core/contracts/contract.js';
+import { type DecoderSettings, decodePayload } from '../core/contracts/decoding.js';
 import type { Delivery } from '../core/engine.js';
-import { RemoteError, TrunklineError, abortedError } from '../core/error.js';
-import { HEADER } from '../core/headers.js';
-import { headerText } from '../core/message.js';
-import type { GatherOptions, Gathered } from '../core/send-options.js';
+import { RemoteError, TrunklineError, abortedError } from '../core/errors/error.js';
+import { HEADER } from '../core/messages/headers.js';
+import { headerText } from '../core/messages/message.js';
+import type { GatherOptions, Gathered } from '../core/options/send-options.js';
 import type { CallDeadline } from './call-deadline.js';
 import { remoteError } from './frames.js';
 import type { Requests } from './requests.js';

@@ -1,11 +1,11 @@
 import { InFlightMap } from '@trunkline/kernel';
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import { lacksFeature } from '../core/deprecated-port/missing-features.js';
+import { lacksFeature } from '../compat/aliases/missing-features.js';
 import type { ChannelSpec, Delivery, SubscriptionStatus } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { HEADER, headerProblem, replyTo } from '../core/headers.js';
-import { headerText } from '../core/message.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { HEADER, headerProblem, replyTo } from '../core/messages/headers.js';
+import { headerText } from '../core/messages/message.js';
 import { InboxPartition } from '../engine-kit/inbox-partition.js';
 
 /** Receives a frame for one correlation id. Must not throw. */

@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
 import type { Delivery } from '../core/engine.js';
-import { HEADER } from '../core/headers.js';
-import { DeliveredMessage } from '../core/message.js';
+import { HEADER } from '../core/messages/headers.js';
+import { DeliveredMessage } from '../core/messages/message.js';
 import { LoadShedder } from './load-shedder.js';
 
 interface Case {

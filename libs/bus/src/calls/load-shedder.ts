@@ -1,8 +1,8 @@
 import { RunTimes } from '@trunkline/calls';
 import { type Clock, EMPTY_BYTES } from '@trunkline/kernel';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { HEADER, headerNumber } from '../core/headers.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { HEADER, headerNumber } from '../core/messages/headers.js';
 import { type AcceptedRequest, replyHeaders } from './accepted-request.js';
 import { errorFrame } from './frames.js';
 

@@ -1,5 +1,5 @@
 import type { Delivery } from '../core/engine.js';
-import { TrunklineError, abortedError } from '../core/error.js';
+import { TrunklineError, abortedError } from '../core/errors/error.js';
 import { Expiring, type RequestTimeouts } from './request-timeouts.js';
 import type { RequestRoute } from './routed/routed-exchange.js';
 

@@ -1,6 +1,6 @@
 import type { Delivery } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { HEADER } from '../core/headers.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { HEADER } from '../core/messages/headers.js';
 import { remoteError } from './frames.js';
 
 /** The error for a request that has not run, because its call has no responder. */

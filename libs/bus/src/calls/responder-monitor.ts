@@ -1,8 +1,8 @@
 import type { Timer } from '@trunkline/kernel';
 import { controlChannel } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import { RESPONDERS } from '../core/contract.js';
-import { TrunklineError } from '../core/error.js';
+import { RESPONDERS } from '../core/contracts/contract.js';
+import { TrunklineError } from '../core/errors/error.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { cancelFrame } from './frames.js';
 import { noResponder } from './refusals.js';

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { BusWorld, until } from '@trunkline/testing';
-import type { ClaimCheck } from '../core/claims.js';
-import { type Codec, text } from '../core/codec.js';
-import { call } from '../core/contract.js';
+import type { ClaimCheck } from '../core/messages/claims.js';
+import { type Codec, text } from '../core/contracts/codec.js';
+import { call } from '../core/contracts/contract.js';
 
 const TIMEOUT_MS = 1_000;
 const TICKET = { key: 'reply', bytes: 5, sha256: '0'.repeat(64) };

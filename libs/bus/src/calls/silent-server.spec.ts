@@ -2,12 +2,12 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
 import { Bus } from '../bus.js';
-import { text } from '../core/codec.js';
-import { call } from '../core/contract.js';
+import { text } from '../core/contracts/codec.js';
+import { call } from '../core/contracts/contract.js';
 import type { OutgoingMessage } from '../core/engine.js';
-import { HEADER } from '../core/headers.js';
-import { headerText } from '../core/message.js';
-import type { RequestOptions } from '../core/send-options.js';
+import { HEADER } from '../core/messages/headers.js';
+import { headerText } from '../core/messages/message.js';
+import type { RequestOptions } from '../core/options/send-options.js';
 
 const Ping = call('ping', { request: text(), reply: text() });
 const Versions = call('versions', { request: text(), reply: text(), broadcast: true });

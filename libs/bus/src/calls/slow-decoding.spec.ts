@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
 import type { Bus } from '../bus.js';
-import { text } from '../core/codec.js';
-import { call } from '../core/contract.js';
-import type { RequestOptions } from '../core/send-options.js';
+import { text } from '../core/contracts/codec.js';
+import { call } from '../core/contracts/contract.js';
+import type { RequestOptions } from '../core/options/send-options.js';
 
 let world: BusWorld;
 let bus: Bus;

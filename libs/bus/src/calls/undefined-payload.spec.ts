@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
 import { z } from 'zod';
-import { json, schema } from '../core/codec.js';
-import { call, queue, topic } from '../core/contract.js';
+import { json, schema } from '../core/contracts/codec.js';
+import { call, queue, topic } from '../core/contracts/contract.js';
 
 let harness: BusWorld;
 beforeEach(() => void (harness = new BusWorld()));

@@ -1,6 +1,6 @@
 import { InFlight } from '@trunkline/kernel';
-import { TrunklineError } from '../core/error.js';
-import type { DeliveredMessage } from '../core/message.js';
+import { TrunklineError } from '../core/errors/error.js';
+import type { DeliveredMessage } from '../core/messages/message.js';
 
 /** The running messages of one handler. It aborts the signals of those that this process may be unable to finish. */
 export class AbortableMessages extends InFlight<DeliveredMessage> {

@@ -4,8 +4,8 @@ import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
 import { Bus } from '../bus.js';
-import { text } from '../core/codec.js';
-import { queue } from '../core/contract.js';
+import { text } from '../core/contracts/codec.js';
+import { queue } from '../core/contracts/contract.js';
 import type { Interceptor } from '../core/interceptor.js';
 
 it('a batch sees neither the async context of one of its messages nor that of an earlier batch', async () => {

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
-import { text } from '../core/codec.js';
-import { queue } from '../core/contract.js';
+import { text } from '../core/contracts/codec.js';
+import { queue } from '../core/contracts/contract.js';
 import { BatchFailed } from './batches.js';
 
 const Job = queue('job', text(), { partitions: 1, retry: { attempts: 1 } });

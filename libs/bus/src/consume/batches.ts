@@ -1,8 +1,8 @@
 import type { Clock, Timer } from '@trunkline/kernel';
-import { RetryLater, TrunklineError } from '../core/error.js';
-import type { BatchHandler, BatchOptions } from '../core/handler-options.js';
-import { type Message, abortReason, isAborted, isCutShort } from '../core/message.js';
-import { caught, propertyOf } from '../core/thrown-value.js';
+import { RetryLater, TrunklineError } from '../core/errors/error.js';
+import type { BatchHandler, BatchOptions } from '../core/options/handler-options.js';
+import { type Message, abortReason, isAborted, isCutShort } from '../core/messages/message.js';
+import { caught, propertyOf } from '../core/errors/thrown-value.js';
 
 /**
  * Thrown by a batch handler when only some messages failed. `failures` maps their indexes in the batch to their errors.

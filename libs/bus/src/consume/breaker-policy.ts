@@ -1,7 +1,7 @@
-import { TrunklineError } from '../core/error.js';
-import type { BreakerOptions } from '../core/handler-options.js';
-import { checkOptionNames, wrongType } from '../core/input-types.js';
-import { type Backoff, exponential } from '../core/retry.js';
+import { TrunklineError } from '../core/errors/error.js';
+import type { BreakerOptions } from '../core/options/handler-options.js';
+import { checkOptionNames, wrongType } from '../core/options/input-types.js';
+import { type Backoff, exponential } from '../core/options/retry.js';
 
 export type BreakerPolicy = Required<BreakerOptions>;
 

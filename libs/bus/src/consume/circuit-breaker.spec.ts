@@ -3,11 +3,11 @@ import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { sleep } from '@trunkline/kernel';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
 import { Bus } from '../bus.js';
-import { json, text } from '../core/codec.js';
-import { queue, topic } from '../core/contract.js';
-import { Reject } from '../core/error.js';
-import type { WorkOptions } from '../core/handler-options.js';
-import { fixed } from '../core/retry.js';
+import { json, text } from '../core/contracts/codec.js';
+import { queue, topic } from '../core/contracts/contract.js';
+import { Reject } from '../core/errors/error.js';
+import type { WorkOptions } from '../core/options/handler-options.js';
+import { fixed } from '../core/options/retry.js';
 
 const Job = queue('job', json<number>());
 const Event = topic('event', json<number>(), { partitions: 1 });

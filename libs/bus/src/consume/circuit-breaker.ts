@@ -1,11 +1,11 @@
 import type { Timer } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
-import { RedeliverAfter } from '../core/engine-errors.js';
+import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import type { Delivery } from '../core/engine.js';
-import { errorSummary } from '../core/error-text.js';
-import type { BreakerState } from '../core/health.js';
-import type { DeliveredMessage } from '../core/message.js';
-import { retryDelayMs } from '../core/retry.js';
+import { errorSummary } from '../core/errors/error-text.js';
+import type { BreakerState } from '../core/monitoring/health.js';
+import type { DeliveredMessage } from '../core/messages/message.js';
+import { retryDelayMs } from '../core/options/retry.js';
 import type { BreakerPolicy } from './breaker-policy.js';
 import { FailureHistory } from './failure-history.js';
 import type { Handle, Handler } from './intercepted-handler.js';

@@ -1,9 +1,9 @@
 import type { Clock, Logger, PermitUpdate, Timer } from '@trunkline/kernel';
-import { localStateOf } from '../core/deprecated-port/renamed-fields.js';
-import { RedeliverAfter } from '../core/engine-errors.js';
+import { localStateOf } from '../compat/aliases/renamed-fields.js';
+import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import type { Delivery } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import type { DeliveredMessage } from '../core/message.js';
+import { TrunklineError } from '../core/errors/error.js';
+import type { DeliveredMessage } from '../core/messages/message.js';
 import type { SharedLease } from './shared-lease.js';
 
 /** The messages that a handler is working on. */

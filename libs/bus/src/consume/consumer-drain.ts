@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@trunkline/kernel';
-import type { DeliveredMessage } from '../core/message.js';
+import type { DeliveredMessage } from '../core/messages/message.js';
 import { IdleWaiter } from '../core/waiting.js';
 import type { AbortableMessages } from './abortable-messages.js';
 

@@ -2,10 +2,10 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { BusWorld } from '@trunkline/testing';
 import type { Bus } from '../bus.js';
-import { json, text } from '../core/codec.js';
-import { call, queue } from '../core/contract.js';
+import { json, text } from '../core/contracts/codec.js';
+import { call, queue } from '../core/contracts/contract.js';
 import type { OutgoingMessage } from '../core/engine.js';
-import { Reject, TrunklineError } from '../core/error.js';
+import { Reject, TrunklineError } from '../core/errors/error.js';
 
 const Jobs = queue('jobs', text(), { partitions: 1, retry: { attempts: 1 } });
 

@@ -1,15 +1,15 @@
 import type { Channels } from '../core/channels.js';
 import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
-import { addTicket, storePayload } from '../core/claims.js';
+import { addTicket, storePayload } from '../core/messages/claims.js';
 import type { BusContext } from '../core/context.js';
-import { WORKERS } from '../core/contract.js';
+import { WORKERS } from '../core/contracts/contract.js';
 import { deadLetterSpec } from '../core/dead-letter-channels.js';
 import type { Delivery, MessageHeaders } from '../core/engine.js';
-import { errorStack } from '../core/error-text.js';
-import { Reject, TrunklineError } from '../core/error.js';
-import { HEADER, boundedText, headerProblem } from '../core/headers.js';
-import type { BusLimits } from '../core/limits.js';
-import { errorMessage, errorName } from '../core/thrown-value.js';
+import { errorStack } from '../core/errors/error-text.js';
+import { Reject, TrunklineError } from '../core/errors/error.js';
+import { HEADER, boundedText, headerProblem } from '../core/messages/headers.js';
+import type { BusLimits } from '../core/options/limits.js';
+import { errorMessage, errorName } from '../core/errors/thrown-value.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 
 /** Why a message is dead-lettered. */

@@ -1,9 +1,9 @@
 import { expect, it } from '@jest/globals';
 import { sleep } from '@trunkline/kernel';
 import { BusWorld } from '@trunkline/testing';
-import { json } from '../core/codec.js';
-import { queue, topic } from '../core/contract.js';
-import type { Message } from '../core/message.js';
+import { json } from '../core/contracts/codec.js';
+import { queue, topic } from '../core/contracts/contract.js';
+import type { Message } from '../core/messages/message.js';
 
 it('waits for running handlers that are closed without a deadline', async () => {
   const [Mail, Orders] = [queue('mail', json()), topic('orders', json())];

@@ -1,5 +1,5 @@
 import type { Delivery, FinishingDeliveries } from '../core/engine.js';
-import type { DeliveredMessage } from '../core/message.js';
+import type { DeliveredMessage } from '../core/messages/message.js';
 
 export interface CommitListener {
   /** The group has committed the messages of a partition before `offset`. */

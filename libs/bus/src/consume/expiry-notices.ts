@@ -1,6 +1,6 @@
 import type { BusContext } from '../core/context.js';
 import type { ChannelSpec, Delivery } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 import { type DeadLetterDependencies, DeadLetterWriter } from './dead-letter-writer.js';
 
 /** How long a missing channel is not looked up again, so that a backlog of expired jobs costs few requests. */

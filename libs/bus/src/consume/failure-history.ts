@@ -1,6 +1,6 @@
 import type { Clock } from '@trunkline/kernel';
 import type { Delivery } from '../core/engine.js';
-import { positionOf } from '../core/log-position.js';
+import { positionOf } from '../core/messages/log-position.js';
 
 /** The number of failing messages that are remembered. The one that failed longest ago is dropped first. */
 const MESSAGES_MAX = 10_000;

@@ -4,11 +4,11 @@ import { utf8 } from '@trunkline/kernel';
 import { BusWorld, RecordingLogger } from '@trunkline/testing';
 import type { DeadLetter } from '../admin/dead-letter.js';
 import type { Bus } from '../bus.js';
-import { json } from '../core/codec.js';
-import { call, queue, topic } from '../core/contract.js';
-import { CallFailed, RetryLater } from '../core/error.js';
-import { fixed } from '../core/retry.js';
-import { every } from '../queues/recurrence.js';
+import { json } from '../core/contracts/codec.js';
+import { call, queue, topic } from '../core/contracts/contract.js';
+import { CallFailed, RetryLater } from '../core/errors/error.js';
+import { fixed } from '../core/options/retry.js';
+import { every } from '../queues/schedules/recurrence.js';
 
 const once = { retry: { attempts: 1 } };
 const Jobs = queue('jobs', json<number>(), { partitions: 1, retry: { attempts: 3, backoff: fixed(10) } });

@@ -1,11 +1,11 @@
 import { type LogFields, type Logger, printable } from '@trunkline/kernel';
-import { errorStack, errorSummary } from '../core/error-text.js';
-import { CallFailed, Reject, RetryLater } from '../core/error.js';
-import { HEADER } from '../core/headers.js';
-import { kindInHeaders } from '../core/job-kinds.js';
-import type { DeliveredMessage } from '../core/message.js';
-import type { RepeatReason } from '../core/observer.js';
-import { propertyOf } from '../core/thrown-value.js';
+import { errorStack, errorSummary } from '../core/errors/error-text.js';
+import { CallFailed, Reject, RetryLater } from '../core/errors/error.js';
+import { HEADER } from '../core/messages/headers.js';
+import { kindInHeaders } from '../core/contracts/job-kinds.js';
+import type { DeliveredMessage } from '../core/messages/message.js';
+import type { RepeatReason } from '../core/monitoring/observer.js';
+import { propertyOf } from '../core/errors/thrown-value.js';
 
 const REPEAT_CAUSES: Readonly<Record<RepeatReason, string>> = {
   'lease-expired': 'its worker exited, was cut off, or blocked for longer than leaseMs',

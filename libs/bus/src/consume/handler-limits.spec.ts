@@ -2,10 +2,10 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
 import { Bus } from '../bus.js';
-import { text } from '../core/codec.js';
-import { queue } from '../core/contract.js';
+import { text } from '../core/contracts/codec.js';
+import { queue } from '../core/contracts/contract.js';
 import type { GlobalConcurrency, GlobalRate } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 
 const Job = queue('job', text(), { retry: { attempts: 1 } });
 

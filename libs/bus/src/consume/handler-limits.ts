@@ -1,15 +1,15 @@
 import type { BusContext } from '../core/context.js';
 import type { RatePermit, SubscriptionCapacity } from '../core/engine.js';
-import { TrunklineError, unsupportedFeature } from '../core/error.js';
+import { TrunklineError, unsupportedFeature } from '../core/errors/error.js';
 import {
   CONCURRENCY_MAX,
   GLOBAL_CONCURRENCY_MAX,
   type GroupLimits,
   LIMIT_NAMES,
   limitProblem,
-} from '../core/group-limits.js';
-import type { Batched, RateLimit, WorkOptions } from '../core/handler-options.js';
-import { TENANT_LIMIT_NAMES, type TenantLimitOptions } from '../core/tenant-limits.js';
+} from '../core/options/group-limits.js';
+import type { Batched, RateLimit, WorkOptions } from '../core/options/handler-options.js';
+import { TENANT_LIMIT_NAMES, type TenantLimitOptions } from '../core/options/tenant-limits.js';
 import { SlidingWindowRates } from '../engine-kit/sliding-window-rates.js';
 import { ConcurrencyLimiter, type RunningMessages } from './concurrency-limiter.js';
 import { RateLimiter } from './rate-limiter.js';

@@ -1,6 +1,6 @@
 import type { BusContext } from '../core/context.js';
 import type { LogGap } from '../core/engine.js';
-import type { HandlerHealth } from '../core/health.js';
+import type { HandlerHealth } from '../core/monitoring/health.js';
 
 /** How long health describes a loss. Its count stays. */
 const NOTICE_MS = 86_400_000;

@@ -1,6 +1,6 @@
 import type { HandlerConsumer } from './handler-consumer.js';
-import { TrunklineError } from '../core/error.js';
-import type { BusHealth } from '../core/health.js';
+import { TrunklineError } from '../core/errors/error.js';
+import type { BusHealth } from '../core/monitoring/health.js';
 
 /** The part of the bus's lifecycle that starts new consumers. */
 interface Lifecycle {

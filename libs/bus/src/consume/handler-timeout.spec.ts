@@ -2,10 +2,10 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
 import { Bus } from '../bus.js';
-import { text } from '../core/codec.js';
-import { call, queue, topic } from '../core/contract.js';
-import type { Message } from '../core/message.js';
-import { fixed } from '../core/retry.js';
+import { text } from '../core/contracts/codec.js';
+import { call, queue, topic } from '../core/contracts/contract.js';
+import type { Message } from '../core/messages/message.js';
+import { fixed } from '../core/options/retry.js';
 
 const retry = { attempts: 2, backoff: fixed(10) };
 const Job = queue('job', text(), { retry, timeoutMs: 100 });

@@ -1,12 +1,12 @@
 import type { Clock } from '@trunkline/kernel';
-import { checkedTimeout } from '../core/contract.js';
+import { checkedTimeout } from '../core/contracts/contract.js';
 import type { Delivery } from '../core/engine.js';
-import type { TrunklineError } from '../core/error.js';
-import type { BatchHandler } from '../core/handler-options.js';
-import { wrongType } from '../core/input-types.js';
-import { positionOf } from '../core/log-position.js';
-import type { DeliveredMessage } from '../core/message.js';
-import { handlerTimedOut } from '../core/timeouts.js';
+import type { TrunklineError } from '../core/errors/error.js';
+import type { BatchHandler } from '../core/options/handler-options.js';
+import { wrongType } from '../core/options/input-types.js';
+import { positionOf } from '../core/messages/log-position.js';
+import type { DeliveredMessage } from '../core/messages/message.js';
+import { handlerTimedOut } from '../core/options/timeouts.js';
 import type { Handle, Handler } from './intercepted-handler.js';
 
 /** How long a handler may take to react to its aborted signal before health reports it. */

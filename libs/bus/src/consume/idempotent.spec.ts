@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeRandom } from '@trunkline/platform';
 import { ManualClock } from '@trunkline/testing';
-import { RetryLater } from '../core/error.js';
+import { RetryLater } from '../core/errors/error.js';
 import type { Exchange, Next } from '../core/interceptor.js';
-import type { Message } from '../core/message.js';
+import type { Message } from '../core/messages/message.js';
 import { idempotent } from './idempotent.js';
 import { MemoryDedupeStore } from './memory-dedupe-store.js';
 

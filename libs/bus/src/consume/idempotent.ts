@@ -1,10 +1,10 @@
 import type { Claim, Claimant, DedupeStore } from '../core/dedupe-store.js';
-import { RetryLater, TrunklineError } from '../core/error.js';
-import type { IdempotentOptions } from '../core/handler-options.js';
+import { RetryLater, TrunklineError } from '../core/errors/error.js';
+import type { IdempotentOptions } from '../core/options/handler-options.js';
 import type { Interceptor } from '../core/interceptor.js';
-import { positionOf } from '../core/log-position.js';
-import { type Message, DeliveredMessage } from '../core/message.js';
-import { errorMessage } from '../core/thrown-value.js';
+import { positionOf } from '../core/messages/log-position.js';
+import { type Message, DeliveredMessage } from '../core/messages/message.js';
+import { errorMessage } from '../core/errors/thrown-value.js';
 
 /**
  * Runs the handler for only one of several messages with the same key, and acknowledges the others. If the handler

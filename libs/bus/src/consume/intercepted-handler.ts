@@ -1,7 +1,7 @@
-import { isPromise } from '../core/codec.js';
+import { isPromise } from '../core/contracts/codec.js';
 import { type Exchange, type HandlerKind, type Interceptor, type Next, compose } from '../core/interceptor.js';
-import { type Message, DeliveredMessage, isAborted, isCutShort } from '../core/message.js';
-import type { HandledBy } from '../core/observer.js';
+import { type Message, DeliveredMessage, isAborted, isCutShort } from '../core/messages/message.js';
+import type { HandledBy } from '../core/monitoring/observer.js';
 
 /** Any handler, of single messages or batches. Its parameter types are checked where it is registered. */
 export type Handler = (payload: never, message: never) => unknown;

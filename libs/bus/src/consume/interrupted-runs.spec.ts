@@ -2,11 +2,11 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { VirtualClock, nodeClock, nodeRandom } from '@trunkline/platform';
 import { Bus } from '../bus.js';
-import { text } from '../core/codec.js';
-import { queue, topic } from '../core/contract.js';
-import { TrunklineError } from '../core/error.js';
-import { DeliveredMessage, type Message } from '../core/message.js';
-import { every } from '../queues/recurrence.js';
+import { text } from '../core/contracts/codec.js';
+import { queue, topic } from '../core/contracts/contract.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { DeliveredMessage, type Message } from '../core/messages/message.js';
+import { every } from '../queues/schedules/recurrence.js';
 import { BatchCollector, BatchFailed } from './batches.js';
 import { MemoryDedupeStore } from './memory-dedupe-store.js';
 

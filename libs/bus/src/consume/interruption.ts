@@ -1,5 +1,5 @@
-import { RedeliverAfter } from '../core/engine-errors.js';
-import type { DeliveredMessage } from '../core/message.js';
+import { RedeliverAfter } from '../core/errors/engine-errors.js';
+import type { DeliveredMessage } from '../core/messages/message.js';
 import type { DeliveryTracker } from './delivery-tracker.js';
 
 /**

@@ -1,7 +1,7 @@
-import type { RedeliverAfter } from '../core/engine-errors.js';
+import type { RedeliverAfter } from '../core/errors/engine-errors.js';
 import type { Delivery } from '../core/engine.js';
-import type { BreakerState } from '../core/health.js';
-import { kindInHeaders } from '../core/job-kinds.js';
+import type { BreakerState } from '../core/monitoring/health.js';
+import { kindInHeaders } from '../core/contracts/job-kinds.js';
 import type { BreakerPolicy } from './breaker-policy.js';
 import { type BreakerDependencies, CircuitBreaker } from './circuit-breaker.js';
 

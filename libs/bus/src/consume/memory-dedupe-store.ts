@@ -1,6 +1,6 @@
 import type { Clock } from '@trunkline/kernel';
 import type { Claim, DedupeStore } from '../core/dedupe-store.js';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 
 /**
  * A store in the memory of this process. It is not shared with other processes and does not survive a restart.

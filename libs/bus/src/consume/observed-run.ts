@@ -1,5 +1,5 @@
-import type { DeliveredMessage } from '../core/message.js';
-import type { BusObserver, HandledBy, ObservedRun } from '../core/observer.js';
+import type { DeliveredMessage } from '../core/messages/message.js';
+import type { BusObserver, HandledBy, ObservedRun } from '../core/monitoring/observer.js';
 import type { DeliveryTracker } from './delivery-tracker.js';
 
 /** Runs a handler as `tracker.run` does, and reports its start and its end. A job that never starts is not reported. */

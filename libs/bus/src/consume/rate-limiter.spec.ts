@@ -2,12 +2,12 @@ import { describe, expect, it } from '@jest/globals';
 import { type Timer, silentLogger } from '@trunkline/kernel';
 import { VirtualClock } from '@trunkline/platform';
 import { BusWorld } from '@trunkline/testing';
-import { json } from '../core/codec.js';
-import { queue } from '../core/contract.js';
-import type { RedeliverAfter } from '../core/engine-errors.js';
+import { json } from '../core/contracts/codec.js';
+import { queue } from '../core/contracts/contract.js';
+import type { RedeliverAfter } from '../core/errors/engine-errors.js';
 import type { RatePermit } from '../core/engine.js';
-import { type Message, DeliveredMessage } from '../core/message.js';
-import { fixed } from '../core/retry.js';
+import { type Message, DeliveredMessage } from '../core/messages/message.js';
+import { fixed } from '../core/options/retry.js';
 import { SlidingWindowRates } from '../engine-kit/sliding-window-rates.js';
 import { RateLimiter } from './rate-limiter.js';
 

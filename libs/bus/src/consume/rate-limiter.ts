@@ -1,12 +1,12 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
 import type { Clock, Logger, Timer } from '@trunkline/kernel';
-import { isPromise } from '../core/codec.js';
-import { RedeliverAfter } from '../core/engine-errors.js';
+import { isPromise } from '../core/contracts/codec.js';
+import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import type { RatePermit } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { RATE_MAX } from '../core/group-limits.js';
-import type { RateLimit } from '../core/handler-options.js';
-import type { Message } from '../core/message.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { RATE_MAX } from '../core/options/group-limits.js';
+import type { RateLimit } from '../core/options/handler-options.js';
+import type { Message } from '../core/messages/message.js';
 import { PermitQueue } from './permit-queue.js';
 import { type BacklogJob, PostponedBacklog } from './postponed-backlog.js';
 

@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
 import { Bus } from '../bus.js';
-import { text } from '../core/codec.js';
-import { queue } from '../core/contract.js';
+import { text } from '../core/contracts/codec.js';
+import { queue } from '../core/contracts/contract.js';
 import type { BusEngine } from '../core/engine.js';
 
 const Jobs = queue('jobs', text());

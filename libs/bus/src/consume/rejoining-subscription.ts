@@ -7,7 +7,7 @@ import type {
   SubscriptionOptions,
   SubscriptionStatus,
 } from '../core/engine.js';
-import { errorMessage } from '../core/thrown-value.js';
+import { errorMessage } from '../core/errors/thrown-value.js';
 
 /** A member rejoins this long after the last request to leave, in case the process that moves the group has crashed. */
 const LEAVE_MS = 10_000;

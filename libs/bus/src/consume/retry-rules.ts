@@ -1,9 +1,9 @@
 import type { BusContext } from '../core/context.js';
 import type { Delivery } from '../core/engine.js';
-import { errorSummary } from '../core/error-text.js';
-import { withJobRetry } from '../core/job-retry.js';
-import type { HandledBy } from '../core/observer.js';
-import { type BackoffFunction, type HandlerRetryPolicy, BACKOFF_MS_MAX, retryDelayMs } from '../core/retry.js';
+import { errorSummary } from '../core/errors/error-text.js';
+import { withJobRetry } from '../core/jobs/job-retry.js';
+import type { HandledBy } from '../core/monitoring/observer.js';
+import { type BackoffFunction, type HandlerRetryPolicy, BACKOFF_MS_MAX, retryDelayMs } from '../core/options/retry.js';
 
 /** Decides the attempts and the backoff of each message of one handler. */
 export class RetryRules {

@@ -1,9 +1,9 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { BusWorld } from '@trunkline/testing';
-import { text } from '../core/codec.js';
-import { queue } from '../core/contract.js';
-import type { Message } from '../core/message.js';
+import { text } from '../core/contracts/codec.js';
+import { queue } from '../core/contracts/contract.js';
+import type { Message } from '../core/messages/message.js';
 
 const Job = queue('job', text());
 

@@ -1,4 +1,4 @@
-import type { Message } from '../core/message.js';
+import type { Message } from '../core/messages/message.js';
 
 /** Orders jobs in the same way in every process, however often they have gone back to the store. */
 export type SendOrder = Pick<Message, 'timestampMs' | 'offset'>;

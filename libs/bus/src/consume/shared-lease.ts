@@ -1,5 +1,5 @@
 import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 
 /** The `leaseMs` of a subscription: the longest of its handlers', because a handler that blocks stops all of them. */
 export class SharedLease {

@@ -1,5 +1,5 @@
 import type { BusContext } from '../core/context.js';
-import type { HandlerHealth } from '../core/health.js';
+import type { HandlerHealth } from '../core/monitoring/health.js';
 
 /** A run counts as hung once it has caused this many skips, and this long after the first. */
 const HUNG = { skips: 2, afterMs: 300_000 };

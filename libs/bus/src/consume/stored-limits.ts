@@ -1,5 +1,5 @@
-import { type GroupLimits, LIMIT_NAMES, type LimitRecord, limitKey, withLimit } from '../core/group-limits.js';
-import { type LogPosition, isNewer } from '../core/log-position.js';
+import { type GroupLimits, LIMIT_NAMES, type LimitRecord, limitKey, withLimit } from '../core/options/group-limits.js';
+import { type LogPosition, isNewer } from '../core/messages/log-position.js';
 
 /** The number of records remembered. The oldest is dropped first. */
 const RECORDS_MAX = 30_000;

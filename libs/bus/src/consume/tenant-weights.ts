@@ -1,5 +1,5 @@
 import type { BusContext } from '../core/context.js';
-import type { StoredQueue } from '../core/job-store.js';
+import type { EngineQueue } from '../core/port/job-store.js';
 
 const REFRESH_MS = 5_000;
 /** With `REFRESH_MS`, it also bounds the requests. */
@@ -13,7 +13,7 @@ interface KnownWeight {
 /** A cache of the stored weights of one queue's tenants. */
 export class TenantWeights {
   readonly #known = new Map<string, KnownWeight>();
-  #queue: StoredQueue | undefined;
+  #queue: EngineQueue | undefined;
 
   constructor(private readonly deps: Pick<BusContext, 'engine' | 'clock'>) {}
 

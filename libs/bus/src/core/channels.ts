@@ -1,8 +1,8 @@
-import { type Contract, isCall } from './contract.js';
+import { type Contract, isCall } from './contracts/contract.js';
 import type { BusEngine, ChannelSpec } from './engine.js';
-import { TrunklineError } from './error.js';
-import { withoutKind } from './job-kinds.js';
-import { checkContract } from './input-types.js';
+import { TrunklineError } from './errors/error.js';
+import { withoutKind } from './contracts/job-kinds.js';
+import { checkContract } from './options/input-types.js';
 
 /** Tracks which channels exist, and which contract each name stands for in this process. */
 export class Channels {

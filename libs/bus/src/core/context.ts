@@ -1,15 +1,15 @@
 import { type Clock, type Logger, type Random, silentLogger } from '@trunkline/kernel';
-import type { BusOptions } from './bus-options.js';
-import type { ClaimCheck } from './claims.js';
-import { combineObservers } from './combined-observers.js';
-import { channelName } from './contract.js';
-import { adaptEngine } from './deprecated-port/adapter.js';
+import type { BusOptions } from './options/bus-options.js';
+import type { ClaimCheck } from './messages/claims.js';
+import { combineObservers } from './monitoring/combined-observers.js';
+import { channelName } from './contracts/contract.js';
+import { adaptEngine } from '../compat/aliases/engine-adapter.js';
 import type { BusEngine } from './engine.js';
-import { TrunklineError } from './error.js';
+import { TrunklineError } from './errors/error.js';
 import type { Interceptor, SendInterceptor } from './interceptor.js';
-import { type BusLimits, resolveLimits } from './limits.js';
-import type { BusObserver } from './observer.js';
-import { type RetryPolicy, DEFAULT_RETRY, retryPolicy } from './retry.js';
+import { type BusLimits, resolveLimits } from './options/limits.js';
+import type { BusObserver } from './monitoring/observer.js';
+import { type RetryPolicy, DEFAULT_RETRY, retryPolicy } from './options/retry.js';
 import { type SharedChannels, sharedChannels } from './shared-channels.js';
 
 /** The ports and validated settings of one bus. Each component picks the ones that it uses. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@trunkline/testing';
 import { type Exchange, type Interceptor, compose, timeout } from './interceptor.js';
-import type { Message } from './message.js';
+import type { Message } from './messages/message.js';
 
 const exchange: Exchange = {
   kind: 'work',

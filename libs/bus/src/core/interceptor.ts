@@ -1,8 +1,8 @@
 import type { Clock } from '@trunkline/kernel';
-import type { TrunklineError } from './error.js';
-import { DeliveredMessage, type Message } from './message.js';
-import type { SendOptions } from './send-options.js';
-import { handlerTimedOut } from './timeouts.js';
+import type { TrunklineError } from './errors/error.js';
+import { DeliveredMessage, type Message } from './messages/message.js';
+import type { SendOptions } from './options/send-options.js';
+import { handlerTimedOut } from './options/timeouts.js';
 
 /** The kind of a handler. */
 export type HandlerKind = 'subscribe' | 'work' | 'respond' | 'respondStream' | 'respondUpload';

@@ -1,5 +1,5 @@
 import type { ChannelSpec } from './engine.js';
-import { TrunklineError } from './error.js';
+import { TrunklineError } from './errors/error.js';
 
 /** The channels that all services with the same `sharedTopicPrefix` use. */
 export interface SharedChannels {

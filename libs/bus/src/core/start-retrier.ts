@@ -1,8 +1,8 @@
 import { sleep } from '@trunkline/kernel';
-import { CodecUnavailable } from './codec.js';
+import { CodecUnavailable } from './contracts/codec.js';
 import type { BusContext } from './context.js';
-import { type ErrorCode, TrunklineError } from './error.js';
-import { exponential, retryDelayMs } from './retry.js';
+import { type ErrorCode, TrunklineError } from './errors/error.js';
+import { exponential, retryDelayMs } from './options/retry.js';
 
 const BACKOFF = exponential(250, 5_000);
 /** While start-up keeps failing, at most one warning is logged in this interval. */

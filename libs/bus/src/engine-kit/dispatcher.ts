@@ -1,5 +1,5 @@
 import { afterActiveTime, invariant } from '@trunkline/kernel';
-import { RedeliverAfter } from '../core/engine-errors.js';
+import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import type { Delivery, OwnedPartition, SubscriptionCapacity } from '../core/engine.js';
 import { IdleWaiter, waitAtMost } from '../core/waiting.js';
 import { AbandonedRuns } from './dispatch/abandoned-runs.js';

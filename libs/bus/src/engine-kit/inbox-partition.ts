@@ -7,7 +7,7 @@ import type {
   SubscriptionOptions,
   SubscriptionStatus,
 } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 import { waitAtMost } from '../core/waiting.js';
 import { InboxReaders } from './inbox-readers.js';
 

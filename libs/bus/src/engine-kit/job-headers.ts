@@ -1,6 +1,6 @@
 import { INTERNAL_ID_PREFIX, JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
-import { HEADER } from '../core/headers.js';
+import { HEADER } from '../core/messages/headers.js';
 
 const ID_LENGTH_MAX = 256;
 const NAME_BYTES_MAX = {

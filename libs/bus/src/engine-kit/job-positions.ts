@@ -1,6 +1,6 @@
 import { JOB_LIMITS, JOB_STATES, type JobQuery, type JobStats } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
-import type { StoredJob, StoredQueue } from '../core/job-store.js';
+import type { StoredJob, EngineQueue } from '../core/port/job-store.js';
 
 // The port identifies a job by one number. That is its offset in partition 0. The jobs of further partitions get the
 // numbers above all of those, in the order of their partitions.
@@ -9,7 +9,7 @@ import type { StoredJob, StoredQueue } from '../core/job-store.js';
 export const OTHERS_FROM = 2 ** 52;
 const OFFSETS_PER_PARTITION = 2 ** 38;
 
-type Page = Awaited<ReturnType<StoredQueue['list']>>;
+type Page = Awaited<ReturnType<EngineQueue['list']>>;
 
 const ORDERS: Record<JobQuery['order'], (left: StoredJob, right: StoredJob) => number> = {
   id: (left, right) => compareBytes(utf8(left.id ?? ''), utf8(right.id ?? '')),

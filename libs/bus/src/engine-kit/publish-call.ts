@@ -1,5 +1,5 @@
-import { PublishFailed } from '../core/engine-errors.js';
-import type { TrunklineError } from '../core/error.js';
+import { PublishFailed } from '../core/errors/engine-errors.js';
+import type { TrunklineError } from '../core/errors/error.js';
 
 /** Tracks one call of an engine's `publish`. It settles when all its messages have. */
 export class PublishCall {

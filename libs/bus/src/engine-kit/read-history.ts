@@ -1,7 +1,7 @@
 import type { Clock } from '@trunkline/kernel';
-import type { AnyEngine } from '../core/deprecated-port/types.js';
+import type { AnyEngine } from '../compat/aliases/engine-types.js';
 import type { Delivery, HistoryMode } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 
 /** The number of messages fetched ahead of the reader. */
 const READ_AHEAD = 64;

@@ -1,4 +1,4 @@
-import type { RatePlace } from '../core/deprecated-port/types.js';
+import type { RatePlace } from '../compat/aliases/engine-types.js';
 import type { GlobalRate, RatePermit } from '../core/engine.js';
 
 /** The number of tracked names. Past it, the window of the least recently used name is reset. */

@@ -2,10 +2,10 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { BusWorld, RecordingLogger } from '@trunkline/testing';
 import type { Bus } from '../bus.js';
-import { json } from '../core/codec.js';
-import { call, queue } from '../core/contract.js';
-import { type ErrorCode, TrunklineError } from '../core/error.js';
-import type { LimitOptions } from '../core/limits.js';
+import { json } from '../core/contracts/codec.js';
+import { call, queue } from '../core/contracts/contract.js';
+import { type ErrorCode, TrunklineError } from '../core/errors/error.js';
+import type { LimitOptions } from '../core/options/limits.js';
 
 const Jobs = queue('jobs', json<number>());
 const Double = call('double', { request: json<number>(), reply: json<number>() });

@@ -1,5 +1,5 @@
 import type { BusContext } from '../core/context.js';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 import { type RetrierDependencies, StartRetrier } from '../core/start-retrier.js';
 import { SendGate } from './send-gate.js';
 

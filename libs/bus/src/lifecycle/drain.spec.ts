@@ -3,10 +3,10 @@ import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
 import { Bus } from '../bus.js';
-import { json, text } from '../core/codec.js';
-import { call, queue, topic } from '../core/contract.js';
+import { json, text } from '../core/contracts/codec.js';
+import { call, queue, topic } from '../core/contracts/contract.js';
 import { timeout } from '../core/interceptor.js';
-import { fixed } from '../core/retry.js';
+import { fixed } from '../core/options/retry.js';
 
 const Job = queue('job', json<number>(), { partitions: 1, retry: { attempts: 2, backoff: fixed(1) } });
 const Done = topic('done', json<number>(), { partitions: 1 });

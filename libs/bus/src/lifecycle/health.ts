@@ -1,8 +1,8 @@
 import type { Inbox } from '../calls/inbox.js';
-import { codecProblem } from '../core/contract-codecs.js';
-import type { Contract } from '../core/contract.js';
+import { codecProblem } from '../core/contracts/contract-codecs.js';
+import type { Contract } from '../core/contracts/contract.js';
 import type { SubscriptionStatus } from '../core/engine.js';
-import type { BusHealth, HandlerHealth } from '../core/health.js';
+import type { BusHealth, HandlerHealth } from '../core/monitoring/health.js';
 
 type Counts = Pick<BusHealth, 'pendingRequests' | 'openStreams' | 'lateReplies'>;
 

@@ -1,5 +1,5 @@
 import type { BusContext } from '../core/context.js';
-import { TrunklineError, abortedError } from '../core/error.js';
+import { TrunklineError, abortedError } from '../core/errors/error.js';
 
 /** Holds sends, in order, until the engine has connected. A send that is rejected here was not sent and never will be. */
 export class SendGate {

@@ -1,7 +1,7 @@
 import type { BusContext } from '../core/context.js';
 import { deadLetterChannels, markedOffset } from '../core/dead-letter-channels.js';
 import type { PartitionRange } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { Checkpoint, CheckpointStore } from './checkpoint-store.js';
 

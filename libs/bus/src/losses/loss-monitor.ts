@@ -1,7 +1,7 @@
 import type { ConsumerSpec } from '../consume/consumer-spec.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { BusContext } from '../core/context.js';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 import { waitAtMost } from '../core/waiting.js';
 import { CheckpointStore } from './checkpoint-store.js';
 import { DeadLetterWatch } from './dead-letter-watch.js';

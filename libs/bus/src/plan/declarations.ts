@@ -1,8 +1,8 @@
 import { handlerGroupName } from '../admin/handler-group.js';
 import type { Channels } from '../core/channels.js';
-import { type Contract, isCall } from '../core/contract.js';
-import { TrunklineError } from '../core/error.js';
-import type { ContractUsage, NamedGroup } from '../core/resources.js';
+import { type Contract, isCall } from '../core/contracts/contract.js';
+import { TrunklineError } from '../core/errors/error.js';
+import type { ContractUsage, NamedGroup } from '../core/port/resources.js';
 
 const ROLES: readonly string[] = ['sends', 'reads', 'manages', 'finalJobs'] satisfies (keyof ContractUsage)[];
 

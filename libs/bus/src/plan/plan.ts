@@ -1,8 +1,8 @@
 import { inboxChannel } from '../calls/inbox.js';
-import { channelName, isCall } from '../core/contract.js';
+import { channelName, isCall } from '../core/contracts/contract.js';
 import type { ResourceUse } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import type { PlanOptions, PlannedAcl, PlannedResources, ResourcePlan } from '../core/resources.js';
+import { TrunklineError } from '../core/errors/error.js';
+import type { PlanOptions, PlannedAcl, PlannedResources, ResourcePlan } from '../core/port/resources.js';
 import { onLogStore, storedQueues } from './stored-queues.js';
 import { type UseSources, optionalUsesOf, usesOf } from './uses.js';
 

@@ -1,4 +1,4 @@
-import type { Contract } from '../core/contract.js';
+import type { Contract } from '../core/contracts/contract.js';
 import type { UseSources } from './uses.js';
 
 /**

@@ -2,16 +2,24 @@ import { expirySpec } from '../consume/expiry-notices.js';
 import type { ConsumerSpec } from '../consume/consumer-spec.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import { type Channels, channelsOf } from '../core/channels.js';
-import { keepsJobPayloads } from '../core/claims.js';
+import { keepsJobPayloads } from '../core/messages/claims.js';
 import type { BusContext } from '../core/context.js';
-import { type Contract, RESPONDERS, WORKERS, groupName, isBroadcastCall, isCall, isTracked } from '../core/contract.js';
+import {
+  type Contract,
+  RESPONDERS,
+  WORKERS,
+  groupName,
+  isBroadcastCall,
+  isCall,
+  isTracked,
+} from '../core/contracts/contract.js';
 import { deadLetterChannels } from '../core/dead-letter-channels.js';
 import type { ChannelSpec, ResourceUse } from '../core/engine.js';
-import { stateChannels } from '../log-store/jobs/state-writer.js';
-import { delayLogSpec, forwarderSubscription } from '../log-store/delays/delay-log.js';
-import type { Delays } from '../log-store/delays/delays.js';
+import { stateChannels } from '../queues/log-store/jobs/state-writer.js';
+import { delayLogSpec, forwarderSubscription } from '../queues/log-store/delays/delay-log.js';
+import type { Delays } from '../queues/log-store/delays/delays.js';
 import { checkpointedGroupOf, deadLetterGroupOf } from '../losses/loss-monitor.js';
-import type { AnyQueue } from '../queues/queue-store.js';
+import type { AnyQueue } from '../queues/queue-backend.js';
 import { type StoreSelector, schedulesChannel } from '../queues/store-selector.js';
 import { redriveSpec } from '../redrives/records.js';
 import type { TelemetrySettings } from '../telemetry/telemetry-options.js';

@@ -1,10 +1,10 @@
 import type { Clock } from '@trunkline/kernel';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { Channels } from '../core/channels.js';
-import type { Contract } from '../core/contract.js';
-import type { Backlog, QueueMetrics } from '../core/metrics.js';
+import type { Contract } from '../core/contracts/contract.js';
+import type { Backlog, QueueMetrics } from '../core/monitoring/metrics.js';
 import { waitAtMost } from '../core/waiting.js';
-import type { AnyQueue } from './queue-store.js';
+import type { AnyQueue } from './queue-backend.js';
 
 /** Bounds the lookup, so that it cannot hold up a metrics scrape. */
 const TIMEOUT_MS = 2_000;

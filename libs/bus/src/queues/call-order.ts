@@ -1,7 +1,7 @@
 import { type Timer, fromUtf8, soon } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
-import { TrunklineError } from '../core/error.js';
-import type { TrackedEnqueueOptions } from '../core/send-options.js';
+import { TrunklineError } from '../core/errors/error.js';
+import type { TrackedEnqueueOptions } from '../core/options/send-options.js';
 import { IdleWaiter } from '../core/waiting.js';
 import { transactionOf } from '../send/sender.js';
 import type { EnqueuedJob } from './job-types.js';

@@ -1,8 +1,8 @@
 import type { JobError, JobState } from '@trunkline/jobs';
-import type { Queue } from '../core/contract.js';
-import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
-import type { TenantRate } from '../core/tenant-limits.js';
-import type { Recurrence } from './recurrence.js';
+import type { Queue } from '../core/contracts/contract.js';
+import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/options/send-options.js';
+import type { TenantRate } from '../core/options/tenant-limits.js';
+import type { Recurrence } from './schedules/recurrence.js';
 
 /** Selects a page of sets, tenants or schedules, which are ordered by the UTF-8 bytes of their names. */
 export interface NamePageOptions {

@@ -1,19 +1,19 @@
 import type { Clock } from '@trunkline/kernel';
 import type { Channels } from '../core/channels.js';
-import { type Contract, isTracked } from '../core/contract.js';
-import { TrunklineError } from '../core/error.js';
-import { MissingJobAdmin } from '../core/job-admin.js';
-import { isJobKind, labelOf } from '../core/job-kinds.js';
-import type { Backlog } from '../core/metrics.js';
-import { checkJobId, notTracked } from '../core/tracking-options.js';
+import { type Contract, isTracked } from '../core/contracts/contract.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { MissingJobAdmin } from '../core/jobs/job-admin.js';
+import { isJobKind, labelOf } from '../core/contracts/job-kinds.js';
+import type { Backlog } from '../core/monitoring/metrics.js';
+import { checkJobId, notTracked } from '../core/options/tracking-options.js';
 import { BacklogMetrics } from './backlog-metrics.js';
 import type { FailureRecords } from './failure-records.js';
 import { checkCleanOptions, checkFilter, checkListOptions, scopeOf } from './job-filters.js';
 import { TrackedJob } from './job-handle.js';
 import type { AnyTrackedQueue, JobCleanOptions, JobHandle, QueueJobs } from './job-types.js';
-import type { AnyQueue, JobsOperations, QueueStore } from './queue-store.js';
+import type { AnyQueue, JobsOperations, QueueBackend } from './queue-backend.js';
 import type { StoreSelector } from './store-selector.js';
-import { checkContract } from '../core/input-types.js';
+import { checkContract } from '../core/options/input-types.js';
 
 /** The parts of `bus.job` and `bus.jobs` that only the job store has. */
 export interface StoredJobAccess {
@@ -112,7 +112,7 @@ export class JobAccess {
   }
 
   /** It waits for the connection exactly as `enqueue` does, so that neither overtakes the other. */
-  async #use<T>(queue: AnyQueue, operation: (store: QueueStore) => Promise<T>): Promise<T> {
+  async #use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
     const { stores } = this.deps;
     const connecting = this.beforeSend(queue);
     if (connecting !== undefined) await connecting;

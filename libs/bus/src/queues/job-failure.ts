@@ -1,6 +1,6 @@
 import type { Delivery } from '../core/engine.js';
-import { HEADER, headerNumber } from '../core/headers.js';
-import { DeliveredMessage, type Message, headerText } from '../core/message.js';
+import { HEADER, headerNumber } from '../core/messages/headers.js';
+import { DeliveredMessage, type Message, headerText } from '../core/messages/message.js';
 import { EXPIRED } from './job-errors.js';
 import type { JobError } from './job-types.js';
 

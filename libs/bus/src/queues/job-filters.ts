@@ -1,10 +1,10 @@
 import { FINISHED_STATES, JOB_LIMITS, JOB_STATES, type JobScope, type JobState } from '@trunkline/jobs';
 import { booleanOption } from '../core/context.js';
-import { TrunklineError } from '../core/error.js';
-import { checkOptionNames, typeName, wrongType } from '../core/input-types.js';
-import { checkKindName, isJobKind, labelOf } from '../core/job-kinds.js';
-import { checkJobName } from '../core/job-names.js';
-import { checkInteger } from '../core/tracking-options.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { checkOptionNames, typeName, wrongType } from '../core/options/input-types.js';
+import { checkKindName, isJobKind, labelOf } from '../core/contracts/job-kinds.js';
+import { checkJobName } from '../core/jobs/job-names.js';
+import { checkInteger } from '../core/options/tracking-options.js';
 import type { JobCleanOptions, JobFilter, JobListQuery } from './job-types.js';
 
 // The options with which `bus.jobs` selects jobs. The checks throw `MISUSE`.

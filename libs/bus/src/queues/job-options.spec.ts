@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
-import { text } from '../core/codec.js';
-import { queue } from '../core/contract.js';
+import { text } from '../core/contracts/codec.js';
+import { queue } from '../core/contracts/contract.js';
 
 const Media = queue('media', text(), { tracked: true });
 

@@ -2,9 +2,9 @@ import { JOB_LIMITS } from '@trunkline/jobs';
 import type { Logger } from '@trunkline/kernel';
 import { BatchFailed } from '../consume/batches.js';
 import type { Handler } from '../consume/intercepted-handler.js';
-import { isPromise } from '../core/codec.js';
-import { Reject, TrunklineError } from '../core/error.js';
-import type { DeliveredMessage } from '../core/message.js';
+import { isPromise } from '../core/contracts/codec.js';
+import { Reject, TrunklineError } from '../core/errors/error.js';
+import type { DeliveredMessage } from '../core/messages/message.js';
 
 /** Looking for a dropped result costs a promise, so only the first runs of a handler are checked. */
 const CHECKED_RUNS = 1_000;

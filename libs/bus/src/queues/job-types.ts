@@ -1,7 +1,7 @@
 import type { JobError, JobState } from '@trunkline/jobs';
-import type { Queue, TrackedQueue } from '../core/contract.js';
-import type { JobKind } from '../core/job-kinds.js';
-import type { Message } from '../core/message.js';
+import type { Queue, TrackedQueue } from '../core/contracts/contract.js';
+import type { JobKind } from '../core/contracts/job-kinds.js';
+import type { Message } from '../core/messages/message.js';
 import type { JobSetStatus, NamePage, NamePageOptions, TenantStatus } from './feature-types.js';
 import type { JobEvent, JobProgress, JobWatchOptions, QueueEvent, WatchOptions } from './watch-types.js';
 

@@ -1,11 +1,11 @@
 import { type Channels, highChannel } from '../core/channels.js';
 import type { OutgoingMessage } from '../core/engine.js';
-import { HEADER } from '../core/headers.js';
-import { headerText } from '../core/message.js';
+import { HEADER } from '../core/messages/headers.js';
+import { headerText } from '../core/messages/message.js';
 import { jobStoreFeature } from '../send/job-options.js';
 import type { StoredJobRoute, StoredJobRouter } from '../send/prepared.js';
 import { type QueueSettings, queueSettingsOf } from '../send/queue-settings.js';
-import type { ServerQueueStore } from './queue-store.js';
+import type { JobStoreBackend } from './queue-backend.js';
 import type { StoreSelector } from './store-selector.js';
 
 /** Finds the server-side store of messages that were built earlier: those of an outbox, and dead letters. */
@@ -38,7 +38,7 @@ export class QueueRouter implements StoredJobRouter {
     return (prepared) => store.send(prepared, queue);
   }
 
-  async #unknown(name: string, settings: QueueSettings | undefined): Promise<ServerQueueStore | undefined> {
+  async #unknown(name: string, settings: QueueSettings | undefined): Promise<JobStoreBackend | undefined> {
     if (this.#plain.has(name)) {
       if (!(await this.stores.hasMoved(name))) return undefined;
       this.#plain.delete(name);

@@ -1,27 +1,27 @@
 import { channelsOf } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import type { ChannelSpec } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import type { JobStore, StoredQueue } from '../core/job-store.js';
-import type { AnyQueue, MovingStore, MovingStores, QueueStore, ServerQueueStore } from './queue-store.js';
+import { TrunklineError } from '../core/errors/error.js';
+import type { JobStore, EngineQueue } from '../core/port/job-store.js';
+import type { AnyQueue, MovingBackend, MovingStores, QueueBackend, JobStoreBackend } from './queue-backend.js';
 
 export interface SelectorDependencies extends Pick<BusContext, 'engine' | 'service' | 'clock' | 'logger'> {
-  readonly logStore: QueueStore;
+  readonly logStore: QueueBackend;
   readonly movingStores: MovingStores;
-  readonly serverStore: (channel: string, stored: StoredQueue) => ServerQueueStore;
+  readonly serverStore: (channel: string, stored: EngineQueue) => JobStoreBackend;
 }
 
 /** How often a process that uses a queue of the job store checks that it has not been migrated to partitions. */
 const RECHECK_MS = 5_000;
 
 /** Undefined stands for the log-based store. */
-type Choice = ServerQueueStore | undefined;
+type Choice = JobStoreBackend | undefined;
 
 export interface FoundSchedule {
   readonly name: string;
   /** The queue of its service's schedules. */
   readonly channel: string;
-  readonly store: ServerQueueStore;
+  readonly store: JobStoreBackend;
 }
 
 /** The queue that holds the ticks of all schedules of a service on the server-side store. */
@@ -36,7 +36,7 @@ export function schedulesChannel(service: string): string {
 export class StoreSelector {
   readonly #chosen = new Map<string, Choice>();
   readonly #opening = new Map<string, Promise<Choice>>();
-  readonly #moving = new Map<string, MovingStore>();
+  readonly #moving = new Map<string, MovingBackend>();
   /** The queues whose workers in this process own partitions. */
   readonly #needingLog = new Set<string>();
   readonly #checkedMs = new Map<string, number>();
@@ -53,7 +53,7 @@ export class StoreSelector {
    * Calls `operation` with the queue's store, synchronously if that is known. Operations that wait for the choice start
    * in call order, and before any later one.
    */
-  use<T>(queue: AnyQueue, operation: (store: QueueStore) => Promise<T>): Promise<T> {
+  use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
     const { name } = queue;
     const jobs = this.#jobs;
     this.#recheck(name);
@@ -63,7 +63,7 @@ export class StoreSelector {
     return opening.then((store) => operation(store ?? this.#onLog(queue)));
   }
 
-  storeOf(queue: AnyQueue): Promise<QueueStore> {
+  storeOf(queue: AnyQueue): Promise<QueueBackend> {
     return this.use(queue, (store) => Promise.resolve(store));
   }
 
@@ -91,7 +91,7 @@ export class StoreSelector {
   }
 
   /** Undefined unless this process has used the queue on the log-based store. A schedule's ticks are not a queue. */
-  movingStoreOf(name: string): MovingStore | undefined {
+  movingStoreOf(name: string): MovingBackend | undefined {
     return this.#chosen.has(name) ? this.#moving.get(name) : undefined;
   }
 
@@ -109,7 +109,7 @@ export class StoreSelector {
   }
 
   /** Makes the next use open the queue again. Returns false if it was not opened on the server-side store. */
-  forget(name: string, store: QueueStore): boolean {
+  forget(name: string, store: QueueBackend): boolean {
     if (store === this.deps.logStore || store === this.#moving.get(name)) return false;
     if (this.#chosen.get(name) === store) this.#chosen.delete(name);
     return true;
@@ -147,11 +147,11 @@ export class StoreSelector {
   }
 
   /** A schedule that already has a channel of its own is on the log-based store until that channel has moved. */
-  async storeOfSchedule(name: string, ticks: AnyQueue): Promise<QueueStore> {
+  async storeOfSchedule(name: string, ticks: AnyQueue): Promise<QueueBackend> {
     const { logStore, service } = this.deps;
     if (this.#jobs === undefined) return logStore;
     const channel = schedulesChannel(service);
-    const onLog = (): QueueStore => this.#movingStore(ticks, () => this.open(channel));
+    const onLog = (): QueueBackend => this.#movingStore(ticks, () => this.open(channel));
     let store = await this.find(channel).catch(async (reason: unknown) => {
       // Rights that were granted for the log-based store do not cover the service's queue.
       const isDenied = reason instanceof TrunklineError && reason.code === 'ENGINE_REFUSED';
@@ -192,13 +192,13 @@ export class StoreSelector {
   }
 
   /** A queue whose move is unfinished counts as moving, so that this process waits for its jobs or imports them. */
-  async #openWhole(jobs: JobStore, queue: AnyQueue): Promise<StoredQueue | undefined> {
+  async #openWhole(jobs: JobStore, queue: AnyQueue): Promise<EngineQueue | undefined> {
     const stored = await this.#create(jobs, channelsOf(queue)[0]!);
     if (stored === undefined) return undefined;
     return (await jobs.moves?.stageOf(queue.name)) === 'importing' ? undefined : stored;
   }
 
-  async #create(jobs: JobStore, spec: ChannelSpec): Promise<StoredQueue | undefined> {
+  async #create(jobs: JobStore, spec: ChannelSpec): Promise<EngineQueue | undefined> {
     const stored = await jobs.open(spec);
     if (stored === undefined && jobs.moves?.takesQueues === true && !(await this.#exists(spec.channel))) {
       const cause = 'a process of an earlier release may be connected';
@@ -207,7 +207,7 @@ export class StoreSelector {
     return stored;
   }
 
-  #onLog(queue: AnyQueue): QueueStore {
+  #onLog(queue: AnyQueue): QueueBackend {
     const { name } = queue;
     if (queue.sharing === 'partitions' || this.#needingLog.has(name)) return this.deps.logStore;
     return (
@@ -219,7 +219,7 @@ export class StoreSelector {
     );
   }
 
-  #movingStore(queue: AnyQueue, open: () => Promise<Choice>): QueueStore {
+  #movingStore(queue: AnyQueue, open: () => Promise<Choice>): QueueBackend {
     const moves = this.#jobs?.moves;
     if (moves === undefined) return this.deps.logStore;
     const store = this.deps.movingStores.create(moves, queue, open);
@@ -232,7 +232,7 @@ export class StoreSelector {
   }
 
   /** For an `attempt`, the channel may not exist yet, so only a store that was found is remembered. */
-  #open(name: string, open: () => Promise<StoredQueue | undefined>, attempt?: 'find' | 'open'): Promise<Choice> {
+  #open(name: string, open: () => Promise<EngineQueue | undefined>, attempt?: 'find' | 'open'): Promise<Choice> {
     const isFinal = attempt === undefined;
     const key = isFinal ? name : `${attempt} ${name}`;
     let opening = this.#opening.get(key);
@@ -253,7 +253,7 @@ export class StoreSelector {
     return opening;
   }
 
-  #serverStore(name: string, stored: StoredQueue): ServerQueueStore {
+  #serverStore(name: string, stored: EngineQueue): JobStoreBackend {
     const store = this.deps.serverStore(name, stored);
     stored.onDisowned?.(() => this.forget(name, store));
     return store;

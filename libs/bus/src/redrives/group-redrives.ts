@@ -1,6 +1,6 @@
 import { type Timer, backoffDelayMs, sleep, soon } from '@trunkline/kernel';
 import type { ChannelSpec, OwnedPartition } from '../core/engine.js';
-import { errorMessage } from '../core/thrown-value.js';
+import { errorMessage } from '../core/errors/thrown-value.js';
 import { redriveSpec } from './records.js';
 import { RedriveLog, type RedriveLogDependencies, type WaitingEvent } from './redrive-log.js';
 import { RedriveWindow } from './redrive-window.js';

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES, fromUtf8, utf8 } from '@trunkline/kernel';
 import type { ChannelSpec, Delivery, Failures, OutgoingMessage } from '../core/engine.js';
-import { HEADER, headerNumber } from '../core/headers.js';
+import { HEADER, headerNumber } from '../core/messages/headers.js';
 import { fnv1a } from '../engine-kit/fnv1a.js';
 
 /** What the next owner of its partition must know about an unfinished event. */

@@ -1,8 +1,8 @@
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import type { ChannelSpec, Delivery, Subscription } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { type LogPosition, isNewer } from '../core/log-position.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { type LogPosition, isNewer } from '../core/messages/log-position.js';
 import { waitAtMost } from '../core/waiting.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { SendBatcher } from '../send/send-batcher.js';

@@ -1,8 +1,8 @@
 import type { BusContext } from '../core/context.js';
-import { crashFields, crashesOf, localStateOf } from '../core/deprecated-port/renamed-fields.js';
-import { RedeliverAfter } from '../core/engine-errors.js';
+import { crashFields, crashesOf, localStateOf } from '../compat/aliases/renamed-fields.js';
+import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import type { Deliver, Delivery, OwnedPartition } from '../core/engine.js';
-import { errorMessage } from '../core/thrown-value.js';
+import { errorMessage } from '../core/errors/thrown-value.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { type RunState, eventOf, finishRecords, runRecord } from './records.js';
 import type { RedriveLog, WaitingEvent } from './redrive-log.js';

@@ -1,10 +1,10 @@
-import type { Codec } from '../core/codec.js';
-import { handlerCodecs, senderCodecs } from '../core/contract-codecs.js';
-import type { Contract } from '../core/contract.js';
-import { TrunklineError } from '../core/error.js';
-import { withoutKind } from '../core/job-kinds.js';
-import type { BusLimits } from '../core/limits.js';
-import { errorMessage } from '../core/thrown-value.js';
+import type { Codec } from '../core/contracts/codec.js';
+import { handlerCodecs, senderCodecs } from '../core/contracts/contract-codecs.js';
+import type { Contract } from '../core/contracts/contract.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { withoutKind } from '../core/contracts/job-kinds.js';
+import type { BusLimits } from '../core/options/limits.js';
+import { errorMessage } from '../core/errors/thrown-value.js';
 
 /** A preparation, and how many sends have yet to resume from it. */
 interface Preparation {

@@ -1,6 +1,6 @@
 import type { Clock } from '@trunkline/kernel';
-import type { TrunklineError } from '../core/error.js';
-import { serverFullError } from '../core/server-full.js';
+import type { TrunklineError } from '../core/errors/error.js';
+import { serverFullError } from '../core/errors/server-full.js';
 
 /** A process that is not ready receives no traffic, so it may never send again. Its rejections must therefore expire. */
 const REMEMBER_MS = 30_000;

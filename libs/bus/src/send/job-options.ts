@@ -1,16 +1,16 @@
 import { JOB_HEADER } from '@trunkline/jobs';
 import { type Clock, utf8 } from '@trunkline/kernel';
 import { highChannel } from '../core/channels.js';
-import { type Queue, isTracked } from '../core/contract.js';
+import { type Queue, isTracked } from '../core/contracts/contract.js';
 import type { BusEngine, Dedupe, OutgoingMessage } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { HEADER } from '../core/headers.js';
-import { typeName, wrongType } from '../core/input-types.js';
-import { isJobKind } from '../core/job-kinds.js';
-import { checkJobName } from '../core/job-names.js';
-import { jobRetryHeader } from '../core/job-retry.js';
-import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/send-options.js';
-import { checkJobId, notTracked } from '../core/tracking-options.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { HEADER } from '../core/messages/headers.js';
+import { typeName, wrongType } from '../core/options/input-types.js';
+import { isJobKind } from '../core/contracts/job-kinds.js';
+import { checkJobName } from '../core/jobs/job-names.js';
+import { jobRetryHeader } from '../core/jobs/job-retry.js';
+import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/options/send-options.js';
+import { checkJobId, notTracked } from '../core/options/tracking-options.js';
 
 /** A year and a day. */
 export const DELAY_MS_MAX = 366 * 86_400_000;

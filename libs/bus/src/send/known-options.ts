@@ -6,8 +6,8 @@ import type {
   SendOptions,
   StreamOptions,
   TrackedEnqueueOptions,
-} from '../core/send-options.js';
-import type { KnownOptions, Names } from '../core/unknown-option-log.js';
+} from '../core/options/send-options.js';
+import type { KnownOptions, Names } from '../core/options/unknown-option-log.js';
 
 const SEND: Names<SendOptions> = { key: true, headers: true, cause: true, newFlow: true };
 const REQUEST: Names<RequestOptions> = { ...SEND, timeoutMs: true, signal: true };

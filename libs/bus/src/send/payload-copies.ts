@@ -5,9 +5,9 @@ import {
   type PayloadCopy,
   storePayload,
   ticketOf,
-} from '../core/claims.js';
+} from '../core/messages/claims.js';
 import type { BusContext } from '../core/context.js';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 import type { PreparedMessage } from './message-builder.js';
 
 /** Lets a prepared message wait for longer than the claim store keeps its payload. */

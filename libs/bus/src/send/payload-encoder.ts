@@ -1,10 +1,10 @@
 import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
-import { type PayloadCopy, addTicket, storePayload } from '../core/claims.js';
-import type { Codec } from '../core/codec.js';
+import { type PayloadCopy, addTicket, storePayload } from '../core/messages/claims.js';
+import type { Codec } from '../core/contracts/codec.js';
 import type { BusContext } from '../core/context.js';
-import { EncodedPayload, UNDEFINED_PAYLOAD, encodePayload } from '../core/encoding.js';
-import { tooLarge } from '../core/error.js';
-import { HEADER } from '../core/headers.js';
+import { EncodedPayload, UNDEFINED_PAYLOAD, encodePayload } from '../core/contracts/encoding.js';
+import { tooLarge } from '../core/errors/error.js';
+import { HEADER } from '../core/messages/headers.js';
 
 const TRUE = utf8('true');
 

@@ -1,7 +1,7 @@
 import { utf8 } from '@trunkline/kernel';
-import type { Queue } from '../core/contract.js';
+import type { Queue } from '../core/contracts/contract.js';
 import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
-import { headerText } from '../core/message.js';
+import { headerText } from '../core/messages/message.js';
 
 /* A prepared job has the settings of its queue in a header, so that a relay without the contract can create the queue. */
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { PublishFailed } from '../core/engine-errors.js';
+import { PublishFailed } from '../core/errors/engine-errors.js';
 import type { OutgoingMessage } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { type LimitOptions, DEFAULT_BUS_LIMITS } from '../core/limits.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { type LimitOptions, DEFAULT_BUS_LIMITS } from '../core/options/limits.js';
 import { PublishCall } from '../engine-kit/publish-call.js';
 import { SendBatcher } from './send-batcher.js';
 

@@ -1,8 +1,8 @@
 import { soon } from '@trunkline/kernel';
-import { PublishFailed } from '../core/engine-errors.js';
+import { PublishFailed } from '../core/errors/engine-errors.js';
 import type { BusEngine, OutgoingMessage } from '../core/engine.js';
-import { TrunklineError, dropStackFrames, tooLarge } from '../core/error.js';
-import type { BusLimits } from '../core/limits.js';
+import { TrunklineError, dropStackFrames, tooLarge } from '../core/errors/error.js';
+import type { BusLimits } from '../core/options/limits.js';
 import { IdleWaiter } from '../core/waiting.js';
 
 /** Called once for each message, without an error if the engine has stored it. */

@@ -2,8 +2,8 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
-import { bytes, json, text } from '../core/codec.js';
-import { call, queue, topic } from '../core/contract.js';
+import { bytes, json, text } from '../core/contracts/codec.js';
+import { call, queue, topic } from '../core/contracts/contract.js';
 import type { SendInterceptor } from '../core/interceptor.js';
 
 const Events = topic('events', json<number>(), { partitions: 1 });

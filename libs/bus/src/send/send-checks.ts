@@ -1,9 +1,9 @@
 import type { OutgoingMessage } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { HEADER } from '../core/headers.js';
-import { isBytes, wrongType } from '../core/input-types.js';
-import type { BusLimits } from '../core/limits.js';
-import type { RequestOptions } from '../core/send-options.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { HEADER } from '../core/messages/headers.js';
+import { isBytes, wrongType } from '../core/options/input-types.js';
+import type { BusLimits } from '../core/options/limits.js';
+import type { RequestOptions } from '../core/options/send-options.js';
 
 const HEADER_NAME_LENGTH_MAX = 1_024;
 /** A key of this size is accepted however low `limits.maxMessageBytes` is. */

@@ -1,10 +1,10 @@
 import { type Timer, fromUtf8 } from '@trunkline/kernel';
-import { isPromise } from '../core/codec.js';
+import { isPromise } from '../core/contracts/codec.js';
 import type { BusContext } from '../core/context.js';
-import type { Contract } from '../core/contract.js';
-import { TrunklineError } from '../core/error.js';
-import type { BusLimits } from '../core/limits.js';
-import type { SendOptions } from '../core/send-options.js';
+import type { Contract } from '../core/contracts/contract.js';
+import { TrunklineError } from '../core/errors/error.js';
+import type { BusLimits } from '../core/options/limits.js';
+import type { SendOptions } from '../core/options/send-options.js';
 import { IdleWaiter } from '../core/waiting.js';
 
 /** An asynchronous step of the send path. */

@@ -1,14 +1,14 @@
 import type { BusContext } from '../core/context.js';
-import type { Contract } from '../core/contract.js';
-import { dropStackFrames } from '../core/error.js';
-import { addUserHeaders, copyTraceContext } from '../core/headers.js';
+import type { Contract } from '../core/contracts/contract.js';
+import { dropStackFrames } from '../core/errors/error.js';
+import { addUserHeaders, copyTraceContext } from '../core/messages/headers.js';
 import { type SendKind, type SendNext, compose } from '../core/interceptor.js';
-import { type SendMetrics, Outcomes } from '../core/metrics.js';
-import type { SendOptions } from '../core/send-options.js';
+import { type SendMetrics, Outcomes } from '../core/monitoring/metrics.js';
+import type { SendOptions } from '../core/options/send-options.js';
 import type { CodecPreparer } from './codec-preparer.js';
 import { checkKey } from './send-checks.js';
 import type { SendValidator } from './send-validator.js';
-import { UnknownOptionLog } from '../core/unknown-option-log.js';
+import { UnknownOptionLog } from '../core/options/unknown-option-log.js';
 import { SEND_OPTIONS } from './known-options.js';
 
 interface SendPipelineDependencies extends Pick<BusContext, 'clock' | 'logger' | 'sendInterceptors'> {

@@ -2,9 +2,9 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
 import { z } from 'zod';
 import type { Bus } from '../bus.js';
-import type { BusOptions } from '../core/bus-options.js';
-import { schema } from '../core/codec.js';
-import { call, queue, topic } from '../core/contract.js';
+import type { BusOptions } from '../core/options/bus-options.js';
+import { schema } from '../core/contracts/codec.js';
+import { call, queue, topic } from '../core/contracts/contract.js';
 
 let harness: BusWorld;
 beforeEach(() => void (harness = new BusWorld()));

@@ -1,11 +1,11 @@
 import type { Clock } from '@trunkline/kernel';
-import { type Codec, isPromise } from '../core/codec.js';
-import type { Contract } from '../core/contract.js';
-import { EncodedPayload, UNDEFINED_PAYLOAD, encodePayload } from '../core/encoding.js';
-import { TrunklineError } from '../core/error.js';
+import { type Codec, isPromise } from '../core/contracts/codec.js';
+import type { Contract } from '../core/contracts/contract.js';
+import { EncodedPayload, UNDEFINED_PAYLOAD, encodePayload } from '../core/contracts/encoding.js';
+import { TrunklineError } from '../core/errors/error.js';
 import type { SendExchange, SendNext } from '../core/interceptor.js';
-import type { BusLimits } from '../core/limits.js';
-import { errorMessage } from '../core/thrown-value.js';
+import type { BusLimits } from '../core/options/limits.js';
+import { errorMessage } from '../core/errors/thrown-value.js';
 import { SendOrder } from './send-order.js';
 
 /**

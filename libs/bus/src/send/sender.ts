@@ -1,10 +1,10 @@
 import type { Channels } from '../core/channels.js';
-import type { PayloadCopy } from '../core/claims.js';
-import { isPromise } from '../core/codec.js';
+import type { PayloadCopy } from '../core/messages/claims.js';
+import { isPromise } from '../core/contracts/codec.js';
 import type { DeliveryTransaction, OutgoingMessage } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { DeliveredMessage } from '../core/message.js';
-import type { EnqueueOptions, SendOptions } from '../core/send-options.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { DeliveredMessage } from '../core/messages/message.js';
+import type { EnqueueOptions, SendOptions } from '../core/options/send-options.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
 import { checkJobOptions } from './job-options.js';
 import type { MessageBuilder, OneWayContract, PreparedMessage } from './message-builder.js';

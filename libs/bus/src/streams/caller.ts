@@ -1,6 +1,12 @@
-import { type Call, type Contract, type StreamCall, type UploadCall, checkedTimeout } from '../core/contract.js';
+import {
+  type Call,
+  type Contract,
+  type StreamCall,
+  type UploadCall,
+  checkedTimeout,
+} from '../core/contracts/contract.js';
 import type { Items } from '../core/iterators.js';
-import type { GatherOptions, Gathered, RequestOptions, StreamOptions } from '../core/send-options.js';
+import type { GatherOptions, Gathered, RequestOptions, StreamOptions } from '../core/options/send-options.js';
 import { checkRequestOptions } from '../send/send-checks.js';
 import { deferStreamErrors } from './sources.js';
 import type { StreamCallerDependencies } from './stream-reader.js';

@@ -5,7 +5,7 @@ import type { CallerDependencies } from '../calls/requests.js';
 import type { ParentRequest, RequestRoute } from '../calls/routed/routed-exchange.js';
 import { controlChannel } from '../core/channels.js';
 import type { OutgoingMessage } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 
 /** The stream or upload that a request opens. */
 interface Opener {

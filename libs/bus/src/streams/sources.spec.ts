@@ -4,8 +4,8 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { Bus } from '../bus.js';
-import { bytes, json } from '../core/codec.js';
-import { call } from '../core/contract.js';
+import { bytes, json } from '../core/contracts/codec.js';
+import { call } from '../core/contracts/contract.js';
 
 const Upload = call.upload('upload', { request: json<null>(), part: bytes(), reply: json<number[]>() });
 const Download = call.stream('download', { request: json<null>(), item: bytes() });

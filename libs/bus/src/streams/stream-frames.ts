@@ -1,8 +1,8 @@
 import { utf8 } from '@trunkline/kernel';
 import { FRAME } from '../calls/frames.js';
 import type { Delivery, MessageHeaders, OutgoingMessage } from '../core/engine.js';
-import { type ReplyAddress, HEADER, headerNumber, parseReplyTo } from '../core/headers.js';
-import { headerText } from '../core/message.js';
+import { type ReplyAddress, HEADER, headerNumber, parseReplyTo } from '../core/messages/headers.js';
+import { headerText } from '../core/messages/message.js';
 
 /** The maximum number of items that a caller may allow in flight. */
 export const CREDIT_MAX = 1_024;

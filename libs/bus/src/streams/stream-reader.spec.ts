@@ -3,10 +3,10 @@ import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until, withoutRouters } from '@trunkline/testing';
 import { Bus } from '../bus.js';
-import { text } from '../core/codec.js';
-import { call } from '../core/contract.js';
+import { text } from '../core/contracts/codec.js';
+import { call } from '../core/contracts/contract.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
-import { headerText } from '../core/message.js';
+import { headerText } from '../core/messages/message.js';
 
 const utf8 = (input: string): Uint8Array => new TextEncoder().encode(input);
 const Rows = call.stream('rows', { request: text(), item: text(), timeoutMs: 2_000, partitions: 1 });

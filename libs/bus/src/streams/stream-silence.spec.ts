@@ -2,8 +2,8 @@ import { beforeEach, expect, it } from '@jest/globals';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
 import { Bus } from '../bus.js';
-import { text } from '../core/codec.js';
-import { call } from '../core/contract.js';
+import { text } from '../core/contracts/codec.js';
+import { call } from '../core/contracts/contract.js';
 import type { OutgoingMessage } from '../core/engine.js';
 
 const Rows = call.stream('rows', { request: text(), item: text(), timeoutMs: 60_000, partitions: 1 });

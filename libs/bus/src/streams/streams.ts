@@ -1,9 +1,9 @@
 import type { CallDeadline } from '../calls/call-deadline.js';
 import { type AwaitingResponse, ResponderMonitor } from '../calls/responder-monitor.js';
-import type { StreamCall, UploadCall } from '../core/contract.js';
-import { TrunklineError } from '../core/error.js';
+import type { StreamCall, UploadCall } from '../core/contracts/contract.js';
+import { TrunklineError } from '../core/errors/error.js';
 import type { Items } from '../core/iterators.js';
-import type { RequestOptions, StreamOptions } from '../core/send-options.js';
+import type { RequestOptions, StreamOptions } from '../core/options/send-options.js';
 import { IdleWaiter } from '../core/waiting.js';
 import { CREDIT_MAX } from './stream-frames.js';
 import { type StreamCallerDependencies, type StreamEvents, StreamReader } from './stream-reader.js';

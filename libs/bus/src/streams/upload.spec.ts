@@ -3,12 +3,12 @@ import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until, withoutRouters } from '@trunkline/testing';
 import { Bus } from '../bus.js';
-import { text } from '../core/codec.js';
-import { call } from '../core/contract.js';
+import { text } from '../core/contracts/codec.js';
+import { call } from '../core/contracts/contract.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
-import type { UploadHandler } from '../core/handler-options.js';
-import type { LimitOptions } from '../core/limits.js';
-import { headerText } from '../core/message.js';
+import type { UploadHandler } from '../core/options/handler-options.js';
+import type { LimitOptions } from '../core/options/limits.js';
+import { headerText } from '../core/messages/message.js';
 
 const utf8 = (fields: string): Uint8Array => new TextEncoder().encode(fields);
 const Lines = call.upload('lines', {

@@ -1,8 +1,8 @@
 import { remoteFailure } from '../calls/frames.js';
-import type { UploadCall } from '../core/contract.js';
-import { type DecoderSettings, decodePayload } from '../core/decoding.js';
+import type { UploadCall } from '../core/contracts/contract.js';
+import { type DecoderSettings, decodePayload } from '../core/contracts/decoding.js';
 import type { Delivery } from '../core/engine.js';
-import { RemoteError, TrunklineError } from '../core/error.js';
+import { RemoteError, TrunklineError } from '../core/errors/error.js';
 import { CreditWindow } from './credit-window.js';
 import { frameSequence } from './stream-frames.js';
 

@@ -1,10 +1,10 @@
 import type { AsyncContext } from '@trunkline/kernel';
 import type { Deliver, EngineCapabilities, OutgoingMessage } from '../core/engine.js';
-import { HEADER, idHeader } from '../core/headers.js';
-import type { BusLimits } from '../core/limits.js';
-import { type Identified, idOf } from '../core/message-ids.js';
-import { DeliveredMessage, type Message } from '../core/message.js';
-import type { SendOptions } from '../core/send-options.js';
+import { HEADER, idHeader } from '../core/messages/headers.js';
+import type { BusLimits } from '../core/options/limits.js';
+import { type Identified, idOf } from '../core/messages/message-ids.js';
+import { DeliveredMessage, type Message } from '../core/messages/message.js';
+import type { SendOptions } from '../core/options/send-options.js';
 
 /** Space for the headers that a job gains after it was built, by tracking and in a delay log. */
 const LATER_HEADERS = 3;

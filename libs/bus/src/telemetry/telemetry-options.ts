@@ -1,6 +1,6 @@
-import type { AnnouncementOptions, BusOptions, JournalOptions } from '../core/bus-options.js';
-import { TrunklineError } from '../core/error.js';
-import { typeName, wrongType } from '../core/input-types.js';
+import type { AnnouncementOptions, BusOptions, JournalOptions } from '../core/options/bus-options.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { typeName, wrongType } from '../core/options/input-types.js';
 
 type Ranges<Options> = Record<keyof Options, { readonly min: number; readonly max: number; readonly fallback: number }>;
 

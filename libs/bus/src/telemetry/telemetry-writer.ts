@@ -1,8 +1,8 @@
 import { utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
 import type { ChannelSpec } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
-import { HEADER } from '../core/headers.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { HEADER } from '../core/messages/headers.js';
 
 /** Missing rights or topics need an operator, and every attempt adds a line to the broker's audit log. */
 const REJECTED_RETRY_MS = 300_000;

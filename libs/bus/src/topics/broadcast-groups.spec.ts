@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
-import { text } from '../core/codec.js';
-import { topic } from '../core/contract.js';
-import { Reject } from '../core/error.js';
+import { text } from '../core/contracts/codec.js';
+import { topic } from '../core/contracts/contract.js';
+import { Reject } from '../core/errors/error.js';
 
 it('gives each event to every broadcast subscriber of every process, with dead letters for each group', async () => {
   const world = new BusWorld();

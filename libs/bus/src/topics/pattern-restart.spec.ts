@@ -4,10 +4,10 @@ import type { Clock } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { RecordingLogger, until } from '@trunkline/testing';
 import { Bus } from '../bus.js';
-import { text } from '../core/codec.js';
-import { topic } from '../core/contract.js';
+import { text } from '../core/contracts/codec.js';
+import { topic } from '../core/contracts/contract.js';
 import type { OutgoingMessage } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 import { topicPattern } from './topic-pattern.js';
 
 let store: MemoryStore;

@@ -1,7 +1,7 @@
 import { type Logger, asError } from '@trunkline/kernel';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
-import type { Topic } from '../core/contract.js';
-import type { HandlerHealth } from '../core/health.js';
+import type { Topic } from '../core/contracts/contract.js';
+import type { HandlerHealth } from '../core/monitoring/health.js';
 import type { InitialTopics } from './initial-topics.js';
 import { SubscriberSet } from './subscriber-set.js';
 import { type TopicPattern, matchedTopic, matches } from './topic-pattern.js';

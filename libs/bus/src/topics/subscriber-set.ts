@@ -1,6 +1,6 @@
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
-import type { RegisteredHandler } from '../core/handler-options.js';
-import type { HandlerHealth } from '../core/health.js';
+import type { RegisteredHandler } from '../core/options/handler-options.js';
+import type { HandlerHealth } from '../core/monitoring/health.js';
 
 /** The first of these states that a member has is the state of the set. */
 const STATE_PRECEDENCE = ['failed', 'starting', 'waiting', 'running', 'paused'] as const;

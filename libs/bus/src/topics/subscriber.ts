@@ -3,9 +3,9 @@ import type { SharedLimits } from '../consume/handler-limits.js';
 import type { Handler } from '../consume/intercepted-handler.js';
 import { type RetryingConsumerDependencies, createRetryingConsumer } from '../consume/retrying-consumer.js';
 import type { BusContext } from '../core/context.js';
-import { type Topic, groupName } from '../core/contract.js';
-import type { Batched, SubscribeOptions } from '../core/handler-options.js';
-import { handlerRetryPolicy } from '../core/retry.js';
+import { type Topic, groupName } from '../core/contracts/contract.js';
+import type { Batched, SubscribeOptions } from '../core/options/handler-options.js';
+import { handlerRetryPolicy } from '../core/options/retry.js';
 import { GroupRedrives } from '../redrives/group-redrives.js';
 
 export type SubscriberDependencies = RetryingConsumerDependencies & Pick<BusContext, 'service' | 'retry' | 'uniqueId'>;

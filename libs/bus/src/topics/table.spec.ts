@@ -3,8 +3,8 @@ import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
 import { Bus } from '../bus.js';
-import { text } from '../core/codec.js';
-import { topic } from '../core/contract.js';
+import { text } from '../core/contracts/codec.js';
+import { topic } from '../core/contracts/contract.js';
 import type { SubscriptionOptions } from '../core/engine.js';
 
 const Prices = topic('prices', text(), { compact: true, tombstones: true, partitions: 1 });

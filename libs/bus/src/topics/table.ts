@@ -1,15 +1,15 @@
 import { fromUtf8 } from '@trunkline/kernel';
 import { type ConsumerDependencies, HandlerConsumer } from '../consume/handler-consumer.js';
 import { channelsOf } from '../core/channels.js';
-import type { Topic } from '../core/contract.js';
-import { type DecoderSettings, decodePayload } from '../core/decoding.js';
-import { lacksFeature } from '../core/deprecated-port/missing-features.js';
+import type { Topic } from '../core/contracts/contract.js';
+import { type DecoderSettings, decodePayload } from '../core/contracts/decoding.js';
+import { lacksFeature } from '../compat/aliases/missing-features.js';
 import type { Delivery } from '../core/engine.js';
-import { TrunklineError, isStoreUnavailable, unsupportedFeature } from '../core/error.js';
-import type { RegisteredHandler } from '../core/handler-options.js';
-import { HEADER } from '../core/headers.js';
-import { type LogPosition, isNewer, positionOf } from '../core/log-position.js';
-import { errorMessage } from '../core/thrown-value.js';
+import { TrunklineError, isStoreUnavailable, unsupportedFeature } from '../core/errors/error.js';
+import type { RegisteredHandler } from '../core/options/handler-options.js';
+import { HEADER } from '../core/messages/headers.js';
+import { type LogPosition, isNewer, positionOf } from '../core/messages/log-position.js';
+import { errorMessage } from '../core/errors/thrown-value.js';
 import { readHistory } from '../engine-kit/read-history.js';
 
 export interface TableOptions {

@@ -1,7 +1,7 @@
-import { type Codec, bindCodec } from '../core/codec.js';
-import type { Topic } from '../core/contract.js';
+import { type Codec, bindCodec } from '../core/contracts/codec.js';
+import type { Topic } from '../core/contracts/contract.js';
 import type { ListedChannel } from '../core/engine.js';
-import { TrunklineError } from '../core/error.js';
+import { TrunklineError } from '../core/errors/error.js';
 
 /** The topics whose names match a regular expression. It can be subscribed to, but not published to. */
 export interface TopicPattern<T> {

@@ -2,7 +2,7 @@ import {
   type JobStore,
   type QueueSummary,
   type ScheduleSummary,
-  type StoredQueue,
+  type EngineQueue,
   serviceOfSchedules,
   summarizeQueue,
   summarizeSchedules,
@@ -17,7 +17,7 @@ export const SCHEDULE_SUFFIX = '.schedule';
 /** A queue or a schedule whose jobs belong to the engine's job store. */
 export interface StoredEntry {
   readonly channel: string;
-  readonly stored: StoredQueue;
+  readonly stored: EngineQueue;
   /** A schedule shares its channel with the others of its service. */
   readonly summary: QueueSummary | ScheduleSummary;
   readonly oldestWaiting?: OldestWaiting | undefined;
@@ -58,7 +58,7 @@ export async function loadStoredQueues(
   return { entries: new Map(loaded.flat()), channels };
 }
 
-async function entriesOf(stored: StoredQueue, channel: string): Promise<(readonly [string, StoredEntry])[]> {
+async function entriesOf(stored: EngineQueue, channel: string): Promise<(readonly [string, StoredEntry])[]> {
   if (channel.endsWith(SCHEDULE_SUFFIX)) return [];
   const service = serviceOfSchedules(channel);
   if (service === undefined) {
@@ -70,7 +70,7 @@ async function entriesOf(stored: StoredQueue, channel: string): Promise<(readonl
   return schedules.map((summary) => [`${service}.${summary.name}${SCHEDULE_SUFFIX}`, { channel, stored, summary }]);
 }
 
-async function findOldestWaiting(stored: StoredQueue): Promise<OldestWaiting | undefined> {
+async function findOldestWaiting(stored: EngineQueue): Promise<OldestWaiting | undefined> {
   const [job] = (await stored.list({ order: 'oldest', state: 'waiting', limit: 1 })).jobs;
   if (job === undefined) return undefined;
   const tenant = job.tenant === undefined ? undefined : await stored.tenants.get(job.tenant);

@@ -1,4 +1,4 @@
-import { JOB_LIMITS, type StoredQueue } from '@trunkline/bus/engine';
+import { JOB_LIMITS, type EngineQueue } from '@trunkline/bus/engine';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError, type Route, type RouteRequest } from '../core/route.js';
 import { Inputs } from '../inventory/inputs.js';
@@ -23,7 +23,7 @@ interface FeatureDependencies {
 
 interface QueueRequest {
   readonly name: string;
-  readonly stored: StoredQueue;
+  readonly stored: EngineQueue;
   readonly inputs: Inputs;
   readonly signal: AbortSignal;
 }
@@ -84,7 +84,7 @@ function pageIn(inputs: Inputs): { readonly limit: number; readonly after: strin
   return { limit: PAGE_SIZE, after: jobNameIn(inputs, 'after') };
 }
 
-type TenantChange = Parameters<StoredQueue['tenants']['change']>[1];
+type TenantChange = Parameters<EngineQueue['tenants']['change']>[1];
 
 async function changeTenant({ stored, inputs }: QueueRequest, change: TenantChange): Promise<void> {
   if (await stored.tenants.change(requireJobName(inputs, 'tenant'), change)) return;

@@ -1,4 +1,4 @@
-import type { StoredQueue } from '@trunkline/bus/engine';
+import type { EngineQueue } from '@trunkline/bus/engine';
 import { payloadView } from '../payloads/payload-view.js';
 import type { JobOutputPage } from './api-types.js';
 
@@ -8,7 +8,7 @@ const NO_HEADERS = new Map<string, Uint8Array>();
 
 /** A page of output that starts at `from`, or else ends with the latest item. Undefined for an unknown job. */
 export async function readOutput(
-  stored: StoredQueue,
+  stored: EngineQueue,
   id: string,
   from: number | undefined,
   signal: AbortSignal,

@@ -1,4 +1,4 @@
-import type { StoredQueue } from '@trunkline/bus/engine';
+import type { EngineQueue } from '@trunkline/bus/engine';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
@@ -89,7 +89,7 @@ export class QueueDirectory {
   }
 
   /** Responds with 501 for a queue of the log-based store. */
-  async stored(name: string): Promise<StoredQueue> {
+  async stored(name: string): Promise<EngineQueue> {
     if ('title' in (await this.stats(name))) throw new HttpError(409, `${name} is a schedule, not a queue.`);
     const entry = await this.inventory.storedQueue(name);
     if (entry === undefined) throw needsJobStore(name);

@@ -1,6 +1,6 @@
 import {
   SCHEDULE_PREFIX,
-  type StoredQueue,
+  type EngineQueue,
   carriedJob,
   jobOptionsOf,
   scheduleRecords,
@@ -19,7 +19,7 @@ export class StoredSchedules {
     private readonly context: Pick<ConsoleContext, 'engine' | 'clock'>,
     private readonly decoder: PayloadDecoder,
     private readonly queue: string,
-    private readonly stored: StoredQueue,
+    private readonly stored: EngineQueue,
   ) {}
 
   async list(limit: number, after: string | undefined): Promise<NamedPage<StoredScheduleView>> {

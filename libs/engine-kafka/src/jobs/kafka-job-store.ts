@@ -1,4 +1,4 @@
-import type { ChannelSpec, JobStore, QueueStats, StoredQueue } from '@trunkline/bus/engine';
+import type { ChannelSpec, JobStore, QueueStats, EngineQueue } from '@trunkline/bus/engine';
 import { type Cluster, JobClient, JobPartitionClient, KafkaError } from '@trunkline/client';
 import type { Channels } from '../channels.js';
 import type { KafkaSettings } from '../options.js';
@@ -33,7 +33,7 @@ export class KafkaJobStore implements JobStore {
     this.moves = new KafkaQueueMoves(this.#client, channels.admin, jobStore);
   }
 
-  async open(spec: ChannelSpec): Promise<StoredQueue | undefined> {
+  async open(spec: ChannelSpec): Promise<EngineQueue | undefined> {
     if (spec.flush === 'os') this.publisher.markOs(spec.channel);
     if (this.moves.takesQueues) await this.#ensure(spec).catch(rethrow);
     const queue = await this.find(spec.channel);
@@ -41,7 +41,7 @@ export class KafkaJobStore implements JobStore {
     return queue;
   }
 
-  async find(channel: string): Promise<StoredQueue | undefined> {
+  async find(channel: string): Promise<EngineQueue | undefined> {
     return (await this.#exists(channel)) ? await this.#probe(channel) : undefined;
   }
 
@@ -153,7 +153,7 @@ export class KafkaJobStore implements JobStore {
     return (await this.cluster.topic(channel).catch(rethrow)) !== undefined;
   }
 
-  async #probe(channel: string): Promise<StoredQueue | undefined> {
+  async #probe(channel: string): Promise<EngineQueue | undefined> {
     try {
       await new JobPartitionClient(this.#client, channel, 0).probe();
     } catch (reason) {

@@ -9,7 +9,7 @@ import {
   type StoredAdmin,
   type StoredJob,
   type StoredKeys,
-  type StoredQueue,
+  type EngineQueue,
   type StoredSets,
   type StoredTenants,
   locateJob,
@@ -24,10 +24,10 @@ import { KafkaWorker } from './kafka-worker.js';
 import { updatesOfAll } from './partition-updates.js';
 import { isPlainTopic, rethrow } from './store-errors.js';
 
-type Page = Awaited<ReturnType<StoredQueue['list']>>;
+type Page = Awaited<ReturnType<EngineQueue['list']>>;
 
 /** A queue of the broker's job store. Partition 0 is asked first, because the bus sends only to that one. */
-export class KafkaQueue implements StoredQueue {
+export class KafkaQueue implements EngineQueue {
   readonly tenants: StoredTenants;
   readonly sets: StoredSets;
   readonly keys: StoredKeys = {

@@ -1,7 +1,7 @@
-import type { ChannelSpec, JobStore, StoredQueue } from '@trunkline/bus/engine';
+import type { ChannelSpec, JobStore, EngineQueue } from '@trunkline/bus/engine';
 import { MemoryMoves } from './moves.js';
 import { nowOf } from './queue.js';
-import { type JobStoreHost, MemoryStoredQueue } from './stored-queue.js';
+import { type JobStoreHost, MemoryEngineQueue } from './engine-queue.js';
 
 /** One engine's access to the queues of a {@link MemoryStore}. */
 export class MemoryJobStore implements JobStore {
@@ -13,7 +13,7 @@ export class MemoryJobStore implements JobStore {
     this.moves = new MemoryMoves(host);
   }
 
-  async open(spec: ChannelSpec): Promise<StoredQueue | undefined> {
+  async open(spec: ChannelSpec): Promise<EngineQueue | undefined> {
     const { store, takesQueues, requireOpen } = this.#host;
     requireOpen();
     store.changes += 1;
@@ -21,10 +21,10 @@ export class MemoryJobStore implements JobStore {
     return await this.find(spec.channel);
   }
 
-  async find(channel: string): Promise<StoredQueue | undefined> {
+  async find(channel: string): Promise<EngineQueue | undefined> {
     this.#host.requireOpen();
     const queue = this.#host.store.queueOf(channel);
-    return queue && new MemoryStoredQueue(queue, this.#host);
+    return queue && new MemoryEngineQueue(queue, this.#host);
   }
 
   async disown(channel: string): Promise<boolean> {

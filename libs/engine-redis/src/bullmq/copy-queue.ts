@@ -1,4 +1,4 @@
-import { type BusEngine, type StoredQueue, TrunklineError } from '@trunkline/bus/engine';
+import { type BusEngine, type EngineQueue, TrunklineError } from '@trunkline/bus/engine';
 import { type BullMqConnection, connectSource } from './connection.js';
 import { ImportLock } from './import-lock.js';
 import { ImportLog } from './import-log.js';
@@ -9,7 +9,7 @@ import { BullMqSource } from './source.js';
 
 interface CopyOptions {
   readonly engine: BusEngine;
-  readonly stored: StoredQueue;
+  readonly stored: EngineQueue;
   readonly from: BullMqConnection;
   readonly fromQueue: string;
   readonly fromPrefix: string;

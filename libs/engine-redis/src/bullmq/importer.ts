@@ -1,6 +1,6 @@
 import {
   type BusEngine,
-  type StoredQueue,
+  type EngineQueue,
   TrunklineError,
   type JobFields,
   jobNameProblem,
@@ -36,7 +36,7 @@ export interface ImportOutcome {
 
 interface ImporterDependencies {
   readonly engine: BusEngine;
-  readonly stored: StoredQueue;
+  readonly stored: EngineQueue;
   readonly source: BullMqSource;
   readonly log: ImportLog;
   /** Throws if another import may have taken over. */

@@ -1,4 +1,4 @@
-import { type ChannelSpec, type JobStore, type StoredQueue, TrunklineError } from '@trunkline/bus/engine';
+import { type ChannelSpec, type JobStore, type EngineQueue, TrunklineError } from '@trunkline/bus/engine';
 import type { Timer } from '@trunkline/kernel';
 import type { ChannelConfig } from '../channels.js';
 import type { RedisContext } from '../context.js';
@@ -7,13 +7,13 @@ import { RedisQueueMoves } from '../moves/queue-moves.js';
 import { disownPartitions } from './disown.js';
 import { QueuePartitions } from './queue-partitions.js';
 import { skipBacklog } from './skip-backlog.js';
-import { RedisStoredQueue } from './stored-queue.js';
+import { RedisQueue } from './redis-queue.js';
 import { jobTiming } from './timing.js';
 
 /** The job store of a running engine. See docs/internals/job-store-redis.md. */
 export class RedisJobStore implements JobStore {
   readonly moves: RedisQueueMoves;
-  readonly #queues = new Map<string, RedisStoredQueue>();
+  readonly #queues = new Map<string, RedisQueue>();
   #timer: Timer | undefined;
   #isClosed = false;
 
@@ -30,7 +30,7 @@ export class RedisJobStore implements JobStore {
     }
   }
 
-  async open(spec: ChannelSpec): Promise<StoredQueue | undefined> {
+  async open(spec: ChannelSpec): Promise<EngineQueue | undefined> {
     const { channel } = spec;
     const config = await this.#configOf(channel);
     if (config !== undefined) return await this.#ownedQueue(channel, config);
@@ -38,7 +38,7 @@ export class RedisJobStore implements JobStore {
     return await this.#ownedQueue(channel, await this.context.channels.ensureStored(spec));
   }
 
-  async find(channel: string): Promise<StoredQueue | undefined> {
+  async find(channel: string): Promise<EngineQueue | undefined> {
     return await this.#ownedQueue(channel, await this.#configOf(channel));
   }
 
@@ -96,7 +96,7 @@ export class RedisJobStore implements JobStore {
   }
 
   /** The partitions decide, because the channel's settings are in another hash slot and may be out of date. */
-  async #ownedQueue(channel: string, config: ChannelConfig | undefined): Promise<StoredQueue | undefined> {
+  async #ownedQueue(channel: string, config: ChannelConfig | undefined): Promise<EngineQueue | undefined> {
     if (config?.isStored !== true) return undefined;
     if (config.isMoved) await this.moves.takePartitions(channel, config.partitions);
     const queue = this.#queueOf(channel, config);
@@ -109,10 +109,10 @@ export class RedisJobStore implements JobStore {
     return current?.isMoved === true ? await this.#ownedQueue(channel, current) : undefined;
   }
 
-  #queueOf(channel: string, config: ChannelConfig): RedisStoredQueue {
+  #queueOf(channel: string, config: ChannelConfig): RedisQueue {
     let queue = this.#queues.get(channel);
     if (queue === undefined) {
-      queue = new RedisStoredQueue(new QueuePartitions(this.context, channel, config));
+      queue = new RedisQueue(new QueuePartitions(this.context, channel, config));
       this.#queues.set(channel, queue);
     }
     if (this.#timer === undefined) this.#scheduleCheck();

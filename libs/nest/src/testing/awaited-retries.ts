@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { StoredQueue } from '@trunkline/bus/engine';
+import type { EngineQueue } from '@trunkline/bus/engine';
 import type { ActivityTracker } from './activity-tracker.js';
 import type { TestTime } from './test-time.js';
 
@@ -11,8 +11,8 @@ const BLOCKED_AFTER_MS = 200;
  * finish. A test that moves the clock itself is left alone, and so is a delayed job.
  */
 export class AwaitedRetries {
-  readonly #waits = new Set<{ readonly queue: StoredQueue; readonly id: string }>();
-  readonly #views = new WeakMap<StoredQueue, StoredQueue>();
+  readonly #waits = new Set<{ readonly queue: EngineQueue; readonly id: string }>();
+  readonly #views = new WeakMap<EngineQueue, EngineQueue>();
   #isPolling = false;
 
   constructor(
@@ -21,12 +21,12 @@ export class AwaitedRetries {
   ) {}
 
   /** Returns a view of the queue that reports each wait for a job. */
-  observe(queue: StoredQueue): StoredQueue {
-    const waits: Pick<StoredQueue, 'finished' | 'watch'> = {
+  observe(queue: EngineQueue): EngineQueue {
+    const waits: Pick<EngineQueue, 'finished' | 'watch'> = {
       finished: (id, signal) => this.#during(queue, id, queue.finished(id, signal)),
       watch: (id, seen, signal) => this.#during(queue, id, queue.watch(id, seen, signal)),
     };
-    const get = (_: StoredQueue, name: string | symbol): unknown => {
+    const get = (_: EngineQueue, name: string | symbol): unknown => {
       const member: unknown = Reflect.get(Object.hasOwn(waits, name) ? waits : queue, name);
       return typeof member === 'function' ? member.bind(queue) : member;
     };
@@ -35,7 +35,7 @@ export class AwaitedRetries {
     return view;
   }
 
-  async #during<T>(queue: StoredQueue, id: string, waiting: Promise<T>): Promise<T> {
+  async #during<T>(queue: EngineQueue, id: string, waiting: Promise<T>): Promise<T> {
     const wait = { queue, id };
     this.#waits.add(wait);
     if (!this.#isPolling) void this.#poll();

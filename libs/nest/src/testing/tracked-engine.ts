@@ -8,7 +8,7 @@ import {
   type EngineStartOptions,
   type GlobalPermits,
   type JobStore,
-  type StoredQueue,
+  type EngineQueue,
   PublishFailed,
   RedeliverAfter,
   type Subscription,
@@ -26,7 +26,7 @@ interface EngineHooks {
   /** Called with 1 when the bus starts and with -1 when it closes. */
   readonly onOpenChange: (delta: 1 | -1) => void;
   readonly onStored: (messages: readonly OutgoingMessage[]) => void;
-  readonly wrapQueue: (queue: StoredQueue) => StoredQueue;
+  readonly wrapQueue: (queue: EngineQueue) => EngineQueue;
 }
 
 /** The assumed redelivery delay if a rejection specifies none. Any positive value works. */
@@ -131,7 +131,7 @@ export class TrackedEngine implements BusEngine {
 
   #trackedStore(store: JobStore): JobStore {
     const { activity } = this;
-    const wrap = (queue: StoredQueue | undefined): StoredQueue | undefined => queue && this.hooks.wrapQueue(queue);
+    const wrap = (queue: EngineQueue | undefined): EngineQueue | undefined => queue && this.hooks.wrapQueue(queue);
     return {
       open: (spec) => activity.track(store.open(spec)).then(wrap),
       find: (channel) => activity.track(store.find(channel)).then(wrap),

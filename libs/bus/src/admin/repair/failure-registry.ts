@@ -1,5 +1,5 @@
 import type { Timer } from '@trunkline/kernel';
-import { WORKERS } from '../../core/contract.js';
+import { WORKERS } from '../../core/contracts/contract.js';
 import type { FailedJobActions, FailureCheck, FailureRecords } from '../../queues/failure-records.js';
 import { FailedJobs } from './failed-jobs.js';
 import { type FailureDependencies, GroupFailures } from './group-failures.js';

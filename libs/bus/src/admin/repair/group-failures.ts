@@ -1,8 +1,8 @@
 import { FINISHED_STATES } from '@trunkline/jobs';
 import type { BusContext } from '../../core/context.js';
-import { WORKERS, isTracked } from '../../core/contract.js';
-import { TrunklineError } from '../../core/error.js';
-import { stateChannel } from '../../log-store/jobs/state-writer.js';
+import { WORKERS, isTracked } from '../../core/contracts/contract.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { stateChannel } from '../../queues/log-store/jobs/state-writer.js';
 import type { StoreSelector } from '../../queues/store-selector.js';
 import { type JobSource, type KnownJob, isPermanent, lettersOf } from './job-source.js';
 import type { IndexedLetter } from './letter-index.js';

@@ -1,6 +1,6 @@
 import type { Delivery } from '../../core/engine.js';
-import { HEADER } from '../../core/headers.js';
-import { headerText } from '../../core/message.js';
+import { HEADER } from '../../core/messages/headers.js';
+import { headerText } from '../../core/messages/message.js';
 import type { FailureCheck } from '../../queues/failure-records.js';
 import { type GroupFailures, holderOf } from './group-failures.js';
 import { type IndexedLetter, indexed } from './letter-index.js';

@@ -1,5 +1,5 @@
 import type { OutgoingMessage } from '../../core/engine.js';
-import { HEADER } from '../../core/headers.js';
+import { HEADER } from '../../core/messages/headers.js';
 import type { SendBatcher } from '../../send/send-batcher.js';
 import type { DeadLetter, RedriveResult } from '../dead-letter.js';
 import type { GroupFailures, IdHolder } from './group-failures.js';

@@ -2,7 +2,7 @@ import { INTERNAL_ID_PREFIX } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
 import { highChannel } from '../../core/channels.js';
 import type { OutgoingMessage } from '../../core/engine.js';
-import { HEADER } from '../../core/headers.js';
+import { HEADER } from '../../core/messages/headers.js';
 import { schedulesChannel } from '../../queues/store-selector.js';
 import { jobIdOf } from '../dead-letter-records.js';
 import type { DeadLetter } from '../dead-letter.js';

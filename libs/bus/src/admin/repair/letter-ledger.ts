@@ -1,10 +1,10 @@
 import { utf8 } from '@trunkline/kernel';
 import type { Channels } from '../../core/channels.js';
 import type { BusContext } from '../../core/context.js';
-import { lacksFeature } from '../../core/deprecated-port/missing-features.js';
+import { lacksFeature } from '../../compat/aliases/missing-features.js';
 import type { ChannelSpec, Delivery, OutgoingMessage } from '../../core/engine.js';
-import { TrunklineError } from '../../core/error.js';
-import { HEADER } from '../../core/headers.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { HEADER } from '../../core/messages/headers.js';
 import { deadLetterChannels } from '../../core/dead-letter-channels.js';
 import { DeadLetterMarkers, type LetterOutcome } from '../dead-letter-records.js';
 import { type IndexedLetter, LetterIndex } from './letter-index.js';

@@ -1,4 +1,4 @@
-import { HEADER, headerNumber } from '../../core/headers.js';
+import { HEADER, headerNumber } from '../../core/messages/headers.js';
 import type { DeadLetter, RedriveResult } from '../dead-letter.js';
 import { EventRedrive, type EventRedriveDependencies } from '../event-redrive.js';
 import { BUSY, type GroupFailures } from './group-failures.js';

@@ -1,6 +1,6 @@
 import type { DeniedFrame, ResponderState } from '@trunkline/calls';
 import type { Clock, Timer } from '@trunkline/kernel';
-import { TrunklineError } from '../../core/error.js';
+import { TrunklineError } from '../../core/errors/error.js';
 import { IdleWaiter, waitAtMost } from '../../core/waiting.js';
 import type { CallConnection } from './call-connection.js';
 

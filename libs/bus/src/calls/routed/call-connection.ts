@@ -1,7 +1,7 @@
 import type { PeerFrame } from '@trunkline/calls';
 import type { Clock } from '@trunkline/kernel';
 import type { CallLink } from '../../core/engine.js';
-import type { TrunklineError } from '../../core/error.js';
+import type { TrunklineError } from '../../core/errors/error.js';
 
 /** A failover of the router takes less, and is not reported. */
 const OUTAGE_REPORTED_AFTER_MS = 3_000;

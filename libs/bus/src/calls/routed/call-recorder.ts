@@ -2,8 +2,8 @@ import { decodeMessage } from '@trunkline/calls';
 import { EMPTY_BYTES, type Timer, soon, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { OutgoingMessage } from '../../core/engine.js';
-import { TrunklineError } from '../../core/error.js';
-import { HEADER } from '../../core/headers.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { HEADER } from '../../core/messages/headers.js';
 
 /** Many copies share one write, so that recording takes little from the calls. */
 const LINGER_MS = 100;

@@ -8,9 +8,9 @@ import type {
   SubscriptionOptions,
   SubscriptionStatus,
 } from '../../core/engine.js';
-import type { TrunklineError } from '../../core/error.js';
-import { HEADER } from '../../core/headers.js';
-import { headerText } from '../../core/message.js';
+import type { TrunklineError } from '../../core/errors/error.js';
+import { HEADER } from '../../core/messages/headers.js';
+import { headerText } from '../../core/messages/message.js';
 import { CallConnection } from './call-connection.js';
 import { CallRecorder } from './call-recorder.js';
 import { RecentReplies } from './recent-replies.js';

@@ -8,8 +8,8 @@ import {
 } from '@trunkline/calls';
 import { InFlightMap, type Timer, soon } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
-import { TrunklineError } from '../../core/error.js';
-import { headerProblem } from '../../core/headers.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { headerProblem } from '../../core/messages/headers.js';
 import { waitAtMost } from '../../core/waiting.js';
 import { noResponder, remoteOverload } from '../refusals.js';
 import type { CallConnection } from './call-connection.js';

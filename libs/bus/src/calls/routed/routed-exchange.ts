@@ -1,5 +1,5 @@
 import type { Delivery, OutgoingMessage } from '../../core/engine.js';
-import { TrunklineError } from '../../core/error.js';
+import { TrunklineError } from '../../core/errors/error.js';
 import type { PendingCopy } from './call-recorder.js';
 
 /** The request to the same call whose handler sends a request. */

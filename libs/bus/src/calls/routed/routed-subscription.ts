@@ -8,7 +8,7 @@ import {
 import { sleep, soon } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { Deliver, Delivery, Subscription, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
-import { HEADER } from '../../core/headers.js';
+import { HEADER } from '../../core/messages/headers.js';
 import { waitAtMost } from '../../core/waiting.js';
 import { Attachment, type Offer } from './attachment.js';
 import { BlockingLimit } from './blocking-limit.js';

@@ -1,5 +1,5 @@
 import type { Clock } from '@trunkline/kernel';
-import { RESPONDERS } from '../../core/contract.js';
+import { RESPONDERS } from '../../core/contracts/contract.js';
 import type { CallRouting } from '../../core/engine.js';
 
 /** How long a positive result is trusted. A request that it sends to the channel is served by any later responder too. */

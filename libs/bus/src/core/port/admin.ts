@@ -1,5 +1,5 @@
-import type { InspectedChannel } from '../inspection.js';
-import type { PlannedResources } from '../resources.js';
+import type { InspectedChannel } from './inspection.js';
+import type { PlannedResources } from './resources.js';
 import type { ChannelSpec, PartitionRange, TimeRange } from './channels.js';
 import type { GroupMove } from './positions.js';
 import type { SubscriptionMode, SubscriptionOptions } from './subscriptions.js';

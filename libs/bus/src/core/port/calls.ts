@@ -1,5 +1,5 @@
 import type { PeerFrame, RouterFrame } from '@trunkline/calls';
-import type { TrunklineError } from '../error.js';
+import type { TrunklineError } from '../errors/error.js';
 import type { Deliver, SubscriptionOptions } from './subscriptions.js';
 
 /** The engine has a router for each call, which gives a request to any responder with a free slot. */

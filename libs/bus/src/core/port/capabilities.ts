@@ -1,5 +1,5 @@
 import type { PermitUpdate, Runtime } from '@trunkline/kernel';
-import type { JobStore } from '../job-store.js';
+import type { JobStore } from './job-store.js';
 import type { EngineAdmin } from './admin.js';
 import type { CallRouting } from './calls.js';
 import type { ListedChannel } from './channels.js';

@@ -1,6 +1,6 @@
 import { backoffDelayMs } from '@trunkline/kernel';
-import { localStateFields } from '../../core/deprecated-port/renamed-fields.js';
-import type { RedeliverAfter } from '../../core/engine-errors.js';
+import { localStateFields } from '../../compat/aliases/renamed-fields.js';
+import type { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Delivery } from '../../core/engine.js';
 import type { Entry } from '../partition-queue.js';
 import type { Retry } from './entry.js';

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { SeededRandom } from '@trunkline/platform';
 import type { ModelLease } from '@trunkline/testing';
 import { Cluster, LEASE_MS, NEVER, done } from '../../../test/lease-cluster.js';
-import { RedeliverAfter } from '../../core/engine-errors.js';
+import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Deliver, Delivery } from '../../core/engine.js';
 
 describe('a job whose outcome is stored elsewhere', () => {

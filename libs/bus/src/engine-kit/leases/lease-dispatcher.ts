@@ -1,8 +1,8 @@
 import { type Clock, type Timer, InFlightMap, backoffDelayMs, invariant, soon } from '@trunkline/kernel';
-import { countsCrashes, crashesOf } from '../../core/deprecated-port/renamed-fields.js';
-import { RedeliverAfter } from '../../core/engine-errors.js';
+import { countsCrashes, crashesOf } from '../../compat/aliases/renamed-fields.js';
+import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Deliver, SubscriptionCapacity, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
-import type { TrunklineError } from '../../core/error.js';
+import type { TrunklineError } from '../../core/errors/error.js';
 import { IdleWaiter, waitAtMost } from '../../core/waiting.js';
 import { type HeldLease, HeldLeases } from './held-leases.js';
 import { LeaseClaimer } from './lease-claimer.js';

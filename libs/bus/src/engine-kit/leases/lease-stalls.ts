@@ -1,4 +1,4 @@
-import { positionOf } from '../../core/log-position.js';
+import { positionOf } from '../../core/messages/log-position.js';
 import type { HeldLease } from './held-leases.js';
 import type { Lease, LeaseSource } from './lease-source.js';
 

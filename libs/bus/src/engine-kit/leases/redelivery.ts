@@ -1,7 +1,7 @@
-import { crashFields, localStateFields } from '../../core/deprecated-port/renamed-fields.js';
-import type { RedeliverAfter } from '../../core/engine-errors.js';
+import { crashFields, localStateFields } from '../../compat/aliases/renamed-fields.js';
+import type { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Delivery } from '../../core/engine.js';
-import { TrunklineError } from '../../core/error.js';
+import { TrunklineError } from '../../core/errors/error.js';
 import type { HeldLease } from './held-leases.js';
 import type { Lease, Settlement } from './lease-source.js';
 

@@ -1,5 +1,5 @@
 import { type Clock, type Timer, backoffDelayMs } from '@trunkline/kernel';
-import { TrunklineError } from '../../core/error.js';
+import { TrunklineError } from '../../core/errors/error.js';
 
 export type LeaseOperation = 'claim' | 'settle' | 'renew';
 

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '@trunkline/kernel';
-import { crashesOf } from '../../core/deprecated-port/renamed-fields.js';
-import { positionOf } from '../../core/log-position.js';
+import { crashesOf } from '../../compat/aliases/renamed-fields.js';
+import { positionOf } from '../../core/messages/log-position.js';
 import type { HeldLease } from './held-leases.js';
 import type { Lease, LeaseSource } from './lease-source.js';
 

@@ -9,7 +9,7 @@ import {
   type JobWorker,
   type LeaseReference,
   type OutgoingMessage,
-  type StoredQueue,
+  type EngineQueue,
 } from '@trunkline/bus/engine';
 import { type Kit, WAIT_MS, bytesOf, message, textOf } from '../kit.js';
 
@@ -59,7 +59,7 @@ export class TestQueue {
     private readonly kit: Kit,
     readonly engine: BusEngine,
     readonly channel: string,
-    readonly port: StoredQueue,
+    readonly port: EngineQueue,
   ) {}
 
   static async open(kit: Kit, channel = kit.name('jobs'), partitions?: number): Promise<TestQueue> {
@@ -93,11 +93,11 @@ export class TestQueue {
     );
   }
 
-  finished(id: string): ReturnType<StoredQueue['finished']> {
+  finished(id: string): ReturnType<EngineQueue['finished']> {
     return this.port.finished(id, AbortSignal.timeout(WAIT_MS));
   }
 
-  watch(id: string, seen?: Parameters<StoredQueue['watch']>[1]): ReturnType<StoredQueue['watch']> {
+  watch(id: string, seen?: Parameters<EngineQueue['watch']>[1]): ReturnType<EngineQueue['watch']> {
     return this.port.watch(id, seen, AbortSignal.timeout(WAIT_MS));
   }
 

@@ -1,0 +1,42 @@
+import type { BusContext } from '../../core/context.js';
+import type { Delivery, PartitionRange } from '../../core/engine.js';
+import { HEADER, headerNumber } from '../../core/messages/headers.js';
+import { readHistory } from '../../engine-kit/read-history.js';
+import { forwarderSubscription } from '../../queues/log-store/delays/delay-log.js';
+
+/** Longer than the copy of a delay log takes. The job store orders the jobs that it receives before their time. */
+export const DUE_SOON_MS = 60_000;
+
+type Dependencies = Pick<BusContext, 'engine' | 'clock'>;
+
+export function dueAtMsOf({ headers }: Delivery): number {
+  return headerNumber(headers, HEADER.notBefore) ?? 0;
+}
+
+/**
+ * The unfinished jobs of a delay log that are due or soon will be, the earliest first. It finds none while the log's group
+ * has a member: that is a worker that has copied them already, or a forwarder that would send them a second time.
+ */
+export async function readDueJobs(deps: Dependencies, log: string, signal: AbortSignal): Promise<Delivery[]> {
+  const { jobs, members } = deps.engine.capabilities;
+  const { group } = forwarderSubscription(log).mode;
+  const ranges = (await jobs?.moves?.unfinished?.(log, group)) ?? [];
+  if (ranges.length === 0 || (await members?.count(log, group)) !== 0) return [];
+  const untilMs = deps.clock.nowMs() + DUE_SOON_MS;
+  const readPartition = async (partition: number): Promise<Delivery[]> => {
+    const own = ranges.filter((range) => range.partition === partition);
+    const mode = { partition, since: { offset: own[0]!.start }, until: { offset: own.at(-1)!.end } };
+    const found: Delivery[] = [];
+    for await (const job of readHistory(deps, log, mode, signal)) {
+      if (dueAtMsOf(job) <= untilMs && own.some((range) => contains(range, job))) found.push(job);
+    }
+    return found;
+  };
+  const found = await Promise.all([...new Set(ranges.map(({ partition }) => partition))].map(readPartition));
+  if (signal.aborted) return [];
+  return found.flat().toSorted((a, b) => dueAtMsOf(a) - dueAtMsOf(b) || a.timestampMs - b.timestampMs);
+}
+
+function contains({ start, end }: PartitionRange, { offset }: Delivery): boolean {
+  return offset >= start && offset < end;
+}

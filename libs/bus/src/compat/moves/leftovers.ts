@@ -1,0 +1,233 @@
+import { sleep } from '@trunkline/kernel';
+import { highChannel } from '../../core/channels.js';
+import type { BusContext } from '../../core/context.js';
+import { WORKERS, groupName, isTracked } from '../../core/contracts/contract.js';
+import type { Delivery, GroupSubscription, OutgoingMessage, SubscriptionStatus } from '../../core/engine.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { HEADER } from '../../core/messages/headers.js';
+import { headerText } from '../../core/messages/message.js';
+import type { StoreCopy } from '../../queues/log-store/delays/delay-forwarder.js';
+import { delayLogOf, forwarderSubscription } from '../../queues/log-store/delays/delay-log.js';
+import type { Delays } from '../../queues/log-store/delays/delays.js';
+import type { LogStore } from '../../queues/log-store/log-store.js';
+import { contractNameOf } from '../../queues/queue-router.js';
+import type { AnyQueue, MovingBackend, JobStoreBackend } from '../../queues/queue-backend.js';
+import { DUE_SOON_MS, dueAtMsOf, readDueJobs } from './due-jobs.js';
+import { withHistory } from './job-import.js';
+import { sendIfDeduplicated, sendOnce } from './send-once.js';
+
+/** How often a worker looks for what a process of an earlier release has sent after the move. */
+const CHECK_MS = 30_000;
+const RETRY_MS = 3_000;
+const DRAIN_POLL_MS = 500;
+const BATCH_JOBS = 200;
+/** A sender of an earlier release writes to the state log before it sends its job. This is longer than that send takes. */
+const STATE_QUIET_MS = 120_000;
+
+interface LeftoverDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger' | 'shared'> {
+  readonly logStore: LogStore;
+  readonly delays: Delays;
+  readonly movingStore: (queue: string) => MovingBackend | undefined;
+}
+
+interface WorkedQueue {
+  readonly queue: AnyQueue;
+  readonly store: JobStoreBackend;
+}
+
+/** Copies into the job store what waits beside a queue: in its delay logs, its native delays and `<queue>.high`. */
+export class Leftovers {
+  readonly #queues = new Map<string, WorkedQueue>();
+  /** The queues that are being emptied. */
+  readonly #draining = new Map<string, Promise<void>>();
+  readonly #failures = new Map<string, string>();
+  readonly #closing = new AbortController();
+  #wake: AbortController | undefined;
+  #isRunning = false;
+
+  constructor(private readonly deps: LeftoverDependencies) {}
+
+  /** This process has a worker for the queue on the job store. */
+  watch(queue: AnyQueue, store: JobStoreBackend): void {
+    if (this.deps.engine.capabilities.jobs?.moves === undefined) return;
+    this.#queues.set(queue.name, { queue, store });
+    this.#wake?.abort();
+    if (!this.#isRunning) void this.#run();
+  }
+
+  /** Copies a job of a delay log, if this process uses its queue and that has moved. */
+  async copy(job: OutgoingMessage, dueAtMs: number): Promise<StoreCopy> {
+    const name = contractNameOf(job);
+    let worked = this.#queues.get(name);
+    const moving = worked === undefined ? this.deps.movingStore(name) : undefined;
+    if (moving !== undefined) {
+      if (await moving.isHeld()) return 'held';
+      const store = await moving.settled();
+      worked = store && { queue: moving.queue, store };
+    }
+    if (worked === undefined) return 'unmoved';
+    await this.#copy(worked, job, dueAtMs);
+    return 'copied';
+  }
+
+  status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
+    const [reason] = this.#failures.values();
+    return reason === undefined ? { state: 'running' } : { state: 'failed', reason };
+  }
+
+  /** It does not wait, because an interrupted copy is repeated. */
+  close(): void {
+    this.#closing.abort();
+  }
+
+  async #run(): Promise<void> {
+    const { clock, engine } = this.deps;
+    const { signal } = this.#closing;
+    this.#isRunning = true;
+    do {
+      await Promise.resolve(); // The workers that start together share a check.
+      const wake = (this.#wake = new AbortController());
+      const isComplete = await this.#check(wake.signal);
+      if (isComplete && !wake.signal.aborted && !engine.capabilities.multiProcess) break;
+      await sleep(clock, isComplete ? CHECK_MS : RETRY_MS, signal, wake.signal);
+    } while (!signal.aborted);
+    this.#isRunning = false;
+  }
+
+  /** Resolves with false if something is left to do. It stops waiting for the copies when `wake` is aborted. */
+  async #check(wake: AbortSignal): Promise<boolean> {
+    const { engine, shared, delays, clock } = this.deps;
+    const { nativeDelay, listChannels, lag } = engine.capabilities;
+    let existing: ReadonlySet<string> | undefined;
+    try {
+      if (!nativeDelay) existing = new Set((await listChannels?.())?.map(({ channel }) => channel));
+    } catch {
+      return false; // The workers report an outage.
+    }
+    if (existing?.has(shared.delays) === true) {
+      const waiting = await lag?.(shared.delays, forwarderSubscription(shared.delays).mode.group).catch(() => 0);
+      if (waiting !== 0) delays.forward([]);
+    }
+    for (const [name, worked] of this.#queues) {
+      if (this.#draining.has(name) || this.#closing.signal.aborted) continue;
+      const draining = this.#drain(worked, existing).finally(() => this.#draining.delete(name));
+      this.#draining.set(name, draining);
+    }
+    await Promise.race([Promise.all(this.#draining.values()), sleep(clock, RETRY_MS, this.#closing.signal, wake)]);
+    return this.#draining.size === 0 && this.#failures.size === 0;
+  }
+
+  async #drain(worked: WorkedQueue, existing: ReadonlySet<string> | undefined): Promise<void> {
+    const { queue } = worked;
+    const high = highChannel(queue.name);
+    const channels = queue.priorities ? [queue.name, high] : [queue.name];
+    const mode = { kind: 'group', group: groupName(queue, WORKERS), leases: true } as const;
+    const steps = channels.map(async (channel) => {
+      if (existing === undefined) return await this.#drainNativeDelays(worked, channel);
+      const log = delayLogOf(channel);
+      if (!existing.has(log)) return;
+      await this.#copyDueJobs(worked, channel, log);
+      await this.#drainLog(worked, channel, forwarderSubscription(log));
+    });
+    const drainHigh = async (): Promise<void> => {
+      const exists = existing?.has(high) ?? (await this.deps.engine.capabilities.hasChannel?.(high));
+      if (exists !== false) await this.#drainLog(worked, high, { channels: [high], mode, order: 'key' });
+    };
+    if (queue.priorities) steps.push(drainHigh());
+    const failed = (await Promise.allSettled(steps)).find((result) => result.status === 'rejected');
+    if (failed === undefined) this.#failures.delete(queue.name);
+    else this.#fail(queue.name, failed.reason);
+    if (!isTracked(queue)) return;
+    await this.deps.logStore.tracked.forget(queue.name);
+    if (failed !== undefined || this.#closing.signal.aborted) return;
+    const moves = this.deps.engine.capabilities.jobs?.moves;
+    await moves?.discardState?.(queue.name, STATE_QUIET_MS).catch(() => {}); // The next check repeats it.
+  }
+
+  #fail(queue: string, reason: unknown): void {
+    if (this.#closing.signal.aborted) return;
+    const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+    const failure = `${queue}: jobs of the log-based store cannot be copied to the job store: ${error.message}`;
+    if (!this.#failures.has(queue)) this.deps.logger.warn(`${failure}; retrying`);
+    this.#failures.set(queue, failure);
+  }
+
+  async #drainNativeDelays(worked: WorkedQueue, channel: string): Promise<void> {
+    const moves = this.deps.engine.capabilities.jobs?.moves;
+    while (moves?.delayed !== undefined && !this.#closing.signal.aborted) {
+      const batch = await moves.delayed(channel, BATCH_JOBS);
+      if (batch.messages.length === 0) return;
+      await Promise.all(batch.messages.map(({ notBeforeMs = 0, ...job }) => this.#copy(worked, job, notBeforeMs)));
+      await batch.remove();
+    }
+  }
+
+  /**
+   * The store starts an overdue job when it arrives, and the group delivers a delay log in no particular order. So every
+   * worker first copies these jobs by their times, and the group's copies of them are dropped as duplicates.
+   */
+  async #copyDueJobs(worked: WorkedQueue, channel: string, log: string): Promise<void> {
+    const { signal } = this.#closing;
+    if ((worked.queue.retentionMs ?? Infinity) < DUE_SOON_MS) return; // Its dedupe window could end between the copies.
+    const jobs = await readDueJobs(this.deps, log, signal);
+    for (let at = 0; at < jobs.length && !signal.aborted; at += BATCH_JOBS) {
+      const batch = jobs.slice(at, at + BATCH_JOBS);
+      await Promise.all(
+        batch.map((job) => this.#copy(worked, jobOf(channel, job), dueAtMsOf(job), sendIfDeduplicated)),
+      );
+    }
+  }
+
+  /** Reads a log as a member of its usual group, until that has finished it. Its jobs are those of `channel`. */
+  async #drainLog(worked: WorkedQueue, channel: string, source: GroupSubscription): Promise<void> {
+    const { engine, clock } = this.deps;
+    const { signal } = this.#closing;
+    const isEmpty = async (): Promise<boolean> =>
+      ((await engine.capabilities.lag?.(source.channels[0]!, source.mode.group)) ?? 0) === 0;
+    if (await isEmpty()) return;
+    let failure: unknown;
+    const options = { ...source, concurrency: BATCH_JOBS, from: 'earliest', skipsInheritedDelays: true } as const;
+    const subscription = await engine.subscribe(options, (job: Delivery) => {
+      return this.#copy(worked, jobOf(channel, job), dueAtMsOf(job)).catch((reason: unknown) => {
+        failure = reason;
+        throw reason;
+      });
+    });
+    try {
+      do {
+        await sleep(clock, DRAIN_POLL_MS, signal);
+        const { state, reason } = subscription.status();
+        if (failure !== undefined || state === 'failed')
+          throw TrunklineError.from(failure ?? reason, 'ENGINE_UNAVAILABLE');
+      } while (!signal.aborted && !(await isEmpty()));
+    } finally {
+      await subscription.close(signal.aborted ? 0 : RETRY_MS);
+    }
+  }
+
+  async #copy(
+    { queue, store }: WorkedQueue,
+    job: OutgoingMessage,
+    dueAtMs: number,
+    send: typeof sendOnce | typeof sendIfDeduplicated = sendOnce,
+  ): Promise<void> {
+    const headers = new Map(job.headers);
+    for (const name of [HEADER.delayFor, HEADER.delayReady, HEADER.delaySlack]) headers.delete(name);
+    let message: OutgoingMessage = { ...job, headers, isCopy: true };
+    const id = headerText(headers, HEADER.jobId);
+    const enqueueId = headerText(headers, HEADER.jobRun);
+    if (isTracked(queue) && id !== undefined && enqueueId !== undefined && !headers.has(HEADER.redrives)) {
+      const reader = this.deps.logStore.tracked.readerOf(queue);
+      await reader.commit();
+      const { table } = reader;
+      if (!table.isActive(id, enqueueId)) return; // It was cancelled or replaced on the log-based store.
+      const entry = table.unfinished.get(id);
+      if (entry?.run === enqueueId) message = withHistory(message, id, entry);
+    }
+    await send(this.deps, store, queue, message, dueAtMs);
+  }
+}
+
+function jobOf(channel: string, { key, value, headers }: Delivery): OutgoingMessage {
+  return { channel, value, headers, ...(key !== null && { key }) };
+}

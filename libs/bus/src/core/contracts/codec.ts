@@ -1,0 +1,216 @@
+import type { StandardSchemaV1 } from '@standard-schema/spec';
+import { utf8 } from '@trunkline/kernel';
+import { TrunklineError, type TrunklineErrorOptions } from '../errors/error.js';
+import { typeName } from '../options/input-types.js';
+
+/**
+ * Converts values to bytes and back. `T` is the type that a handler receives. `In` is the type that a sender passes,
+ * which differs only if the codec applies defaults or conversions.
+ *
+ * `decode` must not trust its input. It throws `TrunklineError('INVALID_PAYLOAD', …, { details })` if the bytes parse
+ * but fail validation, and any error if they do not parse. Either way the message is dead-lettered without a retry.
+ * If a service that the codec depends on fails, it throws {@link CodecUnavailable}, and the message waits.
+ */
+export interface Codec<T, In = T> {
+  /** The media type for the `content-type` header, such as `application/json`. */
+  readonly contentType: string;
+  /** A property instead of a method, so that the compiler checks its parameter strictly. */
+  readonly encode: (value: In) => Uint8Array;
+  /** May return a promise, which is awaited before the handler runs. Must not modify `bytes`. */
+  decode(bytes: Uint8Array, origin?: PayloadOrigin): T | Promise<T>;
+  /** The bus passes `origin` to `decode` only if this is true. */
+  readonly needsOrigin?: boolean;
+  /**
+   * Lets a call carry `undefined`, as a responder that returns nothing does. The bus then calls this instead of `encode`
+   * and `decode`. It may validate, like `decode`.
+   */
+  readonly decodeUndefined?: (() => T | Promise<T>) | undefined;
+  /** True if `decode` validates. With `validateOnSend`, the bus then decodes each payload before it sends it. */
+  readonly validates?: boolean;
+  /** Which content types it can decode. Default: its own, ignoring parameters after `;`. */
+  accepts?(contentType: string): boolean;
+  /**
+   * A self-contained JSON Schema (draft 7) of its payloads, for AsyncAPI documents. Omit it if the shape is unknown.
+   */
+  readonly jsonSchema?: (() => JsonSchema) | undefined;
+  /** For a binary format: lets tools such as `trunkline consume --contracts` show and accept payloads as JSON. */
+  readonly jsonMapping?: JsonMapping | undefined;
+  /** For plain protobuf: the message's full name and a `FileDescriptorSet` in base64, with which the console decodes it. */
+  readonly protobuf?: (() => { readonly typeName: string; readonly descriptorSet: string }) | undefined;
+  /**
+   * For a codec that depends on its topic. A contract calls it when it is defined and uses the result instead, which
+   * must have the same payload types. A codec that wraps another must wrap this result too.
+   */
+  forContract?(context: CodecContext): Codec<unknown, never>;
+  /**
+   * Does the asynchronous work that `encode` needs. The bus awaits it at start-up for declared contracts, replies and
+   * results, and otherwise before the first send. It is called again after a failure. `decode` must work without it.
+   */
+  prepare?(): Promise<void>;
+  /** Why a service that the codec depends on is unavailable, if it is. The bus's health is `down` meanwhile. */
+  problem?(): string | undefined;
+}
+
+/** `own` if the message has exactly the codec's content type, as those that a bus has sent with it do. */
+export type PayloadOrigin = 'own' | 'foreign';
+
+/** Where a contract uses a codec. */
+export interface CodecContext {
+  /** The name of the topic, queue or call. */
+  readonly topic: string;
+  /** `value` for an event or job; otherwise the name of the contract's option. */
+  readonly role: 'value' | 'request' | 'reply' | 'item' | 'part' | 'result';
+}
+
+/**
+ * Thrown by a codec when a service that it depends on is unreachable or rejects its login. The code is
+ * `STORE_UNAVAILABLE`. A message whose decoding or handler throws it is redelivered without using an attempt.
+ */
+export class CodecUnavailable extends TrunklineError {
+  constructor(detail: string, options?: TrunklineErrorOptions) {
+    super('STORE_UNAVAILABLE', detail, options);
+    this.name = 'CodecUnavailable';
+  }
+}
+
+/** The codec that a contract uses in `role`. */
+export function bindCodec<T, In>(codec: Codec<T, In>, topic: string, role: CodecContext['role']): Codec<T, In> {
+  // A contract's codec is undefined when an import cycle has not initialized it. That is reported on first use.
+  const bound = (codec as Codec<T, In> | undefined)?.forContract?.({ topic, role });
+  return (bound as Codec<T, In> | undefined) ?? codec;
+}
+
+/** Converts between the encoded payloads of a codec and JSON text. Both functions throw for invalid input. */
+export interface JsonMapping {
+  readonly toJson: (bytes: Uint8Array) => string;
+  readonly fromJson: (text: string) => Uint8Array;
+}
+
+export type JsonSchema = Readonly<Record<string, unknown>>;
+
+/**
+ * JSON in UTF-8. A leading byte order mark is skipped; bytes that are not UTF-8 are a decoding error.
+ *
+ * The payload is not validated against `T`. Use `schema` or `dto` where the bytes come from elsewhere.
+ */
+export function json<T>(): Codec<T> {
+  return {
+    contentType: 'application/json',
+    encode: toJson,
+    decode: (bytes) => fromJson(bytes) as T,
+    decodeUndefined: () => undefined as T,
+  };
+}
+
+/** Text in UTF-8. Bytes that are not UTF-8 are a decoding error. */
+export function text(): Codec<string> {
+  return { contentType: 'text/plain', encode: toText, decode: strictText, jsonSchema: () => ({ type: 'string' }) };
+}
+
+/** Passes bytes through unchanged, whatever their content type. */
+export function bytes(): Codec<Uint8Array> {
+  const identity = (value: Uint8Array): Uint8Array => value;
+  return { contentType: 'application/octet-stream', encode: identity, decode: identity, accepts: () => true };
+}
+
+/**
+ * JSON that is validated on receipt by a Standard Schema (zod, valibot, arktype, …). Senders pass the schema's input
+ * type, and handlers receive its output type.
+ *
+ * Outgoing payloads are validated only if the bus has `validateOnSend`.
+ */
+export function schema<Schema extends StandardSchemaV1>(
+  standard: Schema,
+): Codec<StandardSchemaV1.InferOutput<Schema>, StandardSchemaV1.InferInput<Schema>> {
+  type Out = StandardSchemaV1.InferOutput<Schema>;
+  const settle = (result: StandardSchemaV1.Result<unknown>): Out => {
+    if (result.issues !== undefined) throw invalidPayload(result.issues.map(issueOf));
+    return result.value;
+  };
+  const validate = (value: unknown): Out | Promise<Out> => {
+    const result = standard['~standard'].validate(value);
+    return isPromise(result) ? result.then(settle) : settle(result);
+  };
+  return {
+    contentType: 'application/json',
+    encode: toJson,
+    validates: true,
+    decode: (encoded) => validate(fromJson(encoded)),
+    decodeUndefined: () => validate(undefined),
+    jsonSchema: () => standardJsonSchema(standard),
+  };
+}
+
+/**
+ * Uses Standard JSON Schema, which zod and others implement. Returns the empty schema if there is none, or no JSON
+ * form.
+ */
+function standardJsonSchema(standard: StandardSchemaV1): JsonSchema {
+  const { jsonSchema } = standard['~standard'] as { jsonSchema?: { input(options: { target: string }): JsonSchema } };
+  try {
+    const { $schema: _, ...document } = jsonSchema?.input({ target: 'draft-07' }) ?? {};
+    return document;
+  } catch {
+    return {};
+  }
+}
+
+/** One validation problem of a payload. `path` is dotted, and empty for the root. */
+export interface PayloadIssue {
+  readonly path: string;
+  readonly message: string;
+}
+
+const ISSUES_MAX = 32;
+
+/** The error of a payload that does not satisfy its schema; keeps the first 32 issues as `details`. */
+export function invalidPayload(issues: readonly PayloadIssue[]): TrunklineError {
+  const kept = issues.slice(0, ISSUES_MAX);
+  const description = kept.map(({ path, message }) => (path === '' ? message : `${path}: ${message}`)).join('; ');
+  return new TrunklineError('INVALID_PAYLOAD', description, { details: kept });
+}
+
+function issueOf(issue: StandardSchemaV1.Issue): PayloadIssue {
+  const keys = issue.path?.map((part) => String(typeof part === 'object' ? part.key : part)) ?? [];
+  return { path: keys.join('.'), message: issue.message };
+}
+
+/** Whether `codec` may decode a message with `contentType`. The format is never guessed: a mismatch is an error. */
+export function acceptsContentType(codec: Codec<unknown, never>, contentType: string): boolean {
+  if (contentType === codec.contentType) return true;
+  return codec.accepts?.(contentType) ?? mediaType(contentType) === mediaType(codec.contentType);
+}
+
+/** Whether a value is a thenable, including promises of another realm. Hot paths use it to avoid needless awaits. */
+export function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
+  return typeof value === 'object' && value !== null && 'then' in value && typeof value.then === 'function';
+}
+
+function mediaType(contentType: string): string {
+  const end = contentType.indexOf(';');
+  return (end === -1 ? contentType : contentType.slice(0, end)).trim().toLowerCase();
+}
+
+function toText(value: unknown): Uint8Array {
+  if (typeof value === 'string') return utf8(value);
+  throw new TrunklineError('ENCODE_FAILED', `text() needs a string, got ${typeName(value)}`);
+}
+
+function toJson(value: unknown): Uint8Array {
+  const encoded: string | undefined = JSON.stringify(value);
+  if (encoded === undefined)
+    throw new TrunklineError('ENCODE_FAILED', `a value of type ${typeof value} cannot be encoded as JSON`);
+  return utf8(encoded);
+}
+
+const strictSkippingBom = new TextDecoder('utf-8', { fatal: true });
+
+function fromJson(encoded: Uint8Array): unknown {
+  return JSON.parse(strictSkippingBom.decode(encoded));
+}
+
+const strict = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+
+function strictText(encoded: Uint8Array): string {
+  return strict.decode(encoded);
+}

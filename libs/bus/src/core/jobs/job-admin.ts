@@ -1,0 +1,25 @@
+import { TrunklineError, type TrunklineErrorOptions } from '../errors/error.js';
+import type { StoredAdmin, EngineQueue } from '../port/job-store.js';
+
+/** A store or its server lacks `StoredAdmin`. Unlike a store's other `UNSUPPORTED` errors, it still owns the queue. */
+export class MissingJobAdmin extends TrunklineError {
+  constructor(detail: string, options?: TrunklineErrorOptions) {
+    super('UNSUPPORTED', detail, options);
+  }
+}
+
+/** Throws `UNSUPPORTED`, naming `feature`, if the store has no `admin`. */
+export function adminOf({ admin }: EngineQueue, queue: string, feature: string): StoredAdmin {
+  if (admin !== undefined) return admin;
+  throw new MissingJobAdmin(`${queue}: this engine's job store does not support ${feature}; upgrade the engine`);
+}
+
+/** Also checks the server. It is for the features that are no call of `admin`, which an earlier server would ignore. */
+export async function requireAdmin(stored: EngineQueue, queue: string, feature: string): Promise<void> {
+  try {
+    await adminOf(stored, queue, feature).counts({});
+  } catch (reason) {
+    if (stored.admin === undefined || !(reason instanceof MissingJobAdmin)) throw reason;
+    throw new MissingJobAdmin(`cannot use ${feature}: ${reason.detail}`, { cause: reason });
+  }
+}

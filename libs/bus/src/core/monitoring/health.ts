@@ -1,0 +1,61 @@
+import type { GroupLimits } from '../options/group-limits.js';
+
+/** `open`: the handler is paused. `half-open`: one message may run as a probe. */
+export type BreakerState = 'closed' | 'open' | 'half-open';
+
+/** The health of one handler. */
+export interface HandlerHealth {
+  readonly name: string;
+  readonly channel: string;
+  /** Absent for a broadcast handler. */
+  readonly group?: string;
+  /** `waiting` means that the bus has not started it yet. */
+  readonly state: 'waiting' | 'starting' | 'running' | 'paused' | 'failed' | 'closed';
+  /** Why it is not running. */
+  readonly reason?: string;
+  /** A problem that is not a failure: for example, this worker is idle because workers outnumber partitions. */
+  readonly notice?: string;
+  readonly inFlight: number;
+  /** How long an unfinished message has blocked others, by its key or by using up `concurrency`. 0 if none does. */
+  readonly stalledMs: number;
+  /** The partitions that it currently reads, as `channel/partition`. */
+  readonly assigned: readonly string[];
+  /** Whether it leases jobs or owns partitions. Present for a queue's worker once it has subscribed. */
+  readonly sharing?: 'leases' | 'partitions';
+  /** The limits of `HandlerGroup.setLimits` that it follows. Absent if there are none. */
+  readonly limits?: GroupLimits;
+  /** Present with the option `breaker`. Unless it is `closed`, the state is `failed`. */
+  readonly breaker?: BreakerState;
+  /** This count and the following ones start with the process. */
+  readonly handled: number;
+  readonly retried: number;
+  /** Runs that started because an earlier one ended without an outcome. The bus always sets it. */
+  readonly repeated?: number;
+  readonly deadLettered: number;
+  /** Messages that were dropped without running, because they had expired or were cancelled. */
+  readonly expired: number;
+  /** Messages that were deleted before it read them, or skipped because its position was lost. Absent if there are none. */
+  readonly missed?: number;
+  /** Dead letters that expired unresolved. One process of the group counts each. Absent if there are none. */
+  readonly expiredDeadLetters?: number;
+  /** For a schedule: the times that were skipped because the previous run was still in progress. */
+  readonly skipped?: number;
+}
+
+/** The health of a bus. */
+export interface BusHealth {
+  /** `up` only if the bus has started, and every handler and the inbox are consuming or deliberately paused. */
+  readonly status: 'up' | 'down';
+  readonly state: 'new' | 'starting' | 'running' | 'draining' | 'closed' | 'failed';
+  readonly lanes: readonly HandlerHealth[];
+  /** The reply inbox of this process. Absent until it is first needed. */
+  readonly inbox?: { readonly state: HandlerHealth['state']; readonly reason?: string; readonly partition: number };
+  /** Why a background start has not finished, or why an internal channel or an outbox relay is stalled. */
+  readonly reason?: string;
+  /** Present while a full server rejects the sends of this process. The status is then `down`, with a `reason`. */
+  readonly isServerFull?: true;
+  readonly pendingRequests: number;
+  readonly openStreams: number;
+  /** Replies that arrived after their request had ended. */
+  readonly lateReplies: number;
+}

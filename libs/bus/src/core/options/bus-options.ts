@@ -1,0 +1,70 @@
+import type { Clock, Logger, Random } from '@trunkline/kernel';
+import type { ClaimCheck } from '../messages/claims.js';
+import type { AnyEngine } from '../../compat/aliases/engine-types.js';
+import type { Interceptor, SendInterceptor } from '../interceptor.js';
+import type { LimitOptions } from './limits.js';
+import type { BusObserver } from '../monitoring/observer.js';
+import type { RetryPolicy } from './retry.js';
+
+/** The options of a bus. All ports are passed in: the bus never reads the system clock or the environment itself. */
+export interface BusOptions {
+  /** The service name: its subscribers' group, its inbox's prefix and its `ce_source`. 1 to 150 of `[a-zA-Z0-9._-]`. */
+  readonly service: string;
+  readonly engine: AnyEngine;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Also used by an engine that has no `logger` of its own. Default: no logging. */
+  readonly logger?: Logger;
+  /** Wrap every handler, the first one outermost. */
+  readonly interceptors?: readonly Interceptor[];
+  /** Wrap every send, the first one outermost. */
+  readonly sendInterceptors?: readonly SendInterceptor[];
+  /** Observes runs, batches, retries, dead letters and late replies in this process. */
+  readonly observer?: Partial<BusObserver>;
+  /** The default retry policy of topic subscribers. Queues and schedules have their own. Default: 5 attempts. */
+  readonly retry?: Partial<RetryPolicy>;
+  readonly limits?: LimitOptions;
+  /**
+   * Stores large payloads outside the log. Receivers need the same store. Default: none; oversized payloads are
+   * rejected.
+   */
+  readonly claims?: ClaimCheck;
+  /**
+   * Validates `schema` and `dto` payloads before they are sent, including replies and stream items. An invalid payload fails
+   * with `INVALID_PAYLOAD`. Default: false; payloads are validated only when they are received.
+   */
+  readonly validateOnSend?: boolean;
+  /**
+   * `start` resolves immediately, and the bus keeps trying to connect. Until it has, health is `down` and each send waits for
+   * at most `limits.connectWaitMs`. Applies to Kafka and Redis; engines in the process start as usual. Default: false.
+   */
+  readonly connectInBackground?: boolean;
+  /**
+   * Prepended to the topics that services share: with `shop.`, they are `shop.trunkline.pauses`,
+   * `shop.trunkline.delays`, and likewise the announcements and the journal. A pause applies only to services with the same prefix. Before changing it, note the paused
+   * groups and let the shared delay log run empty. Default: none.
+   */
+  readonly sharedTopicPrefix?: string;
+  /**
+   * Reports this process's contracts, handlers and metrics to `trunkline.announcements`, for the console. Default: true.
+   */
+  readonly announcements?: boolean | AnnouncementOptions;
+  /** Records the outcome and timing of attempts in `trunkline.journal`, for the console. Default: false. */
+  readonly journal?: boolean | JournalOptions;
+  /** Adds the headers `tl-root-id` and `tl-cause-id` to the messages that a handler sends. Default: true. */
+  readonly flowIds?: boolean;
+}
+
+/** The settings of the `announcements` option. */
+export interface AnnouncementOptions {
+  /** The time between two announcements: 100 to 600,000. Default: 5,000. */
+  readonly intervalMs?: number;
+}
+
+/** The settings of the `journal` option. */
+export interface JournalOptions {
+  /** The share of flows whose attempts are recorded, from 0 to 1. Failures are recorded in every flow. Default: 1. */
+  readonly sampleRate?: number;
+  /** Further entries of this process are dropped, those of successful attempts first: 1 to 10,000. Default: 500. */
+  readonly maxEntriesPerSecond?: number;
+}

@@ -1,0 +1,159 @@
+import { type LimitingEngine, limitsOfEngine } from '../../compat/aliases/engine-adapter.js';
+import { TrunklineError } from '../errors/error.js';
+
+/** The limits of a bus. Each name includes its unit. */
+export interface BusLimits {
+  /** The size of a message value. Default: 1 MiB, or the engine's limit if that is lower. */
+  readonly maxMessageBytes: number;
+  /** The number of headers in a message. A received message with more fails to decode. Default: 100. */
+  readonly maxHeaders: number;
+  /** The total size of a message's header names and values. Default: 64 KiB. */
+  readonly maxHeaderBytes: number;
+  /** The number of sends that the engine has not yet acknowledged. Default: 100,000. */
+  readonly maxPendingSends: number;
+  /** The total size of the values of those sends. Default: 256 MiB. */
+  readonly maxPendingSendBytes: number;
+  /**
+   * With `connectInBackground`, how long a send waits for the first connection before it fails with
+   * `ENGINE_UNAVAILABLE`. Default: 5,000.
+   */
+  readonly connectWaitMs: number;
+  /**
+   * With `validateOnSend`, how long an asynchronous validator may take before the send fails with `TIMED_OUT`. Default:
+   * 10,000.
+   */
+  readonly validationTimeoutMs: number;
+  /**
+   * With `claims`, how long the upload of a payload may block a later send of its key before its own send fails with
+   * `STORE_UNAVAILABLE`. Default: 60,000.
+   */
+  readonly claimBlockingMs: number;
+  /** The default concurrency of subscribers, workers, and stream and upload responders. Default: 16. */
+  readonly concurrency: number;
+  /** The number of requests of this process that are waiting for a reply. Default: 10,000. */
+  readonly maxPendingRequests: number;
+  /**
+   * How long a call must have no responders before its requests fail with `NO_RESPONDER`. Default: the engine's
+   * `emptyGroupMs`, or 10,000, which lets a group re-form after a broker failure.
+   */
+  readonly responderAbsenceMs: number;
+  /** A stream or upload fails with `STREAM_BROKEN` if the other side sends nothing for this long. Default: 10,000. */
+  readonly streamSilenceMs: number;
+  /**
+   * The number of streams and uploads that this process has open as a caller, and separately as a responder. Default:
+   * 256.
+   */
+  readonly maxOpenStreams: number;
+  /** The number of stream items or upload parts that may be in flight or unread. Default: 32. */
+  readonly streamCreditItems: number;
+  /** The partition count of a new reply inbox. Processes share partitions if there are more processes. Default: 16. */
+  readonly inboxPartitions: number;
+  /** How long replies are kept in the inbox. Default: 600,000. */
+  readonly inboxRetentionMs: number;
+  /**
+   * How long a worker must see no process of an earlier release before it moves an existing queue to the job store. Until
+   * then, the service can be rolled back. Default: 60,000.
+   */
+  readonly moveQueuesAfterMs: number;
+}
+
+/** The earlier names of the limits. If both names of a limit are given, the current one applies. */
+interface RenamedLimits {
+  /** @deprecated Use `maxMessageBytes`. */
+  readonly messageBytesMax: number;
+  /** @deprecated Use `maxHeaders`. */
+  readonly headersMax: number;
+  /** @deprecated Use `maxHeaderBytes`. */
+  readonly headerBytesMax: number;
+  /** @deprecated Use `maxPendingSends`. */
+  readonly sendsPendingMax: number;
+  /** @deprecated Use `maxPendingSendBytes`. */
+  readonly sendBytesPendingMax: number;
+  /** @deprecated Use `maxPendingRequests`. */
+  readonly requestsPendingMax: number;
+  /** @deprecated Use `maxOpenStreams`. */
+  readonly streamsOpenMax: number;
+}
+
+/** The current name of each renamed limit. */
+export const RENAMED_LIMITS = {
+  messageBytesMax: 'maxMessageBytes',
+  headersMax: 'maxHeaders',
+  headerBytesMax: 'maxHeaderBytes',
+  sendsPendingMax: 'maxPendingSends',
+  sendBytesPendingMax: 'maxPendingSendBytes',
+  requestsPendingMax: 'maxPendingRequests',
+  streamsOpenMax: 'maxOpenStreams',
+} as const satisfies Record<keyof RenamedLimits, keyof BusLimits>;
+
+export type LimitOptions = Partial<BusLimits & RenamedLimits>;
+
+export const DEFAULT_BUS_LIMITS: BusLimits = Object.freeze({
+  maxMessageBytes: 1_048_576,
+  maxHeaders: 100,
+  maxHeaderBytes: 65_536,
+  maxPendingSends: 100_000,
+  maxPendingSendBytes: 268_435_456,
+  connectWaitMs: 5_000,
+  validationTimeoutMs: 10_000,
+  claimBlockingMs: 60_000,
+  concurrency: 16,
+  maxPendingRequests: 10_000,
+  responderAbsenceMs: 10_000,
+  streamSilenceMs: 10_000,
+  maxOpenStreams: 256,
+  streamCreditItems: 32,
+  inboxPartitions: 16,
+  inboxRetentionMs: 600_000,
+  moveQueuesAfterMs: 60_000,
+});
+
+const UPPER_BOUNDS: BusLimits = {
+  maxMessageBytes: 1_073_741_824,
+  maxHeaders: 10_000,
+  maxHeaderBytes: 16_777_216,
+  maxPendingSends: 10_000_000,
+  maxPendingSendBytes: 17_179_869_184,
+  connectWaitMs: 86_400_000,
+  validationTimeoutMs: 86_400_000,
+  claimBlockingMs: 86_400_000,
+  concurrency: 10_000,
+  maxPendingRequests: 1_000_000,
+  responderAbsenceMs: 86_400_000,
+  streamSilenceMs: 86_400_000,
+  maxOpenStreams: 100_000,
+  streamCreditItems: 1_024,
+  inboxPartitions: 1_000,
+  inboxRetentionMs: 604_800_000,
+  moveQueuesAfterMs: 31_536_000_000,
+};
+
+/** Applies `options` over the defaults. Throws `MISUSE` with the limit's name, its value and the allowed range. */
+export function resolveLimits(options: LimitOptions | undefined, engine: LimitingEngine): BusLimits {
+  const { maxMessageBytes, emptyGroupMs } = limitsOfEngine(engine);
+  const limits = {
+    ...DEFAULT_BUS_LIMITS,
+    maxMessageBytes: Math.min(DEFAULT_BUS_LIMITS.maxMessageBytes, maxMessageBytes),
+    responderAbsenceMs: emptyGroupMs ?? DEFAULT_BUS_LIMITS.responderAbsenceMs,
+  };
+  for (const [given, value] of Object.entries(options ?? {})) {
+    const name = currentName(given);
+    if (value === undefined || (name !== given && options?.[name] !== undefined)) continue;
+    if (!Number.isSafeInteger(value) || value < 1 || value > UPPER_BOUNDS[name]) {
+      const detail = `limits.${given} must be an integer from 1 to ${UPPER_BOUNDS[name]}, got ${value}`;
+      throw new TrunklineError('MISUSE', detail);
+    }
+    if (name === 'maxMessageBytes' && value > maxMessageBytes) {
+      const detail = `limits.${given} is ${value}, but the ${engine.name} engine accepts at most ${maxMessageBytes} bytes`;
+      throw new TrunklineError('MISUSE', `${detail}; lower it, or raise the engine's limit`);
+    }
+    limits[name] = value;
+  }
+  return Object.freeze(limits);
+}
+
+function currentName(name: string): keyof BusLimits {
+  if (Object.hasOwn(DEFAULT_BUS_LIMITS, name)) return name as keyof BusLimits;
+  if (Object.hasOwn(RENAMED_LIMITS, name)) return RENAMED_LIMITS[name as keyof RenamedLimits];
+  throw new TrunklineError('MISUSE', `unknown option limits.${name}`);
+}

@@ -1,0 +1,89 @@
+import type { RemoteError } from '../errors/error.js';
+import type { Message } from '../messages/message.js';
+import type { JobRetry } from './retry.js';
+
+/** Options that every send accepts. */
+export interface SendOptions {
+  /** Events and jobs with the same key keep their order. For a request, it only selects the partition. */
+  readonly key?: string | Uint8Array;
+  /** Names consist of `[A-Za-z0-9_.-]`, and must not start with `tl-` or `ce_`. */
+  readonly headers?: Readonly<Record<string, string | Uint8Array>>;
+  /**
+   * The message that caused this one. Its `traceparent`, `tracestate` and `baggage` are propagated, and it replaces the
+   * message that is being handled as the source of the root and cause ids.
+   */
+  readonly cause?: Message;
+  /** Starts a new flow: the message gets no root and cause ids, even if a handler sends it. Default: false. */
+  readonly newFlow?: boolean;
+}
+
+export type PublishOptions = SendOptions;
+
+export interface EnqueueOptions extends SendOptions {
+  /**
+   * Identifies duplicates, in the `tl-dedupe-id` header. A worker with `idempotent` runs only one job per id within its
+   * window. With `dedupeMs`, the engine stores only one.
+   */
+  readonly dedupeId?: string;
+  /**
+   * Drops jobs with the same `dedupeId` for this long after the first one, even if that one is finished, delayed or
+   * dead-lettered. Up to a year. It applies per key and priority; jobs without a key count as one key. Rejects with
+   * `UNSUPPORTED` if the engine lacks `dedupes`.
+   */
+  readonly dedupeMs?: number;
+  /** A job that has not started by this time is dropped, and counted as expired. */
+  readonly expiresAt?: Date;
+  /** Delays the job, by up to 366 days. On a log-based queue it becomes available at most 100 ms plus 1 % late. */
+  readonly delayMs?: number;
+  /** Delays the job until this time. Cannot be combined with `delayMs`. */
+  readonly at?: Date;
+  /**
+   * From 1, which starts first, to the queue's number of `priorities`. `high` is 1, and `normal` is the lowest level.
+   * Every eighth start goes to the lower levels in rotation. Default: `normal`.
+   */
+  readonly priority?: 'high' | 'normal' | number;
+  /** Overrides the attempts or the backoff of the queue, the kind and the worker, for this job. */
+  readonly retry?: JobRetry;
+  /**
+   * Tenants take turns, whatever their backlog, and each has keys of its own. 1 to 256 bytes as UTF-8. It needs the job
+   * store.
+   */
+  readonly tenant?: string;
+}
+
+export interface TrackedEnqueueOptions extends Omit<EnqueueOptions, 'dedupeMs'> {
+  /** Unique among the queue's unfinished jobs: 1 to 256 characters. Default: a generated id. */
+  readonly id?: string;
+  /**
+   * What happens if an unfinished job has this id. `skip` keeps that job. `replace` discards it, and aborts its signal if
+   * it is running; with `delayMs`, that is a debounce. `after` acts like `skip`, unless that job has started: then the
+   * new one runs after it, and replaces any other that waits to. `after` needs the job store. Default: `skip`.
+   */
+  readonly ifExists?: 'skip' | 'replace' | 'after';
+  /** Makes the job a member of this set; see `bus.jobSet`. 1 to 256 bytes as UTF-8. It needs the job store. */
+  readonly set?: string;
+}
+
+export interface RequestOptions extends SendOptions {
+  /** Default: the contract's `timeoutMs`. */
+  readonly timeoutMs?: number;
+  /** Cancels the request: the promise rejects with `ABORTED`, and the responder's signal is aborted. */
+  readonly signal?: AbortSignal;
+}
+
+export interface GatherOptions extends RequestOptions {
+  /** Resolves as soon as this many responders have replied. Default: collects until the timeout. */
+  readonly replies?: number;
+}
+
+/** The result of `gather`, in order of arrival. */
+export interface Gathered<Reply> {
+  readonly replies: readonly Reply[];
+  /** The errors that responders returned, and `TIMED_OUT` for each reply that was still being decoded at the timeout. */
+  readonly failures: readonly RemoteError[];
+}
+
+export interface StreamOptions extends RequestOptions {
+  /** How many items may be in flight or unread: 1 to 1,024. Default: `limits.streamCreditItems`. */
+  readonly creditItems?: number;
+}

@@ -1,0 +1,124 @@
+import { type Contract, isTracked } from '../../core/contracts/contract.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { needsJobStore } from '../../core/contracts/job-kinds.js';
+import { checkJobName } from '../../core/jobs/job-names.js';
+import { errorMessage, propertyOf } from '../../core/errors/thrown-value.js';
+import { notTracked } from '../../core/options/tracking-options.js';
+import { EventsAcrossMoves } from '../../compat/moves/early-job-events.js';
+import type { EarlyOutputDependencies } from '../../compat/moves/early-output.js';
+import type { JobSet, QueueSchedules, TenantHandle } from '../feature-types.js';
+import type { StoredJobAccess } from '../job-access.js';
+import { jobName } from '../job-errors.js';
+import type { AnyTrackedQueue, JobHandle, QueueJobs } from '../job-types.js';
+import type { AnyQueue } from '../queue-backend.js';
+import type { StoreSelector } from '../store-selector.js';
+import { jobStoreFeature } from '../../send/job-options.js';
+import type { PreparedMessage } from '../../send/message-builder.js';
+import { type UseQueue, nameQuery } from './feature-access.js';
+import { parseCursor, queueEvents } from './job-events.js';
+import { StoredJobSet } from './job-set.js';
+import { type ScheduleDependencies, StoredQueueSchedules } from './queue-schedules.js';
+import { StoredTenant, tenantStatus } from './tenant.js';
+import { Watches } from './watches.js';
+
+export interface FeatureDependencies extends ScheduleDependencies, EarlyOutputDependencies {
+  readonly stores: StoreSelector;
+}
+
+/** Creates the handles for sets, tenants, stored schedules and watches, which only the job store has. */
+export class JobFeatures implements StoredJobAccess {
+  readonly #watches = new Watches();
+  readonly #events: EventsAcrossMoves;
+
+  /** `beforeSend` returns what an operation must wait for, and throws if the bus is not running. */
+  constructor(
+    private readonly deps: FeatureDependencies,
+    private readonly beforeSend: (contract: Contract) => Promise<void> | undefined,
+  ) {
+    this.#events = new EventsAcrossMoves(deps);
+  }
+
+  jobSet(queue: Contract, name: string): JobSet {
+    if (!isTracked(queue)) throw notTracked(queue.name, 'bus.jobSet');
+    checkJobName(queue.name, 'set', name);
+    const { batcher } = this.deps;
+    const use = this.#use(queue, 'a set');
+    return new StoredJobSet({ queue: queue.name, use, batcher, prepare: this.#prepareFinalJob }, name);
+  }
+
+  tenant(contract: Contract, name: string): TenantHandle {
+    const queue = requireQueue(contract, 'bus.tenant');
+    checkJobName(queue.name, 'tenant', name);
+    return new StoredTenant(queue.name, this.#use(queue, 'a tenant'), name);
+  }
+
+  schedules(contract: Contract): QueueSchedules {
+    const queue = requireQueue(contract, 'bus.schedules');
+    return new StoredQueueSchedules(this.deps, queue, this.#use(queue, 'a stored schedule'));
+  }
+
+  watcherOf(queue: AnyTrackedQueue, id: string): JobHandle['watch'] {
+    return (options = {}) => {
+      const watched = { settings: this.deps, clock: this.deps.clock, use: this.#use(queue, 'watch'), queue, id };
+      const from = parseCursor(watched, options.after);
+      return this.#watches.open(jobName(queue.name, id), options, (signal) => this.#jobEvents(watched, from, signal));
+    };
+  }
+
+  listsOf(queue: AnyTrackedQueue): Pick<QueueJobs, 'sets' | 'tenants' | 'watch'> {
+    const { name } = queue;
+    return {
+      sets: (options = {}) => this.#use(queue, 'a set')(({ stored }) => stored.sets.list(nameQuery(name, options))),
+      tenants: async (options = {}) => {
+        const page = await this.#use(queue, 'a tenant')(({ stored }) => stored.tenants.list(nameQuery(name, options)));
+        return { items: page.items.map(tenantStatus), hasMore: page.hasMore };
+      },
+      watch: (options = {}) =>
+        this.#watches.open(name, options, (signal) => queueEvents(this.#use(queue, 'watch'), signal)),
+    };
+  }
+
+  endWatches(): void {
+    this.#watches.endAll();
+  }
+
+  async *#jobEvents(...watch: Parameters<EventsAcrossMoves['of']>): ReturnType<EventsAcrossMoves['of']> {
+    await this.beforeSend(watch[0].queue);
+    yield* this.#events.of(...watch);
+  }
+
+  #use(queue: AnyQueue, feature: string): UseQueue {
+    return async (operation) => {
+      await this.beforeSend(queue);
+      const store = await this.deps.stores.find(queue.name, queue);
+      if (store === undefined) throw needsJobStore(queue.name, feature);
+      return await operation(store.open);
+    };
+  }
+
+  readonly #prepareFinalJob = async (queue: AnyQueue, payload: unknown, options: object): Promise<PreparedMessage> => {
+    const job = await this.deps.prepared.create(queue, payload as never, options);
+    try {
+      await this.#openTarget(queue, job);
+    } catch (reason) {
+      if (propertyOf(reason, 'code') !== 'ENGINE_REFUSED') throw reason;
+      const detail = `a seal needs Write on ${queue.name}, the queue of its final job: ${errorMessage(reason)}`;
+      throw new TrunklineError('ENGINE_REFUSED', detail, { cause: reason });
+    }
+    return job;
+  };
+
+  async #openTarget(queue: AnyQueue, { message }: PreparedMessage): Promise<void> {
+    const { engine, stores, channels } = this.deps;
+    await engine.capabilities.requireWrite?.(queue.name);
+    if ((await stores.find(queue.name, queue)) !== undefined) return;
+    const feature = jobStoreFeature(message);
+    if (feature !== undefined) throw needsJobStore(queue.name, feature);
+    await channels.ready(queue);
+  }
+}
+
+function requireQueue(contract: Contract, operation: string): AnyQueue {
+  if (contract.kind === 'queue') return contract;
+  throw new TrunklineError('MISUSE', `${contract.name}: ${operation} needs a queue, got a ${contract.kind}`);
+}

@@ -1,0 +1,61 @@
+import { JOB_HEADER, JOB_STATES, type JobState, SEAL_PREFIX } from '@trunkline/jobs';
+import { TrunklineError } from '../../core/errors/error.js';
+import { typeName, wrongType } from '../../core/options/input-types.js';
+import type { FinalJob, JobSet, JobSetStatus } from '../feature-types.js';
+import type { AnyQueue } from '../queue-backend.js';
+import type { PreparedMessage } from '../../send/message-builder.js';
+import type { SendBatcher } from '../../send/send-batcher.js';
+import { transactionOf } from '../../send/sender.js';
+import type { UseQueue } from './feature-access.js';
+import { internalRecord, sendInternal } from '../job-store/internal-record.js';
+
+export interface JobSetDependencies {
+  readonly queue: string;
+  readonly use: UseQueue;
+  readonly batcher: SendBatcher;
+  /** Builds a job, and creates its queue, whose contract the set's workers may not know. */
+  readonly prepare: (queue: AnyQueue, payload: unknown, options: object) => Promise<PreparedMessage>;
+}
+
+/** See {@link JobSet}. */
+export class StoredJobSet implements JobSet {
+  readonly #deps: JobSetDependencies;
+
+  constructor(
+    deps: JobSetDependencies,
+    readonly name: string,
+  ) {
+    this.#deps = deps;
+  }
+
+  async seal<In>(job: FinalJob<In>): Promise<boolean> {
+    const { queue: own, use, batcher, prepare } = this.#deps;
+    if (typeName(job) !== 'Object') throw wrongType(`${own}: the final job`, 'an object with queue and payload', job);
+    const { queue, payload, ...options } = job;
+    if (Reflect.get(Object(queue), 'kind') !== 'queue')
+      throw new TrunklineError('MISUSE', `${own}: seal needs the queue of the final job, as in { queue, payload }`);
+    return await use(async ({ members }) => {
+      const earlier = members.sent(this.name);
+      const { message, dueAtMs } = await prepare(queue, payload, options);
+      const { delayMs } = options;
+      const carried = { message, ...(delayMs === undefined ? { dueAtMs } : { delayMs }) };
+      const record = internalRecord(own, SEAL_PREFIX + this.name, carried, { [JOB_HEADER.set]: this.name });
+      await earlier;
+      const transaction = transactionOf(options);
+      return await (transaction?.publish([record]).then(() => true) ?? sendInternal(batcher, record));
+    });
+  }
+
+  async counts(): Promise<JobSetStatus['counts']> {
+    const none = Object.fromEntries(JOB_STATES.map((state) => [state, 0])) as Record<JobState, number>;
+    return (await this.status())?.counts ?? none;
+  }
+
+  status(): Promise<JobSetStatus | undefined> {
+    return this.#deps.use(({ stored }) => stored.sets.get(this.name));
+  }
+
+  cancel(): Promise<number> {
+    return this.#deps.use(({ stored }) => stored.sets.cancel(this.name));
+  }
+}

@@ -1,0 +1,114 @@
+import type { BusContext } from '../../core/context.js';
+import { isTracked } from '../../core/contracts/contract.js';
+import { TRACE_HEADERS } from '../../core/messages/headers.js';
+import type { JobRecord, StoredJob } from '../../core/port/job-store.js';
+import type {
+  EditedSchedule,
+  ManualRun,
+  NamePage,
+  NamePageOptions,
+  QueueSchedules,
+  RecurringJob,
+  ScheduleStatus,
+} from '../feature-types.js';
+import { jobError } from '../job-errors.js';
+import type { AnyQueue, FeatureContext } from '../queue-backend.js';
+import type { PreparedMessages } from '../../send/prepared.js';
+import type { SendBatcher } from '../../send/send-batcher.js';
+import { SCHEDULE_PREFIX, carriedJob } from '../job-store/internal-record.js';
+import { ScheduleRecords, internalScheduleId, scheduleName } from '../job-store/schedules/schedule-records.js';
+import { payloadOf } from '../job-payload.js';
+import { storedRecurrence } from '../job-store/schedules/stored-recurrence.js';
+import { type UseQueue, nameQuery } from './feature-access.js';
+import { checkedSchedule, storedOptions } from './schedule-options.js';
+
+const CONCURRENT_READS = 20;
+
+export interface ScheduleDependencies extends Pick<BusContext, 'clock' | 'random' | 'limits' | 'claims'> {
+  readonly batcher: SendBatcher;
+  readonly prepared: PreparedMessages;
+}
+
+/** See {@link QueueSchedules}. */
+export class StoredQueueSchedules implements QueueSchedules {
+  readonly #deps: ScheduleDependencies;
+  readonly #queue: AnyQueue;
+  readonly #use: UseQueue;
+
+  constructor(deps: ScheduleDependencies, queue: AnyQueue, use: UseQueue) {
+    this.#deps = deps;
+    this.#queue = queue;
+    this.#use = use;
+  }
+
+  async set(id: string, job: RecurringJob<unknown> | EditedSchedule<unknown>): Promise<void> {
+    const { name } = this.#queue;
+    const internalId = internalScheduleId(name, id);
+    const { contract, recurrence, payload, options } = checkedSchedule(scheduleName(name, id), this.#queue, job);
+    await this.#inOrder(internalId, async (queue) => {
+      const { message } = await this.#deps.prepared.create(contract, payload as never, { ...options, newFlow: true });
+      const headers = new Map(message.headers);
+      for (const name of TRACE_HEADERS) headers.delete(name);
+      await this.#records(queue).set(id, { message: { ...message, headers }, recurrence });
+    });
+  }
+
+  async runNow(id: string): Promise<ManualRun | undefined> {
+    const internalId = internalScheduleId(this.#queue.name, id);
+    const tracked = isTracked(this.#queue);
+    return await this.#inOrder(internalId, (queue) => this.#records(queue).runNow(id, { tracked }));
+  }
+
+  async get(id: string): Promise<ScheduleStatus | undefined> {
+    const internalId = internalScheduleId(this.#queue.name, id);
+    const job = await this.#inOrder(internalId, ({ stored }) => stored.lookup(internalId, { withRecord: true }));
+    return job?.record && (await this.#statusOf(job, job.record));
+  }
+
+  async list(options: NamePageOptions = {}): Promise<NamePage<ScheduleStatus>> {
+    const { limit, after } = nameQuery(this.#queue.name, options);
+    return await this.#use(async ({ stored }) => {
+      const from = after === undefined ? undefined : SCHEDULE_PREFIX + after;
+      const { jobs, hasMore } = await stored.list({ order: 'id', prefix: SCHEDULE_PREFIX, limit, after: from });
+      const items: ScheduleStatus[] = [];
+      for (let at = 0; at < jobs.length; at += CONCURRENT_READS) {
+        // By id, because a schedule that has been replaced meanwhile has another offset.
+        const reads = jobs.slice(at, at + CONCURRENT_READS).map(async ({ id = '' }) => {
+          const job = await stored.lookup(id, { withRecord: true });
+          return job?.record === undefined ? [] : [await this.#statusOf(job, job.record)];
+        });
+        items.push(...(await Promise.all(reads)).flat());
+      }
+      return { items, hasMore };
+    });
+  }
+
+  async delete(id: string): Promise<boolean> {
+    const internalId = internalScheduleId(this.#queue.name, id);
+    return await this.#inOrder(internalId, ({ stored }) => stored.change(internalId, 'cancel'));
+  }
+
+  #inOrder<T>(internalId: string, operation: (queue: FeatureContext) => Promise<T>): Promise<T> {
+    return this.#use((queue) => queue.order.run(internalId, () => operation(queue)));
+  }
+
+  #records({ stored, clock }: FeatureContext): ScheduleRecords {
+    return new ScheduleRecords({ ...this.#deps, clock }, this.#queue.name, stored);
+  }
+
+  async #statusOf({ id = '', dueAtMs }: StoredJob, record: JobRecord): Promise<ScheduleStatus> {
+    const common = { id: id.slice(SCHEDULE_PREFIX.length), nextRunAtMs: dueAtMs };
+    try {
+      const { message, recurrence } = carriedJob(record);
+      const options = storedOptions(this.#queue.name, message);
+      return {
+        ...common,
+        recurrence: storedRecurrence(recurrence).text,
+        ...options,
+        ...(await payloadOf(this.#deps, this.#queue, options.kind ?? '', { ...record, headers: message.headers })),
+      };
+    } catch (reason) {
+      return { ...common, recurrence: '', payloadError: jobError(reason) };
+    }
+  }
+}

@@ -1,0 +1,83 @@
+import { JOB_LIMITS, JOB_STATES, type JobState, type MultiStateQuery, statesOf } from '@trunkline/jobs';
+import type { DecoderSettings } from '../../core/contracts/decoding.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { adminOf } from '../../core/jobs/job-admin.js';
+import type { EngineQueue } from '../../core/port/job-store.js';
+import { filterField, listedStates, scopeOf, totalOf } from '../job-filters.js';
+import { CONCURRENT_PAYLOAD_READS, payloadOf } from '../job-payload.js';
+import type { AnyTrackedQueue, JobFilter, JobListQuery, JobPage, JobStatus } from '../job-types.js';
+import { statusIn } from './stored-job.js';
+
+const PAGE_SIZE = 100;
+
+/** One page of a queue's jobs. In the orders by age, the cursor is the offset of the last job. */
+export async function listStoredJobs(
+  deps: DecoderSettings & { readonly stored: EngineQueue },
+  queue: AnyTrackedQueue,
+  options: JobListQuery,
+): Promise<JobPage> {
+  const { order = 'id', payload = false, limit = PAGE_SIZE, cursor = '', offset } = options;
+  const { stored } = deps;
+  if (order !== 'id' && !(/^\d*$/.test(cursor) && Number.isSafeInteger(Number(cursor))))
+    throw new TrunklineError('MISUSE', `${queue.name}: cursor must be that of a previous page in the same order`);
+  const after = cursor === '' ? undefined : order === 'id' ? cursor : Number(cursor);
+  const query = { ...scopeOf(options), states: listedStates(options), order, limit, after, withStacks: true };
+  const [page, counts] = await Promise.all([
+    listJobsFrom(stored, queue.name, query, offset),
+    options.total === true ? countStoredJobs(stored, queue.name, options) : undefined,
+  ]);
+  // A job of an untracked sender has no id until a worker receives it.
+  const unread = page.jobs.filter(({ id }) => id !== undefined);
+  const jobs: JobStatus[] = [];
+  while (unread.length > 0) {
+    const reads = unread.splice(0, CONCURRENT_PAYLOAD_READS).map(async (job) => {
+      const record = payload ? await stored.record(job.offset) : undefined;
+      return { ...statusIn(queue, job), ...(record && (await payloadOf(deps, queue, job.kind, record))) };
+    });
+    jobs.push(...(await Promise.all(reads)));
+  }
+  const last = page.hasMore ? page.jobs.at(-1) : undefined;
+  return {
+    jobs,
+    ...(last && { cursor: order === 'id' ? (last.id ?? '') : String(last.offset) }),
+    ...(counts && { total: totalOf(counts, options) }),
+  };
+}
+
+export async function countStoredJobs(
+  stored: EngineQueue,
+  queue: string,
+  filter: JobFilter,
+): Promise<Record<JobState, number>> {
+  const field = filterField(filter);
+  if (field === undefined) return { ...(await stored.stats()).counts };
+  return { ...(await adminOf(stored, queue, `counts by ${field}`).counts(scopeOf(filter))) };
+}
+
+/** A page that starts `offset` jobs later. It pages through those, so that no request has to sort a whole queue. */
+export async function listJobsFrom(
+  stored: EngineQueue,
+  queue: string,
+  query: MultiStateQuery,
+  offset = 0,
+): ReturnType<EngineQueue['list']> {
+  let { after } = query;
+  for (let left = offset; left > 0;) {
+    const limit = Math.min(left, JOB_LIMITS.pageSizeMax);
+    const { jobs, hasMore } = await listPage(stored, queue, { ...query, after, limit, withStacks: false });
+    const last = jobs.at(-1);
+    if (!hasMore || last === undefined) return { jobs: [], hasMore: false };
+    after = query.order === 'id' ? last.id : last.offset;
+    left -= jobs.length;
+  }
+  return await listPage(stored, queue, { ...query, after });
+}
+
+/** Every store can list one state or all. */
+function listPage(stored: EngineQueue, queue: string, query: MultiStateQuery): ReturnType<EngineQueue['list']> {
+  const { state: _state, states: _states, ...page } = query;
+  const states = statesOf(query);
+  if (states.length === JOB_STATES.length) return stored.list(page);
+  if (states.length === 1) return stored.list({ ...page, state: states[0] });
+  return adminOf(stored, queue, 'a list of several states').list({ ...page, states });
+}

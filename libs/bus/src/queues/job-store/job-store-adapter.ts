@@ -1,0 +1,224 @@
+import type { JobRetention } from '@trunkline/jobs';
+import type { DeliverySource } from '../../consume/delivery-source.js';
+import type { BusContext } from '../../core/context.js';
+import { isTracked } from '../../core/contracts/contract.js';
+import type { ChannelSpec, OutgoingMessage } from '../../core/engine.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { adminOf } from '../../core/jobs/job-admin.js';
+import type { EngineQueue } from '../../core/port/job-store.js';
+import type { Backlog } from '../../core/monitoring/metrics.js';
+import type { EnqueueOptions, TrackedEnqueueOptions } from '../../core/options/send-options.js';
+import { CallOrder } from '../call-order.js';
+import type { FailureRecords } from '../failure-records.js';
+import { filterField, scopeOf } from '../job-filters.js';
+import type { AnyTrackedQueue, EnqueuedJob } from '../job-types.js';
+import { PendingMembers } from '../pending-members.js';
+import type {
+  AnyQueue,
+  HandledKinds,
+  JobOperations,
+  JobsOperations,
+  FeatureContext,
+  ScheduleDefinition,
+  ScheduleRunner,
+  JobStoreBackend,
+} from '../queue-backend.js';
+import type { PreparedMessage } from '../../send/message-builder.js';
+import type { PayloadEncoder } from '../../send/payload-encoder.js';
+import type { SendBatcher } from '../../send/send-batcher.js';
+import { type Sender, checkTransactional, transactionOf } from '../../send/sender.js';
+import { sendAndCheck } from './admission.js';
+import { runInternalJob } from './internal-actions.js';
+import { countStoredJobs, listStoredJobs } from './job-list.js';
+import { jobRecord } from './job-record.js';
+import { subscribeToJobs } from './worker/job-subscription.js';
+import { LeaseTracker } from './worker/lease-tracker.js';
+import { RemovedSchedules } from './schedules/removed-schedules.js';
+import { SentSuccessors } from './sent-successors.js';
+import { SlowedTenants } from './worker/slowed-tenants.js';
+import { StoreClock } from './store-clock.js';
+import { StoredJobOperations } from './stored-job.js';
+import { DeclaredSchedule } from './schedules/declared-schedule.js';
+import { tickRecord } from './schedules/stored-ticks.js';
+
+export interface JobStoreAdapterDependencies extends Pick<
+  BusContext,
+  'engine' | 'clock' | 'logger' | 'limits' | 'claims' | 'uniqueId'
+> {
+  readonly failures: FailureRecords;
+  readonly sender: Sender;
+  readonly batcher: SendBatcher;
+  readonly encoder: PayloadEncoder;
+  /** Called when a worker of the queue is about to subscribe. */
+  readonly onWorker: (queue: AnyQueue, store: JobStoreBackend) => void;
+  /** Sends the final job of a set to the queue that it was built for. */
+  readonly sendFinal: (job: PreparedMessage) => Promise<void>;
+}
+
+/** A queue whose jobs belong to the engine's job store. This process keeps no state of them. */
+export class JobStoreAdapter implements JobStoreBackend {
+  readonly open: FeatureContext;
+  readonly #deps: JobStoreAdapterDependencies & {
+    readonly channel: string;
+    readonly stored: EngineQueue;
+    readonly order: CallOrder;
+    readonly storeClock: StoreClock;
+    readonly successors: SentSuccessors;
+  };
+  readonly #removedSchedules: RemovedSchedules;
+
+  constructor(deps: JobStoreAdapterDependencies, channel: string, stored: EngineQueue) {
+    const storeClock = new StoreClock(deps.clock, stored);
+    const successors = new SentSuccessors(stored);
+    this.#deps = { ...deps, channel, stored, storeClock, successors, order: new CallOrder(deps, channel) };
+    this.#removedSchedules = new RemovedSchedules(this.#deps);
+    this.open = { stored, clock: storeClock, order: this.#deps.order, members: new PendingMembers() };
+  }
+
+  channelsOf(): readonly ChannelSpec[] {
+    return [{ channel: this.#deps.channel, isWork: true }];
+  }
+
+  enqueue(queue: AnyQueue, payload: unknown, options: EnqueueOptions): Promise<unknown> {
+    return this.#deps.sender.build(queue, payload, options, (job) => this.#enqueue(job, queue, options));
+  }
+
+  enqueueTracked(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
+    const { sender, order, uniqueId } = this.#deps;
+    const sending = order.enqueue(options, uniqueId, (withId, inOrder) =>
+      sender.build(queue, payload, withId, (job) =>
+        inOrder(async () => await this.#enqueue(job, queue, options), job.message.value?.byteLength),
+      ),
+    );
+    if (options.set !== undefined) this.open.members.add(options.set, sending);
+    return sending;
+  }
+
+  /** `maxWaiting` does not apply, because the job's sender has already received its response. */
+  send(prepared: PreparedMessage, queue: AnyQueue | undefined): Promise<void> {
+    const { channel, storeClock, batcher } = this.#deps;
+    const send = (): Promise<void> => batcher.send(jobRecord(channel, prepared, { queue, nowMs: storeClock.nowMs() }));
+    return this.#clockFor(prepared)?.then(send) ?? send();
+  }
+
+  sendTick(name: string, tick: OutgoingMessage): Promise<void> {
+    return this.#deps.batcher.send(tickRecord(this.#deps.channel, name, tick));
+  }
+
+  job(queue: AnyTrackedQueue, id: string): JobOperations {
+    return new StoredJobOperations(this.#deps, queue, id);
+  }
+
+  jobs(queue: AnyTrackedQueue): JobsOperations {
+    const { stored } = this.#deps;
+    return {
+      counts: (filter = {}) => countStoredJobs(stored, queue.name, filter),
+      list: (options = {}) => listStoredJobs(this.#deps, queue, options),
+      purge: () => stored.purge({ includesDelayed: true }),
+      clean: async (options) => {
+        const { state, olderThanMs = 0 } = options;
+        const field = filterField(options);
+        if (field === undefined) return await stored.clean({ state, olderThanMs });
+        return await adminOf(stored, queue.name, `clean by ${field}`).clean({
+          state,
+          olderThanMs,
+          ...scopeOf(options),
+        });
+      },
+    };
+  }
+
+  async backlog(): Promise<Backlog> {
+    const { counts, oldestWaitingMs, internalWaiting = 0 } = await this.#deps.stored.stats();
+    return { jobs: counts.waiting + counts.running + counts.retrying + internalWaiting, oldestWaitingMs };
+  }
+
+  sourceOf(queue: AnyQueue, handled?: HandledKinds): DeliverySource {
+    const actions = { ...this.#deps, queue, sendRun: (job: PreparedMessage) => this.send(job, queue) };
+    const internal = { limits: this.#deps.limits, run: runInternalJob.bind(undefined, actions) };
+    const retention = isTracked(queue) ? retentionOf(queue) : undefined;
+    const slowed = new SlowedTenants(this.#deps.clock);
+    const selection = { retention, handled, internal, slowed, partitions: queue.partitions };
+    return {
+      channels: [],
+      tracker: new LeaseTracker(queue, this.#deps.encoder, this.#deps.storeClock, {
+        ...this.#deps,
+        kinds: handled,
+        slowed,
+      }),
+      prepare: () => this.#deps.onWorker(queue, this),
+      subscribe: (options, deliver) => subscribeToJobs(this.#deps, selection, options, deliver),
+      lag: async () => (await this.backlog()).jobs,
+    };
+  }
+
+  schedule(schedule: ScheduleDefinition): ScheduleRunner {
+    schedule.consumer.onClose(this.#removedSchedules.keep(schedule.name));
+    return new DeclaredSchedule({ ...this.#deps, clock: this.#deps.storeClock }, schedule);
+  }
+
+  async workers(): Promise<number> {
+    return (await this.#deps.stored.stats()).workers;
+  }
+
+  async hasKind(kind: string): Promise<boolean> {
+    return (await this.#deps.stored.list({ order: 'newest', kind, limit: 1 })).jobs.length > 0;
+  }
+
+  async applyRetention(queue: AnyTrackedQueue): Promise<void> {
+    try {
+      await (await this.#deps.stored.join({ retention: retentionOf(queue), onRevoked: () => {} })).close();
+    } catch (reason) {
+      if (TrunklineError.from(reason).code !== 'ENGINE_REFUSED') throw reason;
+    }
+  }
+
+  idle(): Promise<void> {
+    const { storeClock, order } = this.#deps;
+    return storeClock.syncing?.then(() => order.idle()) ?? order.idle();
+  }
+
+  /** A delayed job waits for the server's time, and the jobs after it wait too, so that they keep their order. */
+  #clockFor({ dueAtMs }: PreparedMessage): Promise<void> | undefined {
+    const { storeClock } = this.#deps;
+    return dueAtMs === undefined ? storeClock.syncing : storeClock.sync();
+  }
+
+  /** Resolves with whether the job was added, if the store was asked and knows. Throws or rejects. */
+  #enqueue(prepared: PreparedMessage, queue: AnyQueue, options: TrackedEnqueueOptions): Promise<boolean | void> {
+    const syncing = this.#clockFor(prepared);
+    return syncing?.then(() => this.#add(prepared, queue, options)) ?? this.#add(prepared, queue, options);
+  }
+
+  #add(prepared: PreparedMessage, queue: AnyQueue, options: TrackedEnqueueOptions): Promise<boolean | void> {
+    const { channel, storeClock, batcher, successors } = this.#deps;
+    const { id, ifExists, at, set } = options;
+    const { message, dueAtMs } = prepared;
+    // The builder has added `delayMs` to the time of this process.
+    const job =
+      dueAtMs === undefined || at !== undefined ? prepared : { message, dueAtMs: dueAtMs + storeClock.offsetMs };
+    const record = jobRecord(channel, job, { queue, ifExists, nowMs: storeClock.nowMs() });
+    const transaction = transactionOf(options);
+    if (transaction !== undefined) {
+      // The store decides only after the commit, when the sender could not be notified of a rejection.
+      checkTransactional(channel, prepared);
+      return transaction.publish([record]);
+    }
+    const { maxWaiting } = queue;
+    if (id !== undefined && ifExists === 'after') {
+      return sendAndCheck(batcher, record, maxWaiting).then((isAdded) => {
+        if (isAdded !== false) successors.add(id, record);
+        return isAdded;
+      });
+    }
+    if (maxWaiting !== undefined || set !== undefined || (id !== undefined && ifExists !== 'replace'))
+      return sendAndCheck(batcher, record, maxWaiting);
+    return ifExists === 'replace' ? batcher.send(record).then(() => true) : batcher.send(record);
+  }
+}
+
+function retentionOf(queue: AnyTrackedQueue): JobRetention {
+  const { keepFinishedMs, keepFinishedCount, keepFailedMs: keepMs, keepFailedCount: keepCount } = queue;
+  const retention = { keepFinishedMs, keepFinishedCount, ...(queue.keepPayloads && { keepsPayloads: true }) };
+  return keepMs === undefined || keepCount === undefined ? retention : { ...retention, failed: { keepMs, keepCount } };
+}

@@ -1,0 +1,111 @@
+import { JOB_LIMITS, type JobState } from '@trunkline/jobs';
+import type { StoredJob, EngineQueue } from '../../core/port/job-store.js';
+import { OTHERS_FROM } from '../../engine-kit/job-positions.js';
+import { schedulesChannel } from '../store-selector.js';
+
+const AVAILABLE_STATES = ['waiting', 'running', 'retrying'] as const;
+/** Manual runs, retries and skipped ticks may be newer than the regular tick that ran last. */
+const RECENT_TICKS = 20;
+const PAGES_MAX = 10;
+
+/** What tools show of a queue of the job store. Times are milliseconds since the epoch. */
+export interface QueueSummary {
+  /** The jobs that are waiting, running or retrying. */
+  readonly unfinished: number;
+  /** When the first of them to be enqueued became available. */
+  readonly oldestAtMs: number | undefined;
+  readonly delayed: number;
+  /** Undefined also if more jobs are delayed than one page lists. */
+  readonly nextDueAtMs: number | undefined;
+  readonly workers: number;
+  /** Whether the newest job of partition 0, where the bus sends tracked jobs, has an id. The store does not know the queue's contract. */
+  readonly isTracked: boolean;
+  /** The jobs in all states, including the finished ones that are kept. */
+  readonly jobs: number;
+}
+
+export interface ScheduleSummary extends Omit<QueueSummary, 'isTracked' | 'jobs'> {
+  /** The name within its service, and the kind of its jobs. */
+  readonly name: string;
+  /** When its latest run started, as long as the store keeps that job. */
+  readonly lastAtMs: number | undefined;
+}
+
+export async function summarizeQueue(stored: EngineQueue): Promise<QueueSummary> {
+  const { counts, workers } = await stored.stats();
+  const oldestOf = async (state: JobState, limit: number) =>
+    counts[state] === 0 ? [] : (await stored.list({ order: 'oldest', state, limit })).jobs;
+  const [available, delayed, newest] = await Promise.all([
+    Promise.all(AVAILABLE_STATES.map((state) => oldestOf(state, 1))),
+    counts.delayed > JOB_LIMITS.pageSizeMax ? [] : oldestOf('delayed', JOB_LIMITS.pageSizeMax),
+    stored.list({ order: 'newest', limit: 1, after: OTHERS_FROM }),
+  ]);
+  return {
+    unfinished: counts.waiting + counts.running + counts.retrying,
+    oldestAtMs: earliest(available.flat().map(availableAtMs)),
+    delayed: counts.delayed,
+    nextDueAtMs: earliest(delayed.map(({ dueAtMs }) => dueAtMs)),
+    workers,
+    isTracked: newest.jobs[0]?.id !== undefined,
+    jobs: Object.values(counts).reduce((sum, count) => sum + count, 0),
+  };
+}
+
+/** The service whose schedules a channel holds, if its name says that it holds any. */
+export function serviceOfSchedules(channel: string): string | undefined {
+  const suffix = schedulesChannel('');
+  return channel.endsWith(suffix) ? channel.slice(0, -suffix.length) : undefined;
+}
+
+/**
+ * The schedules in a service's queue, found by their unfinished ticks. The store counts the workers of all schedules
+ * together, so each schedule gets an equal share. That is exact while every process runs every schedule.
+ */
+export async function summarizeSchedules(stored: EngineQueue): Promise<ScheduleSummary[]> {
+  const { workers } = await stored.stats();
+  // In the order in which a tick passes the states. Its successor is added while it runs, so `delayed` is read again.
+  const ticks = new Map<number, StoredJob>();
+  for (const state of ['delayed', ...AVAILABLE_STATES, 'delayed'] as const)
+    for (const job of await jobsIn(stored, state)) ticks.set(job.offset, job);
+  const names = [...new Set([...ticks.values()].map(({ kind }) => kind))].filter((name) => name !== '').sort();
+  return await Promise.all(
+    names.map(async (name) => {
+      const own = [...ticks.values()].filter(({ kind }) => kind === name);
+      const available = own.filter(({ state }) => state !== 'delayed');
+      const delayed = own.filter(({ state }) => state === 'delayed');
+      const { jobs: recent } = await stored.list({ order: 'newest', kind: name, limit: RECENT_TICKS });
+      return {
+        name,
+        unfinished: available.length,
+        oldestAtMs: earliest(available.map(availableAtMs)),
+        delayed: delayed.length,
+        nextDueAtMs: earliest(delayed.map(({ dueAtMs }) => dueAtMs)),
+        workers: Math.ceil(workers / names.length),
+        lastAtMs: Math.max(0, ...recent.map(({ startedAtMs }) => startedAtMs)) || undefined,
+      };
+    }),
+  );
+}
+
+async function jobsIn(stored: EngineQueue, state: JobState): Promise<StoredJob[]> {
+  const jobs: StoredJob[] = [];
+  for (let pages = 0; pages < PAGES_MAX; pages++) {
+    const page = await stored.list({
+      order: 'oldest',
+      state,
+      limit: JOB_LIMITS.pageSizeMax,
+      after: jobs.at(-1)?.offset,
+    });
+    jobs.push(...page.jobs);
+    if (!page.hasMore) break;
+  }
+  return jobs;
+}
+
+function availableAtMs({ enqueuedAtMs, dueAtMs }: StoredJob): number {
+  return Math.max(enqueuedAtMs, dueAtMs);
+}
+
+function earliest(times: readonly number[]): number | undefined {
+  return times.length === 0 ? undefined : times.reduce((first, each) => Math.min(first, each));
+}

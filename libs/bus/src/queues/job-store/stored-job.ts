@@ -1,0 +1,160 @@
+import { AWAITED_OFFSET, FINISHED_STATES, type JobChange, type JobSighting, JOB_LIMITS } from '@trunkline/jobs';
+import { decodePayload } from '../../core/contracts/decoding.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { adminOf } from '../../core/jobs/job-admin.js';
+import { kindNameOf, kindsOf, otherKind, withoutKind } from '../../core/contracts/job-kinds.js';
+import type { StoredJob, EngineQueue } from '../../core/port/job-store.js';
+import type { CallOrder } from '../call-order.js';
+import type { FailureRecords } from '../failure-records.js';
+import { type CorrectionDependencies, payloadCorrection } from '../job-correction.js';
+import { jobCancelled, jobFailed, jobNotFound } from '../job-errors.js';
+import { payloadOf } from '../job-payload.js';
+import { dropsFinishedJobs } from '../job-retention.js';
+import type { AnyTrackedQueue, JobProgress, JobStatus, JobStatusOptions } from '../job-types.js';
+import type { AnyQueue, JobOperations } from '../queue-backend.js';
+import type { SendBatcher } from '../../send/send-batcher.js';
+import { correctJob } from './corrected-job.js';
+import type { SentSuccessors } from './sent-successors.js';
+import { decodeResult } from './stored-result.js';
+
+interface StoredJobDependencies extends CorrectionDependencies {
+  readonly batcher: SendBatcher;
+  readonly stored: EngineQueue;
+  readonly failures: FailureRecords;
+  readonly order: CallOrder;
+  readonly successors: SentSuccessors;
+}
+
+/** The operations on one job id, through the job store. */
+export class StoredJobOperations implements JobOperations {
+  constructor(
+    private readonly deps: StoredJobDependencies,
+    private readonly queue: AnyTrackedQueue,
+    private readonly id: string,
+  ) {}
+
+  async status({ payload = false }: JobStatusOptions = {}): Promise<JobStatus | undefined> {
+    await this.deps.order.earlierCalls(this.id);
+    const job = await this.deps.stored.lookup(this.id, { withRecord: payload });
+    if (job?.record === undefined) return job && statusIn(this.queue, job);
+    return { ...statusIn(this.queue, job), ...(await payloadOf(this.deps, this.queue, job.kind, job.record)) };
+  }
+
+  async result(signal: AbortSignal): Promise<unknown> {
+    const { id, deps } = this;
+    const { name, result: codec, keepFinishedMs, keepFinishedCount } = this.queue;
+    await deps.order.earlierCalls(id);
+    signal.throwIfAborted();
+    const finding = deps.successors.predecessorOf(id, signal);
+    const job = await (finding === undefined ? this.#finished(signal) : this.#finishedAfter(await finding, signal));
+    if (job === undefined) throw jobNotFound(name, id, keepFinishedMs, keepFinishedCount);
+    if (job.state === 'cancelled') throw jobCancelled(name, id);
+    if (job.state === 'failed') throw jobFailed(name, id, job.error ?? { code: 'HANDLER_FAILED', text: '' });
+    if (codec !== undefined && job.kind !== kindNameOf(this.queue))
+      throw new TrunklineError('MISUSE', otherKind(this.queue, job.kind));
+    if (codec === undefined || job.result === undefined || job.result.length === 0) return undefined;
+    const position = { channel: name, partition: 0, offset: job.offset, timestampMs: job.finishedAtMs };
+    return await decodePayload(codec, { ...position, ...decodeResult(name, job.result), key: null, attempt: 1 }, deps);
+  }
+
+  change(change: JobChange): Promise<boolean> {
+    const { id, deps } = this;
+    const apply = (): Promise<boolean> => deps.stored.change(id, change);
+    return change === 'retry' ? this.#withDeadLetter(change, apply) : deps.order.run(id, apply);
+  }
+
+  retryWith(payload: unknown): Promise<boolean> {
+    const { id, deps, queue } = this;
+    return this.#withDeadLetter('retry', () =>
+      correctJob(deps, queue.name, id, (kind) => payloadCorrection(deps, this.#contractFor(kind), payload)),
+    );
+  }
+
+  remove(): Promise<boolean> {
+    const { id, deps, queue } = this;
+    return this.#withDeadLetter(
+      'remove',
+      async () => await adminOf(deps.stored, queue.name, 'remove').change(id, 'remove'),
+    );
+  }
+
+  #withDeadLetter(change: 'retry' | 'remove', apply: () => Promise<boolean>): Promise<boolean> {
+    const { order, failures } = this.deps;
+    return order.run(this.id, () => failures.failedJobs(this.queue.name).change(this.id, change, apply));
+  }
+
+  /** The handle of a queue covers the kinds that this process has defined, and that of a kind only its own jobs. */
+  #contractFor(kind: string): AnyQueue {
+    const ownKind = kindNameOf(this.queue);
+    const contract = kind === ownKind ? this.queue : ownKind === '' ? kindsOf(this.queue).get(kind) : undefined;
+    if (contract === undefined) throw new TrunklineError('MISUSE', otherKind(this.queue, kind));
+    return contract;
+  }
+
+  #finished(signal: AbortSignal): Promise<StoredJob | undefined> {
+    if (!dropsFinishedJobs(this.queue)) return this.deps.stored.finished(this.id, signal);
+    return this.#watchToEnd({ offset: AWAITED_OFFSET, outputs: 0 }, signal);
+  }
+
+  async #finishedAfter(predecessor: StoredJob | undefined, signal: AbortSignal): Promise<StoredJob | undefined> {
+    const ended = predecessor && (await this.#watchToEnd(sightingOf(predecessor), signal));
+    // A successor is cancelled with its predecessor.
+    if (ended !== undefined && (ended.offset !== predecessor?.offset || ended.state === 'cancelled')) return ended;
+    return (await this.#finished(signal)) ?? ended;
+  }
+
+  /** The store holds a watched job, so its end is not missed if it finishes while this process is disconnected. */
+  async #watchToEnd(first: JobSighting, signal: AbortSignal): Promise<StoredJob | undefined> {
+    for (let seen = first; ;) {
+      const job = (await this.deps.stored.watch(this.id, seen, signal))?.job;
+      if (job === undefined || FINISHED_STATES.includes(job.state)) return job;
+      seen = sightingOf(job);
+    }
+  }
+}
+
+/** It skips the job's output. */
+function sightingOf({ offset, state, starts, progress }: StoredJob): JobSighting {
+  return { offset, state, starts, progress, outputs: JOB_LIMITS.outputItemsMax };
+}
+
+/** Like {@link statusOf}. The contract supplies the attempt limit if the store does not know it. */
+export function statusIn(queue: AnyQueue, job: StoredJob): JobStatus {
+  const contract = job.kind === '' ? withoutKind(queue) : kindsOf(queue).get(job.kind);
+  return statusOf({ ...job, maxAttempts: job.maxAttempts ?? contract?.retry.attempts });
+}
+
+/** The status of a job that has an id. */
+export function statusOf(job: StoredJob): JobStatus {
+  const { id = '', kind, priority, state, starts, error, enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs } = job;
+  const progress = parsedProgress(job.progress);
+  return {
+    id,
+    ...(kind !== '' && { kind }),
+    ...(job.tenant !== undefined && { tenant: job.tenant }),
+    ...(job.set !== undefined && { set: job.set }),
+    ...(priority < JOB_LIMITS.priorityLevels && { priority }),
+    state,
+    attempt: starts,
+    ...(job.maxAttempts !== undefined && { maxAttempts: job.maxAttempts }),
+    ...(progress !== undefined && { progress }),
+    ...(error !== undefined && { error: { ...error } }),
+    ...(job.stack !== undefined && { stack: job.stack }),
+    times: {
+      enqueuedAtMs,
+      ...(dueAtMs > 0 && { dueAtMs }),
+      ...(startedAtMs > 0 && { startedAtMs }),
+      ...(job.retryAtMs !== undefined && { retryAtMs: job.retryAtMs }),
+      ...(finishedAtMs > 0 && { finishedAtMs }),
+    },
+  };
+}
+
+/** The store does not check the text, and another client may have written it. */
+export function parsedProgress(text: string | undefined): JobProgress | undefined {
+  try {
+    return text === undefined ? undefined : ((JSON.parse(text) as JobProgress | null) ?? undefined);
+  } catch {
+    return text;
+  }
+}

@@ -1,0 +1,234 @@
+import { type JobDemand, JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
+import type { Clock } from '@trunkline/kernel';
+import type { ClaimedJob, JobWorker, LeaseReference, EngineQueue } from '../../../core/port/job-store.js';
+import type { ClaimRequest, LeaseSource, Settlement } from '../../../engine-kit/leases/lease-source.js';
+import type { BacklogProbe } from './backlog-probe.js';
+import { HeldJobs } from './held-jobs.js';
+import { type InternalJobs, ONLY_INTERNAL } from '../internal-jobs.js';
+import { LeasedJob, jobSettlement } from './leased-job.js';
+import { PermitWait } from './permit-wait.js';
+import type { SlowedTenants } from './slowed-tenants.js';
+import type { SpareClaims } from './spare-claims.js';
+import { SplitKeys } from './split-keys.js';
+
+/** After a failure, a claim that has waited this long without another one shows that the store is back. */
+const RECOVERY_CLAIM_MS = 500;
+/** A worker gives up its leases a little early, because its timers may be late and the server's clock may run faster. */
+const TRUSTED_LEASE_SHARE = 0.97;
+/** One `settle` request carries results of about this size. */
+const SETTLE_BYTES_MAX = 4_194_304;
+/** How long a claim waits for further internal jobs. */
+const INTERNAL_CLAIM_MS = 5;
+/** A response to a claim that is older than this has probably waited for a blocked event loop. */
+const LATE_CLAIM_MS = 250;
+
+export interface JobLeasesDependencies {
+  readonly clock: Clock;
+  readonly stored: EngineQueue;
+  readonly worker: JobWorker;
+  readonly demand: Pick<JobDemand, 'kinds' | 'ignoresKeys'>;
+  readonly backlog: BacklogProbe;
+  /** Absent if it claims no internal jobs. */
+  readonly internal?: InternalJobs | undefined;
+  readonly spare?: SpareClaims | undefined;
+  readonly slowed?: SlowedTenants | undefined;
+  /** Runs before each claim that follows a failure, because the store may have lost the worker's settings. */
+  readonly recover?: (() => Promise<void>) | undefined;
+  /** Makes the dispatcher claim again. */
+  readonly wake: () => void;
+}
+
+/** Connects a `LeaseDispatcher` to a worker of a job store. */
+export class JobLeases implements LeaseSource<LeasedJob> {
+  readonly delaysReleases = true;
+  readonly looksPastReleases = true;
+  readonly renewsLate = true;
+  /** The queue's partitions, as far as they are known. */
+  readonly partitions = new Set<number>();
+  readonly #held = new HeldJobs();
+  /** A revocation may overtake the response to the claim that is in flight. */
+  #revokedEarly: LeaseReference[] = [];
+  #claiming: AbortController | undefined;
+  readonly #claimWaiters: (() => void)[] = [];
+  readonly #splitKeys: SplitKeys | undefined;
+  #hasFailed = false;
+  #settling: Promise<void> | undefined;
+
+  constructor(private readonly deps: JobLeasesDependencies) {
+    const { clock, stored, demand } = deps;
+    if (stored.keys !== undefined && demand.ignoresKeys !== true) this.#splitKeys = new SplitKeys(clock, stored.keys);
+  }
+
+  get leaseMs(): number {
+    const { isLocal, leaseMs, graceMs = leaseMs } = this.deps.worker;
+    return isLocal === true ? graceMs : graceMs * TRUSTED_LEASE_SHARE;
+  }
+
+  get keyedLeaseMs(): number {
+    const { isLocal, leaseMs, graceMs = leaseMs, keyedLeaseMs = graceMs } = this.deps.worker;
+    return isLocal === true ? keyedLeaseMs : keyedLeaseMs * TRUSTED_LEASE_SHARE;
+  }
+
+  get settlesLate(): boolean {
+    return this.deps.worker.graceMs !== undefined;
+  }
+
+  async claim({ count, bytes, runMax: perKeyMax }: ClaimRequest): Promise<readonly LeasedJob[]> {
+    const { clock, stored, worker, demand, internal, spare, wake } = this.deps;
+    const claiming = (this.#claiming = new AbortController());
+    const calledMs = clock.monotonicMs();
+    // The dispatcher reports a failure until a claim resolves, which on an idle queue would be never.
+    const recovery = this.#hasFailed ? clock.after(RECOVERY_CLAIM_MS, () => claiming.abort()) : undefined;
+    try {
+      if (this.#hasFailed) await this.deps.recover?.();
+      const spareClaim = spare?.giveWay();
+      if (spareClaim !== undefined) await spareClaim;
+      const takesInternal = internal !== undefined && internal.capacity > 0;
+      const request = { ...demand, count: Math.min(count, JOB_LIMITS.batchSizeMax), bytes, perKeyMax, takesInternal };
+      const { jobs: claimed, sinceMs } = await worker.claim(request, claiming.signal);
+      const jobs = internal?.take(claimed) ?? claimed;
+      if (jobs.length === 0 && claimed.length === request.count) await this.#claimInternal(claiming);
+      if (this.#hasFailed && jobs.length === 0) await stored.stats();
+      this.#hasFailed = false;
+      // The bus and its engine may have different clocks.
+      const nowMs = clock.monotonicMs();
+      let grantedMs = sinceMs >= calledMs && sinceMs <= nowMs ? sinceMs : calledMs;
+      if (nowMs - grantedMs > LATE_CLAIM_MS && (await this.#renewLateClaim(jobs))) grantedMs = nowMs;
+      const granted = jobs.map((job) => new LeasedJob(worker, job, grantedMs));
+      const checking = this.#splitKeys?.check(granted);
+      if (checking !== undefined) await checking;
+      const leases = this.settlesLate ? this.#held.resumeRuns(granted) : granted;
+      for (const lease of leases) this.#hold(lease);
+      if (leases.length === 0) wake();
+      for (const { partition, token } of this.#revokedEarly) this.#held.find(partition, token)?.revoke();
+      return leases;
+    } catch (reason) {
+      this.#hasFailed = true;
+      throw reason;
+    } finally {
+      recovery?.cancel();
+      this.#claiming = undefined;
+      this.#revokedEarly = [];
+      while (this.#claimWaiters.length > 0) this.#claimWaiters.pop()!();
+      spare?.takeOver();
+    }
+  }
+
+  async settle(settlements: readonly Settlement<LeasedJob>[]): Promise<void> {
+    const tokens = settlements.map(({ lease }) => lease.token);
+    for (const { lease } of settlements) lease.isSettling = true;
+    for (let start = 0, end = 0; start < settlements.length; start = end) {
+      const endMax = Math.min(settlements.length, start + JOB_LIMITS.batchSizeMax);
+      for (let bytes = 0; end < endMax && bytes < SETTLE_BYTES_MAX; end++)
+        bytes += settlements[end]!.lease.result?.length ?? 0;
+      await this.sendSettlements(settlements.slice(start, end).map(jobSettlement));
+    }
+    const expiredMs = this.deps.clock.monotonicMs() - this.leaseMs;
+    if (settlements.some(({ lease }) => lease.renewedMs < expiredMs)) await this.#finishClaim();
+    const leasedAgain = settlements.filter(({ lease }, at) => lease.token !== tokens[at]);
+    if (leasedAgain.length > 0) await this.settle(leasedAgain);
+    for (const { lease } of settlements) this.#drop(lease);
+  }
+
+  /** The dispatcher and the internal jobs share the one request that may be in flight. */
+  sendSettlements(settlements: Parameters<JobWorker['settle']>[0]): Promise<void> {
+    const send = (): Promise<void> => this.deps.worker.settle(settlements);
+    const settling = (this.#settling = this.#settling?.then(send, send) ?? send());
+    const clear = (): void => {
+      if (this.#settling === settling) this.#settling = undefined;
+    };
+    settling.then(clear, clear);
+    return settling;
+  }
+
+  async renew(leases: readonly LeasedJob[]): Promise<readonly LeasedJob[]> {
+    const sentMs = this.deps.clock.monotonicMs();
+    const renewal = await this.deps.worker.renew(leases.map(({ partition, token }) => ({ partition, token })));
+    for (const { partition, token } of renewal.revoked) this.#held.find(partition, token)?.revoke();
+    if (renewal.lost.length > 0) await this.#finishClaim();
+    const lost = renewal.lost.flatMap(({ partition, token }) => this.#held.find(partition, token) ?? []);
+    for (const lease of leases) lease.renewedMs = sentMs;
+    for (const lease of lost) {
+      lease.renewedMs = -Infinity;
+      if (!this.settlesLate) this.#drop(lease);
+    }
+    return lost;
+  }
+
+  /** The dispatcher gives back a job for which this is false. */
+  holds(lease: LeasedJob): boolean {
+    return !lease.isWithheld && this.deps.slowed?.withholds(lease) !== true;
+  }
+
+  queued(lease: LeasedJob): void {
+    // A tenant's rate must count from the job's start, and not from its lease.
+    if (!lease.hasStarted && (lease.id !== undefined || lease.delivery.headers.has(JOB_HEADER.tenant)))
+      lease.permitWait ??= new PermitWait(this.deps.clock, lease.worker, lease);
+  }
+
+  hasAvailable(): boolean {
+    const { worker, demand, backlog } = this.deps;
+    if (worker.hasAvailable !== undefined) return worker.hasAvailable(demand.kinds);
+    backlog.refresh();
+    return backlog.exists;
+  }
+
+  hasSuccessor(lease: LeasedJob): boolean {
+    return this.deps.worker.hasSuccessor?.(lease) === true;
+  }
+
+  revoke(partition: number, token: number): void {
+    const lease = this.#held.find(partition, token);
+    if (lease !== undefined) lease.revoke();
+    else if (this.#claiming !== undefined && this.#revokedEarly.push({ partition, token }) > JOB_LIMITS.batchSizeMax)
+      this.#revokedEarly = []; // The next renewal reports them again.
+  }
+
+  /** Ends the claim that is in flight. */
+  interrupt(): void {
+    this.#claiming?.abort();
+  }
+
+  /** Many schedules fall due together, and a claim for the free slots takes only a few. */
+  async #claimInternal(claiming: AbortController): Promise<void> {
+    const { clock, worker, internal } = this.deps;
+    if (internal === undefined || internal.capacity === 0 || worker.isLocal === true || claiming.signal.aborted) return;
+    const timer = clock.after(INTERNAL_CLAIM_MS, () => claiming.abort());
+    try {
+      internal.take((await worker.claim({ ...ONLY_INTERNAL, count: internal.capacity }, claiming.signal)).jobs);
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  /** Finds the jobs that were cancelled meanwhile, before they start. Resolves with true if every lease was renewed. */
+  async #renewLateClaim(jobs: readonly ClaimedJob[]): Promise<boolean> {
+    if (jobs.every(({ id }) => id === undefined)) return false;
+    try {
+      const renewal = await this.deps.worker.renew(
+        jobs.map(({ record: { partition }, token }) => ({ partition, token })),
+      );
+      this.#revokedEarly.push(...renewal.revoked);
+      return renewal.lost.length === 0;
+    } catch {
+      return false; // The regular renewals report an outage.
+    }
+  }
+
+  /** The claim in flight may have leased a job again whose earlier lease has expired here. */
+  async #finishClaim(): Promise<void> {
+    if (this.#claiming === undefined || !this.settlesLate) return;
+    this.interrupt();
+    await new Promise<void>((resolve) => this.#claimWaiters.push(resolve));
+  }
+
+  #hold(lease: LeasedJob): void {
+    this.partitions.add(lease.partition);
+    this.#held.add(lease);
+  }
+
+  #drop(lease: LeasedJob): void {
+    lease.permitWait?.cancel();
+    this.#held.delete(lease);
+  }
+}

@@ -1,0 +1,185 @@
+import type { DeliveryTracker } from '../../../consume/delivery-tracker.js';
+import { isPromise } from '../../../core/contracts/codec.js';
+import type { BusContext } from '../../../core/context.js';
+import { isTracked } from '../../../core/contracts/contract.js';
+import type { Delivery } from '../../../core/engine.js';
+import { errorStack } from '../../../core/errors/error-text.js';
+import { SlowTenant, TrunklineError } from '../../../core/errors/error.js';
+import { HEADER, headerNumber } from '../../../core/messages/headers.js';
+import type { EngineQueue } from '../../../core/port/job-store.js';
+import { positionOf } from '../../../core/messages/log-position.js';
+import { type DeliveredMessage, headerText } from '../../../core/messages/message.js';
+import { caught, errorMessage } from '../../../core/errors/thrown-value.js';
+import { JOB_ID_LENGTH_MAX } from '../../../core/options/tracking-options.js';
+import { EXPIRED, jobError, stateOutage, unstorableResult } from '../../job-errors.js';
+import type { AnyTrackedQueue } from '../../job-types.js';
+import type { AnyQueue, HandledKinds } from '../../queue-backend.js';
+import { DELAY_MS_MAX } from '../../../send/job-options.js';
+import type { PayloadEncoder } from '../../../send/payload-encoder.js';
+import { LeasedAttempt } from './leased-attempt.js';
+import { LeasedJob } from './leased-job.js';
+import type { SlowedTenants } from './slowed-tenants.js';
+import type { StoreClock } from '../store-clock.js';
+import { encodeResult } from '../stored-result.js';
+
+const DONE = Promise.resolve();
+
+/** Absent for the ticks of a schedule, which are not tracked and have neither kinds nor tenants. */
+export interface QueueWorker extends Pick<BusContext, 'clock' | 'logger'> {
+  readonly kinds: HandledKinds | undefined;
+  readonly stored: EngineQueue;
+  readonly slowed: SlowedTenants;
+}
+
+/** Notes the outcome of each delivery on its lease. The settlement stores it, so tracking needs no write of its own. */
+export class LeaseTracker implements DeliveryTracker {
+  readonly #tracked: AnyTrackedQueue | undefined;
+  /** The jobs that the store may have given an id, although it did not confirm that. */
+  readonly #maybeAdopted = new WeakSet<LeasedJob>();
+
+  constructor(
+    private readonly queue: AnyQueue,
+    private readonly encoder: PayloadEncoder,
+    private readonly storeClock: StoreClock,
+    private readonly worker?: QueueWorker,
+  ) {
+    this.#tracked = isTracked(queue) ? queue : undefined;
+  }
+
+  admit(delivery: Delivery): true | Promise<boolean> {
+    const job = LeasedJob.of(delivery);
+    if (job.isRevoked) return Promise.resolve(false);
+    if (this.#tracked === undefined) return true;
+    if (job.outcome === 'fail') return Promise.resolve(false);
+    return job.id !== undefined || this.#adopt(job);
+  }
+
+  async run(message: DeliveredMessage, handle: () => unknown): Promise<boolean> {
+    const { name } = this.queue;
+    const job = LeasedJob.of(message.delivery);
+    if (job.permitWait !== undefined) {
+      const mayStart = await job.permitWait.end().catch((reason: unknown) => Promise.reject(stateOutage(name, reason)));
+      if (!mayStart) return false;
+      job.permitWait = undefined;
+      if (message.aborted !== undefined) throw message.aborted;
+    }
+    if (job.isRevoked) return false;
+    const contract = this.worker?.kinds?.contractOf(job.kind) ?? this.queue;
+    const attempt = this.#tracked && this.worker && new LeasedAttempt(this.worker.clock, contract, job, message);
+    message.job = attempt;
+    job.hasStarted = true;
+    job.onRevoked = () => {
+      message.abort(new TrunklineError('JOB_CANCELLED', `${name}: job "${job.id}" was cancelled or replaced`));
+    };
+    try {
+      const running = handle();
+      if (isPromise(running)) await running;
+      if (attempt !== undefined) attempt.hasEnded = true;
+      if (attempt?.writer !== undefined) await attempt.writer.stored();
+    } catch (thrown) {
+      const reason = caught(thrown);
+      if (attempt !== undefined) attempt.hasEnded = true;
+      if (reason instanceof SlowTenant) await this.#slow(message.tenant, reason.delayMs);
+      // The next attempt continues from the last checkpoint.
+      if (attempt?.writer !== undefined) await attempt.writer.stored().catch(() => {});
+      if (!job.isRevoked) throw reason;
+    } finally {
+      job.onRevoked = undefined;
+      // Progress has no effect after the settlement.
+      if (attempt?.storing !== undefined) await attempt.storing;
+    }
+    if (job.isRevoked) return false;
+    const result = this.#encode(contract, attempt?.result);
+    job.result = result instanceof Promise ? await result : result;
+    job.outcome = 'complete';
+    return true;
+  }
+
+  async holds(delivery: Delivery): Promise<boolean> {
+    const job = LeasedJob.of(delivery);
+    try {
+      const { lost, revoked } = await job.worker.renew([job]);
+      return lost.length + revoked.length === 0;
+    } catch {
+      return false;
+    }
+  }
+
+  retrying(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void> {
+    this.#noteError(LeasedJob.of(delivery), reason, maxAttempts);
+    return DONE;
+  }
+
+  nowMs(): number | Promise<number> {
+    const { storeClock } = this;
+    return storeClock.sync()?.then(() => storeClock.nowMs()) ?? storeClock.nowMs();
+  }
+
+  expired(delivery: Delivery): Promise<void> {
+    Object.assign(LeasedJob.of(delivery), { outcome: 'fail', error: EXPIRED, errorDetails: undefined });
+    return DONE;
+  }
+
+  failed(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void> {
+    const job = LeasedJob.of(delivery);
+    job.outcome = 'fail';
+    this.#noteError(job, reason, maxAttempts);
+    return DONE;
+  }
+
+  #noteError(job: LeasedJob, reason: unknown, maxAttempts: number): void {
+    job.error = jobError(reason);
+    if (this.#tracked !== undefined) job.errorDetails = { stack: errorStack(reason), maxAttempts };
+  }
+
+  /** If it fails, the job itself still waits. */
+  async #slow(tenant: string | undefined, delayMs: number): Promise<void> {
+    if (tenant === undefined || this.worker === undefined) return;
+    const { stored, slowed, logger } = this.worker;
+    const holdMs = Math.min(Math.ceil(delayMs), DELAY_MS_MAX);
+    const error = await slowed
+      .slow(tenant, () => stored.tenants.change(tenant, { holdMs }))
+      .then((isChanged) => (isChanged ? undefined : 'too many tenants have settings'), errorMessage);
+    if (error !== undefined) logger.warn(`${this.queue.name}: cannot slow a tenant`, { tenant, error });
+  }
+
+  /** Gives an id to the job of an untracked sender or an outbox. Resolves with false if the id is taken. */
+  async #adopt(job: LeasedJob): Promise<boolean> {
+    const { headers } = job.delivery;
+    const expiresAtMs = headers.has(HEADER.jobId) ? headerNumber(headers, HEADER.expiresAt) : undefined;
+    // A newer job has taken its id. Under another id it would stay `failed`, and a bulk retry would run it.
+    if (expiresAtMs !== undefined && expiresAtMs <= (await this.nowMs())) return true;
+    const given = headerText(headers, HEADER.ceId);
+    const id = given && given.length <= JOB_ID_LENGTH_MAX ? given : positionOf(job.delivery);
+    try {
+      // After a lost response, the job that has the id may be this one.
+      if (!(await job.worker.adopt(job, id)) && !this.#maybeAdopted.has(job)) return false;
+    } catch (reason) {
+      this.#maybeAdopted.add(job);
+      throw stateOutage(this.queue.name, reason);
+    }
+    job.id = id;
+    return true;
+  }
+
+  #encode(contract: AnyQueue, result: unknown): Uint8Array | Promise<Uint8Array> | undefined {
+    const { name } = contract;
+    const codec = isTracked(contract) ? contract.result : undefined;
+    if (codec === undefined || result === undefined) return undefined;
+    const headers = new Map<string, Uint8Array>();
+    let packed: Uint8Array | Promise<Uint8Array>;
+    try {
+      packed = this.encoder.pack(codec, name, result as never, headers);
+    } catch (reason) {
+      throw unstorableResult(reason);
+    }
+    if (!isPromise(packed)) return encodeResult(packed, headers);
+    return packed.then(
+      (value) => encodeResult(value, headers),
+      (reason: unknown) => {
+        const isTooLarge = TrunklineError.from(reason).code === 'MESSAGE_TOO_LARGE';
+        throw isTooLarge ? unstorableResult(reason) : stateOutage(name, reason);
+      },
+    );
+  }
+}

@@ -1,0 +1,160 @@
+import {
+  type FailureDetails,
+  JOB_HEADER,
+  type JobError,
+  type JobSettlement,
+  type OutputAdmission,
+} from '@trunkline/jobs';
+import type { Delivery } from '../../../core/engine.js';
+import { HEADER } from '../../../core/messages/headers.js';
+import type { ClaimedJob, JobRecord, JobWorker, LeaseReference } from '../../../core/port/job-store.js';
+import type { Lease, Settlement } from '../../../engine-kit/leases/lease-source.js';
+import type { PermitWait } from './permit-wait.js';
+
+const JOB = Symbol('job');
+/** It never occurs in UTF-8. */
+const TENANT_END = 0xff;
+
+/** A symbol survives the copies that the dispatcher makes for redeliveries, and stays out of logs. */
+type JobDelivery = Delivery & { readonly [JOB]: LeasedJob };
+
+/** A lease of a job store, and what its deliveries have found out for its settlement. */
+export class LeasedJob implements Lease, LeaseReference {
+  /** For the dispatcher, which orders by key. Pass it through `withOwnKey` for a handler. */
+  readonly delivery: JobDelivery;
+  readonly key: Uint8Array | null;
+  readonly partition: number;
+  /** It changes if the store leases the job to this worker again during its run. */
+  token: number;
+  /** When its claim or its latest confirmed renewal was sent, on the monotonic clock. */
+  renewedMs: number;
+  isSettling = false;
+  /** It must go back to the store without starting. */
+  isWithheld = false;
+  /** The least delay of its release. */
+  postponedMs = 0;
+  readonly kind: string;
+  id: string | undefined;
+  hasStarted = false;
+  /** Set while a job with an id or a tenant waits for a permit to start. */
+  permitWait: PermitWait | undefined;
+  /** The job was cancelled or replaced. */
+  isRevoked = false;
+  /** Set while its handler runs. */
+  onRevoked: (() => void) | undefined;
+  /** Set once the job has completed or failed permanently. */
+  outcome: 'complete' | 'fail' | undefined;
+  result: Uint8Array | undefined;
+  /** Why its latest attempt failed. */
+  error: JobError | undefined;
+  /** Only for a tracked job. */
+  errorDetails: FailureDetails | undefined;
+  /** The JSON that was saved last. */
+  checkpoint: string | undefined;
+  /** The number of items that this lease has stored. */
+  emitted = 0;
+
+  constructor(
+    readonly worker: JobWorker,
+    { record, token, id, kind, attempt, starts = attempt, failures, crashes, isRestarted, checkpoint }: ClaimedJob,
+    readonly sinceMs: number,
+  ) {
+    const { channel, partition, offset, key, value, timestampMs } = record;
+    this.partition = partition;
+    this.key = key;
+    this.token = token;
+    this.renewedMs = sinceMs;
+    this.id = id;
+    this.kind = kind;
+    this.checkpoint = checkpoint;
+    this.delivery = {
+      channel,
+      partition,
+      offset,
+      key: keyWithinTenant(record),
+      value,
+      headers: isRestarted ? withoutExpiry(record.headers) : record.headers,
+      timestampMs,
+      attempt: Math.max(attempt, starts),
+      ...(failures !== undefined && { failures }),
+      crashes,
+      repeatReason: crashes > 0 ? 'lease-expired' : starts > attempt ? 'interrupted' : undefined,
+      fencingToken: token,
+      [JOB]: this,
+    };
+  }
+
+  static of(delivery: Delivery): LeasedJob {
+    return (delivery as JobDelivery)[JOB];
+  }
+
+  saveCheckpoint(checkpoint: string): Promise<boolean> {
+    return this.worker.checkpoint(this, checkpoint);
+  }
+
+  emit(index: number, items: readonly Uint8Array[]): Promise<OutputAdmission> {
+    return this.worker.emit(this, index, items);
+  }
+
+  revoke(): void {
+    this.isRevoked = true;
+    this.onRevoked?.();
+  }
+}
+
+/** The dispatcher decides how a lease ends, and the job supplies the outcome. */
+export function jobSettlement(settlement: Settlement<LeasedJob>): JobSettlement & LeaseReference {
+  const { partition, token, outcome, result, error, errorDetails, hasStarted } = settlement.lease;
+  switch (settlement.kind) {
+    case 'accept':
+      if (outcome === 'fail' && error !== undefined) return { partition, token, kind: 'fail', error, ...errorDetails };
+      return { partition, token, kind: 'complete', result };
+    case 'release':
+      return {
+        partition,
+        token,
+        kind: 'release',
+        hasStarted,
+        delayMs: Math.ceil(Math.max(settlement.delayMs ?? 0, settlement.lease.postponedMs)),
+      };
+    case 'expire':
+      return { partition, token, kind: 'expire' };
+    case 'retry': {
+      const { delayMs, attempt, failures } = settlement;
+      return {
+        partition,
+        token,
+        kind: 'retry',
+        delayMs: Math.ceil(delayMs),
+        attempt,
+        failures,
+        error,
+        ...errorDetails,
+      };
+    }
+  }
+}
+
+/** A delivery of the dispatcher, with the key that its sender gave. */
+export function withOwnKey(delivery: Delivery): Delivery {
+  const { key } = LeasedJob.of(delivery);
+  return key === delivery.key ? delivery : { ...delivery, key };
+}
+
+/** Each tenant has keys of its own, so equal keys of two tenants must not wait for each other. */
+function keyWithinTenant({ key, headers }: JobRecord): Uint8Array | null {
+  const tenant = key === null ? undefined : headers.get(JOB_HEADER.tenant);
+  if (key === null || tenant === undefined) return key;
+  const scoped = new Uint8Array(tenant.length + 1 + key.length);
+  scoped.set(tenant);
+  scoped[tenant.length] = TENANT_END;
+  scoped.set(key, tenant.length + 1);
+  return scoped;
+}
+
+/** A job that is retried on request runs although its `expiresAt` has passed. */
+function withoutExpiry(headers: Delivery['headers']): Delivery['headers'] {
+  const copy = new Map(headers);
+  copy.delete(HEADER.expiresAt);
+  return copy;
+}

@@ -1,0 +1,36 @@
+import { type Channels, channelsOf } from '../../core/channels.js';
+import type { BusContext } from '../../core/context.js';
+import { WORKERS, groupName } from '../../core/contracts/contract.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import type { Backlog } from '../../core/monitoring/metrics.js';
+import type { AnyQueue } from '../queue-backend.js';
+
+/** The backlog of a queue, from the position of its workers' group. */
+export async function readBacklog(
+  { engine, clock, channels }: Pick<BusContext, 'engine' | 'clock'> & { readonly channels: Channels },
+  queue: AnyQueue,
+): Promise<Backlog> {
+  const { lag, oldestUnfinished } = engine.capabilities;
+  if (lag === undefined)
+    throw new TrunklineError('UNSUPPORTED', `${queue.name}: the ${engine.name} engine cannot count a queue's jobs`);
+  await channels.ready(queue);
+  const group = groupName(queue, WORKERS);
+  const parts = await Promise.all(
+    channelsOf(queue).map(async ({ channel }) => {
+      const jobs = await lag(channel, group);
+      if (jobs === 0) return { jobs, ageMs: 0 };
+      if (oldestUnfinished === undefined) return { jobs, ageMs: NaN };
+      try {
+        const atMs = await oldestUnfinished(channel, group);
+        return { jobs, ageMs: atMs === undefined ? 0 : Math.max(0, clock.nowMs() - atMs) };
+      } catch {
+        return { jobs, ageMs: NaN }; // The age needs a record, which this process may not be allowed to read.
+      }
+    }),
+  );
+  const oldestWaitingMs = Math.max(...parts.map(({ ageMs }) => ageMs));
+  return {
+    jobs: parts.reduce((sum, { jobs }) => sum + jobs, 0),
+    oldestWaitingMs: Number.isNaN(oldestWaitingMs) ? undefined : oldestWaitingMs,
+  };
+}

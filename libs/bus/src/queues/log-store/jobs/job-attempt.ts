@@ -1,0 +1,63 @@
+import type { RunningJob } from '../../../core/messages/message.js';
+import { needsJobStore } from '../../../core/contracts/job-kinds.js';
+import type { AttemptWriter, WrittenJob } from '../../attempt-writer.js';
+import { progressText } from '../../job-results.js';
+import type { StateWriter } from './state-writer.js';
+import type { JobProgress } from '../../job-types.js';
+
+export interface StartedJob {
+  readonly id: string;
+  readonly enqueuedAtMs: number;
+  /** How often it has started. */
+  readonly attempt: number;
+}
+
+/** Stores output and checkpoints, which the state log cannot hold. */
+export interface AttemptOutputs {
+  open(job: StartedJob): Promise<WrittenJob>;
+}
+
+/** One attempt at a tracked job. */
+export class JobAttempt implements RunningJob {
+  result: unknown;
+  checkpoint: unknown;
+  /** Undefined unless the queue is going to move to the job store. */
+  output: AttemptWriter | undefined;
+  /** Set when its handler has returned. */
+  hasEnded = false;
+
+  constructor(
+    private readonly writer: StateWriter,
+    readonly id: string,
+    readonly enqueueId: string,
+    readonly owner: string,
+  ) {}
+
+  saveCheckpoint(checkpoint: unknown): Promise<void> {
+    return this.output?.saveCheckpoint(checkpoint) ?? this.#unavailable('message.saveCheckpoint');
+  }
+
+  emit(item: unknown): Promise<void> {
+    return this.output?.emit(item) ?? this.#unavailable('message.emit');
+  }
+
+  /** Resolves when its output and checkpoints are stored, or rejects with the first failure. */
+  end(): Promise<void> | undefined {
+    this.hasEnded = true;
+    return this.output?.stored();
+  }
+
+  #unavailable(feature: string): Promise<never> {
+    return Promise.reject(needsJobStore(this.writer.queue, feature));
+  }
+
+  async progress(value: unknown): Promise<void> {
+    // A copy, because the operation is serialized later.
+    const progress = JSON.parse(progressText(this.writer.queue, value)) as JobProgress;
+    try {
+      await this.writer.writeProgress(['progress', this.id, this.enqueueId, this.owner, progress]);
+    } catch {
+      // Progress is not worth failing the job for. A lasting outage is reported when the attempt ends.
+    }
+  }
+}

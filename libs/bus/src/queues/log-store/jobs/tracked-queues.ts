@@ -1,0 +1,145 @@
+import type { Channels } from '../../../core/channels.js';
+import type { BusContext } from '../../../core/context.js';
+import { lacksFeature } from '../../../compat/aliases/missing-features.js';
+import type { SubscriptionStatus } from '../../../core/engine.js';
+import { unsupportedFeature } from '../../../core/errors/error.js';
+import { needsJobStore } from '../../../core/contracts/job-kinds.js';
+import type { TrackedEnqueueOptions } from '../../../core/options/send-options.js';
+import { type Correction, payloadCorrection } from '../../job-correction.js';
+import { filterField, listedStates } from '../../job-filters.js';
+import type { JobOperations, JobsOperations } from '../../queue-backend.js';
+import type { PayloadEncoder } from '../../../send/payload-encoder.js';
+import { type Sender, transactionOf } from '../../../send/sender.js';
+import { CallOrder } from '../../call-order.js';
+import type { FailureRecords } from '../../failure-records.js';
+import type { AttemptOutputs } from './job-attempt.js';
+import { LoggedJob } from './job-handle.js';
+import { countJobs, listJobs, listJobsByAge } from './job-queries.js';
+import { cleanJobs } from './job-removal.js';
+import { JobSender, type JobSenderDependencies } from './job-sender.js';
+import { readStatuses, requirePayloads } from './job-status.js';
+import { JobTracker } from './job-tracker.js';
+import { StateReader } from './state-reader.js';
+import { StateWriter } from './state-writer.js';
+import type { AnyTrackedQueue, EnqueuedJob, JobFilter } from '../../job-types.js';
+
+export interface TrackingDependencies
+  extends JobSenderDependencies, Pick<BusContext, 'engine' | 'clock' | 'random' | 'claims' | 'uniqueId'> {
+  readonly channels: Channels;
+  readonly failures: FailureRecords;
+  readonly sender: Sender;
+  readonly encoder: PayloadEncoder;
+}
+
+interface QueueState {
+  readonly writer: StateWriter;
+  readonly reader: StateReader;
+  readonly sender: JobSender;
+  readonly order: CallOrder;
+}
+
+/** The tracked queues of one bus. It does nothing until one is used. */
+export class TrackedQueues {
+  readonly #states = new Map<string, QueueState>();
+
+  constructor(private readonly deps: TrackingDependencies) {}
+
+  enqueue(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
+    const { sender, order } = this.#stateOf(queue);
+    const { ifExists = 'skip' } = options;
+    if (ifExists === 'after') throw needsJobStore(queue.name, `ifExists: 'after'`);
+    const transaction = transactionOf(options);
+    return order.enqueue(options, this.deps.uniqueId, (withId, inOrder) =>
+      this.deps.sender.send(queue, payload, withId, (prepared) =>
+        inOrder(() => sender.send(withId.id, ifExists, prepared, transaction), prepared.message.value?.byteLength),
+      ),
+    );
+  }
+
+  createTracker(queue: AnyTrackedQueue, outputs?: AttemptOutputs): JobTracker {
+    const { writer, reader, sender } = this.#stateOf(queue);
+    return new JobTracker(queue, writer, reader, sender, this.deps.encoder, this.deps.clock, outputs);
+  }
+
+  job(queue: AnyTrackedQueue, id: string): JobOperations {
+    const { clock, limits, claims, failures } = this.deps;
+    const correctionOf = (payload: unknown): Correction => payloadCorrection(this.deps, queue, payload);
+    return new LoggedJob({ clock, limits, claims, failures, queue, correctionOf, ...this.#stateOf(queue) }, id);
+  }
+
+  jobs(queue: AnyTrackedQueue): JobsOperations {
+    const { clock, limits, claims } = this.deps;
+    const { reader, writer } = this.#stateOf(queue);
+    const rejectFilter = (operation: string, filter: JobFilter): void => {
+      const field = filterField(filter);
+      if (field !== undefined) throw needsJobStore(queue.name, `${operation} with ${field}`);
+    };
+    return {
+      async counts(filter = {}) {
+        rejectFilter('counts', filter);
+        await reader.commit();
+        return countJobs(reader.table, clock.nowMs());
+      },
+      async list(options = {}) {
+        const { payload = false, order = 'id' } = options;
+        rejectFilter('list', options);
+        if (payload) requirePayloads(queue, 'list', listedStates(options));
+        await reader.commit();
+        const page = (order === 'id' ? listJobs : listJobsByAge)(reader.table, options, clock.nowMs());
+        const ids = page.jobs.map(({ id }) => id);
+        return { ...page, jobs: await readStatuses({ clock, limits, claims, queue, reader }, ids, payload) };
+      },
+      purge: () => reader.count(['purge']),
+      async clean(options) {
+        rejectFilter('clean', options);
+        return await cleanJobs({ reader, writer }, options, clock.nowMs());
+      },
+    };
+  }
+
+  readerOf(queue: AnyTrackedQueue): StateReader {
+    return this.#stateOf(queue).reader;
+  }
+
+  /** Stops following a queue's state log, until it is used again. */
+  async forget(queue: string): Promise<void> {
+    const state = this.#states.get(queue);
+    this.#states.delete(queue);
+    await state?.reader.close().catch(() => {});
+  }
+
+  status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
+    for (const { reader } of this.#states.values()) {
+      const reason = reader.problem;
+      if (reason !== undefined) return { state: 'failed', reason };
+    }
+    return { state: 'running' };
+  }
+
+  /** Resolves when no send or write is pending. */
+  async idle(): Promise<void> {
+    for (const { order, sender, writer } of this.#states.values()) {
+      for (const each of [order, sender, writer]) await each.idle();
+    }
+  }
+
+  async close(): Promise<void> {
+    await Promise.allSettled([...this.#states.values()].map(({ reader }) => reader.close()));
+  }
+
+  #stateOf({ name, keepPayloads }: AnyTrackedQueue): QueueState {
+    let state = this.#states.get(name);
+    if (state !== undefined) return state;
+    const { deps } = this;
+    if (lacksFeature(deps.engine, 'replay')) throw unsupportedFeature(deps.engine, name, 'tracked: true', 'replay');
+    const writer = new StateWriter(deps, name);
+    state = {
+      writer,
+      reader: new StateReader(deps, writer),
+      sender: new JobSender(deps, writer, keepPayloads),
+      order: new CallOrder(deps, name),
+    };
+    this.#states.set(name, state);
+    return state;
+  }
+}

@@ -1,0 +1,53 @@
+import { invariant } from '@trunkline/kernel';
+import type { HandlerConsumer } from '../../consume/handler-consumer.js';
+import { SkippedRuns } from '../../consume/skipped-runs.js';
+import { json } from '../../core/contracts/codec.js';
+import { type Queue, channelName, queue } from '../../core/contracts/contract.js';
+import type { Delivery } from '../../core/engine.js';
+import type { ScheduleHandler, ScheduleOptions, ScheduledRun } from '../../core/options/handler-options.js';
+import { DeliveredMessage } from '../../core/messages/message.js';
+import type { QueueBackend, ScheduleRunner } from '../queue-backend.js';
+import type { Recurrence } from './recurrence.js';
+import { type WorkerDependencies, createJobConsumer, sourceChoice } from '../workers/worker.js';
+
+/** Above 1, so that the log-based store can receive and skip ticks while a run is in progress. */
+const TICK_CONCURRENCY = 8;
+
+/** The contract of a schedule's ticks. Its name also gives the schedule's group and dead letters theirs. */
+function ticksOf(service: string, name: string): Queue<ScheduledRun> {
+  const channel = `${service}.${channelName(`schedule "${name}"`, name)}.schedule`;
+  // On the log-based store, one process must receive all ticks, to recognize duplicates and overlapping runs.
+  return queue(channel, json<ScheduledRun>(), { partitions: 1, sharing: 'partitions' });
+}
+
+/** Creates the consumer of a schedule's ticks. */
+export function createSchedule(
+  deps: WorkerDependencies & { readonly service: string },
+  name: string,
+  recurrence: Recurrence,
+  handler: ScheduleHandler,
+  options: ScheduleOptions,
+): HandlerConsumer {
+  const ticks = ticksOf(deps.service, name);
+  deps.channels.claim(ticks);
+  let store: QueueBackend | undefined;
+  let runner: ScheduleRunner | undefined;
+  const source = sourceChoice(
+    async () => (store ??= await deps.stores.storeOfSchedule(name, ticks)),
+    (chosen) => (runner = chosen.schedule({ name, ticks, recurrence, handler, consumer })).source,
+  );
+  const ignored = new WeakSet<Delivery>();
+  const tick: ScheduleHandler = async (run, message) => {
+    invariant(runner !== undefined, 'ticks come from the source of a runner');
+    const hasRun = await runner.tick(run, message);
+    if (!hasRun && message instanceof DeliveredMessage) ignored.add(message.delivery);
+  };
+  const all = { ...options, order: 'none', concurrency: TICK_CONCURRENCY } as const;
+  const consumer: HandlerConsumer = createJobConsumer(deps, ticks, tick, all, source);
+  consumer.recurrence = recurrence;
+  consumer.skippedRuns = new SkippedRuns(deps, consumer.name);
+  // With a timeout, health reports a run that ignores it.
+  if (options.timeoutMs === undefined) consumer.blockers.watch(consumer.skippedRuns.problem);
+  consumer.ignored = ignored;
+  return consumer;
+}

@@ -1,0 +1,157 @@
+import type { Logger } from '@trunkline/kernel';
+import type { DeliverySource, SourceChoice } from '../../consume/delivery-source.js';
+import type { HandlerConsumer } from '../../consume/handler-consumer.js';
+import type { Handler } from '../../consume/intercepted-handler.js';
+import {
+  type ConsumerDefinition,
+  type HandlerDefinition,
+  type RetryingConsumerDependencies,
+  createRetryingConsumer,
+} from '../../consume/retrying-consumer.js';
+import { WORKERS, groupName, isTracked } from '../../core/contracts/contract.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import type { Batched, WorkOptions } from '../../core/options/handler-options.js';
+import { labelOf, needsJobStore, withoutKind } from '../../core/contracts/job-kinds.js';
+import { handlerRetryPolicy } from '../../core/options/retry.js';
+import { TENANT_LIMIT_NAMES } from '../../core/options/tenant-limits.js';
+import { capturingResult, capturingResults, reportingDroppedResult } from '../job-results.js';
+import type { KindRouter } from './kind-router.js';
+import type { AnyQueue, QueueBackend } from '../queue-backend.js';
+import type { StoreSelector } from '../store-selector.js';
+
+const KIND_HANDLER = 'a handler for a kind';
+
+export interface WorkerDependencies extends RetryingConsumerDependencies {
+  readonly stores: StoreSelector;
+  /** Makes a worker remove the large payloads that its queue no longer needs. Undefined if they expire by themselves. */
+  readonly cleanUpPayloads: ((queue: AnyQueue, worker: HandlerConsumer) => void) | undefined;
+}
+
+export type WorkerOptions = WorkOptions & Partial<Batched>;
+
+/** Creates the consumer of a queue, with its first handler. Each job is with one worker at a time. */
+export function createWorker(
+  deps: WorkerDependencies,
+  queue: AnyQueue,
+  handler: Handler,
+  options: WorkerOptions,
+  kinds: KindRouter,
+): HandlerConsumer {
+  const { stores } = deps;
+  const ownership = partitionOption(queue, options);
+  const features = (): readonly string[] => jobStoreFeatures(queue, options, kinds);
+  // A store that has lost its data looks new, but this worker must not skip the jobs since then.
+  let skipsBacklog = options.from === 'latest';
+  const storeOf = async (): Promise<QueueBackend> => {
+    if (ownership !== undefined && !(await stores.moveToLog(queue))) throw leased(queue.name, ownership);
+    if (skipsBacklog) await stores.skipBacklog(queue);
+    skipsBacklog = false;
+    const store = await stores.storeOf(queue);
+    const [feature] = features();
+    if (feature !== undefined) await requireJobStore(stores, queue, feature);
+    return store;
+  };
+  const source = sourceChoice(storeOf, (store) => store.sourceOf(withoutKind(queue), kinds, features), kinds);
+  const consumer = createJobConsumer(
+    deps,
+    queue,
+    withResults(queue, handler, options, deps.logger),
+    options,
+    source,
+    (first, add) => kinds.connect(queue, first, add),
+  );
+  deps.cleanUpPayloads?.(withoutKind(queue), consumer);
+  if (ownership !== undefined) stores.expectLog(queue.name);
+  return consumer;
+}
+
+/** The part of {@link createWorker} that schedules share. */
+export function createJobConsumer(
+  deps: RetryingConsumerDependencies,
+  queue: AnyQueue,
+  handler: Handler,
+  options: WorkerOptions,
+  source: SourceChoice,
+  route?: ConsumerDefinition['route'],
+): HandlerConsumer {
+  const group = groupName(queue, WORKERS);
+  const usesLeases = partitionOption(queue, options) === undefined;
+  return createRetryingConsumer(deps, {
+    ...jobHandler(queue, handler, options),
+    kind: 'work',
+    tombstones: false,
+    mode: usesLeases ? { kind: 'group', group, leases: true } : { kind: 'group', group },
+    group,
+    source,
+    route,
+  });
+}
+
+export function jobHandler(queue: AnyQueue, handler: Handler, options: WorkerOptions): HandlerDefinition {
+  const retry = handlerRetryPolicy(options.retry, queue.retry, `work ${labelOf(queue)}`);
+  return { contract: queue, codec: queue.codec, retry, handler, options };
+}
+
+/** Rejects with `UNSUPPORTED` if the queue is log-based, and this process cannot move it to the job store. */
+export async function requireJobStore(stores: StoreSelector, queue: AnyQueue, feature = KIND_HANDLER): Promise<void> {
+  if ((await stores.storeOf(queue)).canMove === true) return;
+  if ((await stores.find(queue.name, queue)) === undefined) throw needsJobStore(`work ${queue.name}`, feature);
+}
+
+/** What a worker uses that only the job store provides in full. */
+function jobStoreFeatures(queue: AnyQueue, options: WorkerOptions, kinds: KindRouter): readonly string[] {
+  const features: string[] = kinds.names.some((name) => name !== '') ? [KIND_HANDLER] : [];
+  features.push(...TENANT_LIMIT_NAMES.filter((name) => options[name] !== undefined));
+  if (queue.maxWaiting !== undefined) features.push('maxWaiting');
+  if (!isTracked(queue)) return features;
+  if (queue.output !== undefined) features.push('output');
+  if (queue.keepFailedMs !== undefined) features.push('a separate retention for failed jobs');
+  if (queue.keepFinishedMs === 0 || queue.keepFinishedCount === 0) features.push('a retention of 0');
+  return features;
+}
+
+/** Creates a source once for each store that is chosen. */
+export function sourceChoice(
+  storeOf: () => Promise<QueueBackend>,
+  sourceOf: (store: QueueBackend) => DeliverySource,
+  kinds?: KindRouter,
+): SourceChoice {
+  let chosen: QueueBackend | undefined;
+  const choice = {
+    ...(kinds !== undefined && { kinds }),
+    current: undefined as DeliverySource | undefined,
+    async choose(): Promise<void> {
+      const store = await storeOf();
+      if (store !== chosen) choice.current = sourceOf(store);
+      chosen = store;
+    },
+  };
+  return choice;
+}
+
+/** Stores what the handler returns, if its contract has a `result`. */
+export function withResults(queue: AnyQueue, handler: Handler, { batch }: WorkerOptions, logger: Logger): Handler {
+  if (!isTracked(queue)) return handler;
+  if (queue.result === undefined) return reportingDroppedResult(labelOf(queue), handler, logger);
+  return batch === undefined ? capturingResult(handler) : capturingResults(queue.name, handler);
+}
+
+/** The option for which a worker owns partitions. Undefined if it leases jobs. */
+export function partitionOption(
+  { name, sharing }: AnyQueue,
+  { order, transactional }: WorkOptions,
+): string | undefined {
+  if (transactional !== true && order !== 'partition')
+    return sharing === 'partitions' ? `sharing: 'partitions'` : undefined;
+  const option = transactional === true ? 'transactional: true' : `order: 'partition'`;
+  if (sharing !== 'leases') return option;
+  throw new TrunklineError('MISUSE', `work ${name}: ${option} needs partitions, but the queue has sharing: 'leases'`);
+}
+
+function leased(queue: string, option: string): TrunklineError {
+  const problem = `${option} needs partitions, but this queue is in the engine's job store, and has workers or jobs that were leased or changed`;
+  return new TrunklineError(
+    'UNSUPPORTED',
+    `work ${queue}: ${problem}; remove the option, or drain the queue, stop its workers and run: trunkline queues migrate ${queue} --to partitions`,
+  );
+}

@@ -1,0 +1,203 @@
+import { JOB_LIMITS } from '@trunkline/jobs';
+import type { HandlerConsumer } from '../../consume/handler-consumer.js';
+import type { Handle, Handler } from '../../consume/intercepted-handler.js';
+import { handlerCodecs } from '../../core/contracts/contract-codecs.js';
+import { type Contract, isTracked } from '../../core/contracts/contract.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import type { RegisteredHandler } from '../../core/options/handler-options.js';
+import { checkOptionNames, typeName, wrongType } from '../../core/options/input-types.js';
+import { handledContracts, isJobKind, kindNameOf, labelOf, queueOfAllKinds } from '../../core/contracts/job-kinds.js';
+import type { Message } from '../../core/messages/message.js';
+import { DEFAULT_DRAIN_MS } from '../../core/options/run-times.js';
+import { waitAtMost } from '../../core/waiting.js';
+import type { CodecPreparer } from '../../send/codec-preparer.js';
+import { FailureHook, type HookDependencies, hookName } from './failure-hook.js';
+import type { JobFailureOptions } from '../job-failure.js';
+import { KindRouter } from './kind-router.js';
+import type { AnyQueue } from '../queue-backend.js';
+import {
+  type WorkerDependencies,
+  type WorkerOptions,
+  createWorker,
+  jobHandler,
+  partitionOption,
+  requireJobStore,
+  withResults,
+} from './worker.js';
+
+const ADVICE = 'raise its concurrency instead';
+/** The options in which the handlers of one queue may differ. All others belong to the subscription that they share. */
+const OWN_OPTIONS = ['retry', 'timeoutMs', 'leaseMs', 'drainMs', 'interceptors', 'idempotent'];
+
+type Register = (name: string, advice: string, create: () => HandlerConsumer) => HandlerConsumer;
+
+interface Worker {
+  readonly consumer: HandlerConsumer;
+  readonly kinds: KindRouter;
+  /** The kinds that a handler of `allKinds` has. A handler of one kind takes its kind over. */
+  readonly covered: Set<string>;
+  /** Those of its first handler. */
+  readonly options: WorkerOptions;
+}
+
+/** The workers of a bus. A queue has one, which all its kinds share. */
+export class Workers {
+  readonly #workers = new Map<string, Worker>();
+
+  constructor(
+    private readonly deps: WorkerDependencies & HookDependencies & { readonly codecs: CodecPreparer },
+    private readonly register: Register,
+  ) {}
+
+  /** Registers the handler of a queue, or of one of its kinds. */
+  add(contract: AnyQueue, handler: Handler, given: WorkerOptions): RegisteredHandler {
+    this.deps.channels.claim(contract);
+    if (queueOfAllKinds(contract) !== undefined) return this.#addAll(contract, handler, given);
+    const concurrency = given.concurrency ?? contract.concurrency;
+    const options = concurrency === undefined ? given : { ...given, concurrency };
+    if (isJobKind(contract)) checkKindOptions(contract, options);
+    const existing = this.#workers.get(contract.name);
+    if (existing !== undefined) this.#join(existing, contract, handler, options);
+    const worker = existing ?? this.#create(contract, handler, options);
+    return this.#handle(worker, contract, existing === undefined ? undefined : this.#checkStore(worker, contract));
+  }
+
+  /** Registers the failure hook of a queue, or of one of its kinds. */
+  addHook(contract: AnyQueue, handler: Handler, options: JobFailureOptions): RegisteredHandler {
+    if (typeName(contract) !== 'Object')
+      throw wrongType('onJobFailed: the first argument', 'a queue or kind', contract);
+    const { name, kind } = contract as Contract;
+    if (kind !== 'queue') throw new TrunklineError('MISUSE', `${name}: onJobFailed needs a queue, got a ${kind}`);
+    if (typeof handler !== 'function') throw wrongType(`${hookName(contract)}: the handler`, 'a function', handler);
+    checkOptionNames(hookName(contract), options, ['concurrency', 'from', 'skipUndecodable']);
+    this.deps.channels.claim(contract);
+    const create = (): HandlerConsumer => new FailureHook(this.deps, contract, handler, options).consumer;
+    return this.register(hookName(contract), 'call both functions from one hook', create);
+  }
+
+  #addAll(all: AnyQueue, handler: Handler, options: WorkerOptions): RegisteredHandler {
+    const taken = this.#workers.get(all.name)?.kinds.names ?? [];
+    const contracts = handledContracts(all).filter((each) => !taken.includes(kindNameOf(each)));
+    if (contracts.length === 0)
+      throw new TrunklineError('MISUSE', `work ${all.name}: registered twice, because each kind already has a handler`);
+    const handles = new Map(contracts.map((each) => [kindNameOf(each), this.add(each, handler, options)]));
+    const worker = this.#workers.get(all.name)!;
+    for (const kind of handles.keys()) worker.covered.add(kind);
+    const close = async (deadlineMs: number): Promise<void> => {
+      const own = [...handles].filter(([kind]) => worker.covered.delete(kind));
+      await Promise.all(own.map(([, handle]) => handle.close(deadlineMs)));
+    };
+    return handleOf(worker.consumer, () => handles.values().next().value!.ready(), close);
+  }
+
+  #create(contract: AnyQueue, handler: Handler, options: WorkerOptions): Worker {
+    const kinds = new KindRouter();
+    const consumer = this.register(`work ${contract.name}`, ADVICE, () => {
+      const created = createWorker(this.deps, contract, handler, options, kinds);
+      return isTracked(contract) ? this.deps.codecs.handles(created, contract) : created;
+    });
+    const worker = { consumer, kinds, options, covered: new Set<string>() };
+    this.#workers.set(contract.name, worker);
+    consumer.onClose(() => this.#workers.delete(contract.name));
+    return worker;
+  }
+
+  #join(
+    { kinds, covered, options: shared }: Worker,
+    contract: AnyQueue,
+    handler: Handler,
+    options: WorkerOptions,
+  ): void {
+    const subject = `work ${labelOf(contract)}`;
+    if (kinds.names.includes(kindNameOf(contract)) && !covered.has(kindNameOf(contract)))
+      throw new TrunklineError('MISUSE', `${subject}: registered twice in the service ${this.deps.service}; ${ADVICE}`);
+    if (kinds.names.length === JOB_LIMITS.claimKindsMax) {
+      const limit = `a process can handle at most ${JOB_LIMITS.claimKindsMax} kinds of one queue`;
+      throw new TrunklineError('MISUSE', `${subject}: ${limit}`);
+    }
+    const different = differentOption(shared, options);
+    if (different === 'rate' && shared.rate?.by !== options.rate?.by && shared.rate?.by && options.rate?.by) {
+      const advice = 'its kinds share the rate, so define the function once and pass it to each';
+      throw new TrunklineError(
+        'MISUSE',
+        `${subject}: rate.by is not the same function as in another handler of this queue; ${advice}`,
+      );
+    }
+    if (different !== undefined) {
+      const detail = `${different} differs from another handler of this queue; its kinds share it, so give each the same`;
+      throw new TrunklineError('MISUSE', `${subject}: ${detail}`);
+    }
+    const prepared = this.#afterPreparing(contract, withResults(contract, handler, options, this.deps.logger));
+    kinds.add(contract, jobHandler(contract, prepared, options));
+    covered.delete(kindNameOf(contract));
+  }
+
+  /** The bus prepares only the result and output codecs of a worker's first handler at start-up. */
+  #afterPreparing(contract: AnyQueue, handler: Handler): Handler {
+    if (!isTracked(contract) || handlerCodecs(contract).every((codec) => codec.prepare === undefined)) return handler;
+    return async (payload: unknown, message: Message) => {
+      await this.deps.codecs.prepareResults(contract);
+      return await (handler as Handle)(payload, message);
+    };
+  }
+
+  /** A worker checks its store when it starts. This covers a kind that is added afterwards. */
+  #checkStore({ consumer, kinds }: Worker, contract: AnyQueue): Promise<void> | undefined {
+    if (!isJobKind(contract) || consumer.health().state === 'waiting') return undefined;
+    const checked = consumer.ready().then(() => requireJobStore(this.deps.stores, contract));
+    checked.catch((reason: unknown) => {
+      if (!(reason instanceof TrunklineError && reason.code === 'UNSUPPORTED')) return;
+      this.deps.logger.error(`${consumer.name}: failed to start consuming`, { error: String(reason) });
+      consumer.blockers.watch(() => (kinds.names.includes(contract.kindName) ? reason.message : undefined));
+    });
+    return checked;
+  }
+
+  #handle({ consumer, kinds }: Worker, contract: AnyQueue, checked: Promise<void> | undefined): RegisteredHandler {
+    const close = async (deadlineMs: number): Promise<void> => {
+      if (kinds.names.length === 1) await consumer.close(deadlineMs);
+      else await waitAtMost(this.deps.clock, deadlineMs, kinds.remove(kindNameOf(contract)));
+    };
+    return handleOf(consumer, () => checked ?? consumer.ready(), close);
+  }
+}
+
+/** `ready` and `close` apply to one handler, and everything else to its worker. */
+function handleOf(
+  consumer: HandlerConsumer,
+  ready: () => Promise<void>,
+  close: (deadlineMs: number) => Promise<void>,
+): RegisteredHandler {
+  let closed: Promise<void> | undefined;
+  return {
+    get name() {
+      return consumer.name;
+    },
+    pause: () => consumer.pause(),
+    resume: () => consumer.resume(),
+    close: (deadlineMs = DEFAULT_DRAIN_MS) => (closed ??= close(deadlineMs)),
+    ready,
+    health: () => (closed === undefined ? consumer.health() : { ...consumer.health(), state: 'closed' }),
+  };
+}
+
+function checkKindOptions(contract: AnyQueue, options: WorkerOptions): void {
+  const option =
+    partitionOption(contract, options) ??
+    (options.from === 'latest' ? `from: 'latest'` : options.batch === undefined ? undefined : 'batch');
+  if (option === undefined) return;
+  const detail = `a kind cannot be combined with ${option}; give these jobs a queue of their own`;
+  throw new TrunklineError('UNSUPPORTED', `work ${labelOf(contract)}: ${detail}`);
+}
+
+/** The first shared option in which two handlers differ. */
+function differentOption(first: object, second: object): string | undefined {
+  const names = Object.keys({ ...first, ...second }).filter((name) => !OWN_OPTIONS.includes(name));
+  return names.find((name) => !isSame(Reflect.get(first, name), Reflect.get(second, name)));
+}
+
+function isSame(first: unknown, second: unknown): boolean {
+  if (typeName(first) !== 'Object' || typeName(second) !== 'Object') return first === second;
+  const [left, right] = [first as Record<string, unknown>, second as Record<string, unknown>];
+  return Object.keys({ ...left, ...right }).every((name) => isSame(left[name], right[name]));
+}
