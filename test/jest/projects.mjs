@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os';
+import { windows } from '../windows/project.mjs';
 import { base } from './base.mjs';
-import { workspaceSources } from './workspace-sources.mjs';
 
 /** These start clusters or processes and wait in real time. They would take `npm test` over five minutes. */
 const SLOW_UNIT = [
@@ -119,29 +119,6 @@ const installedPackage = {
   // Each slow spec installs a project of its own.
   testPathIgnorePatterns: process.env.SHORT === '1' ? ['/git-url', '/getting-started', '\\.slow\\.'] : [],
   testMatch: ['<rootDir>/test/package/*.spec.ts'],
-};
-
-// `npm run test:windows`: the installed package, and the specs that touch files and processes, under Wine.
-const windows = {
-  ...base,
-  maxWorkers: 1,
-  testTimeout: 300_000,
-  testEnvironment: unit.testEnvironment,
-  roots: ['<rootDir>/libs', '<rootDir>/apps', '<rootDir>/test'], // Listing node_modules is slow under Wine.
-  moduleNameMapper: { ...base.moduleNameMapper, ...workspaceSources() },
-  testMatch: [
-    'test/{windows,architecture}/*',
-    'test/examples/reference',
-    'libs/platform/src/{disk,process,text-file}/*',
-    'libs/platform/src/network/node-network',
-    'libs/log/src/*/{foreign-files,log-manager,idle-restart,partition-log,recovery}',
-    'libs/broker/src/broker',
-    'libs/claims/src/queue-cleanup', // claims.spec.ts uses fetch, which fails under Wine 8.
-    'libs/console/src/nest/development-token',
-    'libs/engine-embedded/src/{embedded,restart,directory-wait,memory-disk}',
-    'apps/broker/src/{properties,settings,environment/kafka-variables}',
-    'apps/cli/src/{command-config/target,records/produce}',
-  ].map((name) => `**/${name}.spec.ts`),
 };
 
 // `npm run test:upgrade`: the released API, the released data formats, and released processes beside current ones.

@@ -1,0 +1,24 @@
+// The Jest project of `npm run test:windows`: the README's commands, the installed package, and the specs that touch
+// files and processes.
+import { base } from '../jest/base.mjs';
+
+export const windows = {
+  ...base,
+  maxWorkers: 1,
+  testTimeout: 600_000,
+  testEnvironment: '<rootDir>/test/jest/quiet-environment.mjs',
+  roots: ['<rootDir>/libs', '<rootDir>/apps', '<rootDir>/test'], // Listing node_modules is slow under Wine.
+  testMatch: [
+    'test/{windows,architecture}/*',
+    'test/examples/reference',
+    'libs/platform/src/{disk,process,text-file}/*',
+    'libs/platform/src/network/node-network',
+    'libs/log/src/*/{foreign-files,log-manager,idle-restart,partition-log,recovery}',
+    'libs/broker/src/broker',
+    'libs/claims/src/{claims,retention,queue-cleanup}',
+    'libs/console/src/nest/development-token',
+    'libs/engine-embedded/src/{embedded,restart,directory-wait,memory-disk}',
+    'apps/broker/src/{properties,settings,environment/kafka-variables}',
+    'apps/cli/src/{command-config/target,contexts/contexts,records/produce}',
+  ].map((name) => `**/${name}.spec.ts`),
+};
