@@ -31,8 +31,8 @@ export const DESCRIPTIONS = {
   },
   DrainOptions: { timeoutMs: 'The longest wait for running handlers. Default: 30,000.' },
   CallOptions: { request: 'The codec of the request.', reply: 'The codec of the reply.' },
-  StreamCallOptions: { request: 'The codec of the request.', item: 'The codec of an item.', errors: 'As for `call`.' },
-  UploadCallOptions: { part: 'The codec of a part.', reply: 'The codec of the reply.', errors: 'As for `call`.' },
+  StreamCallOptions: { request: null, item: 'The codec of an item.', redeliver: null, errors: null },
+  UploadCallOptions: { part: 'The codec of a part.', reply: 'The codec of the reply.', redeliver: null, errors: null },
   ConsumingOptions: { retry: null, idempotent: null },
   RetryPolicy: {
     attempts: 'The maximum number of attempts, including the first: 1 to 100. Default: 5.',

@@ -57,8 +57,11 @@ function errors() {
   return [['Code', 'Meaning', 'Retriable'], ...rows];
 }
 
+/** The headers that the bus spells out. The page lists those of the job store below the table. */
 function headers() {
-  const rows = membersOf('HEADER').map((member) => [code(member.value.slice(1, -1)), describe('HEADER', member)]);
+  const rows = membersOf('HEADER')
+    .filter(({ value }) => value.startsWith("'"))
+    .map((member) => [code(member.value.slice(1, -1)), describe('HEADER', member)]);
   return [['Header', 'Contents'], ...rows];
 }
 
