@@ -22,6 +22,8 @@ export interface PreparedMessage {
   readonly message: OutgoingMessage;
   /** The earliest time of delivery, in milliseconds since the epoch. */
   readonly dueAtMs?: number;
+  /** Whether `dueAtMs` is by the clock of the bus that sends the message. A job store converts it to its own. */
+  readonly isLocalTime?: boolean;
 }
 
 interface BuilderDependencies extends Pick<

@@ -1,4 +1,4 @@
-import { utf8 } from '@trunkline/kernel';
+import { type Clock, utf8 } from '@trunkline/kernel';
 import { type Channels, channelsOf } from '../core/channels.js';
 import type { PayloadCopy } from '../core/messages/claims.js';
 import type { BusContext } from '../core/context.js';
@@ -41,10 +41,13 @@ export class PreparedMessages {
   /** The running relays. Each describes its unsent messages, or resolves with undefined. A test bus waits for them. */
   readonly relays = new Set<() => Promise<string | undefined>>();
   readonly payloadCopies: PayloadCopies;
+  /** The bus's clock, to which `isLocalTime` refers. */
+  readonly clock: Clock;
   readonly #created = new WeakSet<MessageHeaders>();
 
   constructor(private readonly deps: PreparedDependencies) {
     this.payloadCopies = new PayloadCopies(deps);
+    this.clock = deps.clock;
   }
 
   /** For a send interceptor whose `next` has resolved: whether the message with these headers was built, but not sent. */

@@ -97,7 +97,10 @@ export class JobStoreAdapter implements JobStoreBackend {
   /** `maxWaiting` does not apply, because the job's sender has already received its response. */
   send(prepared: PreparedMessage, queue: AnyQueue | undefined): Promise<void> {
     const { channel, storeClock, batcher } = this.#deps;
-    const send = (): Promise<void> => batcher.send(jobRecord(channel, prepared, { queue, nowMs: storeClock.nowMs() }));
+    const send = (): Promise<void> => {
+      const job = prepared.isLocalTime === true ? this.#inStoreTime(prepared) : prepared;
+      return batcher.send(jobRecord(channel, job, { queue, nowMs: storeClock.nowMs() }));
+    };
     return this.#clockFor(prepared)?.then(send) ?? send();
   }
 
@@ -184,6 +187,11 @@ export class JobStoreAdapter implements JobStoreBackend {
     return dueAtMs === undefined ? storeClock.syncing : storeClock.sync();
   }
 
+  #inStoreTime(prepared: PreparedMessage): PreparedMessage {
+    const { message, dueAtMs } = prepared;
+    return dueAtMs === undefined ? prepared : { message, dueAtMs: dueAtMs + this.#deps.storeClock.offsetMs };
+  }
+
   /** Resolves with whether the job was added, if the store was asked and knows. Throws or rejects. */
   #enqueue(prepared: PreparedMessage, queue: AnyQueue, options: TrackedEnqueueOptions): Promise<boolean | void> {
     const syncing = this.#clockFor(prepared);
@@ -193,10 +201,8 @@ export class JobStoreAdapter implements JobStoreBackend {
   #add(prepared: PreparedMessage, queue: AnyQueue, options: TrackedEnqueueOptions): Promise<boolean | void> {
     const { channel, storeClock, batcher, successors } = this.#deps;
     const { id, ifExists, at, set } = options;
-    const { message, dueAtMs } = prepared;
     // The builder has added `delayMs` to the time of this process.
-    const job =
-      dueAtMs === undefined || at !== undefined ? prepared : { message, dueAtMs: dueAtMs + storeClock.offsetMs };
+    const job = at === undefined ? this.#inStoreTime(prepared) : prepared;
     const record = jobRecord(channel, job, { queue, ifExists, nowMs: storeClock.nowMs() });
     const transaction = transactionOf(options);
     if (transaction !== undefined) {
