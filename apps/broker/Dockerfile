@@ -1,10 +1,11 @@
-# Build from the root of the repository: docker build -f apps/broker/Dockerfile -t trunkline-broker .
+# Build from the root of the repository or of the installed package:
+# docker build -f apps/broker/Dockerfile -t trunkline-broker .
 FROM node:24-bookworm-slim AS build
 WORKDIR /src
 COPY . .
 # The broker needs none of the package's peer dependencies.
-RUN npm ci \
-  && npm pack --pack-destination /tmp \
+RUN if [ -d libs ]; then npm ci && npm pack --pack-destination /tmp; \
+  else tar -czf /tmp/trunkline-built.tgz --exclude node_modules -C / src; fi \
   && npm install --global --prefix /opt/trunkline --legacy-peer-deps /tmp/trunkline-*.tgz
 
 FROM node:24-bookworm-slim

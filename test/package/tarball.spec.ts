@@ -42,8 +42,14 @@ const readShipped = (path: string): string => project.read(`node_modules/trunkli
 describe('the contents', () => {
   it('are the build, the programs and the docs', () => {
     const allowed =
-      /^(dist\/(esm|cjs|console-page)\/|dist\/THIRD-PARTY-LICENSES\.md$|apps\/(cli|broker)\/(bin\/|README)|docs\/|package\.json$|[A-Z]+(\.md)?$)/;
+      /^(dist\/(esm|cjs|console-page)\/|dist\/THIRD-PARTY-LICENSES\.md$|apps\/(cli|broker)\/(bin\/|README)|apps\/broker\/(deploy\/|Dockerfile$)|docs\/|package\.json$|[A-Z]+(\.md)?$)/;
     expect(shipped.filter((path) => !allowed.test(path))).toEqual([]);
+  });
+
+  it("include the deployment files and MirrorMaker's settings", () => {
+    const files = readdirSync('apps/broker/deploy').map((name) => `apps/broker/deploy/${name}`);
+    expect(files).toContain('apps/broker/deploy/mirror-maker.properties');
+    expect([...files, 'apps/broker/Dockerfile'].filter((path) => !shipped.includes(path))).toEqual([]);
   });
 
   it("include the licenses of the libraries in the console's page", () => {
