@@ -51,3 +51,23 @@ export function folderViolations(tree: SourceTree, lib: string, folders: readonl
       : imports.filter((to) => isUpward(path, to)).map((to) => `${path} -> ${to}`),
   );
 }
+
+const isCompat = (path: string): boolean => /^libs\/[^/]+\/src\/compat\//.test(path);
+const isAlias = (path: string): boolean => /^libs\/[^/]+\/src\/compat\/aliases\//.test(path);
+
+/**
+ * Breaches of the fence around `src/compat`, which other folders enter through its index. Former names, in
+ * `compat/aliases`, are imported directly: the lowest types of a lib extend them, so the index would close a cycle.
+ */
+export function compatViolations(tree: SourceTree): string[] {
+  return [...fileGraph(tree)].flatMap(([path, imports]) => {
+    if (!path.startsWith('libs/')) return [];
+    if (!isCompat(path) && /\/(deprecated|compat\/)/.test(path)) return [`${path}: belongs in src/compat`];
+    const fenced = imports.filter((to) => isCompat(to) && !isAlias(to));
+    if (isAlias(path)) return fenced.map((to) => `${path} -> ${to}: an alias may rename only current code`);
+    if (isCompat(path)) return [];
+    return fenced
+      .filter((to) => !to.endsWith('/src/compat/index.ts'))
+      .map((to) => `${path} -> ${to}: import compat/index.ts`);
+  });
+}

@@ -157,7 +157,7 @@ export const BROKER_FOLDERS = [
   'recovery',
   'metrics',
   'node',
-  'queue-moves',
+  'compat',
   'job-requests',
   'backup',
   'inspect',

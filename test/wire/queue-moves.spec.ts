@@ -12,6 +12,7 @@ import {
   errorOf,
   join,
 } from './job-exchange-fixture.js';
+import { Leases } from '../../libs/broker/src/compat/leases/leases.js';
 
 let test: TestBroker;
 let clock: ManualClock;
@@ -79,7 +80,7 @@ describe('the move of a plain topic', () => {
     await test.send(apis.ShareGroupHeartbeat, 1, { ...member, memberEpoch: -1 });
     const { metadata, shares } = test.broker.components;
     const key = { groupId, topicId: metadata.image.topics.byName(QUEUE)!.id, partition: 1 };
-    const attached = shares.leases.open(key, { keyOrder: true, startAtEarliest: true }, false);
+    const attached = Leases.of(shares).open(key, { keyOrder: true, startAtEarliest: true }, false);
     await take();
     expect(() => attached.use()).toThrow(/belongs to the job store/);
   });

@@ -33,7 +33,7 @@ export function tuneGarbageCollector(): void {
 export function saveMemoryDuringBacklogs(broker: Broker): void {
   setInterval(() => {
     const { shares, jobs } = broker.components;
-    const waiting = shares.leases.all().reduce((sum, { backlog }) => sum + backlog, 0);
+    const waiting = shares.extension?.counts.backlog ?? 0;
     const stored = jobs.backlog;
     const wanted = stored >= HUGE_BACKLOG ? MINIMAL : waiting + stored >= LARGE_BACKLOG ? FRUGAL : FAST;
     if (wanted !== current) setFlags((current = wanted));

@@ -8,7 +8,7 @@ import {
 import { type Clock, type Logger, asError, bytesEqual, silentLogger, utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { sha256Of } from './checksum.js';
-import { type DeprecatedClaimOptions, nameInUse } from './deprecated.js';
+import { type DeprecatedClaimOptions, nameInUse } from './compat/aliases/options.js';
 import { EXPIRY_MS_MAX, KEY, QueueKeys, expiringKey, expiryOf } from './keys.js';
 import type { PayloadStore } from './payload-store.js';
 import { QueueCleanup } from './queue-cleanup.js';

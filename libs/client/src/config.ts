@@ -4,7 +4,7 @@ import {
   type DeprecatedClientOptions,
   withCurrentNames,
   withFormerNames,
-} from './deprecated-options.js';
+} from './compat/aliases/options.js';
 import { parseAddress } from './connection/address.js';
 import type { SaslOptions } from './connection/sasl/sasl-options.js';
 import { KafkaError } from './error.js';

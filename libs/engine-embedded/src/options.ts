@@ -1,7 +1,7 @@
 import { TrunklineError } from '@trunkline/bus/engine';
 import type { KafkaOptions } from '@trunkline/engine-kafka';
 import type { Logger } from '@trunkline/kernel';
-import type { DeprecatedMemoryLimits } from './deprecated.js';
+import type { DeprecatedMemoryLimits } from './compat/aliases/options.js';
 
 /** The options of `embedded()`. */
 export interface EmbeddedOptions {

@@ -49,7 +49,7 @@ import { asTrunklineError } from './errors.js';
 import { MAX_NOTE_BYTES, readNote, writeNote } from './group-notes.js';
 import { countLag, countMembers, hasPosition, oldestUnfinished } from './group-stats.js';
 import { KafkaJobStore } from './jobs/kafka-job-store.js';
-import { migrateToLeases, migrateToPartitions } from './leases/migration.js';
+import { migrateToLeases, migrateToPartitions } from './compat/index.js';
 import { openGroup } from './leases/open-group.js';
 import { KafkaSubscription, type SharedState } from './subscription.js';
 import { type KafkaOptions, type KafkaSettings, kafkaSettings } from './options.js';

@@ -3,7 +3,7 @@ import { TrunklineError } from '@trunkline/bus/engine';
 import { PRODUCER_DEFAULTS, type SaslOptions } from '@trunkline/client';
 import { COMPRESSION_TYPES, type CompressionType, type Logger } from '@trunkline/kernel';
 import type { TlsOptions } from '@trunkline/platform';
-import { DEPRECATED_DEFAULTS, type DeprecatedKafkaOptions, withCurrentNames } from './deprecated.js';
+import { DEPRECATED_DEFAULTS, type DeprecatedKafkaOptions, withCurrentNames } from './compat/aliases/options.js';
 import { checkedTopicConfigs } from './topic-config-option.js';
 import { OVERHEAD_BYTES } from './topic-configs.js';
 

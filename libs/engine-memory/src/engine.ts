@@ -17,7 +17,7 @@ import { nodeRuntime, withIsolatedContext } from '@trunkline/platform';
 import { inspectStore } from './inspection.js';
 import { MemoryJobStore } from './jobs/job-store.js';
 import { type MemoryQueue, nowOf } from './jobs/queue.js';
-import { MemoryLeaseSubscription } from './lease-subscription.js';
+import { MemoryLeaseSubscription, LeaseGroup } from './compat/index.js';
 import { type MemoryOptions, type MemorySettings, memorySettings } from './options.js';
 import { MemorySubscription } from './subscription.js';
 
@@ -96,7 +96,8 @@ export class MemoryEngine extends EngineWithAliases implements BusEngine {
     const group = mode.kind === 'group' ? store.group(mode.group) : undefined;
     const closed = (ended: Subscription): void => void this.#subscriptions.delete(ended);
     if ('leases' in mode && options.order !== 'partition' && group?.ownsPartitions === false) {
-      const member = new MemoryLeaseSubscription(this.#settings, options, withIsolatedContext(deliver), group, closed);
+      const leases = LeaseGroup.of(group);
+      const member = new MemoryLeaseSubscription(this.#settings, options, withIsolatedContext(deliver), leases, closed);
       this.#subscriptions.add(member);
       return member;
     }
@@ -158,7 +159,7 @@ export class MemoryEngine extends EngineWithAliases implements BusEngine {
 
   async #migrateToLeases(group: string): Promise<'migrated' | 'unchanged'> {
     this.#requireOpen();
-    return this.#settings.store.group(group).migrateToLeases() ? 'migrated' : 'unchanged';
+    return LeaseGroup.of(this.#settings.store.group(group)).migrate() ? 'migrated' : 'unchanged';
   }
 
   async #updatePermits(update: GlobalConcurrency): Promise<number> {

@@ -5,8 +5,6 @@ import {
   TrunklineError,
   movedPosition,
 } from '@trunkline/bus/engine';
-import { soon } from '@trunkline/kernel';
-import { LeasedChannel } from './leased-channel.js';
 import type { MemoryPartition } from './partition.js';
 
 /** A subscription, as seen by its group. */
@@ -19,10 +17,10 @@ export interface Member {
   give(partition: MemoryPartition): Promise<void>;
 }
 
-/** A subscription that leases jobs, as seen by its group. */
-export interface LeaseMember {
-  /** Jobs may have become available. */
-  wake(): void;
+/** The members and positions of a group that leases jobs instead of owning partitions. */
+export interface GroupLeases {
+  readonly size: number;
+  readonly channels: Map<string, { lag(partition: number): number; position(partition: number): number }>;
 }
 
 interface PartitionSource {
@@ -36,16 +34,14 @@ export class MemoryGroup {
   readonly #owners = new Map<MemoryPartition, Member>();
   /** Revoked partitions whose handlers are still running. */
   readonly #moving = new Set<MemoryPartition>();
-  readonly #leaseMembers: LeaseMember[] = [];
-  readonly #leased = new Map<string, LeasedChannel>();
-  #isWakeDue = false;
+  leases: GroupLeases | undefined;
   /** The state after each committed offset, as its last owner left it. */
   readonly progress = new Map<MemoryPartition, Progress>();
 
   constructor(readonly store: PartitionSource) {}
 
   get size(): number {
-    return this.#members.length + this.#leaseMembers.length;
+    return this.#members.length + (this.leases?.size ?? 0);
   }
 
   /** See `CallRouting.unroutedMembers`. */
@@ -71,18 +67,22 @@ export class MemoryGroup {
   }
 
   lagIn(partition: MemoryPartition): number {
-    return this.#leased.get(partition.channel)?.lag(partition.index) ?? partition.endOffset - this.committed(partition);
+    return (
+      this.leases?.channels.get(partition.channel)?.lag(partition.index) ??
+      partition.endOffset - this.committed(partition)
+    );
   }
 
   /** The offset at which the group resumes a partition. */
   committed(partition: MemoryPartition): number {
-    const offset = this.#leased.get(partition.channel)?.position(partition.index) ?? this.#committed.get(partition);
+    const offset =
+      this.leases?.channels.get(partition.channel)?.position(partition.index) ?? this.#committed.get(partition);
     return Math.max(offset ?? 0, partition.startOffset);
   }
 
   /** Whether the group reads or has read a partition. */
   knows(partition: MemoryPartition): boolean {
-    return this.#committed.has(partition) || this.#leased.has(partition.channel);
+    return this.#committed.has(partition) || this.leases?.channels.has(partition.channel) === true;
   }
 
   commit(partition: MemoryPartition, offset: number): void {
@@ -91,7 +91,7 @@ export class MemoryGroup {
 
   /** Adds a member. Partitions of other members move later, once their handlers have finished. */
   join(member: Member, from: 'earliest' | 'latest'): void {
-    if (this.#leased.size > 0) this.#returnToPartitions();
+    if (this.leases !== undefined && this.leases.channels.size > 0) this.#returnToPartitions(this.leases);
     for (const partition of this.#partitionsOf(member)) {
       if (this.#committed.has(partition)) continue;
       this.#committed.set(partition, from === 'earliest' ? partition.startOffset : partition.endOffset);
@@ -105,41 +105,6 @@ export class MemoryGroup {
     const at = this.#members.indexOf(member);
     if (at !== -1) this.#members.splice(at, 1);
     this.#rebalance();
-  }
-
-  /** Adds a member that leases, and returns the state of each of its channels. */
-  joinWithLeases(member: LeaseMember, { channels, from, order }: SubscriptionOptions): LeasedChannel[] {
-    const startOf = ({ startOffset, endOffset }: MemoryPartition): number =>
-      from === 'earliest' ? startOffset : endOffset;
-    const states = channels.map((channel) => {
-      const known = this.#leased.get(channel);
-      const state = known ?? new LeasedChannel(this.store.partitionsOf(channel), startOf);
-      this.#leased.set(channel, state);
-      if (state.isOrdered === (order === 'key')) return state;
-      if (known !== undefined && this.size > 0)
-        throw new TrunklineError('ENGINE_REFUSED', `${channel}: the running workers do not use order: '${order}'`);
-      state.reorder(order === 'key');
-      return state;
-    });
-    this.#leaseMembers.push(member);
-    return states;
-  }
-
-  /** Removes a member that holds no leases. */
-  leaveWithLeases(member: LeaseMember): void {
-    const at = this.#leaseMembers.indexOf(member);
-    if (at !== -1) this.#leaseMembers.splice(at, 1);
-  }
-
-  /** Wakes the members that lease, starting with a different one each time so that they share a light load. */
-  wake(): void {
-    if (this.#isWakeDue) return;
-    this.#isWakeDue = true;
-    soon(() => {
-      this.#isWakeDue = false;
-      for (const member of this.#leaseMembers) member.wake();
-      this.#leaseMembers.push(...this.#leaseMembers.splice(0, 1));
-    });
   }
 
   /** See `EngineAdmin.moveGroup`. */
@@ -158,38 +123,31 @@ export class MemoryGroup {
 
   /** Drops its position in a channel. It must have no members. */
   forget(channel: string): void {
-    this.#leased.delete(channel);
+    this.leases?.channels.delete(channel);
     for (const partition of this.store.partitionsOf(channel)) {
       this.#committed.delete(partition);
       this.progress.delete(partition);
     }
   }
 
-  /** Moves it from partitions to leases, and returns whether that changed anything. */
-  migrateToLeases(): boolean {
-    if (!this.ownsPartitions) return false;
-    if (this.size > 0) throw new TrunklineError('ENGINE_REFUSED', 'a group cannot be migrated while it has members');
-    for (const channel of new Set([...this.#committed.keys()].map((partition) => partition.channel))) {
-      const startOf = (partition: MemoryPartition): number => this.committed(partition);
-      const isFinished = (partition: MemoryPartition, offset: number): boolean =>
-        this.progress.get(partition)?.finished.some(({ from, until }) => from <= offset && offset < until) === true;
-      this.#leased.set(channel, new LeasedChannel(this.store.partitionsOf(channel), startOf, isFinished));
-    }
+  /** Drops its committed offsets, and returns them. */
+  takePositions(): ReadonlyMap<MemoryPartition, number> {
+    const positions = new Map([...this.#committed.keys()].map((partition) => [partition, this.committed(partition)]));
     this.#committed.clear();
-    return true;
+    return positions;
   }
 
   /** Continues from the first unfinished job of each partition, so later ones may be repeated. */
-  #returnToPartitions(): void {
+  #returnToPartitions({ channels }: GroupLeases): void {
     if (this.size > 0)
       throw new TrunklineError(
         'ENGINE_REFUSED',
         'a member cannot own partitions while its group has members that lease',
       );
-    for (const channel of this.#leased.keys())
+    for (const channel of channels.keys())
       for (const partition of this.store.partitionsOf(channel))
         this.#committed.set(partition, this.committed(partition));
-    this.#leased.clear();
+    channels.clear();
     this.progress.clear();
   }
 

@@ -1,7 +1,7 @@
 import type { Clock } from '@trunkline/kernel';
 import { MemoryStore } from './store.js';
 import { nodeClock } from '@trunkline/platform';
-import type { DeprecatedMemoryOptions } from './deprecated.js';
+import type { DeprecatedMemoryOptions } from './compat/aliases/options.js';
 
 /** The options of `memory()`. */
 export interface MemoryOptions extends DeprecatedMemoryOptions {

@@ -3,7 +3,7 @@ import type { ChannelSpec, ListedChannel, OutgoingMessage } from '@trunkline/bus
 import { PublishFailed, SlidingWindowRates, TrunklineError, fnv1a } from '@trunkline/bus/engine';
 import { PermitPool } from '@trunkline/kernel';
 import { CallRouters } from './call-routers.js';
-import type { DeprecatedStoreOptions } from './deprecated.js';
+import type { DeprecatedStoreOptions } from './compat/aliases/options.js';
 import { MemoryGroup } from './group.js';
 import { MemoryQueue } from './jobs/queue.js';
 import { MemoryPartition, type PartitionLimits } from './partition.js';

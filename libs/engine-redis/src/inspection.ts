@@ -2,7 +2,7 @@ import type { InspectedChannel, InspectedGroup } from '@trunkline/bus/engine';
 import type { RedisContext } from './context.js';
 import { type PartitionStats, storedStats, totalStats } from './jobs/stats.js';
 import { leaseKey, workersGroup } from './keys.js';
-import { FIRST_UNFINISHED_LUA } from './leases/lua/first-unfinished.js';
+import { FIRST_UNFINISHED_LUA } from './group/first-unfinished.js';
 import { channelNames } from './overview.js';
 import { script } from './script.js';
 import { CONFIG_FIELDS } from './scripts.js';

@@ -3,7 +3,7 @@ import { TrunklineError } from '@trunkline/bus/engine';
 import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
 import type { Clock, Logger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { DEPRECATED_DEFAULTS, type DeprecatedRedisOptions, withCurrentNames } from './deprecated.js';
+import { DEPRECATED_DEFAULTS, type DeprecatedRedisOptions, withCurrentNames } from './compat/aliases/options.js';
 
 /** A primary that is found through Redis Sentinel. */
 export interface SentinelOptions {

@@ -1,3 +1,3 @@
 export * from '@trunkline/bus';
 export * from './api.js';
-export type * from './deprecated.js';
+export type * from './compat/aliases/exports.js';

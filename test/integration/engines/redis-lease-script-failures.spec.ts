@@ -3,14 +3,14 @@ import { utf8 } from '@trunkline/kernel';
 import { describeUnless, whyLeftOut } from '@trunkline/testing';
 import { Connection } from '../../../libs/engine-redis/src/connection/connection.js';
 import { Keys, leasingKeys } from '../../../libs/engine-redis/src/keys.js';
-import { PURGE_JOBS } from '../../../libs/engine-redis/src/leases/purge.js';
+import { PURGE_JOBS } from '../../../libs/engine-redis/src/compat/leases/purge.js';
 import {
   CLAIM_JOBS,
   EXPIRE_CLAIMS,
   HEARTBEAT,
   SETTLE_JOBS,
   START_LEASING,
-} from '../../../libs/engine-redis/src/leases/scripts.js';
+} from '../../../libs/engine-redis/src/compat/leases/scripts.js';
 import { redisSettings } from '../../../libs/engine-redis/src/options.js';
 import { ACQUIRE_LEASE } from '../../../libs/engine-redis/src/scripts.js';
 import { RedisFixture } from './redis-fixture.js';

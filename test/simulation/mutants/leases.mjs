@@ -1,7 +1,7 @@
 // Bugs in leased jobs. See ./index.d.mts for the format.
 
-const PARTITION = 'libs/coordinator/src/share/leases/lease-partition.ts';
-const SCHEDULER = 'libs/coordinator/src/share/leases/key-scheduler.ts';
+const PARTITION = 'libs/coordinator/src/compat/leases/lease-partition.ts';
+const SCHEDULER = 'libs/coordinator/src/compat/leases/key-scheduler.ts';
 const DISPATCHER = 'libs/bus/src/engine-kit/leases/lease-dispatcher.ts';
 
 /** Only every fifth `cluster` seed runs leasing workers. */
@@ -37,7 +37,7 @@ export const LEASES = [
       'if (!isExpired && record.queue?.key !== NO_KEY) continue;',
       '',
     ),
-    foundBy: 'libs/coordinator/src/share/leases/lease-partition.spec.ts',
+    foundBy: 'libs/coordinator/src/compat/leases/lease-partition.spec.ts',
   },
   mutant(
     'does not store that a leased job has finished',
@@ -63,7 +63,7 @@ export const LEASES = [
   mutant(
     'an isolated worker keeps its leases',
     'a member gives up a lease that it could not renew',
-    'libs/client/src/lease/lease-consumer.ts',
+    'libs/client/src/compat/leases/lease-consumer.ts',
     "if (nowMs >= partition.expiresAtMs) this.#notify('onLost', partition.expire());",
     'if (nowMs >= partition.expiresAtMs) partition.confirmedAtMs = nowMs;',
   ),
@@ -78,7 +78,7 @@ export const LEASES = [
     ...mutant(
       'a worker fails to start if its group forgets it',
       'a bug of this project, found by the cluster simulation',
-      'libs/client/src/lease/lease-membership.ts',
+      'libs/client/src/compat/leases/lease-membership.ts',
       " && !error.is('UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH')",
       '',
     ),

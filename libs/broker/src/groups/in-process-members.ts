@@ -40,6 +40,17 @@ export class InProcessMembers {
     return this.#isTracked(clientHost) && !memberId.endsWith(`-${this.runId}`);
   }
 
+  /** A client's host as it is stored with its leases. That of an in-process client names the run of the process. */
+  originOf(clientHost: string): string {
+    return this.#isTracked(clientHost) ? `${clientHost}#${this.runId}` : clientHost;
+  }
+
+  /** Whether an origin is an earlier process. A client inside an embedded broker cannot outlive its process. */
+  isEarlierRun(origin: string): boolean {
+    const prefix = `/${IN_PROCESS_HOST}#`;
+    return this.runId !== undefined && origin.startsWith(prefix) && origin !== prefix + this.runId;
+  }
+
   #isTracked(clientHost: string): boolean {
     return this.runId !== undefined && clientHost === `/${IN_PROCESS_HOST}`;
   }

@@ -1,10 +1,9 @@
 import type { ApiError, Crc32c } from '@trunkline/kernel';
 import type { JobPartitions } from '../jobs/job-partition.js';
-import type { MoveComponents } from '../queue-moves/dependencies.js';
+import type { MoveComponents } from '../compat/index.js';
 import type { ClientQuotas } from '../quotas/client-quotas.js';
 import type { Purgatory } from '../replica/purgatory.js';
 import type { BrokerMetrics } from '../server/metrics.js';
-import type { Leases } from '../share/leases/leases.js';
 
 /** The components of the broker that calls on the job store use. */
 export interface JobComponents extends MoveComponents {
@@ -13,7 +12,6 @@ export interface JobComponents extends MoveComponents {
   readonly delayed: Purgatory;
   readonly jobs: JobPartitions;
   readonly quotas?: ClientQuotas;
-  readonly shares: MoveComponents['shares'] & { readonly leases: Pick<Leases, 'originOf' | 'isDead'> };
 }
 
 /** The broker, as its sessions and queues see it. */

@@ -5,13 +5,13 @@ import { errorFields } from '../core/error-fields.js';
 import { requireJobRights } from '../authorization/job-rights.js';
 import type { RequestContext } from '../server/request-context.js';
 import { type CallResult, type CallSession, JobCall } from './job-call.js';
-import { isMoveCall, runMoveOperation } from './move-operations.js';
+import { runMoveOperation } from '../compat/index.js';
 import { runOperation } from './operations.js';
 import { type HeldRequest, PendingResponses } from './pending-responses.js';
 import { CHECK_INTERVAL_MS, type ServedQueue } from './served-queue.js';
 import { ResultBudget, type SharedBytes } from './result-budget.js';
 import { callBytes, resultBytes } from './sizes.js';
-import { validateCall } from './validation.js';
+import { validateCall, isMoveCall } from './validation.js';
 
 /** What a session needs of the broker's other sessions. */
 export interface SessionHost extends JobHost {
@@ -159,7 +159,7 @@ export class JobSession implements CallSession {
     try {
       requireJobRights(call.body, call.context.access);
       validateCall(call.body);
-      if (isMoveCall(call.body)) return void runMoveOperation(call).then(finish, fail);
+      if (isMoveCall(call.body)) return void runMoveOperation(call.body, call.components).then(finish, fail);
       const found = this.host.queueOf(call);
       if (!(found instanceof Promise)) return run(found);
       found.then((queue) => {

@@ -19,7 +19,6 @@ import {
   LEASE_LIMITS,
 } from '@trunkline/protocol';
 import { requireRange } from '../core/require-range.js';
-import { isMoveCall } from './move-operations.js';
 import { tenantChangeOf, tenantDefaultsOf } from './tenant-changes.js';
 
 type Body<Name extends keyof DecodedJobCall> = NonNullable<DecodedJobCall[Name]>;
@@ -249,4 +248,9 @@ function requireInteger(what: string, value: number, min = 0): void {
 
 function requireText(what: string, text: string, bytesMax: number): void {
   if (3 * text.length > bytesMax) requireRange(`the size of ${what} in bytes`, utf8(text).length, 0, bytesMax);
+}
+
+/** Whether a call is about its topic's move, and so does not need a queue. */
+export function isMoveCall({ stage, hold, release, take, finish }: DecodedJobCall): boolean {
+  return (stage ?? hold ?? release ?? take ?? finish) !== null;
 }

@@ -149,13 +149,13 @@ export class Workers {
 
   /** The name of an in-process worker includes the run of its process. Other workers may change their address. */
   #nameOf({ context: { clientHost } }: JobCall, workerId: string): string {
-    const origin = this.components.shares.leases.originOf(clientHost);
+    const origin = this.components.groups.inProcessMembers.originOf(clientHost);
     return origin === clientHost ? workerId : `${origin} ${workerId}`;
   }
 
   #isDead(name: string): boolean {
     const end = name.lastIndexOf(' ');
-    return end > 0 && this.components.shares.leases.isDead(name.slice(0, end));
+    return end > 0 && this.components.groups.inProcessMembers.isEarlierRun(name.slice(0, end));
   }
 }
 

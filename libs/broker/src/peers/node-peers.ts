@@ -1,6 +1,6 @@
 import type { Clock, NodeId, Random } from '@trunkline/kernel';
 import type { AnyApi } from '@trunkline/protocol';
-import type { ReleasedPeers } from './deprecated-peers.js';
+import type { ReleasedPeers } from '../compat/aliases/peers.js';
 import { PEER_LIMITS, PeerConnection, type PeerLimits } from './peer-connection.js';
 import type { PeerAddress, PeerNetwork } from './peer-network.js';
 import { type PeerRequestOptions, type PeerRequest, PeerGone, type Peers, type PeerResponse } from './peers.js';

@@ -18,7 +18,7 @@ import {
 } from '@trunkline/protocol';
 import { withTimeout } from '../core/with-timeout.js';
 import type { ControllerChannel } from './controller-channel.js';
-import type { ReleasedControllerChannel } from './deprecated-peers.js';
+import type { ReleasedControllerChannel } from '../compat/aliases/peers.js';
 import type { PeerRequest, Peers, PeerResponse } from './peers.js';
 
 /** This node's view of which controller is active. MetadataManager implements it. */

@@ -1,8 +1,8 @@
 import { asError, type Clock, type Crc32c, type Logger, type NodeId, type Timer } from '@trunkline/kernel';
 import type { ControllerChannel } from '../peers/controller-channel.js';
-import type { ReleasedControllerChannel, ReleasedPeers } from '../peers/deprecated-peers.js';
+import type { ReleasedControllerChannel, ReleasedPeers } from '../compat/aliases/peers.js';
 import type { Peers } from '../peers/peers.js';
-import { currentControllerChannel, currentPeers } from '../peers/released-adapters.js';
+import { currentControllerChannel, currentPeers } from '../compat/aliases/peer-adapters.js';
 import { ReplicaFetchers } from './fetchers/replica-fetchers.js';
 import { IsrProposals } from './isr-proposals.js';
 import type { ReplicaManager } from './replica-manager.js';

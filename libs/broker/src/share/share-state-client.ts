@@ -14,10 +14,9 @@ import {
   sleep,
   soon,
 } from '@trunkline/kernel';
-import { LeaseState, errorName } from '@trunkline/protocol';
+import { errorName } from '@trunkline/protocol';
 import type { Peers } from '../peers/peers.js';
 import { byTopicId } from './by-topic.js';
-import { isLeaseOperation, leaseStateOf, leaseStateRequest } from './leases/lease-state-rpc.js';
 import { STATE_RPCS, type WireState, stateOf } from './state-rpcs.js';
 
 export const STATE_BACKOFF: BackoffPolicy = { initialMs: 20, maxMs: 500 };
@@ -47,10 +46,23 @@ export interface LocalShareCoordinator {
   submit(key: SharePartitionKey, operation: ShareStateOperation): Promise<ShareStateView>;
 }
 
+/** Sends an operation that Kafka's state RPCs cannot express to another node. */
+export type JournalRequester = (
+  node: NodeId,
+  key: SharePartitionKey,
+  operation: LeaseOperation,
+  options: { readonly peers: Peers; readonly timeoutMs: number },
+) => Promise<ShareStateView>;
+
+function isJournalOperation(operation: ShareStateOperation): operation is LeaseOperation {
+  return !(operation.kind in STATE_RPCS);
+}
+
 export interface ShareStateClientOptions {
   readonly nodeId: NodeId;
   readonly clock: Clock;
   readonly peers: Peers;
+  readonly requestJournal: JournalRequester;
   readonly local: LocalShareCoordinator;
   /** share.coordinator.write.timeout.ms */
   readonly timeoutMs: number;
@@ -84,7 +96,7 @@ export class ShareStateClient {
 
   /** Makes one attempt. Rejects with an ApiError; see {@link isTransient}. */
   async send(key: SharePartitionKey, operation: ShareStateOperation): Promise<ShareStateView> {
-    const { local, nodeId, peers, timeoutMs } = this.options;
+    const { local, nodeId, requestJournal } = this.options;
     const id = coordinatorKeyOf(key);
     let node = local.coordinatorOf(id);
     if (node === undefined) {
@@ -95,10 +107,7 @@ export class ShareStateClient {
     if (node === undefined || node < 0) {
       throw new ApiError('COORDINATOR_NOT_AVAILABLE', 'the partition of __share_group_state has no leader');
     }
-    if (isLeaseOperation(operation)) {
-      const request = leaseStateRequest(key, operation);
-      return leaseStateOf(await peers.request(node, LeaseState, request, { connectionName: 'lease-state', timeoutMs }));
-    }
+    if (isJournalOperation(operation)) return await requestJournal(node, key, operation, this.options);
     return new Promise((resolve, reject) => this.#enqueue(node, { key, operation, resolve, reject }));
   }
 

@@ -6,7 +6,6 @@ import type { Peers } from '../peers/peers.js';
 import { RateLimitedLog } from '../core/rate-limited-log.js';
 import type { Scheduler } from '../server/scheduler.js';
 import { afterMetadataChange } from './after-metadata-change.js';
-import { Leases } from './leases/leases.js';
 import { ShareCoordinator, type ShareCoordinatorOptions } from './share-coordinator.js';
 import { shareGroupSettingsOf } from './share-group-settings.js';
 import { ShareGroupState } from './share-group-state.js';
@@ -14,14 +13,34 @@ import { ShareMemory } from './share-memory.js';
 import type { SharePartitionLeader } from './share-partition-leader.js';
 import { SharePartitions } from './share-partitions.js';
 import { ShareSessions } from './share-sessions.js';
-import { ShareStateClient, isTransient } from './share-state-client.js';
+import { type JournalRequester, ShareStateClient, isTransient } from './share-state-client.js';
 
 export interface SharesOptions extends ShareCoordinatorOptions {
   readonly groups: GroupCoordinator;
   readonly peers: Peers;
   readonly scheduler: Scheduler;
-  /** See `BrokerOptions.runId`. */
-  readonly runId?: string | undefined;
+  readonly requestJournal: JournalRequester;
+}
+
+/** Another kind of share partition, which counts in the health and metrics of share groups. */
+export interface ShareExtension {
+  readonly counts: ExtensionCounts;
+  /** Describes each partition that makes no progress. */
+  problems(): readonly string[];
+  close(): void;
+}
+
+export interface ExtensionCounts extends Pick<ShareStats, 'partitions' | 'lockedRecords' | 'memoryBytes'> {
+  /** The records that wait for a member. */
+  readonly backlog: number;
+}
+
+export interface ExtensionHost extends SharesOptions {
+  readonly state: ShareStateClient;
+  readonly counters: DeliveryCounters;
+  readonly isDraining: () => boolean;
+  /** Logs a problem. One that is permanent has closed its partition, so the extension no longer lists it. */
+  readonly onProblem: (subject: string, message: string, isPermanent: boolean) => void;
 }
 
 /** The share groups of a broker, for metrics. */
@@ -53,19 +72,27 @@ export class Shares {
   readonly groupState: ShareGroupState;
   readonly partitions: SharePartitions;
   readonly sessions: ShareSessions;
-  readonly leases: Leases;
   readonly #memory: ShareMemory;
   readonly #counters = newDeliveryCounters();
   readonly #log: RateLimitedLog;
   /** Recent failures that only a client's next request retries, by what has failed. */
   readonly #failures = new Map<string, { readonly atMs: number; readonly message: string }>();
+  #extension: ShareExtension | undefined;
+  #isDraining = false;
 
   private constructor(private readonly options: SharesOptions) {
-    const { config, clock, logger, peers, replicas, groups } = options;
+    const { config, clock, logger, peers, replicas, groups, requestJournal } = options;
     this.#log = new RateLimitedLog(logger, clock, 1);
     this.coordinator = new ShareCoordinator(options);
     const timeoutMs = config.integer('share.coordinator.write.timeout.ms');
-    this.state = new ShareStateClient({ nodeId: config.nodeId, clock, peers, local: this.coordinator, timeoutMs });
+    this.state = new ShareStateClient({
+      nodeId: config.nodeId,
+      clock,
+      peers,
+      local: this.coordinator,
+      timeoutMs,
+      requestJournal,
+    });
     this.groupState = new ShareGroupState(groups, this.state, (groupId, error) => this.#onInitialized(groupId, error));
     this.#memory = new ShareMemory(options.stateBytesMax, ({ detail }) => this.#report('memory', detail));
     this.partitions = new SharePartitions(replicas, {
@@ -77,14 +104,6 @@ export class Shares {
       onStateError: (leader, error) => this.#onStateError(leader, error),
     });
     this.sessions = new ShareSessions(this.partitions, this.#memory, config.integer('group.share.max.share.sessions'));
-    this.leases = new Leases({
-      ...options,
-      state: this.state,
-      counters: this.#counters,
-      bytesMax: options.stateBytesMax,
-      onProblem: (subject, message, isPermanent) =>
-        isPermanent ? this.#report(subject, message) : this.#log.warn(message),
-    });
   }
 
   static async open(options: SharesOptions): Promise<Shares> {
@@ -96,6 +115,21 @@ export class Shares {
       () => shares.partitions.all().forEach((leader) => leader.reconfigure()),
     );
     return shares;
+  }
+
+  get extension(): ShareExtension | undefined {
+    return this.#extension;
+  }
+
+  extend<Extension extends ShareExtension>(create: (host: ExtensionHost) => Extension): Extension {
+    return (this.#extension = create({
+      ...this.options,
+      state: this.state,
+      counters: this.#counters,
+      isDraining: () => this.#isDraining,
+      onProblem: (subject, message, isPermanent) =>
+        isPermanent ? this.#report(subject, message) : this.#log.warn(message),
+    }));
   }
 
   /** share.record.lock.duration.ms of a group. */
@@ -113,32 +147,38 @@ export class Shares {
       ),
       ...this.#stalled().map((leader) => describeFailure(leader, leader.stalled!.error)),
       ...(this.coordinator.sizeBytes >= this.options.stateBytesMax ? [STATE_FULL] : []),
-      ...this.leases.problems(),
+      ...(this.#extension?.problems() ?? []),
       ...[...this.#failures.values()].filter(({ atMs }) => atMs > recentMs).map(({ message }) => message),
     ];
   }
 
   stats(): ShareStats {
     const leaders = this.partitions.all();
-    const leased = this.leases.all();
-    let lockedRecords = leased.reduce((sum, { state }) => sum + (state?.leasedCount ?? 0), 0);
+    const extended = this.#extension?.counts ?? { partitions: 0, lockedRecords: 0, memoryBytes: 0 };
+    let { lockedRecords } = extended;
     for (const { state } of leaders) {
       for (const { first, last, owner } of state?.runs ?? []) if (owner !== '') lockedRecords += last - first + 1;
     }
     return {
       sessions: this.sessions.size,
-      partitions: leaders.length + leased.length,
-      stalledPartitions: this.#stalled().length + this.leases.problems().length,
+      partitions: leaders.length + extended.partitions,
+      stalledPartitions: this.#stalled().length + (this.#extension?.problems().length ?? 0),
       lockedRecords,
-      memoryBytes: this.#memory.bytes + this.leases.memoryBytes + this.coordinator.sizeBytes,
+      memoryBytes: this.#memory.bytes + extended.memoryBytes + this.coordinator.sizeBytes,
       records: { ...this.#counters },
     };
   }
 
+  /** Prepares for shutdown. Connections close from now on because the broker stops, so members keep their leases. */
+  drain(): void {
+    this.#isDraining = true;
+  }
+
   close(): void {
+    this.drain();
     this.state.close();
     this.partitions.close();
-    this.leases.close();
+    this.#extension?.close();
     this.coordinator.close();
   }
 

@@ -3,7 +3,7 @@ import {
   type DeprecatedAdminOptions,
   withCurrentNames,
   withFormerNames,
-} from '../deprecated-options.js';
+} from '../compat/aliases/options.js';
 import { KafkaError } from '../error.js';
 
 /** Options that apply to every call of an {@link Admin}. Kafka's names are in brackets. */

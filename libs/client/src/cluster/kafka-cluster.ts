@@ -1,6 +1,6 @@
 import { type Timer, invariant } from '@trunkline/kernel';
 import { type AnyApi, ApiVersions } from '@trunkline/protocol';
-import { CLIENT_ALIASES, withCurrentNames, withFormerNames } from '../deprecated-options.js';
+import { CLIENT_ALIASES, withCurrentNames, withFormerNames } from '../compat/aliases/options.js';
 import type { ClientConfig, ClientSettings } from '../config.js';
 import type { BatchListener, BatchSink } from '../connection/batch-channel.js';
 import type { BrokerConnection } from '../connection/broker-connection.js';
@@ -31,7 +31,7 @@ import type {
 } from './cluster.js';
 import { PUSH_CONNECTION } from './cluster.js';
 import { Coordinators } from './coordinators.js';
-import { DeprecatedClusterMethods } from './deprecated-methods.js';
+import { DeprecatedClusterMethods } from '../compat/aliases/cluster-methods.js';
 import { MetadataCache } from './metadata-cache.js';
 import { type Attempt, RequestRouter, type RetriedRequestOptions } from './request-router.js';
 import { RetryTimers, abortedBy } from './retry-timers.js';

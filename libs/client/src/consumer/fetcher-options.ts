@@ -3,7 +3,7 @@ import {
   type DeprecatedFetcherOptions,
   withCurrentNames,
   withFormerNames,
-} from '../deprecated-options.js';
+} from '../compat/aliases/options.js';
 import { KafkaError } from '../error.js';
 
 export type IsolationLevel = 'read_uncommitted' | 'read_committed';

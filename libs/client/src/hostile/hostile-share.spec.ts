@@ -11,7 +11,7 @@ import {
 import { buildBatch } from '@trunkline/records';
 import { HostileHarness, NO_LEAKS, TOPIC_ID } from '../../test/hostile-harness.js';
 import { KafkaError } from '../error.js';
-import { LeaseConsumer } from '../lease/lease-consumer.js';
+import { LeaseConsumer } from '../compat/leases/lease-consumer.js';
 import { ShareConsumer } from '../share/share-consumer.js';
 import type { ShareConsumerOptions } from '../share/share-options.js';
 

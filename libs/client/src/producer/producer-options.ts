@@ -4,7 +4,7 @@ import {
   type DeprecatedProducerOptions,
   withCurrentNames,
   withFormerNames,
-} from '../deprecated-options.js';
+} from '../compat/aliases/options.js';
 import { KafkaError } from '../error.js';
 
 /** Options of a producer. Kafka's names are in brackets. */

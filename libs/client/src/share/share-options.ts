@@ -3,7 +3,7 @@ import {
   type DeprecatedShareOptions,
   withCurrentNames,
   withFormerNames,
-} from '../deprecated-options.js';
+} from '../compat/aliases/options.js';
 import { KafkaError } from '../error.js';
 import type { AcknowledgeResult } from './share-record.js';
 

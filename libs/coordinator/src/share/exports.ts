@@ -15,14 +15,13 @@ export {
   countOffsets,
   encodeEntry,
   replayEntries,
-} from './leases/journal-entries.js';
-export { JournalWriter } from './leases/journal-writer.js';
-export { NO_KEY } from './leases/key-scheduler.js';
-export {
+  JournalWriter,
+  NO_KEY,
   JOURNAL_ENTRY_BYTES_MAX,
   type JournalAppend,
   type JournalOperation,
   type JournalPage,
-} from './leases/lease-journal.js';
-export type { LeaseAttachment, LeaseMember } from './leases/lease-members.js';
-export { LeasePartition } from './leases/lease-partition.js';
+  type LeaseAttachment,
+  type LeaseMember,
+  LeasePartition,
+} from '../compat/index.js';

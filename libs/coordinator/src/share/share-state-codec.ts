@@ -9,7 +9,7 @@ import {
   ShareUpdateValue,
 } from '@trunkline/protocol';
 import type { RecordCodec, ShardRecord } from '../state-machine.js';
-import type { JournalAppend } from './leases/lease-journal.js';
+import type { JournalAppend } from '../compat/index.js';
 import { decodeValue, encodeKey, encodeValue } from './record-format.js';
 import type { ShareStateRecord, ShareStateUpdate } from './share-state-records.js';
 

@@ -1,5 +1,5 @@
 import type { Uuid } from '@trunkline/kernel';
-import type { JournalAppend } from './leases/lease-journal.js';
+import type { JournalAppend } from '../compat/index.js';
 import type { ShareProgress } from './state-batches.js';
 
 /** Identifies the state of one partition for one share group. */

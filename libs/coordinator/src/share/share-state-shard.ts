@@ -1,6 +1,6 @@
 import { ApiError, type Uuid } from '@trunkline/kernel';
 import type { Now, Reply, StateMachine, Step } from '../state-machine.js';
-import { type JournalAppend, type JournalOperation, type JournalPage, LeaseJournal } from './leases/lease-journal.js';
+import { type JournalAppend, type JournalOperation, type JournalPage, LeaseJournal } from '../compat/index.js';
 import {
   type SharePartitionKey,
   type ShareStateRecord,

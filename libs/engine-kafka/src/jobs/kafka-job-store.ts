@@ -6,7 +6,7 @@ import type { Publisher } from '../publisher.js';
 import { AdmissionReader } from './admission-reader.js';
 import { disownDrained } from './disown-drained.js';
 import { KafkaQueue } from './kafka-queue.js';
-import { KafkaQueueMoves } from './kafka-queue-moves.js';
+import { KafkaQueueMoves } from '../compat/index.js';
 import type { KafkaWorker } from './kafka-worker.js';
 import { isPlainTopic, rethrow } from './store-errors.js';
 

@@ -1,5 +1,5 @@
 import type { ChannelSpec, JobStore, EngineQueue } from '@trunkline/bus/engine';
-import { MemoryMoves } from './moves.js';
+import { MemoryMoves } from '../compat/index.js';
 import { nowOf } from './queue.js';
 import { type JobStoreHost, MemoryEngineQueue } from './engine-queue.js';
 

@@ -5,7 +5,7 @@ import { withoutSubscriber } from '../connection/subscribers.js';
 import { type Cursor, reportTruncation } from '../cursor.js';
 import { type PartitionKeys, leaseKey } from '../keys.js';
 import type { RedisContext } from '../context.js';
-import { leasingGroupError } from '../leases/sharing.js';
+import { leasingGroupError } from '../errors.js';
 import { LEASED } from '../script.js';
 import { decodeProgress, encodeProgress } from '../progress-codec.js';
 import { COMMIT, ACQUIRE_LEASE } from '../scripts.js';

@@ -2,8 +2,7 @@ import { type ChannelSpec, type JobStore, type EngineQueue, TrunklineError } fro
 import type { Timer } from '@trunkline/kernel';
 import type { ChannelConfig } from '../channels.js';
 import type { RedisContext } from '../context.js';
-import { hasPlainTraces } from '../moves/plain-traces.js';
-import { RedisQueueMoves } from '../moves/queue-moves.js';
+import { hasPlainTraces, RedisQueueMoves } from '../compat/index.js';
 import { disownPartitions } from './disown.js';
 import { QueuePartitions } from './queue-partitions.js';
 import { skipBacklog } from './skip-backlog.js';

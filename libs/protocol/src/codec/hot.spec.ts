@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { type Uuid, concatBytes } from '@trunkline/kernel';
 import fc from 'fast-check';
 import { type AnyMessage } from '../api.js';
-import { LeaseFetch } from '../extensions/30000-lease-fetch.js';
+import { LeaseFetch } from '../compat/30000-lease-fetch.js';
 import { MALFORMED } from '../malformed.js';
 import { Fetch } from '../messages/01-fetch.js';
 import { Produce } from '../messages/00-produce.js';

@@ -13,7 +13,7 @@ import {
 } from '@trunkline/protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { NODE_SOFTWARE_NAME } from '../../peers/peer-versions.js';
-import type { EarlierConnections } from '../../queue-moves/earlier-connections.js';
+import type { EarlierConnections } from '../../server/earlier-connections.js';
 import { type AnyHandler, handler, shownVersions } from '../../server/handler.js';
 import { PUSH_SETTING } from '../push/30020-30021-push.js';
 import { listenerRestriction } from '../relay/relay-policy.js';

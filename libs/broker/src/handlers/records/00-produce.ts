@@ -4,7 +4,7 @@ import { errorCode, isErrorName, Produce, type ProduceRequest, type ProduceRespo
 import { BatchRefused, isTransactionalAt, RequestRefused, validateProduced } from '@trunkline/records';
 import { namedTopicScreen } from '../../authorization/named-topics.js';
 import type { BrokerConfig } from '../../config/broker-config.js';
-import type { EarlierConnections } from '../../queue-moves/earlier-connections.js';
+import type { EarlierConnections } from '../../server/earlier-connections.js';
 import type { Partition } from '../../replica/partition.js';
 import { PendingProduce, ProducedPartition } from '../../replica/pending-produce.js';
 import type { Purgatory } from '../../replica/purgatory.js';

@@ -18,13 +18,8 @@ import { CLOSE_EPOCH, OPEN_EPOCH } from '../../share/share-sessions.js';
 import type { Shares } from '../../share/shares.js';
 import { NodeEndpoints } from '../records/current-leader.js';
 import { errorFields } from '../../core/error-fields.js';
-import {
-  type Acknowledged,
-  SHARE_ELEMENT_HEAP_BYTES,
-  acknowledge,
-  leaderHint,
-  requireMember,
-} from './session-request.js';
+import { type Acknowledged, SHARE_ELEMENT_HEAP_BYTES, acknowledge, leaderHint } from './session-request.js';
+import { requireMember } from '../../share/require-member.js';
 
 interface Dependencies {
   readonly config: BrokerConfig;

@@ -7,7 +7,8 @@ import { CLOSE_EPOCH, OPEN_EPOCH } from '../../share/share-sessions.js';
 import type { Shares } from '../../share/shares.js';
 import { NodeEndpoints } from '../records/current-leader.js';
 import { errorFields } from '../../core/error-fields.js';
-import { SHARE_ELEMENT_HEAP_BYTES, acknowledge, leaderHint, requireMember } from './session-request.js';
+import { SHARE_ELEMENT_HEAP_BYTES, acknowledge, leaderHint } from './session-request.js';
+import { requireMember } from '../../share/require-member.js';
 
 interface Dependencies {
   readonly metadata: MetadataManager;

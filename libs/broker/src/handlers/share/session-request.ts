@@ -1,8 +1,7 @@
-import { type AcknowledgementBatch, SHARE_MEMBER_ID_LENGTH_MAX, parseAcknowledgements } from '@trunkline/coordinator';
+import { type AcknowledgementBatch, parseAcknowledgements } from '@trunkline/coordinator';
 import { ApiError, type Uuid } from '@trunkline/kernel';
 import type { MetadataManager } from '@trunkline/metadata';
 import type { Access } from '../../authorization/access.js';
-import { requireShareGroups } from '../../share/share-group-settings.js';
 import type { ShareSession } from '../../share/share-session.js';
 import { partitionError } from '../../core/partition-error.js';
 import type { Shares } from '../../share/shares.js';
@@ -36,19 +35,6 @@ export interface Acknowledged {
 
 /** Most elements of these requests are acknowledgement types, which take far less heap than a partition. */
 export const SHARE_ELEMENT_HEAP_BYTES = 256;
-
-/** Throws ApiError UNSUPPORTED_VERSION if share groups are disabled, or INVALID_REQUEST. */
-export function requireMember(
-  { groupId, memberId }: SessionRequest,
-  { metadata }: Dependencies,
-): { readonly groupId: string; readonly memberId: string } {
-  requireShareGroups(metadata.image);
-  if (!groupId) throw new ApiError('INVALID_REQUEST', 'The group id must not be empty');
-  if (!memberId || memberId.length > SHARE_MEMBER_ID_LENGTH_MAX) {
-    throw new ApiError('INVALID_REQUEST', `The member id must have 1 to ${SHARE_MEMBER_ID_LENGTH_MAX} characters`);
-  }
-  return { groupId, memberId };
-}
 
 /**
  * Applies a request's acknowledgements before it returns, and resolves when they are stored. There is one outcome for

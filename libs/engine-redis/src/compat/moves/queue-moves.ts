@@ -1,0 +1,108 @@
+import { type DelayedMessages, type MoveStage, type QueueMoves, TrunklineError } from '@trunkline/bus/engine';
+import type { RedisContext } from '../../context.js';
+import { countLag } from '../../group-stats.js';
+import { integerOf } from '../../jobs/arguments.js';
+import { jobKeys, leasingKeys, workersGroup } from '../../keys.js';
+import type { Script } from '../../script.js';
+import { gatherDedupeIds } from './dedupe-ids.js';
+import { readDelayed } from './delayed.js';
+import { findEarlierClients } from './earlier-clients.js';
+import { FINISH_MOVE, HOLD, RELEASE_HOLD, TAKE_CHANNEL, TAKE_PARTITION } from './scripts.js';
+import { checkSpace, discardState, missingSpace } from './space.js';
+import { StageReader } from './stages.js';
+
+/** Moves plain channels into the job store. See docs/internals/job-store-redis.md. */
+export class RedisQueueMoves implements QueueMoves {
+  readonly #stages: StageReader;
+  #earlierClients: Promise<readonly string[]> | undefined;
+
+  /** `find` is that of the store, which takes the partitions of a taken channel. */
+  constructor(
+    private readonly context: RedisContext,
+    private readonly find: (channel: string) => Promise<unknown>,
+  ) {
+    this.#stages = new StageReader(context);
+  }
+
+  get takesQueues(): boolean {
+    return this.context.settings.jobStore;
+  }
+
+  async stageOf(channel: string): Promise<MoveStage> {
+    const stage = await this.#stages.stageOf(channel);
+    const isNews = (stage === 'importing' || stage === 'stored') && !this.context.channels.known(channel)?.isStored;
+    if (isNews) await this.find(channel);
+    return stage;
+  }
+
+  earlierClients(): Promise<readonly string[]> {
+    this.#earlierClients ??= findEarlierClients(this.context).finally(() => (this.#earlierClients = undefined));
+    return this.#earlierClients;
+  }
+
+  obstacle(channel: string): Promise<string | undefined> {
+    return missingSpace(this.context, channel);
+  }
+
+  checkSpace(channel: string): Promise<void> {
+    return checkSpace(this.context, channel);
+  }
+
+  async hold(channel: string, holder: string, ms: number): Promise<boolean> {
+    const { channels, keys, reads } = this.context;
+    if ((await channels.refresh(channel))?.isCompact === true)
+      throw new TrunklineError(
+        'ENGINE_REFUSED',
+        `${channel} is compacted, so it cannot become a queue; define it with topic()`,
+      );
+    const args = [holder, Math.max(1, integerOf(ms))];
+    return (await reads.run(HOLD, [keys.config(channel), keys.hold(channel)], args)) === 1;
+  }
+
+  async release(channel: string, holder: string): Promise<void> {
+    await this.context.reads.run(RELEASE_HOLD, [this.context.keys.hold(channel)], [holder]);
+  }
+
+  async take(channel: string, holder: string): Promise<boolean> {
+    const { channels, keys } = this.context;
+    const group = workersGroup(channel);
+    if ((await channels.refresh(channel))?.isStored !== false) return false;
+    if ((await countLag(this.context, channel, group)) > 0) return false;
+    await gatherDedupeIds(this.context, channel);
+    const names = [keys.config(channel), keys.hold(channel), keys.members(channel, group)];
+    if ((await this.#runDurably(TAKE_CHANNEL, names, [holder])) !== 1) return false;
+    await this.find(channel);
+    return true;
+  }
+
+  async finish(channel: string): Promise<void> {
+    await this.#runDurably(FINISH_MOVE, [this.context.keys.config(channel)], []);
+  }
+
+  delayed(channel: string, count: number): Promise<DelayedMessages> {
+    return readDelayed(this.context, channel, count);
+  }
+
+  discardState(channel: string, quietMs: number): Promise<void> {
+    return discardState(this.context, channel, quietMs);
+  }
+
+  /** Completes a `take`. Partitions that the store has already are left unchanged. */
+  async takePartitions(channel: string, partitions: number): Promise<void> {
+    const { keys, reads } = this.context;
+    const group = workersGroup(channel);
+    await Promise.all(
+      Array.from({ length: partitions }, (_, index) => {
+        const partition = keys.partition(channel, index);
+        return reads.run(TAKE_PARTITION, [...leasingKeys(partition, group).all, jobKeys(partition).state], [group]);
+      }),
+    );
+  }
+
+  async #runDurably(script: Script, keys: readonly string[], args: readonly string[]): Promise<unknown> {
+    const { writes, settings } = this.context;
+    const reply = await writes.run(script, keys, args);
+    if (settings.waitAof > 0) await writes.waitForAof();
+    return reply;
+  }
+}

@@ -1,0 +1,4 @@
+import type { LogDependencies } from '../../log-options.js';
+
+/** @deprecated Use {@link LogDependencies}. */
+export type LogWorld = LogDependencies;

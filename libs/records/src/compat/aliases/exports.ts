@@ -1,0 +1,4 @@
+import type { ProduceContext } from '../../batch-validator.js';
+
+/** @deprecated Use {@link ProduceContext}. */
+export type ProduceWorld = ProduceContext;
