@@ -63,7 +63,7 @@ interface ConsumingOptions extends HandlerOptions, RunTimes {
   readonly rate?: RateLimit;
   /**
    * How many messages run concurrently in all processes together: 1 to 100,000. `concurrency` still limits each
-   * process. Engines without `globalConcurrency` reject the handler with `UNSUPPORTED`. It cannot be combined with
+   * process. Engines without `permits` reject the handler with `UNSUPPORTED`. It cannot be combined with
    * `batch`. Default: no limit.
    */
   readonly globalConcurrency?: number;

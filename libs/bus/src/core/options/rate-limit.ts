@@ -11,7 +11,7 @@ export interface RateLimit {
    */
   readonly by?: (message: Message) => string;
   /**
-   * Shares the limit among all processes. Engines without `globalRates` reject the handler with `UNSUPPORTED`. Messages
+   * Shares the limit among all processes. Engines without `rates` reject the handler with `UNSUPPORTED`. Messages
    * wait while the engine is unreachable. Default: false; each process has its own limit.
    */
   readonly global?: boolean;

@@ -4,7 +4,7 @@ import type { JobRetry } from './retry.js';
 
 /** Options that every send accepts. */
 export interface SendOptions {
-  /** Events and jobs with the same key keep their order. For a request, it only selects the partition. */
+  /** Events and jobs with the same key keep their order. For a request, it only selects the responder. */
   readonly key?: string | Uint8Array;
   /** Names consist of `[A-Za-z0-9_.-]`, and must not start with `tl-` or `ce_`. */
   readonly headers?: Readonly<Record<string, string | Uint8Array>>;
