@@ -8,10 +8,7 @@ import { keepsJobPayloads } from './core/messages/claims.js';
 import { type BusContext, booleanOption, createContext } from './core/context.js';
 import { cleanUpPayloads } from './queues/payloads/payload-cleanup.js';
 import { LogStore } from './queues/log-store/log-store.js';
-import { Leftovers } from './compat/moves/leftovers.js';
-import { QueueMover } from './compat/moves/queue-mover.js';
 import { QueueRouter } from './queues/queue-router.js';
-import type { MovingBackend } from './queues/queue-backend.js';
 import { StoreSelector } from './queues/store-selector.js';
 import type { WorkerDependencies } from './queues/workers/worker.js';
 import { CodecPreparer } from './send/codec-preparer.js';
@@ -30,9 +27,10 @@ import { Semaphore } from './streams/semaphore.js';
 import { FlowIds } from './telemetry/flow-ids.js';
 import { Journal } from './telemetry/journal.js';
 import { type TelemetrySettings, telemetrySettings } from './telemetry/telemetry-options.js';
+import { type Compat, createCompat } from './compat/index.js';
 
 /** The long-lived components of one bus, together with its context. */
-export interface Components extends BusContext {
+export interface Components extends BusContext, Compat {
   readonly channels: Channels;
   readonly batcher: SendBatcher;
   readonly fullChannels: FullChannels;
@@ -45,7 +43,6 @@ export interface Components extends BusContext {
   readonly delays: Delays;
   readonly sender: Sender;
   readonly logStore: LogStore;
-  readonly leftovers: Leftovers;
   readonly stores: StoreSelector;
   readonly cleanUpPayloads: WorkerDependencies['cleanUpPayloads'];
   readonly failures: FailureRegistry;
@@ -84,13 +81,13 @@ export function createComponents(options: BusOptions): Components {
   const failures: FailureRegistry = new FailureRegistry(() => ({ ...context, channels, stores }));
   const sending = { ...context, failures, channels, batcher, encoder, sender };
   const logStore = new LogStore({ ...sending, delays });
-  const movingStore = (name: string): MovingBackend | undefined => stores.movingStoreOf(name);
-  const leftovers: Leftovers = new Leftovers({ ...context, logStore, delays, movingStore });
+  const compat: Compat = createCompat({ ...context, channels, logStore, delays, stores: () => stores });
+  const { movingStores, leftovers } = compat;
   const onWorker = leftovers.watch.bind(leftovers);
   const stores: StoreSelector = new StoreSelector({
     ...context,
     logStore,
-    movingStores: new QueueMover({ ...context, channels, logStore, delays }),
+    movingStores,
     serverStore: (channel, stored) =>
       new JobStoreAdapter({ ...sending, onWorker, sendFinal: (job) => sendOrThrow(prepared, job) }, channel, stored),
   });
@@ -99,6 +96,7 @@ export function createComponents(options: BusOptions): Components {
   const inbox = new Inbox({ ...context, channels });
   return {
     ...context,
+    ...compat,
     channels,
     batcher,
     fullChannels,
@@ -110,7 +108,6 @@ export function createComponents(options: BusOptions): Components {
     delays,
     sender,
     logStore,
-    leftovers,
     stores,
     cleanUpPayloads: keepsJobPayloads(context)
       ? cleanUpPayloads.bind(undefined, { ...context, stores, logStore, delays })

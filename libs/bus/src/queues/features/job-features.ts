@@ -4,8 +4,6 @@ import { needsJobStore } from '../../core/contracts/job-kinds.js';
 import { checkJobName } from '../../core/jobs/job-names.js';
 import { errorMessage, propertyOf } from '../../core/errors/thrown-value.js';
 import { notTracked } from '../../core/options/tracking-options.js';
-import { EventsAcrossMoves } from '../../compat/moves/early-job-events.js';
-import type { EarlyOutputDependencies } from '../../compat/moves/early-output.js';
 import type { JobSet, QueueSchedules, TenantHandle } from '../feature-types.js';
 import type { StoredJobAccess } from '../job-access.js';
 import { jobName } from '../job-errors.js';
@@ -14,29 +12,30 @@ import type { AnyQueue } from '../queue-backend.js';
 import type { StoreSelector } from '../store-selector.js';
 import { jobStoreFeature } from '../../send/job-options.js';
 import type { PreparedMessage } from '../../send/message-builder.js';
+import type { Channels } from '../../core/channels.js';
+import type { BusContext } from '../../core/context.js';
 import { type UseQueue, nameQuery } from './feature-access.js';
-import { parseCursor, queueEvents } from './job-events.js';
+import { parseCursor, queueEvents, type jobEvents } from './job-events.js';
 import { StoredJobSet } from './job-set.js';
 import { type ScheduleDependencies, StoredQueueSchedules } from './queue-schedules.js';
 import { StoredTenant, tenantStatus } from './tenant.js';
 import { Watches } from './watches.js';
 
-export interface FeatureDependencies extends ScheduleDependencies, EarlyOutputDependencies {
+export interface FeatureDependencies extends ScheduleDependencies, Pick<BusContext, 'engine'> {
+  readonly channels: Channels;
   readonly stores: StoreSelector;
+  readonly jobEvents: typeof jobEvents;
 }
 
 /** Creates the handles for sets, tenants, stored schedules and watches, which only the job store has. */
 export class JobFeatures implements StoredJobAccess {
   readonly #watches = new Watches();
-  readonly #events: EventsAcrossMoves;
 
   /** `beforeSend` returns what an operation must wait for, and throws if the bus is not running. */
   constructor(
     private readonly deps: FeatureDependencies,
     private readonly beforeSend: (contract: Contract) => Promise<void> | undefined,
-  ) {
-    this.#events = new EventsAcrossMoves(deps);
-  }
+  ) {}
 
   jobSet(queue: Contract, name: string): JobSet {
     if (!isTracked(queue)) throw notTracked(queue.name, 'bus.jobSet');
@@ -82,9 +81,9 @@ export class JobFeatures implements StoredJobAccess {
     this.#watches.endAll();
   }
 
-  async *#jobEvents(...watch: Parameters<EventsAcrossMoves['of']>): ReturnType<EventsAcrossMoves['of']> {
+  async *#jobEvents(...watch: Parameters<typeof jobEvents>): ReturnType<typeof jobEvents> {
     await this.beforeSend(watch[0].queue);
-    yield* this.#events.of(...watch);
+    yield* this.deps.jobEvents(...watch);
   }
 
   #use(queue: AnyQueue, feature: string): UseQueue {

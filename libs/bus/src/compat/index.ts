@@ -1,0 +1,37 @@
+// Wires in the code that serves only the queues of earlier releases. See docs/internals/queue-moves.md.
+import type { Channels } from '../core/channels.js';
+import type { BusContext } from '../core/context.js';
+import type { FeatureDependencies } from '../queues/features/job-features.js';
+import type { Delays } from '../queues/log-store/delays/delays.js';
+import type { LogStore } from '../queues/log-store/log-store.js';
+import type { MovingStores } from '../queues/queue-backend.js';
+import type { StoreSelector } from '../queues/store-selector.js';
+import { EventsAcrossMoves } from './moves/early-job-events.js';
+import { Leftovers } from './moves/leftovers.js';
+import { QueueMover } from './moves/queue-mover.js';
+
+interface CompatDependencies extends BusContext {
+  readonly channels: Channels;
+  readonly logStore: LogStore;
+  readonly delays: Delays;
+  /** The selector is created afterwards, because it needs `movingStores`. */
+  readonly stores: () => StoreSelector;
+}
+
+export interface Compat {
+  /** Moves a queue of the log-based store to the job store. */
+  readonly movingStores: MovingStores;
+  /** Copies the jobs that an earlier release has left beside a queue of the job store. */
+  readonly leftovers: Leftovers;
+  /** Watches a job that may have run before its queue moved. */
+  readonly jobEvents: FeatureDependencies['jobEvents'];
+}
+
+export function createCompat({ stores, ...deps }: CompatDependencies): Compat {
+  let events: EventsAcrossMoves | undefined;
+  return {
+    movingStores: new QueueMover(deps),
+    leftovers: new Leftovers({ ...deps, movingStore: (queue) => stores().movingStoreOf(queue) }),
+    jobEvents: (...watch) => (events ??= new EventsAcrossMoves({ ...deps, stores: stores() })).of(...watch),
+  };
+}
