@@ -12,6 +12,7 @@ import type { PreparedMessage } from '../../send/message-builder.js';
 import { SCHEDULE_PREFIX, carriedJob } from './internal-record.js';
 import type { StoreClock } from './store-clock.js';
 import { storedRecurrence } from './schedules/stored-recurrence.js';
+import { runId, runMessage } from './schedules/runs.js';
 
 /** For this long, the engine drops a job that is sent again after a crash. Runs are frequent, so theirs is shorter. */
 const FINAL_JOB_DEDUPE_MS = 3_600_000;
@@ -79,15 +80,12 @@ async function runSchedule(
     return { token, kind: 'release', hasStarted: true, delayMs };
   }
   const nextMs = storedRecurrence(recurrence).next(Math.max(dueAtMs, clock.nowMs()));
-  const id = `${scheduleId}@${dueAtMs}`;
-  const headers = new Map(message.headers)
-    .set(HEADER.ceId, utf8(`${headerText(message.headers, HEADER.ceId)}@${dueAtMs}`))
-    .set(HEADER.ceTime, utf8(new Date(dueAtMs).toISOString()));
-  if (isTracked(queue)) headers.set(JOB_HEADER.id, utf8(id));
-  const run = { message: { ...message, headers } };
+  const jobId = isTracked(queue) ? runId(scheduleId, dueAtMs) : undefined;
+  const event = { id: `${headerText(message.headers, HEADER.ceId)}@${dueAtMs}`, atMs: dueAtMs };
+  const run = { message: runMessage(message, { jobId, event }) };
   // The store would accept the id again if the run has finished since an earlier lease sent it.
   const mayBeSent = attempt + crashes > 1 || keptAtMs === dueAtMs;
-  const wasSent = mayBeSent && isTracked(queue) && (await stored.lookup(id)) !== undefined;
+  const wasSent = mayBeSent && jobId !== undefined && (await stored.lookup(jobId)) !== undefined;
   if (!wasSent) await (mayBeSent || !keepsRuns(queue) ? sendOnce(deps, sendRun, run, RUN_DEDUPE_MS) : sendRun(run));
   return nextMs === undefined ? { token, kind: 'complete' } : { token, kind: 'repeat', dueAtMs: nextMs };
 }

@@ -8,9 +8,10 @@ import { ScheduleWatchdog } from '../../schedules/schedule-watchdog.js';
 import type { PayloadEncoder } from '../../../send/payload-encoder.js';
 import { type JobSubscriptionDependencies, subscribeToJobs } from '../worker/job-subscription.js';
 import { LeaseTracker } from '../worker/lease-tracker.js';
-import { OverlapTimer } from './overlap-timer.js';
 import type { StoreClock } from '../store-clock.js';
+import { OverlapTimer } from './overlap-timer.js';
 import { StoredTicks, type StoredTicksDependencies } from './stored-ticks.js';
+import { missedTimeAfter } from './runs.js';
 
 const BLOCKER_ID = 'next tick';
 
@@ -20,7 +21,7 @@ interface ScheduleDependencies extends JobSubscriptionDependencies, StoredTicksD
 }
 
 /**
- * A schedule on the server-side store is one delayed job. Each run adds the next one, and so does a process that starts.
+ * A `@Schedule` on the job store is one delayed job. Each run adds the next one, and so does a process that starts.
  * The store starts one job of a schedule at a time. The process that runs it cancels the ticks that fall due meanwhile.
  */
 export class DeclaredSchedule implements ScheduleRunner {
@@ -66,8 +67,7 @@ export class DeclaredSchedule implements ScheduleRunner {
           { ...options, order: 'key', concurrency: 1 },
           this.#ticks.retryingApart(deliver),
         ),
-      lag: async () =>
-        (await deps.stored.list({ order: 'oldest', state: 'waiting', kind: name, limit: 100 })).jobs.length,
+      lag: async () => (await this.#ticks.waiting(100)).length,
     };
   }
 
@@ -92,7 +92,7 @@ export class DeclaredSchedule implements ScheduleRunner {
 
   /** A late run makes up for all missed times, unless it repeats an interrupted one. */
   async #cancelMissed(atMs: number, nowMs: number): Promise<void> {
-    const isLate = (this.schedule.recurrence.next(atMs) ?? Infinity) <= nowMs;
+    const isLate = missedTimeAfter(this.schedule.recurrence, atMs, nowMs) !== undefined;
     if (isLate && !(await this.#ticks.isRepeated(atMs))) await this.#ticks.cancel(atMs, nowMs);
   }
 

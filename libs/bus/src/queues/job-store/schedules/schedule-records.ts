@@ -1,5 +1,5 @@
 import { INTERNAL_ID_PREFIX, JOB_HEADER } from '@trunkline/jobs';
-import { bytesEqual, utf8 } from '@trunkline/kernel';
+import { bytesEqual } from '@trunkline/kernel';
 import type { BusContext } from '../../../core/context.js';
 import type { OutgoingMessage } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
@@ -16,6 +16,7 @@ import { type CarriedJob, SCHEDULE_PREFIX, carriedJob, internalRecord, sendInter
 import { jobRecord } from '../job-record.js';
 import { StoreClock } from '../store-clock.js';
 import { definitionOf, storedRecurrence } from './stored-recurrence.js';
+import { missedTimeAfter, runId, runMessage } from './runs.js';
 
 /** It leaves space for a time and a UUID in the id of a run. */
 const ID_LENGTH_MAX = 200;
@@ -98,13 +99,10 @@ export class ScheduleRecords {
     const nowMs = Math.floor(clock.nowMs());
     const messageId = random.uuid();
     // With the time alone, it could take the id of a regular run, which the store would then skip.
-    const jobId = `${id}@${nowMs}@${messageId}`;
-    const headers = new Map(message.headers)
-      .set(HEADER.ceId, utf8(messageId))
-      .set(HEADER.ceTime, utf8(new Date(nowMs).toISOString()));
-    if (tracked) headers.set(JOB_HEADER.id, utf8(jobId));
-    await batcher.send(jobRecord(this.queue, { message: { ...message, headers } }, { nowMs }));
-    return tracked ? { jobId } : {};
+    const jobId = tracked ? runId(id, `${nowMs}@${messageId}`) : undefined;
+    const run = runMessage(message, { jobId, event: { id: messageId, atMs: nowMs } });
+    await batcher.send(jobRecord(this.queue, { message: run }, { nowMs }));
+    return jobId === undefined ? {} : { jobId };
   }
 
   /** Also reads the server's time, so that no request lies between the lookup and a change. */
@@ -137,9 +135,7 @@ export class ScheduleRecords {
 
   /** If the following time has passed too, it is kept instead. Frequent changes would otherwise hold a schedule back. */
   #timeToKeep({ recurrence }: CarriedJob, dueAtMs: number): number {
-    const nowMs = this.deps.clock.nowMs();
-    const followingMs = dueAtMs > nowMs ? undefined : storedRecurrence(recurrence).next(dueAtMs);
-    return followingMs !== undefined && followingMs <= nowMs ? followingMs : dueAtMs;
+    return missedTimeAfter(storedRecurrence(recurrence), dueAtMs, this.deps.clock.nowMs()) ?? dueAtMs;
   }
 
   #firstTime(id: string, wanted: CarriedJob): number {

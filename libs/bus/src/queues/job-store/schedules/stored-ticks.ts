@@ -4,7 +4,7 @@ import type { BusContext } from '../../../core/context.js';
 import { RedeliverAfter } from '../../../core/errors/engine-errors.js';
 import type { Deliver, Delivery, OutgoingMessage } from '../../../core/engine.js';
 import { HEADER } from '../../../core/messages/headers.js';
-import type { EngineQueue } from '../../../core/port/job-store.js';
+import type { EngineQueue, StoredJob } from '../../../core/port/job-store.js';
 import { headerText } from '../../../core/messages/message.js';
 import { propertyOf } from '../../../core/errors/thrown-value.js';
 import type { ScheduleDefinition } from '../../queue-backend.js';
@@ -12,6 +12,7 @@ import { DELAY_MS_MAX } from '../../../send/job-options.js';
 import type { SendBatcher } from '../../../send/send-batcher.js';
 import type { Sender } from '../../../send/sender.js';
 import { LeasedJob } from '../worker/leased-job.js';
+import { runId, runMessage, timeOfRun } from './runs.js';
 
 /** On the retry of a run: its attempt, the number of its failures, and the time of the first one. */
 const RETRY_HEADER = 'tl-run-retry';
@@ -31,8 +32,8 @@ export function tickRecord(channel: string, name: string, tick: Omit<OutgoingMes
 
 /** A manual run as a job. It has an id, so that the store remembers when it ran. */
 export function manualTickRecord(channel: string, name: string, tick: OutgoingMessage): OutgoingMessage {
-  const id = `${name}@manual-${headerText(tick.headers, HEADER.ceId)}`;
-  return tickRecord(channel, name, { ...tick, headers: new Map(tick.headers).set(JOB_HEADER.id, utf8(id)) });
+  const jobId = runId(name, `manual-${headerText(tick.headers, HEADER.ceId)}`);
+  return tickRecord(channel, name, runMessage(tick, { jobId }));
 }
 
 /**
@@ -53,7 +54,7 @@ export class StoredTicks {
     // The store skips the id of an unfinished job only. A process whose clock is behind must not repeat a run.
     if ((await stored.lookup(id).catch(ignoreRefusal)) !== undefined) return;
     await sender.build(this.schedule.ticks, { atMs }, { at: new Date(atMs), newFlow: true }, async ({ message }) => {
-      await this.#send(message.value, new Map(message.headers).set(JOB_HEADER.id, utf8(id)), atMs);
+      await this.#send(runMessage(message, { jobId: id }), atMs);
     });
   }
 
@@ -62,17 +63,17 @@ export class StoredTicks {
     return ((await this.deps.stored.lookup(this.#idOf(atMs)))?.starts ?? 0) > 1;
   }
 
+  /** The oldest ticks that are due and have not started. */
+  async waiting(limit: number): Promise<readonly StoredJob[]> {
+    return (await this.deps.stored.list({ order: 'oldest', state: 'waiting', kind: this.schedule.name, limit })).jobs;
+  }
+
   /** Cancels the regular ticks that are due and whose time is in the range, and the one of `lastMs`. */
   async cancel(afterMs: number, lastMs: number): Promise<void> {
     const { stored } = this.deps;
     const { name } = this.schedule;
-    const { jobs } = await stored.list({
-      order: 'oldest',
-      state: 'waiting',
-      kind: name,
-      limit: JOB_LIMITS.pageSizeMax,
-    });
-    const times = jobs.flatMap(({ id }) => (id === undefined ? [] : [Number(id.slice(`${name}@`.length))]));
+    const jobs = await this.waiting(JOB_LIMITS.pageSizeMax);
+    const times = jobs.flatMap(({ id }) => (id === undefined ? [] : [timeOfRun(name, id)]));
     // By the server's clock, the last one may not be due yet.
     const cancelled = new Set([...times, lastMs].filter((atMs) => atMs > afterMs && atMs <= lastMs));
     await Promise.all([...cancelled].map((atMs) => stored.change(this.#idOf(atMs), 'cancel')));
@@ -93,19 +94,19 @@ export class StoredTicks {
         const retry = [delivery.attempt + 1, reason.failures.count, reason.failures.firstMs];
         const headers = new Map(delivery.headers).set(RETRY_HEADER, utf8(retry.join(' ')));
         const dueAtMs = this.deps.clock.nowMs() + reason.delayMs;
-        await this.#send(delivery.value, headers, dueAtMs).catch(() => Promise.reject(reason));
+        await this.#send({ value: delivery.value, headers }, dueAtMs).catch(() => Promise.reject(reason));
         LeasedJob.of(delivery).outcome = 'fail';
       }
     };
   }
 
-  #send(value: Uint8Array | null, headers: Map<string, Uint8Array>, dueAtMs: number): Promise<void> {
-    headers.set(JOB_HEADER.dueAt, utf8(String(Math.ceil(dueAtMs))));
+  #send({ value, headers: given }: Pick<OutgoingMessage, 'value' | 'headers'>, dueAtMs: number): Promise<void> {
+    const headers = new Map(given).set(JOB_HEADER.dueAt, utf8(String(Math.ceil(dueAtMs))));
     return this.deps.batcher.send(tickRecord(this.deps.channel, this.schedule.name, { value, headers }));
   }
 
   #idOf(atMs: number): string {
-    return `${this.schedule.name}@${atMs}`;
+    return runId(this.schedule.name, atMs);
   }
 }
 
