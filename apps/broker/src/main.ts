@@ -107,7 +107,7 @@ async function run(args: readonly string[]): Promise<void> {
       `ulimit -n is ${descriptors}, which allows ${sockets} connections; max.connections is ${connectionsMax}`,
     );
   }
-  let onShutdown: (() => void) | undefined;
+  let onShutdown: ((exitCode: number) => void) | undefined;
   const broker = await Broker.start({
     config: settings.broker,
     ...settings.identity,
@@ -125,13 +125,13 @@ async function run(args: readonly string[]): Promise<void> {
       sink.error(`exiting because of an internal error: ${defect.stack ?? defect.message}`);
       process.exit(70);
     },
-    onEnded: ({ message }) => {
+    onEnded: ({ name, message }) => {
       process.stderr.write(`trunkline-broker: ${message}\n`);
-      onShutdown?.();
+      onShutdown?.(name === 'NodeDecommissioned' ? 0 : 1);
     },
   });
   saveMemoryDuringBacklogs(broker);
-  onShutdown = () => void broker.close().finally(() => process.exit(1));
+  onShutdown = (exitCode) => void broker.close().finally(() => process.exit(exitCode));
   const serve = async (wanted: HttpSettings): Promise<{ close(): Promise<void> } | undefined> => {
     const { serveHttp } = await import('./http/http-server.js');
     return serveHttp(broker, wanted, logger, httpSockets).catch(async (error: unknown) => {

@@ -51,6 +51,7 @@ import { controllerRegistration } from './handlers/controller/70-controller-regi
 import { assignReplicasToDirs } from './handlers/controller/73-assign-replicas-to-dirs.js';
 import { reportImpairments } from './handlers/controller/30050-report-impairments.js';
 import { describeReplicaLogs } from './handlers/controller/30051-describe-replica-logs.js';
+import { decommissionNode } from './handlers/controller/30052-decommission-node.js';
 import { listConfigResources } from './handlers/admin/74-list-config-resources.js';
 import { describeTopicPartitions } from './handlers/discovery/75-describe-topic-partitions.js';
 import { addRaftVoter } from './handlers/quorum/80-add-raft-voter.js';
@@ -192,6 +193,7 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     queueMove,
     reportImpairments,
     describeReplicaLogs,
+    forwarded(decommissionNode),
     openRelay,
     acceptRelay,
     groupHeartbeat,

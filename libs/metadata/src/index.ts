@@ -65,6 +65,7 @@ export {
   type ValidateOnlyOptions,
 } from './controller/controller.js';
 export { isCordoned } from './controller/nodes/cordons.js';
+export { withoutDecommissions } from './controller/nodes/decommission-records.js';
 export type { ControllerRegistration } from './controller/nodes/controllers.js';
 export type { MetadataDelta, TopicChange } from './image/delta.js';
 export { DiskMetadataLog, type DiskMetadataLogOptions } from './storage/disk-metadata-log.js';

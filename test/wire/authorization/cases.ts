@@ -161,6 +161,8 @@ export const CASES: readonly Case[] = [
   on(apis.QueueMove, NODE),
   on(apis.ReportImpairments, NODE),
   on(apis.DescribeReplicaLogs, NODE),
+  on(apis.DecommissionNode, ['Cluster:Describe'], { label: 'describe', values: { step: 0 } }),
+  on(apis.DecommissionNode, ['Cluster:Alter'], { label: 'cancel', values: { step: 2 } }),
   on(apis.OpenRelay, []),
   on(apis.AcceptRelay, NODE),
   on(apis.BackupCut, NODE),

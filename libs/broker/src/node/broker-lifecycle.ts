@@ -8,7 +8,13 @@ import {
   asError,
   sleep,
 } from '@trunkline/kernel';
-import { type BrokerImage, type Endpoint, type MetadataManager, SUPPORTED_FEATURES } from '@trunkline/metadata';
+import {
+  type BrokerImage,
+  type Endpoint,
+  type MetadataManager,
+  SUPPORTED_FEATURES,
+  isCordoned,
+} from '@trunkline/metadata';
 import { BrokerHeartbeat, BrokerRegistration, errorName } from '@trunkline/protocol';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import type { PeerResponse } from '../peers/peers.js';
@@ -44,6 +50,11 @@ export interface BrokerLifecycleOptions {
   readonly isDiskHung: () => boolean;
   /** Called once if the cluster unregisters or replaces this broker. */
   readonly onEnded: (reason: StartFault) => void;
+}
+
+/** The planned end of a node, after which a supervisor should not restart it. */
+class NodeDecommissioned extends StartFault {
+  override readonly name = 'NodeDecommissioned';
 }
 
 /** The heartbeat interval of a broker that waits to be unfenced or to shut down. */
@@ -287,6 +298,11 @@ export class BrokerLifecycle {
     if (now !== undefined && now.epoch <= this.#epoch) return;
     if (now === undefined && BigInt(metadata.image.endOffset) <= this.#epoch) return;
     if (this.#state === 'stopped') return;
+    if (now === undefined && isCordoned(metadata.image.configs, nodeId)) {
+      logger.info(`broker ${nodeId} was decommissioned; shutting down`);
+      this.stop();
+      return onEnded(new NodeDecommissioned(`broker ${nodeId} was decommissioned`));
+    }
     const why =
       now === undefined
         ? `broker ${nodeId} was unregistered from the cluster while it was running`
@@ -353,5 +369,7 @@ const REJECTIONS: Readonly<Record<string, string>> = {
   INCONSISTENT_CLUSTER_ID:
     'its data directory belongs to cluster CLUSTER, but the voters belong to another cluster; use another directory, or correct controller.quorum.voters',
   INVALID_REGISTRATION: 'its data directory belongs to another broker; check whether it was copied',
+  POLICY_VIOLATION:
+    'it was decommissioned; to add it as a new node, empty its data directories and run "trunkline-broker format --join" with the cluster id CLUSTER',
   UNSUPPORTED_VERSION: "this build does not support the cluster's feature levels; use an adjacent release",
 };

@@ -17,6 +17,7 @@ import type { BrokerLiveness } from './nodes/broker-liveness.js';
 import type { BrokerRegistration, LivenessContext } from './nodes/broker-registration.js';
 import { Brokers } from './nodes/brokers.js';
 import { isCordoned } from './nodes/cordons.js';
+import { DecommissionControl } from './nodes/decommission-control.js';
 import { MIN_ISR, decideConfigs, definitionsOf, featureRecordsFor, type ConfigAlteration } from './config-decisions.js';
 import { withBrokerFacts } from '../config/broker-facts.js';
 import type { StaticBrokerConfig } from '../config/effective.js';
@@ -100,6 +101,7 @@ export class Controller implements ReplicatedState<MetadataRecord> {
   readonly acls: AclControl;
   readonly quotas = new QuotaControl();
   readonly scram: ScramControl;
+  readonly decommissions: DecommissionControl;
   readonly #brokers = new Brokers((id) => isCordoned(this.#configs, id));
   readonly #controllers = new Controllers();
   readonly #topics = new Topics();
@@ -126,6 +128,7 @@ export class Controller implements ReplicatedState<MetadataRecord> {
     );
     this.#replication = { topics: this.#topics, brokers: this.#brokers, configs: this.#configs, statics };
     this.#brokerControl = new BrokerControl(this.#replication, this.#features);
+    this.decommissions = new DecommissionControl(this.#replication, this.#brokerControl);
   }
 
   /** The offset the next record will have. */
@@ -234,13 +237,15 @@ export class Controller implements ReplicatedState<MetadataRecord> {
    *
    * @throws {ApiError} DUPLICATE_BROKER_REGISTRATION while another process with the id has a session;
    * INVALID_REGISTRATION for invalid or foreign directories; UNSUPPORTED_VERSION if it does not support the cluster's
-   * feature levels.
+   * feature levels; POLICY_VIOLATION if it was decommissioned.
    */
   registerBroker(
     registration: BrokerRegistration,
     context?: LivenessContext,
   ): Decision<MetadataRecord, { readonly brokerEpoch: bigint }> {
-    return this.#withBootstrap(this.#brokerControl.register(registration, this.#nextOffset, context));
+    const admission = this.decommissions.admit(registration);
+    const { records, response } = this.#brokerControl.register(registration, this.#nextOffset, context);
+    return this.#withBootstrap({ records: [...records, ...admission], response });
   }
 
   /** Registers a controller (KIP-919). Throws UNSUPPORTED_VERSION or INVALID_REGISTRATION. */
@@ -263,7 +268,8 @@ export class Controller implements ReplicatedState<MetadataRecord> {
     liveness: BrokerLiveness,
     nowMs: number,
   ): Decision<MetadataRecord, BrokerHeartbeatAnswer> {
-    return this.#brokerControl.heartbeat(request, this.#nextOffset, { liveness, nowMs });
+    const decision = this.#brokerControl.heartbeat(request, this.#nextOffset, { liveness, nowMs });
+    return this.decommissions.reconcile(request.brokerId, decision);
   }
 
   /** Fences the brokers, removes them from every ISR and elects new leaders. Returns those that were not yet fenced. */
@@ -280,8 +286,8 @@ export class Controller implements ReplicatedState<MetadataRecord> {
   }
 
   /**
-   * Removes a broker permanently. Its replicas stay assigned to it until they are reassigned. Throws
-   * BROKER_ID_NOT_REGISTERED.
+   * Removes a broker without the checks of `decommissions.unregister`. Its replicas stay assigned to it until they are
+   * reassigned. Throws BROKER_ID_NOT_REGISTERED.
    */
   unregisterBroker(id: NodeId): Decision<MetadataRecord, void> {
     return this.#brokerControl.unregister(id);

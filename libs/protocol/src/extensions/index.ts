@@ -10,6 +10,7 @@ import { EarlierClients } from './30031-earlier-clients.js';
 import { BackupCut, BackupRead } from './30040-30041-backup.js';
 import { ReportImpairments } from './30050-report-impairments.js';
 import { DescribeReplicaLogs } from './30051-describe-replica-logs.js';
+import { DecommissionNode } from './30052-decommission-node.js';
 import { AcceptRelay, OpenRelay } from './30060-30061-relay.js';
 import { GroupHeartbeat } from './30070-group-heartbeat.js';
 import { OpenCalls } from './30080-open-calls.js';
@@ -25,6 +26,7 @@ export * from './30031-earlier-clients.js';
 export * from './30040-30041-backup.js';
 export * from './30050-report-impairments.js';
 export * from './30051-describe-replica-logs.js';
+export * from './30052-decommission-node.js';
 export * from './30060-30061-relay.js';
 export * from './30070-group-heartbeat.js';
 export * from './30080-open-calls.js';
@@ -49,6 +51,7 @@ export const EXTENSION_APIS: readonly AnyApi[] = [
   BackupRead,
   ReportImpairments,
   DescribeReplicaLogs,
+  DecommissionNode,
   OpenRelay,
   AcceptRelay,
   GroupHeartbeat,

@@ -54,6 +54,9 @@ const CHANGES: ReadonlyMap<number, Summarize> = new Map([
   items(apis.ElectLeaders, ({ electionType, topicPartitions }) => [{ electionType, topicPartitions }]),
   items(apis.UpdateFeatures, ({ featureUpdates }) => featureUpdates),
   items(apis.UnregisterBroker, ({ brokerId }) => [{ brokerId }]),
+  items(apis.DecommissionNode, ({ nodeId, step }) =>
+    apis.DECOMMISSION_STEPS[step] === 'describe' ? [] : [{ nodeId, step: apis.DECOMMISSION_STEPS[step] }],
+  ),
   items(apis.AddRaftVoter, ({ voterId }) => [{ voterId }]),
   items(apis.RemoveRaftVoter, ({ voterId }) => [{ voterId }]),
 ]);

@@ -12,7 +12,7 @@ interface Dependencies {
 
 /**
  * UnregisterBroker (64), v0: removes a broker that is permanently gone. Its replicas stay assigned to it until they are
- * reassigned.
+ * reassigned. Returns POLICY_VIOLATION if it may have the only copy of a record, or is cordoned and has replicas.
  *
  * A single node cannot unregister itself, and returns INVALID_REQUEST.
  */
@@ -22,7 +22,7 @@ export const unregisterBroker = handler<typeof UnregisterBroker, Dependencies>({
     if (config.cluster.isAlone && brokerId === config.nodeId) {
       throw new ApiError('INVALID_REQUEST', `broker ${brokerId} is the only broker and cannot be unregistered`);
     }
-    await metadata.submit((controller) => controller.unregisterBroker(nodeId(brokerId)));
+    await metadata.submit((controller) => controller.decommissions.unregister(nodeId(brokerId)));
     return { throttleTimeMs: 0, ...adminError(undefined) };
   },
   failed: (_request, error) => ({ throttleTimeMs: 0, ...adminError(error) }),

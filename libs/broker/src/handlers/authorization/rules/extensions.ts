@@ -2,6 +2,8 @@ import {
   BackupCut,
   BackupRead,
   ConcurrencyPermits,
+  DECOMMISSION_STEPS,
+  DecommissionNode,
   DedupeProduce,
   DescribeReplicaLogs,
   EarlierClients,
@@ -63,6 +65,10 @@ export const EXTENSION_RULES: readonly Rule[] = [
   clusterAction(QueueMove),
   clusterAction(ReportImpairments),
   clusterAction(DescribeReplicaLogs),
+  // Like DescribeLogDirs, the response names topics on which the client may have no rights.
+  requires(DecommissionNode, ({ step }, access) =>
+    access.enforce(DECOMMISSION_STEPS[step] === 'describe' ? 'Describe' : 'Alter', 'Cluster'),
+  ),
 
   // A backup reads what a follower reads: every log, and the metadata with its credentials.
   clusterAction(BackupCut),
