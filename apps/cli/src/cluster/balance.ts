@@ -2,9 +2,10 @@ import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import type { Disks } from './disks.js';
 import { DEFAULT_REPLICAS, SAFE_REPLICAS, describeMinIsrChange, findLowDefault, minIsrChanges } from './durability.js';
+import { NEEDS_ALL_TOPICS, hiddenTopics } from './hidden-topics.js';
 import { Mover, afterOngoingMoves, readDisks, requireLeaders } from './mover.js';
 import type { PlannedMove } from './moves.js';
-import { Operation, counted } from './operation.js';
+import { Operation, counted, listed } from './operation.js';
 import { type PlacedPartition, describePartitions } from './partitions.js';
 import { planBalance } from './placement/planner.js';
 import { approve } from './plan-report.js';
@@ -44,6 +45,9 @@ export async function balanceCluster(
       `node ${nodeId} is cordoned; "trunkline cluster decommission ${nodeId} --cancel" lets it have replicas`,
     );
   }
+  const visible = state.partitions.map(({ topic }) => topic);
+  const hidden = await hiddenTopics(operation.admin, disks.topics(), visible);
+  if (hidden.length > 0) operation.note(`the plan omits ${listed(hidden)}; ${NEEDS_ALL_TOPICS}`);
   const factors = { internal: internalFactor(state, disks), all: replicationFactor };
   const after = (await minIsrChanges(operation, state, factors)).map(describeMinIsrChange);
   if (moves.length > 0 || state.partitions.some(canElectPreferred)) after.push('elect the preferred leaders');

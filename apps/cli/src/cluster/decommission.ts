@@ -1,35 +1,35 @@
-import { type ConfigChanges, KafkaError } from '@trunkline/client';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import type { MoveOptions } from './balance.js';
 import type { Disks } from './disks.js';
 import { DEFAULT_REPLICAS, brokerConfig } from './durability.js';
+import { requireVisibleTopics } from './hidden-topics.js';
+import { LeavingNode, unless } from './leaving-node.js';
 import { Mover, afterOngoingMoves, readDisks, requireLeaders } from './mover.js';
 import type { PlannedMove } from './moves.js';
 import { Operation, counted } from './operation.js';
-import { type OngoingMove, valuesOfExisting } from './partitions.js';
+import { type OngoingMove, ongoingMoves, valuesOfExisting } from './partitions.js';
 import { planEvacuation } from './placement/planner.js';
 import { approve } from './plan-report.js';
 import { type ClusterState, majorityOf, readClusterState } from './state.js';
+import { permanentlyThrottled, removeThrottles } from './throttles.js';
 
 export interface DecommissionOptions extends MoveOptions {
   readonly cancel?: boolean;
 }
 
-/** With the value `*`, the controller places no new replicas on the broker (KIP-1066). */
-const CORDONED = 'cordoned.log.dirs';
-
 /** Each step checks whether it is still needed, so an interrupted run is continued by the next one. */
 export async function decommission(session: Session, nodeId: number, options: DecommissionOptions): Promise<void> {
   const operation = await Operation.start(session);
-  if (options.cancel === true) return await uncordon(operation, nodeId);
+  if (options.cancel === true) return await cancel(operation, nodeId);
   const state = await readClusterState(operation);
+  const disks = await readDisks(operation, state);
+  await requireVisibleTopics(operation, state, disks, nodeId);
   const broker = state.brokers.find((one) => one.nodeId === nodeId);
   const isVoter = state.quorum.voters.some((one) => one.nodeId === nodeId);
   if (broker === undefined && !isVoter && !state.partitions.some(({ replicas }) => replicas.includes(nodeId))) {
     return session.print.result({ nodeId, isStarted: false }, () => `node ${nodeId} is not part of the cluster`);
   }
-  const disks = await readDisks(operation, state);
   const incoming = state.moves.filter(({ adding }) => adding.includes(nodeId));
   requireQuorumWithout(state, nodeId);
   const moves = plan(afterOngoingMoves(state), disks, nodeId);
@@ -47,18 +47,34 @@ export async function decommission(session: Session, nodeId: number, options: De
   ];
   if (!(await approve(operation, { before, moves, after }, { state, disks, dryRun: options.dryRun }))) return;
 
-  if (disks.responded(nodeId)) await cordon(operation, nodeId);
+  const node = new LeavingNode(operation, nodeId, disks.responded(nodeId));
+  await node.start();
   await cancelMoves(operation, incoming);
-  const mover = new Mover(operation, options.throttle);
-  const evacuate = () => mover.run((now, nowDisks) => plan(now, nowDisks, nodeId));
-  let result = await evacuate();
-  // The vote goes first: a voter that exits while it still counts is a failure that the quorum may not survive.
-  if (await removeVote(operation, result.state, nodeId)) result = await evacuate();
-  if (result.state.brokers.some((one) => one.nodeId === nodeId)) await unregister(operation, nodeId);
-  // A node that could not be cordoned may have been given a new partition just before it was unregistered.
-  const { moved } = await evacuate();
+  const moved = await evacuateAndRemove(operation, node, options.throttle);
   const summary = `node ${nodeId} is decommissioned; stop it if it still runs, and do not start it again`;
   session.print.result({ nodeId, isStarted: true, moved }, () => summary);
+}
+
+/** Resolves with the number of partitions that were moved. */
+async function evacuateAndRemove(operation: Operation, node: LeavingNode, throttle: number): Promise<number> {
+  const { nodeId } = node;
+  let isRemoved = false;
+  const mover = new Mover(operation, throttle, async () => {
+    if (isRemoved || !(await node.isCancelled())) return;
+    // This run may have started a batch after the cancellation.
+    await revertEvacuation(operation, nodeId);
+    throw new CliError(`the decommission of node ${nodeId} was cancelled`);
+  });
+  const evacuate = (): ReturnType<Mover['run']> => mover.run((state, disks) => plan(state, disks, nodeId));
+  const { state } = await evacuate();
+  requireQuorumWithout(state, nodeId);
+  await node.commit();
+  // The vote goes first: a voter that exits while it still counts is a failure that the quorum may not survive.
+  if (await removeVote(operation, state, nodeId)) await evacuate();
+  await node.finish();
+  isRemoved = true;
+  // A node that could not be cordoned may have been given a new partition just before it was unregistered.
+  return (await evacuate()).moved;
 }
 
 function plan(state: ClusterState, disks: Disks, nodeId: number): PlannedMove[] {
@@ -94,20 +110,20 @@ async function requireBrokersForNewTopics(
   throw new CliError(`${problem}, so no topic could be created; add a broker first, or lower that setting`);
 }
 
-async function cordon(operation: Operation, nodeId: number): Promise<void> {
-  const change: ConfigChanges = { type: 'broker', name: String(nodeId), set: { [CORDONED]: '*' } };
-  const [failure] = (await operation.admin.configs.alter([change])).failures;
-  if (failure === undefined) {
-    return operation.note(`node ${nodeId} gets no new partitions; "--cancel" reverts this`);
-  }
-  if (!failure[1].is('INVALID_CONFIG')) throw failure[1];
-  operation.note(`this cluster cannot cordon node ${nodeId}, so partitions that it gets meanwhile are moved too`);
+async function cancel(operation: Operation, nodeId: number): Promise<void> {
+  if (await new LeavingNode(operation, nodeId, true).cancel()) await revertEvacuation(operation, nodeId);
+  const summary = `node ${nodeId} can get replicas again; "trunkline cluster balance" moves some to it`;
+  operation.session.print.result({ nodeId, isCordoned: false }, () => summary);
 }
 
-async function uncordon({ admin, session }: Operation, nodeId: number): Promise<void> {
-  (await admin.configs.alter([{ type: 'broker', name: String(nodeId), remove: [CORDONED] }])).check();
-  const summary = `node ${nodeId} can get replicas again; "trunkline cluster balance" moves some to it`;
-  session.print.result({ nodeId, isCordoned: false }, () => summary);
+/** Cancels the moves away from the node. The throttle stays only while other moves need it. */
+async function revertEvacuation(operation: Operation, nodeId: number): Promise<void> {
+  const { admin } = operation;
+  const moves = await ongoingMoves(admin);
+  const outgoing = moves.filter(({ removing }) => removing.includes(nodeId));
+  if (outgoing.length === 0) return;
+  await cancelMoves(operation, outgoing);
+  if (outgoing.length === moves.length) await removeThrottles(admin, await permanentlyThrottled(admin));
 }
 
 async function cancelMoves({ admin }: Operation, moves: readonly OngoingMove[]): Promise<void> {
@@ -119,20 +135,7 @@ async function cancelMoves({ admin }: Operation, moves: readonly OngoingMove[]):
 async function removeVote(operation: Operation, state: ClusterState, nodeId: number): Promise<boolean> {
   const directoryId = state.quorum.voters.find((one) => one.nodeId === nodeId)?.directoryId;
   if (directoryId === undefined) return false;
-  requireQuorumWithout(state, nodeId);
   await operation.admin.cluster.removeRaftVoter({ nodeId, directoryId }).catch(unless('VOTER_NOT_FOUND'));
   operation.note(`node ${nodeId} is no longer a voter`);
   return true;
-}
-
-async function unregister(operation: Operation, nodeId: number): Promise<void> {
-  await operation.admin.cluster.unregisterBroker(nodeId).catch(unless('BROKER_ID_NOT_REGISTERED'));
-  operation.note(`node ${nodeId} is unregistered`);
-}
-
-/** Ignores the error that a retry gets if its first attempt took effect. */
-function unless(code: KafkaError['code']): (reason: unknown) => void {
-  return (reason) => {
-    if (!(reason instanceof KafkaError && reason.code === code)) throw reason;
-  };
 }

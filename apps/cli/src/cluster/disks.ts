@@ -31,6 +31,12 @@ export class Disks {
     return this.dirs.has(nodeId);
   }
 
+  /** The topics with a replica on one broker, or on any. The login needs no rights on them. */
+  topics(nodeId?: number): string[] {
+    const dirs = nodeId === undefined ? [...this.dirs.values()].flat() : (this.dirs.get(nodeId) ?? []);
+    return [...new Set(dirs.flatMap(({ replicas }) => replicas.map(({ topic }) => topic)))];
+  }
+
   /** Undefined unless the broker has the replica in a working directory. */
   replicaBytes(nodeId: number, partition: TopicPartition): number | undefined {
     return this.#sizes.get(nodeId)?.get(partitionName(partition));

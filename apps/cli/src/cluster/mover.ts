@@ -10,7 +10,7 @@ import { permanentlyThrottled, removeThrottles, throttle } from './throttles.js'
 /** Plans all moves that are still needed. Throws CliError if the cluster is in no state for them. */
 export type Planner = (state: ClusterState, disks: Disks) => PlannedMove[];
 
-/** Bounds the extra disk space, the size of the throttle configs and the work that an interruption reverts. */
+/** Bounds the extra disk space and the size of the throttle configs. */
 const BATCH_PARTITIONS = 100;
 /** A batch whose remaining bytes have not fallen for this long is reported as stalled. */
 const STALL_MS = 30_000;
@@ -19,12 +19,10 @@ const STALL_MS = 30_000;
  * Moves replicas in throttled batches until the planner has no more moves.
  *
  * It keeps no state of its own: each batch is planned from the cluster's current state, after the moves in progress have
- * completed. So a run that was killed is continued by the next one.
+ * completed. So a run that was interrupted is continued by the next one.
  */
 export class Mover {
   #permanent: ReadonlySet<string> = new Set();
-  /** The batch that this run has started, until it completes. */
-  #batch: readonly PlannedMove[] = [];
   /** The last change that was sent. An interruption must wait for it, or the change could follow its own cleanup. */
   #change: Promise<unknown> = Promise.resolve();
   #isThrottling = false;
@@ -33,6 +31,8 @@ export class Mover {
   constructor(
     private readonly operation: Operation,
     private readonly bytesPerSecond: number,
+    /** Runs before each batch and at each poll. It ends the run by rejecting. */
+    private readonly checkCancelled?: () => Promise<void>,
   ) {}
 
   /** Resolves with the number of partitions that were changed, and the state in which no move was left. */
@@ -43,7 +43,7 @@ export class Mover {
     if (throttled !== undefined) {
       operation.note(`topic ${throttled} has a permanent throttle, so the brokers' rates apply instead of --throttle`);
     }
-    operation.session.shutdown.addCleanup(() => this.#revert());
+    operation.session.shutdown.addCleanup(() => this.#detach());
     for (;;) {
       const state = await readClusterState(operation);
       if (state.moves.length > 0) {
@@ -55,12 +55,12 @@ export class Mover {
         await this.#complete(0);
         continue;
       }
-      this.#batch = [];
       const disks = await readDisks(operation, state);
       const moves = plan(state, disks);
-      // This also removes the throttle of a run that was killed.
+      // This also removes the throttle of a run that was interrupted.
       await this.#send(() => removeThrottles(operation.admin, this.#permanent));
       this.#isThrottling = false;
+      await this.checkCancelled?.();
       if (moves.length === 0) return { moved: this.#moved, state };
       await this.#runBatch(moves, disks);
     }
@@ -72,7 +72,6 @@ export class Mover {
     // The order of replicas is final only in the plan of the last batch.
     const batch = copies.length > BATCH_PARTITIONS ? copies.slice(0, BATCH_PARTITIONS) : moves;
     if (copies.length > 0) await this.#throttle(copies.slice(0, BATCH_PARTITIONS));
-    this.#batch = batch;
     for (let at = 0; at < batch.length; at += BATCH_PARTITIONS) {
       const part = batch.slice(at, at + BATCH_PARTITIONS);
       valuesOfExisting(await this.#send(() => admin.cluster.alterReassignments(part)));
@@ -99,6 +98,7 @@ export class Mover {
     const { admin } = operation;
     let best = { left: Number.POSITIVE_INFINITY, atMs: performance.now() };
     for (let moves = await ongoingMoves(admin); moves.length > 0; moves = await ongoingMoves(admin)) {
+      await this.checkCancelled?.();
       const live = (await admin.cluster.describe()).brokers.map(({ nodeId }) => nodeId);
       const bytes = (await Disks.read(admin, live, moves)).bytesToCopy(moves.map(asPlanned));
       const partitions = counted(moves.length + laterPartitions, 'partition');
@@ -113,19 +113,17 @@ export class Mover {
     operation.endProgress();
   }
 
-  /** After an error or a signal, cancels this run's batch. The throttle stays only while other moves need it. */
-  async #revert(): Promise<void> {
+  /** After an error or a signal, the moves in progress continue, because cancelling one discards what it has copied. */
+  async #detach(): Promise<void> {
     if (!this.#isThrottling) return;
     const { operation } = this;
-    const { admin } = operation;
-    operation.note('stopping; completed moves are kept. Run the command again to continue');
     await this.#change;
-    // The controller rejects the cancellation of a move that has completed.
-    const copies = this.#batch.filter((move) => addedReplicas(move).length > 0);
-    await admin.cluster.alterReassignments(copies.map((move) => ({ ...move, replicas: null })));
-    const { length } = await ongoingMoves(admin);
-    if (length === 0) await removeThrottles(admin, this.#permanent);
-    else operation.note(`the throttle stays for ${counted(length, 'move')} in progress; the next run removes it`);
+    const { length } = await ongoingMoves(operation.admin);
+    if (length === 0) return await removeThrottles(operation.admin, this.#permanent);
+    const revert = 'or revert with "trunkline reassign cancel" and "trunkline reassign finish"';
+    operation.note(
+      `the brokers continue ${counted(length, 'throttled move')}; run the command again to finish, ${revert}`,
+    );
   }
 }
 

@@ -7,6 +7,7 @@ const REQUEST_TIMEOUT_MS = 10_000;
 const POLL_MS = 250;
 /** Without a terminal, progress is printed at most this often, so that logs stay short. */
 const LOG_INTERVAL_MS = 5_000;
+const MAX_LISTED_NAMES = 5;
 const CLEAR_LINE = '\r\u001B[2K';
 
 /** A long-running command on a cluster: its admin client, and its progress display on stderr. */
@@ -56,4 +57,10 @@ export class Operation {
 /** Formats a count with its noun: `1 partition`, `2 partitions`. */
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`;
+}
+
+/** Formats the first few names, and counts the others. */
+export function listed(names: readonly string[]): string {
+  const more = names.length > MAX_LISTED_NAMES ? ` and ${names.length - MAX_LISTED_NAMES} more` : '';
+  return names.slice(0, MAX_LISTED_NAMES).join(', ') + more;
 }

@@ -1,6 +1,7 @@
 import { KafkaError } from '@trunkline/client';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
+import { requireVisibleTopics } from './hidden-topics.js';
 import { readDisks } from './mover.js';
 import { Operation } from './operation.js';
 import { readClusterState } from './state.js';
@@ -42,6 +43,7 @@ async function check(operation: Operation, nodeId: number): Promise<Dependent[]>
     readTopicConfigs(operation.admin, topics, [MIN_ISR], current),
     readDisks(operation, state),
   ]);
+  await requireVisibleTopics(operation, state, disks, nodeId);
   return dependentsOf(nodeId, {
     ...state,
     voters: quorum.voters.map((voter) => voter.nodeId),

@@ -59,7 +59,7 @@ function addOperations(cluster: Command): void {
   moving('decommission')
     .description('remove a node: cordon it, move its replicas away, remove its vote and unregister it')
     .addArgument(nodeId())
-    .addOption(new Option('--cancel', 'let the node have new replicas again').conflicts('dryRun'))
+    .addOption(new Option('--cancel', 'stop the decommission, and keep the node').conflicts('dryRun'))
     .action(lazyAction(async () => (await import('../cluster/decommission.js')).decommission));
   moving('grow')
     .description('after "trunkline-broker grow": give the new nodes a vote, and every topic three replicas')

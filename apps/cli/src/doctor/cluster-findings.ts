@@ -1,10 +1,10 @@
 import type { Admin, TopicDescription } from '@trunkline/client';
+import { listed } from '../cluster/operation.js';
 import { formatQuorumHealth, type QuorumHealth } from '../cluster/quorum-health.js';
 import { MIN_ISR } from '../cluster/topic-configs.js';
 import type { Finding } from './findings.js';
 
 const REPLICAS_WANTED = 3;
-const MAX_LISTED_TOPICS = 5;
 
 export function quorumFinding(health: QuorumHealth): Finding {
   const text = formatQuorumHealth(health);
@@ -14,7 +14,7 @@ export function quorumFinding(health: QuorumHealth): Finding {
       : { level: 'notice', text };
   }
   if (health.unreachable.length === 0) return { level: 'fine', text };
-  const advice = `start them, or remove a retired voter: trunkline quorum remove ${health.unreachable[0]}`;
+  const advice = `start them, or remove a retired node: trunkline cluster decommission ${health.unreachable[0]}`;
   return { level: 'broken', text, advice };
 }
 
@@ -63,9 +63,4 @@ export async function minIsrFindings(admin: Admin, topics: readonly TopicDescrip
   const names = listed(exposed.map(({ name }) => name));
   const text = `topics have ${MIN_ISR}=1, so a record can be acknowledged from one disk: ${names}`;
   return [{ level: 'notice', text, advice: `trunkline cluster balance --replication-factor ${REPLICAS_WANTED}` }];
-}
-
-function listed(names: readonly string[]): string {
-  const more = names.length > MAX_LISTED_TOPICS ? ` and ${names.length - MAX_LISTED_TOPICS} more` : '';
-  return names.slice(0, MAX_LISTED_TOPICS).join(', ') + more;
 }

@@ -28,6 +28,7 @@ import {
   workerFindings,
 } from './findings.js';
 import { checkJobStore } from './job-store.js';
+import { readRedundancy, singleFailureFindings } from './single-failure.js';
 
 const MAX_PROBE_MS = 5_000;
 
@@ -50,6 +51,8 @@ export async function doctor(session: Session): Promise<void> {
   // Groups and dead letters are spread over all brokers, so a missing broker would silently truncate the result.
   if (isCurrent) {
     findings.push(...(await minIsrFindings(admin, topics)));
+    const live = brokers.map(({ nodeId }) => nodeId);
+    findings.push(...singleFailureFindings(await readRedundancy(admin, live, quorum, topics)));
     const store = await checkJobStore(session, topics);
     // The groups that a queue has left on its move into the job store have no work.
     const isInUse = ({ groupId }: GroupListing): boolean =>
@@ -61,7 +64,7 @@ export async function doctor(session: Session): Promise<void> {
   } else {
     findings.push({
       level: 'notice',
-      text: 'groups and dead letters were not checked, because a broker or the quorum is unreachable',
+      text: 'redundancy, groups and dead letters were not checked, because a broker or the quorum is unreachable',
     });
   }
   session.print.result(findings, () => escapeControls(formatFindings(findings), true));
