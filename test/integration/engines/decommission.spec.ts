@@ -75,7 +75,11 @@ describe('a node with the only replica of a topic', () => {
     await until('it has exited', () => !cluster.running.includes(4), WAIT_MS);
     expect((await run('cluster decommission 4 --cancel')).stderr).toContain('already decommissioned');
     for (const id of [1, 2, 3]) await cluster.restart(id);
-    await expect(cluster.restart(4)).rejects.toThrow('it was decommissioned');
+    const restart = async () => {
+      const outcome = await cluster.restart(4).then(() => 'started', String);
+      return !outcome.includes('is locked') && outcome;
+    };
+    expect(await until('it has released its directory', restart, WAIT_MS)).toContain('it was decommissioned');
     const end = { topic: 'orders', partition: 0, at: 'latest' } as const;
     expect((await admin.offsets.list([end])).value(end).offset).toBe(RECORDS);
     expect((await admin.cluster.describe({ includeFencedBrokers: true })).brokers).toHaveLength(3);
