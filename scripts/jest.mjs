@@ -3,9 +3,10 @@
 import { spawn } from 'node:child_process';
 
 const [project, ...args] = process.argv.slice(2);
+const NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --experimental-vm-modules --no-warnings`.trim();
 const jest = spawn(process.execPath, ['node_modules/jest/bin/jest.js', ...args], {
   stdio: 'inherit',
-  env: { ...process.env, TEST_PROJECT: project, NODE_OPTIONS: '--experimental-vm-modules --no-warnings' },
+  env: { ...process.env, TEST_PROJECT: project, NODE_OPTIONS },
 });
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => jest.kill(signal));
 jest.once('exit', (status) => process.exit(status ?? 1));

@@ -5,6 +5,7 @@ const rootDir = fileURLToPath(new URL('../..', import.meta.url));
 
 export const base = {
   rootDir,
+  roots: ['<rootDir>/libs', '<rootDir>/apps', '<rootDir>/test'],
   reporters: ['default', '<rootDir>/test/jest/summary-reporter.mjs'],
   globalSetup: '<rootDir>/test/jest/global-setup.mjs',
   testEnvironment: '<rootDir>/test/jest/environment.mjs',
@@ -12,7 +13,8 @@ export const base = {
   // A stopped cluster's last timers take up to 2 s to expire. After Jest's default of 500 ms it would report a leak.
   workerGracefulExitTimeout: 10_000,
   extensionsToTreatAsEsm: ['.ts'],
-  moduleNameMapper: { '^(\\.{1,2}/.*)\\.js$': '$1' },
+  resolver: '<rootDir>/test/jest/resolver.cjs',
+  runtime: '<rootDir>/test/jest/runtime.mjs',
   modulePathIgnorePatterns: ['<rootDir>/.*/dist/'],
   transformIgnorePatterns: ['/node_modules/(?!@trunkline/)'],
   transform: {
