@@ -1,5 +1,6 @@
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { describeEngine, describeLogBasedQueues } from '@trunkline/testing';
+import { startVirtualTime } from './virtual-time.js';
 
 const features = {
   durable: false,
@@ -21,11 +22,12 @@ describeEngine('memory', {
   hasJobStore: true,
   routesCalls: true,
   open: async () => {
+    const close = startVirtualTime();
     const store = new MemoryStore();
     return {
       engine: () => new MemoryEngine({ store }),
       engineWithoutJobStore: () => new MemoryEngine({ store, jobStore: false }),
-      close: async () => {},
+      close,
     };
   },
 });
@@ -33,7 +35,8 @@ describeEngine('memory', {
 describeLogBasedQueues('memory', {
   features,
   open: async () => {
+    const close = startVirtualTime();
     const store = new MemoryStore();
-    return { engine: () => new MemoryEngine({ store, jobStore: false }), close: async () => {} };
+    return { engine: () => new MemoryEngine({ store, jobStore: false }), close };
   },
 });

@@ -112,7 +112,7 @@ function describeSharing(kit: Kit): void {
     await until('the worker is paused', () => worker.health().state === 'paused', WAIT_MS);
     gate.open();
     await until('the running jobs have finished', () => worker.health().handled === 2, WAIT_MS);
-    await sleep(100);
+    await new Promise((resolve) => setTimeout(resolve, 100));
     expect(running).toEqual(['resize', 'caption']);
     await bus.group(media).resume();
     await atLeast(4, running);

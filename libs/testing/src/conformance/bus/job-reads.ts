@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { type JobListOptions, type QueueJobs, Reject, json, queue, text } from '@trunkline/bus';
 import { summarizeQueue } from '@trunkline/bus/engine';
@@ -43,7 +42,10 @@ function describeLists(kit: Kit): void {
     it(`list the oldest or newest jobs first, on the ${store} store`, async () => {
       const reports = queue(kit.name('reports'), json<string>(), { tracked: true });
       const bus = await (store === 'job' ? started(kit, 'api') : logBasedBus(kit));
-      for (const id of 'caebd') await bus.enqueue(reports, id, { id }).then(() => sleep(2));
+      for (const id of 'caebd') {
+        await bus.enqueue(reports, id, { id });
+        await new Promise((resolve) => setTimeout(resolve, 2));
+      }
       const jobs = bus.jobs(reports);
       expect(await pagesOf(jobs, { order: 'oldest' })).toEqual(['ca', 'eb', 'd']);
       expect(await pagesOf(jobs, { order: 'newest' })).toEqual(['db', 'ea', 'c']);
