@@ -82,5 +82,6 @@ function withStoredValues(
     return { ...settlement, stack: machine.acceptsOutcome(token) ? storeStack(journal, settlement.stack) : undefined };
   }
   if (settlement.kind !== 'complete' || settlement.result === undefined) return settlement;
-  return { ...settlement, result: machine.acceptsOutcome(token) ? storeValue(journal, settlement.result) : undefined };
+  const result = machine.acceptsOutcome(token) ? storeValue(journal, settlement.result) : undefined;
+  return { kind: 'complete', token, result };
 }

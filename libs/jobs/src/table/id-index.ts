@@ -1,6 +1,6 @@
 import { hashBytes } from './hashes.js';
 import { release } from './release.js';
-import { FREE, GROWTH_FACTOR, type Rows } from './rows.js';
+import { FREE, type Rows } from './rows.js';
 import { SlotIndex } from './slot-index.js';
 import { type Steps, forEachIndex } from './steps.js';
 
@@ -9,14 +9,31 @@ const HEADER_BYTES = 6;
 const LENGTH_AT = 4;
 /** Position 0 means that a job has no id. */
 const FIRST_AT = 1;
+/** Consecutive slots share a page. Copying one array with millions of ids would stall the event loop. */
+const PAGE_BITS = 17;
+const PAGE_BYTES_MIN = 256;
 
-/** The ids of the tracked jobs. They share one byte array, because a million strings would take three times as much. */
+class Page {
+  readonly bytes: Uint8Array;
+  readonly view: DataView;
+  end = FIRST_AT;
+  liveBytes = 0;
+
+  constructor(capacityBytes: number) {
+    this.bytes = new Uint8Array(capacityBytes);
+    this.view = new DataView(this.bytes.buffer);
+  }
+
+  sizeAt(at: number): number {
+    return HEADER_BYTES + this.view.getUint16(at + LENGTH_AT);
+  }
+}
+
+/** The ids of the tracked jobs. They share byte arrays, because a million strings would take three times as much. */
 export class IdIndex {
   liveBytes = 0;
-  #bytes = new Uint8Array(256);
-  #view = new DataView(this.#bytes.buffer);
-  #end = FIRST_AT;
-  readonly #index = new SlotIndex((slot) => this.#view.getUint32(this.rows.idAt[slot]!));
+  readonly #pages: Page[] = [];
+  readonly #index = new SlotIndex((slot) => this.#pageOf(slot).view.getUint32(this.rows.idAt[slot]!));
   readonly #matches = (slot: number, id: Uint8Array): boolean => this.compareTo(slot, id) === 0;
 
   constructor(
@@ -33,7 +50,9 @@ export class IdIndex {
   /** Valid until the next `set`. */
   get(slot: number): Uint8Array | undefined {
     const at = this.rows.idAt[slot]!;
-    return at === 0 ? undefined : this.#bytes.subarray(at + HEADER_BYTES, at + this.#sizeAt(at));
+    if (at === 0) return undefined;
+    const page = this.#pageOf(slot);
+    return page.bytes.subarray(at + HEADER_BYTES, at + page.sizeAt(at));
   }
 
   set(slot: number, id: Uint8Array): void {
@@ -52,13 +71,14 @@ export class IdIndex {
   /** For a replay: stores an id that cannot be found until `buildIndex`. */
   load(slot: number, source: Uint8Array, from: number, length: number): void {
     const size = HEADER_BYTES + length;
-    if (this.#end + size > this.#bytes.length) this.#reallocate(size);
-    const at = this.#end;
-    const bytes = this.#bytes;
-    this.#view.setUint32(at, hashBytes(source, this.seed, from, from + length));
-    this.#view.setUint16(at + LENGTH_AT, length);
+    let page = this.#pageOf(slot);
+    if (page.end + size > page.bytes.length) page = this.#reallocate(slot >>> PAGE_BITS, size);
+    const { bytes, view, end: at } = page;
+    view.setUint32(at, hashBytes(source, this.seed, from, from + length));
+    view.setUint16(at + LENGTH_AT, length);
     for (let index = 0; index < length; index++) bytes[at + HEADER_BYTES + index] = source[from + index]!;
-    this.#end += size;
+    page.end += size;
+    page.liveBytes += size;
     this.liveBytes += size;
     this.rows.idAt[slot] = at;
   }
@@ -67,7 +87,9 @@ export class IdIndex {
   unload(slot: number): void {
     const at = this.rows.idAt[slot]!;
     if (at === 0) return;
-    this.liveBytes -= this.#sizeAt(at);
+    const page = this.#pageOf(slot);
+    page.liveBytes -= page.sizeAt(at);
+    this.liveBytes -= page.sizeAt(at);
     this.rows.idAt[slot] = 0;
   }
 
@@ -84,23 +106,25 @@ export class IdIndex {
 
   /** Negative if the id of slot `a` sorts before that of `b`, bytewise. */
   compare(a: number, b: number): number {
-    const bytes = this.#bytes;
+    const pageA = this.#pageOf(a);
+    const pageB = this.#pageOf(b);
     const atA = this.rows.idAt[a]!;
     const atB = this.rows.idAt[b]!;
-    const size = Math.min(this.#sizeAt(atA), this.#sizeAt(atB));
+    const size = Math.min(pageA.sizeAt(atA), pageB.sizeAt(atB));
     for (let index = HEADER_BYTES; index < size; index++) {
-      const difference = bytes[atA + index]! - bytes[atB + index]!;
+      const difference = pageA.bytes[atA + index]! - pageB.bytes[atB + index]!;
       if (difference !== 0) return difference;
     }
-    return this.#sizeAt(atA) - this.#sizeAt(atB);
+    return pageA.sizeAt(atA) - pageB.sizeAt(atB);
   }
 
   /** Negative if the slot's id sorts before `id`, bytewise. */
   compareTo(slot: number, id: Uint8Array): number {
     const at = this.rows.idAt[slot]!;
-    const length = this.#sizeAt(at) - HEADER_BYTES;
+    const page = this.#pageOf(slot);
+    const length = page.sizeAt(at) - HEADER_BYTES;
     for (let index = 0; index < length && index < id.length; index++) {
-      const difference = this.#bytes[at + HEADER_BYTES + index]! - id[index]!;
+      const difference = page.bytes[at + HEADER_BYTES + index]! - id[index]!;
       if (difference !== 0) return difference;
     }
     return length - id.length;
@@ -108,34 +132,41 @@ export class IdIndex {
 
   startsWith(slot: number, prefix: Uint8Array): boolean {
     const at = this.rows.idAt[slot]!;
-    if (this.#sizeAt(at) - HEADER_BYTES < prefix.length) return false;
+    const page = this.#pageOf(slot);
+    if (page.sizeAt(at) - HEADER_BYTES < prefix.length) return false;
     for (let index = 0; index < prefix.length; index++) {
-      if (this.#bytes[at + HEADER_BYTES + index] !== prefix[index]) return false;
+      if (page.bytes[at + HEADER_BYTES + index] !== prefix[index]) return false;
     }
     return true;
   }
 
-  #sizeAt(at: number): number {
-    return HEADER_BYTES + this.#view.getUint16(at + LENGTH_AT);
+  /** A new page will probably need as much as the one before it. */
+  #pageOf(slot: number): Page {
+    const number = slot >>> PAGE_BITS;
+    return (this.#pages[number] ??= new Page(PAGE_BYTES_MIN + (this.#pages[number - 1]?.liveBytes ?? 0)));
   }
 
-  /** Drops the deleted ids if they are a quarter of the array. A byte for each slot pays for the next scan of the rows. */
-  #reallocate(neededBytes: number): void {
-    const { idAt, state, end } = this.rows;
-    const isGrowing = 4 * this.liveBytes >= 3 * this.#end;
-    const bytes = new Uint8Array((isGrowing ? GROWTH_FACTOR : 2) * (this.liveBytes + neededBytes) + end + FIRST_AT);
-    if (isGrowing) bytes.set(this.#bytes.subarray(0, this.#end));
-    else {
-      this.#end = FIRST_AT;
-      for (let slot = 0; slot < end; slot++) {
+  /** Drops the deleted ids if they are a quarter of the page. A byte for each slot pays for the next scan of its rows. */
+  #reallocate(number: number, neededBytes: number): Page {
+    const { idAt, state } = this.rows;
+    const previous = this.#pages[number]!;
+    const firstSlot = number << PAGE_BITS;
+    const endSlot = Math.min(this.rows.end, firstSlot + (1 << PAGE_BITS));
+    const page = new Page(2 * (previous.liveBytes + neededBytes) + endSlot - firstSlot + FIRST_AT);
+    page.liveBytes = previous.liveBytes;
+    if (4 * previous.liveBytes >= 3 * previous.end) {
+      page.bytes.set(previous.bytes.subarray(0, previous.end));
+      page.end = previous.end;
+    } else {
+      for (let slot = firstSlot; slot < endSlot; slot++) {
         const at = idAt[slot]!;
         if (at === 0 || state[slot] === FREE) continue;
-        idAt[slot] = this.#end;
-        for (let from = at, to = at + this.#sizeAt(at); from < to; from++) bytes[this.#end++] = this.#bytes[from]!;
+        idAt[slot] = page.end;
+        for (let from = at, to = at + previous.sizeAt(at); from < to; from++)
+          page.bytes[page.end++] = previous.bytes[from]!;
       }
     }
-    release(this.#bytes);
-    this.#bytes = bytes;
-    this.#view = new DataView(bytes.buffer);
+    release(previous.bytes);
+    return (this.#pages[number] = page);
   }
 }
