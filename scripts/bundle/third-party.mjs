@@ -3,11 +3,19 @@ import { readFileSync, readdirSync } from 'node:fs';
 import { join, relative } from 'node:path';
 
 /**
- * Libraries of the broker and the programs. They are bundled with their own dependencies, so that an app does not
+ * Libraries of the broker, S3 and the programs. They are bundled with their own dependencies, so that an app does not
  * install them. None of their classes or types may appear in the public API. The metrics of an app use the app's own
  * prom-client, which `@trunkline/nest` loads with `require`.
  */
-export const BUNDLED_PACKAGES = ['commander', 'jose', 'node-forge', 'pino', 'prom-client', 're2js'];
+export const BUNDLED_PACKAGES = [
+  '@rgrove/parse-xml',
+  'commander',
+  'jose',
+  'node-forge',
+  'pino',
+  'prom-client',
+  're2js',
+];
 
 const PACKAGE_FOLDER = /^(?:.*[\\/])?node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/;
 const NOTICE_FILE = /^(licen[cs]e|copying|notice)/i;

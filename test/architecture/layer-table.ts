@@ -51,7 +51,7 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
     pure: PURE,
     thirdParty: ['re2js', 'jose'],
   },
-  claims: { imports: ['kernel', 'bus', 'platform'], pure: false, thirdParty: ['aws4fetch'] },
+  claims: { imports: ['kernel', 'bus', 'platform'], pure: false, thirdParty: ['@rgrove/parse-xml', 'aws4fetch'] },
   'schema-registry': {
     imports: ['kernel', 'bus'],
     pure: false,

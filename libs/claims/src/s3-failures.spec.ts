@@ -47,10 +47,42 @@ it.each(['before the response', 'in the body'] as const)('retries after a connec
   expect(await withResets(() => store.list(10))).toEqual([ticket.key]);
 });
 
-it('gives up after three attempts and names the network error', async () => {
+it('retries for longer than three attempts', async () => {
   server.resets.push(...Array.from({ length: 4 }, () => 'before the response' as const));
-  await expect(claims.get(ticket)).rejects.toThrow(/STORE_UNAVAILABLE.*(ECONNRESET|other side closed)/);
-  expect(server.resets).toHaveLength(1);
+  expect(await claims.get(ticket)).toEqual(payload);
+});
+
+it('gives up before its timeout and names the network error', async () => {
+  server.resets.push(...Array.from({ length: 100 }, () => 'before the response' as const));
+  const impatient = s3({ endpoint: server.endpoint, bucket: 'payloads', credentials, timeoutMs: 4_000 });
+  await expect(impatient.get(ticket.key, 100)).rejects.toThrow(/ECONNRESET|other side closed/);
+});
+
+it('lists past empty pages, up to the limit', async () => {
+  server.objects.clear();
+  const keys = Array.from({ length: 1_500 }, (_, at) => `kept-${1_000 + at}`);
+  for (const key of keys) {
+    server.deleteMarkers.add(`claims/deleted-${key}`);
+    server.objects.set(`claims/${key}`, Buffer.of(1));
+  }
+  expect(await store.list(1_000_000)).toEqual(keys);
+  expect(await store.list(1_200, keys[9])).toEqual(keys.slice(10, 1_210));
+});
+
+it('lists a key with characters that XML escapes', async () => {
+  server.objects.set('claims/~R&D <1>', Buffer.of(1));
+  expect(await store.list(10)).toEqual([ticket.key, '~R&D <1>']);
+});
+
+it.each(['./claims/', 'other/../claims/'])('lists the objects that it reads under the prefix %s', async (prefix) => {
+  const dotted = s3({ endpoint: server.endpoint, bucket: 'payloads', credentials, prefix });
+  expect(await dotted.get(ticket.key, 100)).toEqual(payload);
+  expect(await dotted.list(10)).toEqual([ticket.key]);
+});
+
+it('rejects a prefix that leaves the bucket', () => {
+  const options = { endpoint: server.endpoint, bucket: 'payloads', credentials, prefix: '../other/' };
+  expect(() => s3(options)).toThrow('prefix must stay inside the bucket');
 });
 
 it('names the permission that a request lacks', async () => {

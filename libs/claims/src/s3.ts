@@ -4,6 +4,7 @@ import { type BackoffPolicy, backoffDelayMs } from '@trunkline/kernel';
 import { nodeRandom } from '@trunkline/platform';
 import type { AwsClient } from 'aws4fetch';
 import type { PayloadStore } from './payload-store.js';
+import { parseListing } from './s3-listing.js';
 import { type S3Response, isTransient, networkError, readResponse, responseError } from './s3-response.js';
 
 export interface S3Credentials {
@@ -29,8 +30,12 @@ export interface S3Options {
 }
 
 /** Every request is idempotent, so it is retried after a network error or a transient status. */
-const ATTEMPTS = 3;
-const BACKOFF: BackoffPolicy = { initialMs: 100, maxMs: 200, jitter: 'equal' };
+const ATTEMPTS_MIN = 3;
+/** Retries go on for this part of the timeout. The rest is left for the transfer of the last attempt. */
+const RETRY_SHARE = 1 / 4;
+const BACKOFF: BackoffPolicy = { initialMs: 100, maxMs: 2_000, jitter: 'equal' };
+/** S3 returns no more than this, and some compatible servers reject a larger number. */
+const PAGE_KEYS_MAX = 1_000;
 const LISTING_BYTES_MAX = 4_194_304;
 
 /**
@@ -44,9 +49,16 @@ export function s3(options: S3Options): PayloadStore {
   return new S3Store(options);
 }
 
+interface KeyRange {
+  readonly prefix: string;
+  readonly limit: number;
+  readonly after?: string | undefined;
+}
+
 class S3Store implements PayloadStore {
   readonly #url: string;
   readonly #prefix: string;
+  readonly #timeoutMs: number;
   readonly #signingKeys = new Map<string, ArrayBuffer>();
 
   constructor(private readonly options: S3Options) {
@@ -66,7 +78,8 @@ class S3Store implements PayloadStore {
       );
     }
     this.#url = `${endpoint.replace(/\/+$/, '')}/${bucket}`;
-    this.#prefix = prefix;
+    this.#prefix = resolvedPrefix(prefix);
+    this.#timeoutMs = options.timeoutMs ?? 30_000;
   }
 
   async put(key: string, payload: Uint8Array, sha256: string, signal?: AbortSignal): Promise<void> {
@@ -86,12 +99,9 @@ class S3Store implements PayloadStore {
     if (response.code !== 'AccessDenied') throw responseError(response, permission);
     // S3 responds with 403 to a missing key unless the caller may list the bucket. A listing distinguishes the two
     // cases.
-    const listing = await this.#list(key, 1, undefined, signal);
-    if (listing.code === 'AccessDenied') {
-      const why = 'without it, S3 responds with 403 to a missing key';
-      throw responseError(response, `${this.#listPermission} (${why}) and ${permission}`);
-    }
-    if (!this.#keysOf(listing).includes(key)) return undefined;
+    const why = 'without it, S3 responds with 403 to a missing key';
+    const both = `${this.#listPermission} (${why}) and ${permission}`;
+    if (!(await this.#list({ prefix: key, limit: 1 }, both, signal)).includes(key)) return undefined;
     throw responseError(response, permission);
   }
 
@@ -101,7 +111,7 @@ class S3Store implements PayloadStore {
   }
 
   async list(limit: number, after?: string, signal?: AbortSignal): Promise<readonly string[]> {
-    return this.#keysOf(await this.#list('', limit, after, signal));
+    return await this.#list({ prefix: '', limit, after }, this.#listPermission, signal);
   }
 
   get #objects(): string {
@@ -116,18 +126,22 @@ class S3Store implements PayloadStore {
     return `/${this.#prefix}${key}`;
   }
 
-  #list(keyPrefix: string, limit: number, after?: string, signal?: AbortSignal): Promise<S3Response> {
-    const prefix = this.#prefix + keyPrefix;
-    const query = new URLSearchParams({ 'list-type': '2', 'max-keys': String(limit), prefix });
+  async #list({ prefix, limit, after }: KeyRange, permission: string, signal?: AbortSignal): Promise<string[]> {
+    const query = new URLSearchParams({ 'list-type': '2', 'encoding-type': 'url', prefix: this.#prefix + prefix });
     if (after !== undefined) query.set('start-after', this.#prefix + after);
-    return this.#request(`?${query.toString()}`, { method: 'GET' }, signal, LISTING_BYTES_MAX);
-  }
-
-  #keysOf(listing: S3Response): readonly string[] {
-    if (!listing.ok) throw responseError(listing, this.#listPermission);
-    const xml = Buffer.from(listing.body).toString();
-    if (!xml.includes('<ListBucketResult')) throw new Error('the response to a listing is not from S3; check endpoint');
-    return Array.from(xml.matchAll(/<Key>([^<]*)<\/Key>/g), ([, key = '']) => key.slice(this.#prefix.length));
+    const keys: string[] = [];
+    while (keys.length < limit) {
+      query.set('max-keys', String(Math.min(PAGE_KEYS_MAX, limit - keys.length)));
+      const response = await this.#request(`?${query.toString()}`, { method: 'GET' }, signal, LISTING_BYTES_MAX);
+      if (!response.ok) throw responseError(response, permission);
+      const { keys: page, continuationToken } = parseListing(response.body);
+      for (const key of page) keys.push(key.slice(this.#prefix.length));
+      if (continuationToken === undefined) break;
+      if (continuationToken === query.get('continuation-token')) throw new Error('S3 repeats a page of its listing');
+      query.delete('start-after');
+      query.set('continuation-token', continuationToken);
+    }
+    return keys;
   }
 
   async #request(path: string, init: RequestInit, signal?: AbortSignal, maxBytes?: number): Promise<S3Response> {
@@ -135,7 +149,7 @@ class S3Store implements PayloadStore {
     signal?.throwIfAborted();
     // In Node 20, `AbortSignal.any` leaks on a long-lived signal, and can let a timeout be garbage-collected.
     const request = new AbortController();
-    const sources = [AbortSignal.timeout(this.options.timeoutMs ?? 30_000), signal];
+    const sources = [AbortSignal.timeout(this.#timeoutMs), signal];
     const abort = (): void => request.abort(sources.find((source) => source?.aborted)?.reason);
     for (const source of sources) source?.addEventListener('abort', abort);
     try {
@@ -153,14 +167,17 @@ class S3Store implements PayloadStore {
     signal: AbortSignal,
     maxBytes?: number,
   ): Promise<S3Response> {
+    const retryUntilMs = performance.now() + RETRY_SHARE * this.#timeoutMs;
     for (let attempt = 1; ; attempt++) {
+      const isLast = attempt >= ATTEMPTS_MIN && performance.now() >= retryUntilMs;
       try {
         const response = await readResponse(await client.fetch(`${this.#url}${path}`, { ...init, signal }), maxBytes);
-        if (attempt === ATTEMPTS || !isTransient(response)) return response;
+        if (isLast || !isTransient(response)) return response;
       } catch (reason) {
-        if (attempt === ATTEMPTS || signal.aborted) throw networkError(reason);
+        if (isLast || signal.aborted) throw networkError(reason);
       }
-      await sleep(backoffDelayMs(BACKOFF, attempt, nodeRandom));
+      // After an abort, the next attempt rejects with its reason.
+      await sleep(backoffDelayMs(BACKOFF, attempt, nodeRandom), undefined, { signal }).catch(() => {});
     }
   }
 
@@ -170,6 +187,14 @@ class S3Store implements PayloadStore {
     const current = typeof credentials === 'function' ? await credentials() : credentials;
     return new Client({ ...current, service: 's3', region, retries: 0, cache: this.#signingKeys });
   }
+}
+
+/** A URL resolves `.` and `..` in an object's path, but not in the query of a listing. Both need the same prefix. */
+function resolvedPrefix(prefix: string): string {
+  const [bucket, key] = ['/~bucket/', 'key'];
+  const { pathname } = new URL(`${bucket}${prefix}${key}`, 'http://localhost');
+  if (pathname.startsWith(bucket)) return pathname.slice(bucket.length, -key.length);
+  throw new TrunklineError('MISUSE', `s3: prefix must stay inside the bucket, got "${prefix}"`);
 }
 
 async function aws4fetch(): Promise<typeof import('aws4fetch')> {

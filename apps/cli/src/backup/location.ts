@@ -3,6 +3,7 @@ import type { BackupStore } from '@trunkline/engine-embedded';
 import { asError } from '@trunkline/kernel';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Host } from '../core/host.js';
+import { awsCredentials } from './aws-credentials.js';
 
 /** Allows four chunks of 8 MiB at a time over a slow link. */
 const S3_TIMEOUT_MS = 120_000;
@@ -28,11 +29,6 @@ function storeOf(location: string, environment: Host['env']): PayloadStore {
   const [, bucket, path] = /^s3:\/\/([^/]+)\/*(.*?)\/*$/.exec(location) ?? [];
   if (bucket === undefined)
     throw new UsageError(`the location must be a folder or s3://BUCKET/PREFIX, got "${location}"`);
-  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = environment;
-  if (!accessKeyId || !secretAccessKey) {
-    throw new UsageError(`${location} needs credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`);
-  }
-  const sessionToken = environment['AWS_SESSION_TOKEN'];
   const region = environment['AWS_REGION'] || environment['AWS_DEFAULT_REGION'] || 'us-east-1';
   const endpoint = environment['AWS_ENDPOINT_URL_S3'] || environment['AWS_ENDPOINT_URL'];
   return s3({
@@ -40,7 +36,7 @@ function storeOf(location: string, environment: Host['env']): PayloadStore {
     bucket,
     region,
     prefix: path ? `${path}/` : '',
-    credentials: { accessKeyId, secretAccessKey, ...(sessionToken ? { sessionToken } : {}) },
+    credentials: awsCredentials(location, environment),
     timeoutMs: S3_TIMEOUT_MS,
   });
 }

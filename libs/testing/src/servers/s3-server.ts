@@ -24,6 +24,8 @@ export class S3Server {
   readonly resets: ('before the response' | 'in the body')[] = [];
   /** Actions that the policy denies. `unscoped ListBucket` allows listing only with a prefix. */
   readonly denied = new Set<'GetObject' | 'PutObject' | 'DeleteObject' | 'ListBucket' | 'unscoped ListBucket'>();
+  /** Keys that count toward a page of a listing without appearing in it, as in a versioned bucket. */
+  readonly deleteMarkers = new Set<string>();
   readonly #server: Server;
 
   constructor(private readonly options: S3ServerOptions) {
@@ -90,11 +92,20 @@ export class S3Server {
   }
 
   #listed(query: URLSearchParams): string {
-    const keys = [...this.objects.keys()].filter((key) => key.startsWith(query.get('prefix') ?? '')).toSorted();
-    const shown = keys
-      .filter((key) => key > (query.get('start-after') ?? ''))
-      .slice(0, Math.min(1_000, Number(query.get('max-keys') ?? 1_000)));
-    return `<ListBucketResult>${shown.map((key) => `<Contents><Key>${key}</Key></Contents>`).join('')}</ListBucketResult>`;
+    const token = query.get('continuation-token');
+    const after = token === null ? (query.get('start-after') ?? '') : Buffer.from(token, 'base64').toString();
+    const keys = [...this.objects.keys(), ...this.deleteMarkers]
+      .filter((key) => key.startsWith(query.get('prefix') ?? '') && key > after)
+      .toSorted();
+    const page = keys.slice(0, Math.min(1_000, Number(query.get('max-keys') ?? 1_000)));
+    const elements = page
+      .filter((key) => this.objects.has(key))
+      .map((key) => `<Contents><Key>${key.replaceAll('&', '&amp;').replaceAll('<', '&lt;')}</Key></Contents>`);
+    if (page.length < keys.length) {
+      const next = Buffer.from(page.at(-1) ?? after).toString('base64');
+      elements.push(`<IsTruncated>true</IsTruncated><NextContinuationToken>${next}</NextContinuationToken>`);
+    }
+    return `<ListBucketResult>${elements.join('')}</ListBucketResult>`;
   }
 
   /** The S3 error code for an invalid signature, or undefined if the signature is valid. */
