@@ -57,7 +57,10 @@ export function encodeBatch(
   return packValues(values);
 }
 
-/** A MessagePack array with each message's key, or 0 for a message without one. Empty if no message has a key. */
+/**
+ * A MessagePack array with each message's key, or 0 for a message without one. Empty if no message has a key. The
+ * leasing workers of earlier releases order jobs by it, without reading the stream.
+ */
 function packKeys(batch: readonly BatchMessage[]): Packable {
   const keys = batch.map(({ fields }) => (fields[2] === 'key' ? fields[3]! : 0));
   return keys.every((key) => key === 0) ? '' : packValues(keys);
@@ -71,8 +74,6 @@ export interface PushedBatch {
   readonly count: number;
   /** Its encoded size. */
   readonly bytes: number;
-  /** The result of `packKeys`, with which a claim can index the batch without reading it. */
-  readonly keys: Uint8Array;
   /** Decodes the messages. Call it at most once. */
   deliveries(channel: string, partition: number): readonly Delivery[];
 }
@@ -90,10 +91,10 @@ export function pushedBatch(notification: Buffer, database: number): PushedBatch
   for (let skipped = 0; skipped < SENDER_VALUES; skipped++) reader.skip();
   if (reader.integer() !== database) return undefined;
   const count = reader.integer();
-  const keys = reader.string();
+  reader.skip(); // The keys.
   const deliveries = (channel: string, partition: number): Delivery[] =>
     readMessages(reader, count, { channel, partition, offset: from, timestampMs });
-  return { from, timestampMs, count, bytes: notification.length, keys, deliveries };
+  return { from, timestampMs, count, bytes: notification.length, deliveries };
 }
 
 /** Decodes the result of `encodeBatch`, all of whose `count` messages were appended. */

@@ -350,7 +350,7 @@ describe('the lease extension', () => {
     expect(await lagOf(queue)).toBe(1);
   });
 
-  it.each([false, true])('runs each job once and in order while connections break (push: %s)', async (push) => {
+  it('runs each job once and in order while connections break', async () => {
     const queue = await queueOf('', 2);
     const jobs = Array.from({ length: 600 }, (_, at) => `${'abcdef'[at % 6]}${at}`);
     for (const partition of [0, 1])
@@ -363,7 +363,7 @@ describe('the lease extension', () => {
         for (const record of records) worker.consumer.accept(record);
         worker.consumer.setDemand(queue.topic, 7, 3);
       };
-      const worker: Worker = await join({ ...queue, disconnectGraceMs: 30_000, push, onRecords }, network);
+      const worker: Worker = await join({ ...queue, disconnectGraceMs: 30_000, onRecords }, network);
     }
     network.cutPercent = 8;
     for (const { consumer } of workers) consumer.setDemand(queue.topic, 7, 3);

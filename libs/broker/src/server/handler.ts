@@ -37,8 +37,11 @@ export interface ApiHandler<A extends AnyApi, Dependencies = unknown> {
   readonly early?: true;
   /** The heap that each array element of a request is estimated to take, which bounds their number. Default: 512. */
   readonly elementHeapBytes?: number;
-  /** Whether a connection in push mode may subscribe to this API. See `RequestContext.subscription`. */
-  readonly subscribable?: true;
+  /**
+   * Whether a connection in push mode may subscribe to this API. See `RequestContext.subscription`. A declined
+   * subscription ends without a response, and its client sends ordinary requests.
+   */
+  readonly subscribable?: true | 'declined';
   /** Whether a subscription's response reports plain success, so that it may be deferred. Default: never. */
   mayDefer?(response: ResponseOf<A>): boolean;
   /**
@@ -67,7 +70,7 @@ export interface AnyHandler<Dependencies = never> {
   readonly between?: 'nodes';
   readonly early?: true;
   readonly elementHeapBytes?: number;
-  readonly subscribable?: true;
+  readonly subscribable?: true | 'declined';
   mayDefer?(response: unknown): boolean;
   /** A property, because the compiler would not check the parameters of a method strictly. */
   readonly handle: (request: unknown, components: Dependencies, context: RequestContext) => unknown;

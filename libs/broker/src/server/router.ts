@@ -146,9 +146,10 @@ export class Router<Components> implements Routing {
   subscribe(frame: Uint8Array, connection: ConnectionInfo): SubscribedRequest | { readonly why: string } | undefined {
     const call = this.#decode(frame, connection);
     if ('kind' in call && call.kind === 'close') return call;
-    if ('kind' in call || call.route.handler.subscribable !== true) {
+    if ('kind' in call || call.route.handler.subscribable === undefined) {
       return { why: `API ${apiKeyOf(frame)} does not support subscriptions` };
     }
+    if (call.route.handler.subscribable === 'declined') return undefined;
     if (this.heap.isSpent && call.heapBytes + call.frameBytes > SMALL_REQUEST_HEAP_BYTES) return undefined;
     const subscription: SubscriptionContext = { state: undefined, repeats: false };
     call.subscription = subscription;

@@ -24,8 +24,6 @@ const CLAIM_SHARE = 1 / 10;
 const PRIORITY_CHECK_MS = 25;
 /** A shorter interruption, such as a leader change, is not a failure. */
 const ERROR_GRACE_MS = 500;
-/** While jobs are pushed, their acknowledgements share one request within this time. A crash repeats those jobs. */
-const PUSHED_LINGER_MS = 8;
 const PREFERRED_PER_NORMAL = 7;
 const NONE: readonly BrokerLease[] = [];
 
@@ -60,7 +58,6 @@ export class BrokerLeases implements LeaseMember<BrokerLease> {
       order: order === 'none' ? 'none' : 'key',
       from,
       leaseMs: this.leaseMs,
-      push: settings.push,
       onRecords: (records) => this.#onRecords(records),
       onLost: (records) => this.#onLost(new Set(records)),
     });
@@ -70,10 +67,6 @@ export class BrokerLeases implements LeaseMember<BrokerLease> {
     const { error, stalledMs } = this.#consumer.status();
     if (error === undefined || (error.retriable && stalledMs < ERROR_GRACE_MS)) return undefined;
     return asTrunklineError(error).detail;
-  }
-
-  get settleLingerMs(): number {
-    return this.#consumer.isPushed ? PUSHED_LINGER_MS : 0;
   }
 
   ready(): Promise<void> {

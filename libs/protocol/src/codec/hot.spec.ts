@@ -2,7 +2,6 @@ import { describe, expect, it } from '@jest/globals';
 import { type Uuid, concatBytes } from '@trunkline/kernel';
 import fc from 'fast-check';
 import { type AnyMessage } from '../api.js';
-import { LeaseFetch } from '../compat/30000-lease-fetch.js';
 import { MALFORMED } from '../malformed.js';
 import { Fetch } from '../messages/01-fetch.js';
 import { Produce } from '../messages/00-produce.js';
@@ -182,29 +181,6 @@ const fetchResponse = fc.record({
   nodeEndpoints: seldom(omitted, few(endpoint)),
 });
 
-const leaseFetchResponse = fc.record({
-  errorCode: int16,
-  errorMessage: seldom(fc.constant(null), text),
-  topics: few(
-    fc.record({
-      topicId: seldom(uuid, fc.constant('no uuid')),
-      partitions: few(
-        fc.record({
-          partition: int32,
-          errorCode: int16,
-          errorMessage: seldom(fc.constant(null), text),
-          notHeld: seldom(bytes, fc.constant(null)),
-          hasMore: fc.boolean(),
-          backlog: seldom(fc.maxSafeInteger(), int64),
-          records: seldom(bytes, few(bytes)),
-          details: seldom(fc.constant([]), few(fc.record({ offset, lostCount: int32, state: fc.option(bytes) }))),
-          firstFencingToken: fc.oneof(omitted, fc.constant(0), fc.maxSafeInteger(), int64),
-        }),
-      ),
-    }),
-  ),
-});
-
 const damage = fc.option(fc.record({ at: fc.nat(), byte: fc.nat({ max: 255 }), isCut: fc.boolean() }), { freq: 3 });
 
 describe.each([
@@ -212,7 +188,6 @@ describe.each([
   [Produce.response, produceResponse],
   [Fetch.request, fetchRequest],
   [Fetch.response, fetchResponse],
-  [LeaseFetch.response, leaseFetchResponse],
 ] as const)('a specialized codec', (message: AnyMessage, values: fc.Arbitrary<unknown>) => {
   const version = fc.integer({ min: message.versions[0], max: message.versions[1] });
 

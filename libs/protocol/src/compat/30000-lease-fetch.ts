@@ -1,6 +1,5 @@
 import { type RequestOf, type ResponseOf, api } from '../api.js';
 import { array, bool, bytes, int16, int32, int64, nullable, records, string, struct, tagged, uuid } from '../schema.js';
-import { readHotResponse, writeHotResponse } from './30000-lease-fetch-hot.js';
 
 /** The limits that clients and brokers share. */
 export const LEASE_LIMITS = {
@@ -78,7 +77,7 @@ const responsePartition = struct({
 const response = struct({
   errorCode: int16,
   errorMessage: nullable(string),
-  /** The partitions of a topic are in the order of the request. A subscription omits those without news. */
+  /** The partitions of a topic are in the order of the request. */
   topics: array(struct({ topicId: uuid, partitions: array(responsePartition) })),
 });
 
@@ -90,7 +89,6 @@ export const LeaseFetch = api({
   flexibleFrom: 0,
   request,
   response,
-  hotResponse: { from: 0, read: readHotResponse, write: writeHotResponse },
 });
 export type LeaseFetchRequest = RequestOf<typeof LeaseFetch>;
 export type LeaseFetchResponse = ResponseOf<typeof LeaseFetch>;

@@ -6,7 +6,6 @@ import type { Purgatory } from '../../replica/purgatory.js';
 import { handler } from '../../server/handler.js';
 import type { BrokerMetrics } from '../../server/metrics.js';
 import { DelayedLeaseFetch } from '../leases/delayed-lease-fetch.js';
-import { SubscribedLeaseFetch } from '../leases/subscribed-lease-fetch.js';
 import { errorFields } from '../../core/error-fields.js';
 import type { Shares } from '../../share/shares.js';
 import { Leases } from '../leases/leases.js';
@@ -25,13 +24,13 @@ const OFFSETS_MAX = 500_000;
 
 /**
  * LeaseFetch (30000), Trunkline's extension: applies a member's acknowledgements, renews its leases, and leases more
- * records to it. Requests of a connection overlap, and each ends the wait of the one before it. A subscription to it
- * pushes records as they become available, and lists only the partitions that have something to report.
+ * records to it. Requests of a connection overlap, and each ends the wait of the one before it.
  */
 export const leaseFetch = handler<typeof LeaseFetch, Dependencies>({
   api: LeaseFetch,
   overlaps: true,
-  subscribable: true,
+  // Released clients subscribe. Rejecting that would close the connection that also carries their events and sends.
+  subscribable: 'declined',
   async handle(request, components, context) {
     const { shares, delayed, fetches, metrics } = components;
     requireMember(request, components);
@@ -41,17 +40,10 @@ export const leaseFetch = handler<typeof LeaseFetch, Dependencies>({
       throw new ApiError('INVALID_REQUEST', `a member must have ${limits}`);
     }
     requireDistinctPartitions(request);
-    const subscribed = context.subscription && SubscribedLeaseFetch.of(context.subscription, request);
-    const scope = {
-      request: subscribed?.next(request) ?? request,
-      context,
-      leases: Leases.of(shares),
-      offsetsLeft: OFFSETS_MAX,
-    };
+    const scope = { request, context, leases: Leases.of(shares), offsetsLeft: OFFSETS_MAX };
     const bytesMax = Math.min(request.maxBytes, fetches.bytesMax);
     const exchange = new DelayedLeaseFetch(scope, bytesMax, fetches.memory);
     const topics = await exchange.run(delayed);
-    subscribed?.finish(scope.request, topics, exchange.leasedCount);
     for (const { partitions } of topics) for (const { records } of partitions) metrics.bytesOut += records.length;
     return { errorCode: 0, errorMessage: null, topics };
   },

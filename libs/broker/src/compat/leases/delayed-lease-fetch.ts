@@ -1,7 +1,6 @@
 import type { LeaseFetchRequest, LeaseFetchResponse } from '@trunkline/protocol';
 import { DelayedRequest, type Purgatory } from '../../replica/purgatory.js';
 import type { MemoryBudget } from '../../server/memory-budget.js';
-import type { LeaseConnection } from './leases.js';
 import { type ExchangeScope, PartitionExchange } from './partition-exchange.js';
 import { ResponseBudget } from './response-budget.js';
 
@@ -39,15 +38,9 @@ export class DelayedLeaseFetch extends DelayedRequest {
     this.#isPolling = scope.request.maxWaitMs > 0 && !this.#isLoading();
   }
 
-  /** The number of records in the response. */
-  get leasedCount(): number {
-    return this.#all.reduce((sum, { leasedCount }) => sum + leasedCount, 0);
-  }
-
   async run(delayed: Purgatory): Promise<LeaseFetchResponse['topics']> {
     const { context, leases } = this.scope;
-    const isPushed = context.subscription !== undefined;
-    const connection: LeaseConnection = isPushed ? { interrupt: undefined } : leases.connectionOf(context);
+    const connection = leases.connectionOf(context);
     connection.interrupt?.();
     connection.interrupt = this.#interrupt;
     if (!this.#attempt()) {
@@ -63,9 +56,8 @@ export class DelayedLeaseFetch extends DelayedRequest {
     this.#isDone = true;
     if (connection.interrupt === this.#interrupt) connection.interrupt = undefined;
     try {
-      const listed = isPushed ? this.#topics.map((all) => all.filter(({ hasNews }) => hasNews)) : this.#topics;
-      const responding = listed.map((exchanges) => allOf(exchanges.map((one) => one.respond())));
-      const responses = await allOf(responding);
+      const responding = this.#topics.map((exchanges) => Promise.all(exchanges.map((one) => one.respond())));
+      const responses = await Promise.all(responding);
       return this.#request.topics.map(({ topicId }, at) => ({ topicId, partitions: responses[at]! }));
     } finally {
       this.memory.give(this.#reservedBytes);
@@ -158,9 +150,4 @@ export class DelayedLeaseFetch extends DelayedRequest {
     for (const { leader } of this.#all) leader?.unpark(this.#wake);
     this.#finish();
   }
-}
-
-/** Like `Promise.all`, which costs several times as much for the usual single promise. */
-function allOf<T>(promises: readonly Promise<T>[]): Promise<readonly T[]> {
-  return promises.length === 1 ? promises[0]!.then((value) => [value]) : Promise.all(promises);
 }

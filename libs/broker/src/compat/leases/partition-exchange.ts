@@ -34,8 +34,6 @@ const DELAY_MS_MAX = 10 * 365 * 24 * 3_600_000;
 export class PartitionExchange {
   leader: LeaseLeader | undefined;
   error: ApiError | undefined;
-  /** The number of records in the response. */
-  leasedCount = 0;
   #member: LeaseMember | undefined;
   #attachment: LeaseAttachment | undefined;
   #needsWrite = false;
@@ -73,11 +71,6 @@ export class PartitionExchange {
     return this.#isAttached() && this.leader!.hasRecordsFor(this.#member!);
   }
 
-  /** Whether a pushed response must list the partition. */
-  get hasNews(): boolean {
-    return this.hasAcquired || this.error !== undefined || this.isLoading || this.hasRecords;
-  }
-
   /** Applies the request once the partition is loaded, and notices when the member has lost the partition. */
   poll(): void {
     if (this.error !== undefined) return;
@@ -96,8 +89,7 @@ export class PartitionExchange {
       this.error = partitionError(reason);
     }
     // Without this condition, a parked fetch that takes nothing would keep waking itself.
-    const hasApplied = isLoading && this.scope.context.subscription === undefined;
-    if (hasApplied || this.leader!.state?.hasChanges === true) this.leader!.changed();
+    if (isLoading || this.leader!.state?.hasChanges === true) this.leader!.changed();
   }
 
   /** Leases records, at most once, and returns their number. */
@@ -128,7 +120,6 @@ export class PartitionExchange {
     }
     if (this.hasAcquired && !this.#isAttached()) this.error ??= leader!.ended ?? detached();
     if (this.error !== undefined) delivery = NO_DELIVERY;
-    this.leasedCount = delivery.count;
     return {
       partition: this.requested.partition,
       ...errorFields(this.error),
@@ -150,12 +141,6 @@ export class PartitionExchange {
   #apply(state: LeasePartition): void {
     const { request, context, leases } = this.scope;
     const { attachEpoch, released, renew } = this.requested;
-    if (context.subscription !== undefined) {
-      // A subscription renews nothing, because it keeps running when the member's event loop is blocked.
-      this.#member = state.members.attached(request.memberId, attachEpoch);
-      this.#attachment = this.#member.attachment;
-      return;
-    }
     const held = this.requested.held && this.#unpack(this.requested.held);
     const accepted = this.#unpack(this.requested.accepted);
     const givenBack = this.#unpack(this.requested.givenBack);

@@ -12,9 +12,7 @@ import {
   leaseConsumerSettings,
   requireInteger,
 } from './lease-options.js';
-import { leaseFetchOf, subscriptionOf } from './lease-fetch-bodies.js';
 import { type LeaseRequest, LeaseRequests, type LeasedTopic } from './lease-requests.js';
-import { type LeaseSubscription, LeaseSubscriptions } from './lease-subscriptions.js';
 import { type LeaseAcknowledgement, LeasedPartition, type PartitionResponse } from './leased-partition.js';
 import type { LeasedRecord } from './leased-record.js';
 
@@ -24,8 +22,9 @@ const TIMEOUT_MS = 30_000;
 const CLOSE_TIMEOUT_MS = 5_000;
 /** The interval of metadata lookups while a topic or a leader is missing. */
 const LOOKUP_MS = 250;
-/** How late a closed connection may be noticed while records are pushed. It is also at most a tenth of the grace period. */
-const UNWATCHED_MS_MAX = 20;
+const POLL_MS_MAX = 5_000;
+/** A response is overdue after a third of the lease time, which leaves time to find a new leader, within these bounds. */
+const RESPONSE_MS = { min: 5_000, max: 30_000 } as const;
 
 /**
  * A member of a share group that uses Trunkline's lease extension (see `supportsLeases`). It takes records from every
@@ -41,10 +40,10 @@ const UNWATCHED_MS_MAX = 20;
 export class LeaseConsumer {
   readonly settings: LeaseConsumerSettings;
   readonly memberId: string;
+  /** @deprecated Always false, because leased records are fetched. */
+  readonly isPushed: boolean = false;
   readonly #topics: ReadonlyMap<string, LeasedTopic>;
   readonly #requests: LeaseRequests;
-  /** Undefined if records are not pushed. */
-  readonly #subscriptions: LeaseSubscriptions | undefined;
   readonly #membership: LeaseMembership;
   readonly #waits: ShareWaits;
   readonly #unsubscribe: () => void;
@@ -63,16 +62,12 @@ export class LeaseConsumer {
     options: LeaseConsumerOptions,
   ) {
     this.settings = leaseConsumerSettings(options);
-    const { groupId, topics, leaseMs, disconnectGraceMs } = this.settings;
+    const { groupId, topics, leaseMs } = this.settings;
     this.memberId = cluster.ports.random.uuid();
     this.#topics = new Map(
-      topics.map((name) => [
-        name,
-        { name, partitions: [], demand: 0, maxRunLength: 1, requested: 0, pushingNodes: new Set() },
-      ]),
+      topics.map((name) => [name, { name, partitions: [], demand: 0, maxRunLength: 1, requested: 0 }]),
     );
-    this.#requests = new LeaseRequests([...this.#topics.values()], Math.min(UNWATCHED_MS_MAX, disconnectGraceMs / 10));
-    this.#subscriptions = this.#createSubscriptions();
+    this.#requests = new LeaseRequests([...this.#topics.values()]);
     this.#waits = new ShareWaits(cluster);
     this.#membership = new LeaseMembership(cluster, { groupId, memberId: this.memberId, topics, leaseMs }, () =>
       this.#pumpSoon(),
@@ -114,11 +109,6 @@ export class LeaseConsumer {
     subscribed.demand = Math.min(maxRecords, LEASE_LIMITS.heldRecordsMax);
     subscribed.maxRunLength = Math.min(maxRunLength, LEASE_LIMITS.heldRecordsMax);
     this.#pumpSoon();
-  }
-
-  /** Whether records arrive without a request at the moment, so that an acknowledgement needs one of its own. */
-  get isPushed(): boolean {
-    return (this.#subscriptions?.size ?? 0) > 0;
   }
 
   /** Whether the latest responses said that more records of a topic could be acquired. */
@@ -190,7 +180,6 @@ export class LeaseConsumer {
   async #close(): Promise<void> {
     for (const topic of this.#topics.values()) topic.demand = 0;
     for (const { held } of this.#partitions) for (const record of held.values()) this.giveBack(record);
-    this.#subscriptions?.stopAll();
     this.#membership.leave();
     this.#pumpSoon();
     const hasLeft = ({ phase, hasQueued }: LeasedPartition): boolean => phase === 'detached' && !hasQueued;
@@ -202,7 +191,6 @@ export class LeaseConsumer {
   #end(): void {
     if (this.#waits.hasEnded) return;
     this.#unsubscribe();
-    this.#subscriptions?.stopAll();
     this.#timer?.timer.cancel();
     this.#waits.end();
     this.cluster.closeConnections(`lease-${this.memberId}`);
@@ -265,7 +253,6 @@ export class LeaseConsumer {
     const nowMs = this.#nowMs();
     const isClosing = this.#closing !== undefined;
     for (const partition of this.#partitions) this.#expireIfDue(partition, nowMs);
-    this.#subscriptions?.update(nowMs);
     if (this.#membership.hasJoined) for (const request of this.#requests.next(nowMs, isClosing)) this.#send(request);
     const isIncomplete = this.#missing !== undefined || this.#partitions.some(({ nodeId }) => nodeId < 0);
     if (isIncomplete && nowMs >= this.#lookupAtMs) {
@@ -274,11 +261,7 @@ export class LeaseConsumer {
     }
     this.#wasReady ||= !isIncomplete && this.#partitions.every(({ phase }) => phase === 'attached');
     this.#waits.check();
-    let atMs = Math.min(
-      isIncomplete ? this.#lookupAtMs : Infinity,
-      this.#subscriptions?.dueAtMs ?? Infinity,
-      this.#requests.dueAtMs,
-    );
+    let atMs = isIncomplete ? this.#lookupAtMs : Infinity;
     for (const { dueAtMs, expiresAtMs } of this.#partitions) {
       // What is due but was not sent waits for a response or for metadata, both of which pump.
       atMs = Math.min(atMs, expiresAtMs, dueAtMs > nowMs ? dueAtMs : Infinity);
@@ -297,8 +280,16 @@ export class LeaseConsumer {
   }
 
   #send(request: LeaseRequest): void {
+    const { groupId, order, from, leaseMs, disconnectGraceMs, maxBytes } = this.settings;
+    const member = { groupId, memberId: this.memberId, keyOrder: order === 'key', leaseMs, disconnectGraceMs };
     // A partition that appears later was created later, so all its records are new.
-    const { body, timeoutMs } = leaseFetchOf(this, request, this.settings.from === 'earliest' || this.#wasReady);
+    const startAtEarliest = from === 'earliest' || this.#wasReady;
+    const maxWaitMs = request.waits ? Math.min(POLL_MS_MAX, Math.floor(leaseMs / 4)) : 0;
+    const topics = request.topics.map(({ topic: { maxRunLength }, topicId, maxRecords, watch, partitions }) => {
+      return { topicId, maxRecords, maxRunLength, watch, partitions: partitions.map(({ body }) => body) };
+    });
+    const body = { ...member, startAtEarliest, maxWaitMs, maxBytes, leave: request.leave, topics };
+    const timeoutMs = Math.ceil(maxWaitMs + Math.min(Math.max(leaseMs / 3, RESPONSE_MS.min), RESPONSE_MS.max));
     const options = { connectionName: `lease-${this.memberId}`, timeoutMs };
     this.cluster.send(request.nodeId, LeaseFetch, body, options, (error, response) => {
       if (this.#waits.hasEnded) return;
@@ -345,61 +336,8 @@ export class LeaseConsumer {
       for (const record of acquired) this.giveBack(record);
     } else {
       topic.demand = Math.max(0, topic.demand - acquired.length);
-      this.#subscriptions?.arrived(acquired.length);
       this.#notify('onRecords', acquired);
     }
-  }
-
-  #createSubscriptions(): LeaseSubscriptions | undefined {
-    const { push } = this.cluster;
-    const [topic, another] = this.#topics.values();
-    if (push === undefined || !this.settings.push || topic === undefined || another !== undefined) return undefined;
-    const start = (subscription: LeaseSubscription): (() => void) => {
-      const { body, timeoutMs } = subscriptionOf(this, subscription);
-      const started = push.subscribe(
-        subscription.nodeId,
-        LeaseFetch,
-        body,
-        // While it waits for a connection, its credit is withheld from the requests that could take the records.
-        { timeoutMs, failsOnConnectError: true },
-        {
-          response: (response) => {
-            if (this.#waits.hasEnded) return;
-            subscriptions.responded(subscription, this.#onPushed(topic, subscription, response.body));
-            this.#pumpSoon();
-          },
-          ended: (error) => {
-            subscriptions.ended(subscription, error !== undefined, this.#nowMs());
-            this.#pumpSoon();
-          },
-        },
-      );
-      return () => started.stop();
-    };
-    const subscriptions = new LeaseSubscriptions(topic, { isAvailable: (nodeId) => push.isAvailable(nodeId), start });
-    return subscriptions;
-  }
-
-  /** Returns the number of records. Those of an earlier attachment are ignored, because the next one gives them back. */
-  #onPushed(topic: LeasedTopic, { nodeId, attachEpochs }: LeaseSubscription, response: Response): number {
-    let count = 0;
-    for (const [partition, epoch] of attachEpochs) {
-      if (partition.attachEpoch !== epoch) continue;
-      const result = response.topics[0]?.partitions.find((one) => one.partition === partition.partition);
-      const error = this.#errorOf(partition, result ?? response);
-      if (error !== undefined) this.#onFailed(partition, error);
-      else if (result === undefined) partition.hasMore = false;
-      else {
-        try {
-          const acquired = partition.pushed(result, this.cluster.ports.crc32c);
-          count += acquired.length;
-          this.#deliver(topic, partition, acquired);
-        } catch (reason) {
-          this.#onFailed(partition, KafkaError.from(reason, 'PROTOCOL_VIOLATION', `broker ${nodeId}`));
-        }
-      }
-    }
-    return count;
   }
 
   #errorOf(

@@ -21,10 +21,7 @@ export interface LeaseConsumerOptions {
   readonly disconnectGraceMs?: number;
   /** The size of the records in one response. A larger first record is still delivered. Default: 4 MiB. */
   readonly maxBytes?: number;
-  /**
-   * Lets the broker push records while the member has caught up, which saves a request for each. It applies to a single
-   * topic, on a broker in push mode. Default: false.
-   */
+  /** @deprecated It has no effect, because leased records are fetched. */
   readonly push?: boolean;
   /** Receives records of one partition in offset order. The records of one key must be run in that order. */
   readonly onRecords: (records: readonly LeasedRecord[]) => void;

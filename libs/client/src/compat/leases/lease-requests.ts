@@ -7,10 +7,8 @@ export interface LeasedTopic {
   partitions: readonly LeasedPartition[];
   demand: number;
   maxRunLength: number;
-  /** The part of the demand that requests in flight and subscriptions may satisfy. */
+  /** The part of the demand that requests in flight may satisfy. */
   requested: number;
-  /** The brokers that push its records. Requests to them take none. */
-  readonly pushingNodes: Set<number>;
 }
 
 /** A topic's part of a request. */
@@ -51,29 +49,18 @@ const IN_FLIGHT_MAX = 3;
  * Each broker has one request, so that a closed connection or a new leader is noticed immediately. A topic with
  * one leader waits there for records. With several leaders the member only watches them, and directs its demand to
  * those that have records, so that it never gets more than it asked for.
- *
- * A broker that pushes records gets that request only after a pause, because the next acknowledgement would end it.
  */
 export class LeaseRequests {
-  /** When {@link next} must be called again, or Infinity. */
-  dueAtMs = Infinity;
   readonly #inFlight = new Map<number, LeaseRequest[]>();
-  /** When the latest request to each broker was sent. */
-  readonly #sentAtMs = new Map<number, number>();
   #rotation = 0;
 
-  /** `unwatchedMs` is how long the connection to a broker that pushes may be without a request. */
-  constructor(
-    private readonly topics: readonly LeasedTopic[],
-    private readonly unwatchedMs: number,
-  ) {}
+  constructor(private readonly topics: readonly LeasedTopic[]) {}
 
   /** Returns the requests that are due, and marks them as sent. */
   next(nowMs: number, leave: boolean): readonly LeaseRequest[] {
     const leaders = new Set<number>();
     for (const { partitions } of this.topics) for (const { nodeId } of partitions) if (nodeId >= 0) leaders.add(nodeId);
     const requests: LeaseRequest[] = [];
-    this.dueAtMs = Infinity;
     for (const nodeId of rotated([...leaders], this.#rotation)) {
       const request = this.#requestFor(nodeId, nowMs, leave);
       if (request !== undefined) requests.push(request);
@@ -104,12 +91,6 @@ export class LeaseRequests {
     if (leave ? last?.leave === true : !isUrgent && last !== undefined && !(last.waits && isOutdated(last, plans))) {
       return undefined;
     }
-    const watchAtMs = (this.#sentAtMs.get(nodeId) ?? -Infinity) + this.unwatchedMs;
-    if (!leave && !isUrgent && nowMs < watchAtMs && plans.every(({ topic }) => topic.pushingNodes.has(nodeId))) {
-      this.dueAtMs = Math.min(this.dueAtMs, watchAtMs);
-      return undefined;
-    }
-    this.#sentAtMs.set(nodeId, nowMs);
     // A pseudo-random step, because a fixed one could skip the same broker or partition every time.
     if (plans.some(({ maxRecords }) => maxRecords > 0)) this.#rotation = (this.#rotation * 48_271 + 1) % 2_147_483_647;
     const topics = plans.map(({ topic, partitions, maxRecords, watch }) => {
@@ -133,8 +114,7 @@ function planFor(topic: LeasedTopic, nodeId: number, nowMs: number, leave: boole
   // An acknowledgement may make the next record of its key available.
   const mayHaveRecords = ({ hasMore, hasQueued }: LeasedPartition): boolean => hasMore || hasQueued;
   const isPromising = partitions.some(mayHaveRecords);
-  const isPushed = topic.pushingNodes.has(nodeId);
-  const free = isPushed ? 0 : Math.max(0, topic.demand - topic.requested);
+  const free = Math.max(0, topic.demand - topic.requested);
   let maxRecords = free;
   if (!hasOneLeader) {
     const sources = new Set(topic.partitions.filter(mayHaveRecords).map((partition) => partition.nodeId));
@@ -142,7 +122,7 @@ function planFor(topic: LeasedTopic, nodeId: number, nowMs: number, leave: boole
   }
   const isUrgent =
     (maxRecords > 0 && isPromising) || partitions.some(({ hasQueued, dueAtMs }) => hasQueued || dueAtMs <= nowMs);
-  const watch = topic.demand > 0 && maxRecords === 0 && !isPromising && !isPushed;
+  const watch = topic.demand > 0 && maxRecords === 0 && !isPromising;
   return { topic, partitions, maxRecords, watch, hasOneLeader, isUrgent };
 }
 

@@ -22,8 +22,6 @@ export interface LeaseAcknowledgement {
   readonly state: Uint8Array | null;
   /** Whether an earlier request may have applied it. A rejection then does not mean that the lease was lost. */
   isRepeated: boolean;
-  /** Set when the record has been pushed again, which proves that it was stored. A repetition would end the new lease. */
-  isSuperseded: boolean;
 }
 
 /** A partition's part of a request in flight. */
@@ -76,15 +74,6 @@ export class LeasedPartition {
     return this.#queued.length > 0;
   }
 
-  /** Whether a queued acknowledgement may make a record available. */
-  get opensRecords(): boolean {
-    return this.#queued.some(({ kind, record }) => kind !== 'accept' || record.key !== null);
-  }
-
-  get attachEpoch(): number {
-    return this.#epoch;
-  }
-
   get expiresAtMs(): number {
     return this.held.size === 0 ? Infinity : this.confirmedAtMs + this.leaseMs * TRUSTED_LEASE_SHARE;
   }
@@ -105,7 +94,7 @@ export class LeasedPartition {
   ): boolean {
     if (this.held.get(record.offset) !== record) return false;
     this.held.delete(record.offset);
-    this.#queued.push({ record, kind, delayMs, state, isRepeated: false, isSuperseded: false });
+    this.#queued.push({ record, kind, delayMs, state, isRepeated: false });
     this.acknowledgedCount += 1;
     return true;
   }
@@ -175,21 +164,6 @@ export class LeasedPartition {
     return { acquired, lost };
   }
 
-  /**
-   * Applies a pushed response without an error, and returns its records. They expire with the member's other leases.
-   * Throws if it is malformed, before anything changes.
-   */
-  pushed(response: PartitionResponse, crc32c: Crc32c): readonly LeasedRecord[] {
-    const acquired = this.#recordsOf(response, crc32c);
-    for (const record of acquired) this.held.set(record.offset, record);
-    for (const { acknowledgements } of this.#inFlight) {
-      for (const sent of acknowledgements) sent.isSuperseded ||= this.held.get(sent.record.offset) !== undefined;
-    }
-    this.hasMore = response.hasMore;
-    this.backlog = Number(response.backlog);
-    return acquired;
-  }
-
   failed(error: KafkaError, nowMs: number): void {
     this.detach();
     this.failure = { error, sinceMs: this.failure?.sinceMs ?? nowMs };
@@ -197,9 +171,7 @@ export class LeasedPartition {
   }
 
   detach(): void {
-    const sent = this.#inFlight.flatMap(({ acknowledgements }) => acknowledgements);
-    const unconfirmed = sent.filter(({ isSuperseded }) => !isSuperseded);
-    this.confirmedCount += sent.length - unconfirmed.length;
+    const unconfirmed = this.#inFlight.flatMap(({ acknowledgements }) => acknowledgements);
     for (const acknowledgement of unconfirmed) acknowledgement.isRepeated = true;
     this.#queued = unconfirmed.concat(this.#queued);
     this.#inFlight = [];

@@ -65,15 +65,6 @@ export class LeaseMembers {
     return member;
   }
 
-  /** Finds a member whose connection is open. Throws ApiError FENCED_MEMBER_EPOCH if it must attach again. */
-  attached(memberId: string, attachEpoch: number): LeaseMember {
-    const member = this.#members.get(memberId);
-    if (member?.attachment.attachEpoch !== attachEpoch || member.attachment.connectionId === NO_CONNECTION) {
-      throw fenced();
-    }
-    return member;
-  }
-
   /** Whether the member is still attached in this way. */
   isAttached(member: LeaseMember, attachment: LeaseAttachment): boolean {
     return member.attachment === attachment && this.#members.get(attachment.memberId) === member;

@@ -1,7 +1,6 @@
 import { type Delivery, type Lease, type Settlement, crashFields } from '@trunkline/bus/engine';
 import { readDelivery } from '../../delivery.js';
 import { ValueReader } from '../../value-reader.js';
-import type { BatchOffer } from './pushed-jobs.js';
 
 /** The jobs that one call has leased in one partition. They are renewed and expire together. */
 export interface Claim {
@@ -32,13 +31,7 @@ export type ClaimReply = readonly [
 
 type RetryRecord = readonly [attempt: number, crashes: number, dueMs: number, failures?: number, firstMs?: number];
 
-export function decodeLeases(
-  channel: string,
-  partition: number,
-  claim: Claim,
-  reply: ClaimReply,
-  offer: BatchOffer,
-): RedisLease[] {
+export function decodeLeases(channel: string, partition: number, claim: Claim, reply: ClaimReply): RedisLease[] {
   const [entries, records, , , , , , , timeMicros] = reply;
   const reader = new ValueReader(entries);
   const leases: RedisLease[] = [];
@@ -50,10 +43,6 @@ export function decodeLeases(
     leases.push({ delivery, claim });
   };
   for (let left = reader.count(); left > 0; left--) {
-    if (reader.isAtInteger) {
-      add(offer.take(reader.integer() - 1));
-      continue;
-    }
     reader.count(); // An entry is an array of its id and its fields.
     const id = reader.text();
     const dash = id.indexOf('-');

@@ -1,6 +1,5 @@
 import { type Settlement, TrunklineError } from '@trunkline/bus/engine';
 import { type Timer, asError } from '@trunkline/kernel';
-import { pushedBatch } from '../../batch-codec.js';
 import { type ChannelConfig, streamTtlMs } from '../../channels.js';
 import { type RedisContext, partitionName } from '../../context.js';
 import { type Cursor, reportTruncation } from '../../cursor.js';
@@ -8,7 +7,6 @@ import { type LeasingKeys, type PartitionKeys, leasingKeys } from '../../keys.js
 import { PROMOTE_DELAYED } from '../../scripts.js';
 import { type Claim, type ClaimReply, type RedisLease, decodeLeases, encodeSettlements } from './claim-codec.js';
 import { keyedLeaseMsOf } from './member-id.js';
-import { type BatchOffer, PushedJobs } from './pushed-jobs.js';
 import { CLAIM_JOBS, EXPIRE_CLAIMS, INSPECT_CLAIMS, RENEW_CLAIMS, SETTLE_JOBS } from './scripts.js';
 
 /** The limits of one script. */
@@ -49,7 +47,6 @@ export class LeasedPartition {
   mayHaveJobs = true;
   readonly #keys: PartitionKeys;
   readonly #leasing: LeasingKeys;
-  readonly #pushed: PushedJobs;
   /** The jobs that the latest claim left behind, including those that wait for their key. */
   backlog = 0;
   readonly #claims = new Set<Claim>();
@@ -78,7 +75,6 @@ export class LeasedPartition {
     this.name = partitionName(channel, partition);
     this.#keys = context.keys.partition(channel, partition);
     this.#leasing = leasingKeys(this.#keys, member.group);
-    this.#pushed = new PushedJobs(channel, partition);
   }
 
   get lastError(): string | undefined {
@@ -91,13 +87,9 @@ export class LeasedPartition {
 
   /** Resolves once it is subscribed to notifications. */
   async start(): Promise<void> {
-    const { notifications, reads } = this.context;
+    const { notifications } = this.context;
     const onAppend = (notification: Buffer | undefined): void => {
-      if (notification === undefined) {
-        this.#pushed.clear(); // A busy or paused member must not keep jobs that others have long finished.
-        return this.#schedule({ delays: true, index: true, claims: true });
-      }
-      this.#pushed.notified(pushedBatch(notification, reads.database));
+      if (notification === undefined) return this.#schedule({ delays: true, index: true, claims: true });
       if (notification.equals(DELAYED)) this.#schedule({ delays: true });
       this.#announce();
     };
@@ -125,20 +117,18 @@ export class LeasedPartition {
   async claim(count: number, runMax: number, bytes: number): Promise<readonly RedisLease[]> {
     const claim = { token: this.member.nextToken(), sinceMs: this.context.settings.clock.monotonicMs(), unsettled: 0 };
     this.mayHaveJobs = false;
-    const offer = this.#pushed.offer();
     let reply: ClaimReply;
     try {
-      reply = await this.#runClaim(claim.token, Math.min(count, MAX_CLAIMED), runMax, bytes, offer);
+      reply = await this.#runClaim(claim.token, Math.min(count, MAX_CLAIMED), runMax, bytes);
     } catch (reason) {
       this.#claimError = asError(reason).message;
       if (this.#unconfirmed.length < MAX_UNCONFIRMED) this.#unconfirmed.push(claim.token);
       return [];
     }
-    const leases = decodeLeases(this.channel, this.partition, claim, reply, offer);
+    const leases = decodeLeases(this.channel, this.partition, claim, reply);
     claim.unsettled = leases.length;
     if (leases.length > 0) this.#claims.add(claim);
-    const [, , ready, unindexed, , , cursor] = reply;
-    this.#pushed.prune(ready === 0 ? cursor : 0);
+    const [, , ready, unindexed] = reply;
     if (leases.length >= BUSY_CLAIM && ready + unindexed === 0) this.#gather();
     return leases;
   }
@@ -189,12 +179,11 @@ export class LeasedPartition {
     });
   }
 
-  async #runClaim(token: string, count: number, runMax: number, bytes: number, offer: BatchOffer): Promise<ClaimReply> {
+  async #runClaim(token: string, count: number, runMax: number, bytes: number): Promise<ClaimReply> {
     const { reads, settings } = this.context;
     const { group, isOrdered } = this.member;
     const unconfirmed = this.#unconfirmed.slice();
-    const args = [group, token, count, isOrdered ? runMax : 0, bytes, settings.jobLeaseMs, offer.encoded];
-    args.push(offer.horizon, ...unconfirmed);
+    const args = [group, token, count, isOrdered ? runMax : 0, bytes, settings.jobLeaseMs, ...unconfirmed];
     const reply = (await reads.run(CLAIM_JOBS, this.#leasing.all, args, true)) as ClaimReply | null;
     if (reply === null) {
       const detail = `group ${group} leases its jobs, but a worker owns ${this.name} as a partition; stop that worker`;
@@ -233,7 +222,7 @@ export class LeasedPartition {
         due.delays = due.index = due.claims = false;
         if (delays) await this.#promoteDelayed();
         if (claims) await this.#inspectClaims();
-        if (index) await this.#runClaim('', 0, 1, 1, this.#pushed.offer());
+        if (index) await this.#runClaim('', 0, 1, 1);
         if (delays && index) this.#upkeepError = undefined;
       }
     } catch (reason) {

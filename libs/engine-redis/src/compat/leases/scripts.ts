@@ -2,7 +2,6 @@ import { script, workerScript } from '../../script.js';
 import { CLAIMING_LUA } from './lua/claiming.js';
 import { INDEXING_LUA } from './lua/indexing.js';
 import { KEY_QUEUES_LUA } from './lua/key-queues.js';
-import { OFFERED_BATCHES_LUA } from './lua/offered-batches.js';
 import { SETTLING_LUA } from './lua/settling.js';
 import { STATE_LUA } from './lua/state.js';
 
@@ -39,19 +38,17 @@ return 0`);
 /**
  * Recovers expired claims and due retries, indexes new jobs, and leases up to `count` jobs, which may be 0.
  *
- * Arguments: token, count, the longest run (0 if keys are unordered), bytes, lease ms, the batches and the horizon
- * of a `BatchOffer`, then the tokens of earlier claims whose response was lost. Returns a `ClaimReply`, or nil while a member owns the partition.
+ * Arguments: token, count, the longest run (0 if keys are unordered), bytes, lease ms, then the tokens of earlier
+ * claims whose response was lost. Returns a `ClaimReply`, or nil while a member owns the partition.
  */
 export const CLAIM_JOBS = workerScript(`${STATE_LUA}${KEY_QUEUES_LUA}${SETTLING_LUA}
-${OFFERED_BATCHES_LUA}${INDEXING_LUA}${CLAIMING_LUA}
+${INDEXING_LUA}${CLAIMING_LUA}
 require_index_commands()
 if not load_state() and not convert(0) then return nil end
 return atomically(leases, function()
   local token, count, run_max = ARGV[2], tonumber(ARGV[3]), tonumber(ARGV[4])
-  for at = 9, #ARGV do return_claim(ARGV[at], false) end
+  for at = 7, #ARGV do return_claim(ARGV[at], false) end
   local has_expired = recover()
-  local horizon = tonumber(ARGV[8])
-  if horizon > state.cursor and batch_at(horizon) then index_end = min(last, horizon) end
   index(count, run_max > 0)
   local jobs, leased, records = claim(count, max(run_max, 1), min(tonumber(ARGV[5]), MAX_READ_BYTES))
   if #leased > 0 then
@@ -62,7 +59,7 @@ return atomically(leases, function()
   local due_ms = redis.call('ZRANGE', delayed_key, '0', '0', 'WITHSCORES')[2]
   local time = redis.call('TIME')
   local has_work = has_expired or (state.keyed == 1 and needs_index(0))
-  return { cmsgpack.pack(leased), records, state.ready, max(0, index_end - state.cursor), has_work and 1 or 0,
+  return { cmsgpack.pack(leased), records, state.ready, max(0, last - state.cursor), has_work and 1 or 0,
     due_ms and min(max(0, due_ms - now), 86400000) or -1, state.cursor, state.cursorMs, time[1] * 1000000 + time[2] }
 end)`);
 

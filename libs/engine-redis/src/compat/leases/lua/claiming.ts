@@ -53,16 +53,11 @@ local function take_ready(count, run_max)
   return seqs, jobs
 end
 
--- Reads the entries that are neither read nor offered, lowest first and neighbours together, until max_bytes is
+-- Reads the entries that the script has not read yet, lowest first and neighbours together, until max_bytes is
 -- reached. An entry that was deleted becomes false.
 local function fetch(seqs, max_bytes)
-  local wanted, at, bytes, batch = {}, 1, 0, false
-  for index = 1, #seqs do
-    local seq = seqs[index]
-    if not entries[seq] then
-      if not batch or seq < batch.first or seq > batch.last then batch = batch_at(seq) end
-      entries[seq] = batch or nil
-    end
+  local wanted, at, bytes = {}, 1, 0
+  for _, seq in ipairs(seqs) do
     if not entries[seq] then wanted[#wanted + 1] = seq end
   end
   table.sort(wanted)
@@ -79,7 +74,7 @@ local function fetch(seqs, max_bytes)
   end
 end
 
--- Returns the claim, its jobs (a stream entry, or the seq of an offered one), and their records by their place.
+-- Returns the claim, the stream entries of its jobs, and their records by their place.
 local function claim(count, run_max, max_bytes)
   local seqs, jobs = take_ready(count, run_max)
   local stored = has_retries and #seqs > 0 and redis.call('HMGET', retries_key, unpack(texts(seqs))) or {}
@@ -96,7 +91,7 @@ local function claim(count, run_max, max_bytes)
       give_back(seq, name, due_ms)
     else
       if stored[at] then records[#records + 1] = { #leased, stored[at] } end
-      leased[#leased + 1], bytes = entry.first and seq or entry, bytes + bytes_of(entry)
+      leased[#leased + 1], bytes = entry, bytes + #entry[2][2] + #entry[2][4]
     end
   end
   return jobs, leased, records

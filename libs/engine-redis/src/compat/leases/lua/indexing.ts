@@ -6,48 +6,28 @@
  */
 export const INDEXING_LUA = `
 local LOOKAHEAD, MAX_INDEXED, MAX_STEP, MAX_READ_BYTES = 1000, 1000, 250, 4194304
--- By seq, the stream entries that this script has read, or the offered batches that stand in for them.
+-- By seq, the stream entries that this script has read.
 local entries = {}
 -- The jobs of this script's claim: their seqs in turn, and the claim itself.
 local taken_seqs, taken_jobs = {}, {}
--- The last seq that this script indexes.
-local index_end = last
 
 local function needs_index(count)
-  return state.cursor < index_end and state.ready < (state.keyed == 1 and max(count, LOOKAHEAD) or max(count, 1))
+  return state.cursor < last and state.ready < (state.keyed == 1 and max(count, LOOKAHEAD) or max(count, 1))
 end
 
--- These two move the cursor past up to count jobs, add those to seqs, and return their bytes.
-local function read_stream(seqs, count)
+-- Moves the cursor past up to count jobs. Returns their seqs and bytes.
+local function read_next(count)
   local found = redis.call('XRANGE', log, text(state.cursor + 1), '+', 'COUNT', text(count))
-  local size, bytes, before = #seqs, 0, state.cursor
+  local seqs, bytes, before = {}, 1, state.cursor
   local last_id = #found > 0 and found[#found][1]
   local has_gaps = last_id and seq_of(last_id) ~= before + #found
   for at = 1, #found do
     local entry = found[at]
     local seq = has_gaps and seq_of(entry[1]) or before + at
-    seqs[size + at], entries[seq], bytes = seq, entry, bytes + #entry[2][2]
+    seqs[at], entries[seq], bytes = seq, entry, bytes + #entry[2][2]
   end
   state.cursor = #found < count and last or seqs[#seqs]
   state.cursorMs = last_id and seqs[#seqs] == state.cursor and time_of(last_id) or now
-  return bytes
-end
-local function read_batch(seqs, count, batch)
-  local size, before = #seqs, state.cursor
-  state.cursor, state.cursorMs = min(batch.last, before + count), batch.time
-  for seq = before + 1, state.cursor do seqs[size + seq - before], entries[seq] = seq, batch end
-  return (state.cursor - before) * batch.bytes
-end
-
--- Reads up to count jobs after the cursor. Returns their seqs and bytes.
-local function read_next(count)
-  local seqs, bytes = {}, 1
-  while #seqs < count and state.cursor < index_end do
-    local batch, next_first = batch_at(state.cursor + 1)
-    if batch then bytes = bytes + read_batch(seqs, count - #seqs, batch)
-    else bytes = bytes + read_stream(seqs, min(count - #seqs, (next_first or math.huge) - state.cursor - 1))
-    end
-  end
   state.step = max(1, min(MAX_STEP, 4 * state.step, floor(MAX_READ_BYTES * #seqs / bytes)))
   return seqs, bytes
 end
@@ -67,9 +47,9 @@ end
 local function index_jobs(seqs, count, is_ordered)
   local name_at, names, items, length, taken = {}, {}, {}, 0, #taken_seqs
   for at = 1, is_ordered and #seqs or 0 do
-    local key = key_of(entries[seqs[at]], seqs[at])
-    if key then
-      name_at[at] = queue_name(key)
+    local fields = entries[seqs[at]][2]
+    if fields[3] == 'key' then
+      name_at[at] = queue_name(fields[4])
       names[#names + 1] = name_at[at]
     end
   end

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { type Deliver, type Delivery, type OutgoingMessage, RedeliverAfter } from '@trunkline/bus';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { ManualClock, describeUnless, until, whyLeftOut } from '@trunkline/testing';
-import { RedisFixture, collect, numbered } from './redis-fixture.js';
+import { RedisFixture, numbered } from './redis-fixture.js';
 
 const LOG = 'tl:{jobs/0}:log';
 const END = 'tl:{jobs/0}:end';
@@ -22,31 +22,19 @@ function jobOf(value: string): OutgoingMessage {
   return { channel: 'jobs', value: utf8(value), headers: new Map(), ...key };
 }
 
-describeUnless(whyLeftOut('redis-server'), 'leased jobs that arrive inside notifications', () => {
+describeUnless(whyLeftOut('redis-server'), 'leased jobs on Redis', () => {
   const fixture = new RedisFixture();
 
-  /** A paused member whose clock is stopped, so it never polls and keeps the batches that it receives. */
+  /** A paused member whose clock is stopped, so it never polls. */
   async function pausedMember() {
     const server = await fixture.server();
     const clock = new ManualClock();
     const engine = await fixture.engine({ url: server.url, clock });
-    await engine.ensure([
-      { channel: 'jobs', isWork: true, partitions: 1 },
-      { channel: 'marks', partitions: 1 },
-    ]);
+    await engine.ensure([{ channel: 'jobs', isWork: true, partitions: 1 }]);
     const seen: Delivery[] = [];
     const member = await engine.subscribe({ ...LEASING, paused: true }, async (each) => void seen.push(each));
     fixture.defer(() => member.close(0));
-    const marks = await collect(engine, 'marks', { kind: 'broadcast' });
-    /** Notifications share a connection, so the mark arrives after those of all earlier jobs. */
-    const catchUp = async (): Promise<void> => {
-      const before = marks.values.length;
-      await engine.publish([{ channel: 'marks', value: utf8('mark'), headers: new Map() }]);
-      await until('the mark has arrived', () => marks.values.length > before);
-    };
-    await catchUp();
-    await catchUp();
-    const send = (jobs: readonly OutgoingMessage[]) => engine.publish(jobs).then(catchUp);
+    const send = (jobs: readonly OutgoingMessage[]) => engine.publish(jobs);
     const run = async (count: number): Promise<string[]> => {
       member.resume();
       await until(
@@ -55,11 +43,11 @@ describeUnless(whyLeftOut('redis-server'), 'leased jobs that arrive inside notif
       );
       return seen.map(({ value }) => fromUtf8(value ?? utf8('')).trim());
     };
-    return { server, engine, clock, member, seen, send, run };
+    return { server, engine, member, seen, send, run };
   }
 
-  it('are delivered intact without being read from the stream', async () => {
-    const { server, member, seen, send } = await pausedMember();
+  it('are delivered intact', async () => {
+    const { member, seen, send } = await pausedMember();
     const [value, shared] = [Buffer.from('same'), Buffer.from([0, 255])];
     const many = numbered('héader', 100).map((name) => [name, Buffer.from(name)] as const);
     const jobs: OutgoingMessage[] = [
@@ -74,15 +62,8 @@ describeUnless(whyLeftOut('redis-server'), 'leased jobs that arrive inside notif
       },
     ];
     await send(jobs);
-    server.cli('config', 'set', 'slowlog-log-slower-than', '0', 'slowlog-max-len', '10000');
     member.resume();
     await until('all have arrived', () => seen.length === jobs.length);
-    const starts = [...server.cli('slowlog', 'get', '-1').matchAll(/XRANGE\ntl:\{jobs\/0\}:log\n(.*)/g)].map(
-      (match) => match[1]!,
-    );
-    // A claim verifies a batch by a full id, and reads jobs from a bare seq.
-    expect(starts).toContain(`1-${seen[0]!.timestampMs}`);
-    expect(starts.filter((start) => /^[1-4]$/.test(start))).toEqual([]);
     seen.sort((a, b) => a.offset - b.offset);
     expect(seen.map((each) => [each.key, each.value, [...each.headers]])).toEqual(
       jobs.map((job) => [job.key ?? null, job.value, [...job.headers]]),
@@ -118,37 +99,11 @@ describeUnless(whyLeftOut('redis-server'), 'leased jobs that arrive inside notif
     expect(seen.map(({ offset }) => offset)).toEqual(firsts.flatMap((first) => [first, first + 1, first + 2]));
   });
 
-  it('are ignored once other jobs have their offsets', async () => {
-    const { server, send, run } = await pausedMember();
-    await send(numbered('lost', 3).map(jobOf));
-    server.cli('del', LOG);
-    for (const seq of [1, 2, 3]) server.cli('xadd', LOG, `${seq}-1`, 'value', `new${seq}`, 'no-key', '');
-    expect(await run(3)).toEqual(['new1', 'new2', 'new3']);
-  });
-
   it('are ignored once they are trimmed', async () => {
     const { server, send, run } = await pausedMember();
     await send(['trimmed', 'kept1', 'kept2'].map(jobOf));
     server.cli('xtrim', LOG, 'minid', '2');
     expect(await run(2)).toEqual(['kept1', 'kept2']);
-  });
-
-  it('do not hide the jobs before, between and after them', async () => {
-    const { send, run } = await pausedMember();
-    const batches = [['1'], ['2', '3', '4'], ['5'.padEnd(70_000)], ['6', '7', '8'], ['9'.padEnd(70_000)]];
-    for (const batch of batches) await send(batch.map(jobOf));
-    expect((await run(9)).join('')).toBe('123456789');
-  });
-
-  it('delay a later job whose notification was lost only until the next poll', async () => {
-    const { server, clock, seen, send, member } = await pausedMember();
-    await send(['1', '2', '3'].map(jobOf));
-    server.cli('xadd', LOG, `4-${Date.now()}`, 'value', '4', 'no-key', '');
-    server.cli('set', END, '4');
-    member.resume();
-    await until('the pushed jobs have run', () => seen.length >= 3);
-    clock.advance(1_000);
-    await until('the other job has run', () => seen.length === 4);
   });
 
   it('run once and in key order among several members that fail', async () => {
