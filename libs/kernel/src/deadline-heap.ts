@@ -1,20 +1,24 @@
+import { ObjectHeap } from './object-heap.js';
+
 /** A key and the time at which it is due. */
 export interface DeadlineEntry<Key> {
   readonly key: Key;
   readonly atMs: number;
 }
 
-const MAX_STALE_ENTRIES = 64;
+interface Entry<Key> extends DeadlineEntry<Key> {
+  atMs: number;
+  heapIndex: number;
+}
 
 /**
  * Orders keys by deadline. Each key has at most one deadline. The heap sets no timers; its owner does.
  *
- * A replaced or deleted deadline stays in the binary heap until it reaches the top, or until stale entries outnumber
- * live ones and the heap is rebuilt. The order of equal deadlines is deterministic but unspecified.
+ * The order of equal deadlines is deterministic but unspecified.
  */
 export class DeadlineHeap<Key> {
-  readonly #heap: DeadlineEntry<Key>[] = [];
-  readonly #byKey = new Map<Key, number>();
+  readonly #heap = new ObjectHeap<Entry<Key>>((a, b) => a.atMs < b.atMs);
+  readonly #byKey = new Map<Key, Entry<Key>>();
 
   /** The number of keys that have a deadline. */
   get size(): number {
@@ -23,29 +27,28 @@ export class DeadlineHeap<Key> {
 
   /** Sets or replaces the deadline of `key`. `undefined` removes it. */
   set(key: Key, atMs: number | undefined): void {
-    if (atMs === undefined) this.#byKey.delete(key);
-    else if (this.#byKey.get(key) !== atMs) {
-      this.#byKey.set(key, atMs);
-      this.#push({ key, atMs });
-      if (this.#heap.length > 2 * this.#byKey.size + MAX_STALE_ENTRIES) this.#rebuild();
+    let entry = this.#byKey.get(key);
+    if (entry?.atMs === atMs) return;
+    if (atMs === undefined) {
+      this.#heap.remove(entry!);
+      this.#byKey.delete(key);
+      return;
     }
+    if (entry === undefined) this.#byKey.set(key, (entry = { key, atMs, heapIndex: -1 }));
+    entry.atMs = atMs;
+    this.#heap.put(entry);
   }
 
   /** Returns the entry with the earliest deadline, or undefined if there is none. */
   peek(): DeadlineEntry<Key> | undefined {
-    for (let top = this.#heap[0]; top !== undefined; top = this.#heap[0]) {
-      if (this.#byKey.get(top.key) === top.atMs) return top;
-      this.#removeTop();
-    }
-    return undefined;
+    const { first } = this.#heap;
+    return first && { key: first.key, atMs: first.atMs };
   }
 
   /** Removes and returns the entry with the earliest deadline. */
   pop(): DeadlineEntry<Key> | undefined {
     const top = this.peek();
-    if (top === undefined) return undefined;
-    this.#removeTop();
-    this.#byKey.delete(top.key);
+    if (top !== undefined) this.set(top.key, undefined);
     return top;
   }
 
@@ -60,38 +63,7 @@ export class DeadlineHeap<Key> {
   }
 
   clear(): void {
-    this.#heap.length = 0;
+    this.#heap.clear();
     this.#byKey.clear();
-  }
-
-  #rebuild(): void {
-    this.#heap.length = 0;
-    for (const [key, atMs] of this.#byKey) this.#push({ key, atMs });
-  }
-
-  #push(entry: DeadlineEntry<Key>): void {
-    const heap = this.#heap;
-    let index = heap.length;
-    while (index > 0) {
-      const parent = (index - 1) >> 1;
-      if (heap[parent]!.atMs <= entry.atMs) break;
-      heap[index] = heap[parent]!;
-      index = parent;
-    }
-    heap[index] = entry;
-  }
-
-  #removeTop(): void {
-    const heap = this.#heap;
-    const last = heap.pop()!;
-    if (heap.length === 0) return;
-    let index = 0;
-    for (let child = 1; child < heap.length; child = 2 * index + 1) {
-      if (child + 1 < heap.length && heap[child + 1]!.atMs < heap[child]!.atMs) child += 1;
-      if (last.atMs <= heap[child]!.atMs) break;
-      heap[index] = heap[child]!;
-      index = child;
-    }
-    heap[index] = last;
   }
 }

@@ -6,6 +6,7 @@ export * from './bytes.js';
 export * from './checksum.js';
 export * from './clock.js';
 export * from './deadline-heap.js';
+export * from './object-heap.js';
 export * from './compat/aliases/exports.js';
 export * from './deque.js';
 export * from './disk.js';

@@ -1,4 +1,4 @@
-import { ObjectHeap } from './object-heap.js';
+import { ObjectHeap } from '@trunkline/kernel';
 import { NONE } from './rows.js';
 
 /** An estimate. */

@@ -1,3 +1,4 @@
+import { ObjectHeap } from '@trunkline/kernel';
 import { JOB_STATES, type JobState } from '../job-states.js';
 import { JOB_LIMITS } from '../limits.js';
 import type { JobSetInfo } from '../set-types.js';
@@ -6,7 +7,6 @@ import type { ChangeTracker } from './change-tracker.js';
 import { JournaledMap } from './journaled-map.js';
 import { type NamePage, pageByName, sortKeyOf } from './name-order.js';
 import { Names } from './names.js';
-import { ObjectHeap } from './object-heap.js';
 import { NONE } from './rows.js';
 
 /** Estimates. */

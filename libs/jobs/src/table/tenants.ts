@@ -1,3 +1,4 @@
+import { ObjectHeap } from '@trunkline/kernel';
 import { JOB_LIMITS, STEPS_MAX } from '../limits.js';
 import { changedSettings, isSameRate } from '../tenant-settings.js';
 import type { NameQuery, TenantChange, TenantDefaults, TenantInfo, TenantSettings } from '../tenant-types.js';
@@ -5,7 +6,6 @@ import type { ChangeTracker } from './change-tracker.js';
 import { DefaultLimits, type LimitRecord } from './default-limits.js';
 import { JournaledMap } from './journaled-map.js';
 import { type NamePage, pageByName } from './name-order.js';
-import { ObjectHeap } from './object-heap.js';
 import { ReadyTenants } from './ready-tenants.js';
 import type { Rows } from './rows.js';
 import { Tenant } from './tenant.js';

@@ -1,11 +1,10 @@
 import { expect, it } from '@jest/globals';
 import { SimRandom } from '@trunkline/testing';
 import { ObjectHeap } from './object-heap.js';
-import { NONE } from './rows.js';
 
 it('keeps the smallest item first while items are added, changed and removed', () => {
   const random = new SimRandom(1);
-  const items = Array.from({ length: 100 }, () => ({ value: 0, heapIndex: NONE }));
+  const items = Array.from({ length: 100 }, () => ({ value: 0, heapIndex: -1 }));
   const heap = new ObjectHeap<(typeof items)[number]>((a, b) => a.value < b.value);
   const contents = new Set<(typeof items)[number]>();
   for (let step = 0; step < 3_000; step++) {

@@ -1,7 +1,7 @@
-import { NONE } from './rows.js';
+const NONE = -1;
 
 interface HeapItem {
-  /** `NONE` while it is in no heap. */
+  /** -1 while it is in no heap. */
   heapIndex: number;
 }
 
@@ -30,6 +30,10 @@ export class ObjectHeap<Item extends HeapItem> {
     const last = this.#items.pop()!;
     if (last !== item) this.#place(last, item.heapIndex);
     item.heapIndex = NONE;
+  }
+
+  clear(): void {
+    for (const item of this.#items.splice(0)) item.heapIndex = NONE;
   }
 
   #place(item: Item, from: number): void {
