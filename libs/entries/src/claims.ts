@@ -1,1 +1,10 @@
-export * from '@trunkline/claims';
+export {
+  claimCheck,
+  type ClaimOptions,
+  folder,
+  type PayloadStore,
+  s3,
+  type S3Credentials,
+  type S3Options,
+  StoredClaims,
+} from '@trunkline/claims';

@@ -1,1 +1,5 @@
-export * from '@trunkline/console/nest';
+export {
+  TrunklineConsoleModule,
+  type TrunklineConsoleMount,
+  type TrunklineConsoleOptions,
+} from '@trunkline/console/nest';

@@ -1,1 +1,22 @@
-export * from '@trunkline/engine-embedded';
+export {
+  type BackupOptions,
+  type BackupProgress,
+  type BackupResult,
+  Backups,
+  type BackupSource,
+  type BackupStore,
+  type BackupSummary,
+  type BackupTarget,
+  embedded,
+  EmbeddedBroker,
+  EmbeddedCluster,
+  EmbeddedClusterEngine,
+  type EmbeddedClusterOptions,
+  EmbeddedEngine,
+  type EmbeddedOptions,
+  KafkaClient,
+  MemoryDisk,
+  type PruneOptions,
+  type PruneResult,
+  type RestoreOptions,
+} from '@trunkline/engine-embedded';

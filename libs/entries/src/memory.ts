@@ -1,1 +1,1 @@
-export * from '@trunkline/engine-memory';
+export { memory, MemoryEngine, type MemoryOptions, MemoryStore, type StoreOptions } from '@trunkline/engine-memory';

@@ -1,1 +1,10 @@
-export * from '@trunkline/nest/testing';
+export {
+  createTestBus,
+  type HandlerCall,
+  type HandlerSpy,
+  type SentMessage,
+  TestBus,
+  type TestBusOptions,
+  type TestDeadLetter,
+  type WaitOptions,
+} from '@trunkline/nest/testing';

@@ -1,1 +1,10 @@
-export * from '@trunkline/nest/transport';
+export {
+  type PacketOptions,
+  topicOf,
+  TrunklineClient,
+  type TrunklineClientOptions,
+  TrunklineContext,
+  TrunklineServer,
+  type TrunklineServerOptions,
+  TrunklineTransportModule,
+} from '@trunkline/nest/transport';

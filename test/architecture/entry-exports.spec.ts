@@ -1,0 +1,45 @@
+import { readFileSync } from 'node:fs';
+import { expect, it } from '@jest/globals';
+import ts from 'typescript';
+
+const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
+
+/** The source file of each entry point of the `trunkline` package. */
+const ENTRIES = new Map(
+  Object.entries<Record<string, string>>(JSON.parse(read('package.json')).exports).flatMap(
+    ([subpath, { 'trunkline-source': source }]) => (source ? [[`trunkline${subpath.slice(1)}`, source] as const] : []),
+  ),
+);
+
+/** One line for each export, values and types alike. Throws unless the module only lists exports by name. */
+function listedExports(text: string): string[] {
+  const { statements } = ts.createSourceFile('entry.ts', text, ts.ScriptTarget.Latest, true);
+  const lines = statements.flatMap((statement) => {
+    if (!ts.isExportDeclaration(statement) || !statement.exportClause || !ts.isNamedExports(statement.exportClause))
+      throw new Error(`list the exports by name instead of: ${statement.getText()}`);
+    return statement.exportClause.elements.map((element) => {
+      const kind = statement.isTypeOnly || element.isTypeOnly ? 'type ' : '';
+      return `${kind}${element.name.text}${ts.getJSDocDeprecatedTag(element) ? ' (deprecated)' : ''}`;
+    });
+  });
+  return lines.toSorted();
+}
+
+// Every released export is promised. After a deliberate change, run: npm test -- entry-exports -u
+it.each([...ENTRIES])('%s exports the recorded names', (_entry, source) => {
+  expect(listedExports(read(source))).toMatchSnapshot();
+});
+
+it.each([
+  ['trunkline', 'libs/bus/src/api.ts'],
+  ['trunkline', 'libs/nest/src/api.ts'],
+  ['trunkline/bus', 'libs/bus/src/api.ts'],
+])('%s omits nothing of %s', (entry, source) => {
+  const listed = listedExports(read(ENTRIES.get(entry)!));
+  expect(listedExports(read(source)).filter((line) => !listed.includes(line))).toEqual([]);
+});
+
+it.each(["export * from 'a';", "export type * from 'a';", "export * as a from 'a';", 'export const a = 1;'])(
+  'rejects %s',
+  (text) => expect(() => listedExports(text)).toThrow('list the exports by name'),
+);
