@@ -157,6 +157,7 @@ export const BROKER_FOLDERS = [
   'recovery',
   'metrics',
   'node',
+  'log-queues',
   'compat',
   'job-requests',
   'backup',

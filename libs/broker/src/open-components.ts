@@ -7,7 +7,7 @@ import { resourceLimits } from './config/resource-limits.js';
 import { JobSessions } from './job-requests/job-sessions.js';
 import { MetadataEvents } from './metrics/metadata-events.js';
 import { EarlierConnections } from './server/earlier-connections.js';
-import { UnmovedRetention } from './compat/index.js';
+import { LogQueueRetention } from './log-queues/retention.js';
 import { JobQueues } from './jobs/job-queues.js';
 import { DataPath } from './node/data-path.js';
 import type { FoundDirectory } from './directories/log-directory.js';
@@ -104,7 +104,7 @@ export async function openComponents(
   const events = new MetadataEvents(nodeId);
   await metadata.subscribe((delta) => events.apply(delta));
   here.components = { ...platform, metrics: new BrokerMetrics(), events, metadata, autoTopics, ...services };
-  const retention = new UnmovedRetention(here.components);
+  const retention = new LogQueueRetention(here.components);
   closeStack.add(async () => retention.close());
   return { components: here.components, dataPath, links };
 }

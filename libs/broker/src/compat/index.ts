@@ -9,4 +9,3 @@ export { requestJournal } from './leases/lease-state-rpc.js';
 export type { MoveComponents } from './moves/dependencies.js';
 export { formerPartitions } from './moves/former-partitions.js';
 export { runMoveOperation } from './moves/move-operations.js';
-export { UnmovedRetention } from './moves/unmoved-retention.js';

@@ -10,10 +10,10 @@ const HIGH_ID_PREFIX = ' ';
  * high priority. Their jobs are now sent to the first partition.
  */
 export async function formerPartitions(
-  { topic, index, config }: Partition,
+  { topic, index }: Partition,
   { metadata, replicas }: Pick<MoveComponents, 'metadata' | 'replicas'>,
 ): Promise<readonly DedupeSource[]> {
-  if (index !== 0 || config.moved === undefined) return [];
+  if (index !== 0) return [];
   const sourcesOf = async (name: string, prefix: string, first: number): Promise<DedupeSource[]> => {
     const found = metadata.image.topics.byName(name);
     if (found === undefined) return [];

@@ -6,7 +6,7 @@ import type { PeerResponse } from '../../peers/peers.js';
 import { NO_EPOCH, type Partition } from '../../replica/partition.js';
 import { classifyRead } from '../../share/share-log.js';
 import type { MoveComponents } from './dependencies.js';
-import { firstUnfinishedOffsets } from './group-progress.js';
+import { firstUnfinishedOffsets } from '../../log-queues/group-progress.js';
 
 type Request = RequestOf<typeof QueueMove>;
 export type Position = Request['positions'][number];

@@ -4,7 +4,7 @@ import { type JOB_MOVE_STAGES, QUEUE_MOVE_STEPS, QueueMove } from '@trunkline/pr
 import { workersGroupOf } from '../../groups/workers-group.js';
 import type { Partition } from '../../replica/partition.js';
 import type { MoveComponents } from './dependencies.js';
-import { coordinatorOf } from './group-progress.js';
+import { coordinatorOf } from '../../log-queues/group-progress.js';
 import {
   checked,
   idleAt,

@@ -37,7 +37,9 @@ export const dedupeProduce = handler<typeof DedupeProduce, Dependencies>({
       reject(new ApiError('REQUEST_TIMED_OUT', `${partition.name} is still loading its dedupe ids or replicating`)),
     );
     try {
-      const loading = globalLimits.dedupe.prepare(partition, () => formerPartitions(partition, components));
+      const loading = globalLimits.dedupe.prepare(partition, async () =>
+        partition.config.moved === undefined ? [] : await formerPartitions(partition, components),
+      );
       await Promise.race([loading, timedOut]);
       const offsets = globalLimits.dedupe.append(partition, request.records, Number(request.windowMs));
       const appendedCount = offsets.filter((offset) => offset >= 0).length;

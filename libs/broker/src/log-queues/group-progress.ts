@@ -1,10 +1,17 @@
 import { type NodeId, ZERO_UUID } from '@trunkline/kernel';
-import { OFFSETS_TOPIC, type TopicImage } from '@trunkline/metadata';
+import { type MetadataManager, OFFSETS_TOPIC, type TopicImage } from '@trunkline/metadata';
 import { partitionOfGroup } from '@trunkline/protocol';
-import type { MoveComponents } from './dependencies.js';
+import type { GroupCoordinator } from '../groups/group-coordinator.js';
+import type { Shares } from '../share/shares.js';
+
+export interface ProgressComponents {
+  readonly metadata: MetadataManager;
+  readonly groups: GroupCoordinator;
+  readonly shares: Pick<Shares, 'state'>;
+}
 
 /** The node that coordinates a group: -1 if none does now, and undefined if the cluster has never had a group. */
-export function coordinatorOf(groupId: string, { metadata }: MoveComponents): NodeId | undefined {
+export function coordinatorOf(groupId: string, { metadata }: ProgressComponents): NodeId | undefined {
   const shards = metadata.image.topics.byName(OFFSETS_TOPIC)?.partitions;
   return shards?.[partitionOfGroup(groupId, shards.length)]!.leader;
 }
@@ -13,7 +20,7 @@ export function coordinatorOf(groupId: string, { metadata }: MoveComponents): No
 export function firstUnfinishedOffsets(
   groupId: string,
   topic: TopicImage,
-  { groups, shares }: MoveComponents,
+  { groups, shares }: ProgressComponents,
 ): Promise<number[]> {
   const { machine } = groups.shardOf(groupId);
   const leased = new Set(
