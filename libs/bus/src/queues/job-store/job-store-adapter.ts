@@ -211,15 +211,16 @@ export class JobStoreAdapter implements JobStoreBackend {
       return transaction.publish([record]);
     }
     const { maxWaiting } = queue;
-    if (id !== undefined && ifExists === 'after') {
-      return sendAndCheck(batcher, record, maxWaiting).then((isAdded) => {
-        if (isAdded !== false) successors.add(id, record);
-        return isAdded;
-      });
-    }
-    if (maxWaiting !== undefined || set !== undefined || (id !== undefined && ifExists !== 'replace'))
-      return sendAndCheck(batcher, record, maxWaiting);
-    return ifExists === 'replace' ? batcher.send(record).then(() => true) : batcher.send(record);
+    const mayBeDropped = maxWaiting !== undefined || set !== undefined || (id !== undefined && ifExists !== 'replace');
+    if (!mayBeDropped && ifExists !== 'replace') return batcher.send(record);
+    const sending = mayBeDropped ? sendAndCheck(batcher, record, maxWaiting) : batcher.send(record).then(() => true);
+    if (id === undefined) return sending;
+    return sending.then((isAdded) => {
+      if (ifExists === 'after' && isAdded !== false) successors.add(id, record);
+      // Outside a set, `after` is dropped only for a job that has not started, and such a job has no successor.
+      else if (isAdded === true || (ifExists === 'after' && set === undefined)) successors.delete(id);
+      return isAdded;
+    });
   }
 }
 

@@ -18,9 +18,20 @@ export class SentSuccessors {
     this.#recent.set(id, headerText(headers, HEADER.ceId));
   }
 
+  /** The message id of the job that was sent. */
+  get(id: string): string | undefined {
+    return this.#recent.get(id) ?? this.#older.get(id);
+  }
+
+  /** Call it once the job that was sent cannot be waiting for its id. A later job would count as its predecessor. */
+  delete(id: string): void {
+    this.#recent.delete(id);
+    this.#older.delete(id);
+  }
+
   /** Finds the job that has the id in place of the one that was sent. Returns undefined if none was sent. */
   predecessorOf(id: string, signal: AbortSignal): Promise<StoredJob | undefined> | undefined {
-    const sent = this.#recent.get(id) ?? this.#older.get(id);
+    const sent = this.get(id);
     if (sent === undefined) return undefined;
     return this.stored.lookup(id, { withRecord: true }).then(
       (job) => (job?.record && headerText(job.record.headers, HEADER.ceId) !== sent ? job : undefined),

@@ -45,8 +45,10 @@ export class StoredJobOperations implements JobOperations {
     const { name, result: codec, keepFinishedMs, keepFinishedCount } = this.queue;
     await deps.order.earlierCalls(id);
     signal.throwIfAborted();
+    const sent = deps.successors.get(id);
     const finding = deps.successors.predecessorOf(id, signal);
     const job = await (finding === undefined ? this.#finished(signal) : this.#finishedAfter(await finding, signal));
+    if (deps.successors.get(id) === sent) deps.successors.delete(id);
     if (job === undefined) throw jobNotFound(name, id, keepFinishedMs, keepFinishedCount);
     if (job.state === 'cancelled') throw jobCancelled(name, id);
     if (job.state === 'failed') throw jobFailed(name, id, job.error ?? { code: 'HANDLER_FAILED', text: '' });
