@@ -21,6 +21,7 @@ export function jobStoreCapability({ jobStore }: RedisSettings, store: () => Red
       take: async (channel, holder) => await store().moves.take(channel, holder),
       finish: async (channel) => await store().moves.finish(channel),
       delayed: async (channel, count) => await store().moves.delayed(channel, count),
+      hasLeftovers: async (queues) => await store().moves.hasLeftovers(queues),
       discardState: async (channel, quietMs) => await store().moves.discardState(channel, quietMs),
     },
   };

@@ -100,6 +100,7 @@ export class Leftovers {
     const { nativeDelay, listChannels, lag } = engine.capabilities;
     let existing: ReadonlySet<string> | undefined;
     try {
+      if (!(await this.#mayExist())) return true;
       if (!nativeDelay) existing = new Set((await listChannels?.())?.map(({ channel }) => channel));
     } catch {
       return false; // The workers report an outage.
@@ -115,6 +116,18 @@ export class Leftovers {
     }
     await Promise.race([Promise.all(this.#draining.values()), sleep(clock, RETRY_MS, this.#closing.signal, wake)]);
     return this.#draining.size === 0 && this.#failures.size === 0;
+  }
+
+  /** No server announces a sender of an earlier release, so even a new installation needs this lookup. */
+  async #mayExist(): Promise<boolean> {
+    const moves = this.deps.engine.capabilities.jobs?.moves;
+    if (moves?.hasLeftovers === undefined || this.#draining.size > 0 || this.#failures.size > 0) return true;
+    try {
+      return await moves.hasLeftovers([...this.#queues.keys()]);
+    } catch (reason) {
+      if (TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').retriable) throw reason;
+      return true; // The check of each queue reports a missing right.
+    }
   }
 
   async #drain(worked: WorkedQueue, existing: ReadonlySet<string> | undefined): Promise<void> {

@@ -55,6 +55,11 @@ export interface QueueMoves {
    * key. Once a channel belongs to the store, the engine no longer delivers these, and only `remove` deletes them.
    */
   delayed?(channel: string, count: number): Promise<DelayedMessages>;
+  /**
+   * With `nativeDelay`: whether any of these queues of the store has moved there, has `delayed` messages or has a channel
+   * `<queue>.high`. While none has, the workers do not check each queue.
+   */
+  hasLeftovers?(queues: readonly string[]): Promise<boolean>;
   /** Without `nativeDelay`: the offsets of a delay log that its group has not finished. A partition may have several ranges. */
   unfinished?(log: string, group: string): Promise<readonly PartitionRange[]>;
   /** Deletes the state log and snapshots of a queue that has moved, unless they were written in the last `quietMs`. */

@@ -1,4 +1,10 @@
-import { type DelayedMessages, type MoveStage, type QueueMoves, TrunklineError } from '@trunkline/bus/engine';
+import {
+  type DelayedMessages,
+  type MoveStage,
+  type QueueMoves,
+  TrunklineError,
+  highChannel,
+} from '@trunkline/bus/engine';
 import type { RedisContext } from '../../context.js';
 import { countLag } from '../../group-stats.js';
 import { integerOf } from '../../jobs/arguments.js';
@@ -81,6 +87,21 @@ export class RedisQueueMoves implements QueueMoves {
 
   delayed(channel: string, count: number): Promise<DelayedMessages> {
     return readDelayed(this.context, channel, count);
+  }
+
+  async hasLeftovers(queues: readonly string[]): Promise<boolean> {
+    const { channels, keys, reads } = this.context;
+    const names: string[] = [];
+    for (const queue of queues) {
+      const config = channels.known(queue);
+      if (config === undefined || config.isMoved) return true;
+      names.push(keys.config(highChannel(queue)));
+      for (let index = 0; index < config.partitions; index++) names.push(keys.partition(queue, index).due);
+    }
+    // In a cluster, each of these keys has its own hash slot.
+    const batches = reads.client.isCluster || names.length === 0 ? names.map((name) => [name]) : [names];
+    const counts = await Promise.all(batches.map((batch) => reads.command('exists', batch)));
+    return counts.some((count) => count !== 0);
   }
 
   discardState(channel: string, quietMs: number): Promise<void> {
