@@ -164,6 +164,16 @@ describeUnless(whyLeftOut('redis-server'), 'moving a queue on Redis', () => {
     },
   );
 
+  it('finds the leftovers of new queues in a cluster', async () => {
+    const servers = await startRedisCluster();
+    fixture.defer(() => Promise.all(servers.map((server) => server.close())));
+    const engine = await fixture.engine({ nodes: servers.map(({ port }) => `127.0.0.1:${port}`) });
+    for (const channel of ['a', 'b']) await jobsOf(engine).open({ ...SPEC, channel });
+    expect(await movesOf(engine).hasLeftovers!(['a', 'b'])).toBe(false);
+    await engine.ensure([{ ...SPEC, channel: 'b.high' }]);
+    expect(await movesOf(engine).hasLeftovers!(['a', 'b'])).toBe(true);
+  });
+
   it('reads many stages with one script, and creates no keys for unknown channels', async () => {
     const server = await fixture.server();
     const moves = movesOf(await fixture.engine({ url: server.url }));
@@ -235,6 +245,19 @@ describeUnless(whyLeftOut('redis-server') ?? whyUnavailable(), 'processes of ear
       expect(await earlier()).toEqual([]);
       await (await startEarlier(options)).run('publish', CHANNEL, 'job');
       expect(await earlier()).toEqual([expect.stringContaining('has written tl:{mail/')]);
+    });
+
+    it('show as leftovers of a new queue once they have sent it a delayed job', async () => {
+      const { url } = await fixture.server();
+      const engine = await fixture.engine({ url });
+      await jobsOf(engine).open(SPEC);
+      const notBeforeMs = Date.now() + 3_600_000;
+      await engine.publish([job('current', { notBeforeMs })]);
+      expect(await movesOf(engine).hasLeftovers!([CHANNEL])).toBe(false);
+      const sender = await startEarlier({ url });
+      await sender.run('ensure', CHANNEL);
+      await sender.run('publish', CHANNEL, 'delayed', { notBeforeMs, partition: 2 });
+      expect(await movesOf(engine).hasLeftovers!([CHANNEL])).toBe(true);
     });
 
     it('lose no job to a move in a cluster, and get none after it', async () => {
