@@ -1,13 +1,11 @@
 import { Announcer } from './announcements/announcer.js';
 import { BusStatus } from './bus-status.js';
-import type { CallDeadline } from './calls/call-deadline.js';
 import { Caller } from './streams/caller.js';
 import type { Components } from './components.js';
 import { GroupPauses } from './consume/group-pauses.js';
 import { HandlerRegistry } from './consume/handler-registry.js';
 import type { BusOptions } from './core/options/bus-options.js';
 import { booleanOption } from './core/context.js';
-import type { Contract } from './core/contracts/contract.js';
 import type { PlanOptions, ResourcePlan } from './core/port/resources.js';
 import { JobFeatures } from './queues/features/job-features.js';
 import { JobAccess } from './queues/job-access.js';
@@ -27,8 +25,6 @@ export interface Assembly {
   readonly declarations: Declarations;
   readonly lifecycle: Lifecycle;
   readonly status: BusStatus;
-  /** Claims the contract's name. Returns a promise if the sender has to wait for the connection. */
-  readonly beforeSend: (contract: Contract, deadline?: CallDeadline) => Promise<void> | undefined;
   readonly plan: (options: PlanOptions) => ResourcePlan;
 }
 
@@ -45,15 +41,12 @@ export function assemble(
     (consumer) => losses.watch(consumer),
   );
   const { consumers } = registry;
-  const beforeSend: Assembly['beforeSend'] = (contract, deadline) => {
-    components.channels.claim(contract);
-    return lifecycle.beforeSend(contract, deadline);
-  };
+  const beforeSend: Lifecycle['beforeSend'] = (contract, deadline) => lifecycle.beforeSend(contract, deadline);
   const pauses = new GroupPauses(components, () => consumers.values());
   const declarations = new Declarations(components);
   const caller = new Caller(components, beforeSend);
-  const features = new JobFeatures(components, (queue) => beforeSend(queue));
-  const jobs = new JobAccess(components, (queue) => beforeSend(queue), features);
+  const features = new JobFeatures(components, beforeSend);
+  const jobs = new JobAccess(components, beforeSend, features);
   const registrar = new Registrar(components, registry);
   const { requests, streams } = caller;
   const { subscriptions } = registrar;
@@ -81,5 +74,5 @@ export function assemble(
     const planned = planResources(sources(), planOptions);
     return { ...planned, warnings: [...planned.warnings, ...subscriptions.planWarnings] };
   };
-  return { registrar, caller, jobs, features, declarations, lifecycle, status, beforeSend, plan };
+  return { registrar, caller, jobs, features, declarations, lifecycle, status, plan };
 }

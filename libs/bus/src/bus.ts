@@ -97,7 +97,7 @@ export class Bus implements BusApi {
    * await bus.publish(OrderPlaced, { id }, { key: id });
    */
   async publish<T, In>(topic: Topic<T, In>, value: NoInfer<In>, options: PublishOptions = {}): Promise<void> {
-    const connecting = this.#assembly.beforeSend(topic);
+    const connecting = this.#assembly.lifecycle.beforeSend(topic);
     if (connecting !== undefined) await connecting;
     await this.#components.sender.send(topic, value, options);
   }
@@ -119,7 +119,7 @@ export class Bus implements BusApi {
   ): Promise<EnqueuedJob>;
   enqueue<T, In>(queue: Queue<T, In>, job: NoInfer<In>, options?: EnqueueOptions): Promise<void>;
   async enqueue(queue: Queue<unknown>, job: unknown, options: EnqueueOptions = {}): Promise<EnqueuedJob | void> {
-    const connecting = this.#assembly.beforeSend(queue);
+    const connecting = this.#assembly.lifecycle.beforeSend(queue);
     if (connecting !== undefined) await connecting;
     const { stores } = this.#components;
     if (isTracked(queue)) return await stores.use(queue, (store) => store.enqueueTracked(queue, job, options));
@@ -382,7 +382,7 @@ export class Bus implements BusApi {
     of: Topic<T, In> | Queue<T, In>,
     options: HistoryOptions = {},
   ): AsyncGenerator<PastMessage<T>, void, undefined> {
-    await this.#assembly.beforeSend(of);
+    await this.#assembly.lifecycle.beforeSend(of);
     yield* decodedHistory(this.#components, of, options);
   }
 

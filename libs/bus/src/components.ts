@@ -16,8 +16,7 @@ import { Delays } from './queues/log-store/delays/delays.js';
 import { MessageBuilder } from './send/message-builder.js';
 import { PayloadEncoder } from './send/payload-encoder.js';
 import { PreparedMessages, sendOrThrow } from './send/prepared.js';
-import { FullChannels } from './send/full-channels.js';
-import { SendBatcher } from './send/send-batcher.js';
+import { FullChannels, SendBatcher } from './send/send-batcher.js';
 import { type SendOrder, createClaimOrder } from './send/send-order.js';
 import { SendPipeline } from './send/send-pipeline.js';
 import { SendValidator } from './send/send-validator.js';
@@ -65,7 +64,7 @@ export function createComponents(options: BusOptions): Components {
   const { engine, clock, limits } = context;
   const channels = new Channels(engine);
   const fullChannels = new FullChannels(clock);
-  const batcher = new SendBatcher(engine, limits, (channel, error) => fullChannels.record(channel, error));
+  const batcher = new SendBatcher(engine, limits, fullChannels.record.bind(fullChannels));
   const encoder = new PayloadEncoder(context);
   const claimOrder = createClaimOrder(context);
   const validator = booleanOption('validateOnSend', options.validateOnSend)

@@ -1,3 +1,4 @@
+import { JOB_LIMITS, jobOptionsOf } from '@trunkline/jobs';
 import { type Codec, CodecUnavailable, isPromise } from '../core/contracts/codec.js';
 import type { BusContext } from '../core/context.js';
 import { decodePayload } from '../core/contracts/decoding.js';
@@ -12,19 +13,17 @@ import { HEADER, headerNumber } from '../core/messages/headers.js';
 import type { Interceptor } from '../core/interceptor.js';
 import { positionOf } from '../core/messages/log-position.js';
 import { DeliveredMessage, equalsAscii } from '../core/messages/message.js';
-import type { HandledBy } from '../core/monitoring/observer.js';
+import type { HandledBy, BusObserver, ObservedRun } from '../core/monitoring/observer.js';
 import { type HandlerRetryPolicy, exponential, retryDelayMs } from '../core/options/retry.js';
 import { caught } from '../core/errors/thrown-value.js';
 import { isHandlerTimeout } from '../core/options/timeouts.js';
 import { RedrivenEvent } from '../redrives/redriven-event.js';
+import { highChannel } from '../core/channels.js';
 import type { DeadLetterWriter, FinalFailure } from './dead-letter-writer.js';
 import type { DeliveryTracker } from './delivery-tracker.js';
 import type { ExpiryNotices } from './expiry-notices.js';
 import type { HandlerConsumer } from './handler-consumer.js';
 import { type Handle, type Handler, interruptible } from './intercepted-handler.js';
-import { interruptionOf } from './interruption.js';
-import { priorityOf } from './job-priority.js';
-import { runObserved } from './observed-run.js';
 import type { RateLimiter } from './rate-limiter.js';
 import { RetryRules } from './retry-rules.js';
 
@@ -351,4 +350,58 @@ function isPermanent(reason: unknown): boolean {
 function outageOf(reason: unknown): TrunklineError | undefined {
   if (reason instanceof Reject || reason instanceof RetryLater) return undefined;
   return reason instanceof CodecUnavailable ? reason : serverFullError(reason);
+}
+
+/** From 1, the highest. The job store has it in a header, and the log-based store has a channel for the highest. */
+function priorityOf(by: HandledBy, { channel, headers }: Delivery): number {
+  if (by.kind !== 'work') return JOB_LIMITS.priorityLevels;
+  if (channel === highChannel(by.channel)) return 1;
+  return jobOptionsOf(headers).priority ?? JOB_LIMITS.priorityLevels;
+}
+
+/**
+ * Decides about a run that threw after its signal was aborted. Resolves with the rejection that returns the message with
+ * its remaining attempts, or with undefined if the error is an ordinary failure. An error `isDeliberate` if it states
+ * whether to retry, or enforces the handler's timeout.
+ */
+async function interruptionOf(
+  message: DeliveredMessage,
+  isDeliberate: boolean,
+  tracker: DeliveryTracker | undefined,
+): Promise<Error | undefined> {
+  const { aborted, delivery } = message;
+  if (message.isCutShort || message.isAbandoned) return aborted;
+  // The application is closing its pools and clients, so the error may say nothing about the message.
+  if (message.isPastDrain && !isDeliberate) return aborted;
+  if (tracker?.holds === undefined) return aborted?.code === 'CLOSED' ? undefined : aborted;
+  // A dead letter is written before the settlement, so the store could not reject that of a former owner.
+  if (await tracker.holds(delivery)) return undefined;
+  // Unlike a release, a late retry shows the store that the job ends if its lease lasts long enough.
+  return new RedeliverAfter(0, { cause: aborted, ...(delivery.failures && { failures: delivery.failures }) });
+}
+
+/** Runs a handler as `tracker.run` does, and reports its start and its end. A job that never starts is not reported. */
+async function runObserved(
+  observer: BusObserver,
+  { by, tracker }: { readonly by: HandledBy; readonly tracker?: DeliveryTracker | undefined },
+  { payload, message }: { readonly payload: unknown; readonly message: DeliveredMessage },
+  handle: () => unknown,
+): Promise<boolean> {
+  let run: ObservedRun | undefined;
+  const start = async (): Promise<true> => {
+    run = { payload, message, jobId: message.jobId };
+    observer.started?.(by, run);
+    await handle();
+    return true;
+  };
+  try {
+    const isCompleted = await (tracker === undefined ? start() : tracker.run(message, start));
+    if (run === undefined) return isCompleted;
+    if (isCompleted) observer.completed?.(by, run, message.job?.result);
+    else observer.failed?.(by, run, message.abortReason);
+    return isCompleted;
+  } catch (reason) {
+    if (run !== undefined) observer.failed?.(by, run, reason);
+    throw reason;
+  }
 }

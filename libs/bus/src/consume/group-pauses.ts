@@ -4,7 +4,14 @@ import type { BusContext } from '../core/context.js';
 import { lacksFeature } from '../compat/aliases/missing-features.js';
 import type { ChannelSpec, Delivery, Subscription, SubscriptionStatus } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
-import { type LimitRecord, decodeLimitRecord } from '../core/options/group-limits.js';
+import {
+  type LimitRecord,
+  decodeLimitRecord,
+  type GroupLimits,
+  LIMIT_NAMES,
+  limitKey,
+  withLimit,
+} from '../core/options/group-limits.js';
 import { HEADER, parseReplyTo } from '../core/messages/headers.js';
 import { type LogPosition, isNewer } from '../core/messages/log-position.js';
 import { equalsAscii } from '../core/messages/message.js';
@@ -13,7 +20,9 @@ import { readHistory } from '../engine-kit/read-history.js';
 import { groupOfNotice } from '../redrives/records.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import type { HandlerConsumer } from './handler-consumer.js';
-import { StoredLimits } from './stored-limits.js';
+
+/** The number of records remembered. The oldest is dropped first. */
+const LIMIT_RECORDS_MAX = 30_000;
 
 /** The value of a paused group in `SharedChannels.pauses`. */
 export const PAUSED = utf8('paused');
@@ -221,3 +230,27 @@ function isCountedWith(consumer: HandlerConsumer, headers: Delivery['headers']):
 
 const NOTHING = new Uint8Array(0);
 const DONE = Promise.resolve();
+
+/** The latest record of each limit of each group. */
+class StoredLimits {
+  readonly #records = new Map<string, LimitRecord & LogPosition>();
+
+  /** Returns false if it already has a newer record: stored ones are read while new ones arrive. */
+  add(record: LimitRecord, position: LogPosition): boolean {
+    const key = limitKey(record.group, record.name);
+    if (!isNewer(position, this.#records.get(key))) return false;
+    this.#records.delete(key);
+    this.#records.set(key, { ...record, ...position });
+    const [oldest] = this.#records.keys();
+    if (this.#records.size > LIMIT_RECORDS_MAX && oldest !== undefined) this.#records.delete(oldest);
+    return true;
+  }
+
+  of(group: string): GroupLimits {
+    return LIMIT_NAMES.flatMap((name) => this.#records.get(limitKey(group, name)) ?? []).reduce(withLimit, {});
+  }
+
+  clear(): void {
+    this.#records.clear();
+  }
+}

@@ -11,10 +11,14 @@ import {
 import type { Batched, RateLimit, WorkOptions } from '../core/options/handler-options.js';
 import { TENANT_LIMIT_NAMES, type TenantLimitOptions } from '../core/options/tenant-limits.js';
 import { SlidingWindowRates } from '../engine-kit/sliding-window-rates.js';
+import type { EngineQueue } from '../core/port/job-store.js';
 import { ConcurrencyLimiter, type RunningMessages } from './concurrency-limiter.js';
 import { RateLimiter } from './rate-limiter.js';
 import type { SharedLease } from './shared-lease.js';
-import { TenantWeights } from './tenant-weights.js';
+
+const WEIGHTS_REFRESH_MS = 5_000;
+/** With `WEIGHTS_REFRESH_MS`, it also bounds the requests. */
+const TENANTS_MAX = 500;
 
 export type LimitDependencies = Pick<BusContext, 'engine' | 'clock' | 'random' | 'logger' | 'limits'>;
 
@@ -217,4 +221,45 @@ function checkGlobalConcurrency({ name, options: { globalConcurrency: limit, bat
   }
   if (batch !== undefined)
     throw new TrunklineError('MISUSE', `${name}: globalConcurrency cannot be combined with batch; omit one of them`);
+}
+
+interface KnownWeight {
+  weight: number;
+  refreshAtMs: number;
+}
+
+/** A cache of the stored weights of one queue's tenants. */
+class TenantWeights {
+  readonly #known = new Map<string, KnownWeight>();
+  #queue: EngineQueue | undefined;
+
+  constructor(private readonly deps: Pick<BusContext, 'engine' | 'clock'>) {}
+
+  /** Returns the last known weight, or 1, and refreshes it in the background. */
+  readonly of = (channel: string, tenant: string): number => {
+    if (tenant === '' || !(this.#known.has(tenant) || this.#makeSpace())) return 1;
+    const known = this.#known.get(tenant) ?? { weight: 1, refreshAtMs: -Infinity };
+    if (known.refreshAtMs <= this.deps.clock.monotonicMs()) void this.#refresh(channel, tenant, known);
+    return known.weight;
+  };
+
+  /** Drops the tenant that was read longest ago if necessary, unless that was recently. */
+  #makeSpace(): boolean {
+    if (this.#known.size < TENANTS_MAX) return true;
+    const [tenant, { refreshAtMs }] = this.#known.entries().next().value!;
+    return refreshAtMs <= this.deps.clock.monotonicMs() && this.#known.delete(tenant);
+  }
+
+  async #refresh(channel: string, tenant: string, known: KnownWeight): Promise<void> {
+    known.refreshAtMs = Infinity;
+    this.#known.delete(tenant);
+    this.#known.set(tenant, known);
+    try {
+      this.#queue ??= await this.deps.engine.capabilities.jobs?.find(channel);
+      known.weight = (await this.#queue?.tenants.get(tenant))?.settings.weight ?? 1;
+    } catch {
+      // The worker's claims report an outage.
+    }
+    known.refreshAtMs = this.deps.clock.monotonicMs() + WEIGHTS_REFRESH_MS;
+  }
 }

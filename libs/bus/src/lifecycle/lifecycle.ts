@@ -193,8 +193,12 @@ export class Lifecycle implements HandlerControl {
     return this.#closed;
   }
 
-  /** The promise that a send must wait for, or undefined if it can proceed. Throws `CLOSED` if the bus is not running. */
-  beforeSend(contract: Contract, deadline: CallDeadline | undefined): Promise<void> | undefined {
+  /**
+   * Claims the contract's name. Returns the promise that a send must wait for, or undefined if it can proceed. Throws
+   * `CLOSED` if the bus is not running.
+   */
+  beforeSend(contract: Contract, deadline?: CallDeadline): Promise<void> | undefined {
+    this.#deps.channels.claim(contract);
     if (this.#state === 'running' && this.#held === undefined) return undefined;
     if (this.#held !== undefined && isCall(contract)) {
       // Otherwise a start-up hook would wait for a response that can only come after the hook.

@@ -5,7 +5,6 @@ import type { TrackedEnqueueOptions } from '../core/options/send-options.js';
 import { IdleWaiter } from '../core/waiting.js';
 import { transactionOf } from '../send/sender.js';
 import type { EnqueuedJob } from './job-types.js';
-import { KeyedLists, type ListNode } from './keyed-lists.js';
 
 /** Longer than an engine retries a send by default, so that a call outlasts the failure of the one before it. */
 const WAIT_MS_MAX = 60_000;
@@ -252,4 +251,40 @@ async function settled(action: () => Promise<unknown>): Promise<unknown> {
 function keyText(key: JobCall['key']): string | undefined {
   if (key instanceof Uint8Array) return fromUtf8(key);
   return typeof key === 'string' ? key : undefined;
+}
+
+/** A value's place in one of {@link KeyedLists}. */
+interface ListNode<T> {
+  readonly key: string;
+  readonly value: T;
+  previous: ListNode<T> | undefined;
+  next: ListNode<T> | undefined;
+}
+
+/** A doubly linked list for each key. An empty list takes no memory. */
+class KeyedLists<T> {
+  #tails = new Map<string, ListNode<T>>();
+
+  has(key: string): boolean {
+    return this.#tails.has(key);
+  }
+
+  append(key: string, value: T): ListNode<T> {
+    const previous = this.#tails.get(key);
+    const node: ListNode<T> = { key, value, previous, next: undefined };
+    if (previous !== undefined) previous.next = node;
+    this.#tails.set(key, node);
+    return node;
+  }
+
+  /** Returns the value that followed it. */
+  remove({ key, previous, next }: ListNode<T>): T | undefined {
+    if (previous !== undefined) previous.next = next;
+    if (next !== undefined) next.previous = previous;
+    else if (previous !== undefined) this.#tails.set(key, previous);
+    else this.#tails.delete(key);
+    // A Map that lives long retains its deleted entries, as `InFlight` explains. `InFlightMap` hashes too little of an id.
+    if (this.#tails.size === 0) this.#tails = new Map();
+    return next?.value;
+  }
 }

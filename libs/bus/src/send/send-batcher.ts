@@ -1,9 +1,13 @@
-import { soon } from '@trunkline/kernel';
+import { soon, type Clock } from '@trunkline/kernel';
 import { PublishFailed } from '../core/errors/engine-errors.js';
 import type { BusEngine, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError, dropStackFrames, tooLarge } from '../core/errors/error.js';
 import type { BusLimits } from '../core/options/limits.js';
 import { IdleWaiter } from '../core/waiting.js';
+import { serverFullError } from '../core/errors/server-full.js';
+
+/** A process that is not ready receives no traffic, so it may never send again. Its rejections must therefore expire. */
+const REJECTION_EXPIRY_MS = 30_000;
 
 /** Called once for each message, without an error if the engine has stored it. */
 export type SendCallback = (error?: TrunklineError) => void;
@@ -119,5 +123,29 @@ export class SendBatcher {
       send.callback(error);
     }
     this.#empty.changed();
+  }
+}
+
+/** Remembers the channels whose latest send was rejected by a full server. */
+export class FullChannels {
+  readonly #rejections = new Map<string, { readonly detail: string; readonly atMs: number }>();
+
+  constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
+
+  /** For health. */
+  get problem(): string | undefined {
+    for (const [channel, { detail, atMs }] of this.#rejections) {
+      if (this.clock.monotonicMs() - atMs < REJECTION_EXPIRY_MS) return `cannot send to ${channel}: ${detail}`;
+      this.#rejections.delete(channel);
+    }
+    return undefined;
+  }
+
+  record(channel: string, error: TrunklineError | undefined): void {
+    if (error === undefined) {
+      if (this.#rejections.size > 0) this.#rejections.delete(channel);
+    } else if (serverFullError(error) !== undefined) {
+      this.#rejections.set(channel, { detail: error.detail, atMs: this.clock.monotonicMs() });
+    }
   }
 }

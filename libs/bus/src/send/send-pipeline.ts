@@ -4,12 +4,60 @@ import { dropStackFrames } from '../core/errors/error.js';
 import { addUserHeaders, copyTraceContext } from '../core/messages/headers.js';
 import { type SendKind, type SendNext, compose } from '../core/interceptor.js';
 import { type SendMetrics, Outcomes } from '../core/monitoring/metrics.js';
-import type { SendOptions } from '../core/options/send-options.js';
+import type {
+  SendOptions,
+  EnqueueOptions,
+  GatherOptions,
+  RequestOptions,
+  StreamOptions,
+  TrackedEnqueueOptions,
+} from '../core/options/send-options.js';
+import { UnknownOptionLog, type KnownOptions, type Names } from '../core/options/unknown-option-log.js';
 import type { CodecPreparer } from './codec-preparer.js';
 import { checkKey } from './send-checks.js';
 import type { SendValidator } from './send-validator.js';
-import { UnknownOptionLog } from '../core/options/unknown-option-log.js';
-import { SEND_OPTIONS } from './known-options.js';
+
+const SEND: Names<SendOptions> = { key: true, headers: true, cause: true, newFlow: true };
+const REQUEST: Names<RequestOptions> = { ...SEND, timeoutMs: true, signal: true };
+const GATHER: Names<GatherOptions> = { ...REQUEST, replies: true };
+const STREAM: Names<StreamOptions> = { ...REQUEST, creditItems: true };
+const ENQUEUE: Names<EnqueueOptions & TrackedEnqueueOptions> = {
+  ...SEND,
+  id: true,
+  ifExists: true,
+  set: true,
+  tenant: true,
+  delayMs: true,
+  at: true,
+  expiresAt: true,
+  priority: true,
+  retry: true,
+  dedupeId: true,
+  dedupeMs: true,
+};
+
+/** What to use for the job options of BullMQ and Bull. */
+const JOB_ADVICE: ReadonlyMap<string, string> = new Map([
+  ['delay', 'delayMs'],
+  ['jobId', 'id on a tracked queue, or dedupeId'],
+  ['attempts', 'retry.attempts'],
+  ['backoff', 'retry.backoff'],
+  ['deduplication', 'dedupeId with dedupeMs, or id on a tracked queue'],
+  ['debounce', "id with ifExists: 'replace' and delayMs"],
+  ['repeat', 'a schedule'],
+  ['parent', 'set, and seal the job set'],
+  ['removeOnComplete', "keepFinishedCount in the queue's options, and keepFailedCount to keep the failed jobs"],
+  ['removeOnFail', "keepFailedCount or keepFailedMs in the queue's options"],
+  ['timeout', 'the worker option timeoutMs'],
+]);
+
+const SEND_OPTIONS: Readonly<Record<SendKind, KnownOptions>> = {
+  publish: { names: SEND },
+  enqueue: { names: ENQUEUE, advice: JOB_ADVICE },
+  request: { names: GATHER }, // `gather` is sent as a request.
+  requestStream: { names: STREAM },
+  upload: { names: REQUEST },
+};
 
 interface SendPipelineDependencies extends Pick<BusContext, 'clock' | 'logger' | 'sendInterceptors'> {
   readonly codecs: CodecPreparer;

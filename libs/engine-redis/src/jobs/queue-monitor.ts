@@ -1,13 +1,19 @@
-import type { Timer } from '@trunkline/kernel';
+import type { Timer, Clock } from '@trunkline/kernel';
+import { randomInt } from 'node:crypto';
 import { RETRY_BACKOFF } from '../connection/client.js';
-import { Backstop } from './backstop.js';
+import { packValues } from '../pack-values.js';
+import { ValueReader } from '../value-reader.js';
 import { CrashDetector } from './crash-detector.js';
 import { IdleCheck } from './idle-check.js';
-import type { JobPartition } from './job-partition.js';
-import type { QueuePartitions } from './queue-partitions.js';
+import type { JobPartition, QueuePartitions } from './job-partition.js';
 import { readList } from './replies.js';
 import { jobTiming } from './timing.js';
-import { type WakeMessage, readWakeMessage, wakeAllMessage } from './wake-message.js';
+
+const WAKE_MARKER = Buffer.from('!');
+
+/** The delay is random, so that the first process to claim spares the others. */
+const BACKSTOP_MIN_MS = 250;
+const BACKSTOP_MAX_MS = 1_000;
 
 /** The delay of the first poll after a claim. Each poll returns the delay of the next. */
 const FIRST_POLL_MS = 1_000;
@@ -190,4 +196,60 @@ export class QueueMonitor {
     this.#timer?.cancel();
     this.#timerAtMs = Infinity;
   }
+}
+
+/** Wakes the workers of a process if the worker that Redis chose does not claim, because it is blocked or has died. */
+class Backstop {
+  readonly #kinds = new Set<string>();
+  #timer: Timer | undefined;
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly wake: (kinds: readonly string[]) => void,
+  ) {}
+
+  /** Another worker should claim these kinds. With `isComplete`, the earlier ones have been claimed. */
+  expect(kinds: readonly string[], isComplete: boolean): void {
+    if (isComplete) this.#kinds.clear();
+    for (const kind of kinds) this.#kinds.add(kind);
+    if (this.#kinds.size > 0) {
+      this.#timer ??= this.clock.after(randomInt(BACKSTOP_MIN_MS, BACKSTOP_MAX_MS), () => this.#expire());
+    } else {
+      this.#timer?.cancel();
+      this.#timer = undefined;
+    }
+  }
+
+  #expire(): void {
+    const kinds = [...this.#kinds];
+    this.expect([], true);
+    this.wake(kinds);
+  }
+}
+
+/** A message of lua/lib/events.lua. */
+interface WakeMessage {
+  readonly pollInMs: number;
+  /** The kinds with ready jobs. */
+  readonly kinds: readonly string[];
+  /** No other kind has ready jobs. */
+  readonly isComplete: boolean;
+  /** The first of them should claim. If there is none, every worker should. */
+  readonly idleWorkers: readonly string[];
+}
+
+/** Returns undefined for the notification of a plain append. */
+function readWakeMessage(bytes: Buffer): WakeMessage | undefined {
+  if (bytes[0] !== WAKE_MARKER[0]) return undefined;
+  const reader = new ValueReader(bytes, WAKE_MARKER.length);
+  const length = reader.count() - 1;
+  const pollInMs = reader.integer();
+  const kinds = Array.from({ length }, () => reader.text());
+  if (!reader.isAtInteger) return { pollInMs, kinds, isComplete: false, idleWorkers: [] };
+  return { pollInMs, kinds, isComplete: reader.integer() === 1, idleWorkers: readList(reader, () => reader.text()) };
+}
+
+/** A message that wakes every worker of these kinds. */
+function wakeAllMessage(pollInMs: number, kinds: readonly string[]): Buffer {
+  return Buffer.concat([WAKE_MARKER, packValues([pollInMs, ...kinds])]);
 }

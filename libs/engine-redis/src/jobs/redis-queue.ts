@@ -27,11 +27,10 @@ import {
 import { partitionOfKey } from '../partitioning.js';
 import { integerOf, scopeArguments, sightingArguments } from './arguments.js';
 import { JobLookups } from './job-lookups.js';
-import type { JobPartition } from './job-partition.js';
+import type { JobPartition, QueuePartitions } from './job-partition.js';
 import { JobWaits } from './job-waits.js';
 import { countJobs, listJobs } from './listing.js';
 import { QueueMonitor } from './queue-monitor.js';
-import type { QueuePartitions } from './queue-partitions.js';
 import { readJob, readList, readOptional, readRecord, readReport } from './replies.js';
 import { RedisSets } from './sets.js';
 import { partitionStats, totalStats } from './stats.js';

@@ -1,13 +1,15 @@
 import { type ChannelSpec, type JobStore, type EngineQueue, TrunklineError } from '@trunkline/bus/engine';
 import type { Timer } from '@trunkline/kernel';
+import { JOB_LIMITS } from '@trunkline/jobs';
 import type { ChannelConfig } from '../channels.js';
 import type { RedisContext } from '../context.js';
 import { hasPlainTraces, RedisQueueMoves } from '../compat/index.js';
-import { disownPartitions } from './disown.js';
-import { QueuePartitions } from './queue-partitions.js';
-import { skipBacklog } from './skip-backlog.js';
+import { QueuePartitions, type JobPartition } from './job-partition.js';
 import { RedisQueue } from './redis-queue.js';
 import { jobTiming } from './timing.js';
+import { listJobs } from './listing.js';
+
+type Condition = 'untouched' | 'drained';
 
 /** The job store of a running engine. See docs/internals/job-store-redis.md. */
 export class RedisJobStore implements JobStore {
@@ -130,4 +132,66 @@ export class RedisJobStore implements JobStore {
   #check(): void {
     if (!this.#isClosed) for (const queue of this.#queues.values()) queue.check();
   }
+}
+
+/** Makes all partitions plain if each meets the condition, and otherwise none. */
+async function disownPartitions({ all, context }: QueuePartitions, condition: Condition): Promise<boolean> {
+  const checks = await Promise.all(all.map((partition) => request(partition, condition, 'check')));
+  // An interrupted call leaves some partitions plain.
+  const plain = all.filter((_, at) => checks[at] === undefined);
+  if (!checks.includes(false)) {
+    // Partition 0 is last, because the states of its tracked jobs cannot be restored.
+    for (const partition of all.filter((_, at) => checks[at] === true).toReversed()) {
+      const outputs = condition === 'drained' ? await outputKeys(partition) : [];
+      if ((await request(partition, condition, 'apply')) === false) break;
+      plain.push(partition);
+      for (const keys of outputs) await context.reads.command('unlink', keys);
+    }
+  }
+  if (plain.length === all.length) return true;
+  // Without their state, these partitions are indexed again from their group's position.
+  for (const { jobKeys } of plain) await context.reads.command('del', [jobKeys.state]);
+  return false;
+}
+
+/** Resolves with undefined if the partition is plain already. */
+async function request(
+  partition: JobPartition,
+  condition: Condition,
+  step: 'check' | 'apply',
+): Promise<boolean | undefined> {
+  const reply = await partition.requestIfOwned('disown', [Number(step === 'check'), Number(condition === 'drained')]);
+  return reply && reply.integer() === 1;
+}
+
+/** The keys that may hold the output of its jobs, in pages. */
+async function outputKeys(partition: JobPartition): Promise<string[][]> {
+  const pages: string[][] = [];
+  for (let after: number | undefined; ;) {
+    const { jobs, hasMore } = await listJobs(partition, { order: 'oldest', after, limit: JOB_LIMITS.pageSizeMax });
+    if (jobs.length > 0) pages.push(jobs.map(({ offset }) => `${partition.keys.base}:jobs:output:${offset + 1}`));
+    if (!hasMore) return pages;
+    after = jobs.at(-1)!.offset;
+  }
+}
+
+/** See `JobStore.skipBacklog`. */
+async function skipBacklog(partitions: QueuePartitions): Promise<number> {
+  let total = 0;
+  /** Resolves with the last seq of the backlog, or with undefined if it is too late to skip it. */
+  const run = async (partition: JobPartition, args: readonly number[]): Promise<number | undefined> => {
+    for (;;) {
+      const reader = await partition.request('skip_backlog', args);
+      reader.count();
+      const [count, isPossible, last] = [reader.integer(), reader.integer() === 1, reader.integer()];
+      if (count === 0) return isPossible ? last : undefined;
+      total += count;
+      partitions.freed(partition, count);
+    }
+  };
+  const ends = await Promise.all(partitions.all.map((partition) => run(partition, [])));
+  // This skips nothing, but keeps a later start from skipping the jobs that are sent from now on.
+  if (ends.includes(undefined)) await run(partitions.first, [0]);
+  else await Promise.all(ends.map((last, at) => run(partitions.all[at]!, [last!])));
+  return total;
 }

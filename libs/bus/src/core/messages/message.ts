@@ -1,11 +1,13 @@
 import { type Placed, fromUtf8 } from '@trunkline/kernel';
 import type { Delivery, MessageHeaders } from '../engine.js';
 import type { TrunklineError } from '../errors/error.js';
-import { HEADER, idHeader } from './headers.js';
 import { nameInHeaders } from '../jobs/job-names.js';
-import { rootIdOf } from './message-ids.js';
-import { SignalUse } from './signal-use.js';
 import { notTracked } from '../options/tracking-options.js';
+import { HEADER, idHeader } from './headers.js';
+import { rootIdOf } from './message-ids.js';
+
+/** Code cannot learn of an abort without one of these, or `onabort`, whose setter calls `addEventListener`. */
+const SIGNAL_MEMBERS = ['aborted', 'reason', 'throwIfAborted', 'addEventListener'] as const;
 
 /** The metadata that a handler receives with a payload. */
 export interface Message {
@@ -312,5 +314,33 @@ export class DeliveredMessage implements Message, Placed {
 
   #unavailable(feature: string): Promise<never> {
     return Promise.reject(notTracked(this.channel, feature));
+  }
+}
+
+/** Records whether application code has read the signal of one run. A run that has not cannot have stopped early for it. */
+class SignalUse {
+  wasRead = false;
+
+  /** Runs the bus's own code, whose reads do not count. */
+  unrecorded<T>(read: () => T): T {
+    const { wasRead } = this;
+    try {
+      return read();
+    } finally {
+      this.wasRead = wasRead;
+    }
+  }
+
+  /** Makes a signal count as read when it is used. An interceptor also obtains one just by spreading its exchange. */
+  watch(signal: AbortSignal): AbortSignal {
+    if (Object.hasOwn(signal, 'aborted')) return signal;
+    for (const name of SIGNAL_MEMBERS) {
+      const get = (): unknown => {
+        this.wasRead = true;
+        return Reflect.get(AbortSignal.prototype, name, signal);
+      };
+      Object.defineProperty(signal, name, { get, configurable: true });
+    }
+    return signal;
   }
 }

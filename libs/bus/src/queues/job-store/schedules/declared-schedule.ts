@@ -1,3 +1,4 @@
+import type { Clock, Timer } from '@trunkline/kernel';
 import type { DeliverySource } from '../../../consume/delivery-source.js';
 import type { ScheduledRun } from '../../../core/options/handler-options.js';
 import { HEADER } from '../../../core/messages/headers.js';
@@ -9,9 +10,12 @@ import type { PayloadEncoder } from '../../../send/payload-encoder.js';
 import { type JobSubscriptionDependencies, subscribeToJobs } from '../worker/job-subscription.js';
 import { LeaseTracker } from '../worker/lease-tracker.js';
 import type { StoreClock } from '../store-clock.js';
-import { OverlapTimer } from './overlap-timer.js';
+import type { Recurrence } from '../../schedules/recurrence.js';
 import { StoredTicks, type StoredTicksDependencies } from './stored-ticks.js';
 import { missedTimeAfter } from './runs.js';
+
+/** A timer cannot wait much longer. */
+const TIMER_MS_MAX = 86_400_000;
 
 const BLOCKER_ID = 'next tick';
 
@@ -151,4 +155,42 @@ export class DeclaredSchedule implements ScheduleRunner {
 /** A run that exceeds `timeoutMs` has its signal aborted too, but keeps its lease until it returns. */
 function hasLostLease(message: Message): boolean {
   return isAborted(message) && propertyOf(abortReason(message), 'code') !== 'TIMED_OUT';
+}
+
+/** Reports the times of a recurrence that pass while one run is in progress. */
+class OverlapTimer {
+  #nextMs: number | undefined;
+  #timer: Timer | undefined;
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly recurrence: Recurrence,
+    startedMs: number,
+    private readonly onPassed: (times: readonly number[]) => void,
+  ) {
+    this.#nextMs = recurrence.next(startedMs);
+    this.#wait();
+  }
+
+  /** Also reports the times that passed while the event loop was blocked. */
+  stop(): void {
+    this.#timer?.cancel();
+    this.#report();
+  }
+
+  #wait(): void {
+    if (this.#nextMs === undefined) return;
+    this.#timer = this.clock.after(Math.max(0, Math.min(TIMER_MS_MAX, this.#nextMs - this.clock.nowMs())), () => {
+      this.#report();
+      this.#wait();
+    });
+  }
+
+  #report(): void {
+    const nowMs = this.clock.nowMs();
+    const times: number[] = [];
+    for (; this.#nextMs !== undefined && this.#nextMs <= nowMs; this.#nextMs = this.recurrence.next(this.#nextMs))
+      times.push(this.#nextMs);
+    if (times.length > 0) this.onPassed(times);
+  }
 }

@@ -1,10 +1,10 @@
 import { type JobDemand, JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
-import type { Clock } from '@trunkline/kernel';
+import { type Clock, NumberMap, bytesEqual } from '@trunkline/kernel';
 import type { ClaimedJob, JobWorker, LeaseReference, EngineQueue } from '../../../core/port/job-store.js';
 import type { ClaimRequest, LeaseSource, Settlement } from '../../../engine-kit/leases/lease-source.js';
-import type { BacklogProbe } from './backlog-probe.js';
-import { HeldJobs } from './held-jobs.js';
 import { type InternalJobs, ONLY_INTERNAL } from '../internal-jobs.js';
+import { positionOf } from '../../../core/messages/log-position.js';
+import type { BacklogProbe } from './backlog-probe.js';
 import { LeasedJob, jobSettlement } from './leased-job.js';
 import { PermitWait } from './permit-wait.js';
 import type { SlowedTenants } from './slowed-tenants.js';
@@ -231,4 +231,64 @@ export class JobLeases implements LeaseSource<LeasedJob> {
     lease.permitWait?.cancel();
     this.#held.delete(lease);
   }
+}
+
+/** The leases of a worker whose settlements the store has not confirmed. */
+class HeldJobs {
+  /** Two partitions rarely issue the same token. */
+  readonly #byToken = new NumberMap<readonly LeasedJob[]>();
+
+  add(lease: LeasedJob): void {
+    const others = this.#byToken.get(lease.token);
+    this.#byToken.set(lease.token, others === undefined ? [lease] : [...others, lease]);
+  }
+
+  find(partition: number, token: number): LeasedJob | undefined {
+    return this.#byToken.get(token)?.find((lease) => lease.partition === partition);
+  }
+
+  delete(lease: LeasedJob): void {
+    const others = this.#byToken.get(lease.token)?.filter((each) => each !== lease) ?? [];
+    if (others.length === 0) this.#byToken.delete(lease.token);
+    else this.#byToken.set(lease.token, others);
+  }
+
+  /**
+   * A claim can return a job whose lease expired while it ran here. That run continues under the new lease, instead of
+   * being repeated. Returns the claim's other leases.
+   */
+  resumeRuns(granted: readonly LeasedJob[]): readonly LeasedJob[] {
+    if (!granted.some(hasExpiredBefore)) return granted;
+    const resumable = this.#byToken.values().flat().filter(isResumable);
+    const runs = new Map(resumable.map((run) => [identityOf(run), run]));
+    const resumedKeys: Uint8Array[] = [];
+    return granted.filter((lease) => {
+      const { key } = lease.delivery;
+      const run = hasExpiredBefore(lease) ? runs.get(identityOf(lease)) : undefined;
+      if (run === undefined) {
+        // The resumed run may yet fail, so the later jobs of its key must wait in the store.
+        lease.isWithheld ||= key !== null && resumedKeys.some((other) => bytesEqual(other, key));
+        return true;
+      }
+      this.delete(run);
+      run.token = lease.token;
+      this.add(run);
+      if (key !== null) resumedKeys.push(key);
+      return false;
+    });
+  }
+}
+
+function hasExpiredBefore({ delivery }: LeasedJob): boolean {
+  return delivery.repeatReason === 'lease-expired';
+}
+
+/** A job that was released or is to be retried has to start again. */
+function isResumable({ hasStarted, isSettling, outcome }: LeasedJob): boolean {
+  return hasStarted && (!isSettling || outcome !== undefined);
+}
+
+/** Offsets repeat in a queue that has been recreated or has lost data. */
+function identityOf({ delivery }: LeasedJob): string {
+  return `${positionOf(delivery)} ${delivery.timestampMs}`;
 }

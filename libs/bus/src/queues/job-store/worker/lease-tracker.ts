@@ -1,3 +1,4 @@
+import type { Clock } from '@trunkline/kernel';
 import type { DeliveryTracker } from '../../../consume/delivery-tracker.js';
 import { isPromise } from '../../../core/contracts/codec.js';
 import type { BusContext } from '../../../core/context.js';
@@ -8,7 +9,7 @@ import { SlowTenant, TrunklineError } from '../../../core/errors/error.js';
 import { HEADER, headerNumber } from '../../../core/messages/headers.js';
 import type { EngineQueue } from '../../../core/port/job-store.js';
 import { positionOf } from '../../../core/messages/log-position.js';
-import { type DeliveredMessage, headerText } from '../../../core/messages/message.js';
+import { type DeliveredMessage, headerText, type RunningJob } from '../../../core/messages/message.js';
 import { caught, errorMessage } from '../../../core/errors/thrown-value.js';
 import { JOB_ID_LENGTH_MAX } from '../../../core/options/tracking-options.js';
 import { EXPIRED, jobError, stateOutage, unstorableResult } from '../../job-errors.js';
@@ -16,11 +17,12 @@ import type { AnyTrackedQueue } from '../../job-types.js';
 import type { AnyQueue, HandledKinds } from '../../queue-backend.js';
 import { DELAY_MS_MAX } from '../../../send/job-options.js';
 import type { PayloadEncoder } from '../../../send/payload-encoder.js';
-import { LeasedAttempt } from './leased-attempt.js';
-import { LeasedJob } from './leased-job.js';
-import type { SlowedTenants } from './slowed-tenants.js';
 import type { StoreClock } from '../store-clock.js';
 import { encodeResult } from '../stored-result.js';
+import { progressText } from '../../job-results.js';
+import { AttemptWriter } from '../../attempt-writer.js';
+import { LeasedJob } from './leased-job.js';
+import type { SlowedTenants } from './slowed-tenants.js';
 
 const DONE = Promise.resolve();
 
@@ -181,5 +183,65 @@ export class LeaseTracker implements DeliveryTracker {
         throw isTooLarge ? unstorableResult(reason) : stateOutage(name, reason);
       },
     );
+  }
+}
+
+/** One attempt at a tracked job. It has one progress request in flight, and keeps only the latest value meanwhile. */
+class LeasedAttempt implements RunningJob {
+  readonly id: string;
+  result: unknown;
+  /** Resolves when the latest progress is stored. Undefined if it already is. It never rejects. */
+  storing: Promise<void> | undefined;
+  /** Undefined until it emits or saves a checkpoint. */
+  writer: AttemptWriter | undefined;
+  /** Set when its handler has returned. */
+  hasEnded = false;
+  readonly #checkpoint: string | undefined;
+  #unsent: string | undefined;
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly contract: AnyQueue,
+    private readonly job: LeasedJob,
+    private readonly message: DeliveredMessage,
+  ) {
+    this.id = job.id ?? '';
+    this.#checkpoint = job.checkpoint;
+  }
+
+  get checkpoint(): unknown {
+    return this.#checkpoint === undefined ? undefined : (JSON.parse(this.#checkpoint) as unknown);
+  }
+
+  saveCheckpoint(checkpoint: unknown): Promise<void> {
+    return this.#writer().saveCheckpoint(checkpoint);
+  }
+
+  emit(item: unknown): Promise<void> {
+    return this.#writer().emit(item);
+  }
+
+  /** Throws `MISUSE` for an invalid value. */
+  progress(value: unknown): Promise<void> {
+    const isQueued = this.#unsent !== undefined;
+    this.#unsent = progressText(this.contract.name, value);
+    if (!isQueued) this.storing = (this.storing ?? DONE).then(() => this.#send());
+    return this.storing ?? DONE;
+  }
+
+  #writer(): AttemptWriter {
+    this.writer ??= new AttemptWriter(this.clock, this.contract, this.job, this.message, () => this.hasEnded);
+    return this.writer;
+  }
+
+  async #send(): Promise<void> {
+    const text = this.#unsent;
+    this.#unsent = undefined;
+    try {
+      if (text !== undefined) await this.job.worker.progress(this.job, text);
+    } catch {
+      // Progress is not worth failing the job for. The renewals report a lasting outage.
+    }
+    if (this.#unsent === undefined) this.storing = undefined;
   }
 }
