@@ -1,4 +1,4 @@
-import { isIP } from 'node:net';
+import { connect, isIP } from 'node:net';
 import tls from 'node:tls';
 import { type Address, type Link, asError } from '@trunkline/kernel';
 import { NodeLink } from './node-link.js';
@@ -13,30 +13,37 @@ export function connectTls(
 ): Promise<Link> {
   return new Promise((resolve, reject) => {
     const where = 'path' in address ? address.path : `${address.host}:${address.port}`;
-    const socket = tls.connect({ ...address, ...options, ...identityOptions(host, verifiesHostname) });
+    // Only the TCP socket can be reset, and `tls.connect` does not expose one that it has created.
+    const transport = connect(address);
+    let socket: tls.TLSSocket | undefined;
     const timer = setTimeout(() => {
       const text = `TLS connection to ${where} timed out after ${timeoutMs} ms`;
-      socket.destroy(Object.assign(new Error(text), { code: 'ETIMEDOUT' }));
+      failed(Object.assign(new Error(text), { code: 'ETIMEDOUT' }));
     }, timeoutMs);
     const ended = (): void => failed(new Error(`${where} closed the connection during the TLS handshake`));
-    const failed = (error: Error): void => {
+    const failed = (error: unknown): void => {
       clearTimeout(timer);
-      socket.destroy();
+      (socket ?? transport).destroy();
       reject(asError(error));
     };
-    socket.once('error', failed);
-    socket.once('close', ended);
-    socket.once('secureConnect', () => {
+    const secured = (secure: tls.TLSSocket): void => {
       clearTimeout(timer);
-      socket.off('error', failed);
-      socket.off('close', ended);
-      socket.setNoDelay(true);
-      if (keepAliveMs !== undefined) socket.setKeepAlive(true, keepAliveMs);
-      socket.disableRenegotiation();
-      const link = new NodeLink(socket, where);
+      secure.off('error', failed).off('close', ended);
+      secure.disableRenegotiation();
+      const link = new NodeLink(secure, where, transport);
       resolve(link);
       // Reading must not start until the caller has handled this promise and opened the link.
-      setImmediate(() => socket.on('data', (bytes) => link.received(bytes)));
+      setImmediate(() => secure.on('data', (bytes) => link.received(bytes)));
+    };
+    transport.on('error', failed).once('connect', () => {
+      transport.setNoDelay(true);
+      if (keepAliveMs !== undefined) transport.setKeepAlive(true, keepAliveMs);
+      try {
+        socket = tls.connect({ ...address, ...options, socket: transport, ...identityOptions(host, verifiesHostname) });
+        socket.once('error', failed).once('close', ended).once('secureConnect', secured.bind(undefined, socket));
+      } catch (reason) {
+        failed(reason);
+      }
     });
   });
 }

@@ -48,6 +48,7 @@ function flushAll(): void {
 export class NodeLink implements Link {
   readonly remote: string;
   readonly #socket: Socket;
+  readonly #transport: Socket;
   #events: LinkEvents = NO_EVENTS;
   #queue: Uint8Array[] = [];
   #queuedBytes = 0;
@@ -59,7 +60,9 @@ export class NodeLink implements Link {
   readonly #isEncrypted: boolean;
   readonly #onWritten = (): void => this.#drained();
 
-  constructor(socket: Socket, remote: string) {
+  /** `transport` is the socket that carries a TLS `socket`. */
+  constructor(socket: Socket, remote: string, transport: Socket = socket) {
+    this.#transport = transport;
     this.remote = remote;
     this.#socket = socket;
     this.#isEncrypted = 'encrypted' in socket;
@@ -114,11 +117,10 @@ export class NodeLink implements Link {
 
   /** Node can reset only plain TCP sockets. */
   reset(): void {
-    const socket = this.#socket;
-    if (this.#isEncrypted || socket.destroyed || socket.remoteFamily === undefined) return this.destroy();
-    this.#queue = [];
-    this.#queuedBytes = 0;
-    socket.resetAndDestroy();
+    const transport = this.#transport;
+    const isOpenTcp = !('encrypted' in transport) && !this.#socket.destroyed && transport.remoteFamily !== undefined;
+    if (isOpenTcp && !transport.destroyed) transport.resetAndDestroy();
+    this.destroy();
   }
 
   /** Writes this tick's chunks to the socket. Scheduled by {@link flushSoon}. */

@@ -2,7 +2,7 @@ import net from 'node:net';
 import tls from 'node:tls';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { type Link, fromUtf8, utf8 } from '@trunkline/kernel';
-import { LOCAL_CERTIFICATE as CERTIFICATE, LOCAL_KEY as KEY } from '@trunkline/testing';
+import { LOCAL_CERTIFICATE as CERTIFICATE, LOCAL_KEY as KEY, until } from '@trunkline/testing';
 import { TlsNetwork, type TlsOptions } from './tls-network.js';
 
 const closing: (() => void)[] = [];
@@ -13,16 +13,17 @@ afterEach(() => {
 /** Starts an echo server that records the SNI names it receives. */
 async function startEcho(options: tls.TlsOptions = {}) {
   const names: (string | false | null)[] = [];
+  const errors: unknown[] = [];
   const server = tls.createServer({ key: KEY, cert: CERTIFICATE, ...options }, (socket) => {
     names.push(socket.servername);
-    socket.on('error', () => {});
+    socket.on('error', (error) => errors.push(error));
     socket.pipe(socket);
   });
   server.on('tlsClientError', () => {});
   closing.push(() => server.close());
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as net.AddressInfo;
-  return { port, names };
+  return { port, names, errors };
 }
 
 async function connect(port: number, options: TlsOptions, host = '127.0.0.1', timeoutMs = 5_000): Promise<Link> {
@@ -57,6 +58,14 @@ describe('TlsNetwork', () => {
     const { port } = await startEcho();
     const text = 'x'.repeat(300_000);
     expect(await echo(await connect(port, { ca: [CERTIFICATE] }), text)).toBe(text);
+  });
+
+  it('resets the TCP connection, so that the system discards what it has not delivered', async () => {
+    const { port, errors } = await startEcho();
+    const link = await connect(port, { ca: CERTIFICATE });
+    await echo(link, 'hello');
+    link.reset!();
+    expect(await until('the server sees an error', () => errors[0])).toMatchObject({ code: 'ECONNRESET' });
   });
 
   it('rejects an untrusted certificate', async () => {
