@@ -1,5 +1,7 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
+import { JOB_HEADER } from '@trunkline/jobs';
+import { utf8 } from '@trunkline/kernel';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
 import { Bus, type JobEvent, Reject, fixed, json, queue } from '../../index.js';
 
@@ -92,6 +94,28 @@ it('runs the jobs of a kind after the move, without a restart', async () => {
   await worker.enqueue(Chart, 'new');
   await clock.pass(100);
   expect(handled).toEqual(['old', 'chart new']);
+});
+
+it('runs the jobs with a kind in a mirrored queue, accepts more, and moves it', async () => {
+  const Copy = queue('copy', json<string>(), { tracked: true });
+  const Count = Copy.jobKind('count', json<string>(), { result: json<number>() });
+  const mirror = new MemoryEngine({ store, clock, jobStore: false });
+  const creator = new Bus({ service: 'mirror', engine: mirror, clock, random: nodeRandom, announcements: false });
+  creator.work(Copy, () => {});
+  await creator.start();
+  const headers = new Map([
+    [JOB_HEADER.kind, utf8('count')],
+    [JOB_HEADER.id, utf8('copied')],
+  ]);
+  await mirror.publish([{ channel: 'copy', value: utf8('"abc"'), headers }]);
+  await creator.close();
+
+  const worker = await start((bus) => bus.work(Count, (text) => text.length));
+  await clock.pass(UNTIL_MOVED_MS / 2);
+  await worker.enqueue(Count, 'abcd', { id: 'sent' });
+  await clock.pass(UNTIL_MOVED_MS);
+  expect(store.queueOf('copy')).toBeDefined();
+  expect(await Promise.all(['copied', 'sent'].map((id) => worker.job(Count, id).result()))).toEqual([3, 4]);
 });
 
 it('is down while it has only kinds and earlier jobs wait, and leaves those to another worker', async () => {

@@ -148,7 +148,9 @@ async function messageOf(
     typeof result === 'string'
       ? inlineRecord(channel, result)
       : await reader.attachment(attachmentKey(result.attachment, enqueueId, id));
-  return record === undefined ? empty : { ...empty, value: encodeResult(record.value ?? EMPTY_BYTES, record.headers) };
+  if (record === undefined) return empty;
+  const headers = new Map([...record.headers].filter(([name]) => name === JOB_HEADER.kind));
+  return { ...empty, headers, value: encodeResult(record.value ?? EMPTY_BYTES, record.headers) };
 }
 
 /** The record that imports a job of the state log. */

@@ -2,12 +2,13 @@ import { sleep } from '@trunkline/kernel';
 import type { DeliverySource } from '../../consume/delivery-source.js';
 import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 import { WORKERS, groupName, isTracked } from '../../core/contracts/contract.js';
-import type { ChannelSpec } from '../../core/engine.js';
+import { kindInHeaders } from '../../core/contracts/job-kinds.js';
+import type { ChannelSpec, Delivery } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { Backlog } from '../../core/monitoring/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../../core/options/send-options.js';
 import { IdleWaiter } from '../../core/waiting.js';
-import type { LogStore } from '../../queues/log-store/log-store.js';
+import type { BeforeMove, LogStore } from '../../queues/log-store/log-store.js';
 import type { AnyTrackedQueue, EnqueuedJob } from '../../queues/job-types.js';
 import type {
   AnyQueue,
@@ -50,6 +51,8 @@ export class MovingQueue implements MovingBackend {
   #isPolling = false;
   #isMover = false;
   #hasSent = false;
+  /** Whether its worker has received a job with a kind. The log is then a copy of a queue whose workers know kinds. */
+  #hasKinds = false;
 
   /** `open` gives the queue's place in the job store once it has moved. */
   constructor(
@@ -76,7 +79,7 @@ export class MovingQueue implements MovingBackend {
     return this.#run((store) =>
       store === this.#moved
         ? store.enqueue(queue, payload, options)
-        : this.#forSending(queue).enqueue(queue, payload, options, this.canMove),
+        : this.#forSending(queue).enqueue(queue, payload, options, this.#beforeMove),
     );
   }
 
@@ -84,7 +87,7 @@ export class MovingQueue implements MovingBackend {
     return this.#run((store) =>
       store === this.#moved
         ? store.enqueueTracked(queue, payload, options)
-        : this.#forSending(queue).enqueueTracked(queue, payload, options, this.canMove),
+        : this.#forSending(queue).enqueueTracked(queue, payload, options, this.#beforeMove),
     );
   }
 
@@ -119,10 +122,15 @@ export class MovingQueue implements MovingBackend {
     const { deps } = this;
     const interim = withInterimRetention(queue);
     const outputs = this.canMove && isTracked(interim) ? new EarlyOutput(deps, interim) : undefined;
-    const before = deps.logStore.sourceWith(interim, outputs);
+    const before = deps.logStore.sourceWith(interim, outputs, this.canMove ? kinds : undefined);
     const kindless = new KindlessJobs(deps.clock, kinds);
+    const divertKindless = (job: Delivery): Promise<void> | undefined => {
+      if (kindInHeaders(job.headers) === '') return kindless.divert(job);
+      this.#hasKinds = true;
+      return undefined;
+    };
     return new MovingSource(deps, this, queue, {
-      before: { ...before, divert: (job, consumer) => before.divert?.(job, consumer) ?? kindless.divert(job) },
+      before: { ...before, divert: (job, consumer) => before.divert?.(job, consumer) ?? divertKindless(job) },
       features,
       problem: () => kindless.problem,
       after: async (store) => store.sourceOf(queue, kinds),
@@ -154,6 +162,10 @@ export class MovingQueue implements MovingBackend {
 
   idle(): Promise<void> {
     return this.#noneWaiting.wait();
+  }
+
+  get #beforeMove(): BeforeMove | undefined {
+    return this.canMove ? { acceptsKinds: this.#hasKinds } : undefined;
   }
 
   #forSending(queue: AnyQueue): LogStore {

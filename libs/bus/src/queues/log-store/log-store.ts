@@ -12,6 +12,7 @@ import type { EnqueueOptions, TrackedEnqueueOptions } from '../../core/options/s
 import type { AnyTrackedQueue, EnqueuedJob } from '../job-types.js';
 import type {
   AnyQueue,
+  HandledKinds,
   JobOperations,
   JobsOperations,
   QueueBackend,
@@ -32,6 +33,11 @@ export interface LogStoreDependencies extends TrackingDependencies {
   readonly delays: Delays;
 }
 
+/** What a queue that will move to the job store accepts before it has. Its `maxWaiting` has no effect until then. */
+export interface BeforeMove {
+  readonly acceptsKinds: boolean;
+}
+
 /** The queues of one bus that are built from plain logs, because the engine's job store does not own them. */
 export class LogStore implements QueueBackend {
   readonly tracked: TrackedQueues;
@@ -44,9 +50,8 @@ export class LogStore implements QueueBackend {
     return channelsOf(queue);
   }
 
-  /** A queue that `willMove` accepts jobs although its `maxWaiting` has no effect yet. */
-  enqueue(queue: AnyQueue, payload: unknown, options: EnqueueOptions, willMove = false): Promise<unknown> {
-    checkSupported(queue, options, willMove);
+  enqueue(queue: AnyQueue, payload: unknown, options: EnqueueOptions, beforeMove?: BeforeMove): Promise<unknown> {
+    checkSupported(queue, options, beforeMove);
     return this.deps.sender.send(queue, payload, options);
   }
 
@@ -54,9 +59,9 @@ export class LogStore implements QueueBackend {
     queue: AnyTrackedQueue,
     payload: unknown,
     options: TrackedEnqueueOptions,
-    willMove = false,
+    beforeMove?: BeforeMove,
   ): Promise<EnqueuedJob> {
-    checkSupported(queue, options, willMove);
+    checkSupported(queue, options, beforeMove);
     return this.tracked.enqueue(queue, payload, options);
   }
 
@@ -76,15 +81,16 @@ export class LogStore implements QueueBackend {
     return this.sourceWith(queue, undefined);
   }
 
-  sourceWith(queue: AnyQueue, outputs: AttemptOutputs | undefined): DeliverySource {
+  sourceWith(queue: AnyQueue, outputs: AttemptOutputs | undefined, kinds?: HandledKinds): DeliverySource {
     const { deps } = this;
     const channels = channelsOf(queue);
-    const tracker = isTracked(queue) ? this.tracked.createTracker(queue, outputs) : undefined;
+    const tracker = isTracked(queue) ? this.tracked.createTracker(queue, outputs, kinds) : undefined;
     return {
       channels,
       tracker,
       // Also with native delays: a sender that used the engine's job store has left its delayed jobs in the queue.
-      divert: (delivery, consumer) => delayIfEarly(deps, delivery, consumer) ?? holdIfMisread(delivery, consumer),
+      divert: (delivery, consumer) =>
+        delayIfEarly(deps, delivery, consumer) ?? holdIfMisread(delivery, consumer, kinds),
       prepare: () => {
         deps.delays.forward(channels.map(({ channel }) => channel));
         return tracker?.prepare();
@@ -104,9 +110,9 @@ export class LogStore implements QueueBackend {
   }
 }
 
-function checkSupported(queue: AnyQueue, options: TrackedEnqueueOptions, willMove: boolean): void {
-  if (isJobKind(queue)) throw needsJobStore(labelOf(queue), 'a job with a kind');
-  if (queue.maxWaiting !== undefined && !willMove) throw needsJobStore(queue.name, 'maxWaiting');
+function checkSupported(queue: AnyQueue, options: TrackedEnqueueOptions, beforeMove: BeforeMove | undefined): void {
+  if (isJobKind(queue) && beforeMove?.acceptsKinds !== true) throw needsJobStore(labelOf(queue), 'a job with a kind');
+  if (queue.maxWaiting !== undefined && beforeMove === undefined) throw needsJobStore(queue.name, 'maxWaiting');
   if (options.tenant !== undefined) throw needsJobStore(queue.name, 'a job with a tenant');
   if (options.set !== undefined) throw needsJobStore(queue.name, 'a job in a set');
   const priority = middlePriority(queue, options);
@@ -115,11 +121,17 @@ function checkSupported(queue: AnyQueue, options: TrackedEnqueueOptions, willMov
 
 /**
  * A worker that owns partitions may have taken the queue from the job store after a job with a kind, a stored schedule
- * or a seal was sent. Its handler would misread that job, so the job waits, and health reports it.
+ * or a seal was sent. Its handler would misread that job, so the job waits, and health reports it. A mirrored queue
+ * has such jobs too, and runs those of the given `kinds`.
  */
-function holdIfMisread(delivery: Delivery, { blockers }: { readonly blockers: Blockers }): Promise<void> | undefined {
+function holdIfMisread(
+  delivery: Delivery,
+  { blockers }: { readonly blockers: Blockers },
+  kinds: HandledKinds | undefined,
+): Promise<void> | undefined {
   const kind = kindInHeaders(delivery.headers);
-  if (kind === '' && !isInternalRecord(delivery.headers)) return undefined;
+  const isHandled = kind === '' || kinds?.names.includes(kind) === true;
+  if (isHandled && !isInternalRecord(delivery.headers)) return undefined;
   const position = positionOf(delivery);
   const cause = needsJobStore(
     `job ${position}`,

@@ -1,6 +1,9 @@
+import { JOB_HEADER } from '@trunkline/jobs';
 import type { Clock } from '@trunkline/kernel';
 import type { DeliveryTracker } from '../../../consume/delivery-tracker.js';
 import { FinishingCount } from '../../../consume/finishing-count.js';
+import { isTracked } from '../../../core/contracts/contract.js';
+import { kindInHeaders } from '../../../core/contracts/job-kinds.js';
 import type { Delivery } from '../../../core/engine.js';
 import { RetryLater, TrunklineError } from '../../../core/errors/error.js';
 import { HEADER, headerNumber } from '../../../core/messages/headers.js';
@@ -9,6 +12,7 @@ import { type DeliveredMessage, headerText } from '../../../core/messages/messag
 import { EXPIRED, OUTAGE_RETRY_MS, jobError, stateOutage, unstorableResult } from '../../job-errors.js';
 import type { PayloadEncoder } from '../../../send/payload-encoder.js';
 import { AttemptWriter } from '../../attempt-writer.js';
+import type { HandledKinds } from '../../queue-backend.js';
 import { storeMessage, storeStack } from './attachments.js';
 import { type AttemptOutputs, JobAttempt } from './job-attempt.js';
 import { type FailureNotes, MESSAGE_ATTACHMENT, type Outcome, type StoredResult, attachmentKey } from './operations.js';
@@ -51,6 +55,7 @@ export class JobTracker implements DeliveryTracker {
     private readonly encoder: PayloadEncoder,
     private readonly clock: Clock,
     private readonly outputs?: AttemptOutputs,
+    private readonly kinds?: HandledKinds,
   ) {
     this.commits = new TransactionalOutcomes(clock, writer, reader);
   }
@@ -120,7 +125,7 @@ export class JobTracker implements DeliveryTracker {
       await delivery.transaction?.restart();
       return false;
     }
-    const result = this.#storeResult(attempt);
+    const result = this.#storeResult(attempt, delivery);
     const stored = result instanceof Promise ? await result : result;
     const finished = this.#finish(delivery, ['complete', id, enqueueId, attempt.owner, position, stored]);
     // The next job takes the slot now, so its `start` follows this `complete` in the same write.
@@ -140,7 +145,19 @@ export class JobTracker implements DeliveryTracker {
     if (entry === undefined) return;
     const job = await outputs.open({ id: attempt.id, enqueuedAtMs: entry.enqueuedAtMs, attempt: entry.attempt });
     if (job.checkpoint !== undefined) attempt.checkpoint = JSON.parse(job.checkpoint);
-    attempt.output = new AttemptWriter(this.clock, this.queue, job, message, () => attempt.hasEnded);
+    attempt.output = new AttemptWriter(
+      this.clock,
+      this.#contractOf(message.delivery),
+      job,
+      message,
+      () => attempt.hasEnded,
+    );
+  }
+
+  /** A kind has its own codecs for results and output. */
+  #contractOf({ headers }: Delivery): AnyTrackedQueue {
+    const contract = this.kinds?.contractOf(kindInHeaders(headers));
+    return contract !== undefined && isTracked(contract) ? contract : this.queue;
   }
 
   /** A job that a lost state log has forgotten is not revoked. */
@@ -199,8 +216,8 @@ export class JobTracker implements DeliveryTracker {
     throw new RetryLater(OUTAGE_RETRY_MS, `${this.queue.name}: another worker has taken over job "${operation[1]}"`);
   }
 
-  #storeResult({ id, enqueueId, owner, result }: JobAttempt): StoredResult | Promise<StoredResult> {
-    const { name, result: codec } = this.queue;
+  #storeResult({ id, enqueueId, owner, result }: JobAttempt, delivery: Delivery): StoredResult | Promise<StoredResult> {
+    const { name, result: codec } = this.#contractOf(delivery);
     if (codec === undefined || result === undefined) return null;
     const headers = new Map<string, Uint8Array>();
     let packed: Uint8Array | Promise<Uint8Array>;
@@ -209,7 +226,10 @@ export class JobTracker implements DeliveryTracker {
     } catch (reason) {
       throw unstorableResult(reason);
     }
-    if (packed instanceof Uint8Array && packed.byteLength <= INLINE_RESULT_BYTES_MAX)
+    // The state log has no field for a kind, and the job store needs it to decode an imported result.
+    const kind = delivery.headers.get(JOB_HEADER.kind);
+    if (kind !== undefined) headers.set(JOB_HEADER.kind, kind);
+    else if (packed instanceof Uint8Array && packed.byteLength <= INLINE_RESULT_BYTES_MAX)
       return String.fromCharCode(...packed);
     return Promise.resolve(packed)
       .then((value) => this.writer.put(attachmentKey(owner, enqueueId, id), value, headers))

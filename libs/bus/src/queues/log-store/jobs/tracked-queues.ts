@@ -7,7 +7,7 @@ import { needsJobStore } from '../../../core/contracts/job-kinds.js';
 import type { TrackedEnqueueOptions } from '../../../core/options/send-options.js';
 import { type Correction, payloadCorrection } from '../../job-correction.js';
 import { filterField, listedStates } from '../../job-filters.js';
-import type { JobOperations, JobsOperations } from '../../queue-backend.js';
+import type { HandledKinds, JobOperations, JobsOperations } from '../../queue-backend.js';
 import type { PayloadEncoder } from '../../../send/payload-encoder.js';
 import { type Sender, transactionOf } from '../../../send/sender.js';
 import { CallOrder } from '../../call-order.js';
@@ -56,9 +56,9 @@ export class TrackedQueues {
     );
   }
 
-  createTracker(queue: AnyTrackedQueue, outputs?: AttemptOutputs): JobTracker {
+  createTracker(queue: AnyTrackedQueue, outputs?: AttemptOutputs, kinds?: HandledKinds): JobTracker {
     const { writer, reader, sender } = this.#stateOf(queue);
-    return new JobTracker(queue, writer, reader, sender, this.deps.encoder, this.deps.clock, outputs);
+    return new JobTracker(queue, writer, reader, sender, this.deps.encoder, this.deps.clock, outputs, kinds);
   }
 
   job(queue: AnyTrackedQueue, id: string): JobOperations {
