@@ -17,7 +17,7 @@ import type { CrashTracker } from './crash-tracker.js';
 import { revokedError } from './exclusive-run.js';
 import { GroupSession, type GroupSessionOptions } from './group-session.js';
 import type { KafkaSettings } from './options.js';
-import { decodeProgress, withProgress } from './progress-codec.js';
+import { NO_PROGRESS, decodeProgress, withProgress } from './progress-codec.js';
 import type { PartitionReader } from './reader.js';
 import { type StartPolicy, startOffsets } from './start-offsets.js';
 import { isRecreated } from './topic-watch.js';
@@ -47,6 +47,8 @@ export interface MembershipOptions extends StartPolicy, GroupSessionOptions {
 interface PartitionState {
   readonly offset: number;
   readonly progress: Progress;
+  /** Lets the next owner detect that the log has lost records that these refer to. */
+  readonly leaderEpoch: number;
   /** The encoded progress, used to detect changes. */
   readonly text: string;
 }
@@ -171,10 +173,8 @@ export class Membership implements TransactionalMember {
     const assigned = this.reader.assignedOf(partition);
     if (assigned === undefined || !this.#committed.has(name)) return;
     this.options.transactions?.of(partition)?.truncate(assigned.position);
-    if (isOtherTopic) {
-      this.#topicIds.set(name, this.cluster.image.topics.get(partition.topic)?.topicId ?? ZERO_UUID);
-      this.options.crashTracker?.assign(partition, assigned.position, '');
-    }
+    if (isOtherTopic) this.#topicIds.set(name, this.cluster.image.topics.get(partition.topic)?.topicId ?? ZERO_UUID);
+    this.options.crashTracker?.assign(partition, assigned.position, '');
     // No commit has this text, so the next one includes the partition.
     this.#committed.set(name, { ...this.#stateOf(assigned), text: 'rewound' });
     this.moved();
@@ -235,8 +235,8 @@ export class Membership implements TransactionalMember {
     added.forEach((partition, index) => {
       if (!wanted.has(partition)) return;
       const name = nameOfPartition(partition);
-      const { offset = starts.get(name)!, metadata = '' } = committed[index] ?? {};
-      const state = this.#stateOf({ position: offset, progress: decodeProgress(offset, metadata) });
+      const { offset, leaderEpoch, metadata } = committed[index] ?? { ...starts.get(name)!, metadata: '' };
+      const state = this.#stateAt(offset, leaderEpoch, decodeProgress(offset, metadata));
       this.#committed.set(name, state);
       if (this.session.isRetained(partition) && this.#resume(partition, state, metadata)) return;
       this.#topicIds.set(name, topicIds[index]!);
@@ -251,9 +251,9 @@ export class Membership implements TransactionalMember {
     for (const partition of remaining()) {
       if (!wanted.has(partition)) continue;
       if (this.#isObsolete(partition)) throw new Error(`topic ${partition.topic} was re-created during the assignment`);
-      const { offset, progress } = this.#committed.get(nameOfPartition(partition))!;
+      const { offset, leaderEpoch, progress } = this.#committed.get(nameOfPartition(partition))!;
       if (this.options.crashTracker?.hasLastRun(partition) === true) this.session.prepareLastRun();
-      this.reader.add(partition, offset, progress);
+      this.reader.add(partition, offset, leaderEpoch, progress);
     }
   }
 
@@ -297,19 +297,22 @@ export class Membership implements TransactionalMember {
     if (committed === undefined || (transactions !== undefined && crashMetadata === undefined)) return;
     const now = assigned === undefined ? before : this.#stateOf(assigned);
     const known = (now?.offset ?? -1) < (before?.offset ?? -1) ? before : now;
-    const last = committed > (known?.offset ?? -1) ? stateAt(committed, { finished: [], retries: [] }) : known;
+    const last =
+      committed > (known?.offset ?? -1) ? this.#stateAt(committed, this.reader.leaderEpochOf(partition)) : known;
     if (this.#isObsolete(partition)) return;
     if (last === undefined || (crashMetadata === undefined && !hasChanged(last, before))) return;
     // If this commit fails, the next owner handles the messages again.
     await this.#commit([this.#offsetOf(partition, last, crashMetadata ?? '')]).catch(() => {});
   }
 
+  #stateOf({ channel: topic, partition, position, progress }: AssignedPartition): PartitionState {
+    return this.#stateAt(position, this.reader.leaderEpochOf({ topic, partition }), progress);
+  }
+
   /** With transactions, only messages before the position are finished. */
-  #stateOf({ position, progress }: Pick<AssignedPartition, 'position' | 'progress'>): PartitionState {
-    return stateAt(
-      position,
-      this.options.transactions === undefined ? progress : { finished: [], retries: progress.retries },
-    );
+  #stateAt(offset: number, leaderEpoch: number, known: Progress = NO_PROGRESS): PartitionState {
+    const progress = this.options.transactions === undefined ? known : { finished: [], retries: known.retries };
+    return { offset, leaderEpoch, progress, text: withProgress('', offset, progress) };
   }
 
   /** Builds the offset to commit. Its metadata is `crashMetadata` followed by the progress. */
@@ -321,7 +324,7 @@ export class Membership implements TransactionalMember {
     const { topic, partition: index } = partition;
     const metadata = withProgress(crashMetadata ?? '', state.offset, state.progress);
     const topicId = this.#topicIds.get(nameOfPartition(partition));
-    return { topic, partition: index, offset: state.offset, metadata, topicId };
+    return { topic, partition: index, offset: state.offset, leaderEpoch: state.leaderEpoch, metadata, topicId };
   }
 
   /** Whether messages of a partition are running, or are finished and not committed. */
@@ -449,10 +452,6 @@ const FENCED = [
   'REBALANCE_IN_PROGRESS',
   'STALE_MEMBER_EPOCH',
 ] as const;
-
-function stateAt(offset: number, progress: Progress): PartitionState {
-  return { offset, progress, text: withProgress('', offset, progress) };
-}
 
 function hasChanged(state: PartitionState, before: PartitionState | undefined): boolean {
   return state.offset !== before?.offset || state.text !== before.text;

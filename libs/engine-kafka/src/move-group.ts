@@ -17,7 +17,9 @@ export async function moveGroup(cluster: Cluster, admin: Admin, move: GroupMove)
     if (found === undefined) return skipsUnfinished ? [{ topic, partition, offset: target, metadata: '' }] : [];
     const stored = { position: found.offset, progress: decodeProgress(found.offset, found.metadata) };
     const { position, progress } = movedPosition(stored, target, skipsUnfinished);
-    return [{ topic, partition, offset: position, metadata: withProgress('', position, progress) }];
+    // If the log has lost records since the commit, the messages that replaced them are unfinished.
+    const leaderEpoch = skipsUnfinished ? -1 : (found.leaderEpoch ?? -1);
+    return [{ topic, partition, offset: position, leaderEpoch, metadata: withProgress('', position, progress) }];
   });
   try {
     if (offsets.length > 0) (await admin.groups.alterOffsets(groupId, offsets, OPTIONS)).check();

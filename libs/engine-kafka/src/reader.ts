@@ -1,10 +1,11 @@
-import type {
-  AssignedPartition,
-  HistoryWatch,
-  PartitionDispatcher,
-  PendingRetry,
-  Progress,
-  SubscriptionOptions,
+import {
+  type AssignedPartition,
+  type HistoryWatch,
+  type PartitionDispatcher,
+  type PendingRetry,
+  type Progress,
+  type SubscriptionOptions,
+  movedPosition,
 } from '@trunkline/bus/engine';
 import {
   type Cluster,
@@ -51,6 +52,8 @@ interface ReadState extends TopicPartition {
   assigned: AssignedPartition;
   /** The next offset to fetch. */
   nextOffset: number;
+  /** How often the log has lost records that were read. See `Delivery.epoch`. */
+  losses?: number;
   /** For requests: the end of the log when it was first read. An earlier owner may have started those before it. */
   inheritedEnd?: number;
   /** Why the partition cannot be read. */
@@ -68,6 +71,8 @@ export class PartitionReader {
   readonly #states = new Map<string, ReadState>();
   /** Cached by topic and partition, because a newly built string must be hashed again for every lookup. */
   readonly #names = new Map<string, string[]>();
+  /** The last leader epochs of partitions that are no longer fetched, for their final commits. */
+  readonly #finalEpochs = new Map<string, number>();
   readonly #fetcher: Fetcher;
 
   constructor(
@@ -122,13 +127,19 @@ export class PartitionReader {
     return this.#states.has(nameOfPartition(partition));
   }
 
-  /** `known` is the progress of the previous owner. See `PartitionDispatcher.assign`. */
-  add(partition: TopicPartition, offset: number, known?: Progress): void {
+  /** `known` is the progress of the previous owner. `leaderEpoch` covers it and the offset. */
+  add(partition: TopicPartition, offset: number, leaderEpoch = -1, known?: Progress): void {
     const { topic, partition: index } = partition;
     const assigned = this.dispatcher.assign(topic, index, offset, known);
     const state = { topic, partition: index, assigned, nextOffset: offset, lastError: undefined, retry: undefined };
     this.#states.set(nameOfPartition(partition), state);
-    this.#fetcher.add(topic, index, offset);
+    this.#fetcher.add(topic, index, offset, leaderEpoch);
+    if (known !== undefined) this.#fetcher.validateUntil(topic, index, endOf(known));
+  }
+
+  /** A leader epoch in which the log had everything that the partition's position and progress refer to, or -1. */
+  leaderEpochOf({ topic, partition }: TopicPartition): number {
+    return this.#fetcher.positionEpoch(topic, partition) ?? this.#finalEpochs.get(this.#nameOf(topic, partition)) ?? -1;
   }
 
   /** Reads each range once, and reports the progress to `history`. For `catchUp`, see `HistoryMode`. */
@@ -175,8 +186,7 @@ export class PartitionReader {
     if (!isRead) return false;
     state.assigned.revoke();
     state.assigned = this.dispatcher.assign(topic, index, retry.offset, { finished: [], retries: [retry] });
-    state.nextOffset = retry.offset;
-    this.#fetcher.seek(topic, index, retry.offset);
+    this.#seek(state, retry.offset, this.leaderEpochOf(state));
     this.#fetcher.resume(topic, index);
     return true;
   }
@@ -223,7 +233,15 @@ export class PartitionReader {
   #stop(state: ReadState): void {
     state.isStopped = true;
     state.retry?.cancel();
+    this.#finalEpochs.set(nameOfPartition(state), this.leaderEpochOf(state));
     this.#fetcher.remove(state.topic, state.partition);
+  }
+
+  #seek(state: ReadState, offset: number, leaderEpoch = -1): void {
+    state.nextOffset = offset;
+    this.#fetcher.seek(state.topic, state.partition, offset, leaderEpoch);
+    const { position, progress } = state.assigned;
+    this.#fetcher.validateUntil(state.topic, state.partition, Math.max(position, endOf(progress)));
   }
 
   #nameOf(topic: string, partition: number): string {
@@ -254,6 +272,7 @@ export class PartitionReader {
         for (let record = records.next(); record !== undefined; record = records.next()) {
           if (record.offset >= end) break;
           const delivery = deliveryOf(record);
+          if (state.losses !== undefined) delivery.epoch = state.losses;
           assigned.offer(record.offset < inheritedEnd ? { ...delivery, isInherited: true } : delivery);
           state.nextOffset = record.offset + 1;
         }
@@ -274,20 +293,42 @@ export class PartitionReader {
     const state = this.#states.get(name);
     if (state === undefined) return;
     const found = this.#targetOf(error);
+    const isTruncated = error.code === 'LOG_TRUNCATED';
+    // A leader that does not know the epoch can only check that the position is within its log.
+    if (isTruncated && found === undefined) return this.#seek(state, state.nextOffset);
     if (found === undefined) return this.#retryLater(state, error.message);
+    if (isTruncated) return this.#truncate(state, found);
     const target = resumeOffset(found, state.nextOffset, state.assigned.position);
     if (error.code === 'OFFSET_OUT_OF_RANGE' && target > state.nextOffset) return this.#skipDeleted(state, target);
     const isRecreated = error.code === 'UNKNOWN_TOPIC_ID';
     const isRewound = isRecreated || target < state.assigned.position;
     const resetTo = isRewound && error.code === 'OFFSET_OUT_OF_RANGE' ? target : undefined;
     if (resetTo !== undefined && this.missed !== undefined) this.#logReset(state, resetTo);
-    state.assigned.revoke();
-    state.assigned = this.dispatcher.assign(state.topic, state.partition, target);
-    state.nextOffset = target;
-    this.#fetcher.seek(state.topic, state.partition, target);
-    if (target >= (state.catchUpFrom ?? Infinity)) this.history?.reachedEnd(state.assigned, target);
-    this.history?.moved(state.topic, state.partition, target);
+    if (!isRecreated) state.losses = (state.losses ?? 0) + 1;
+    this.#restart(state, target);
     if (isRewound) this.rewound({ topic: state.topic, partition: state.partition }, isRecreated, resetTo);
+  }
+
+  /** Forgets what was known from `end` on, because other messages take those offsets. */
+  #truncate(state: ReadState, end: number): void {
+    const { position, progress } = movedPosition(state.assigned, end, false);
+    this.cluster.ports.logger.warn(
+      `${nameOfPartition(state)} has lost its messages from offset ${end} on, as after an unclean election or a ` +
+        `recovery; continuing at offset ${position}`,
+    );
+    state.losses = (state.losses ?? 0) + 1;
+    this.#restart(state, position, this.leaderEpochOf(state), progress);
+    this.rewound({ topic: state.topic, partition: state.partition }, false, undefined);
+  }
+
+  #restart(state: ReadState, offset: number, leaderEpoch?: number, known?: Progress): void {
+    const { topic, partition } = state;
+    state.assigned.revoke();
+    state.assigned = this.dispatcher.assign(topic, partition, offset, known);
+    this.#seek(state, offset, leaderEpoch);
+    this.#fetcher.resume(topic, partition); // The discarded buffer may have been full.
+    if (offset >= (state.catchUpFrom ?? Infinity)) this.history?.reachedEnd(state.assigned, offset);
+    this.history?.moved(topic, partition, offset);
   }
 
   #logReset(state: ReadState, offset: number): void {
@@ -301,8 +342,7 @@ export class PartitionReader {
   #skipDeleted(state: ReadState, logStart: number): void {
     const { topic, partition, assigned, nextOffset: from } = state;
     this.missed?.({ channel: topic, partition, from, until: logStart, finished: assigned.progress.finished });
-    state.nextOffset = logStart;
-    this.#fetcher.seek(topic, partition, logStart);
+    this.#seek(state, logStart);
     assigned.advance(logStart);
     if (logStart >= (state.catchUpFrom ?? Infinity)) this.history?.reachedEnd(assigned, logStart);
   }
@@ -328,7 +368,7 @@ export class PartitionReader {
     }
     state.lastError = reason;
     state.retry?.cancel();
-    this.#fetcher.seek(topic, partition, nextOffset);
+    this.#seek(state, nextOffset, this.leaderEpochOf(state));
     this.#fetcher.pause(topic, partition);
     state.retry = this.cluster.after(RETRY_MS, () => {
       state.retry = undefined;
@@ -343,4 +383,9 @@ export class PartitionReader {
  */
 export function resumeOffset(found: number, nextOffset: number, position: number): number {
   return found < nextOffset ? Math.min(found, position) : found;
+}
+
+/** The offset after the last one that `progress` refers to, or 0. */
+function endOf({ finished, retries, summary }: Progress): number {
+  return Math.max(finished.at(-1)?.until ?? 0, (retries.at(-1)?.offset ?? -1) + 1, summary?.until ?? 0);
 }

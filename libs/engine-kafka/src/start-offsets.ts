@@ -1,6 +1,7 @@
 import {
   Admin,
   type Cluster,
+  type FoundOffset,
   type TopicImage,
   type TopicPartition,
   nameOfPartition,
@@ -24,14 +25,14 @@ export async function startOffsets(
   cluster: Cluster,
   partitions: readonly TopicPartition[],
   { group, from, isNew }: StartPolicy,
-): Promise<ReadonlyMap<string, number>> {
-  const starts = new Map<string, number>();
+): Promise<ReadonlyMap<string, FoundOffset>> {
+  const starts = new Map<string, FoundOffset>();
   const edges = partitions.map((partition) => (isNew(partition) ? 'earliest' : from));
   for (const edge of new Set(edges)) {
     const some = partitions.filter((_, index) => edges[index] === edge);
     const found = await offsetsFor(cluster, some, edge, { timeoutMs: LOOKUP_TIMEOUT_MS });
     for (const { error } of found) if (error !== undefined) throw error;
-    for (const { topic, partition, offset } of found) starts.set(nameOfPartition({ topic, partition }), offset);
+    for (const start of found) starts.set(nameOfPartition(start), start);
     // It is awaited, because after the group's first commit no other member would warn.
     if (edge === 'earliest') await warnAboutExpiredOffsets(cluster, group, some, LOOKUP_TIMEOUT_MS);
   }

@@ -13,7 +13,14 @@ import {
   historyOffset,
   partitionLeaseMs,
 } from '@trunkline/bus/engine';
-import { type Cluster, type OffsetSpec, type TopicImage, type TopicPartition, offsetsFor } from '@trunkline/client';
+import {
+  type Cluster,
+  type FoundOffset,
+  type OffsetSpec,
+  type TopicImage,
+  type TopicPartition,
+  offsetsFor,
+} from '@trunkline/client';
 import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
 import { existingTopic } from './channels.js';
 import { CrashTracker } from './crash-tracker.js';
@@ -285,6 +292,7 @@ export class KafkaSubscription implements Subscription {
       settings,
       group,
       member: () => this.#member!,
+      leaderEpochOf: (partition) => this.#reader.leaderEpochOf(partition),
       reread: (partition, retry) => this.#reader.reread(partition, retry, deadlineMs),
     };
     return new TransactionalDeliveries(context, deliver);
@@ -306,9 +314,9 @@ export class KafkaSubscription implements Subscription {
 
   /** Reads from the current end of each partition. */
   async #readFromEnd(partitions: readonly TopicPartition[]): Promise<void> {
-    const ends = await this.#offsets(partitions, 'latest');
+    const ends = await this.#lookUp(partitions, 'latest');
     if (this.#state === 'closed') return;
-    for (const [at, partition] of partitions.entries()) this.#reader.add(partition, ends[at]!);
+    for (const end of ends) this.#reader.add(end, end.offset, end.leaderEpoch);
   }
 
   /** Reads the given range, at most up to the current end of each partition. */
@@ -345,9 +353,13 @@ export class KafkaSubscription implements Subscription {
   }
 
   async #offsets(partitions: readonly TopicPartition[], spec: OffsetSpec): Promise<readonly number[]> {
+    return (await this.#lookUp(partitions, spec)).map(({ offset }) => offset);
+  }
+
+  async #lookUp(partitions: readonly TopicPartition[], spec: OffsetSpec): Promise<readonly FoundOffset[]> {
     const found = await offsetsFor(this.cluster, partitions, spec, { timeoutMs: READY_TIMEOUT_MS });
     for (const { error } of found) if (error !== undefined) throw error;
-    return found.map(({ offset }) => offset);
+    return found;
   }
 
   async #close(deadlineMs: number): Promise<void> {

@@ -145,6 +145,19 @@ export class Fetcher {
     this.#pumpSoon();
   }
 
+  /**
+   * Call after `add` or `seek` if their leader epoch also covers the records up to `offset`, beyond the position. A
+   * truncation below `offset` is then reported too.
+   */
+  validateUntil(topic: string, partition: number, offset: number): void {
+    this.#stateOf(topic, partition).knownUntil = offset;
+  }
+
+  /** The leader epoch to commit with any offset up to the position; -1 if unknown. Undefined if it was not added. */
+  positionEpoch(topic: string, partition: number): number | undefined {
+    return this.#machine.stateOf(topic, partition)?.offsetEpoch;
+  }
+
   /** The next fetch offset, which follows the delivered records. Undefined if the partition was not added. */
   position(topic: string, partition: number): number | undefined {
     return this.#machine.stateOf(topic, partition)?.offset;

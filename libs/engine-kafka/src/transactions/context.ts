@@ -17,6 +17,8 @@ export interface TransactionContext {
   readonly settings: KafkaSettings;
   readonly group: string;
   readonly member: () => TransactionalMember;
+  /** The leader epoch to commit with an offset of the partition. */
+  readonly leaderEpochOf: (partition: TopicPartition) => number;
   /**
    * Waits for the partition's running handler, and then reads the partition again from the message to retry. Resolves
    * with false if the partition was released meanwhile.

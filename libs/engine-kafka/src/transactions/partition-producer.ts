@@ -77,8 +77,9 @@ export class PartitionProducer {
     const metadata = this.#withMetadata ? member.metadataOf(this.partition, retry) : '';
     const { groupId, memberId, generation: generationId } = member.generation;
     const { topic, partition } = this.partition;
+    const leaderEpoch = this.context.leaderEpochOf(this.partition);
     this.isInDoubt = true;
-    await producer.sendOffsetsToTransaction([{ topic, partition, offset, metadata }], {
+    await producer.sendOffsetsToTransaction([{ topic, partition, offset, leaderEpoch, metadata }], {
       groupId,
       memberId,
       generationId,

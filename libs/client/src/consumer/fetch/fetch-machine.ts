@@ -276,6 +276,8 @@ export class FetchMachine {
       this.#prefer(state, preferredReadReplica);
     } else {
       this.#clearError(state);
+      // Without an epoch, a reader that has had no record yet could not detect a truncation.
+      if (state.offsetEpoch < 0) state.offsetEpoch = state.leaderEpoch;
       if (state.preferred >= 0 && nowMs >= state.preferredUntilMs) this.#prefer(state, -1);
     }
     const { records } = response;
@@ -298,7 +300,7 @@ export class FetchMachine {
       let sizeBytes = 0;
       for (const batch of batches) sizeBytes += batch.sizeBytes;
       state.offset = nextOffset;
-      state.offsetEpoch = parsed.leaderEpoch;
+      if (nextOffset >= state.knownUntil) state.offsetEpoch = parsed.leaderEpoch;
       state.bufferedBytes += sizeBytes;
       this.#bufferedBytes += sizeBytes;
       // Move it to the back, so that every partition gets served when responses are size-limited.

@@ -107,7 +107,7 @@ export class OffsetValidator {
     }
     const endOffset = Number(end.endOffset);
     const isKnown = endOffset >= 0 && end.leaderEpoch >= 0;
-    if (isKnown && endOffset >= state.offset) {
+    if (isKnown && endOffset >= Math.max(state.offset, state.knownUntil)) {
       state.phase = 'fetching';
     } else this.#truncated(state, isKnown ? endOffset : undefined, end.leaderEpoch, nowMs);
   }
@@ -171,6 +171,7 @@ export class OffsetValidator {
     state.positionVersion += 1;
     state.offset = offset;
     state.offsetEpoch = offsetEpoch;
+    state.knownUntil = 0;
     state.fetch = undefined;
     state.failures = 0;
     state.notBeforeMs = 0;
@@ -247,7 +248,7 @@ export class OffsetValidator {
     const { topic, partition, offset: position } = state;
     if (this.settings.reset !== 'none') {
       if (divergentOffset === undefined) this.lookUpBounds(state, nowMs);
-      else this.#reset(state, divergentOffset, 'truncated', epoch);
+      else this.#reset(state, Math.min(divergentOffset, position), 'truncated', epoch);
       return;
     }
     const where = divergentOffset === undefined ? 'at an unknown offset' : `at ${divergentOffset}`;

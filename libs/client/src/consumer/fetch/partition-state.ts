@@ -49,6 +49,8 @@ export class PartitionState {
   target: 'earliest' | undefined;
   /** Incremented whenever the position changes other than by reading. Results for an earlier version are stale. */
   positionVersion = 0;
+  /** The reader relies on the records before this offset, even beyond its position. `offsetEpoch` covers them too. */
+  knownUntil = 0;
   highWatermark = -1;
   lastStableOffset = -1;
   logStartOffset = -1;
@@ -57,7 +59,7 @@ export class PartitionState {
     readonly topic: string,
     readonly partition: number,
     public offset: number,
-    /** The leader epoch of the record before `offset`; -1 if unknown. */
+    /** A leader epoch in which the log reached `offset`, usually that of the preceding record; -1 if unknown. */
     public offsetEpoch: number,
   ) {}
 
