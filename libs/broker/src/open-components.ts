@@ -145,6 +145,7 @@ async function openMetadata(
   const { log, quorum, close } = await createMetadataLog(options);
   closeStack.add(async () => close());
   const metadata = await MetadataManager.open({
+    clock: options.clock,
     random,
     statics: config.statics,
     log,

@@ -22,6 +22,7 @@ export {
   isJobQueue,
 } from './config/job-queues.js';
 export { CLUSTER_REPLICAS } from './config/cluster-defaults.js';
+export { logLossRecord, logLossesOf } from './config/log-losses.js';
 export { durationMsOf } from './config/duration.js';
 export { BROKER_CONFIG_DEFINITIONS } from './config/broker-configs.js';
 export {

@@ -1,9 +1,15 @@
 import { type Clock, type Crc32c, type Disk, type Network, type NodeId, type Random, nodeId } from '@trunkline/kernel';
-import { type StoppedReplica, readStoppedReplica, recordsOf, replaceQuorumLog } from '@trunkline/metadata';
+import {
+  type StoppedReplica,
+  readStoppedReplica,
+  recordsOf,
+  replaceQuorumLog,
+  withoutDecommissions,
+} from '@trunkline/metadata';
 import { RECOVERY_MARKER } from '../quorum/stale-disk.js';
 import { StartFault } from '../core/start-fault.js';
 import { EPOCH_GAP } from '../quorum/history-gaps.js';
-import { type RecoveryPlan, planRecovery } from './recovery-plan.js';
+import { type RecoveryPlan, lossRecords, planRecovery } from './recovery-plan.js';
 import { StoppedNode } from './stopped-node.js';
 
 export interface RecoveryDependencies {
@@ -63,7 +69,7 @@ export function rebuildQuorum(deps: RecoveryDependencies, options: RebuildOption
     requireSurvivors(replica, node, survivors);
     requireAllDirectories(replica, node, options.dirs);
     const { image, voters, lastEpoch, epoch, needsRepair } = replica;
-    const { records, ...losses } = planRecovery([...recordsOf(image)], survivors);
+    const { records: planned, ...losses } = planRecovery(withoutDecommissions([...recordsOf(image)]), survivors);
     const report = {
       ...losses,
       nodeId: identity.nodeId,
@@ -78,6 +84,7 @@ export function rebuildQuorum(deps: RecoveryDependencies, options: RebuildOption
     };
     if (!(await options.confirm(report))) return undefined;
     const clusterId = random.uuid();
+    const records = [...planned, ...lossRecords(image, clock.nowMs())];
     const seed = { disk, dir, crc32c, records, endOffset: image.endOffset + OFFSET_GAP, timestampMs: clock.nowMs() };
     // The node announces its configured address once it leads.
     const self = { id: identity.nodeId, directoryId: identity.directoryId, endpoints: [] };

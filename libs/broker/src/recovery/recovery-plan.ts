@@ -1,6 +1,12 @@
 import type { NodeId } from '@trunkline/kernel';
-import type { MetadataRecord, PartitionRecord } from '@trunkline/metadata';
-import { PRODUCER_ID_GAP, withGaps } from '../quorum/history-gaps.js';
+import {
+  CONFIG_RESOURCE_TYPES,
+  type MetadataImage,
+  type MetadataRecord,
+  type PartitionRecord,
+  logLossRecord,
+} from '@trunkline/metadata';
+import { EPOCH_GAP, PRODUCER_ID_GAP, withGaps } from '../quorum/history-gaps.js';
 
 const NO_LEADER = -1 as NodeId;
 
@@ -48,4 +54,14 @@ export function planRecovery(snapshot: readonly MetadataRecord[], survivors: Rea
     };
   });
   return { ...plan, records };
+}
+
+/** Records a loss for every partition, because the survivor may not know that it had fallen out of sync. */
+export function lossRecords({ topics, configs }: MetadataImage, timeMs: number): MetadataRecord[] {
+  return [...topics].flatMap(({ name, partitions }) => {
+    const own = configs.of(CONFIG_RESOURCE_TYPES.topic, name);
+    return partitions.map(({ index, leaderEpoch }) =>
+      logLossRecord(name, own, index, { leaderEpoch: leaderEpoch + EPOCH_GAP, timeMs }),
+    );
+  });
 }

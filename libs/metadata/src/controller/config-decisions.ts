@@ -3,6 +3,7 @@ import { BROKER_CONFIG_DEFINITIONS } from '../config/broker-configs.js';
 import type { ConfigDefinition, ConfigDefinitions } from '../config/definition.js';
 import { brokerConfigText, inheritedText, type StaticBrokerConfig } from '../config/effective.js';
 import { JOB_MOVE_CONFIG, JOB_STORE_CONFIG, marksJobQueue } from '../config/job-queues.js';
+import { LOG_LOSSES_PREFIX } from '../config/log-losses.js';
 import { CLIENT_METRICS_CONFIG_DEFINITIONS, GROUP_CONFIG_DEFINITIONS } from '../config/other-configs.js';
 import { checkGroupConfigs, checkTopicConfigs } from '../config/related-configs.js';
 import { TOPIC_CONFIG_DEFINITIONS } from '../config/topic-configs.js';
@@ -67,6 +68,7 @@ export function decideConfigs(
   const move = before.get(JOB_MOVE_CONFIG);
   if (move !== undefined && marksJobQueue(after)) after.set(JOB_MOVE_CONFIG, move);
   else after.delete(JOB_MOVE_CONFIG);
+  for (const [name, value] of before) if (name.startsWith(LOG_LOSSES_PREFIX)) after.set(name, value);
   checkCordon(resource, after);
   checkRelatedConfigs(resource, after, configs, statics);
   return changedRecords(resource, before, after);

@@ -1,5 +1,6 @@
 import {
   ApiError,
+  type Clock,
   type Decision,
   groupBy,
   type NodeId,
@@ -66,6 +67,8 @@ import { Topics } from './topics/topics.js';
 
 export interface ControllerOptions {
   readonly random: Random;
+  /** Dates the unclean elections. Without it, they are not recorded as losses. */
+  readonly clock?: Pick<Clock, 'nowMs'>;
   /** The static config of the controller's own node, which supplies topic defaults and limits. */
   readonly statics: StaticBrokerConfig;
   /** The node's file system ignores case, so topic names that differ only in case are rejected. Default: false. */
@@ -92,8 +95,8 @@ export interface ValidateOnlyOptions {
 
 /**
  * Decides changes to the cluster's metadata. Each method reads the state and returns records and a response; only
- * `replay` changes the state. The class is synchronous and pure: it has no clock or disk, and is given its random
- * source.
+ * `replay` changes the state. The class is synchronous and pure: it has no timers or disk, and is given the time
+ * and its random source.
  *
  * A decision is valid only for the state that it read. Replay its records before making the next one.
  */
@@ -114,7 +117,7 @@ export class Controller implements ReplicatedState<MetadataRecord> {
   #nextOffset = 0;
 
   constructor(private readonly options: ControllerOptions) {
-    const { statics, random, ignoresCase } = options;
+    const { statics, random, clock, ignoresCase } = options;
     this.acls = new AclControl(random);
     this.scram = new ScramControl(this.#configs, random);
     this.#topicControl = new TopicControl(
@@ -126,7 +129,7 @@ export class Controller implements ReplicatedState<MetadataRecord> {
       random,
       ignoresCase,
     );
-    this.#replication = { topics: this.#topics, brokers: this.#brokers, configs: this.#configs, statics };
+    this.#replication = { topics: this.#topics, brokers: this.#brokers, configs: this.#configs, statics, clock };
     this.#brokerControl = new BrokerControl(this.#replication, this.#features);
     this.decommissions = new DecommissionControl(this.#replication, this.#brokerControl);
   }

@@ -40,6 +40,8 @@ const response = struct({
   entries: array(bytes),
   /** How much of its memory limit the coordinator's state takes. */
   memoryPercent: tagged(0, int32),
+  /** When the journal is opened: the epoch of the last leader that has changed the state. */
+  writtenEpoch: tagged(1, withDefault(int32, -1)),
 });
 
 /** LeaseState (30002): one operation on the lease journal of a share partition; between brokers. */

@@ -36,9 +36,14 @@ export function leaseStateResult({
 
 /** Throws the response's error. */
 function leaseStateOf(response: Decoded<Response>): ShareStateView {
-  const { errorCode, errorMessage, stateEpoch, entries } = response;
+  const { errorCode, errorMessage, stateEpoch, entries, writtenEpoch } = response;
   if (errorCode !== 0) throw new ApiError(errorName(errorCode), errorMessage ?? '');
   const memoryUsage = response.memoryPercent / 100;
-  const page = { writer: Number(response.writer), firstSequence: Number(response.firstSequence), entries };
+  const page = {
+    writer: Number(response.writer),
+    firstSequence: Number(response.firstSequence),
+    entries,
+    writtenEpoch,
+  };
   return { ...NO_SHARE_STATE, stateEpoch, startOffset: Number(response.startOffset), page, memoryUsage };
 }

@@ -1,5 +1,5 @@
 import { JournalWriter, type LeaseChanges, type SharePartitionKey, replayEntries } from '@trunkline/coordinator';
-import { ApiError } from '@trunkline/kernel';
+import { ApiError, type Epoch } from '@trunkline/kernel';
 import type { Partition } from '../../replica/partition.js';
 import { initialOffset } from '../../share/share-log.js';
 import type { ShareStateClient } from '../../share/share-state-client.js';
@@ -21,7 +21,7 @@ export async function loadJournal(
 ): Promise<LoadedJournal> {
   const { leaderEpoch } = partition;
   const opened = await client.send(key, { kind: 'open-journal', leaderEpoch });
-  const { writer, firstSequence } = opened.page!;
+  const { writer, firstSequence, writtenEpoch = -1 } = opened.page!;
   const position = { stateEpoch: opened.stateEpoch, leaderEpoch, writer };
   let { entries } = opened.page!;
   while (firstSequence + entries.length <= writer) {
@@ -33,8 +33,8 @@ export async function loadJournal(
   }
   const settings = { offsetReset: startAtEarliest ? 'earliest' : 'latest', readCommitted: true } as const;
   const chosenOffset = opened.startOffset >= 0 ? opened.startOffset : await initialOffset(partition, settings, 0);
-  // State beyond the end of the log is left by an unclean election. It must not apply to the records written there next.
-  const { endOffset } = partition.log;
+  // State beyond the end of its epoch is left by an unclean election. It must not apply to the records written there since.
+  const { endOffset } = partition.log.endOffsetForEpoch(writtenEpoch as Epoch) ?? partition.log;
   const startOffset = Math.min(chosenOffset, endOffset);
   const journal = new JournalWriter(position, entries);
   journal.requireCheckpoint();

@@ -1,14 +1,14 @@
 import { ApiError, type Uuid, ZERO_UUID } from '@trunkline/kernel';
 import type { GroupShard, StoredOffset } from '@trunkline/coordinator';
-import type { MetadataImage, MetadataManager } from '@trunkline/metadata';
+import type { MetadataImage } from '@trunkline/metadata';
 import { OffsetFetch, type OffsetFetchRequest, type OffsetFetchResponse, errorCode } from '@trunkline/protocol';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
+import { type OutdatedCommitDependencies, OutdatedCommits } from '../../groups/outdated-commits.js';
 import { handler } from '../../server/handler.js';
 import { partitionError } from '../../core/partition-error.js';
 import { ResponseBudget, totalBytes } from '../response-budget.js';
 
-interface Dependencies {
-  readonly metadata: MetadataManager;
+interface Dependencies extends OutdatedCommitDependencies {
   readonly groups: GroupCoordinator;
 }
 
@@ -38,6 +38,14 @@ interface GroupQuery {
   readonly memberEpoch?: number;
 }
 
+/** What the groups of one request share. */
+interface RequestScope {
+  readonly image: MetadataImage;
+  readonly apiVersion: number;
+  readonly budget: ResponseBudget;
+  readonly outdated: OutdatedCommits;
+}
+
 /**
  * OffsetFetch (9), v1 to v10: returns the committed offsets of groups.
  *
@@ -46,13 +54,17 @@ interface GroupQuery {
  * offset. An offset of an earlier topic with the same name is ignored. With RequireStable (v7+), a partition for which
  * an open transaction has an offset gets UNSTABLE_OFFSET_COMMIT; otherwise it gets its last committed offset.
  * In a consumer group, a request that names a member (v9+) must have its current epoch.
+ *
+ * Unlike Kafka, it corrects {@link OutdatedCommits}.
  */
 export const offsetFetch = handler<typeof OffsetFetch, Dependencies>({
   api: OffsetFetch,
   handle(request, components, { apiVersion }) {
-    const budget = new ResponseBudget();
-    const groups = queriesOf(request, apiVersion).map((params) => fetchGroup(params, components, apiVersion, budget));
-    return apiVersion < BATCH_SINCE ? single(groups[0]!, apiVersion) : { groups };
+    const outdated = new OutdatedCommits(components);
+    const scope = { image: components.metadata.image, apiVersion, budget: new ResponseBudget(), outdated };
+    const groups = queriesOf(request, apiVersion).map((params) => fetchGroup(params, components, scope));
+    const response = apiVersion < BATCH_SINCE ? single(groups[0]!, apiVersion) : { groups };
+    return outdated.complete()?.then(() => response) ?? response;
   },
   failed: (request, error, { apiVersion }) => {
     const groups = queriesOf(request, apiVersion).map((params) => errorResult(params, error, apiVersion));
@@ -68,20 +80,15 @@ function queriesOf(
   return [{ groupId, topics: topics?.map((topic) => ({ ...topic, topicId: ZERO_UUID })) ?? null, requireStable }];
 }
 
-function fetchGroup(
-  params: GroupQuery,
-  components: Dependencies,
-  apiVersion: number,
-  budget: ResponseBudget,
-): GroupResponse {
+function fetchGroup(params: GroupQuery, components: Dependencies, scope: RequestScope): GroupResponse {
+  const { apiVersion, budget } = scope;
   try {
     const { machine } = components.groups.shardOf(params.groupId);
     requireMember(machine, params);
-    const { image } = components.metadata;
     const topics =
       params.topics === null
-        ? budget.take(params.groupId, () => allOffsets(machine, params, image, apiVersion), topicsBytes)
-        : params.topics.map((topic) => fetchTopic(machine, params, topic, image, apiVersion, budget));
+        ? budget.take(params.groupId, () => allOffsets(machine, params, scope), topicsBytes)
+        : params.topics.map((topic) => fetchTopic(machine, params, topic, scope));
     return { groupId: params.groupId, topics, errorCode: 0 };
   } catch (reason) {
     return errorResult(params, partitionError(reason), apiVersion);
@@ -98,9 +105,7 @@ function fetchTopic(
   machine: GroupShard,
   { groupId, requireStable }: GroupQuery,
   { name, topicId, partitionIndexes }: TopicQuery,
-  image: MetadataImage,
-  apiVersion: number,
-  budget: ResponseBudget,
+  { image, apiVersion, budget, outdated }: RequestScope,
 ): TopicResponse {
   const byId = apiVersion >= TOPIC_ID_SINCE;
   const topic = byId ? image.topics.byId(topicId) : image.topics.byName(name);
@@ -110,7 +115,7 @@ function fetchTopic(
     if (requireStable && machine.pendingOffsets.has(groupId, topic?.name ?? name, index)) return unstableResult(index);
     const stored = machine.offset(groupId, topic?.name ?? name, index);
     if (stored === undefined || !belongsTo(stored, topic?.id)) return emptyResult(index);
-    return budget.take(stored, () => committedResult(index, stored), partitionBytes);
+    return budget.take(stored, () => committedResult(topic?.name ?? name, index, stored, outdated), partitionBytes);
   });
   return { name, topicId, partitions };
 }
@@ -119,8 +124,7 @@ function fetchTopic(
 function allOffsets(
   machine: GroupShard,
   { groupId, requireStable }: GroupQuery,
-  image: MetadataImage,
-  apiVersion: number,
+  { image, apiVersion, outdated }: RequestScope,
 ): TopicResponse[] {
   const topics: TopicResponse[] = [];
   for (const [name, offsets] of machine.offsets(groupId)) {
@@ -129,7 +133,7 @@ function allOffsets(
     const partitions: PartitionResponse[] = [];
     for (const [index, stored] of offsets) {
       if (requireStable && machine.pendingOffsets.has(groupId, name, index)) partitions.push(unstableResult(index));
-      else if (belongsTo(stored, topicId)) partitions.push(committedResult(index, stored));
+      else if (belongsTo(stored, topicId)) partitions.push(committedResult(name, index, stored, outdated));
     }
     if (partitions.length > 0) topics.push({ name, topicId: topicId ?? ZERO_UUID, partitions });
   }
@@ -148,8 +152,20 @@ function belongsTo({ topicId }: StoredOffset, current: Uuid | undefined): boolea
   return topicId === ZERO_UUID || current === undefined || topicId === current;
 }
 
-function committedResult(partitionIndex: number, { offset, leaderEpoch, metadata }: StoredOffset): PartitionResponse {
-  return { partitionIndex, committedOffset: offset, committedLeaderEpoch: leaderEpoch, metadata, errorCode: 0 };
+function committedResult(
+  topic: string,
+  partitionIndex: number,
+  stored: StoredOffset,
+  outdated: OutdatedCommits,
+): PartitionResponse {
+  const { offset: committedOffset, leaderEpoch: committedLeaderEpoch, metadata } = stored;
+  return outdated.check(topic, stored, {
+    partitionIndex,
+    committedOffset,
+    committedLeaderEpoch,
+    metadata,
+    errorCode: 0,
+  });
 }
 
 function emptyResult(partitionIndex: number, code = 0): PartitionResponse {

@@ -27,6 +27,8 @@ export interface JournalPage {
   readonly writer: number;
   readonly firstSequence: number;
   readonly entries: readonly Uint8Array[];
+  /** In the first page: the epoch of the last leader that has changed the state, or -1. */
+  readonly writtenEpoch?: number;
 }
 
 export type JournalOperation =
@@ -67,7 +69,8 @@ export class LeaseJournal {
     const last = this.appends.at(-1);
     if (operation.kind === 'open-journal') {
       const append = this.#opening(stored, operation.leaderEpoch);
-      return { append, page: pageOf([...this.appends, append], append.writer) };
+      const writtenEpoch = this.appends.findLast(({ sequence, writer }) => sequence !== writer)?.leaderEpoch ?? -1;
+      return { append, page: { ...pageOf([...this.appends, append], append.writer), writtenEpoch } };
     }
     if (operation.stateEpoch !== stored.stateEpoch || operation.writer !== last?.writer) throw fenced();
     if (operation.kind === 'read-journal') {

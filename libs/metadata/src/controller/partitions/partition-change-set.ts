@@ -1,12 +1,13 @@
-import { invariant, type NodeId, type Uuid } from '@trunkline/kernel';
+import { type Clock, invariant, type NodeId, type Uuid } from '@trunkline/kernel';
 import type { Brokers } from '../nodes/brokers.js';
 import { topicConfigText, type StaticBrokerConfig } from '../../config/effective.js';
+import { logLossRecord } from '../../config/log-losses.js';
 import type { Configs } from '../configs.js';
 import { directoryOfNew, hasDirectory } from '../nodes/directories.js';
 import type { PartitionImage, TopicImage } from '../../image/image.js';
 import { changedPartition } from '../../image/record-conversions.js';
 import { changePartition, type PartitionRules, type PartitionUpdate } from './partition-changes.js';
-import type { MetadataRecord, PartitionChangeRecord } from '../../records.js';
+import { CONFIG_RESOURCE_TYPES, type MetadataRecord, type PartitionChangeRecord } from '../../records.js';
 import type { Topics } from '../topics/topics.js';
 
 /** The state that partition decisions read. */
@@ -15,6 +16,7 @@ export interface ReplicationState {
   readonly brokers: Brokers;
   readonly configs: Configs;
   readonly statics: StaticBrokerConfig;
+  readonly clock?: Pick<Clock, 'nowMs'> | undefined;
 }
 
 /** Brokers whose state changes in the same decision, so that it has not been replayed yet. */
@@ -62,7 +64,15 @@ export class PartitionChangeSet {
     invariant(before !== undefined, 'a partition that changes belongs to its topic');
     this.records.push(record);
     this.#changed.set(before, changedPartition(partition, record));
+    if (isUncleanElection(partition, update, record)) this.#recordLoss(topic, partition);
     return record;
+  }
+
+  #recordLoss({ name }: TopicImage, { index, leaderEpoch }: PartitionImage): void {
+    const { clock, configs } = this.state;
+    if (clock === undefined) return;
+    const loss = { leaderEpoch, timeMs: clock.nowMs() };
+    this.records.push(logLossRecord(name, configs.of(CONFIG_RESOURCE_TYPES.topic, name), index, loss));
   }
 
   /** min.insync.replicas of the topic. */
@@ -101,4 +111,14 @@ export class PartitionChangeSet {
     this.#rules.set(topic.id, rules);
     return rules;
   }
+}
+
+function isUncleanElection(
+  { isr, elr }: PartitionImage,
+  { election }: PartitionUpdate,
+  { leader, directories }: PartitionChangeRecord,
+): boolean {
+  if ((election !== 'unclean' && election !== 'any') || leader === undefined || leader < 0) return false;
+  const hasNewDisk = election === 'any' && directories !== undefined;
+  return hasNewDisk || !(isr.includes(leader) || elr.includes(leader));
 }

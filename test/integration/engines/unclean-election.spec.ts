@@ -1,0 +1,143 @@
+import { expect, it } from '@jest/globals';
+import { Bus, fixed, json, queue, topic } from '@trunkline/bus';
+import { KafkaClient } from '@trunkline/client';
+import { EmbeddedCluster } from '@trunkline/engine-embedded';
+import { kafka } from '@trunkline/engine-kafka';
+import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { until } from '@trunkline/testing';
+import { nodePorts } from '../../conformance/client/brokers.js';
+import { afterTest } from '../../e2e/backup/fixture.js';
+import { RecoveryApp } from '../../e2e/recovery-app.js';
+
+const Orders = topic('orders', json<string>(), { partitions: 1 });
+const ORDERS = { topic: 'orders', partition: 0 };
+const NEW = ['new-0', 'new-1', 'new-2', 'new-3', 'new-4', 'new-5'];
+
+async function startCluster() {
+  const cluster = await EmbeddedCluster.start({ nodes: 3, memory: true, set: { 'min.insync.replicas': '1' } });
+  afterTest(() => cluster.close());
+  const client = new KafkaClient({ bootstrap: cluster.bootstrap }, nodePorts());
+  afterTest(() => client.close({ timeoutMs: 100 }));
+  const admin = client.admin();
+
+  async function start(register: (bus: Bus) => void = () => {}, jobStore = true) {
+    const engine = kafka({ brokers: cluster.bootstrap.split(','), jobStore });
+    const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom });
+    afterTest(() => bus.close());
+    register(bus);
+    await bus.start();
+    return bus;
+  }
+
+  /** The topics lose what `work` writes. The internal ones, with the state of the groups, lose nothing. */
+  async function lose(work: () => Promise<unknown>) {
+    const names = (await admin.topics.list()).map(({ name }) => name).filter((name) => !name.startsWith('__'));
+    const partitions = (await admin.topics.describe(names))
+      .values()
+      .flatMap(({ name, partitions: all }) => all.map(({ partition }) => ({ topic: name, partition })));
+    const areLedBy = (node?: number) => partitions.every((one) => cluster.leaderOf(one.topic, one.partition) === node);
+    await cluster.waitUntilHealthy();
+    (await admin.cluster.alterReassignments(partitions.map((one) => ({ ...one, replicas: [2, 3] })))).check();
+    await cluster.stop(3);
+    await until('node 2 leads', () => areLedBy(2));
+    await work();
+    await cluster.crash(2);
+    await cluster.restart(3);
+    await until('the partitions are offline', () => areLedBy(undefined), 60_000);
+    (await admin.cluster.electLeaders('unclean', partitions)).check();
+    await cluster.restart(2);
+    await cluster.waitUntilHealthy();
+  }
+
+  return { cluster, admin, start, lose };
+}
+
+const publish = (bus: Bus, ids: string[]) => Promise.all(ids.map((id) => bus.publish(Orders, id, { key: id })));
+const eventually = (check: () => void) => until('the expectation holds', () => (check(), true));
+
+it.each([false, true])('an application works after an unclean election (keeps running: %s)', async (keepsRunning) => {
+  const { cluster, lose } = await startCluster();
+  const app = new RecoveryApp();
+  afterTest(() => app.close());
+  await app.workBefore(cluster.bootstrap);
+  await lose(() => app.workAtRisk(cluster.bootstrap, { keepsRunning }));
+  await app.checkAfter(cluster.bootstrap);
+});
+
+it('keeps the progress before the loss and forgets the rest, also of transactions and leases', async () => {
+  const { start, lose } = await startCluster();
+  const Leased = queue('leased', json<string>(), { partitions: 1 });
+  const handled = { blocked: [] as string[], transactional: [] as string[], leased: [] as string[] };
+  const register = (bus: Bus) => {
+    const failOne = (id: string) => {
+      handled.blocked.push(id);
+      if (id === 'retried') throw new Error('holds the position back');
+    };
+    bus.subscribe(Orders, failOne, { retry: { attempts: 2, backoff: fixed(600_000) } });
+    bus.subscribe(Orders, (id) => void handled.transactional.push(id), { group: 'exact', transactional: true });
+    bus.work(Leased, (id) => void handled.leased.push(id));
+  };
+  const sender = await start(undefined, false);
+  const sent: string[] = [];
+  const handle = async (ids: string[]) => {
+    sent.push(...ids);
+    await Promise.all([publish(sender, ids), ...ids.map((id) => sender.enqueue(Leased, id, { key: 'one' }))]);
+    const bus = await start(register, false);
+    await eventually(() => expect(handled).toEqual({ blocked: sent, transactional: sent, leased: sent }));
+    await bus.drain(5_000);
+  };
+
+  await handle(['retried', 'kept']);
+  await lose(() => handle(['lost-0', 'lost-1', 'lost-2']));
+  await handle(NEW);
+});
+
+it('keeps a running table and a subscriber that has read nothing up to date', async () => {
+  const { start, lose } = await startCluster();
+  const Prices = topic('prices', json<number>(), { partitions: 1, compact: true });
+  const bus = await start();
+  await Promise.all([bus.publish(Prices, 1, { key: 'anvil' }), publish(bus, ['kept'])]);
+  const prices = bus.table(Prices);
+  await prices.ready();
+  const handled: string[] = [];
+  await lose(async () => {
+    for (const price of [2, 3]) await bus.publish(Prices, price, { key: 'anvil' });
+    await until('the table is current', () => prices.get('anvil') === 3);
+    await publish(bus, ['lost-0', 'lost-1']);
+    await start((other) => other.subscribe(Orders, (id) => void handled.push(id), { broadcast: true }));
+  });
+
+  await Promise.all([bus.publish(Prices, 4, { key: 'anvil' }), publish(bus, NEW)]);
+  await eventually(() => expect({ price: prices.get('anvil'), handled }).toEqual({ price: 4, handled: NEW }));
+});
+
+it('corrects the commits without a leader epoch that were made before the loss', async () => {
+  const { admin, start, lose } = await startCluster();
+  const bus = await start();
+  const commit = async (groupId: string, offset: number, metadata: string) =>
+    (await admin.groups.alterOffsets(groupId, [{ ...ORDERS, offset, metadata }])).check();
+  const committed = async (groupId: string) =>
+    (await admin.groups.listOffsets([{ groupId }])).value(groupId).value(ORDERS);
+  await publish(bus, ['kept-0', 'kept-1']);
+  await commit('behind', 1, 'a note');
+  await lose(async () => {
+    await publish(bus, ['lost-0', 'lost-1']);
+    await commit('beyond', 4, '');
+    await commit('progress', 1, 'trunkline at=1 done=BC.');
+  });
+  await publish(bus, NEW);
+  await commit('later', 4, '');
+
+  // The coordinators are on node 1, and then also lead the partition.
+  for (const replicas of [[3], [1]]) {
+    (await admin.cluster.alterReassignments([{ ...ORDERS, replicas }])).check();
+    const leader = async () => (await admin.topics.describe(['orders'])).value('orders').partitions[0]!.leader;
+    await until('the partition has moved', async () => (await leader()) === replicas[0]);
+    expect(await Promise.all(['behind', 'beyond', 'progress', 'later'].map(committed))).toMatchObject([
+      { offset: 1, metadata: 'a note' },
+      { offset: 2 },
+      { offset: 1, metadata: '' },
+      { offset: 4 },
+    ]);
+  }
+});
