@@ -14,6 +14,7 @@ import {
   rangeBetween,
 } from '@trunkline/bus/engine';
 import { nodeRuntime, withIsolatedContext } from '@trunkline/platform';
+import { workersGroup } from '@trunkline/kernel';
 import { inspectStore } from './inspection.js';
 import { MemoryJobStore } from './jobs/job-store.js';
 import { type MemoryQueue, nowOf } from './jobs/queue.js';
@@ -144,7 +145,7 @@ export class MemoryEngine extends EngineWithAliases implements BusEngine {
 
   /** The queue of the job store whose workers form this group. */
   #queueOf(channel: string, group: string): MemoryQueue | undefined {
-    return group === `${channel}.workers` ? this.#settings.store.queueOf(channel) : undefined;
+    return group === workersGroup(channel) ? this.#settings.store.queueOf(channel) : undefined;
   }
 
   async #offsetRanges(channel: string, times: TimeRange = {}): Promise<readonly PartitionRange[]> {

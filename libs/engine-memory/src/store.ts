@@ -1,7 +1,14 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { ChannelSpec, ListedChannel, OutgoingMessage } from '@trunkline/bus/engine';
-import { PublishFailed, SlidingWindowRates, TrunklineError, fnv1a } from '@trunkline/bus/engine';
-import { PermitPool } from '@trunkline/kernel';
+import {
+  type ChannelSpec,
+  type ListedChannel,
+  type OutgoingMessage,
+  PublishFailed,
+  SlidingWindowRates,
+  TrunklineError,
+  fnv1a,
+} from '@trunkline/bus/engine';
+import { PermitPool, workersGroup } from '@trunkline/kernel';
 import { CallRouters } from './call-routers.js';
 import type { DeprecatedStoreOptions } from './compat/aliases/options.js';
 import { MemoryGroup } from './group.js';
@@ -77,7 +84,7 @@ export class MemoryStore {
 
   /** Turns a plain channel into a queue of the job store. Returns false if its workers have not drained it and left. */
   takeQueue(channel: string): boolean {
-    const workers = this.group(`${channel}.workers`);
+    const workers = this.group(workersGroup(channel));
     if (workers.size > 0 || (this.has(channel) && workers.lag(channel) > 0)) return false;
     this.ensureQueue({ channel });
     workers.forget(channel);

@@ -14,7 +14,7 @@ import {
   TrunklineError,
   waitAtMost,
 } from '@trunkline/bus/engine';
-import { type Logger, silentLogger } from '@trunkline/kernel';
+import { type Logger, silentLogger, workersGroup } from '@trunkline/kernel';
 import { nodeRuntime, withIsolatedContext } from '@trunkline/platform';
 import type { Cluster, Redis } from 'ioredis';
 import { RedisCallLink } from './calls/link.js';
@@ -33,7 +33,7 @@ import { inspectChannels } from './inspection.js';
 import { jobStoreCapability } from './jobs/capability.js';
 import { CHECK_QUEUES } from './jobs/idle-check.js';
 import { RedisJobStore } from './jobs/store.js';
-import { Keys, workersGroup } from './keys.js';
+import { Keys } from './keys.js';
 import { LeasingSubscription, GroupSharing } from './compat/index.js';
 import { offsetRanges } from './offset-ranges.js';
 import { ioredis } from './connection/ioredis.js';

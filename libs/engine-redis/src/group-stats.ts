@@ -1,6 +1,7 @@
+import { workersGroup } from '@trunkline/kernel';
 import type { RedisContext } from './context.js';
 import { storedStats, totalStats } from './jobs/stats.js';
-import { leaseKey, workersGroup } from './keys.js';
+import { leaseKey } from './keys.js';
 import { FIRST_UNFINISHED_LUA } from './group/first-unfinished.js';
 import { script } from './script.js';
 import { LAG, MEMBERS } from './scripts.js';

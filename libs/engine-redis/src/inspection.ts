@@ -1,7 +1,8 @@
 import type { InspectedChannel, InspectedGroup } from '@trunkline/bus/engine';
+import { workersGroup } from '@trunkline/kernel';
 import type { RedisContext } from './context.js';
 import { type PartitionStats, storedStats, totalStats } from './jobs/stats.js';
-import { leaseKey, workersGroup } from './keys.js';
+import { leaseKey } from './keys.js';
 import { FIRST_UNFINISHED_LUA } from './group/first-unfinished.js';
 import { channelNames } from './overview.js';
 import { script } from './script.js';

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { workersGroup } from '@trunkline/kernel';
 
 const MAX_NAME_LENGTH = 100;
 
@@ -137,11 +138,6 @@ export function leasingKeys({ base, log, end, groups }: PartitionKeys, group: st
   const key = (name: string): string => `${base}:${name}:${group}`;
   const own = ['lease', 'ready', 'queues', 'claims', 'expiries', 'retries', 'delayed'].map(key);
   return { ready: key('ready'), claims: key('claims'), expiries: key('expiries'), all: [log, end, groups, ...own] };
-}
-
-/** The group of a queue's workers. */
-export function workersGroup(channel: string): string {
-  return `${channel}.workers`;
 }
 
 /** The keys of the job store in a partition. */

@@ -1,9 +1,10 @@
 import type { ListedChannel } from '@trunkline/bus/engine';
 import type { Redis } from 'ioredis';
+import { workersGroup } from '@trunkline/kernel';
 import { ioredis } from './connection/ioredis.js';
 import { asTrunklineError } from './errors.js';
 import { storedStats, totalStats } from './jobs/stats.js';
-import { leaseKey, workersGroup } from './keys.js';
+import { leaseKey } from './keys.js';
 import type { RedisContext } from './context.js';
 import { CONFIG_FIELDS, PARTITION_STATS, MEMBERS } from './scripts.js';
 

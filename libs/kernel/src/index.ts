@@ -13,6 +13,7 @@ export * from './disk.js';
 export * from './error.js';
 export * from './fencing-tokens.js';
 export * from './group-by.js';
+export * from './group-names.js';
 export * from './ids.js';
 export * from './in-flight.js';
 export * from './invariant.js';

@@ -1,5 +1,5 @@
 import { RemoteError, type RequestOptions, TrunklineError, bytes, call } from '@trunkline/bus';
-import { utf8 } from '@trunkline/kernel';
+import { utf8, respondersGroup } from '@trunkline/kernel';
 import { type ContractsOption, PayloadConverter, findContract } from '../contracts/payloads.js';
 import { CliError, UsageError } from '../core/errors.js';
 import { prettyJson } from '../core/json.js';
@@ -77,7 +77,7 @@ async function explainError(session: Session, name: string, reason: unknown): Pr
     return new CliError(escapeControls(`${name} responded with ${code}: ${text}`));
   }
   if (!(reason instanceof TrunklineError && reason.code === 'TIMED_OUT')) return reason;
-  const group = `${name}.responders`;
+  const group = respondersGroup(name);
   return (await countMembers(session, name, group)) === 0
     ? new CliError(`no responder for ${name}: the group ${group} has no members; start the service that handles it`)
     : reason;

@@ -1,5 +1,6 @@
-import { CliError, UsageError } from '../core/errors.js';
 import { topicOfGroup } from '@trunkline/bus/engine';
+import { workersGroup } from '@trunkline/kernel';
+import { CliError, UsageError } from '../core/errors.js';
 
 const DEAD = '.dead';
 
@@ -11,7 +12,7 @@ export function deadLetterGroup(name: string, topics: readonly string[]): string
   const groups = topics.filter((topic) => topic.endsWith(DEAD)).map((topic) => topic.slice(0, -DEAD.length));
   const exact = groups.find((group) => group === name || `${group}${DEAD}` === name);
   if (exact !== undefined) return exact;
-  if (groups.includes(`${name}.workers`)) return `${name}.workers`;
+  if (groups.includes(workersGroup(name))) return workersGroup(name);
   const existing = new Set(topics);
   if (!existing.has(name)) {
     throw new CliError(`no group ${name} has dead letters; "trunkline dead list" shows the groups that do`);

@@ -1,5 +1,5 @@
 import { type TopicDescription, hasJobStore, jobStoreTopics } from '@trunkline/client';
-import { asError } from '@trunkline/kernel';
+import { asError, workersGroup } from '@trunkline/kernel';
 import type { Session } from '../core/session.js';
 import { unfinishedJobs } from '../queues/stored.js';
 import type { Finding, IdleGroup } from './findings.js';
@@ -29,7 +29,7 @@ export async function checkJobStore(session: Session, topics: readonly TopicDesc
     } else if (outcome.value !== undefined) {
       const lag = unfinishedJobs(outcome.value);
       check.queues.add(queue);
-      if (lag > 0 && outcome.value.workers === 0) check.idle.push({ group: `${queue}.workers`, lag, queue });
+      if (lag > 0 && outcome.value.workers === 0) check.idle.push({ group: workersGroup(queue), lag, queue });
     }
   }
   return check;

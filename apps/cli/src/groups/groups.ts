@@ -1,15 +1,16 @@
 import { groupMembers } from '@trunkline/client';
+import { queueOfWorkers } from '@trunkline/kernel';
 import { lagsOfGroups } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { storedQueues } from '../queues/stored.js';
 import { type DescribedGroup, formatGroup, groupsTable, listedGroups } from './format.js';
-import { describeStoredGroup, queueOfGroup, requireOwnOffsets, storedGroups } from './stored-groups.js';
+import { describeStoredGroup, requireOwnOffsets, storedGroups } from './stored-groups.js';
 
 export async function list(session: Session): Promise<void> {
   const admin = await session.admin();
   const stored = await storedQueues(session);
   // A queue that was moved into the job store may have left a group, whose offsets no longer advance.
-  const groups = (await admin.groups.list()).filter(({ groupId }) => !stored.has(queueOfGroup(groupId) ?? ''));
+  const groups = (await admin.groups.list()).filter(({ groupId }) => !stored.has(queueOfWorkers(groupId) ?? ''));
   const listed = [...listedGroups(groups, await lagsOfGroups(admin, groups)), ...(await storedGroups(stored))];
   listed.sort((a, b) => (a.group < b.group ? -1 : 1));
   session.print.result(listed, () => groupsTable(listed));

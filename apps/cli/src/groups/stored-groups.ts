@@ -1,4 +1,5 @@
 import { JobClient, JobPartitionClient } from '@trunkline/client';
+import { queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import { type PartitionLag, listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
@@ -8,12 +9,6 @@ import type { DescribedGroup, ListedGroup } from './format.js';
 
 /** The type of a group whose workers get their jobs from the job store. No coordinator knows such a group. */
 export const STORE_GROUP_TYPE = 'job-store';
-const WORKERS = '.workers';
-
-/** The queue that a group would work on, by its name. */
-export function queueOfGroup(group: string): string | undefined {
-  return group.endsWith(WORKERS) ? group.slice(0, -WORKERS.length) : undefined;
-}
 
 export async function storedGroups(queues: StoredQueues): Promise<readonly ListedGroup[]> {
   const inUse = [...queues].filter(([name]) => !name.endsWith(SCHEDULE_SUFFIX));
@@ -21,7 +16,7 @@ export async function storedGroups(queues: StoredQueues): Promise<readonly Liste
     inUse.map(async ([name, stored]) => {
       const stats = await stored.stats();
       return {
-        group: name + WORKERS,
+        group: workersGroup(name),
         type: STORE_GROUP_TYPE,
         state: stateOf(stats.workers),
         lag: unfinishedJobs(stats),
@@ -32,7 +27,7 @@ export async function storedGroups(queues: StoredQueues): Promise<readonly Liste
 
 /** Undefined unless the group belongs to the job store. `committed` is the offset of the first unfinished job. */
 export async function describeStoredGroup(session: Session, group: string): Promise<DescribedGroup | undefined> {
-  const topic = queueOfGroup(group);
+  const topic = queueOfWorkers(group);
   const stored = topic === undefined ? undefined : await findStored(session, topic);
   if (topic === undefined || stored === undefined) return undefined;
   const [{ cluster }, admin, { workers }] = await Promise.all([session.client(), session.admin(), stored.stats()]);
@@ -61,7 +56,7 @@ async function partitionLag(jobs: JobPartitionClient, end: number): Promise<Part
 
 /** Throws CliError for a group of the job store, which has no offsets to change. */
 export async function requireOwnOffsets(session: Session, group: string): Promise<void> {
-  const queue = queueOfGroup(group);
+  const queue = queueOfWorkers(group);
   if (queue === undefined || (await findStored(session, queue)) === undefined) return;
   const advice = `"trunkline queues purge" discards jobs, and "trunkline dead redrive" runs failed ones again`;
   throw new CliError(`group ${group} belongs to the job store and has no offsets; ${advice}`);

@@ -1,5 +1,6 @@
 import { delayedMessage, isDelayLog } from '@trunkline/bus/engine';
 import type { FetchedRecord } from '@trunkline/client';
+import { forwardersGroup } from '@trunkline/kernel';
 import { listOffsets, sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { readRecords } from '../records/read.js';
@@ -35,7 +36,7 @@ export async function delayedByTopic(
 }
 
 async function delayedIn(session: Session, log: string): Promise<ReadonlyMap<string, Delayed> | undefined> {
-  const groupId = `${log}.keepers`;
+  const groupId = forwardersGroup(log);
   const [client, admin] = await Promise.all([session.client(), session.admin()]);
   const topic = (await admin.topics.describe([log])).get(log);
   if (topic?.ok !== true) return new Map();

@@ -1,4 +1,5 @@
 import type { EngineQueue } from '@trunkline/bus/engine';
+import { workersGroup } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { requireTopic } from '../records/require-topic.js';
@@ -25,7 +26,7 @@ export async function migrate(session: Session, name: string, { to }: MigrateOpt
   const ofStored = to === 'partitions' ? 'migrated' : 'unchanged';
   const outcome = stored
     ? ofStored
-    : await engine.capabilities.admin?.[method]?.(await channelsOf(session, name), `${name}.workers`);
+    : await engine.capabilities.admin?.[method]?.(await channelsOf(session, name), workersGroup(name));
   if (outcome === undefined) throw new CliError(`the ${engine.name} engine cannot migrate a queue to ${to}`);
   const text =
     outcome === 'migrated'

@@ -1,4 +1,5 @@
 import { type Admin, KafkaError } from '@trunkline/client';
+import { workersGroup } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import { lagsOfGroups, listOffsets, sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
@@ -13,7 +14,7 @@ export async function purge(session: Session, name: string): Promise<void> {
   await requireTopic(session, name);
   if ((await isTracked(session, name)) === true) return await cancelTracked(session, name);
   const [redis, channels] = [await session.redis(), await channelsOf(session, name)];
-  const group = `${name}.workers`;
+  const group = workersGroup(name);
   const confirm = (): Promise<void> => session.confirm(`discard the waiting and retrying jobs of ${name}`);
   const stored = await findStored(session, name);
   let discarded: number;

@@ -1,15 +1,14 @@
 import type { TopicPartition } from '@trunkline/client';
+import { queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { lagsOfGroups, listOffsets, sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { countDeadLetters } from '../dead/counts.js';
 import type { DeadLetterCount } from '../dead/format.js';
-import { delayedByTopic } from './delayed.js';
 import { queuesOf } from '../redis/lists.js';
+import { delayedByTopic } from './delayed.js';
 import { pausedWorkerGroups, pausedGroups } from './paused.js';
 import { type ListedQueue, queuesTable } from './format.js';
 import { type StoredQueues, holdsSchedules, isLeftover, storedQueues, unfinishedJobs } from './stored.js';
-
-const WORKERS = '.workers';
 
 /** The queues of the log-based store, and what both stores keep outside of themselves. */
 interface LogQueues {
@@ -25,7 +24,7 @@ export async function queues(session: Session): Promise<void> {
   const inStore = [...stored]
     .filter(([name]) => !holdsSchedules(name))
     .map(async ([name, queue]): Promise<ListedQueue> => {
-      const [stats, group] = [await queue.stats(), `${name}${WORKERS}`];
+      const [stats, group] = [await queue.stats(), workersGroup(name)];
       const letters = dead.find((each) => each.group === group);
       return {
         queue: name,
@@ -57,14 +56,14 @@ async function queuesOfCluster(session: Session, stored: StoredQueues): Promise<
   const partitionsOf = new Map(topics.map(({ name, partitions }) => [name, partitions]));
   // A topic counts as a queue once its `.workers` group exists.
   const names = groups
-    .flatMap(({ groupId }) => (groupId.endsWith(WORKERS) ? [groupId.slice(0, -WORKERS.length)] : []))
+    .flatMap(({ groupId }) => queueOfWorkers(groupId) ?? [])
     .filter((name) => partitionsOf.has(name) && !holdsSchedules(name) && !stored.has(name));
   const topicPartitionsOf = (name: string): TopicPartition[] =>
     [name, `${name}.high`].flatMap((topic) =>
       Array.from({ length: partitionsOf.get(topic) ?? 0 }, (_, partition) => ({ topic, partition })),
     );
   const topicPartitions = names.flatMap(topicPartitionsOf);
-  const ids = names.map((name) => `${name}${WORKERS}`);
+  const ids = names.map((name) => workersGroup(name));
   const [startOffsets, ends, lags, described, dead, delayed, paused] = await Promise.all([
     listOffsets(admin, topicPartitions, 'earliest'),
     listOffsets(admin, topicPartitions),
@@ -78,7 +77,7 @@ async function queuesOfCluster(session: Session, stored: StoredQueues): Promise<
     pausedGroups(session),
   ]);
   const listed = names.map((name): ListedQueue => {
-    const group = `${name}${WORKERS}`;
+    const group = workersGroup(name);
     const known = new Map(lags.get(group)?.map(({ topic, partition, lag }) => [`${topic}/${partition}`, lag]));
     const members = described?.get(group);
     const letters = dead.find((each) => each.group === group);

@@ -1,3 +1,4 @@
+import { workersGroup } from '@trunkline/kernel';
 import { listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { readRecords } from '../records/read.js';
@@ -39,7 +40,7 @@ async function schedulesOfCluster(
     listOffsets(admin, topicPartitions, 'earliest'),
     listOffsets(admin, topicPartitions),
     delayedByTopic(session, moved),
-    admin.groups.describe(names.map((name) => `${name}.workers`)),
+    admin.groups.describe(names.map((name) => workersGroup(name))),
   ]);
   const lastMs = new Map<string, number>();
   const startOffsets = new Map(
@@ -49,7 +50,7 @@ async function schedulesOfCluster(
   for await (const { topic, timestampMs } of readRecords(client, topicPartitions, range))
     lastMs.set(topic, timestampMs);
   const listed = names.map((name) => {
-    const group = groups.get(`${name}.workers`);
+    const group = groups.get(workersGroup(name));
     return {
       schedule: name.slice(0, -SCHEDULE_SUFFIX.length),
       lastMs: lastMs.get(name),

@@ -1,3 +1,4 @@
+import { workersGroup } from '@trunkline/kernel';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import type { Position } from '../core/time.js';
@@ -14,7 +15,7 @@ export async function consumeInGroup(session: Session, { from, ...rest }: GroupR
   }
   await requireTopic(session, topic);
   const redis = await session.redis();
-  const isWorkers = [group, group.replace(/\.workers$/, '.high.workers')].includes(`${topic}.workers`);
+  const isWorkers = [group, group.replace(/\.workers$/, '.high.workers')].includes(workersGroup(topic));
   const [channel] = (await redis?.overview((name) => name === topic)) ?? [];
   if (channel?.isWork === true && !isWorkers) {
     throw new UsageError(

@@ -1,4 +1,5 @@
 import type { ChannelOverview } from '@trunkline/engine-redis';
+import { workersGroup } from '@trunkline/kernel';
 import { sum } from '../core/lag.js';
 import type { DeadLetterCount } from '../dead/format.js';
 import type { ListedQueue, ListedSchedule } from '../queues/format.js';
@@ -20,7 +21,7 @@ export function queuesOf(
   return [...names]
     .filter((name) => !isHighPriority(name))
     .map((queue) => {
-      const group = `${queue}.workers`;
+      const group = workersGroup(queue);
       const own = queues.filter(({ channel }) => channel === queue || channel === `${queue}${HIGH}`);
       const letters = dead.find((each) => each.group === group);
       const sharing = own.flatMap(({ groups }) => groups).find((each) => each.group === group)?.sharing;
@@ -47,6 +48,6 @@ export function schedulesOf(channels: readonly ChannelOverview[]): readonly List
 }
 
 function workersOf(channels: readonly ChannelOverview[], queue: string): number {
-  const groups = channels.flatMap((each) => each.groups).filter(({ group }) => group === `${queue}.workers`);
+  const groups = channels.flatMap((each) => each.groups).filter(({ group }) => group === workersGroup(queue));
   return Math.max(0, ...groups.map(({ members }) => members));
 }

@@ -1,4 +1,4 @@
-import { ApiError, printable } from '@trunkline/kernel';
+import { ApiError, printable, workersGroup } from '@trunkline/kernel';
 import type { DecodedJobCall } from '@trunkline/protocol';
 import type { Access } from './access.js';
 
@@ -29,7 +29,7 @@ export function requireJobRights(call: DecodedJobCall, access: Access | undefine
     call.take ??
     (call.finish !== null && !access.allows('Write', 'Topic', topic))
   ) {
-    access.enforce('Read', 'Group', `${topic}.workers`);
+    access.enforce('Read', 'Group', workersGroup(topic));
     access.enforce('Read', 'Topic', topic);
     if (call.hold ?? call.take ?? call.disownDrained) requireMoveRight(topic, access);
   } else if (call.change ?? call.changeFinished ?? call.cancelSet) {

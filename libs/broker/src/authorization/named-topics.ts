@@ -6,7 +6,7 @@ import {
   carriedHeaders,
   carriedSettings,
 } from '@trunkline/jobs';
-import { ApiError, EMPTY_BYTES, fromUtf8, printable } from '@trunkline/kernel';
+import { ApiError, EMPTY_BYTES, fromUtf8, printable, forwardersGroup } from '@trunkline/kernel';
 import { isJobQueue } from '@trunkline/metadata';
 import type { HeaderScreen, RecordHeader } from '@trunkline/records';
 import type { Access } from './access.js';
@@ -70,7 +70,7 @@ function carriedDenial(access: Access, topic: string, headers: Headers): ApiErro
 /** The forwarders of the shared delay log move the jobs of all services between its partitions. */
 function delayDenial(access: Access, topic: string, headers: Headers): ApiError | undefined {
   const channel = topic.endsWith('trunkline.delays') ? textOf(headers, DELAY_FOR) : undefined;
-  if (channel === undefined || access.allows('Read', 'Group', `${topic}.keepers`)) return undefined;
+  if (channel === undefined || access.allows('Read', 'Group', forwardersGroup(topic))) return undefined;
   return jobDenial(access, channel, headers, 'the delayed job');
 }
 

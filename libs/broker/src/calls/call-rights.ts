@@ -1,4 +1,5 @@
 import { type CallerFrame, decodeMessage } from '@trunkline/calls';
+import { respondersGroup } from '@trunkline/kernel';
 import type { Access } from '../authorization/access.js';
 import { replyDenial } from '../authorization/named-topics.js';
 
@@ -12,7 +13,7 @@ export function callerDenial(access: Access | undefined, call: string): string |
 
 /** A responder needs what a member of the call's group needs. */
 export function responderDenial(access: Access | undefined, call: string): string | undefined {
-  const group = `${call}.responders`;
+  const group = respondersGroup(call);
   const ofGroup = access?.check('Read', 'Group', group);
   if (ofGroup !== undefined) return `group ${group}: ${ofGroup.code}: responding requires Read on the group`;
   const ofTopic = access?.check('Read', 'Topic', call);

@@ -1,20 +1,13 @@
-import { ApiError } from '@trunkline/kernel';
+import { ApiError, queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { isJobQueue, JOB_STORE_CONFIG, type MetadataImage } from '@trunkline/metadata';
 import type { Partition } from '../replica/partition.js';
 
-const SUFFIX = '.workers';
-
 type Image = Pick<MetadataImage, 'configs'>;
-
-export function workersGroupOf(topic: string): string {
-  return topic + SUFFIX;
-}
 
 /** The queue of the job store whose workers' group this is. The group may read other topics, but not that one. */
 export function queueOfGroup(groupId: string, { configs }: Image): string | undefined {
-  if (!groupId.endsWith(SUFFIX)) return undefined;
-  const topic = groupId.slice(0, -SUFFIX.length);
-  return isJobQueue(configs, topic) ? topic : undefined;
+  const topic = queueOfWorkers(groupId);
+  return topic !== undefined && isJobQueue(configs, topic) ? topic : undefined;
 }
 
 /**
@@ -38,7 +31,7 @@ export function requireOrdinaryReader(groupId: string, partition: Partition): vo
 
 /** The error of {@link requireOrdinaryReader}, if there is one. */
 export function readerError(groupId: string, { topic, config }: Partition): ApiError | undefined {
-  return config.isQueue === true && groupId === workersGroupOf(topic) ? reserved(groupId) : undefined;
+  return config.isQueue === true && groupId === workersGroup(topic) ? reserved(groupId) : undefined;
 }
 
 /** Throws UNKNOWN_MEMBER_ID if a member that joined before a topic became a queue still reads it, or commits for it. */

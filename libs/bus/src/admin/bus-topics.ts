@@ -1,3 +1,4 @@
+import { workersGroup } from '@trunkline/kernel';
 import { serviceOfSchedules } from '../queues/job-store/queue-summary.js';
 
 /**
@@ -13,7 +14,8 @@ export function busTopics(topics: readonly string[], groups: readonly string[]):
       /\.(inbox|tl-checkpoints|tl-delays|tl-imports|tl-jobs|tl-output|tl-retry|tl-schedules|tl-snapshots)$/.test(name)
     )
       return true;
-    if (name.endsWith('.schedule')) return groups.includes(`${name}.workers`) || existing.has(`${name}.workers.dead`);
+    if (name.endsWith('.schedule'))
+      return groups.includes(workersGroup(name)) || existing.has(`${workersGroup(name)}.dead`);
     const [, base = '', suffix] = /^(.+)\.(control|high|dead|redriven)$/.exec(name) ?? [];
     if (suffix === 'control' || suffix === 'high') return existing.has(base);
     // A schedule of the job store has no topic of its own.

@@ -1,17 +1,9 @@
-import { backoffDelayMs, sleep, utf8 } from '@trunkline/kernel';
+import { backoffDelayMs, sleep, utf8, respondersGroup, workersGroup } from '@trunkline/kernel';
 import type { Inbox } from '../calls/inbox.js';
 import { PAUSED } from '../consume/group-pauses.js';
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import {
-  type Contract,
-  RESPONDERS,
-  WORKERS,
-  checkedTimeout,
-  groupName,
-  isBroadcastCall,
-  isCall,
-} from '../core/contracts/contract.js';
+import { type Contract, checkedTimeout, groupName, isBroadcastCall, isCall } from '../core/contracts/contract.js';
 import { TrunklineError, unsupportedFeature } from '../core/errors/error.js';
 import {
   type GroupLimitChanges,
@@ -222,6 +214,6 @@ export function handlerGroupName(service: string, contract: Contract, group: str
   if (contract.kind !== 'topic' && group !== undefined) {
     throw new TrunklineError('MISUSE', `${contract.name}: only topics have named groups; omit "${group}"`);
   }
-  const own = { topic: group ?? service, queue: WORKERS };
-  return groupName(contract, isCall(contract) ? RESPONDERS : own[contract.kind]);
+  if (isCall(contract)) return respondersGroup(contract.name);
+  return contract.kind === 'queue' ? workersGroup(contract.name) : groupName(contract, group ?? service);
 }

@@ -1,7 +1,6 @@
-import type { Timer } from '@trunkline/kernel';
+import { type Timer, respondersGroup } from '@trunkline/kernel';
 import { controlChannel } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import { RESPONDERS } from '../core/contracts/contract.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { cancelFrame } from './frames.js';
@@ -96,7 +95,7 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
   async #isEmpty(call: string): Promise<boolean> {
     // A failed lookup does not prove that the group is empty.
     const members = await this.deps.engine.capabilities
-      .members!.count(call, `${call}.${RESPONDERS}`)
+      .members!.count(call, respondersGroup(call))
       .catch(() => undefined);
     if (members === 0) return true;
     for (const pending of this.#pendingOf(call)) this.#mayHaveRun.add(pending);

@@ -1,10 +1,11 @@
+import { respondersGroup } from '@trunkline/kernel';
 import { type ConsumerDependencies, HandlerConsumer } from '../consume/handler-consumer.js';
 import { HandlerTimeout } from '../consume/handler-timeout.js';
 import { type Handle, withInterceptors } from '../consume/intercepted-handler.js';
 import { channelsOf } from '../core/channels.js';
 import { isPromise } from '../core/contracts/codec.js';
 import type { BusContext } from '../core/context.js';
-import { type Call, RESPONDERS, groupName, isBroadcastCall } from '../core/contracts/contract.js';
+import { type Call, isBroadcastCall } from '../core/contracts/contract.js';
 import { decodePayload } from '../core/contracts/decoding.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
@@ -54,7 +55,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     options: RespondOptions,
   ) {
     const interceptors = [...deps.interceptors, ...(options.interceptors ?? [])];
-    const group = groupName(call, RESPONDERS);
+    const group = respondersGroup(call.name);
     const timeout = HandlerTimeout.of(`respond ${call.name}`, options.timeoutMs, deps.clock);
     const timed = timeout?.wrapResponder(handler) ?? handler;
     this.#handle = withInterceptors({ kind: 'respond', channel: call.name, group }, interceptors, timed);

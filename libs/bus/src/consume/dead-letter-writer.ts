@@ -1,8 +1,7 @@
+import { EMPTY_BYTES, utf8, queueOfWorkers } from '@trunkline/kernel';
 import type { Channels } from '../core/channels.js';
-import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
 import { addTicket, storePayload } from '../core/messages/claims.js';
 import type { BusContext } from '../core/context.js';
-import { WORKERS } from '../core/contracts/contract.js';
 import { deadLetterSpec } from '../core/dead-letter-channels.js';
 import type { Delivery, MessageHeaders } from '../core/engine.js';
 import { errorStack } from '../core/errors/error-text.js';
@@ -94,7 +93,7 @@ export class DeadLetterWriter {
     headers.set(HEADER.originOffset, utf8(String(delivery.offset)));
     headers.set(HEADER.originTimestamp, utf8(String(delivery.timestampMs)));
     headers.set(HEADER.originGroup, utf8(this.group));
-    if (this.group.endsWith(`.${WORKERS}`) && this.deps.channels.contractOf(delivery.channel)?.kind === 'topic')
+    if (queueOfWorkers(this.group) !== undefined && this.deps.channels.contractOf(delivery.channel)?.kind === 'topic')
       headers.set(HEADER.originTopic, utf8('1'));
     else headers.delete(HEADER.originTopic);
     headers.set(HEADER.errorAttempts, utf8(String(failure.attempts)));

@@ -1,18 +1,11 @@
+import { respondersGroup, workersGroup } from '@trunkline/kernel';
 import { expirySpec } from '../consume/expiry-notices.js';
 import type { ConsumerSpec } from '../consume/consumer-spec.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import { type Channels, channelsOf } from '../core/channels.js';
 import { keepsJobPayloads } from '../core/messages/claims.js';
 import type { BusContext } from '../core/context.js';
-import {
-  type Contract,
-  RESPONDERS,
-  WORKERS,
-  groupName,
-  isBroadcastCall,
-  isCall,
-  isTracked,
-} from '../core/contracts/contract.js';
+import { type Contract, isBroadcastCall, isCall, isTracked } from '../core/contracts/contract.js';
 import { deadLetterChannels } from '../core/dead-letter-channels.js';
 import type { ChannelSpec, ResourceUse } from '../core/engine.js';
 import { stateChannels } from '../queues/log-store/jobs/state-writer.js';
@@ -90,7 +83,7 @@ function repairUses(sources: UseSources): ResourceUse[] {
   const { consumers, declarations, isStored } = sources;
   const hooks = consumers.flatMap(({ name: by, failuresOf: queue }) => {
     if (queue === undefined) return [];
-    const markers = reads(by, [deadLetterChannels(groupName(queue, WORKERS)).markers]);
+    const markers = reads(by, [deadLetterChannels(workersGroup(queue.name)).markers]);
     if (!isTracked(queue)) return markers;
     const state = isStored(queue.name)
       ? contractUses(sources, by, 'read', queue)
@@ -99,7 +92,7 @@ function repairUses(sources: UseSources): ResourceUse[] {
   });
   const handles = declarations.reads.filter(isTracked).flatMap((queue) => {
     const by = `retries of ${queue.name}`;
-    const { letters, markers } = deadLetterChannels(groupName(queue, WORKERS));
+    const { letters, markers } = deadLetterChannels(workersGroup(queue.name));
     return [...reads(by, [letters, markers]), ...writes(by, [markers])];
   });
   const managed = [...declarations.manages].filter(([, { name }]) => !isStored(name));
@@ -206,7 +199,7 @@ function workerUses(sources: UseSources, consumer: ConsumerSpec, queue: Contract
   if (!sources.isStored(queue.name))
     return [...own, ...groupUses(consumer), ...forwarderUses(sources, by, queue), ...jobStateUses(by, queue)];
   const { channel } = channelsUsed(sources, queue)[0]!;
-  const mode = { kind: 'group', group: `${channel}.${WORKERS}`, leases: true } as const;
+  const mode = { kind: 'group', group: workersGroup(channel), leases: true } as const;
   // A schedule adds its own ticks.
   const ticks = sources.schedules.has(queue.name) ? contractUses(sources, by, 'write', queue) : [];
   return [...own, ...ticks, { by, kind: 'join', subscription: { channels: [channel], mode, order } }];
@@ -218,7 +211,7 @@ function workerUses(sources: UseSources, consumer: ConsumerSpec, queue: Contract
  */
 function usesForOthers(sources: UseSources, queue: Contract): ResourceUse[] {
   if (sources.schedules.has(queue.name)) return [];
-  const { channel } = expirySpec(groupName(queue, WORKERS));
+  const { channel } = expirySpec(workersGroup(queue.name));
   const notices: ResourceUse = { by: `failure hooks of ${queue.name}`, kind: 'reply', channel };
   if (!sources.isStored(queue.name)) return [notices];
   return [notices, ...contractUses(sources, `stored schedules of ${queue.name}`, 'write', queue)];
@@ -249,7 +242,7 @@ function senderUses(sources: UseSources, contract: Contract): ResourceUse[] {
   if (isCall(contract)) uses.push(...reads(by, [sources.inbox.spec]));
   // A request without a responder fails early; see `ResponderMonitor`.
   if (isCall(contract) && !isBroadcastCall(contract))
-    uses.push({ by, kind: 'count', group: groupName(contract, RESPONDERS) });
+    uses.push({ by, kind: 'count', group: respondersGroup(contract.name) });
   return uses;
 }
 
@@ -264,7 +257,7 @@ function readerUses(sources: UseSources, contract: Contract): ResourceUse[] {
 
 /** On the log-based store, `bus.backlog` reads the position of the workers' group. The job store needs only the channel. */
 function backlogUse(by: string, queue: Contract): ResourceUse {
-  return { by, kind: 'count', group: groupName(queue, WORKERS) };
+  return { by, kind: 'count', group: workersGroup(queue.name) };
 }
 
 function managerUses(sources: UseSources, group: string, contract: Contract): ResourceUse[] {

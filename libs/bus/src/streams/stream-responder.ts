@@ -1,3 +1,4 @@
+import { respondersGroup } from '@trunkline/kernel';
 import { type AcceptedRequest, acceptRequest, watchCancellation } from '../calls/accepted-request.js';
 import type { ResponderDependencies } from '../calls/responder.js';
 import { UnacknowledgedReplies } from '../calls/unacknowledged-replies.js';
@@ -5,7 +6,7 @@ import { HandlerConsumer } from '../consume/handler-consumer.js';
 import { HandlerTimeout } from '../consume/handler-timeout.js';
 import { type Handle, type Handler, withInterceptors } from '../consume/intercepted-handler.js';
 import { channelsOf } from '../core/channels.js';
-import { type Contract, type StreamCall, type UploadCall, RESPONDERS, groupName } from '../core/contracts/contract.js';
+import type { Contract, StreamCall, UploadCall } from '../core/contracts/contract.js';
 import type { Delivery } from '../core/engine.js';
 import type { RespondOptions, StreamHandler, UploadHandler } from '../core/options/handler-options.js';
 import type { Semaphore } from './semaphore.js';
@@ -68,7 +69,7 @@ class StreamResponder {
     readonly respond: Respond,
   ) {
     const interceptors = [...this.deps.interceptors, ...(options.interceptors ?? [])];
-    const group = groupName(call, RESPONDERS);
+    const group = respondersGroup(call.name);
     this.#handle = withInterceptors({ kind, channel: call.name, group }, interceptors, handler);
     this.consumer = new HandlerConsumer(
       this.deps,

@@ -1,3 +1,4 @@
+import { workersGroup } from '@trunkline/kernel';
 import { type Codec, bindCodec } from '../core/contracts/codec.js';
 import type { Topic } from '../core/contracts/contract.js';
 import type { ListedChannel } from '../core/engine.js';
@@ -103,7 +104,7 @@ export function applicationTopics(listed: readonly ListedChannel[]): string[] {
   const names = new Set(listed.map(({ channel }) => channel));
   // A Kafka topic does not record its kind, but calls and queues have companion channels.
   const isCall = (name: string): boolean => names.has(`${name}.control`);
-  const isQueue = (name: string): boolean => names.has(`${name.replace(/\.high$/, '')}.workers.dead`);
+  const isQueue = (name: string): boolean => names.has(`${workersGroup(name.replace(/\.high$/, ''))}.dead`);
   return listed
     .filter(
       ({ channel, isWork }) => isWork !== true && !INTERNAL.test(channel) && !isCall(channel) && !isQueue(channel),

@@ -1,3 +1,4 @@
+import { workersGroup } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
 import { type ClusterState, isOffline, isUnderReplicated, sizeOf, storedRanges, sum } from '../inventory/source.js';
@@ -27,7 +28,7 @@ export async function listTopics(inventory: Inventory, filter: TopicFilter): Pro
       readers.set(topic, (readers.get(topic) ?? 0) + 1);
   }
   for (const name of topics.keys()) {
-    if (groups.get(`${name}.workers`)?.type === STORE_GROUP_TYPE) readers.set(name, (readers.get(name) ?? 0) + 1);
+    if (groups.get(workersGroup(name))?.type === STORE_GROUP_TYPE) readers.set(name, (readers.get(name) ?? 0) + 1);
   }
   const jobs = await inventory.storedJobCounts();
   const items = (await inventory.source.withOffsets(matches.slice(0, ITEMS_MAX))).map((topic) => {
@@ -53,7 +54,7 @@ export async function describeTopic(inventory: Inventory, name: string): Promise
   if (known === undefined) throw new HttpError(404, `There is no topic ${name}.`);
   const [topic = known] = await inventory.source.withOffsets([known]);
   const readers = [...groups.values()].flatMap((group) => {
-    if (group.type === STORE_GROUP_TYPE && group.name === `${name}.workers`) return [summaryOf(group)];
+    if (group.type === STORE_GROUP_TYPE && group.name === workersGroup(name)) return [summaryOf(group)];
     const own = group.partitions.filter((each) => each.topic === name);
     return own.length === 0 ? [] : [{ ...summaryOf(group), lag: sum(own.map(({ lag }) => lag)) }];
   });

@@ -1,6 +1,7 @@
 import { type HandlerGroup, TrunklineError } from '@trunkline/bus';
 import { subscriberGroup } from '@trunkline/bus/engine';
 import { type Admin, KafkaError, type OffsetTarget, offsetsAt } from '@trunkline/client';
+import { queueOfWorkers } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import { missingRight } from '../core/denial.js';
 import { HttpError } from '../core/route.js';
@@ -177,7 +178,7 @@ function blockerOf(
   if (group.memberCount > 0 && subscribers !== undefined)
     return `The group ${group.name} has active members. Pause it before you reset its offsets.`;
   if (group.memberCount > 0) return activeGroupText(group.name);
-  const queue = /^(.+)\.workers$/.exec(group.name)?.[1];
+  const queue = queueOfWorkers(group.name);
   if (queue === undefined || !topics.has(`${queue}.tl-jobs`) || moves.every(({ from, to }) => to <= from))
     return undefined;
   return `${queue} is a tracked queue, so skipped jobs would stay waiting indefinitely. Cancel them instead.`;

@@ -1,4 +1,5 @@
 import { type DelayedMessage, delayedMessage, isDelayLog } from '@trunkline/bus/engine';
+import { forwardersGroup } from '@trunkline/kernel';
 import { messageBytes } from '../payloads/bytes-view.js';
 import { type ClusterState, type DelayedJobs, type LogRange, type Source, sizeOf, unfinishedRanges } from './source.js';
 
@@ -28,7 +29,7 @@ export class DelayedJobCounter {
     const logs = [...state.topics.values()]
       .filter(({ name }) => isDelayLog(name))
       .map((topic) => {
-        const group = state.groups.get(`${topic.name}.keepers`);
+        const group = state.groups.get(forwardersGroup(topic.name));
         return { name: topic.name, isForwarded: (group?.memberCount ?? 0) > 0, ranges: unfinishedRanges(topic, group) };
       })
       .sort((a, b) => sizeOf(a.ranges) - sizeOf(b.ranges));

@@ -13,7 +13,7 @@ import {
   partitionOffsets,
   readRecords,
 } from '@trunkline/client';
-import type { Clock } from '@trunkline/kernel';
+import { type Clock, workersGroup } from '@trunkline/kernel';
 import type { BrokerView, GroupView, PartitionView, TopicView } from '../cluster/api-types.js';
 import { type ClusterState, type EndOffsets, type LogRange, type Source, isOffline, sum, sumEnds } from './source.js';
 
@@ -50,7 +50,7 @@ export class KafkaSource implements Source {
       ),
     ]);
     // A queue that was moved into the job store may have left a group, whose offsets no longer advance.
-    const replaced = new Set(described.filter(({ isWork }) => isWork).map(({ name }) => `${name}.workers`));
+    const replaced = new Set(described.filter(({ isWork }) => isWork).map(({ name }) => workersGroup(name)));
     const groups = listed.filter(({ name }) => !replaced.has(name));
     const internal = busTopics(
       described.map(({ name }) => name),

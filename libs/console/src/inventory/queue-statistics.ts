@@ -1,5 +1,5 @@
 import { isDelayLog, serviceOfSchedules, sharedChannels } from '@trunkline/bus/engine';
-import { asError } from '@trunkline/kernel';
+import { asError, workersGroup } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import type { QueueList, QueueStats, ScheduleStats } from '../queues/api-types.js';
@@ -56,7 +56,7 @@ export class QueueStatistics {
     const names = [...logNames, ...stored.keys()].sort();
     this.#rates.retain(new Set(names));
     const statsOf = (name: string): QueueStats & Pick<ScheduleStats, 'lastAtMs'> => {
-      const group = `${name}.workers`;
+      const group = workersGroup(name);
       const entry = stored.get(name);
       const { added, ...measured } =
         entry === undefined ? measureLog(name) : measureStored(state, entry, declared.get(name));
@@ -102,7 +102,7 @@ export class QueueStatistics {
       this.#exactCounts(state, names),
     ]);
     return (name) => {
-      const workers = state.groups.get(`${name}.workers`);
+      const workers = state.groups.get(workersGroup(name));
       const backlog = backlogs.get(name) ?? [];
       const unfinished = exact.get(name) ?? sum(backlog.map(({ lag }) => lag));
       const delayed = channelsOf(state, name).map(delayedOf);
@@ -128,13 +128,13 @@ export class QueueStatistics {
   /** A committed offset stays at a slow job while later ones finish. Only the engine can subtract those. */
   async #exactCounts(state: ClusterState, names: readonly string[]): Promise<ReadonlyMap<string, number>> {
     const inexact = names.filter((name) => {
-      const group = state.groups.get(`${name}.workers`);
+      const group = state.groups.get(workersGroup(name));
       return (group?.type === 'classic' || group?.type === 'consumer') && group.lag > 1;
     });
     const counts = await Promise.allSettled(
       inexact.slice(0, EXACT_COUNTS_MAX).map(async (name) => {
         const lags = channelsOf(state, name).map((channel) =>
-          this.context.engine.capabilities.lag!(channel, `${name}.workers`),
+          this.context.engine.capabilities.lag!(channel, workersGroup(name)),
         );
         return [name, sum(await Promise.all(lags))] as const;
       }),
@@ -171,8 +171,8 @@ export function queueNames({ topics, groups }: ClusterState, declared: { has(nam
     (topics.has(name) &&
       (declared.has(name) ||
         serviceOfSchedules(name) !== undefined ||
-        groups.has(`${name}.workers`) ||
-        topics.has(`${name}.workers.dead`) ||
+        groups.has(workersGroup(name)) ||
+        topics.has(`${workersGroup(name)}.dead`) ||
         topics.has(`${name}.tl-jobs`) ||
         topics.has(`${name}.tl-delays`)));
   const isAuxiliary = (name: string): boolean =>
@@ -187,7 +187,7 @@ export function channelsOf({ topics }: ClusterState, queue: string): string[] {
 
 /** The offsets of a queue from its oldest unfinished job on. */
 export function backlogOf(state: ClusterState, queue: string): ReturnType<typeof unfinishedRanges> {
-  const group = state.groups.get(`${queue}.workers`);
+  const group = state.groups.get(workersGroup(queue));
   return channelsOf(state, queue).flatMap((channel) => unfinishedRanges(state.topics.get(channel), group));
 }
 

@@ -1,3 +1,4 @@
+import { workersGroup } from '@trunkline/kernel';
 import type { GroupView } from '../cluster/api-types.js';
 import type { ClusterState } from './source.js';
 import type { StoredQueues } from './stored-queues.js';
@@ -9,7 +10,7 @@ export const STORE_GROUP_TYPE = 'job-store';
 export function withStoredGroups(state: ClusterState, { entries }: StoredQueues): ClusterState {
   const groups = new Map(state.groups);
   for (const [queue, entry] of entries) {
-    const name = `${queue}.workers`;
+    const name = workersGroup(queue);
     const isListed =
       state.brokers.length === 0 && typeof entry !== 'string' && entry.channel === queue && groups.has(name);
     if (isListed || (typeof entry === 'string' && groups.has(name))) continue;

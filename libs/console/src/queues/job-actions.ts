@@ -1,4 +1,5 @@
 import { failedJobsOf } from '@trunkline/bus/engine';
+import { workersGroup } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
 import type { DeadLetterActions } from '../dead-letters/actions.js';
 import { LETTERS_SUFFIX } from '../inventory/dead-letter-counter.js';
@@ -84,7 +85,7 @@ export class JobActions {
   /** Without the right to close dead letters, the bus would go ahead with a warning that the console's user never sees. */
   async #withLetters<T>(name: string, action: (failed: ReturnType<typeof failedJobsOf>) => Promise<T>): Promise<T> {
     const { deadLetters, inventory } = this.deps;
-    const group = `${name}.workers`;
+    const group = workersGroup(name);
     if ((await inventory.currentRanges(group + LETTERS_SUFFIX)).length > 0) await deadLetters.requireMarkable(group);
     return await deadLetters.exclusively(group, (box) => action(failedJobsOf(box)));
   }

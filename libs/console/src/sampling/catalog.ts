@@ -1,4 +1,5 @@
 import type { AnnouncedContract, AnnouncedHandler } from '@trunkline/bus/engine';
+import { respondersGroup, workersGroup } from '@trunkline/kernel';
 import type { GroupView, TopicView } from '../cluster/api-types.js';
 import type { ClusterState } from '../inventory/source.js';
 import type { QueueList, QueueStats } from '../queues/api-types.js';
@@ -72,8 +73,8 @@ export function buildCatalog(directory: ServiceDirectory, cluster?: ClusterState
 function addChannels({ topics, groups }: ClusterState, entryOf: (name: string) => CatalogEntry): void {
   for (const topic of topics.values()) {
     const { name, isInternal } = topic;
-    const isCall = groups.has(`${name}.responders`) || topics.has(`${name}.control`);
-    const isQueue = topic.isWork ?? groups.has(`${name}.workers`);
+    const isCall = groups.has(respondersGroup(name)) || topics.has(`${name}.control`);
+    const isQueue = topic.isWork ?? groups.has(workersGroup(name));
     Object.assign(entryOf(name), { topic, isInternal, kind: isQueue ? 'queue' : isCall ? 'call' : 'topic' });
   }
 }
@@ -129,7 +130,7 @@ function addWorkers(stats: QueueStats, entry: CatalogEntry): void {
  */
 export function consumerCount(entry: Readonly<CatalogEntry>): number | undefined {
   const { name, kind, readers, handlers, contract, hasGroupList, hasAnnouncements } = entry;
-  const group = readers.get(`${name}.${kind === 'queue' ? 'workers' : 'responders'}`);
+  const group = readers.get(kind === 'queue' ? workersGroup(name) : respondersGroup(name));
   if (group?.members !== undefined) return group.members;
   const announced = handlers.filter(({ handler: { state } }) => state === 'running' || state === 'paused').length;
   if (announced > 0) return announced;

@@ -1,5 +1,6 @@
 import { TrunklineError } from '@trunkline/bus/engine';
 import type { Admin, Cluster, JobPartitionClient } from '@trunkline/client';
+import { forwardersGroup, workersGroup } from '@trunkline/kernel';
 import { unfinishedRanges } from '../group-stats.js';
 import { groupTypeOf } from '../leases/group-type.js';
 
@@ -42,7 +43,7 @@ async function drainedEnds(partitions: readonly JobPartitionClient[]): Promise<r
 }
 
 async function commitOffsets(cluster: Cluster, admin: Admin, topic: string, ends: readonly number[]): Promise<void> {
-  const group = `${topic}.workers`;
+  const group = workersGroup(topic);
   if ((await groupTypeOf(cluster, admin, group, TIMEOUT_MS)) === 'share') {
     const starts = ends.map((startOffset, partition) => ({ topic, partition, startOffset }));
     return await admin.shareGroups.convert(group, 'classic', starts);
@@ -53,7 +54,7 @@ async function commitOffsets(cluster: Cluster, admin: Admin, topic: string, ends
 
 async function hasDelayedJobs(cluster: Cluster, admin: Admin, queue: string): Promise<boolean> {
   const [log] = await existing(admin, [`${queue}.tl-delays`]);
-  return log !== undefined && (await unfinishedRanges(cluster, admin, log, `${log}.keepers`)).length > 0;
+  return log !== undefined && (await unfinishedRanges(cluster, admin, log, forwardersGroup(log))).length > 0;
 }
 
 async function requireNoOutdatedTopics(admin: Admin, queue: string): Promise<void> {

@@ -1,12 +1,13 @@
 import type { ChannelSpec, JobStore, QueueStats, EngineQueue } from '@trunkline/bus/engine';
 import { type Cluster, JobClient, JobPartitionClient, KafkaError } from '@trunkline/client';
+import { workersGroup } from '@trunkline/kernel';
 import type { Channels } from '../channels.js';
 import type { KafkaSettings } from '../options.js';
 import type { Publisher } from '../publisher.js';
+import { KafkaQueueMoves } from '../compat/index.js';
 import { AdmissionReader } from './admission-reader.js';
 import { disownDrained } from './disown-drained.js';
 import { KafkaQueue } from './kafka-queue.js';
-import { KafkaQueueMoves } from '../compat/index.js';
 import type { KafkaWorker } from './kafka-worker.js';
 import { isPlainTopic, rethrow } from './store-errors.js';
 
@@ -140,7 +141,7 @@ export class KafkaJobStore implements JobStore {
   }
 
   async #statsOf(channel: string, group: string): Promise<QueueStats | undefined> {
-    return group === `${channel}.workers` ? await (await this.find(channel))?.stats() : undefined;
+    return group === workersGroup(channel) ? await (await this.find(channel))?.stats() : undefined;
   }
 
   async #partitionsOf(channel: string): Promise<JobPartitionClient[]> {

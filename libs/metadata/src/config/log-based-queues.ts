@@ -1,8 +1,8 @@
+import { forwardersGroup, workersGroup } from '@trunkline/kernel';
 import type { MetadataImage } from '../image/image.js';
 
-const WORKERS_SUFFIX = '.workers';
 /** The dead letters, which every worker creates, and the state log, which every user of a tracked queue creates. */
-const MARKER_SUFFIXES = [`${WORKERS_SUFFIX}.dead`, '.tl-jobs'];
+const MARKER_SUFFIXES = [`${workersGroup('')}.dead`, '.tl-jobs'];
 const HIGH_SUFFIX = '.high';
 const DELAY_LOG = /(?:\.tl-delays|trunkline\.delays)$/;
 
@@ -11,10 +11,10 @@ const DELAY_LOG = /(?:\.tl-delays|trunkline\.delays)$/;
  * has marked those topics, so a queue is recognized by its companion topics, and a delay log by its name.
  */
 export function finishingGroupOf({ topics }: Pick<MetadataImage, 'topics'>, topic: string): string | undefined {
-  if (DELAY_LOG.test(topic)) return `${topic}.keepers`;
+  if (DELAY_LOG.test(topic)) return forwardersGroup(topic);
   const queues = topic.endsWith(HIGH_SUFFIX) ? [topic, topic.slice(0, -HIGH_SUFFIX.length)] : [topic];
   const queue = queues.find((name) => MARKER_SUFFIXES.some((suffix) => topics.byName(name + suffix) !== undefined));
-  return queue && queue + WORKERS_SUFFIX;
+  return queue && workersGroup(queue);
 }
 
 /** The topics whose {@link finishingGroupOf} depends on whether `topic` exists. */

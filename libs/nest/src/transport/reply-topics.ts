@@ -1,6 +1,7 @@
 import { Reject } from '@trunkline/bus';
 import type { BusEngine } from '@trunkline/bus/engine';
 import { types } from 'node:util';
+import { workersGroup } from '@trunkline/kernel';
 import { misuse } from '../errors.js';
 
 /** The reply topics of Nest's Kafka client and of `TrunklineClient`. */
@@ -51,7 +52,7 @@ export class ReplyTopics {
     // A queue that this process may not see is one that it cannot write to either.
     const exists = (channel: string): Promise<boolean> | undefined => hasChannel?.(channel).catch(falseIfDenied);
     if ((await exists(name)) !== true) return false;
-    return (await jobs?.find(name)) !== undefined || (await exists(`${name}.workers.dead`)) === true;
+    return (await jobs?.find(name)) !== undefined || (await exists(`${workersGroup(name)}.dead`)) === true;
   }
 }
 

@@ -1,12 +1,11 @@
-import { ApiError, type NodeId, type Offset, type Uuid, ZERO_UUID } from '@trunkline/kernel';
+import { ApiError, type NodeId, type Offset, type Uuid, ZERO_UUID, workersGroup } from '@trunkline/kernel';
 import { finishingGroupOf, type TopicImage } from '@trunkline/metadata';
 import { errorName, QUEUE_MOVE_STEPS, QueueMove, type RequestOf } from '@trunkline/protocol';
-import { workersGroupOf } from '../../groups/workers-group.js';
 import type { PeerResponse } from '../../peers/peers.js';
 import { NO_EPOCH, type Partition } from '../../replica/partition.js';
 import { classifyRead } from '../../share/share-log.js';
-import type { MoveComponents } from './dependencies.js';
 import { firstUnfinishedOffsets } from '../../log-queues/group-progress.js';
+import type { MoveComponents } from './dependencies.js';
 
 type Request = RequestOf<typeof QueueMove>;
 export type Position = Request['positions'][number];
@@ -80,7 +79,7 @@ function topicOf(topicId: Uuid, { metadata }: MoveComponents): TopicImage {
 
 /** The first offset of each partition that the workers may not have finished. */
 async function groupProgress(topic: TopicImage, components: MoveComponents): Promise<StepResult> {
-  const groupId = workersGroupOf(topic.name);
+  const groupId = workersGroup(topic.name);
   if (hasMembers(groupId, components)) return BUSY;
   const { machine } = components.groups.shardOf(groupId);
   if (topic.partitions.some((_, index) => machine.pendingOffsets.has(groupId, topic.name, index))) return BUSY;

@@ -1,10 +1,9 @@
-import { ApiError, type NodeId, sleep, type Uuid, ZERO_UUID } from '@trunkline/kernel';
+import { ApiError, type NodeId, sleep, type Uuid, ZERO_UUID, workersGroup } from '@trunkline/kernel';
 import { JOB_STORE_FEATURE, type TopicImage } from '@trunkline/metadata';
 import { type JOB_MOVE_STAGES, QUEUE_MOVE_STEPS, QueueMove } from '@trunkline/protocol';
-import { workersGroupOf } from '../../groups/workers-group.js';
 import type { Partition } from '../../replica/partition.js';
-import type { MoveComponents } from './dependencies.js';
 import { coordinatorOf } from '../../log-queues/group-progress.js';
+import type { MoveComponents } from './dependencies.js';
 import {
   checked,
   idleAt,
@@ -98,7 +97,7 @@ export class QueueMover {
   }
 
   async #progress({ name, partitions }: TopicImage): Promise<StepResult> {
-    const coordinator = coordinatorOf(workersGroupOf(name), this.components);
+    const coordinator = coordinatorOf(workersGroup(name), this.components);
     return coordinator === undefined
       ? idleAt(partitions.map(() => 0))
       : await this.#requestStep(coordinator, 'progress', []);

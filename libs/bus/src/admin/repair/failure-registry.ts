@@ -1,5 +1,4 @@
-import type { Timer } from '@trunkline/kernel';
-import { WORKERS } from '../../core/contracts/contract.js';
+import { type Timer, workersGroup } from '@trunkline/kernel';
 import type { FailedJobActions, FailureCheck, FailureRecords } from '../../queues/failure-records.js';
 import { FailedJobs } from './failed-jobs.js';
 import { type FailureDependencies, GroupFailures } from './group-failures.js';
@@ -29,11 +28,11 @@ export class FailureRegistry implements FailureRecords {
   }
 
   failedJobs(queue: string): FailedJobActions {
-    return new FailedJobs(this.of(`${queue}.${WORKERS}`));
+    return new FailedJobs(this.of(workersGroup(queue)));
   }
 
   checkFor(queue: string, isTracked: boolean): FailureCheck {
-    return new HookCheck(() => this.of(`${queue}.${WORKERS}`), isTracked, this.deps().clock.nowMs());
+    return new HookCheck(() => this.of(workersGroup(queue)), isTracked, this.deps().clock.nowMs());
   }
 
   drain(): Promise<void> {

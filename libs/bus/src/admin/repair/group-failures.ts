@@ -1,6 +1,7 @@
 import { FINISHED_STATES } from '@trunkline/jobs';
+import { queueOfWorkers } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
-import { WORKERS, isTracked } from '../../core/contracts/contract.js';
+import { isTracked } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { stateChannel } from '../../queues/log-store/jobs/state-writer.js';
 import type { StoreSelector } from '../../queues/store-selector.js';
@@ -41,7 +42,7 @@ export class GroupFailures {
     readonly group: string,
   ) {
     this.ledger = new LetterLedger(deps, group);
-    this.queue = group.endsWith(`.${WORKERS}`) ? group.slice(0, -WORKERS.length - 1) : undefined;
+    this.queue = queueOfWorkers(group);
   }
 
   /**

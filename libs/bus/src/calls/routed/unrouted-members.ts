@@ -1,5 +1,4 @@
-import type { Clock } from '@trunkline/kernel';
-import { RESPONDERS } from '../../core/contracts/contract.js';
+import { type Clock, respondersGroup } from '@trunkline/kernel';
 import type { CallRouting } from '../../core/engine.js';
 
 /** How long a positive result is trusted. A request that it sends to the channel is served by any later responder too. */
@@ -32,7 +31,7 @@ export class UnroutedMembers {
   }
 
   async #check(): Promise<boolean | undefined> {
-    const count = await this.routing.unroutedMembers(this.call, `${this.call}.${RESPONDERS}`).catch(() => undefined);
+    const count = await this.routing.unroutedMembers(this.call, respondersGroup(this.call)).catch(() => undefined);
     this.#checking = undefined;
     this.#checkedAtMs = this.clock.monotonicMs();
     if (count === undefined) return undefined;

@@ -1,7 +1,7 @@
-import { sleep } from '@trunkline/kernel';
+import { sleep, workersGroup } from '@trunkline/kernel';
 import { highChannel } from '../../core/channels.js';
 import type { BusContext } from '../../core/context.js';
-import { WORKERS, groupName, isTracked } from '../../core/contracts/contract.js';
+import { isTracked } from '../../core/contracts/contract.js';
 import type { Delivery, GroupSubscription, OutgoingMessage, SubscriptionStatus } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { HEADER } from '../../core/messages/headers.js';
@@ -134,7 +134,7 @@ export class Leftovers {
     const { queue } = worked;
     const high = highChannel(queue.name);
     const channels = queue.priorities ? [queue.name, high] : [queue.name];
-    const mode = { kind: 'group', group: groupName(queue, WORKERS), leases: true } as const;
+    const mode = { kind: 'group', group: workersGroup(queue.name), leases: true } as const;
     const steps = channels.map(async (channel) => {
       if (existing === undefined) return await this.#drainNativeDelays(worked, channel);
       const log = delayLogOf(channel);

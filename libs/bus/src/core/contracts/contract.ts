@@ -1,5 +1,10 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
 import { checkInteger, trackingOptions } from '../options/tracking-options.js';
+import { TrunklineError } from '../errors/error.js';
+import { needsOnePartition } from '../jobs/job-partitions.js';
+import { DEFAULT_RETRY, retryPolicy } from '../options/retry.js';
+import { checkedRunTimes } from '../options/run-times.js';
+import { checkedTimeout } from '../options/timeouts.js';
 import { type Codec, bindCodec } from './codec.js';
 import type {
   Call,
@@ -17,12 +22,7 @@ import type {
   UploadCall,
   UploadCallOptions,
 } from './contract-types.js';
-import { TrunklineError } from '../errors/error.js';
 import { type QueueWithKinds, type TrackedQueueWithKinds, withKinds } from './job-kinds.js';
-import { needsOnePartition } from '../jobs/job-partitions.js';
-import { DEFAULT_RETRY, retryPolicy } from '../options/retry.js';
-import { checkedRunTimes } from '../options/run-times.js';
-import { checkedTimeout } from '../options/timeouts.js';
 
 export type * from './contract-types.js';
 export { checkedTimeout };
@@ -256,9 +256,3 @@ export function groupName(contract: Contract, group: string): string {
   }
   return name;
 }
-
-/** The group of all workers of a queue, across services. */
-export const WORKERS = 'workers';
-
-/** The group of all responders of a call, across services. */
-export const RESPONDERS = 'responders';

@@ -1,6 +1,6 @@
+import { workersGroup } from '@trunkline/kernel';
 import { type Channels, channelsOf } from '../../core/channels.js';
 import type { BusContext } from '../../core/context.js';
-import { WORKERS, groupName } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { Backlog } from '../../core/monitoring/metrics.js';
 import type { AnyQueue } from '../queue-backend.js';
@@ -14,7 +14,7 @@ export async function readBacklog(
   if (lag === undefined)
     throw new TrunklineError('UNSUPPORTED', `${queue.name}: the ${engine.name} engine cannot count a queue's jobs`);
   await channels.ready(queue);
-  const group = groupName(queue, WORKERS);
+  const group = workersGroup(queue.name);
   const parts = await Promise.all(
     channelsOf(queue).map(async ({ channel }) => {
       const jobs = await lag(channel, group);

@@ -1,8 +1,9 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
+import { workersGroup } from '@trunkline/kernel';
 import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 import { channelsOf, highChannel } from '../../core/channels.js';
 import type { BusContext } from '../../core/context.js';
-import { WORKERS, groupName, isTracked } from '../../core/contracts/contract.js';
+import { isTracked } from '../../core/contracts/contract.js';
 import type { HistoryMode } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { HEADER } from '../../core/messages/headers.js';
@@ -47,7 +48,7 @@ export async function* payloadKeysInUse(
 /** Reads the places in the order in which a job passes them. */
 async function* recordsInUse(deps: PayloadScanDependencies, queue: AnyQueue, signal: AbortSignal): Records {
   const { engine, stores, delays, shared, logStore } = deps;
-  const group = groupName(queue, WORKERS);
+  const group = workersGroup(queue.name);
   const keepsAll = isTracked(queue) && queue.keepPayloads === true;
   const store = await stores.find(queue.name, queue);
   // The other logs may have jobs too: a sender's contract can have priorities, and a move leaves jobs behind.

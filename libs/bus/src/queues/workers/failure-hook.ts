@@ -1,10 +1,10 @@
-import { utf8 } from '@trunkline/kernel';
+import { utf8, workersGroup } from '@trunkline/kernel';
 import type { PipelineDependencies } from '../../consume/delivery-pipeline.js';
 import { expirySpec } from '../../consume/expiry-notices.js';
 import { type ConsumerDependencies, HandlerConsumer } from '../../consume/handler-consumer.js';
 import { type Handle, type Handler, interruptible } from '../../consume/intercepted-handler.js';
 import { checkOrderAndFrom } from '../../consume/retrying-consumer.js';
-import { WORKERS, groupName, isTracked } from '../../core/contracts/contract.js';
+import { groupName, isTracked } from '../../core/contracts/contract.js';
 import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 import { decodePayload } from '../../core/contracts/decoding.js';
 import { RedeliverAfter } from '../../core/errors/engine-errors.js';
@@ -51,7 +51,7 @@ export class FailureHook {
   ) {
     const name = hookName(queue);
     checkOrderAndFrom(name, 'none', from);
-    const workers = groupName(queue, WORKERS);
+    const workers = workersGroup(queue.name);
     const [letters, notices] = [deadLetterSpec(workers), expirySpec(workers)];
     const { channel } = letters;
     const group = groupName(queue, `failures.${deps.service}${kindSuffix(queue)}`);

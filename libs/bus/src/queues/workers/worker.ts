@@ -1,4 +1,4 @@
-import type { Logger } from '@trunkline/kernel';
+import { type Logger, workersGroup } from '@trunkline/kernel';
 import type { DeliverySource, SourceChoice } from '../../consume/delivery-source.js';
 import type { HandlerConsumer } from '../../consume/handler-consumer.js';
 import type { Handler } from '../../consume/intercepted-handler.js';
@@ -8,16 +8,16 @@ import {
   type RetryingConsumerDependencies,
   createRetryingConsumer,
 } from '../../consume/retrying-consumer.js';
-import { WORKERS, groupName, isTracked } from '../../core/contracts/contract.js';
+import { isTracked } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { Batched, WorkOptions } from '../../core/options/handler-options.js';
 import { labelOf, needsJobStore, withoutKind } from '../../core/contracts/job-kinds.js';
 import { handlerRetryPolicy } from '../../core/options/retry.js';
 import { TENANT_LIMIT_NAMES } from '../../core/options/tenant-limits.js';
 import { capturingResult, capturingResults, reportingDroppedResult } from '../job-results.js';
-import type { KindRouter } from './kind-router.js';
 import type { AnyQueue, QueueBackend } from '../queue-backend.js';
 import type { StoreSelector } from '../store-selector.js';
+import type { KindRouter } from './kind-router.js';
 
 const KIND_HANDLER = 'a handler for a kind';
 
@@ -74,7 +74,7 @@ export function createJobConsumer(
   source: SourceChoice,
   route?: ConsumerDefinition['route'],
 ): HandlerConsumer {
-  const group = groupName(queue, WORKERS);
+  const group = workersGroup(queue.name);
   const usesLeases = partitionOption(queue, options) === undefined;
   return createRetryingConsumer(deps, {
     ...jobHandler(queue, handler, options),

@@ -5,10 +5,11 @@ import {
   TrunklineError,
   highChannel,
 } from '@trunkline/bus/engine';
+import { workersGroup } from '@trunkline/kernel';
 import type { RedisContext } from '../../context.js';
 import { countLag } from '../../group-stats.js';
 import { integerOf } from '../../jobs/arguments.js';
-import { jobKeys, leasingKeys, workersGroup } from '../../keys.js';
+import { jobKeys, leasingKeys } from '../../keys.js';
 import type { Script } from '../../script.js';
 import { gatherDedupeIds } from './dedupe-ids.js';
 import { readDelayed } from './delayed.js';

@@ -1,4 +1,4 @@
-import { utf8 } from '@trunkline/kernel';
+import { utf8, forwardersGroup } from '@trunkline/kernel';
 import type { ChannelSpec, GroupSubscription, OutgoingMessage } from '../../../core/engine.js';
 import { HEADER } from '../../../core/messages/headers.js';
 import { TIERS, nextTier } from './delay-tiers.js';
@@ -13,7 +13,7 @@ export function delayLogOf(channel: string): string {
 
 /** The subscription of the consumer group that forwards the messages of a delay log. */
 export function forwarderSubscription(log: string): GroupSubscription {
-  return { channels: [log], mode: { kind: 'group', group: `${log}.keepers` }, order: 'none' };
+  return { channels: [log], mode: { kind: 'group', group: forwardersGroup(log) }, order: 'none' };
 }
 
 export function delayLogSpec(log: string): ChannelSpec {
