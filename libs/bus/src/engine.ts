@@ -8,7 +8,7 @@ export { HIGH_DEDUPE_PREFIX } from './core/port/queue-moves.js';
 export { JobInspector, type InspectedJob } from './queues/log-store/jobs/job-inspector.js';
 export { JobOperator } from './queues/log-store/jobs/job-operator.js';
 export { schedulesChannel } from './queues/store-selector.js';
-export { manualTickRecord, tickRecord } from './queues/job-store/schedules/stored-ticks.js';
+export { manualTickRecord, tickRecord } from './queues/job-store/schedules/declared-ticks.js';
 export {
   type QueueSummary,
   type ScheduleSummary,

@@ -5,7 +5,7 @@ import type { JobPartition, LeasedJob } from '../jobs/job-partition.js';
 import type { StoredRecord } from '../jobs/stored-record.js';
 import { batchOf, leaseOf } from './encoding.js';
 import type { CallResult, JobCall } from './job-call.js';
-import type { ServedQueue } from './served-queue.js';
+import type { QueueEndpoint } from './queue-endpoint.js';
 
 /** The most that one claim leases, in keys and values. */
 const CLAIM_BYTES_MAX = 4 * 1024 * 1024;
@@ -19,7 +19,7 @@ const UNREADABLE_DELAY_MS = 10_000;
 /** Leases jobs to a worker, and returns them with their records once the leases are committed. */
 export async function claimJobs(
   call: JobCall,
-  queue: ServedQueue,
+  queue: QueueEndpoint,
   body: NonNullable<DecodedJobCall['claim']>,
 ): Promise<CallResult> {
   const { jobs, workers, claims } = queue;
@@ -101,7 +101,7 @@ async function withCheckpoints(jobs: JobPartition, leases: readonly LeasedJob[])
 }
 
 /** If this fails, the worker's next join repeats it, or the leases expire. */
-async function undo(queue: ServedQueue, { worker, number }: JobClaim): Promise<void> {
+async function undo(queue: QueueEndpoint, { worker, number }: JobClaim): Promise<void> {
   try {
     await queue.jobs.run((jobs, now) => jobs.undoClaim(worker, number, now));
   } catch (reason) {

@@ -1,10 +1,10 @@
 import { JOB_DISOWN_OBSTACLES } from '@trunkline/protocol';
 import type { JobOperations } from '../jobs/job-partition.js';
 import type { CallResult, JobCall } from './job-call.js';
-import type { ServedQueue } from './served-queue.js';
+import type { QueueEndpoint } from './queue-endpoint.js';
 
 /** The caller has committed `endOffset` for the workers' group, so the store must not have finished any later job. */
-export async function disownDrained(call: JobCall, queue: ServedQueue, endOffset: number): Promise<CallResult> {
+export async function disownDrained(call: JobCall, queue: QueueEndpoint, endOffset: number): Promise<CallResult> {
   let value = endOffset;
   const isDisowned = await queue.jobs.disown((jobs) => {
     value = drainedEnd(queue, jobs);
@@ -14,7 +14,7 @@ export async function disownDrained(call: JobCall, queue: ServedQueue, endOffset
   return { value };
 }
 
-function drainedEnd({ workers }: ServedQueue, { unfinishedCount, nextOffset }: JobOperations): number {
+function drainedEnd({ workers }: QueueEndpoint, { unfinishedCount, nextOffset }: JobOperations): number {
   if (workers.count > 0) return JOB_DISOWN_OBSTACLES.workers;
   return unfinishedCount > 0 ? JOB_DISOWN_OBSTACLES.jobs : nextOffset;
 }

@@ -8,7 +8,7 @@ import { type CallResult, type CallSession, JobCall } from './job-call.js';
 import { runMoveOperation } from '../compat/index.js';
 import { runOperation } from './operations.js';
 import { type HeldRequest, PendingResponses } from './pending-responses.js';
-import { CHECK_INTERVAL_MS, type ServedQueue } from './served-queue.js';
+import { CHECK_INTERVAL_MS, type QueueEndpoint } from './queue-endpoint.js';
 import { ResultBudget, type SharedBytes } from './result-budget.js';
 import { callBytes, resultBytes } from './sizes.js';
 import { validateCall, isMoveCall } from './validation.js';
@@ -18,7 +18,7 @@ export interface SessionHost extends JobHost {
   /** The estimated heap of all unfinished calls. */
   readonly callBytes: SharedBytes;
   readonly resultBytes: SharedBytes;
-  queueOf(call: JobCall): ServedQueue | Promise<ServedQueue>;
+  queueOf(call: JobCall): QueueEndpoint | Promise<QueueEndpoint>;
 }
 
 /** A session may have this much in calls, whatever the others have. */
@@ -40,7 +40,7 @@ export class JobSession implements CallSession {
   readonly #calls = new Map<number, JobCall>();
   readonly #responses: PendingResponses;
   /** The number of running calls on each queue. */
-  readonly #queues = new Map<ServedQueue, number>();
+  readonly #queues = new Map<QueueEndpoint, number>();
   #checkedMs = -Infinity;
   readonly #steps: (() => void)[] = [];
   #callBytes = 0;
@@ -128,7 +128,7 @@ export class JobSession implements CallSession {
     this.host.callBytes.used += change;
   }
 
-  #countCalls(queue: ServedQueue, change: number): void {
+  #countCalls(queue: QueueEndpoint, change: number): void {
     const count = (this.#queues.get(queue) ?? 0) + change;
     if (count === 0) this.#queues.delete(queue);
     else this.#queues.set(queue, count);
@@ -146,13 +146,13 @@ export class JobSession implements CallSession {
   };
 
   #start(call: JobCall, bytes: number): void {
-    let served: ServedQueue | undefined;
+    let served: QueueEndpoint | undefined;
     const finish = (result: CallResult): void => {
       if (served !== undefined) this.#countCalls(served, -1);
       this.#finish(call, bytes, result);
     };
     const fail = (reason: unknown): void => finish(errorFields(this.host.errorOf(reason)));
-    const run = (queue: ServedQueue): void => {
+    const run = (queue: QueueEndpoint): void => {
       this.#countCalls((served = queue), 1);
       runOperation(call, queue).then(finish, fail);
     };

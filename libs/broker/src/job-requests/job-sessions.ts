@@ -7,7 +7,7 @@ import type { RequestContext } from '../server/request-context.js';
 import type { JobCall } from './job-call.js';
 import { JobSession, type SessionHost } from './job-session.js';
 import type { SharedBytes } from './result-budget.js';
-import { ServedQueue } from './served-queue.js';
+import { QueueEndpoint } from './queue-endpoint.js';
 
 const DEFAULT_HEAP_BYTES = 2048 * 1024 * 1024;
 
@@ -17,7 +17,7 @@ export class JobSessions implements SessionHost {
   readonly callBytes: SharedBytes;
   readonly resultBytes: SharedBytes;
   readonly #sessions = new Map<number, JobSession>();
-  readonly #queues = new WeakMap<JobPartition, ServedQueue>();
+  readonly #queues = new WeakMap<JobPartition, QueueEndpoint>();
 
   constructor(
     private readonly logger: Logger,
@@ -50,10 +50,10 @@ export class JobSessions implements SessionHost {
     this.isDraining = true;
   }
 
-  queueOf(call: JobCall): ServedQueue | Promise<ServedQueue> {
+  queueOf(call: JobCall): QueueEndpoint | Promise<QueueEndpoint> {
     const { components, body } = call;
     const { replicas } = components;
-    const find = (): ServedQueue | Promise<ServedQueue> => {
+    const find = (): QueueEndpoint | Promise<QueueEndpoint> => {
       const partition = replicas.find(body.topic, body.partition);
       if (typeof partition === 'string') {
         throw new ApiError(
@@ -79,9 +79,9 @@ export class JobSessions implements SessionHost {
     return new ApiError('UNKNOWN_SERVER_ERROR', 'internal error; see the broker log');
   }
 
-  #served(jobs: JobPartition, components: JobComponents): ServedQueue {
+  #served(jobs: JobPartition, components: JobComponents): QueueEndpoint {
     let queue = this.#queues.get(jobs);
-    if (queue === undefined) this.#queues.set(jobs, (queue = new ServedQueue(jobs, components, this)));
+    if (queue === undefined) this.#queues.set(jobs, (queue = new QueueEndpoint(jobs, components, this)));
     return queue;
   }
 

@@ -4,14 +4,14 @@ import { type DecodedJobCall, JOB_ORDERS } from '@trunkline/protocol';
 import type { HostedJob } from '../jobs/job-partition.js';
 import { batchOf, jobOf, scopeOf, setOf, tenantOf } from './encoding.js';
 import type { CallResult, JobCall } from './job-call.js';
-import type { ServedQueue } from './served-queue.js';
+import type { QueueEndpoint } from './queue-endpoint.js';
 import { withinBudget } from './within-budget.js';
 
 type Body<Name extends keyof DecodedJobCall> = NonNullable<DecodedJobCall[Name]>;
 
 export async function lookUp(
   call: JobCall,
-  queue: ServedQueue,
+  queue: QueueEndpoint,
   { id, withRecord }: Body<'lookup'>,
 ): Promise<CallResult> {
   const find = (): HostedJob | undefined | Promise<HostedJob | undefined> => queue.jobs.run((jobs) => jobs.lookup(id));
@@ -32,14 +32,14 @@ export async function lookUp(
   return await withinBudget(call, queue, read, withRecord ? undefined : JOB_LIMITS.stackLengthMax);
 }
 
-export function readRecord(call: JobCall, queue: ServedQueue, { offset }: Body<'read'>): Promise<CallResult> {
+export function readRecord(call: JobCall, queue: QueueEndpoint, { offset }: Body<'read'>): Promise<CallResult> {
   return withinBudget(call, queue, async () => {
     const job = await queue.jobs.run((jobs) => jobs.at(offset));
     return job === undefined ? {} : await recordOf(call, queue, job);
   });
 }
 
-export function listJobs(call: JobCall, queue: ServedQueue, body: Body<'list' | 'listStates'>): Promise<CallResult> {
+export function listJobs(call: JobCall, queue: QueueEndpoint, body: Body<'list' | 'listStates'>): Promise<CallResult> {
   const order = JOB_ORDERS[body.order]!;
   const after = order === 'id' ? (body.afterId ?? undefined) : body.afterOffset < 0 ? undefined : body.afterOffset;
   const query: MultiStateQuery = {
@@ -63,7 +63,7 @@ export function listJobs(call: JobCall, queue: ServedQueue, body: Body<'list' | 
 
 export function listTenants(
   call: JobCall,
-  queue: ServedQueue,
+  queue: QueueEndpoint,
   { name, limit, after }: Body<'tenants'>,
 ): Promise<CallResult> {
   return withinBudget(call, queue, async () => {
@@ -74,7 +74,11 @@ export function listTenants(
   });
 }
 
-export function listSets(call: JobCall, queue: ServedQueue, { name, limit, after }: Body<'sets'>): Promise<CallResult> {
+export function listSets(
+  call: JobCall,
+  queue: QueueEndpoint,
+  { name, limit, after }: Body<'sets'>,
+): Promise<CallResult> {
   return withinBudget(call, queue, async () => {
     const { items, hasMore } = await queue.jobs.run((jobs) =>
       name === null ? jobs.listSets({ limit, after: after ?? undefined }) : pageOf(jobs.set(name)),
@@ -87,12 +91,12 @@ function pageOf<Item>(item: Item | undefined): { readonly items: readonly Item[]
   return { items: item === undefined ? [] : [item], hasMore: false };
 }
 
-async function withStacks(queue: ServedQueue, jobs: readonly HostedJob[]): Promise<ReturnType<typeof jobOf>[]> {
+async function withStacks(queue: QueueEndpoint, jobs: readonly HostedJob[]): Promise<ReturnType<typeof jobOf>[]> {
   const [resolved, stacks] = await Promise.all([queue.jobs.readNotes(jobs), queue.jobs.readStacks(jobs)]);
   return resolved.map((job, at) => ({ ...jobOf(job), stack: stacks[at] ?? '' }));
 }
 
-async function recordOf(call: JobCall, { jobs }: ServedQueue, { payload, offset }: HostedJob): Promise<CallResult> {
+async function recordOf(call: JobCall, { jobs }: QueueEndpoint, { payload, offset }: HostedJob): Promise<CallResult> {
   if (payload === undefined) return {};
   const [record] = await jobs.readRecords([payload]);
   if (record === undefined) {

@@ -7,7 +7,7 @@ import { disownDrained } from './disown-drained.js';
 import { countsOf, scopeOf, settlementOf } from './encoding.js';
 import type { CallResult, JobCall } from './job-call.js';
 import { listJobs, listSets, listTenants, lookUp, readRecord } from './lookups.js';
-import type { ServedQueue } from './served-queue.js';
+import type { QueueEndpoint } from './queue-endpoint.js';
 import { skipBacklog } from './skip-backlog.js';
 import { tenantChangeOf, tenantDefaultsOf } from './tenant-changes.js';
 import { waitForAdmissions, waitForJob, waitForUpdates, watchJob, watchQueue } from './waits.js';
@@ -20,7 +20,7 @@ const RESULT_OVERHEAD_BYTES = 128;
 type Operation = (jobs: JobOperations, now: Now) => CallResult;
 
 /** Runs the operation of a validated call. Unless it has to wait, the machine runs before this returns. Never throws. */
-export function runOperation(call: JobCall, queue: ServedQueue): Promise<CallResult> {
+export function runOperation(call: JobCall, queue: QueueEndpoint): Promise<CallResult> {
   const { changeFinished, listStates, countScope, cleanScope } = call.body;
   const running = dispatch(call, queue);
   if (
@@ -31,7 +31,7 @@ export function runOperation(call: JobCall, queue: ServedQueue): Promise<CallRes
   return running.then((result) => ({ ...result, isAdmin: true }));
 }
 
-async function dispatch(call: JobCall, queue: ServedQueue): Promise<CallResult> {
+async function dispatch(call: JobCall, queue: QueueEndpoint): Promise<CallResult> {
   const { body } = call;
   const { join, claim, lookup, read, list, tenants, sets, updates, disown } = body;
   if (claim !== null) return await claimJobs(call, queue, claim);
@@ -59,7 +59,7 @@ async function dispatch(call: JobCall, queue: ServedQueue): Promise<CallResult> 
 }
 
 /** Starts a change of any number of jobs, if the call is one. */
-function changeInSlices({ body }: JobCall, queue: ServedQueue): Promise<number> | undefined {
+function changeInSlices({ body }: JobCall, queue: QueueEndpoint): Promise<number> | undefined {
   const { purge, cleanScope, cancelSet } = body;
   const clean = body.clean ?? cleanScope;
   if (purge !== null) {
@@ -83,7 +83,7 @@ function changeInSlices({ body }: JobCall, queue: ServedQueue): Promise<number> 
   );
 }
 
-function leaseOperationOf(call: JobCall, queue: ServedQueue): Operation | undefined {
+function leaseOperationOf(call: JobCall, queue: QueueEndpoint): Operation | undefined {
   const { settle, renew, progress, checkpoint, emit, mark, adopt } = call.body;
   if (settle !== null) {
     return (jobs, now) => {
@@ -126,7 +126,7 @@ function leaseOperationOf(call: JobCall, queue: ServedQueue): Operation | undefi
   return (jobs) => ({ value: queue.once(adopt.attemptId, () => Number(jobs.adopt(adopt.token, adopt.id))) });
 }
 
-function queueOperationOf(call: JobCall, queue: ServedQueue): Operation | undefined {
+function queueOperationOf(call: JobCall, queue: QueueEndpoint): Operation | undefined {
   const { stats, changeTenant, tenantDefaults, change, changeFinished, countScope } = call.body;
   if (countScope !== null) return (jobs) => ({ counts: countsOf(jobs.counts(scopeOf(countScope))) });
   if (changeFinished !== null) {
@@ -175,7 +175,7 @@ function queueOperationOf(call: JobCall, queue: ServedQueue): Operation | undefi
 }
 
 /** A job whose result is too large fails, because a rejected settlement would be repeated indefinitely. */
-function storable(settlement: JobSettlement, { jobs: { partition } }: ServedQueue): JobSettlement {
+function storable(settlement: JobSettlement, { jobs: { partition } }: QueueEndpoint): JobSettlement {
   const bytes = settlement.kind === 'complete' ? (settlement.result?.length ?? 0) : 0;
   const bytesMax = partition.config.messageBytesMax - RESULT_OVERHEAD_BYTES;
   if (bytes <= bytesMax || bytes <= RESULT_OVERHEAD_BYTES) return settlement;

@@ -5,7 +5,7 @@ import type { HostedJob } from '../jobs/job-partition.js';
 import { requireJobRights } from '../authorization/job-rights.js';
 import { jobOf, updatesOf } from './encoding.js';
 import type { CallResult, JobCall } from './job-call.js';
-import type { ServedQueue } from './served-queue.js';
+import type { QueueEndpoint } from './queue-endpoint.js';
 import { mustWait, withinBudget } from './within-budget.js';
 
 // The calls that wait for a change. Rights are checked again afterwards, because they may have been revoked meanwhile.
@@ -22,7 +22,7 @@ const UNINDEXED_WAIT_MS = 1_000;
 /** Returns the job with its result once it has finished, or no job if its id is unknown or the call is cancelled. */
 export async function waitForJob(
   call: JobCall,
-  queue: ServedQueue,
+  queue: QueueEndpoint,
   body: Body<'lookup'>,
   reads = 1,
 ): Promise<CallResult> {
@@ -42,7 +42,7 @@ export async function waitForJob(
 /** Like {@link waitForJob}, but returns as soon as the job differs from what the client has seen. */
 export async function watchJob(
   call: JobCall,
-  queue: ServedQueue,
+  queue: QueueEndpoint,
   body: Body<'watchJob'>,
   reads = 1,
 ): Promise<CallResult> {
@@ -71,7 +71,7 @@ export async function watchJob(
   return result.jobs === undefined ? await watchJob(call, queue, body, reads + 1) : result;
 }
 
-export async function waitForUpdates(call: JobCall, queue: ServedQueue, body: Body<'updates'>): Promise<CallResult> {
+export async function waitForUpdates(call: JobCall, queue: QueueEndpoint, body: Body<'updates'>): Promise<CallResult> {
   const after = body.after ?? undefined;
   if (body.waits && after !== undefined) {
     await queue.wait<void>(call, (jobs, now, resolve) => {
@@ -88,7 +88,7 @@ export async function waitForUpdates(call: JobCall, queue: ServedQueue, body: Bo
 /** A record that is still not indexed after a short wait is `unknown`. */
 export async function waitForAdmissions(
   call: JobCall,
-  queue: ServedQueue,
+  queue: QueueEndpoint,
   offsets: readonly number[],
 ): Promise<CallResult> {
   const last = offsets.reduce((max, offset) => Math.max(max, offset), -1);
@@ -108,7 +108,7 @@ export async function waitForAdmissions(
   return { admissions };
 }
 
-export async function watchQueue(call: JobCall, queue: ServedQueue): Promise<CallResult> {
+export async function watchQueue(call: JobCall, queue: QueueEndpoint): Promise<CallResult> {
   await queue.wait<void>(call, (jobs, _now, resolve) =>
     queue.canBeDisowned(jobs) ? queue.onKept(resolve) : resolve(),
   );
@@ -118,7 +118,7 @@ export async function watchQueue(call: JobCall, queue: ServedQueue): Promise<Cal
 
 /** Returns no job if retention has moved or deleted one of its values, which the caller must then look up again. */
 async function readReport(
-  queue: ServedQueue,
+  queue: QueueEndpoint,
   { job, outputs, outputCount }: Omit<MachineReport, 'isNews'>,
   reads: number,
 ): Promise<CallResult> {

@@ -1,6 +1,6 @@
 import { ApiError } from '@trunkline/kernel';
 import type { CallResult, JobCall } from './job-call.js';
-import type { ServedQueue } from './served-queue.js';
+import type { QueueEndpoint } from './queue-endpoint.js';
 import { resultBytes } from './sizes.js';
 
 /** What a call holds of its budget until it knows the size of its result. */
@@ -13,7 +13,7 @@ export function mustWait(call: JobCall): boolean {
 /** Runs `read` when the session may hold a further result, and returns that once it is committed. */
 export async function withinBudget(
   call: JobCall,
-  queue: ServedQueue,
+  queue: QueueEndpoint,
   read: () => Promise<CallResult>,
   estimatedBytes: number = ESTIMATED_BYTES,
 ): Promise<CallResult> {

@@ -3,7 +3,7 @@ import { INTERNAL_ID_PREFIX } from '@trunkline/jobs';
 import { ApiError, utf8 } from '@trunkline/kernel';
 import { startTestBroker, type TestBroker, until } from '@trunkline/testing';
 import { jobsOf, TestQueue, YEAR_MS } from '../../test/test-queue.js';
-import type { HostedQueue } from './hosted-queue.js';
+import type { QueueLoader } from './queue-loader.js';
 
 const BYTES_MAX = 100_000;
 const ERROR = { code: 'HANDLER_FAILED', text: 'unavailable '.repeat(40) };
@@ -80,7 +80,7 @@ it('offloads nothing until every registered broker can load it', async () => {
 
 it('reports a queue that is loading as such, and not as empty', async () => {
   await large.add(jobsOf(10, () => ({ value: '' })));
-  (large.partition.queue as HostedQueue).close(new ApiError('NOT_LEADER_OR_FOLLOWER', 'a new epoch'));
+  (large.partition.queue as QueueLoader).close(new ApiError('NOT_LEADER_OR_FOLLOWER', 'a new epoch'));
   const loading = large.jobs();
   expect(stats()).toMatchObject({ loadingCount: 1, queues: [{ topic: 'small' }] });
   await loading;

@@ -4,7 +4,7 @@ import { JOB_STORE_FEATURE, type MetadataManager } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { Partition } from '../replica/partition.js';
 import { RateLimitedLog } from '../core/rate-limited-log.js';
-import { HostedQueue, type HostedQueueServices, mustLeadQueue } from './hosted-queue.js';
+import { QueueLoader, type QueueLoaderServices, mustLeadQueue } from './queue-loader.js';
 import { JobMemory } from './job-memory.js';
 import type { JobPartition, JobPartitions } from './job-partition.js';
 import type { JobPlatform } from './job-services.js';
@@ -40,8 +40,8 @@ const QUEUES_NAMED_MAX = 5;
 
 /** Hosts every partition of a queue that this broker leads, whether or not it has workers. */
 export class JobQueues implements JobPartitions {
-  readonly #hosted = new Map<Partition, HostedQueue>();
-  readonly #services: HostedQueueServices;
+  readonly #hosted = new Map<Partition, QueueLoader>();
+  readonly #services: QueueLoaderServices;
   readonly #log: RateLimitedLog;
   readonly #evictionLog: RateLimitedLog;
   #evictedCount = 0;
@@ -118,12 +118,12 @@ export class JobQueues implements JobPartitions {
     }
   }
 
-  #host(partition: Partition): HostedQueue {
+  #host(partition: Partition): QueueLoader {
     if (this.#closed !== undefined) throw this.#closed;
     const current = this.#hosted.get(partition);
     if (current?.verify() === true) return current;
     mustLeadQueue(partition);
-    const queue = new HostedQueue(partition, this.#services);
+    const queue = new QueueLoader(partition, this.#services);
     this.#hosted.set(partition, queue);
     return queue;
   }
@@ -142,17 +142,17 @@ export class JobQueues implements JobPartitions {
     this.#evictionLog.warn(`the job store has reached ${limit}, so its oldest finished jobs are forgotten early`);
   }
 
-  #fullQueues(): HostedQueue[] {
+  #fullQueues(): QueueLoader[] {
     return [...this.#hosted.values()].filter((queue) => this.#services.memory.rejects(queue));
   }
 
-  #fullMessage(queues: readonly HostedQueue[]): string {
+  #fullMessage(queues: readonly QueueLoader[]): string {
     const names = queues.slice(0, QUEUES_NAMED_MAX).map(({ partition }) => partition.topic);
     const remedy = `drain or purge ${names.join(', ')}, or raise trunkline.job.store.max.bytes (${this.options.bytesMax})`;
     return `the job store of broker ${this.options.config.nodeId} is full, so new jobs are rejected by its largest queues; ${remedy}`;
   }
 
-  #fullError(queue: HostedQueue): ApiError {
+  #fullError(queue: QueueLoader): ApiError {
     const message = this.#fullMessage([queue]);
     this.#log.warn(message);
     return new ApiError('POLICY_VIOLATION', message);

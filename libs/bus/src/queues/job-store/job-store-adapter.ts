@@ -39,7 +39,7 @@ import { SlowedTenants } from './worker/slowed-tenants.js';
 import { StoreClock } from './store-clock.js';
 import { StoredJobOperations } from './stored-job.js';
 import { DeclaredSchedule } from './schedules/declared-schedule.js';
-import { tickRecord } from './schedules/stored-ticks.js';
+import { tickRecord } from './schedules/declared-ticks.js';
 
 export interface JobStoreAdapterDependencies extends Pick<
   BusContext,

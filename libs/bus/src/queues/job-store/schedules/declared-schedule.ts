@@ -11,7 +11,7 @@ import { type JobSubscriptionDependencies, subscribeToJobs } from '../worker/job
 import { LeaseTracker } from '../worker/lease-tracker.js';
 import type { StoreClock } from '../store-clock.js';
 import type { Recurrence } from '../../schedules/recurrence.js';
-import { StoredTicks, type StoredTicksDependencies } from './stored-ticks.js';
+import { DeclaredTicks, type DeclaredTicksDependencies } from './declared-ticks.js';
 import { missedTimeAfter } from './runs.js';
 
 /** A timer cannot wait much longer. */
@@ -19,7 +19,7 @@ const TIMER_MS_MAX = 86_400_000;
 
 const BLOCKER_ID = 'next tick';
 
-interface ScheduleDependencies extends JobSubscriptionDependencies, StoredTicksDependencies {
+interface ScheduleDependencies extends JobSubscriptionDependencies, DeclaredTicksDependencies {
   readonly encoder: PayloadEncoder;
   readonly clock: StoreClock;
 }
@@ -30,7 +30,7 @@ interface ScheduleDependencies extends JobSubscriptionDependencies, StoredTicksD
  */
 export class DeclaredSchedule implements ScheduleRunner {
   readonly source: DeliverySource;
-  readonly #ticks: StoredTicks;
+  readonly #ticks: DeclaredTicks;
   readonly #watchdog: ScheduleWatchdog;
   #overlaps: OverlapTimer | undefined;
 
@@ -39,7 +39,7 @@ export class DeclaredSchedule implements ScheduleRunner {
     private readonly schedule: ScheduleDefinition,
   ) {
     const { name, ticks, recurrence, consumer } = schedule;
-    this.#ticks = new StoredTicks(deps, schedule);
+    this.#ticks = new DeclaredTicks(deps, schedule);
     this.#watchdog = new ScheduleWatchdog(
       {
         next: (afterMs) => recurrence.next(afterMs),

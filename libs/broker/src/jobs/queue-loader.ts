@@ -22,10 +22,10 @@ import type { JobServices } from './job-services.js';
 import { firstQueueOffset, loadJournal } from './load-journal.js';
 import { runSliced } from './sliced-steps.js';
 
-export interface HostedQueueServices extends JobServices {
+export interface QueueLoaderServices extends JobServices {
   /** Returns the error for new jobs of a queue that has used up its share of the memory. */
-  readonly fullError: (queue: HostedQueue) => ApiError;
-  readonly onClosed: (queue: HostedQueue) => void;
+  readonly fullError: (queue: QueueLoader) => ApiError;
+  readonly onClosed: (queue: QueueLoader) => void;
 }
 
 const RELOAD_BACKOFF = { initialMs: 1_000, maxMs: 60_000 } as const;
@@ -40,7 +40,7 @@ export function mustLeadQueue(partition: Partition): void {
 }
 
 /** A queue's partition during one leader epoch. It loads the jobs, and loads them again after a failure. */
-export class HostedQueue implements QueueHooks, PartitionWatcher, MemoryUser {
+export class QueueLoader implements QueueHooks, PartitionWatcher, MemoryUser {
   /** Defined while the jobs are loaded. */
   leader: JobLeader | undefined;
   readonly #epoch: Epoch;
@@ -53,7 +53,7 @@ export class HostedQueue implements QueueHooks, PartitionWatcher, MemoryUser {
 
   constructor(
     readonly partition: Partition,
-    private readonly services: HostedQueueServices,
+    private readonly services: QueueLoaderServices,
   ) {
     this.#epoch = partition.leaderEpoch;
     partition.queue = this;

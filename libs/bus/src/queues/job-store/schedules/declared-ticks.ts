@@ -17,7 +17,7 @@ import { runId, runMessage, timeOfRun } from './runs.js';
 /** On the retry of a run: its attempt, the number of its failures, and the time of the first one. */
 const RETRY_HEADER = 'tl-run-retry';
 
-export interface StoredTicksDependencies extends Pick<BusContext, 'clock'> {
+export interface DeclaredTicksDependencies extends Pick<BusContext, 'clock'> {
   readonly channel: string;
   readonly stored: EngineQueue;
   readonly sender: Sender;
@@ -40,9 +40,9 @@ export function manualTickRecord(channel: string, name: string, tick: OutgoingMe
  * The jobs of one schedule. A regular tick has an id that consists of the schedule's name and its time, so every process
  * may add it. Retries and redrives have no id.
  */
-export class StoredTicks {
+export class DeclaredTicks {
   constructor(
-    private readonly deps: StoredTicksDependencies,
+    private readonly deps: DeclaredTicksDependencies,
     private readonly schedule: Pick<ScheduleDefinition, 'name' | 'ticks'>,
   ) {}
 

@@ -18,7 +18,7 @@ type FinishListener = (job: HostedJob) => void;
 type StartWait<T> = (jobs: JobOperations, now: Now, resolve: (value: T) => void) => (() => void) | void;
 
 /** What the clients of one partition have in progress during a leader epoch: workers, claims and waits for results. */
-export class ServedQueue implements JobWatcher {
+export class QueueEndpoint implements JobWatcher {
   readonly workers: Workers;
   readonly claims: ParkedClaims;
   readonly #waits = new Map<string, Set<FinishListener>>();
