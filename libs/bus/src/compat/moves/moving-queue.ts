@@ -1,7 +1,7 @@
-import { sleep } from '@trunkline/kernel';
+import { sleep, workersGroup } from '@trunkline/kernel';
 import type { DeliverySource } from '../../consume/delivery-source.js';
 import { deadLetterSpec } from '../../core/dead-letter-channels.js';
-import { WORKERS, groupName, isTracked } from '../../core/contracts/contract.js';
+import { isTracked } from '../../core/contracts/contract.js';
 import { kindInHeaders } from '../../core/contracts/job-kinds.js';
 import type { ChannelSpec, Delivery } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
@@ -175,7 +175,7 @@ export class MovingQueue implements MovingBackend {
     if (queue.maxWaiting !== undefined)
       logger.warn(`${queue.name}: maxWaiting has no effect until the queue has moved to the job store`);
     // A broker keeps the unfinished jobs of a plain topic that has this channel, which only a worker would create.
-    if (!isTracked(queue)) channels.create([deadLetterSpec(groupName(queue, WORKERS))]).catch(() => {});
+    if (!isTracked(queue)) channels.create([deadLetterSpec(workersGroup(queue.name))]).catch(() => {});
     return logStore;
   }
 
