@@ -2,5 +2,4 @@
 import { bundlePackage } from './package.mjs';
 import { bundleWorkspaces } from './workspaces.mjs';
 
-await bundleWorkspaces();
-await bundlePackage();
+await Promise.all([bundleWorkspaces(), bundlePackage()]);
