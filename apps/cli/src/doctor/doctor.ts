@@ -53,14 +53,7 @@ export async function doctor(session: Session): Promise<void> {
     findings.push(...(await minIsrFindings(admin, topics)));
     const live = brokers.map(({ nodeId }) => nodeId);
     findings.push(...singleFailureFindings(await readRedundancy(admin, live, quorum, topics)));
-    const store = await checkJobStore(session, topics);
-    // The groups that a queue has left on its move into the job store have no work.
-    const isInUse = ({ groupId }: GroupListing): boolean =>
-      !store.queues.has(queueOfGroup(groupId) ?? '') && !isLeftover(groupId.replace(/\.keepers$/, ''), store.queues);
-    const groups = (await admin.groups.list()).filter(isInUse);
-    const idle = [...(await idleGroups(admin, groups)), ...store.idle];
-    findings.push(...store.findings, ...groupFindings(idle, await countDeadLetters(session)));
-    findings.push(...workerFindings(await partitionQueues(admin, groups, topics)));
+    findings.push(...(await consumerFindings(session, admin, topics).catch(deniedFindings)));
   } else {
     findings.push({
       level: 'notice',
@@ -69,6 +62,31 @@ export async function doctor(session: Session): Promise<void> {
   }
   session.print.result(findings, () => escapeControls(formatFindings(findings), true));
   if (findings.some(({ level }) => level === 'broken')) session.host.exitCode = 1;
+}
+
+async function consumerFindings(
+  session: Session,
+  admin: Admin,
+  topics: readonly TopicDescription[],
+): Promise<Finding[]> {
+  const store = await checkJobStore(session, topics);
+  // The groups that a queue has left on its move into the job store have no work.
+  const isInUse = ({ groupId }: GroupListing): boolean =>
+    !store.queues.has(queueOfGroup(groupId) ?? '') && !isLeftover(groupId.replace(/\.keepers$/, ''), store.queues);
+  const groups = (await admin.groups.list()).filter(isInUse);
+  const idle = [...(await idleGroups(admin, groups)), ...store.idle];
+  return [
+    ...store.findings,
+    ...groupFindings(idle, await countDeadLetters(session)),
+    ...workerFindings(await partitionQueues(admin, groups, topics)),
+  ];
+}
+
+/** A missing right must not hide the findings about the cluster. Throws any other error. */
+function deniedFindings(reason: unknown): Finding[] {
+  if (!(reason instanceof Error) || !reason.message.includes('AUTHORIZATION_FAILED')) throw reason;
+  const text = `groups and dead letters were not checked: ${reason.message}`;
+  return [{ level: 'notice', text, advice: 'use a login with Describe on every group and Read on every topic' }];
 }
 
 /** Connects to a broker at its advertised address. */
