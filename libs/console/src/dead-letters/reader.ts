@@ -1,6 +1,6 @@
 import { HEADER, headerText } from '@trunkline/bus';
 import { DeadLetterMarkers, toDeadLetter } from '@trunkline/bus/engine';
-import type { Clock } from '@trunkline/kernel';
+import { type Clock, queueOfWorkers } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
 import { LETTERS_SUFFIX, MARKERS_SUFFIX } from '../inventory/dead-letter-counter.js';
 import type { Inventory } from '../inventory/inventory.js';
@@ -92,8 +92,8 @@ export class DeadLetterReader {
       const letter = toDeadLetter(record, markers);
       const { error, origin, attempts, redrives, firstFailedMs, truncatedFromBytes } = letter;
       const id = headerText(record.headers, HEADER.jobId);
-      const job =
-        id !== undefined && group.endsWith('.workers') ? { queue: group.slice(0, -'.workers'.length), id } : undefined;
+      const queue = queueOfWorkers(group);
+      const job = id !== undefined && queue !== undefined ? { queue, id } : undefined;
       const message = this.decoder.view(record);
       return {
         message,

@@ -4,8 +4,6 @@ import { type JobKeys, type PartitionKeys, jobKeys } from '../keys.js';
 import type { RedisSettings } from '../options.js';
 import { type Packable, packValues } from '../pack-values.js';
 import { ValueReader } from '../value-reader.js';
-import type { ChannelConfig } from '../channels.js';
-import type { RedisContext } from '../context.js';
 import { JOB_REQUEST, type JobScript } from './scripts.js';
 
 /** The most jobs, leases or ids that one script takes. */
@@ -72,37 +70,4 @@ export function stepsOf<T>(items: readonly T[]): (readonly T[])[] {
   const steps: (readonly T[])[] = [];
   for (let at = 0; at < items.length; at += STEP_JOBS) steps.push(items.slice(at, at + STEP_JOBS));
   return steps;
-}
-
-/** The partitions of a queue of the store. Their number rises if the channel is created again with more. */
-export class QueuePartitions {
-  readonly #partitions: JobPartition[] = [];
-
-  constructor(
-    readonly context: RedisContext,
-    readonly channel: string,
-    readonly config: ChannelConfig,
-  ) {}
-
-  get all(): readonly JobPartition[] {
-    const { channels, keys, reads, writes, settings } = this.context;
-    const { partitions } = channels.known(this.channel) ?? this.config;
-    // WAITAOF blocks its connection, and covers only the writes of that connection.
-    const connection = settings.waitAof > 0 ? writes : reads;
-    while (this.#partitions.length < partitions) {
-      const partitionKeys = keys.partition(this.channel, this.#partitions.length);
-      this.#partitions.push(new JobPartition(connection, settings, partitionKeys));
-    }
-    return this.#partitions;
-  }
-
-  /** The partition of ids, priorities, tenants and sets. */
-  get first(): JobPartition {
-    return this.#partitions[0] ?? this.all[0]!;
-  }
-
-  /** Lets the trimmer know that jobs of a partition may no longer need their records. */
-  freed({ keys }: JobPartition, count: number): void {
-    this.context.trimmer.used(keys, this.config, count, 0);
-  }
 }

@@ -5,9 +5,10 @@ import { packValues } from '../pack-values.js';
 import { ValueReader } from '../value-reader.js';
 import { CrashDetector } from './crash-detector.js';
 import { IdleCheck } from './idle-check.js';
-import type { JobPartition, QueuePartitions } from './job-partition.js';
+import type { JobPartition } from './job-partition.js';
 import { readList } from './replies.js';
 import { jobTiming } from './timing.js';
+import type { QueuePartitions } from './queue-partitions.js';
 
 const WAKE_MARKER = Buffer.from('!');
 

@@ -27,7 +27,7 @@ import {
 import { partitionOfKey } from '../partitioning.js';
 import { integerOf, scopeArguments, sightingArguments } from './arguments.js';
 import { JobLookups } from './job-lookups.js';
-import type { JobPartition, QueuePartitions } from './job-partition.js';
+import type { JobPartition } from './job-partition.js';
 import { JobWaits } from './job-waits.js';
 import { countJobs, listJobs } from './listing.js';
 import { QueueMonitor } from './queue-monitor.js';
@@ -37,6 +37,7 @@ import { partitionStats, totalStats } from './stats.js';
 import { RedisTenants } from './tenants.js';
 import { UpdateWaits } from './update-waits.js';
 import { RedisJobWorker } from './worker.js';
+import type { QueuePartitions } from './queue-partitions.js';
 
 interface PartitionWaits {
   readonly ends: JobWaits<StoredJob>;

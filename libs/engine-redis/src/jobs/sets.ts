@@ -2,8 +2,8 @@ import type { Page, StoredSets } from '@trunkline/bus/engine';
 import { type JobSetInfo, type NameQuery, checkSetName } from '@trunkline/jobs';
 import type { ValueReader } from '../value-reader.js';
 import { pageArguments } from './arguments.js';
-import type { QueuePartitions } from './job-partition.js';
 import { readCounts, readPage } from './replies.js';
+import type { QueuePartitions } from './queue-partitions.js';
 
 const SET_STATES = ['open', 'sealed', 'ended'] as const;
 

@@ -4,10 +4,11 @@ import { JOB_LIMITS } from '@trunkline/jobs';
 import type { ChannelConfig } from '../channels.js';
 import type { RedisContext } from '../context.js';
 import { hasPlainTraces, RedisQueueMoves } from '../compat/index.js';
-import { QueuePartitions, type JobPartition } from './job-partition.js';
+import type { JobPartition } from './job-partition.js';
 import { RedisQueue } from './redis-queue.js';
 import { jobTiming } from './timing.js';
 import { listJobs } from './listing.js';
+import { QueuePartitions } from './queue-partitions.js';
 
 type Condition = 'untouched' | 'drained';
 

@@ -17,9 +17,10 @@ import {
 } from '@trunkline/jobs';
 import { ValueReader } from '../value-reader.js';
 import { demandArguments, integerOf, settlementArguments } from './arguments.js';
-import { type JobPartition, stepsOf, type QueuePartitions } from './job-partition.js';
+import { type JobPartition, stepsOf } from './job-partition.js';
 import type { MonitoredWorker, QueueMonitor } from './queue-monitor.js';
 import { readClaimedJobs, readList } from './replies.js';
+import type { QueuePartitions } from './queue-partitions.js';
 
 const DEFAULT_KINDS = [''];
 
