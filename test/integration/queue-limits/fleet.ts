@@ -33,6 +33,7 @@ const DEADLINE_PERIODS = 600;
 /** The processes of one queue. Their handlers ignore `signal`, and record every run. */
 export class Fleet {
   readonly runs: Run[] = [];
+  readonly timedStarts: { name: string; atMs: number }[] = [];
   readonly workers: Bus[] = [];
   readonly operator: Bus;
   readonly queue;
@@ -53,6 +54,7 @@ export class Fleet {
     this.kinds = {
       sync: jobs.jobKind('sync', json<number>()),
       fragile: jobs.jobKind('fragile', json<number>()),
+      timed: jobs.jobKind('timed', json<string>()),
       other: jobs.jobKind('other', json<number>()),
     };
     this.operator = this.bus();
@@ -72,6 +74,8 @@ export class Fleet {
     const { options } = this.scenario;
     bus.work(this.kinds.sync, (job, message) => this.#run(worker, job, message), options);
     bus.work(this.kinds.fragile, () => (this.isBroken ? Promise.reject(new Error('down')) : undefined), options);
+    const { clock } = this.environment;
+    bus.work(this.kinds.timed, (name) => void this.timedStarts.push({ name, atMs: clock.monotonicMs() }), options);
     await bus.start();
     return worker;
   }

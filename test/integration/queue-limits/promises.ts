@@ -2,6 +2,7 @@ import { JOB_LIMITS } from '@trunkline/jobs';
 import { ACTIONS } from './actions.js';
 import { type Environment, Fleet, type Run } from './fleet.js';
 import { scenarioOf } from './scenario.js';
+import { sendTimedJobs } from './timed-jobs.js';
 
 type Scope = (run: Run) => string | number | undefined;
 
@@ -17,13 +18,19 @@ export async function brokenPromises(environment: Environment, seed: number): Pr
     await fleet.send(environment.backlog, 'large');
     await fleet.send(6, 'medium');
     await fleet.send(6, 'medium', 'b');
+    const timedChecks = await sendTimedJobs(fleet);
     await fleet.pass(1);
     for (const action of scenario.actions) {
       const late = await ACTIONS[action](fleet);
       if (late !== false && environment.virtual !== undefined) broken.push(late);
     }
     await fleet.passUntil(() => fleet.runs.filter(({ endMs }) => endMs < Infinity).length >= fleet.sent);
-    const checks = { ...deliveryChecks(fleet), ...concurrencyChecks(fleet), ...rateChecks(fleet, sinceMs) };
+    const checks = {
+      ...(await timedChecks()),
+      ...deliveryChecks(fleet),
+      ...concurrencyChecks(fleet),
+      ...rateChecks(fleet, sinceMs),
+    };
     broken.push(...Object.keys(checks).filter((name) => !checks[name]));
     return broken.length === 0 ? [] : [...broken, JSON.stringify({ ...scenario, by: !!scenario.options.rate?.by })];
   } finally {
