@@ -7,7 +7,7 @@ import { memory } from '@trunkline/engine-memory';
 import { Transform, Type } from 'class-transformer';
 import { IsInt, Max, ValidateNested } from 'class-validator';
 import { map } from 'rxjs';
-import { Bus, Respond, Subscribe, TrunklineModule, Work, call, dto, json, queue, topic } from '../index.js';
+import { Bus, Respond, Subscribe, TrunklineModule, Work, allKinds, call, dto, json, queue, topic } from '../index.js';
 import { createTestBus } from '../testing/index.js';
 
 let app: TestingModule;
@@ -70,6 +70,36 @@ describe.each([Scope.DEFAULT, Scope.REQUEST])('a ValidationPipe, in scope %i', (
     expect(await test.deadLetters(Jobs)).toHaveLength(1);
     // An HTTP route on the same method still needs its type.
     expect(Reflect.getMetadata('design:paramtypes', await app.resolve(Handlers), 'job')).toEqual([Duration]);
+  });
+
+  it.each([
+    ['only the kind', json<Duration>(), dto(Duration)],
+    ['only the queue', dto(Duration), json<Duration>()],
+  ])('validates and transforms each message once if %s has a dto', async (_, first, second) => {
+    const Mixed = queue('mixed', first);
+    const Kind = Mixed.jobKind('kind', second);
+    const topics = [topic('first', first), topic('second', second)] as const;
+    const seen = { jobs: [] as number[], events: [] as number[] };
+    @Injectable({ scope })
+    class Handlers {
+      @Work(allKinds<Duration>(Mixed))
+      job({ length }: Duration) {
+        seen.jobs.push(length);
+      }
+      @Subscribe(topics)
+      event({ length }: Duration) {
+        seen.events.push(length);
+      }
+    }
+    const pipe = { provide: APP_PIPE, useValue: new ValidationPipe({ transform: true }) };
+    const { test, bus } = await start([Handlers, pipe]);
+    for (const length of [2, 11]) {
+      for (const each of [Mixed, Kind]) await bus.enqueue(each, { length });
+      for (const each of topics) await bus.publish(each, { length });
+    }
+    await test.idle();
+    expect(seen).toEqual({ jobs: [120, 120], events: [120, 120] });
+    expect(await test.deadLetters(Mixed)).toHaveLength(2);
   });
 });
 

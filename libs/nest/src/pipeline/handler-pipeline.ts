@@ -2,14 +2,13 @@ import type { ContextId, ExternalContextCreator } from '@nestjs/core';
 import type { Message } from '@trunkline/bus';
 import { PARAMETERS_METADATA } from '../decorators/handler-metadata.js';
 import { EnhancerRecorder } from './enhancer-recorder.js';
-import type { DiscoveredHandler } from '../discovery/explorer.js';
 import { methodOf } from './handler-method.js';
 import { type NestInternals, internalsOf, whileOverridden, withOverrides } from './nest-internals.js';
 import { filterRunner, isOutcome, outcomeFilters } from './outcome-filters.js';
 import { parametersFactory } from '../decorators/parameter-decorators.js';
 import { fastPathOverrides } from './fast-path.js';
 import type { RunHandler } from '../module/test-hooks.js';
-import { withoutSecondTransform } from './transformed-payload.js';
+import { type PipedHandler, withParameterTypes } from './transformed-payload.js';
 
 /** The value of `ExecutionContext.getType()` for a handler. */
 export const CONTEXT_TYPE = 'trunkline';
@@ -32,7 +31,7 @@ export interface HandlerPipeline {
  */
 export function handlerPipeline(
   contexts: ExternalContextCreator,
-  handler: DiscoveredHandler,
+  handler: PipedHandler,
   moduleKey: string,
 ): HandlerPipeline {
   const internals = internalsOf(contexts);
@@ -45,7 +44,7 @@ export function handlerPipeline(
 function optimizedPipeline(
   contexts: ExternalContextCreator,
   internals: NestInternals,
-  handler: DiscoveredHandler,
+  handler: PipedHandler,
   moduleKey: string,
 ): HandlerPipeline {
   const optimized = withOverrides(contexts, {
@@ -66,11 +65,7 @@ function optimizedPipeline(
 }
 
 /** Uses only public methods, called on Nest's own object, so it also works if the fields become `#private`. */
-function publicPipeline(
-  contexts: ExternalContextCreator,
-  handler: DiscoveredHandler,
-  moduleKey: string,
-): HandlerPipeline {
+function publicPipeline(contexts: ExternalContextCreator, handler: PipedHandler, moduleKey: string): HandlerPipeline {
   const runFilters = filterRunner(handler.label);
   const create = (instance: object, contextId?: ContextId): Run =>
     whileOverridden(contexts, { getContextModuleKey: () => moduleKey }, () => {
@@ -93,12 +88,12 @@ function publicPipeline(
 
 function wrap(
   contexts: ExternalContextCreator,
-  handler: DiscoveredHandler,
+  handler: PipedHandler,
   instance: object,
   contextId?: ContextId,
   stages?: Stages,
 ): Run {
-  return withoutSecondTransform(handler, () =>
+  return withParameterTypes(contexts, handler, () =>
     contexts.create(
       instance,
       methodOf(handler, instance),
@@ -116,7 +111,7 @@ function wrap(
 /** A pipeline that only passes its third argument to the handler's filters. */
 function filtersOnly(
   contexts: ExternalContextCreator,
-  handler: DiscoveredHandler,
+  handler: PipedHandler,
   instance: object,
   contextId?: ContextId,
 ): (payload: unknown, message: Message, reason: unknown) => Promise<unknown> {

@@ -8,6 +8,7 @@ import { type DiscoveredHandler, type HostModule, type InstanceWrapper, isSingle
 import type { ScopedGlobal, SelectedGlobals } from './global-enhancers.js';
 import { type HandlerPipeline, handlerPipeline } from './handler-pipeline.js';
 import type { RunHandler } from '../module/test-hooks.js';
+import { withoutSecondTransform } from './transformed-payload.js';
 
 export { CONTEXT_TYPE } from './handler-pipeline.js';
 
@@ -37,12 +38,15 @@ export class HandlerRunner {
     const { wrapper } = handler;
     const [moduleKey, host] = this.#hostOf(handler);
     checkDeclaredEnhancers(handler, host);
-    const pipeline = handlerPipeline(this.#contexts, handler, moduleKey);
     const scopedGlobals = unresolvedGlobals(handler, this.#globals);
-    if (isSingleton(wrapper) && scopedGlobals.length === 0)
-      return this.#globals.apply(() => pipeline.singleton(wrapper.instance, failed), resultLogOf(handler));
-    const run = requestScoped(handler, host, pipeline, this.#globals, scopedGlobals);
-    return (payload, message) => run(payload, message).catch(failed);
+    const results = resultLogOf(handler);
+    return withoutSecondTransform(handler, (piped) => {
+      const pipeline = handlerPipeline(this.#contexts, piped, moduleKey);
+      if (isSingleton(wrapper) && scopedGlobals.length === 0)
+        return this.#globals.apply(() => pipeline.singleton(wrapper.instance, failed), results);
+      const run = requestScoped(handler, host, pipeline, this.#globals, scopedGlobals, results);
+      return (payload, message) => run(payload, message).catch(failed);
+    });
   }
 
   #hostOf({ wrapper, label: where }: DiscoveredHandler): readonly [string, HostModule] {
@@ -74,9 +78,9 @@ function requestScoped(
   pipeline: HandlerPipeline,
   globals: SelectedGlobals,
   scopedGlobals: readonly ScopedGlobal[],
+  results: ChangedResultLog | undefined,
 ): (payload: unknown, message: Message) => Promise<unknown> {
   const { wrapper } = handler;
-  const results = resultLogOf(handler);
   const moduleRef = moduleRefOf(host);
   const wrappers = [wrapper, ...scopedGlobals.map((enhancer) => enhancer.wrapper)];
   const perRequest = wrappers.filter((each) => !each.isDependencyTreeStatic());

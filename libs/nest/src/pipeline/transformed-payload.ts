@@ -1,43 +1,61 @@
 import { types as valueTypes } from 'node:util';
-import { handledContracts, isJobKind } from '@trunkline/bus/engine';
+import type { ExternalContextCreator } from '@nestjs/core';
+import type { Message } from '@trunkline/bus';
+import { kindsOf } from '@trunkline/bus/engine';
 import { decodedClass } from '../codecs/dto.js';
 import { transformerMetadata } from '../codecs/transformer-metadata.js';
-import { type HandlerTarget, isList } from '../decorators/handler-target.js';
+import { type HandlerTarget, isList, targetName } from '../decorators/handler-target.js';
 import { payloadIndex } from '../decorators/parameter-decorators.js';
 import type { DiscoveredHandler } from '../discovery/explorer.js';
+import type { RunHandler } from '../module/test-hooks.js';
+import { whileOverridden } from './nest-internals.js';
 
-const PARAMETER_TYPES = 'design:paramtypes';
-
-/**
- * Runs `create`, which must create a pipeline synchronously. If `dto` has already applied the transforms of the payload's
- * class, the pipes see its type as `Object`, so that a ValidationPipe does not apply them again. The type is hidden only
- * for this call, because the method may also be an HTTP route.
- */
-export function withoutSecondTransform<T>(handler: DiscoveredHandler, create: () => T): T {
-  const { metadata, methodName, prototype } = handler;
-  let owner: object | null = prototype;
-  while (owner !== null && !Reflect.hasOwnMetadata(PARAMETER_TYPES, owner, methodName))
-    owner = Reflect.getPrototypeOf(owner);
-  if (owner === null) return create();
-  const types: readonly unknown[] = Reflect.getMetadata(PARAMETER_TYPES, owner, methodName);
-  const index = payloadIndex(prototype.constructor, methodName) ?? -1;
-  const type = types[index];
-  if (metadata.kind === 'schedule' || typeof type !== 'function') return create();
-  if (!decodesTo(metadata.contract, type) || !transformerMetadata().rewritesValues(type)) return create();
-  Reflect.defineMetadata(PARAMETER_TYPES, types.with(index, Object), owner, methodName);
-  try {
-    return create();
-  } finally {
-    Reflect.defineMetadata(PARAMETER_TYPES, types, owner, methodName);
-  }
+export interface PipedHandler extends DiscoveredHandler {
+  /** The parameter types that pipes see. Default: the declared ones. */
+  readonly parameterTypes?: readonly unknown[];
 }
 
-/** Whether every payload of the target is a validated instance of `type`. */
-function decodesTo(target: HandlerTarget, type: object): boolean {
-  if (isList(target)) return target.every((each) => decodesTo(each, type));
+/**
+ * If `dto` has already applied the transforms of the payload's class, the pipes see its type as `Object`, so that a
+ * ValidationPipe does not apply them again. That is decided for each message, because the kinds or topics of one handler
+ * can have different codecs.
+ */
+export function withoutSecondTransform(
+  handler: DiscoveredHandler,
+  build: (handler: PipedHandler) => RunHandler,
+): RunHandler {
+  const { metadata, methodName, prototype } = handler;
+  const types: readonly unknown[] = Reflect.getMetadata('design:paramtypes', prototype, methodName) ?? [];
+  const index = payloadIndex(prototype.constructor, methodName) ?? -1;
+  const type = types[index];
+  const typed = build(handler);
+  if (metadata.kind === 'schedule' || typeof type !== 'function') return typed;
+  if (!decodesTo(metadata.contract, type) || !transformerMetadata().rewritesValues(type)) return typed;
+  const untyped = build({ ...handler, parameterTypes: types.with(index, Object) });
+  return (payload, message) => (decodesTo(metadata.contract, type, message) ? untyped : typed)(payload, message);
+}
+
+/** Runs `create`, which must be synchronous. The method's own metadata is unchanged: it may also be an HTTP route. */
+export function withParameterTypes<T>(contexts: ExternalContextCreator, handler: PipedHandler, create: () => T): T {
+  const { parameterTypes: paramtypes } = handler;
+  if (paramtypes === undefined) return create();
+  const declared = contexts.getMetadata.bind(contexts);
+  const getMetadata = (...args: Parameters<typeof declared>): object => ({ ...declared(...args), paramtypes });
+  return whileOverridden(contexts, { getMetadata }, create);
+}
+
+/** Whether the payload of `message` is a validated instance of `type`. Without a message: whether any can be. */
+function decodesTo(target: HandlerTarget, type: object, message?: Message): boolean {
+  if (isList(target)) {
+    const topics = message === undefined ? target : target.filter((each) => targetName(each) === message.channel);
+    return topics.some((each) => decodesTo(each, type));
+  }
   if (typeof target === 'string' || valueTypes.isRegExp(target)) return true;
-  const kinds = target.kind === 'queue' ? handledContracts(target).filter(isJobKind) : [];
-  if (kinds.length > 0 && kinds[0] !== target) return kinds.every((kind) => decodesTo(kind, type));
-  const decoded = decodedClass('codec' in target ? target.codec : target.request);
-  return decoded !== undefined && (decoded === type || Object.prototype.isPrototypeOf.call(type, decoded));
+  const kinds = target.kind === 'queue' ? kindsOf(target) : undefined;
+  const contracts =
+    message === undefined ? [target, ...(kinds?.values() ?? [])] : [kinds?.get(message.kind ?? '') ?? target];
+  return contracts.some((each) => {
+    const decoded = decodedClass('codec' in each ? each.codec : each.request);
+    return decoded !== undefined && (decoded === type || Object.prototype.isPrototypeOf.call(type, decoded));
+  });
 }
