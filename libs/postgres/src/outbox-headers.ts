@@ -1,29 +1,49 @@
+import { TrunklineError } from '@trunkline/bus';
 import { HEADER, type MessageHeaders, type PayloadCopy } from '@trunkline/bus/engine';
 
+/** What the `headers` column holds besides the headers. */
+export interface RowExtras {
+  readonly copy: PayloadCopy | undefined;
+  /** Whether `due_at_ms` is the end of a delay, by the database's clock. */
+  readonly isDatabaseTime: boolean;
+}
+
+type StoredCopy = Omit<PayloadCopy, 'bytes'> & { readonly base64: string };
+
 /**
- * One element of the JSON array in the `headers` column. The copy of a large payload follows its ticket's key, so it needs
- * no column of its own, and a relay of an earlier release ignores it.
+ * One element of the JSON array in the `headers` column. The copy of a large payload follows its ticket's key, and the
+ * clock of the due time follows `ce_time`. They need no columns, and a relay of an earlier release ignores them.
  */
-type Entry = readonly [name: string, base64: string, copy?: Omit<PayloadCopy, 'bytes'> & { readonly base64: string }];
+type Entry = readonly [name: string, base64: string, extra?: StoredCopy | 'database'];
 
 /** The copy must fit into a string, and into a text column, as base64. */
 const COPY_BYTES_MAX = 268_435_456;
 
-export function encodeHeaders(headers: MessageHeaders, copy: PayloadCopy | undefined): string {
-  const entries = Array.from(headers, ([name, bytes]): Entry =>
-    copy !== undefined && copy.bytes.byteLength <= COPY_BYTES_MAX && name === HEADER.ceDataRef
-      ? [name, toBase64(bytes), { base64: toBase64(copy.bytes), queue: copy.queue, expiresAtMs: copy.expiresAtMs }]
-      : [name, toBase64(bytes)],
-  );
+/** Throws `MESSAGE_TOO_LARGE` if a row cannot hold the copy. Without it, the payload could expire while the row waits. */
+export function checkCopy(channel: string, copy: PayloadCopy | undefined): void {
+  if (copy === undefined || copy.bytes.byteLength <= COPY_BYTES_MAX) return;
+  const detail = `the payload has ${copy.bytes.byteLength} bytes, over the outbox's limit of ${COPY_BYTES_MAX}`;
+  throw new TrunklineError('MESSAGE_TOO_LARGE', `${channel}: ${detail}; store it yourself and send a reference`);
+}
+
+export function encodeHeaders(headers: MessageHeaders, { copy, isDatabaseTime }: RowExtras): string {
+  const entries = Array.from(headers, ([name, bytes]): Entry => {
+    const value = toBase64(bytes);
+    if (copy !== undefined && name === HEADER.ceDataRef)
+      return [name, value, { base64: toBase64(copy.bytes), queue: copy.queue, expiresAtMs: copy.expiresAtMs }];
+    return isDatabaseTime && name === HEADER.ceTime ? [name, value, 'database'] : [name, value];
+  });
   return JSON.stringify(entries);
 }
 
-export function decodeHeaders(text: string): { headers: MessageHeaders; copy: PayloadCopy | undefined } {
+export function decodeHeaders(text: string): RowExtras & { readonly headers: MessageHeaders } {
   const entries = JSON.parse(text) as readonly Entry[];
-  const copy = entries.find(([name]) => name === HEADER.ceDataRef)?.[2];
+  const extras = entries.map(([, , extra]) => extra);
+  const copy = extras.find((extra) => typeof extra === 'object');
   return {
     headers: new Map(entries.map(([name, base64]) => [name, new Uint8Array(Buffer.from(base64, 'base64'))])),
     copy: copy && { bytes: Buffer.from(copy.base64, 'base64'), queue: copy.queue, expiresAtMs: copy.expiresAtMs },
+    isDatabaseTime: extras.includes('database'),
   };
 }
 

@@ -1,12 +1,12 @@
 import { type PreparedMessage, TrunklineError } from '@trunkline/bus';
 import type { Dedupe, PayloadCopy } from '@trunkline/bus/engine';
-import { decodeHeaders, encodeHeaders } from './outbox-headers.js';
+import { DATABASE_NOW_MS } from './database-clock.js';
+import { type RowExtras, checkCopy, decodeHeaders, encodeHeaders } from './outbox-headers.js';
 import { type Sql, rowsOf, tryLock } from './sql.js';
 
 /** An unsent message with its position in the table. */
-export interface OutboxRow extends PreparedMessage {
+export interface OutboxRow extends PreparedMessage, RowExtras {
   readonly position: string;
-  readonly copy: PayloadCopy | undefined;
 }
 
 /** The total size of the values and headers in one batch. The row that crosses the limit is still included. */
@@ -37,25 +37,34 @@ export class OutboxTable {
 )`;
   }
 
-  async add(sql: Sql, { message, dueAtMs }: PreparedMessage, copy: PayloadCopy | undefined): Promise<void> {
+  /** A `delayMs` replaces the message's due time, and counts from the database's clock. */
+  async add(
+    sql: Sql,
+    { message, dueAtMs }: PreparedMessage,
+    copy: PayloadCopy | undefined,
+    delayMs: number | undefined,
+  ): Promise<void> {
     const { channel, key, value, headers, dedupe } = message;
+    checkCopy(channel, copy);
+    const isDatabaseTime = delayMs !== undefined && dueAtMs !== undefined;
+    const due = isDatabaseTime ? `${DATABASE_NOW_MS} + $5` : '$5';
     await sql.query(
-      `INSERT INTO ${this.name} (channel, key, value, headers, due_at_ms, dedupe) VALUES ($1, $2, $3, $4, $5, $6)`,
+      `INSERT INTO ${this.name} (channel, key, value, headers, due_at_ms, dedupe) VALUES ($1, $2, $3, $4, ${due}, $6)`,
       [
         channel,
         bytea(key),
         bytea(value),
-        encodeHeaders(headers, copy),
-        dueAtMs ?? null,
+        encodeHeaders(headers, { copy, isDatabaseTime }),
+        isDatabaseTime ? Math.ceil(delayMs) : (dueAtMs ?? null),
         dedupe === undefined ? null : JSON.stringify(dedupe),
       ],
     );
   }
 
-  async updateHeaders(sql: Sql, { position, message, copy }: OutboxRow): Promise<void> {
+  async updateHeaders(sql: Sql, row: OutboxRow): Promise<void> {
     await sql.query(`UPDATE ${this.name} SET headers = $1 WHERE position = $2`, [
-      encodeHeaders(message.headers, copy),
-      position,
+      encodeHeaders(row.message.headers, row),
+      row.position,
     ]);
   }
 
@@ -116,7 +125,7 @@ function toOutboxRow(row: Readonly<Record<string, unknown>>): OutboxRow {
       'the outbox table has a row with unexpected column types; create the table with outbox.definition',
     );
   }
-  const { headers: decoded, copy } = decodeHeaders(headers);
+  const { headers: decoded, ...extras } = decodeHeaders(headers);
   const message = {
     channel,
     ...(key instanceof Uint8Array && { key }),
@@ -125,6 +134,6 @@ function toOutboxRow(row: Readonly<Record<string, unknown>>): OutboxRow {
     headers: decoded,
   };
   return typeof dueAtMs === 'string'
-    ? { position, message, copy, dueAtMs: Number(dueAtMs) }
-    : { position, message, copy };
+    ? { position, message, ...extras, dueAtMs: Number(dueAtMs) }
+    : { position, message, ...extras };
 }

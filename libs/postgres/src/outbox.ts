@@ -9,11 +9,12 @@ import {
 } from '@trunkline/bus';
 import { HEADER } from '@trunkline/bus/engine';
 import { type Clock, ExponentialBackoff, type Logger, fromUtf8, silentLogger, sleep } from '@trunkline/kernel';
-import { nodeClock } from '@trunkline/platform';
+import { VirtualClock, nodeClock } from '@trunkline/platform';
+import { DatabaseClock } from './database-clock.js';
 import { driverError } from './database-errors.js';
 import { HeldChannels } from './held-channels.js';
 import { type SendResult, sendRows } from './outbox-send.js';
-import { OutboxTable } from './outbox-table.js';
+import { type OutboxRow, OutboxTable } from './outbox-table.js';
 import { type Sql, type Transaction, tableName } from './sql.js';
 
 /** Options for a {@link PostgresOutbox}. */
@@ -65,6 +66,7 @@ export class PostgresOutbox {
   readonly #pollMs: number;
   readonly #backoff = new ExponentialBackoff({ initialMs: 20, maxMs: 1_000 });
   readonly #clock: Clock;
+  readonly #databaseClock = new DatabaseClock();
   readonly #logger: Logger;
   readonly #held: HeldChannels;
   #relaying: Promise<void> | undefined;
@@ -102,6 +104,8 @@ export class PostgresOutbox {
   /**
    * Sends the message once the transaction of `sql` commits. Accepts topics and queues, with the options of either. For a
    * tracked queue it resolves with the job's id, which `bus.job` finds once the row has been relayed.
+   *
+   * @throws {TrunklineError} `MESSAGE_TOO_LARGE` for a payload over 256 MiB.
    */
   publish<T, In>(
     sql: Sql,
@@ -124,11 +128,13 @@ export class PostgresOutbox {
     const { prepared } = this.#options.bus;
     const created = await prepared.create(contract, value, options);
     const copy = prepared.payloadCopies.of(created);
-    if (!('tracked' in contract)) return await this.#table.add(sql, created, copy);
+    // The time of a test bus passes without the database's.
+    const delayMs = prepared.clock instanceof VirtualClock ? undefined : options.delayMs;
+    if (!('tracked' in contract)) return await this.#table.add(sql, created, copy, delayMs);
     const { message } = created;
     const id = message.headers.get(HEADER.jobId) ?? message.headers.get(HEADER.ceId)!;
     const headers = new Map(message.headers).set(HEADER.jobId, id);
-    await this.#table.add(sql, { ...created, message: { ...message, headers } }, copy);
+    await this.#table.add(sql, { ...created, message: { ...message, headers } }, copy, delayMs);
     return { id: fromUtf8(id) };
   }
 
@@ -225,11 +231,11 @@ export class PostgresOutbox {
     return transaction(async (sql) => {
       if (!(await this.#table.lock(sql))) return false;
       const batch = await this.#table.oldest(sql, this.#batchSize, this.#held.names);
-      const batches = batch.length === 0 ? [] : [batch];
+      const batches = batch.length === 0 ? [] : [await this.#inLocalTime(sql, batch)];
       for (const channel of this.#held.due(batch.length > 0)) {
         const oldest = await this.#table.oldestOf(sql, channel);
         if (oldest === undefined) this.#held.release(channel);
-        else batches.push([oldest]);
+        else batches.push(await this.#inLocalTime(sql, [oldest]));
       }
       const startedMs = this.#clock.monotonicMs();
       const results = await Promise.all(
@@ -238,6 +244,17 @@ export class PostgresOutbox {
       await this.#settle(sql, results.flat(), this.#clock.monotonicMs() - startedMs);
       return batches.length > 0;
     });
+  }
+
+  /** Converts the end of each delay to the clock of the relay's bus, which a job store converts to its own. */
+  async #inLocalTime(sql: Sql, rows: readonly OutboxRow[]): Promise<readonly OutboxRow[]> {
+    if (!rows.some((row) => row.isDatabaseTime)) return rows;
+    const toLocal = await this.#databaseClock.toLocal(sql, this.#options.bus.prepared.clock);
+    return rows.map((row) =>
+      row.isDatabaseTime && row.dueAtMs !== undefined
+        ? { ...row, dueAtMs: toLocal(row.dueAtMs), isLocalTime: true }
+        : row,
+    );
   }
 
   async #settle(sql: Sql, results: readonly SendResult[], tookMs: number): Promise<void> {

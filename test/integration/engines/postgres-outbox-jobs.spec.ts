@@ -2,11 +2,12 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, jest } from '@jest/globals';
-import { type Bus, json, queue, topic } from '@trunkline/bus';
+import { type Bus, bytes, json, queue, topic } from '@trunkline/bus';
 import { type PayloadStore, claimCheck, folder } from '@trunkline/claims';
 import { embedded } from '@trunkline/engine-embedded';
+import { kafka } from '@trunkline/engine-kafka';
 import { memory } from '@trunkline/engine-memory';
-import { VirtualClock } from '@trunkline/platform';
+import { VirtualClock, nodeClock } from '@trunkline/platform';
 import { PostgresOutbox, pgTransactions } from '@trunkline/postgres';
 import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/testing';
 import pg from 'pg';
@@ -24,6 +25,7 @@ describeUnless(whyLeftOut('postgresql'), 'the jobs and large payloads of an outb
   let pool: pg.Pool;
   let directory: string;
   let store: PayloadStore;
+  let engine: ReturnType<typeof embedded>;
   let bus: Bus;
   let outbox: PostgresOutbox;
   const relayed = () =>
@@ -40,9 +42,10 @@ describeUnless(whyLeftOut('postgresql'), 'the jobs and large payloads of an outb
   beforeEach(async () => {
     directory = await mkdtemp(join(tmpdir(), 'trunkline-outbox-'));
     store = folder(directory);
-    bus = await startBus(embedded({ memory: true }), {
+    engine = embedded({ memory: true });
+    bus = await startBus(engine, {
       service: 'shop',
-      claims: claimCheck({ store, clock: claimClock }),
+      claims: claimCheck({ store, clock: claimClock, maxPayloadBytes: 2 ** 29 }),
     });
     outbox = new PostgresOutbox({ bus, transaction: pgTransactions(pool) });
     await pool.query(outbox.definition);
@@ -65,6 +68,55 @@ describeUnless(whyLeftOut('postgresql'), 'the jobs and large payloads of an outb
     expect(named).toEqual({ id: 'first' });
     expect(await bus.job(Measure, generated.id).status()).toMatchObject({ state: 'waiting', set: 'batch' });
     expect(await readdir(directory)).toHaveLength(1);
+  });
+
+  it.each([
+    { writerDays: 1, relayDays: -2 },
+    { writerDays: -1, relayDays: 2 },
+  ])('keeps delays, times and their order with wrong clocks: %j', async ({ writerDays, relayDays }) => {
+    const shifted = (days: number) => ({ clock: { ...nodeClock, nowMs: () => Date.now() + days * DAY_MS } });
+    const writerBus = await startBus(memory(), shifted(writerDays));
+    const relayBus = await startBus(kafka({ brokers: [engine.bootstrap] }), shifted(relayDays));
+    const transaction = pgTransactions(pool);
+    const writer = new PostgresOutbox({ bus: writerBus, transaction });
+    const relay = new PostgresOutbox({ bus: relayBus, transaction, batchSize: 2 });
+    const dueAtMs = async (id: string) => (await bus.job(Measure, id).status())?.times?.dueAtMs ?? 0;
+    try {
+      const at = new Date(Date.now() + 3_600_000);
+      await writer.publish(pool, Measure, 'at', { id: 'at', at });
+      await writer.publish(pool, Measure, 'delay', { id: 'delay', delayMs: 3_600_000 });
+      const texts = ['a', 'b', 'c', 'd', 'e', 'f'];
+      for (const [index, text] of texts.entries())
+        await writer.publish(pool, Measure, text, { key: 'k', ...(index % 2 === 0 && { delayMs: 0 }) });
+      relay.start();
+      await relayed();
+      expect(await dueAtMs('at')).toBe(at.getTime());
+      expect(Math.abs((await dueAtMs('delay')) - at.getTime())).toBeLessThan(WAIT_MS);
+      const handled: string[] = [];
+      bus.work(Measure, (text) => handled.push(text));
+      await until('the due jobs have run', () => handled.length >= texts.length, WAIT_MS);
+      expect(handled).toEqual(texts);
+    } finally {
+      await relay.close();
+      await Promise.all([writerBus.close(), relayBus.close()]);
+    }
+  });
+
+  it('counts a delay in the virtual time of a test', async () => {
+    const clock = new VirtualClock();
+    const writer = await startBus(memory({ clock }), { clock });
+    const virtual = new PostgresOutbox({ bus: writer, transaction: pgTransactions(pool) });
+    await virtual.publish(pool, Measure, 'a', { delayMs: 500 });
+    const { rows } = await pool.query('DELETE FROM trunkline_outbox RETURNING due_at_ms');
+    expect(rows).toEqual([{ due_at_ms: String(clock.nowMs() + 500) }]);
+    await writer.close();
+  });
+
+  it('rejects a payload of which a row cannot keep a copy', async () => {
+    await expect(outbox.publish(pool, topic('videos', bytes()), new Uint8Array(2 ** 28 + 1))).rejects.toThrow(
+      "[MESSAGE_TOO_LARGE] videos: the payload has 268435457 bytes, over the outbox's limit",
+    );
+    expect((await pool.query('SELECT 1 FROM trunkline_outbox')).rowCount).toBe(0);
   });
 
   it('restores expired payloads, and keeps the order while their store is down', async () => {
