@@ -1,6 +1,7 @@
 // Builds dist/ of the `trunkline` package: every entry point as ESM and as CommonJS, the two programs and the
 // console's page. libs/entries/README.md explains which build is loaded when.
-import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { cp } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
 import { basename } from 'node:path';
 import { replaceDirectory, writeBundle } from './bundler.mjs';
@@ -31,7 +32,8 @@ export async function bundlePackage() {
       writeBundle({ ...common, input: { ...libraryInput, ...program }, dir: `${dist}/${format}`, format });
     const chunks = [...(await write('esm', cliInput)), ...(await write('cjs', brokerInput))];
     writeFileSync(`${dist}/THIRD-PARTY-LICENSES.md`, licenseNotices(chunks.flatMap(({ moduleIds }) => moduleIds)));
-    cpSync('apps/console/dist', `${dist}/console-page`, { recursive: true });
+    // On Windows, the cpSync of Node 22 crashes in a path with letters outside ASCII.
+    await cp('apps/console/dist', `${dist}/console-page`, { recursive: true });
     writeFileSync(`${dist}/cjs/package.json`, '{ "type": "commonjs" }\n');
     for (const format of ['esm', 'cjs'])
       writeDeclarations(declarations.files, `${dist}/${format}/types`, optionalPeers);
