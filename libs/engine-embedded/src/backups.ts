@@ -45,12 +45,15 @@ export class Backups {
   }
 
   /** Reads a backup, by default the newest, and rejects if any part is missing or damaged. */
-  async verify(options: Omit<RestoreOptions, 'dataDir' | 'dryRun'> = {}): Promise<BackupSummary> {
+  async verify(options: Omit<RestoreOptions, 'dataDir' | 'dryRun' | 'keepExpired'> = {}): Promise<BackupSummary> {
     return (await (await loadBackups()).verifyBackup(this.#deps, options)).summary;
   }
 
-  /** Verifies a backup, by default the newest, and writes it to a new or empty data directory. */
-  async restore(options: RestoreOptions): Promise<BackupSummary> {
+  /**
+   * Verifies a backup, by default the newest, and writes it to a new or empty data directory. `expiredTopics` have
+   * records that retention deletes minutes after the broker's start, unless `keepExpired` is set.
+   */
+  async restore(options: RestoreOptions): Promise<BackupSummary & { readonly expiredTopics: readonly string[] }> {
     return (await loadBackups()).restoreBackup(this.#deps, options);
   }
 

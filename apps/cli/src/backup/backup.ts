@@ -22,7 +22,8 @@ export async function create(
   { full = false, dryRun = false }: DryRun & { readonly full?: boolean },
 ): Promise<void> {
   const result = await withBackups(session, location, async (backups, controls) => {
-    const source = await remoteSource(session);
+    const { cluster } = await session.client();
+    const source = remoteSource(cluster, { timeoutMs: session.timeoutMs, signal: session.signal });
     return backups.create({ backupSource: () => source }, { ...controls, full, dryRun });
   });
   const copied = formatBytes(result.copiedBytes);
@@ -52,13 +53,14 @@ export async function verify(session: Session, location: string, { id }: { reado
 export async function restore(
   session: Session,
   location: string,
-  options: DryRun & { readonly id?: number; readonly dataDir: string },
+  options: DryRun & { readonly id?: number; readonly dataDir: string; readonly keepExpired?: boolean },
 ): Promise<void> {
-  const { id, dryRun = false } = options;
+  const { id, dryRun = false, keepExpired = false } = options;
   const dataDir = resolve(options.dataDir);
   const summary = await withBackups(session, location, (backups, controls) =>
-    backups.restore({ ...controls, id, dataDir, dryRun }),
+    backups.restore({ ...controls, id, dataDir, dryRun, keepExpired }),
   );
+  if (summary.expiredTopics.length > 0) session.print.note(describeExpired(summary.expiredTopics, keepExpired));
   const restored = `${describe(summary)} to ${dataDir}`;
   const next = `start the broker on it with node.id=${summary.nodeId} and no voters, then restart its clients`;
   session.print.result({ ...summary, dataDir, dryRun }, () =>
@@ -98,6 +100,13 @@ async function withBackups<T>(
 
 function describe(backup: BackupSummary): string {
   return `backup ${backup.id} of ${timeOf(backup)} (${backup.partitions} partitions, ${formatBytes(backup.bytes)})`;
+}
+
+function describeExpired(topics: readonly string[], areKept: boolean): string {
+  const found = `these topics have records at or past the end of their retention: ${topics.join(', ')}`;
+  if (areKept) return `${found}. They get retention.ms=-1; set it again once the records have been read.`;
+  const advice = 'To keep them, restore into an empty directory with --keep-expired.';
+  return `warning: ${found}. The broker deletes such records minutes after its start, even unread ones. ${advice}`;
 }
 
 function timeOf({ timestampMs }: BackupSummary): string {

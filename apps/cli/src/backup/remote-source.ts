@@ -1,28 +1,29 @@
-import { KafkaError } from '@trunkline/client';
+import { type Cluster, KafkaError } from '@trunkline/client';
 import type { BackupSource } from '@trunkline/engine-embedded';
-import { ApiError } from '@trunkline/kernel';
 import { BackupCut, BackupRead, errorName } from '@trunkline/protocol';
 import { CliError } from '../core/errors.js';
-import type { Session } from '../core/session.js';
+import { checked } from './checked.js';
+import { ClusterSource, type SourceOptions } from './cluster-source.js';
 
-/** Reads from the session's broker, over one connection. The broker ends the backup's session when that closes. */
-export async function remoteSource(session: Session): Promise<BackupSource> {
-  const { cluster } = await session.client();
+/** Reads from a broker or a cluster, over one connection to each node. A node's session ends when that closes. */
+export function remoteSource(cluster: Cluster, limits: SourceOptions): BackupSource {
   const target = { kind: 'anyone' } as const;
-  const options = { connectionName: 'backup', timeoutMs: session.timeoutMs, signal: session.signal };
+  const options = { ...limits, connectionName: 'backup' };
+  let nodes: ClusterSource | undefined;
   return {
     async cut(backupSessionId) {
-      const { body } = await cluster.request(target, BackupCut, { backupSessionId }, options).catch(explainUnsupported);
-      if (errorName(body.errorCode) === 'CLUSTER_AUTHORIZATION_FAILED') {
-        throw new CliError('a backup needs the right ClusterAction on the cluster');
-      }
-      if (body.errorCode !== 0) throw new CliError(body.errorMessage ?? errorName(body.errorCode));
-      return body;
+      if (nodes !== undefined) return nodes.cut();
+      const { body } = await cluster
+        .requestWithRetries(target, BackupCut, { backupSessionId }, options)
+        .catch(explainUnsupported);
+      // Only a single broker takes a cut in one request.
+      if (errorName(body.errorCode) !== 'INVALID_REQUEST') return checked(body);
+      nodes = new ClusterSource(cluster, options);
+      return nodes.cut();
     },
     async read(request) {
-      const { body } = await cluster.request(target, BackupRead, request, options);
-      if (body.errorCode !== 0) throw new ApiError(errorName(body.errorCode), body.errorMessage ?? '');
-      return body.batches;
+      if (nodes !== undefined) return nodes.read(request);
+      return checked((await cluster.request(target, BackupRead, request, options)).body).batches;
     },
   };
 }

@@ -45,7 +45,20 @@ it.each([Number.NaN, -1, 0.5, Infinity])('rejects a read from offset %d', async 
   });
 });
 
-it('rejects a node of a cluster', async () => {
+it('does not cut a cluster in one request', async () => {
   const { sessions, connection } = setUp(3);
-  await expect(sessions.cut(ZERO_UUID, connection.signal)).rejects.toThrow('MirrorMaker 2');
+  await expect(sessions.cut(ZERO_UUID, connection.signal)).rejects.toThrow('the cluster has several brokers');
+});
+
+it('allows one hold at a time, until it is released, expires or loses its connection', async () => {
+  const { sessions, clock, connection } = setUp();
+  const { backupSessionId: first } = await sessions.open(ZERO_UUID, connection.signal);
+  const { backupSessionId: second } = await sessions.open(ZERO_UUID, new AbortController().signal);
+  for (const end of [() => sessions.release(first), () => clock.advance(500), () => connection.abort()]) {
+    await sessions.hold(first);
+    await expect(sessions.hold(second)).rejects.toThrow('another backup is taking a cut');
+    await end();
+    await sessions.hold(second);
+    await sessions.release(second);
+  }
 });

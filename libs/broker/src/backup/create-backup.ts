@@ -3,9 +3,10 @@ import { BackupError } from './backup-error.js';
 import { forEachLimited } from './for-each-limited.js';
 import { withLock } from './location-lock.js';
 import { type CopyContext, LogCopy } from './log-copy.js';
-import { type BackupSummary, type Chunk, DamagedManifest, type Manifest, summaryOf } from './manifest.js';
+import { type BackupSummary, type Chunk, type Manifest, summaryOf } from './manifest.js';
 import type { BackupDependencies, BackupSource, Cut, LogRange, OperationOptions } from './ports.js';
-import { backupIds, chunkKey, listKeys, readManifest, writeManifest } from './repository.js';
+import { backupIds, chunkKey, intactManifests, listKeys, writeManifest } from './repository.js';
+import { requireSameOrigin } from './same-origin.js';
 
 export interface BackupOptions extends OperationOptions {
   /** Copies everything again, which also replaces damaged chunks. Default: only what the location lacks. */
@@ -19,16 +20,17 @@ export interface BackupResult extends BackupSummary {
   readonly copiedBytes: number;
 }
 
-/** The errors of a read whose records, topic or session no longer exist. A later cut does not need them. */
+/** The errors of a read whose records, topic, leader or session no longer exist. A later cut does not need them. */
 const OUTDATED_CUT_CODES: ReadonlySet<string> = new Set([
   'OFFSET_OUT_OF_RANGE',
+  'NOT_LEADER_OR_FOLLOWER',
   'UNKNOWN_TOPIC_ID',
   'UNKNOWN_TOPIC_OR_PARTITION',
   'FETCH_SESSION_ID_NOT_FOUND',
 ]);
 const CUTS_MAX = 20;
 
-/** Copies a running broker. The backup exists only once this resolves, and earlier backups are never changed. */
+/** Copies a running broker or cluster. The backup exists only once this resolves, and earlier backups are never changed. */
 export async function createBackup(
   deps: BackupDependencies,
   source: BackupSource,
@@ -66,7 +68,7 @@ class BackupRun {
     this.#stored = new Set(options.full === true ? [] : keys);
     for (const log of previous?.logs ?? []) {
       const isStored = log.chunks.every((chunk) => this.#stored.has(chunkKey(chunk)));
-      if (isStored) this.#copies.set(keyOf(log), new LogCopy(log.chunks));
+      if (isStored) this.#copies.set(keyOf(log), new LogCopy(log.chunks, log.startOffset));
     }
   }
 
@@ -76,7 +78,8 @@ class BackupRun {
     options: BackupOptions,
     keys: ReadonlySet<string>,
   ): Promise<BackupRun> {
-    return new BackupRun(deps, source, options, keys, await latestManifest(deps, keys));
+    const { value: latest } = await intactManifests(deps, keys).next();
+    return new BackupRun(deps, source, options, keys, latest);
   }
 
   async estimate(): Promise<BackupResult> {
@@ -105,20 +108,20 @@ class BackupRun {
       });
       return { clusterId, nodeId, timestampMs, metadataEndOffset, metadata: await this.#save(cut.metadata), logs };
     }
-    const why = `in ${CUTS_MAX} attempts, records were deleted before they could be copied, most recently in ${missed[0]}`;
-    throw new BackupError(`${why}; raise that topic's retention, or use a faster location`);
+    const why = `in ${CUTS_MAX} attempts, records were deleted or moved before they could be copied, most recently in ${missed[0]}`;
+    throw new BackupError(`${why}; check that topic's retention and leader, or use a faster location`);
   }
 
   async #cut(earlier: Cut | undefined): Promise<Cut> {
     const cut = await this.source.cut(earlier?.backupSessionId ?? ZERO_UUID);
-    const { clusterId } = earlier ?? this.previous ?? cut;
-    if (clusterId === cut.clusterId) return cut;
-    // Otherwise the backups of a blank replacement would soon have the only useful ones pruned.
-    const why = `this location holds backups of cluster ${clusterId}, but the broker belongs to cluster ${cut.clusterId}`;
-    throw new BackupError(`${why}; use another location, or restore the broker first`);
+    if (earlier !== undefined && earlier.clusterId !== cut.clusterId) {
+      throw new BackupError(`cluster ${earlier.clusterId} was replaced by cluster ${cut.clusterId} during the backup`);
+    }
+    if (this.previous !== undefined) await requireSameOrigin(this.deps, this.keys, this.previous, cut);
+    return cut;
   }
 
-  /** Returns the names of the logs whose range in the cut no longer exists. */
+  /** Describes the logs whose range in the cut no longer exists. */
   async #copyLogs(cut: Cut): Promise<readonly string[]> {
     const { onProgress, signal } = this.options;
     const { backupSessionId } = cut;
@@ -147,7 +150,7 @@ class BackupRun {
         if (!OUTDATED_CUT_CODES.has(reason.code)) {
           throw new BackupError(`cannot read ${name}: ${reason.message}`, { cause: reason });
         }
-        missed.push(name);
+        missed.push(`${name} (${reason.message})`);
       }
     });
     return missed;
@@ -168,22 +171,10 @@ class BackupRun {
   }
 
   #copyOf(log: LogRange): LogCopy {
-    const copy = this.#copies.get(keyOf(log)) ?? new LogCopy([]);
+    const copy = this.#copies.get(keyOf(log)) ?? new LogCopy([], 0);
     this.#copies.set(keyOf(log), copy);
     return copy;
   }
-}
-
-/** The newest manifest that is intact. */
-async function latestManifest(deps: BackupDependencies, keys: Iterable<string>): Promise<Manifest | undefined> {
-  for (const id of backupIds(keys).toReversed()) {
-    try {
-      return await readManifest(deps, id);
-    } catch (reason) {
-      if (!(reason instanceof DamagedManifest)) throw reason;
-    }
-  }
-  return undefined;
 }
 
 function nextId(keys: Iterable<string>): number {

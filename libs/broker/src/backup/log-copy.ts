@@ -20,13 +20,16 @@ export interface CopyContext {
 /** The stored chunks of one log, which a backup extends to the end of each cut. */
 export class LogCopy {
   #chunks: LogChunk[];
-  /** The session in which the chunks are known to be a prefix of the broker's log. */
-  #verifiedIn: Uuid | undefined;
-  /** The session that copied the first chunk. No compaction has started since. */
-  #startedIn: Uuid | undefined;
+  /** The chunks may lack the records below this offset. */
+  #startOffset: number;
+  /** The source of whose log the chunks are known to be a prefix. */
+  #verifiedIn: string | undefined;
+  /** The source of the first chunk, which has not started a compaction since. */
+  #startedIn: string | undefined;
 
-  /** `earlier` are the chunks of the previous backup. */
-  constructor(earlier: readonly LogChunk[]) {
+  /** `earlier` and `startOffset` are those of the previous backup. */
+  constructor(earlier: readonly LogChunk[], startOffset: number) {
+    this.#startOffset = startOffset;
     const firstSmall = earlier.findLastIndex(({ bytes }) => bytes >= SMALL_CHUNK_BYTES) + 1;
     this.#chunks = earlier.slice(0, earlier.length - firstSmall >= SMALL_CHUNKS_MAX ? firstSmall : undefined);
   }
@@ -44,17 +47,21 @@ export class LogCopy {
 
   /** Makes the chunks cover exactly `log`. If it rejects, the chunks that it has stored are kept for the next cut. */
   async extendTo(log: LogRange, context: CopyContext): Promise<void> {
+    const sourceId = log.sourceId ?? context.sessionId;
+    // A new leader or a restored broker may still have records that its predecessor had deleted.
+    if (log.startOffset < this.#startOffset) this.#chunks = [];
+    this.#startOffset = log.startOffset;
     this.#chunks = this.#chunks.filter(({ endOffset }) => endOffset > log.startOffset);
-    if (this.#verifiedIn !== context.sessionId && !(await this.#isContinuedBy(log, context))) this.#chunks = [];
-    this.#verifiedIn = context.sessionId;
+    if (this.#verifiedIn !== sourceId && !(await this.#isContinuedBy(log, context))) this.#chunks = [];
+    this.#verifiedIn = sourceId;
     for (;;) {
       const from = this.#chunks.at(-1)?.endOffset ?? log.startOffset;
       if (from >= log.endOffset) return;
-      if (this.#chunks.length === 0) this.#startedIn = context.sessionId;
+      if (this.#chunks.length === 0) this.#startedIn = sourceId;
       const bytes = await context.read(log, from, CHUNK_BYTES);
       const batches = verifiedBatches(bytes, context.crc32c, log);
       // Compaction may have removed a tombstone or a transaction marker that belongs to a record of the older chunks.
-      if (this.#startedIn !== context.sessionId && batches.some(isCompacted)) {
+      if (this.#startedIn !== sourceId && batches.some(isCompacted)) {
         this.#chunks = [];
         continue;
       }

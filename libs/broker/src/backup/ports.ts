@@ -10,6 +10,8 @@ export interface LogRange {
   readonly sizeBytes: number;
   /** The topic's `segment.bytes`. */
   readonly segmentBytes: number;
+  /** Changes whenever the log may have been compacted or replaced since an earlier cut. Default: the session's id. */
+  readonly sourceId?: string;
 }
 
 /** A broker's metadata and the ranges of all its logs at one instant. */
@@ -39,7 +41,7 @@ export interface BackupSource {
   read(request: ReadRequest): Promise<Uint8Array>;
 }
 
-/** A flat space of objects that holds the backups of one broker: `folder()` or `s3()` of `trunkline/claims`. */
+/** A flat space of objects that holds the backups of one broker or cluster: `folder()` or `s3()` of `trunkline/claims`. */
 export interface BackupStore {
   /** Replaces the object atomically, and resolves once it is durable. `sha256` is in hexadecimal. */
   put(key: string, bytes: Uint8Array, sha256: string): Promise<void>;

@@ -1,6 +1,6 @@
 import { systemCode } from '@trunkline/kernel';
 import { BackupError } from './backup-error.js';
-import { type Chunk, type Manifest, decodeManifest, encodeManifest } from './manifest.js';
+import { type Chunk, DamagedManifest, type Manifest, decodeManifest, encodeManifest } from './manifest.js';
 import type { BackupDependencies, BackupStore } from './ports.js';
 
 const MANIFEST_KEY = /^backup-(\d{10})$/;
@@ -43,6 +43,20 @@ export async function readManifest({ store, sha256 }: BackupDependencies, id: nu
   const bytes = await store.get(manifestKey(id), MANIFEST_BYTES_MAX);
   if (bytes === undefined) throw new BackupError(`backup ${id} does not exist in this location`);
   return decodeManifest(id, bytes, sha256);
+}
+
+/** Yields the manifests that are not damaged, newest first. */
+export async function* intactManifests(
+  deps: BackupDependencies,
+  keys: Iterable<string>,
+): AsyncGenerator<Manifest, undefined, void> {
+  for (const id of backupIds(keys).toReversed()) {
+    try {
+      yield await readManifest(deps, id);
+    } catch (reason) {
+      if (!(reason instanceof DamagedManifest)) throw reason;
+    }
+  }
 }
 
 /** Commits a backup. All its chunks must be stored. */

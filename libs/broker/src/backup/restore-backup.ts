@@ -3,6 +3,7 @@ import { DEFAULT_LOG_CONFIG, PartitionLog } from '@trunkline/log';
 import { type MetadataRecord, TRANSACTION_STATE_TOPIC, seedSingleNodeLog } from '@trunkline/metadata';
 import { METADATA_DIR } from '../directories/metadata-directory.js';
 import { PRODUCER_ID_GAP, nextProducerIdOf, withGaps } from '../quorum/history-gaps.js';
+import { expiredTopicsOf, unlimitedRetention } from './expired-topics.js';
 import { TransactionFencer } from './fence-transactions.js';
 import { forEachLimited } from './for-each-limited.js';
 import type { BackupSummary, StoredLog } from './manifest.js';
@@ -15,6 +16,13 @@ export interface RestoreOptions extends VerifyOptions {
   readonly dataDir: string;
   /** Checks the directory and verifies the backup, and writes nothing. */
   readonly dryRun?: boolean;
+  /** Sets `retention.ms=-1` on the result's `expiredTopics`, so that their records can be read. Default: false. */
+  readonly keepExpired?: boolean;
+}
+
+export interface RestoreResult extends BackupSummary {
+  /** The topics with records that retention deletes minutes after the broker's start, unless `keepExpired` is set. */
+  readonly expiredTopics: readonly string[];
 }
 
 interface RestoreContext {
@@ -27,12 +35,15 @@ interface RestoreContext {
 const FENCING_BATCHES_PER_FLUSH = 1_000;
 
 /** Verifies a backup, and then writes it as the data directory of a single node. After an interruption, run it again. */
-export async function restoreBackup(deps: BackupDependencies, options: RestoreOptions): Promise<BackupSummary> {
+export async function restoreBackup(deps: BackupDependencies, options: RestoreOptions): Promise<RestoreResult> {
   const { disk, random, crc32c } = deps;
   const { dataDir } = options;
   await requireUnused(disk, dataDir);
-  const { summary, manifest, records } = await verifyBackup(deps, options);
-  if (options.dryRun === true) return summary;
+  const backup = await verifyBackup(deps, options);
+  const { summary, manifest } = backup;
+  const expiredTopics = expiredTopicsOf(backup, deps.clock.nowMs());
+  if (options.dryRun === true) return { ...summary, expiredTopics };
+  const records = [...backup.records, ...(options.keepExpired === true ? expiredTopics.map(unlimitedRetention) : [])];
   const identity = { clusterId: manifest.clusterId, nodeId: nodeId(manifest.nodeId), directoryId: random.uuid() };
   // The lost history has the first gap of producer ids, and the transactional ids take theirs from a second one.
   let producerId = nextProducerIdOf(records) + PRODUCER_ID_GAP;
@@ -52,7 +63,7 @@ export async function restoreBackup(deps: BackupDependencies, options: RestoreOp
       timestampMs: manifest.timestampMs,
     });
   });
-  return summary;
+  return { ...summary, expiredTopics };
 }
 
 /** Appends the batches as a follower would, which rebuilds the indexes, the epochs and the producer state. */

@@ -17,6 +17,8 @@ export interface VerifiedBackup {
   readonly summary: BackupSummary;
   readonly manifest: Manifest;
   readonly records: readonly MetadataRecord[];
+  /** The timestamp of the oldest batch of each topic that has any. */
+  readonly oldestMs: ReadonlyMap<string, number>;
 }
 
 /** Lists the backups, oldest first. One whose manifest cannot be read has only its id and the error. */
@@ -42,8 +44,17 @@ export async function verifyBackup(deps: BackupDependencies, options: VerifyOpti
   const manifest = await readManifest(deps, id);
   const records = decodeSnapshot(await readChunk(deps, manifest.metadata, 'the metadata'), deps.crc32c);
   const onChunk = progressOf('verifying', manifest, options);
-  await forEachLimited(manifest.logs, (log) => readLog(deps, log, async (_batches, bytes) => onChunk(bytes)));
-  return { summary: summaryOf(id, manifest), manifest, records };
+  const oldestMs = new Map<string, number>();
+  await forEachLimited(manifest.logs, (log) =>
+    readLog(deps, log, async (batches, bytes) => {
+      for (const { maxTimestamp } of batches) {
+        const isOldest = maxTimestamp >= 0 && maxTimestamp < (oldestMs.get(log.topic) ?? Infinity);
+        if (isOldest) oldestMs.set(log.topic, maxTimestamp);
+      }
+      onChunk(bytes);
+    }),
+  );
+  return { summary: summaryOf(id, manifest), manifest, records, oldestMs };
 }
 
 /** Passes the verified batches of each chunk to `consume`, from the batch that contains the log's start offset. */

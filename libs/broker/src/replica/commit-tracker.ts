@@ -24,6 +24,8 @@ const NONE: readonly [] = [];
  * loses committed records.
  */
 export class CommitTracker implements FollowingPartition {
+  /** While this is set, the watermark stays and no append is acknowledged. */
+  isHeld = false;
   readonly #uncommitted = new UncommittedAppends();
   /** Produces with acks=1 on a replicated partition, which wait only for this node's disk. */
   readonly #unflushed = new UncommittedAppends();
@@ -59,7 +61,7 @@ export class CommitTracker implements FollowingPartition {
 
   /** Advances the high watermark. A lower value is ignored. */
   advance(watermark: Offset): void {
-    if (watermark <= this.#highWatermark) return;
+    if (watermark <= this.#highWatermark || this.isHeld) return;
     this.#highWatermark = watermark;
     this.#uncommitted.commitTo(watermark);
     this.listener.moved();
@@ -67,7 +69,7 @@ export class CommitTracker implements FollowingPartition {
 
   /** Records that this node's disk has everything below `end`. */
   flushed(end: Offset): void {
-    this.#unflushed.commitTo(end);
+    if (!this.isHeld) this.#unflushed.commitTo(end);
   }
 
   /** Records an append. `waitsFor: 'disk'` is used only with followers; without them, durable means committed. */

@@ -209,6 +209,12 @@ export class Partition implements IsrProposer {
     this.#commits.await(end, waiter, 'commit');
   }
 
+  /** Stops or resumes commits and acknowledgements, for the cut of a backup. Appends and replication continue. */
+  holdCommits(isHeld: boolean): void {
+    this.#commits.isHeld = isHeld;
+    if (!isHeld && this.#ended === undefined) this.#reached(this.log.durableEnd);
+  }
+
   /**
    * Appends a coordinator's batch. `whenCommitted` is called once: without an error when the batch is committed, or
    * with one if this replica cannot commit it. Throws as {@link append} does.

@@ -1,5 +1,18 @@
 import { api } from '../api.js';
-import { array, bytes, float64, int16, int32, nullable, string, struct, uuid } from '../schema.js';
+import {
+  array,
+  bytes,
+  float64,
+  ignorable,
+  int8,
+  int16,
+  int32,
+  nullable,
+  since,
+  string,
+  struct,
+  uuid,
+} from '../schema.js';
 
 const log = struct({
   topic: string,
@@ -9,18 +22,23 @@ const log = struct({
   endOffset: float64,
   sizeBytes: float64,
   segmentBytes: float64,
+  leaderEpoch: ignorable(since(1, int32)),
 });
 
+/** A single broker is cut in one request. A cluster's nodes each get the three others, one step at a time. */
+export const BACKUP_CUT_STEPS = { single: 0, open: 1, hold: 2, release: 3 } as const;
+
 /**
- * BackupCut (30040): returns a single node's metadata and the range of every log, all as of one instant. It continues
- * the given session, or opens one if that is unknown.
+ * BackupCut (30040): returns the metadata and the range of every log that the node leads, all as of one instant. The
+ * steps `single` and `open` continue the given session, or open one if that is unknown. `open` and `hold` return only
+ * the session id and the brokers.
  */
 export const BackupCut = api({
   key: 30040,
   name: 'BackupCut',
-  versions: [0, 0],
+  versions: [0, 1],
   flexibleFrom: 0,
-  request: struct({ backupSessionId: uuid }),
+  request: struct({ backupSessionId: uuid, step: since(1, int8) }),
   response: struct({
     errorCode: int16,
     errorMessage: nullable(string),
@@ -31,6 +49,8 @@ export const BackupCut = api({
     metadataEndOffset: float64,
     metadata: bytes,
     logs: array(log),
+    /** The brokers that are not fenced. */
+    brokerIds: ignorable(since(1, array(int32))),
   }),
 });
 

@@ -1,5 +1,5 @@
-import { ZERO_UUID } from '@trunkline/kernel';
-import { BackupCut, BackupRead } from '@trunkline/protocol';
+import { ApiError, ZERO_UUID } from '@trunkline/kernel';
+import { BACKUP_CUT_STEPS, BackupCut, BackupRead } from '@trunkline/protocol';
 import type { BackupSessions } from '../../backup/backup-sessions.js';
 import { handler } from '../../server/handler.js';
 import { errorFields } from '../../core/error-fields.js';
@@ -22,10 +22,21 @@ const NO_CUT = {
 /** BackupCut (30040), Trunkline's extension. The session ends with the connection that opened it. */
 export const backupCut = handler<typeof BackupCut, Dependencies>({
   api: BackupCut,
-  handle: async ({ backupSessionId }, { backups }, { closed }) => ({
-    ...errorFields(undefined),
-    ...(await backups.cut(backupSessionId, closed)),
-  }),
+  async handle({ backupSessionId, step }, { backups }, { closed }) {
+    const success = { ...errorFields(undefined), ...NO_CUT };
+    switch (step) {
+      case BACKUP_CUT_STEPS.single:
+        return { ...success, ...(await backups.cut(backupSessionId, closed)) };
+      case BACKUP_CUT_STEPS.open:
+        return { ...success, ...(await backups.open(backupSessionId, closed)) };
+      case BACKUP_CUT_STEPS.hold:
+        return { ...success, ...(await backups.hold(backupSessionId)) };
+      case BACKUP_CUT_STEPS.release:
+        return { ...success, ...(await backups.release(backupSessionId)) };
+      default:
+        throw new ApiError('INVALID_REQUEST', `a cut has no step ${step}`);
+    }
+  },
   failed: (_request, error) => ({ ...errorFields(error), ...NO_CUT }),
 });
 
