@@ -3,11 +3,13 @@ import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { firstDirectoryId, formatDirectory } from '@trunkline/broker';
 import { folder } from '@trunkline/claims';
-import { type BackupTarget, Backups, EmbeddedBroker, embedded } from '@trunkline/engine-embedded';
+import { Backups, EmbeddedBroker, embedded } from '@trunkline/engine-embedded';
 import { nodeId } from '@trunkline/kernel';
-import { NodeDisk } from '@trunkline/platform';
+import { NodeDisk, nodeRandom } from '@trunkline/platform';
 import { freePort, until } from '@trunkline/testing';
-import { type Connection, afterTest, connect, scratch } from './fixture.js';
+import { CommandLine } from '../command.js';
+import { RecoveryApp } from '../recovery-app.js';
+import { type Connection, afterCut, afterTest, connect, scratch } from './fixture.js';
 
 const SETTINGS = { 'log.cleaner.backoff.ms': '10', 'transaction.state.log.num.partitions': '2' };
 const COMPACTED = {
@@ -42,24 +44,6 @@ async function setUp(port = 0) {
       .map((name) => join(path('backups'), name))
       .find((file) => readFileSync(file).includes(text))!;
   return { path, backups, restore, chunks, chunkWith, live: await start(path('live'), port) };
-}
-
-/** Runs `action` after the first cut, before anything is read. */
-function afterCut(broker: EmbeddedBroker, action: () => Promise<unknown>): BackupTarget {
-  let acted: Promise<unknown> | undefined;
-  return {
-    backupSource(ended) {
-      const source = broker.backupSource(ended);
-      return {
-        read: (request) => source.read(request),
-        async cut(sessionId) {
-          const cut = await source.cut(sessionId);
-          await (acted ??= action());
-          return cut;
-        },
-      };
-    },
-  };
 }
 
 async function keysOf({ topics }: Connection, topic: string) {
@@ -120,6 +104,28 @@ describe('a restored broker', () => {
     await until('the markers are written', async () => (await restored.values('right')).includes('new'));
     expect(await restored.values('left')).toEqual(['committed', 'new']);
     expect(await restored.values('right')).toEqual(['committed', 'new']);
+  });
+
+  it('serves the old and new work of an application', async () => {
+    const { backups, restore, live } = await setUp();
+    const app = new RecoveryApp();
+    afterTest(() => app.close());
+    await app.workBefore(live.broker.bootstrap);
+    await backups.create(live.broker);
+    await app.workAtRisk(live.broker.bootstrap);
+
+    await app.checkAfter((await restore()).broker.bootstrap);
+  });
+
+  it('can be backed up with records that a later backup had deleted', async () => {
+    const { backups, restore, live } = await setUp();
+    await live.create('orders');
+    for (const value of ['a', 'b']) await live.send('orders', value).then(() => backups.create(live.broker));
+    (await live.admin.topics.deleteRecords([{ topic: 'orders', partition: 0, before: 1 }])).check();
+    await backups.create(live.broker);
+    await backups.create((await restore(2)).broker);
+
+    expect(await (await restore()).values('orders')).toEqual(['a', 'b']);
   });
 
   it('can be backed up to the same location after it has diverged', async () => {
@@ -257,6 +263,30 @@ describe('a backup', () => {
     const blank = await start(path('blank'));
     await expect(backups.create(blank.broker)).rejects.toThrow('this location holds backups of cluster');
   });
+
+  it.each([
+    ['broker', () => nodeRandom.uuid()],
+    ['initial voter', () => firstDirectoryId('shop', nodeId(1))],
+  ])('is rejected for a blank %s with the same cluster id', async (_kind, directoryId) => {
+    const { path, backups } = await setUp();
+    const startBlank = async (dir: string) => {
+      await formatDirectory(new NodeDisk(), dir, { clusterId: 'shop', nodeId: nodeId(1), directoryId: directoryId() });
+      const { broker, create } = await start(dir);
+      await create('orders');
+      return broker;
+    };
+    await backups.create(await startBlank(path('lost')));
+    await expect(backups.create(await startBlank(path('blank')))).rejects.toThrow('has none of their topics');
+  });
+
+  it('continues after all topics were deleted, and after a restore of them', async () => {
+    const { backups, restore, live } = await setUp();
+    await live.create('orders');
+    await backups.create(live.broker);
+    (await live.admin.topics.delete(['orders'])).check();
+    expect(await backups.create(live.broker)).toMatchObject({ partitions: 0 });
+    expect(await backups.create((await restore(1)).broker)).toMatchObject({ partitions: 1 });
+  });
 });
 
 describe('a restore', () => {
@@ -277,6 +307,23 @@ describe('a restore', () => {
     expect(existsSync(path('target'))).toBe(false);
     await backups.create(live.broker, { full: true });
     expect(await (await restore()).values('orders')).toEqual(['precious'.repeat(10)]);
+  });
+
+  it('warns of records that retention would delete, and keeps them on request', async () => {
+    const { path, backups, live } = await setUp();
+    await Promise.all([live.create('old', { 'retention.ms': '1' }), live.create('recent')]);
+    await Promise.all([live.send('old', 'a'), live.send('recent', 'a')]);
+    await backups.create(live.broker);
+    const restore = (flag: string) =>
+      new CommandLine(() => ({})).run(['backup', 'restore', path('backups'), '--data-dir', path('target'), flag]);
+
+    expect((await restore('--dry-run')).stderr).toMatch(/warning: .* retention: old\. .*--keep-expired/);
+    expect(await restore('--keep-expired')).toMatchObject({ code: 0 });
+    const restored = await start(path('target'), 0, { 'log.retention.check.interval.ms': '10' });
+    await restored.create('control', { 'retention.ms': '1' });
+    await restored.send('control', 'a');
+    await until('retention has run', async () => (await restored.values('control')).length === 0);
+    expect(await restored.values('old')).toEqual(['a']);
   });
 
   it('rejects a later format, and a used directory', async () => {

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach } from '@jest/globals';
 import { KafkaClient } from '@trunkline/client';
+import type { BackupTarget } from '@trunkline/engine-embedded';
 import { nodePorts } from '../../conformance/client/brokers.js';
 import { Topics } from '../../streams/fixture/topics.js';
 
@@ -23,13 +24,31 @@ export function scratch(): (name: string) => string {
   return (name) => join(root, name);
 }
 
+/** Runs `action` after the first cut, before anything is read. */
+export function afterCut(broker: BackupTarget, action: () => Promise<unknown>): BackupTarget {
+  let acted: Promise<unknown> | undefined;
+  return {
+    backupSource(ended) {
+      const source = broker.backupSource(ended);
+      return {
+        read: (request) => source.read(request),
+        async cut(sessionId) {
+          const cut = await source.cut(sessionId);
+          await (acted ??= action());
+          return cut;
+        },
+      };
+    },
+  };
+}
+
 export type Connection = ReturnType<typeof connect>;
 
-export function connect(bootstrap: string) {
+export function connect(bootstrap: string, brokerIds = [1]) {
   const client = new KafkaClient({ bootstrap }, nodePorts());
   afterTest(() => client.close({ timeoutMs: 100 }));
   const admin = client.admin();
-  const topics = new Topics(client, admin, [1]);
+  const topics = new Topics(client, admin, brokerIds);
   const producer = client.producer({ deliveryTimeoutMs: 60_000 });
   return {
     client,

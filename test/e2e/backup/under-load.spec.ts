@@ -1,10 +1,10 @@
 import { expect, it } from '@jest/globals';
-import { Bus, json, queue } from '@trunkline/bus';
-import { kafka } from '@trunkline/engine-kafka';
-import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { json, queue } from '@trunkline/bus';
 import { S3Server, freePort, startBrokerProcess, startProcess, until } from '@trunkline/testing';
 import { CommandLine } from '../command.js';
+import { RecoveryApp } from '../recovery-app.js';
 import { type Connection, afterTest, connect, scratch } from './fixture.js';
+import { expectWholeTransfers, repeat, startBus, startTransfers } from './load.js';
 
 const QUEUES = Array.from({ length: 24 }, (_, index) => queue(`step-${index}`, json<number>()));
 const CREDENTIALS = { accessKeyId: 'test-key', secretAccessKey: 'test-secret' };
@@ -16,40 +16,11 @@ const SETTINGS = {
   'super.users': 'User:ANONYMOUS',
 };
 
-/** Runs `step` with 0, 1, 2 and so on, until the returned function is called. */
-function repeat(step: (index: number) => Promise<unknown>) {
-  const loop = { count: 0, isStopped: false };
-  const running = (async () => {
-    for (; !loop.isStopped; loop.count += 1) await step(loop.count);
-  })();
-  running.catch(() => {}); // `stop` reports it.
-  return Object.assign(loop, { stop: () => ((loop.isStopped = true), running) });
-}
-
-/** Writes each number to two topics in one transaction, and aborts every third. */
-async function startTransfers({ client }: Connection, name: string) {
-  const producer = client.producer({ transactionalId: name });
-  await producer.initTransactions();
-  return repeat(async (index) => {
-    const commits = index % 3 !== 2;
-    producer.beginTransaction();
-    for (const topic of ['debits', 'credits']) await producer.send({ topic, value: `${name} ${index} ${commits}` });
-    await (commits ? producer.commitTransaction() : producer.abortTransaction());
-  });
-}
-
 /** Each job writes its number to the topic `done`. */
-async function startWorker(bootstrap: string, { send }: Connection) {
-  const bus = new Bus({
-    service: 'shop',
-    engine: kafka({ brokers: [bootstrap] }),
-    clock: nodeClock,
-    random: nodeRandom,
+function startWorker(bootstrap: string, { send }: Connection) {
+  return startBus(bootstrap, (bus) => {
+    for (const each of QUEUES) bus.work(each, (number) => send('done', String(number)));
   });
-  for (const each of QUEUES) bus.work(each, (number) => send('done', String(number)));
-  afterTest(() => bus.drain(1_000));
-  await bus.start();
-  return bus;
 }
 
 it('backs up a busy broker to S3, survives a killed backup, and restores it without skipping work', async () => {
@@ -79,6 +50,9 @@ it('backs up a busy broker to S3, survives a killed backup, and restores it with
   const security = () => Promise.all([cli.values('acls', 'list'), cli.values('users', 'list')]);
   const securityBefore = await security();
   expect(JSON.stringify(securityBefore)).toMatch(/alice.*alice/);
+  const app = new RecoveryApp();
+  afterTest(() => app.close());
+  await app.workBefore(`127.0.0.1:${port}`);
   const workers = [await startWorker(`127.0.0.1:${port}`, live), await startWorker(`127.0.0.1:${port}`, live)];
   const loops = [
     await startTransfers(live, 'first'),
@@ -117,13 +91,7 @@ it('backs up a busy broker to S3, survives a killed backup, and restores it with
   const restored = connect(`127.0.0.1:${port}`);
   expect(await security()).toEqual(securityBefore);
   expect(await restored.values('bulk')).toHaveLength(30);
-  for (const topic of ['debits', 'credits']) {
-    await until('no transaction is open', async () => (await restored.topics.openTransactions(topic)).length === 0);
-  }
-  const debits = (await restored.values('debits')).toSorted();
-  expect((await restored.values('credits')).toSorted()).toEqual(debits);
-  expect(debits.length).toBeGreaterThan(60);
-  expect(debits.filter((value) => value.endsWith('false'))).toEqual([]);
+  await expectWholeTransfers(restored, 60);
   const enqueued = await restored.values('enqueued');
   expect(enqueued.length).toBeGreaterThanOrEqual(enqueuedBefore);
   await startWorker(`127.0.0.1:${port}`, restored);
@@ -132,4 +100,5 @@ it('backs up a busy broker to S3, survives a killed backup, and restores it with
     return enqueued.every((number) => done.has(number));
   };
   await until('every enqueued job has run', isDone, 90_000);
+  await app.checkAfter(`127.0.0.1:${port}`);
 }, 240_000);
