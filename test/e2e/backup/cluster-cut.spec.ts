@@ -61,6 +61,7 @@ function startChain({ client }: Connection, topic: string, options: Parameters<t
 }
 
 async function openSession(cluster: Cluster, nodeId: number) {
+  await cluster.refresh();
   let backupSessionId = ZERO_UUID;
   const request = async (step: number) => {
     const { body } = await cluster.request({ kind: 'node', nodeId }, BackupCut, { backupSessionId, step });
