@@ -5,7 +5,8 @@ const load = () => import('../backup/backup.js');
 
 const LOCATION_HELP = `
 A location is a folder or s3://BUCKET/PREFIX, and holds the backups of one cluster. S3 needs the package aws4fetch,
-and reads AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION and AWS_ENDPOINT_URL.`;
+and reads AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION and AWS_ENDPOINT_URL.
+Without the keys, it uses the credential chain of @aws-sdk/credential-provider-node, if that is installed.`;
 
 export function addBackup(program: Command): void {
   const backup = program
