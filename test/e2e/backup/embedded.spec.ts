@@ -322,7 +322,8 @@ describe('a restore', () => {
     const restored = await start(path('target'), 0, { 'log.retention.check.interval.ms': '10' });
     await restored.create('control', { 'retention.ms': '1' });
     await restored.send('control', 'a');
-    await until('retention has run', async () => (await restored.values('control')).length === 0);
+    const earliest = () => restored.admin.offsets.list([{ topic: 'control', partition: 0, at: 'earliest' }]);
+    await until('retention has run', async () => (await earliest()).values()[0]!.offset === 1);
     expect(await restored.values('old')).toEqual(['a']);
   });
 
