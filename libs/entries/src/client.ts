@@ -288,7 +288,7 @@ export {
   /** @deprecated Internal to Trunkline. */
   type DedupeSenderDependencies,
   /** @deprecated Internal to Trunkline. */
-  type describeStreamsGroups,
+  describeStreamsGroups,
   /** @deprecated Internal to Trunkline. */
   earlierClients,
   /** @deprecated Internal to Trunkline. */

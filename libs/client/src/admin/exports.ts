@@ -86,7 +86,7 @@ export type {
   ScramUpsertion,
 } from './security/scram.js';
 export type { AdminShareGroups, ShareGroupOffset, ShareGroupOffsets, ShareStartOffset } from './groups/share-groups.js';
-export type * from './groups/streams-group.js';
+export * from './groups/streams-group.js';
 export type { DescribeTopicsOptions, PartitionDescription, TopicDescription } from './topics/topic-descriptions.js';
 export type {
   AdminTopics,
