@@ -2,6 +2,7 @@ import { brokerSuite } from './broker.mjs';
 import { callOverloadSuite } from './call-overload.mjs';
 import { callsSuite } from './calls.mjs';
 import { clientSuite } from './client.mjs';
+import { clusterBackupSuite } from './cluster-backup.mjs';
 import { clusterBootSuite } from './cluster-boot.mjs';
 import { clusterCatchUpSuite } from './cluster-catch-up.mjs';
 import { clusterFailoverSuite } from './cluster-failover.mjs';
@@ -156,6 +157,7 @@ export const suites = {
   'cluster-catch-up': clusterCatchUpSuite,
   'cluster-failover': clusterFailoverSuite,
   'cluster-growth': clusterGrowthSuite,
+  'cluster-backup': clusterBackupSuite,
   'cluster-enqueue': clusterEnqueueSuite,
   'cluster-job-failover': clusterJobFailoverSuite,
   'librdkafka-failover': librdkafkaFailoverSuite,
