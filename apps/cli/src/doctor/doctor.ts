@@ -7,12 +7,12 @@ import {
   type TopicDescription,
 } from '@trunkline/client';
 import { ApiVersions } from '@trunkline/protocol';
+import { queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { quorumHealth } from '../cluster/quorum-health.js';
 import { lagsOfGroups, sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { escapeControls } from '../core/table.js';
 import { countDeadLetters } from '../dead/counts.js';
-import { queueOfGroup } from '../groups/stored-groups.js';
 import { isLeftover } from '../queues/stored.js';
 import { durabilityFindings, minIsrFindings, quorumFinding } from './cluster-findings.js';
 import {
@@ -72,7 +72,7 @@ async function consumerFindings(
   const store = await checkJobStore(session, topics);
   // The groups that a queue has left on its move into the job store have no work.
   const isInUse = ({ groupId }: GroupListing): boolean =>
-    !store.queues.has(queueOfGroup(groupId) ?? '') && !isLeftover(groupId.replace(/\.keepers$/, ''), store.queues);
+    !store.queues.has(queueOfWorkers(groupId) ?? '') && !isLeftover(groupId.replace(/\.keepers$/, ''), store.queues);
   const groups = (await admin.groups.list()).filter(isInUse);
   const idle = [...(await idleGroups(admin, groups)), ...store.idle];
   return [
@@ -123,12 +123,12 @@ async function partitionQueues(
   topics: readonly TopicDescription[],
 ): Promise<readonly PartitionQueue[]> {
   const owners = new Set(groups.filter(({ type }) => type !== 'share').map(({ groupId }) => groupId));
-  const queues = topics.filter(({ name }) => owners.has(`${name}.workers`) && !name.endsWith('.schedule'));
+  const queues = topics.filter(({ name }) => owners.has(workersGroup(name)) && !name.endsWith('.schedule'));
   if (queues.length === 0) return [];
-  const described = await admin.groups.describe(queues.map(({ name }) => `${name}.workers`));
+  const described = await admin.groups.describe(queues.map(({ name }) => workersGroup(name)));
   return queues.map(({ name, partitions }) => ({
     queue: name,
     partitions: partitions.length,
-    workers: described.get(`${name}.workers`)?.value?.members.length ?? 0,
+    workers: described.get(workersGroup(name))?.value?.members.length ?? 0,
   }));
 }

@@ -65,7 +65,3 @@ export async function requireOwnOffsets(session: Session, group: string): Promis
 function stateOf(workers: number): string {
   return workers > 0 ? 'Stable' : 'Empty';
 }
-
-export function queueOfGroup(group: string): string | undefined {
-  return queueOfWorkers(group);
-}
