@@ -11,13 +11,18 @@ interface Entry<Key> extends DeadlineEntry<Key> {
   heapIndex: number;
 }
 
+/** The order of an `ObjectHeap` of deadlines. V8 inlines the comparison only while the heaps in use share one function. */
+export function isDueEarlier(a: { readonly atMs: number }, b: { readonly atMs: number }): boolean {
+  return a.atMs < b.atMs;
+}
+
 /**
  * Orders keys by deadline. Each key has at most one deadline. The heap sets no timers; its owner does.
  *
  * The order of equal deadlines is deterministic but unspecified.
  */
 export class DeadlineHeap<Key> {
-  readonly #heap = new ObjectHeap<Entry<Key>>((a, b) => a.atMs < b.atMs);
+  readonly #heap = new ObjectHeap<Entry<Key>>(isDueEarlier);
   readonly #byKey = new Map<Key, Entry<Key>>();
 
   /** The number of keys that have a deadline. */

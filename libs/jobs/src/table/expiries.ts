@@ -1,4 +1,4 @@
-import { ObjectHeap } from '@trunkline/kernel';
+import { ObjectHeap, isDueEarlier } from '@trunkline/kernel';
 import { NONE } from './rows.js';
 
 /** An estimate. */
@@ -13,7 +13,7 @@ interface Expiry {
 export class Expiries {
   readonly #bySlot = new Map<number, Expiry>();
   /** Each job that is not running is in this heap, or is counted in `#passed`. */
-  readonly #pending = new ObjectHeap<Expiry>((a, b) => a.atMs < b.atMs);
+  readonly #pending = new ObjectHeap<Expiry>(isDueEarlier);
   #passed = 0;
 
   get sizeBytes(): number {
