@@ -35,6 +35,7 @@ async function started(config: Readonly<Record<string, string>> = {}): Promise<T
   const topic = { name: 't', numPartitions: -1, replicationFactor: -1, assignments, configs: [] };
   const { topics } = await cluster.send(1, CreateTopics, 7, { topics: [topic], timeoutMs: 10_000 });
   expect(topics.map(({ errorCode }) => errorCode)).toEqual([0]);
+  await until('node 2 leads the partition', async () => (await latest(2)) === 0);
   return cluster;
 }
 
