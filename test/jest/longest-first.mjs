@@ -4,6 +4,8 @@ import jestSequencer from '@jest/test-sequencer';
 
 const LONG = [
   /engines\/(kafka-apache|cluster|redis-cluster|kafka-trunkline|job-store)\.spec/,
+  /engines\/(redis|redis-job-store|kafka-transactions|job-payloads|console-operations)\.spec/,
+  /wire\/(clients\/clients|differential\/differential)\.spec/,
   /groups-(restart|mixed)\.spec/,
   /conformance\/(embedded|memory)\.spec/,
   /integration\/(cluster-groups|retries-over-restarts|nest-health)\.spec/,

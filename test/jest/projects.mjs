@@ -1,21 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { windows } from '../windows/project.mjs';
 import { base } from './base.mjs';
-
-/** These start clusters or processes and wait in real time. They would take `npm test` over five minutes. */
-const SLOW_UNIT = [
-  'apps/cli/src/dev/dev',
-  'libs/broker/src/directories/{log-directories,lost-metadata}',
-  'libs/broker/src/node/{cluster,throttled-replicas}',
-  'libs/broker/src/quorum/{duplicate-node,quorum-cluster,quorum-topologies,stale-disk}',
-  'libs/broker/src/replica/{compacted-replicas,deferred-replicas}',
-  'libs/broker/src/replica/recovery/{repair,shortage}',
-  'libs/broker/src/resource-limits',
-  'libs/engine-embedded/src/cluster/embedded-cluster',
-  'test/simulation/transactions-after-power-failure',
-  'test/simulation/{client-cut,client-cut-recovery}',
-  'test/wire/broker-app',
-].map((name) => `**/${name}.spec.ts`);
+import { SLOW_SPECS } from './slow-specs.mjs';
 
 const UNIT = [
   '<rootDir>/libs/*/src/**/*.spec.ts',
@@ -30,6 +16,9 @@ const UNIT = [
   '<rootDir>/test/e2e/cluster/{checker,job-history,journal,proxy}.spec.ts',
 ];
 
+/** `npm test -- PATH` also finds the slow specs. */
+const hasPath = process.env.TEST_PROJECT === 'unit' && /^[^-]/.test(process.argv[2] ?? '');
+
 // The tests that need only Node. `npm run test:slow` runs the slow ones, and `npm test` the others.
 const unit = {
   ...base,
@@ -39,7 +28,7 @@ const unit = {
   maxWorkers: Math.max(4, Math.floor(availableParallelism() / 2)),
   testSequencer: '<rootDir>/test/jest/longest-first.mjs',
   testTimeout: 30_000, // Long enough for a busy machine, while a hang is still detected.
-  testMatch: [...UNIT, ...SLOW_UNIT.map((pattern) => `!${pattern}`)],
+  testMatch: hasPath ? UNIT : [...UNIT, ...SLOW_SPECS.map((pattern) => `!${pattern}`)],
 };
 
 /** `SHORT=1` leaves these out to keep CI within its time limit. They restart servers, start JVMs or wait for timeouts. */
@@ -159,7 +148,7 @@ const mutant = {
 
 export const PROJECTS = {
   unit,
-  slow: { ...unit, testMatch: SLOW_UNIT },
+  slow: { ...unit, testMatch: SLOW_SPECS },
   engines,
   clusters,
   e2e,

@@ -13,7 +13,7 @@ interface Entry {
 
 const corpus: readonly Entry[] = JSON.parse(readFileSync(new URL('corpus.json', import.meta.url), 'utf8'));
 
-/** `npm test` runs these few seeds to keep every simulation working. `npm run test:sim` runs many more. */
+/** These few seeds keep every simulation working. `npm run test:sim` runs many more. */
 for (const simulation of SIMULATION_NAMES) {
   describe(`${simulation} simulation: regression seeds`, () => {
     for (const { seed, steps = SIMULATIONS[simulation].steps, title } of corpus.filter(
