@@ -4,7 +4,9 @@ import { Bus, Reject, fixed, json, queue } from '@trunkline/bus';
 import { consoleRoutes, startConsoleServer } from '@trunkline/console';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { nodeClock, nodeRandom, stderrLogger } from '@trunkline/platform';
-import { launchBrowser } from '../test/console/setup.mjs';
+import './test-dependencies.mjs';
+
+const { launchBrowser } = await import('../test/console/setup.mjs'); // It needs the packages that were just installed.
 
 const Reports = queue('reports', json(), { tracked: true, result: json(), keepPayloads: true, concurrency: 1 });
 const SendEmail = queue('email.send', json(), { retry: { attempts: 3, backoff: fixed(50) } });

@@ -9,6 +9,7 @@ import {
   apacheKafkaVersion,
 } from '../libs/testing/src/apache-kafka-jars.ts';
 import { postgresFolder } from '../libs/testing/src/postgres-folder.ts';
+import './test-dependencies.mjs';
 
 /** The specs with fixed ports use other offsets from the same base. */
 const SHARED_PORT = Number(process.env.TRUNKLINE_TEST_PORT ?? 30_100) - 10;

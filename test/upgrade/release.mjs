@@ -43,6 +43,9 @@ export class SourceTree {
 
   constructor() {
     symlinkSync(join(REPOSITORY, 'node_modules'), join(this.#directory, 'node_modules'));
+    // A bundle finds packages as a file in test/ does. The programs of the peers need those of test/package.json.
+    mkdirSync(join(this.#directory, 'bundles'));
+    symlinkSync(join(REPOSITORY, 'test/node_modules'), join(this.#directory, 'bundles/node_modules'));
   }
 
   /** The working tree, uncommitted changes included. */
@@ -113,7 +116,6 @@ export class SourceTree {
 
   async #build(input, plugins = []) {
     const outfile = join(this.#directory, 'bundles', `${++this.#bundles}.mjs`);
-    mkdirSync(join(outfile, '..'), { recursive: true });
     // The links in node_modules always lead to the working tree, so workspace packages are resolved explicitly.
     const entries = packageEntries(this.root);
     const resolvePackage = ({ path, kind }) => {

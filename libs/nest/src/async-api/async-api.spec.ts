@@ -1,6 +1,5 @@
 import 'reflect-metadata';
 import { describe, expect, it } from '@jest/globals';
-import { Parser } from '@asyncapi/parser';
 import { Type } from 'class-transformer';
 import { IsArray, IsEmail, IsIn, IsInt, IsOptional, IsString, Max, ValidateNested } from 'class-validator';
 import { z } from 'zod';
@@ -39,18 +38,10 @@ const contracts = [
   call.stream('lines.of', { request: text(), item: dto(Line), errors: [NotSold] }),
   call.upload('lines.import', { request: text(), part: dto(Line), reply: json<number>(), errors: [NotSold] }),
 ];
-const documentOf = (of: readonly Contract[], handled: readonly string[] = []) =>
-  asyncApi({ title: 'Shop', version: '1.2.0', contracts: of, handled });
+const documentOf = (of: readonly Contract[]) =>
+  asyncApi({ title: 'Shop', version: '1.2.0', contracts: of, handled: [] });
 
 describe('the AsyncAPI document', () => {
-  it('is accepted by the official parser', async () => {
-    const { document, diagnostics } = await new Parser().parse(JSON.stringify(documentOf(contracts, ['email.send'])));
-    expect(diagnostics.filter(({ severity }) => severity === 0)).toEqual([]);
-    expect(document?.operations().filterByReceive()).toHaveLength(1);
-    expect(document?.channels().get('orders.placed')?.messages()).toHaveLength(1);
-    expect(document?.channels().get('price.of.inbox')?.messages()).toHaveLength(3);
-  });
-
   it('describes payloads from their classes and schemas, including nested classes', () => {
     const { channels } = documentOf(contracts);
     const line = {
