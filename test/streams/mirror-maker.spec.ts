@@ -1,12 +1,13 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
-import { Bus, json, queue } from '@trunkline/bus';
+import { Bus, json, topic } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { apacheKafkaJars, apacheKafkaVersion, describeUnless, freePorts, startApacheKafka } from '@trunkline/testing';
 import { afterTest, scratch } from '../e2e/backup/fixture.js';
 import { startTrunklineNodes } from '../e2e/cluster/nodes.js';
+import { RecoveryApp } from '../e2e/recovery-app.js';
 import type { Brokers } from './fixture/brokers.js';
 import { buildClasspath, whyEngineMissing } from './fixture/classpath.js';
 import { JobFixture } from './fixture/job-fixture.js';
@@ -15,7 +16,9 @@ import { type TextRecord, valuesByKey } from './fixture/topics.js';
 
 const GROUP = 'billing';
 const PARTITIONS = [0, 1, 2];
-const Mails = queue('mails', json<string>());
+const Scans = topic('scans', json<string>(), { partitions: 1 });
+/** With its quotes, the largest payload that the bus permits by default. */
+const SCAN = 'x'.repeat(1024 * 1024 - 2);
 
 const whyKafkaMissing = apacheKafkaJars(apacheKafkaVersion())
   ? undefined
@@ -34,14 +37,18 @@ describeUnless(whyEngineMissing('connect') ?? whyKafkaMissing, 'MirrorMaker 2', 
     const original = open('original', await startTrunklineNodes({ port: await freePorts(3) }));
     const standby = open('standby', await startKafka());
     await original.topics.create([ORDERS], { 'retention.ms': '123456789', 'trunkline.flush': 'group-commit' });
-    await runOneJob(original);
+    await publishScan(original);
+    const app = new RecoveryApp();
+    afterTest(() => app.close());
+    await app.workBefore(original.brokers.bootstrap);
 
     await failOver(original, standby);
-    // The job has finished, but its state is in records that Kafka's clients skip.
-    expect((await standby.committedOutput('mails', 1)).map(({ value }) => value)).toEqual(['"welcome"']);
     await original.brokers.close();
 
-    await failOver(standby, open('replacement', await startTrunklineNodes({ port: await freePorts(3) })));
+    const replacement = open('replacement', await startTrunklineNodes({ port: await freePorts(3) }));
+    await failOver(standby, replacement);
+    await replacement.brokers.kill(3);
+    await app.checkAfter(replacement.brokers.bootstrap, { hasOldJobs: false });
   });
 });
 
@@ -69,7 +76,10 @@ async function failOver(source: JobFixture, target: JobFixture): Promise<void> {
     expect(await committedOffsets(target)).toEqual(translated);
     const configs = await target.admin.configs.describe([{ type: 'topic', name: ORDERS }]);
     expect(configs.values()[0]!.get('retention.ms')?.value).toBe('123456789');
-    await target.committedOutput('mails', 1);
+    expect((await target.committedOutput(Scans.name, 1))[0]!.value).toHaveLength(SCAN.length + 2);
+    await target.committedOutput('app.events', (await source.topics.read('app.events')).length);
+    const { partitions } = (await target.admin.topics.describe([ORDERS])).value(ORDERS);
+    expect(partitions[0]!.replicas).toHaveLength(target.brokers.ids.length);
   } catch (reason) {
     process.stderr.write(`${target.logs()}\n`);
     throw reason;
@@ -82,12 +92,12 @@ function startMirrorMaker(source: JobFixture, target: JobFixture) {
   const internalTopics = ['checkpoints.topic', 'heartbeats.topic', 'offset-syncs.topic'];
   const storageTopics = ['config.storage', 'offset.storage', 'status.storage'];
   const settings = [
-    readFileSync(new URL('jobs/connect/mirror-maker.properties', import.meta.url), 'utf8'),
+    readFileSync(new URL('../../apps/broker/deploy/mirror-maker.properties', import.meta.url), 'utf8'),
     `source.bootstrap.servers=${source.brokers.bootstrap}`,
     `target.bootstrap.servers=${target.brokers.bootstrap}`,
-    `replication.factor=${target.brokers.ids.length}`,
+    `topics=${ORDERS},${Scans.name},app.events`,
     // Apache Kafka runs as one node.
-    ...[...internalTopics, ...storageTopics].map((topic) => `${topic}.replication.factor=1`),
+    ...[...internalTopics, ...storageTopics].map((name) => `${name}.replication.factor=1`),
   ];
   const file = join(target.directory, 'mirror-maker.properties');
   writeFileSync(file, settings.join('\n'));
@@ -106,14 +116,11 @@ async function startKafka(): Promise<Brokers> {
   };
 }
 
-async function runOneJob(fixture: JobFixture): Promise<void> {
+async function publishScan(fixture: JobFixture): Promise<void> {
   const engine = kafka({ brokers: fixture.brokers.bootstrap.split(',') });
   const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom });
-  let hasRun = false;
-  bus.work(Mails, () => void (hasRun = true));
   await bus.start();
-  await bus.enqueue(Mails, 'welcome');
-  await fixture.until('the job has run', () => hasRun);
+  await bus.publish(Scans, SCAN);
   await bus.drain(5_000);
 }
 

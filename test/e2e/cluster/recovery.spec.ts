@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
 import { KafkaClient } from '@trunkline/client';
 import { WriteTxnMarkers, errorName } from '@trunkline/protocol';
@@ -7,6 +7,7 @@ import { type TestProcess, freePorts, startBrokerProcess, until } from '@trunkli
 import { nodePorts } from '../../conformance/client/brokers.js';
 import { type Connection, afterTest, connect, scratch } from '../backup/fixture.js';
 import { CommandLine } from '../command.js';
+import { RecoveryApp } from '../recovery-app.js';
 
 const IDS = [1, 2, 3];
 const WAIT_MS = 60_000;
@@ -42,7 +43,10 @@ async function startCluster() {
   await live.create('single', {}, [3]);
   await live.send('orders', 'a');
   await live.send('single', 'only');
-  return { path, first, second, start, format, nodes, live };
+  const app = new RecoveryApp();
+  afterTest(() => app.close());
+  await app.workBefore(`127.0.0.1:${first[0]}`);
+  return { path, first, second, start, format, nodes, live, app };
 }
 
 function eventually(connection: Connection, topic: string, expected: string[]) {
@@ -55,19 +59,24 @@ function rebuild(...args: string[]): string {
   return /cluster\.id=(\S+)/.exec(output)![1]!;
 }
 
-it.each(['new', 'swapped'])('starts after all voters have moved to %s addresses', async (kind) => {
-  const { first, second, start, nodes } = await startCluster();
-  await Promise.all(nodes.map((node) => node.stop()));
-  const ports = kind === 'new' ? second : [...first.slice(1), first[0]!];
-  await Promise.all(IDS.map((id) => start(id, ports)));
+it.each(['new', 'swapped'])(
+  'starts after all voters have moved to %s addresses',
+  async (kind) => {
+    const { first, second, start, nodes, app } = await startCluster();
+    await Promise.all(nodes.map((node) => node.stop()));
+    const ports = kind === 'new' ? second : [...first.slice(1), first[0]!];
+    await Promise.all(IDS.map((id) => start(id, ports)));
 
-  const moved = connect(`127.0.0.1:${ports[0]}`);
-  await moved.send('orders', 'b');
-  await eventually(moved, 'orders', ['a', 'b']);
-});
+    const moved = connect(`127.0.0.1:${ports[0]}`);
+    await moved.send('orders', 'b');
+    await eventually(moved, 'orders', ['a', 'b']);
+    await app.checkAfter(`127.0.0.1:${ports[0]}`);
+  },
+  240_000,
+);
 
 it('rebuilds the quorum from one node that was killed under load, and keeps the former nodes out', async () => {
-  const { path, first, second, start, format, nodes, live } = await startCluster();
+  const { path, first, second, start, format, nodes, live, app } = await startCluster();
   const sent = ['a'];
   const sending = async () => {
     for (let index = 0; ; index += 1) sent.push(await live.send('orders', `${index}`).then(() => `${index}`));
@@ -122,10 +131,50 @@ it('rebuilds the quorum from one node that was killed under load, and keeps the 
   const dump = (dir: string) => brokerCommand('dump-log', '--records', path(`${dir}/orders-0`)).output;
   expect(dump('node-3')).toContain('rebuilt');
   expect(dump('node-3')).not.toContain('from the former cluster');
+  await app.checkAfter(`127.0.0.1:${ports[0]}`);
+}, 240_000);
+
+it('serves from a lone survivor whose topics are older than the offsets of its groups', async () => {
+  const { path, first, start, nodes, live, app } = await startCluster();
+  const brokers = `127.0.0.1:${first[0]}`;
+  const orders = { topic: 'orders', partition: 0 };
+  await nodes[0]!.stop();
+  cpSync(path('node-1'), path('earlier'), { recursive: true });
+  nodes[0] = await start(1, first);
+  const cli = new CommandLine(() => ({ TRUNKLINE_BROKERS: brokers }));
+  await until(
+    'node 1 has caught up',
+    async () => {
+      const { partitions } = (await live.admin.topics.describe(['__consumer_offsets'])).values()[0]!;
+      return partitions.every(({ isr }) => isr.includes(1));
+    },
+    WAIT_MS,
+  );
+  await app.workAtRisk(brokers);
+  await live.send('orders', 'lost');
+  (await live.admin.groups.alterOffsets('no-epoch', [{ ...orders, offset: 2 }])).check();
+  await live.client.close({ timeoutMs: 100 });
+  await Promise.all(nodes.map((node) => node.kill()));
+  for (const name of readdirSync(path('earlier')).filter((each) => /^(app\.|orders-)/.test(each))) {
+    rmSync(path(`node-1/${name}`), { recursive: true });
+    cpSync(path(`earlier/${name}`), path(`node-1/${name}`), { recursive: true });
+  }
+
+  rebuild(path('node-1'));
+  await start(1, first);
+  const rebuilt = connect(brokers);
+  (await rebuilt.admin.configs.alter([{ type: 'broker', name: '', set: { 'min.insync.replicas': '1' } }])).check();
+  await cli.values('topics', 'alter', 'orders', '--set', 'min.insync.replicas=1');
+  await rebuilt.send('orders', 'b', 'c');
+  const offsets = await rebuilt.admin.groups.listOffsets([{ groupId: 'no-epoch' }]);
+  expect(offsets.value('no-epoch').value(orders)).toMatchObject({ offset: 1 });
+  (await rebuilt.admin.topics.create([{ name: 'created-afterwards' }])).check();
+  await rebuilt.send('created-afterwards', 'd');
+  await app.checkAfter(brokers);
 }, 240_000);
 
 it('rejects a rebuild while the other voters are running, and moves all survivors into a separate cluster', async () => {
-  const { path, second, start, nodes } = await startCluster();
+  const { path, second, start, nodes, app } = await startCluster();
   await nodes[0]!.stop();
   expect(brokerCommand('recover-quorum', path('node-1'), '--yes')).toMatchObject({
     status: 1,
@@ -143,7 +192,8 @@ it('rejects a rebuild while the other voters are running, and moves all survivor
   await rebuilt.send('orders', 'b');
   await eventually(rebuilt, 'orders', ['a', 'b']);
   await eventually(rebuilt, 'single', ['only']);
-});
+  await app.checkAfter(`127.0.0.1:${second[0]}`);
+}, 240_000);
 
 /** Sends an abort marker as a transaction coordinator does, and returns the error. */
 async function abortAs(clientId: string, port: number): Promise<string> {
