@@ -105,7 +105,7 @@ describe('a secured cluster', () => {
     await expectNoFailure();
     expect((await attempt('web', 'topics describe billing')).stderr).toContain('TOPIC_AUTHORIZATION_FAILED');
     await shop.close();
-    expect(shop.failures).toEqual([]);
+    expect({ failures: shop.failures, repeats: shop.repeats }).toEqual({ failures: [], repeats: [] });
   });
 
   step('keeps a node whose topics the operator cannot see', async () => {
@@ -117,7 +117,7 @@ describe('a secured cluster', () => {
       });
     }
     expect((await attempt('operator', 'cluster balance --dry-run')).stderr).toContain('the plan omits');
-    expect((await attempt('operator', 'doctor')).stdout).toContain('topics were not checked');
+    expect(await operator('doctor')).toMatch(/topics were not checked[^]*dead letters were not checked/);
   });
 
   step('replaces a dead voter, with the documented rights', async () => {
@@ -142,6 +142,11 @@ describe('a secured cluster', () => {
     await operator('cluster decommission 4');
     await nodes.process(4).ended;
     expect(nodes.process(4).child.exitCode).toBe(0);
-    expect(await admin('doctor')).toContain('tolerate the failure');
+  });
+
+  step('passes every check of doctor, with the documented rights', async () => {
+    await admin('acls add --principal operator --operation read --topic *');
+    await admin('acls add --principal operator --operation describe --group *');
+    expect(await operator('doctor')).toMatch(/tolerate the failure[^]*no dead letters/);
   });
 });

@@ -40,6 +40,12 @@ export class Shop {
     }
   }
 
+  get repeats(): string[] {
+    return Object.entries(this.#handled).flatMap(([kind, ids]) =>
+      ids.filter((id, at) => ids.indexOf(id) < at).map((id) => `${kind} ${id}`),
+    );
+  }
+
   async start(): Promise<void> {
     await Promise.all([this.web, ...this.workers].map((bus) => bus.start()));
     await until('the workers are up', () => this.workers.every((bus) => bus.health().status === 'up'), LIMIT_MS);
