@@ -15,6 +15,7 @@ import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { describeUnless, startApacheKafka, until } from '@trunkline/testing';
 import { type RunningBroker, freePortPair, ownKafkaSkipReason, trunkline } from '../../conformance/client/brokers.js';
 import {
+  CALL_FEATURES,
   FEATURES,
   type Feature,
   type Probe,
@@ -172,6 +173,7 @@ class Trial {
     const { admin, operator } = this.cluster;
     const wait: Probe['until'] = (what, condition) => until(what, () => this.#isClosed || condition(), waitMs);
     return {
+      routesCalls: operator.capabilities.calls !== undefined,
       until: wait,
       joined: (group) =>
         wait(`${group} has a member`, async () => (await operator.capabilities.members!.count('', group)) > 0),
@@ -267,6 +269,36 @@ async function failureWithout(trial: Trial, omitted: PlannedAcl): Promise<string
   const noticed = trial.problem ?? outcome;
   closing.push(trial.close());
   return noticed;
+}
+
+async function expectEachNeeded(cluster: SecuredCluster, feature: Feature, setup: Setup): Promise<void> {
+  const { plans } = new Trial(cluster, feature, setup);
+  // Every worker has the rights for these features, and one scenario uses them.
+  const isChecked = ({ neededBy }: PlannedAcl): boolean =>
+    feature === TRUNKLINE_FEATURES['a stored schedule, a set and a failure hook'] ||
+    neededBy.some((by) => !/^(stored schedules|failure hooks) of /.test(by));
+  // Likewise, every subscriber has the rights for redriven events.
+  const isRedriven = plans.client.topics.some(({ name }) => name.endsWith('.tl-retry'));
+  const isForRedrives = (role: Role, { resourceName }: PlannedAcl): boolean =>
+    resourceName.endsWith('.tl-retry') ||
+    (resourceName.endsWith('.pauses') && plans[role].topics.some(({ name }) => name.endsWith('.broadcast.dead')));
+  const pending = ROLES.flatMap((role) =>
+    plans[role].acls.flatMap((acl, at) =>
+      isChecked(acl) && (isRedriven || !isForRedrives(role, acl)) ? { role, at } : [],
+    ),
+  );
+  const unneeded: string[] = [];
+  const work = async (): Promise<void> => {
+    for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
+      const trial = new Trial(cluster, feature, setup);
+      const acl = trial.plans[next.role].acls[next.at]!;
+      const failure = await failureWithout(trial, acl);
+      if (failure === undefined) unneeded.push(`${next.role}: ${acl.operation} on ${acl.resourceName}`);
+    }
+  };
+  expect(pending.length).toBeGreaterThan(0);
+  await Promise.all(Array.from({ length: 6 }, work));
+  expect(unneeded).toEqual([]);
 }
 
 describeUnless(ownKafkaSkipReason, 'the planned topics and rights on Apache Kafka', () => {
@@ -390,33 +422,17 @@ describe('the planned topics and rights on our broker', () => {
     }
   });
 
-  it.each(cases)('are each needed for %s', async (_, feature, setup) => {
-    const { plans } = new Trial(cluster(), feature, setup);
-    // Every worker has the rights for these features, and one scenario uses them.
-    const isChecked = ({ neededBy }: PlannedAcl): boolean =>
-      feature === TRUNKLINE_FEATURES['a stored schedule, a set and a failure hook'] ||
-      neededBy.some((by) => !/^(stored schedules|failure hooks) of /.test(by));
-    // Likewise, every subscriber has the rights for redriven events.
-    const isRedriven = plans.client.topics.some(({ name }) => name.endsWith('.tl-retry'));
-    const isForRedrives = (role: Role, { resourceName }: PlannedAcl): boolean =>
-      resourceName.endsWith('.tl-retry') ||
-      (resourceName.endsWith('.pauses') && plans[role].topics.some(({ name }) => name.endsWith('.broadcast.dead')));
-    const pending = ROLES.flatMap((role) =>
-      plans[role].acls.flatMap((acl, at) =>
-        isChecked(acl) && (isRedriven || !isForRedrives(role, acl)) ? { role, at } : [],
-      ),
-    );
-    const unneeded: string[] = [];
-    const work = async (): Promise<void> => {
-      for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
-        const trial = new Trial(cluster(), feature, setup);
-        const acl = trial.plans[next.role].acls[next.at]!;
-        const failure = await failureWithout(trial, acl);
-        if (failure === undefined) unneeded.push(`${next.role}: ${acl.operation} on ${acl.resourceName}`);
-      }
-    };
-    expect(pending.length).toBeGreaterThan(0);
-    await Promise.all(Array.from({ length: 6 }, work));
-    expect(unneeded).toEqual([]);
+  it.each(cases.filter(([name]) => !(name in CALL_FEATURES)))('are each needed for %s', async (_, feature, setup) => {
+    await expectEachNeeded(cluster(), feature, setup);
+  });
+});
+
+// A plan includes the rights with which a call falls back to its topics, and a routed call does not use them all.
+describe('the planned topics and rights on our broker without routing', () => {
+  const cluster = useCluster('trunkline', () => trunkline.start({ ...PROPERTIES, 'trunkline.push.enable': 'false' }));
+
+  it.each(Object.entries(CALL_FEATURES))('suffice and are each needed for %s', async (_, feature) => {
+    await expectToWork(new Trial(cluster(), feature));
+    await expectEachNeeded(cluster(), feature, 'default');
   });
 });

@@ -14,6 +14,8 @@ import { type PayloadStore, claimCheck } from '@trunkline/claims';
 
 /** What a scenario can observe with an operator's rights. */
 export interface Probe {
+  /** Whether the broker routes calls. Otherwise they travel through their topics. */
+  readonly routesCalls: boolean;
   until(what: string, condition: () => boolean | Promise<boolean>): Promise<unknown>;
   /** Waits until a topic has at least this many records. */
   written(topic: string, count?: number): Promise<unknown>;
@@ -257,7 +259,7 @@ const globalLimits: Feature = (prefix) => {
   };
 };
 
-/** A request that no responder has accepted is cancelled through the control topic. */
+/** A request that no responder has accepted is cancelled at the router, or else through the control topic. */
 async function cancelEarly(
   responder: RegisteredHandler,
   name: string,
@@ -267,10 +269,10 @@ async function cancelEarly(
   const abort = new AbortController();
   responder.pause();
   const sending = send(abort.signal).catch((reason: unknown) => reason);
-  await probe.written(name, 2);
+  if (!probe.routesCalls) await probe.written(name, 2);
   abort.abort();
   expect(await sending).toMatchObject({ code: 'ABORTED' });
-  await probe.written(`${name}.control`, 2);
+  if (!probe.routesCalls) await probe.written(`${name}.control`, 2);
   responder.resume();
 }
 
@@ -365,15 +367,15 @@ export const QUEUE_FEATURES = {
   'a schedule': schedule,
 } satisfies Record<string, Feature>;
 
+export const CALL_FEATURES = { 'a call': request, 'a stream': stream, 'an upload': upload };
+
 /** The features that work on every Kafka-protocol broker. */
 export const FEATURES = {
   ...QUEUE_FEATURES,
   'a topic with pauses and dead letters': managedTopic,
   'a table and history': tableAndHistory,
   'transactions and a broadcast subscriber': transactions,
-  'a call': request,
-  'a stream': stream,
-  'an upload': upload,
+  ...CALL_FEATURES,
 } satisfies Record<string, Feature>;
 
 export const TRUNKLINE_FEATURES = {
