@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { itUnless, until } from '@trunkline/testing';
+import { RecoveryApp } from '../recovery-app.js';
 import type { Send } from './history.js';
 import type { StoreName } from './job-queues.js';
 import { LOG_WORKLOAD_SETTINGS } from './log-workloads.js';
@@ -48,7 +49,11 @@ async function oneRun(index: number, options: RunOptions): Promise<RunResult> {
 
 describe('a three-node cluster under faults', () => {
   let nodes: Nodes | undefined;
-  afterEach(() => nodes?.close(), 60_000);
+  let app: RecoveryApp | undefined;
+  afterEach(async () => {
+    await app?.close();
+    await nodes?.close();
+  }, 60_000);
 
   itUnless(noVolumes, 'includes full disks in the injected faults', async () => expect(ALL_FAULTS).toContain('full'));
 
@@ -103,6 +108,8 @@ describe('a three-node cluster under faults', () => {
   itUnless(noProxies, 'detects the loss that an unclean election of an out-of-sync replica allows', async () => {
     // The leader has to shrink its ISR before it is demoted, which takes a session timeout.
     nodes = await start(PORT, { 'replica.lag.time.max.ms': '2000', 'broker.session.timeout.ms': '15000' });
+    app = new RecoveryApp();
+    await app.workBefore(nodes.bootstrap);
     const options: RunOptions = {
       seed: SEED,
       store: storeOf(SEED),
@@ -124,6 +131,7 @@ describe('a three-node cluster under faults', () => {
     const result = await run(nodes, options);
     console.log(`${nodes.name}, unclean election, ${summarize(options, result)}`);
     expect(result.anomalies.map(({ kind }) => kind)).toContain('lost-write');
+    await app.checkAfter(nodes.bootstrap);
   }, 300_000); // prettier-ignore
 });
 
