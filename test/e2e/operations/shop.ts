@@ -68,11 +68,12 @@ export class Shop {
   }
 
   async #send(): Promise<void> {
-    for (; this.#isSending; await sleep(INTERVAL_MS)) {
+    while (this.#isSending) {
       const id = this.#rounds++;
       for (const sent of [this.web.publish(Placed, id), this.web.enqueue(Ship, id), this.web.request(Price, id)]) {
         this.#sends.push(sent.catch((reason) => this.failures.push(String(reason))));
       }
+      await sleep(INTERVAL_MS);
     }
   }
 }
