@@ -1,3 +1,4 @@
+import { basename } from 'node:path';
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -84,10 +85,7 @@ export async function heldBy(send: SendRequest): Promise<Readonly<Record<string,
     const held = topics.flatMap(({ name, partitions }) =>
       partitions.map(({ partitionIndex, isFutureKey }) => `${name}-${partitionIndex}${isFutureKey ? '+' : ''}`),
     );
-    return [
-      logDir.slice(logDir.lastIndexOf('/') + 1),
-      errorCode === 0 ? held.toSorted().join(' ') : errorName(errorCode),
-    ];
+    return [basename(logDir), errorCode === 0 ? held.toSorted().join(' ') : errorName(errorCode)];
   });
   return Object.fromEntries(rows) as Readonly<Record<string, string>>;
 }

@@ -1,5 +1,4 @@
 import { readFile, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { silentLogger } from '@trunkline/kernel';
 import { AlterPartitionReassignments, CreateTopics } from '@trunkline/protocol';
@@ -20,7 +19,7 @@ describe('a leader with a flipped bit in an old batch', () => {
     const topic = { name: 't', numPartitions: -1, replicationFactor: -1, assignments, configs: [] };
     await send(CreateTopics, 7, { topics: [topic], timeoutMs: 10_000 });
     for (let count = 0; count < 8; count++) expect(await produce(send, 't', 0, 'x'.repeat(5000))).toBe('NONE');
-    const path = join(cluster.node(2).dataDir, 't-0', '00000000000000000000.log');
+    const path = `${cluster.node(2).dataDir}/t-0/00000000000000000000.log`;
     await cluster.stopNode(2);
     const bytes = await readFile(path);
     const position = 3 * batchSizeAt(bytes, 0);
@@ -34,7 +33,8 @@ describe('a leader with a flipped bit in an old batch', () => {
 
     expect(cluster.node(1).broker.components.replicas.partition('t', 0)?.log.endOffset).toBe(3);
     await expect(valuesOf(send, 't', 0)).rejects.toThrow('CORRUPT_MESSAGE');
-    expect(lines.filter((line) => line.includes(path))).toEqual([expect.stringContaining(`"position":${position}`)]);
+    const reports = lines.filter((line) => line.replaceAll('\\\\', '\\').includes(path)); // JSON escapes a Windows path.
+    expect(reports).toEqual([expect.stringContaining(`"position":${position}`)]);
     expect([1, 2].map((id) => cluster.node(id).broker.stats().damagedReplicas)).toEqual([0, 1]);
   });
 });
