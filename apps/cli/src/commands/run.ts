@@ -27,11 +27,10 @@ export function lazyAction<Args extends readonly unknown[]>(
 ): (...args: [...Args, Command]) => Promise<void> {
   return async (...args) => {
     const command = args.at(-1) as Command;
-    const [{ Session }, { Shutdown }, run] = await Promise.all([
-      import('../core/session.js'),
-      import('../core/shutdown.js'),
-      load(),
-    ]);
+    // One after another: Jest on Node 22 cannot link concurrent imports that share modules.
+    const { Session } = await import('../core/session.js');
+    const { Shutdown } = await import('../core/shutdown.js');
+    const run = await load();
     const shutdown = new Shutdown();
     const host = hostOf(command);
     shutdown.listen(host);
