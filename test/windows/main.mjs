@@ -1,11 +1,11 @@
-// `npm run test:windows`: installs the tarball, and runs Jest's project `windows` with Node for Windows under Wine.
-// TRUNKLINE_WINE_PREFIX names a directory that is kept for later runs, and TRUNKLINE_TARBALL a package to test.
+// `npm run test:windows`: builds a CRLF checkout with Node for Windows under Wine, installs its tarball, and runs Jest's
+// project `windows` there. TRUNKLINE_WINE_PREFIX names a directory that is kept for later runs.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
-import pack from '../package/pack.mjs';
-import { Wine } from './wine.mjs';
+import { copyCheckout, toCrlf } from './checkout.mjs';
+import { NPM_CLI, Wine } from './wine.mjs';
 
 if (['wine', 'ld'].some((program) => spawnSync(program, ['--version']).status !== 0)) {
   console.error('test:windows needs Wine on x64 Linux: apt-get install --no-install-recommends wine wine64 binutils');
@@ -15,6 +15,7 @@ const kept = process.env.TRUNKLINE_WINE_PREFIX;
 const prefix = resolve(kept ?? mkdtempSync(join(tmpdir(), 'trunkline-wine-')));
 const wine = new Wine(prefix);
 const app = join(wine.drive, 'Zoë’s app'); // Windows paths often have spaces and characters outside ASCII.
+const clone = join(wine.drive, 'Zoë’s clone');
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
 process.once('exit', () => {
   wine.stop();
@@ -22,8 +23,16 @@ process.once('exit', () => {
 });
 
 wine.prepare();
-if (process.env.TRUNKLINE_TARBALL === undefined) pack();
+copyCheckout(clone, toCrlf);
+if ((await wine.run(clone, [NPM_CLI, 'run', 'prepare'])) !== 0) throw new Error('the build failed under Wine');
+const packed = execFileSync('npm', ['pack', '--silent', '--ignore-scripts'], { cwd: clone, encoding: 'utf8' });
 const flags = ['--os=win32', '--cpu=x64', '--ignore-scripts', '--omit=peer', '--prefer-offline', '--prefix', app];
-execFileSync('npm', ['install', ...flags, resolve(process.env.TRUNKLINE_TARBALL)], { stdio: 'inherit' });
-const jest = ['node', 'scripts/jest.mjs', 'windows', ...process.argv.slice(2)];
-process.exitCode = await wine.run(jest, { TRUNKLINE_WINDOWS_APP: `C:\\${basename(app)}` });
+execFileSync('npm', ['install', ...flags, join(clone, packed.trim())], { stdio: 'inherit' });
+
+// The specs get the line ends that .gitattributes gives them on every system.
+const specs = join(wine.drive, 'trunkline');
+copyCheckout(specs);
+process.exitCode = await wine.run(specs, ['scripts/jest.mjs', 'windows', ...process.argv.slice(2)], {
+  TRUNKLINE_WINDOWS_APP: `C:\\${basename(app)}`,
+  TRUNKLINE_WINDOWS_CLONE: `C:\\${basename(clone)}`,
+});

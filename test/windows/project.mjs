@@ -4,10 +4,9 @@ import { base } from '../jest/base.mjs';
 
 export const windows = {
   ...base,
-  maxWorkers: 1,
+  maxWorkers: 2,
   testTimeout: 600_000,
   testEnvironment: '<rootDir>/test/jest/quiet-environment.mjs',
-  roots: ['<rootDir>/libs', '<rootDir>/apps', '<rootDir>/test'], // Listing node_modules is slow under Wine.
   testMatch: [
     'test/{windows,architecture}/*',
     'test/examples/reference',
