@@ -9,6 +9,7 @@ import { startTestBroker, type TestBroker, type TestBrokerOptions, until } from 
 import { FIRST_SEGMENT } from '../../test/test-partition.js';
 import { jobsOf, purge, recordOf, TestQueue, YEAR_MS } from '../../test/test-queue.js';
 import { buildQueueBatch, encodeJournalRecord } from './queue-records.js';
+import { Leases } from '../compat/leases/leases.js';
 
 let node: TestBroker;
 afterEach(() => node.stop());
@@ -299,8 +300,8 @@ describe('the mark of a queue', () => {
     );
     expect(responses[2]).toMatchObject({ errorMessage: expect.stringContaining('belongs to the job store') });
     const key = { groupId: 'q.workers', topicId: node.broker.components.replicas.topicId('q')!, partition: 0 };
-    const { leases, partitions } = node.broker.components.shares;
-    expect(() => leases.open(key, { keyOrder: true }, false)).toThrow('belongs to the job store');
-    expect(() => partitions.open(key)).toThrow('belongs to the job store');
+    const { shares } = node.broker.components;
+    expect(() => Leases.of(shares).open(key, { keyOrder: true }, false)).toThrow('belongs to the job store');
+    expect(() => shares.partitions.open(key)).toThrow('belongs to the job store');
   });
 });
