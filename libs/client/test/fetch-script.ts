@@ -190,9 +190,6 @@ export class FetchScript {
             `  ${name} is led by n${event.leader.nodeId}e${event.leader.epoch}${event.node ? ` at ${event.node.host}` : ''}`,
           );
           break;
-        case 'rewound':
-          this.#log(`  ${name} is rewound to ${event.state.offset}`);
-          break;
         case 'invalidateLeader':
           this.#log(`  ${name} leader invalidated`);
           break;

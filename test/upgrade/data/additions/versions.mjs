@@ -8,6 +8,7 @@ import * as checkpoints from './scenarios/checkpoints.mjs';
 import * as compaction from './scenarios/compaction.mjs';
 import * as consumerGroups from './scenarios/consumer-groups.mjs';
 import * as cordon from './scenarios/cordon.mjs';
+import * as decommission from './scenarios/decommission.mjs';
 import * as earlyOutput from './scenarios/early-output.mjs';
 import * as expiredJobs from './scenarios/expired-jobs.mjs';
 import * as flows from './scenarios/flows.mjs';
@@ -18,10 +19,12 @@ import * as jobPayloads from './scenarios/job-payloads.mjs';
 import * as jobRepairs from './scenarios/job-repairs.mjs';
 import * as leases from './scenarios/leases.mjs';
 import * as limits from './scenarios/limits.mjs';
+import * as logLoss from './scenarios/log-loss.mjs';
 import * as migratedQueue from './scenarios/migrated-queue.mjs';
 import * as movedQueue from './scenarios/moved-queue.mjs';
 import * as namedBroadcast from './scenarios/named-broadcast.mjs';
 import * as offloadedValues from './scenarios/offloaded-values.mjs';
+import * as outboxDelay from './scenarios/outbox-delay.mjs';
 import * as outboxPayload from './scenarios/outbox-payload.mjs';
 import * as paddedIndex from './scenarios/padded-index.mjs';
 import * as partitionedQueue from './scenarios/partitioned-queue.mjs';
@@ -94,4 +97,5 @@ export const VERSIONS = {
       postgres: { outboxPayload },
     },
   },
+  v12: { stores: { 'single-node': { decommission }, cluster: { logLoss }, postgres: { outboxDelay } } },
 };
