@@ -14,7 +14,8 @@ const ORDERS = { topic: 'orders', partition: 0 };
 const NEW = ['new-0', 'new-1', 'new-2', 'new-3', 'new-4', 'new-5'];
 
 async function startCluster() {
-  const cluster = await EmbeddedCluster.start({ nodes: 3, memory: true, set: { 'min.insync.replicas': '1' } });
+  const set = { 'min.insync.replicas': '1', 'log.retention.check.interval.ms': '500' };
+  const cluster = await EmbeddedCluster.start({ nodes: 3, memory: true, set });
   afterTest(() => cluster.close());
   const client = new KafkaClient({ bootstrap: cluster.bootstrap }, nodePorts());
   afterTest(() => client.close({ timeoutMs: 100 }));
@@ -140,4 +141,93 @@ it('corrects the commits without a leader epoch that were made before the loss',
       { offset: 4 },
     ]);
   }
+});
+
+it('counts and retains the jobs that are enqueued after the loss, while no worker runs', async () => {
+  const { admin, start, lose } = await startCluster();
+  const queues = ['owned', 'leased', 'reopened'].map((name) => queue(name, json<string>(), { partitions: 1 }));
+  const sender = await start(undefined, false);
+  const enqueue = async (ids: string[]) => {
+    for (const id of ids) await Promise.all(queues.map((one) => sender.enqueue(one, id, { key: 'one' })));
+  };
+  const expectHandled = async (ids: string[]) => {
+    const handled = queues.map((): string[] => []);
+    const worker = await start((bus) => {
+      for (const [at, one] of queues.entries()) {
+        bus.work(one, (id) => void handled[at]!.push(id), { transactional: one.name === 'owned' });
+      }
+    }, false);
+    await eventually(() => expect(handled).toEqual([ids, ids, ids]));
+    await worker.drain(5_000);
+  };
+  const configure = async (set: Record<string, string>) =>
+    (await admin.configs.alter(queues.map(({ name }) => ({ type: 'topic', name, set })))).check();
+  const logStarts = async () => {
+    const found = await admin.offsets.list(queues.map(({ name }) => ({ topic: name, partition: 0, at: 'earliest' })));
+    return found.values().map(({ offset }) => offset);
+  };
+  await enqueue(['kept']);
+  await expectHandled(['kept']);
+  await configure({ 'segment.ms': '1' });
+  const lost = NEW.map((id) => `lost-${id}`);
+  await lose(() => enqueue(lost).then(() => expectHandled(lost)));
+  const idle = await start((bus) => bus.work(queues[2]!, () => {}), false);
+  await idle.drain(5_000);
+  await enqueue(NEW);
+
+  const { jobs } = await sender.backlog(queues[0]!);
+  await configure({ 'retention.ms': '1' });
+  await until('retention has run', async () => !(await logStarts()).includes(0));
+  expect({ jobs, logStarts: await logStarts() }).toEqual({ jobs: NEW.length, logStarts: [1, 1, 1] });
+  await expectHandled(NEW);
+});
+
+it('repeats and skips nothing after clean elections, a reset, deleted records and a re-created topic', async () => {
+  const { cluster, admin, start } = await startCluster();
+  const sender = await start();
+  const handled = { blocked: [] as string[], transactional: [] as string[] };
+  const register = (bus: Bus) => {
+    const failOne = (id: string) => {
+      handled.blocked.push(id);
+      if (id === 'retried') throw new Error('holds the position back');
+    };
+    bus.subscribe(Orders, failOne, { retry: { attempts: 2, backoff: fixed(600_000) } });
+    bus.subscribe(Orders, (id) => void handled.transactional.push(id), { group: 'exact', transactional: true });
+  };
+  const sent: string[] = [];
+  const handle = async (id: string) => {
+    sent.push(id);
+    await publish(sender, [id]);
+    await eventually(() => expect(handled).toEqual({ blocked: sent, transactional: sent }));
+  };
+  const changeLeader = async () => {
+    const next = (cluster.leaderOf('orders')! % 3) + 1;
+    (await admin.cluster.alterReassignments([{ ...ORDERS, replicas: [next] }])).check();
+    await until('the partition has moved', () => cluster.leaderOf('orders') === next);
+  };
+  const deploy = async (id: string) => {
+    const bus = await start(register);
+    await handle(id);
+    await changeLeader();
+    await handle(`${id}, under another leader`);
+    await bus.drain(5_000);
+    await changeLeader();
+  };
+
+  await deploy('retried');
+  await deploy('redeployed');
+  await publish(sender, ['skipped']);
+  for (const { groupId } of await admin.groups.list()) {
+    (await admin.groups.alterOffsets(groupId, [{ ...ORDERS, offset: sent.length + 1 }])).check();
+  }
+  await deploy('reset');
+  (await admin.topics.deleteRecords([{ ...ORDERS, before: sent.length + 1 }])).check();
+  await deploy('emptied');
+  const running = await start(register);
+  (await admin.topics.delete(['orders'])).check();
+  (await admin.topics.create([{ name: 'orders', partitions: 1 }])).check();
+  await handle('re-created');
+  await running.drain(5_000);
+  await changeLeader();
+  await deploy('last');
 });

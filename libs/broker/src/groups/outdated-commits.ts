@@ -23,6 +23,7 @@ interface Lookup {
   readonly topic: string;
   readonly leader: NodeId;
   readonly currentLeaderEpoch: number;
+  readonly lossEpoch: number;
   readonly commit: FetchedCommit;
 }
 
@@ -31,8 +32,8 @@ const TIMING = { connectionName: 'epoch-ends', timeoutMs: 2_000 };
 const BUS_METADATA = /^trunkline (?:holder|begun|deaths|at)=/;
 
 /**
- * Corrects the commits of one response that were made before their log lost records. A client that commits no leader
- * epoch cannot detect the loss, and would skip the new records that took those offsets.
+ * Corrects the commits of one response that were made before their log lost records. Lag, retention and clients
+ * that validate no leader epoch would otherwise treat the new records that took those offsets as finished.
  */
 export class OutdatedCommits {
   readonly #lookups: Lookup[] = [];
@@ -40,20 +41,29 @@ export class OutdatedCommits {
   constructor(private readonly deps: OutdatedCommitDependencies) {}
 
   /** Returns `commit`, whose offset is final only after {@link complete}. */
-  check<Commit extends FetchedCommit>(topic: string, stored: StoredOffset, commit: Commit): Commit {
-    if (stored.leaderEpoch >= 0) return commit;
+  check<Commit extends FetchedCommit>(
+    topic: string,
+    stored: Pick<StoredOffset, 'leaderEpoch' | 'committedMs'>,
+    commit: Commit,
+  ): Commit {
     const { configs, topics } = this.deps.metadata.image;
     const losses = logLossesOf(configs.of(CONFIG_RESOURCE_TYPES.topic, topic), commit.partitionIndex);
-    const loss = losses.find(({ timeMs }) => stored.committedMs <= timeMs);
+    const loss = losses.find(
+      ({ timeMs, leaderEpoch }) => stored.committedMs <= timeMs && stored.leaderEpoch <= leaderEpoch,
+    );
     const state = topics.byName(topic)?.partitions[commit.partitionIndex];
     if (loss === undefined || state === undefined) return commit;
-    commit.committedLeaderEpoch = loss.leaderEpoch;
-    if (BUS_METADATA.test(commit.metadata)) commit.metadata = '';
+    // With an epoch, the next owner keeps the part of the progress that has survived.
+    if (stored.leaderEpoch < 0) {
+      commit.committedLeaderEpoch = loss.leaderEpoch;
+      dropProgress(commit);
+    }
     const local = this.deps.replicas.partition(topic, state.index);
     const { leader, leaderEpoch: currentLeaderEpoch } = state;
     if (local?.isLeader === true) limit(commit, local.log.endOffsetForEpoch(epoch(loss.leaderEpoch))?.endOffset ?? -1);
     // An offline partition must not stop the group. Its client can validate the epoch later.
-    else if (leader >= 0) this.#lookups.push({ topic, leader, currentLeaderEpoch, commit });
+    else if (leader >= 0)
+      this.#lookups.push({ topic, leader, currentLeaderEpoch, lossEpoch: loss.leaderEpoch, commit });
     return commit;
   }
 
@@ -65,9 +75,9 @@ export class OutdatedCommits {
   }
 
   async #lookUp(leader: NodeId, lookups: readonly Lookup[]): Promise<void> {
-    const topics = lookups.map(({ topic, currentLeaderEpoch, commit }) => ({
+    const topics = lookups.map(({ topic, currentLeaderEpoch, lossEpoch, commit }) => ({
       topic,
-      partitions: [{ partition: commit.partitionIndex, currentLeaderEpoch, leaderEpoch: commit.committedLeaderEpoch }],
+      partitions: [{ partition: commit.partitionIndex, currentLeaderEpoch, leaderEpoch: lossEpoch }],
     }));
     const response = await this.deps.peers
       .request(leader, OffsetForLeaderEpoch, { topics }, TIMING)
@@ -84,5 +94,11 @@ export class OutdatedCommits {
 }
 
 function limit(commit: FetchedCommit, endOffset: number | bigint): void {
-  if (endOffset >= 0 && endOffset < commit.committedOffset) commit.committedOffset = BigInt(endOffset);
+  if (endOffset < 0 || endOffset >= commit.committedOffset) return;
+  commit.committedOffset = BigInt(endOffset);
+  dropProgress(commit);
+}
+
+function dropProgress(commit: FetchedCommit): void {
+  if (BUS_METADATA.test(commit.metadata)) commit.metadata = '';
 }

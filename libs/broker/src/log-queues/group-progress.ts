@@ -1,14 +1,19 @@
+import type { StoredOffset } from '@trunkline/coordinator';
 import { type NodeId, ZERO_UUID } from '@trunkline/kernel';
-import { type MetadataManager, OFFSETS_TOPIC, type TopicImage } from '@trunkline/metadata';
+import { OFFSETS_TOPIC, type TopicImage } from '@trunkline/metadata';
 import { partitionOfGroup } from '@trunkline/protocol';
 import type { GroupCoordinator } from '../groups/group-coordinator.js';
+import { type OutdatedCommitDependencies, OutdatedCommits } from '../groups/outdated-commits.js';
 import type { Shares } from '../share/shares.js';
 
-export interface ProgressComponents {
-  readonly metadata: MetadataManager;
+export interface ProgressComponents extends OutdatedCommitDependencies {
   readonly groups: GroupCoordinator;
   readonly shares: Pick<Shares, 'state'>;
 }
+
+type StoredPosition = Pick<StoredOffset, 'offset' | 'leaderEpoch' | 'committedMs'>;
+
+const NO_POSITION: StoredPosition = { offset: 0n, leaderEpoch: -1, committedMs: Infinity };
 
 /** The node that coordinates a group: -1 if none does now, and undefined if the cluster has never had a group. */
 export function coordinatorOf(groupId: string, { metadata }: ProgressComponents): NodeId | undefined {
@@ -17,22 +22,41 @@ export function coordinatorOf(groupId: string, { metadata }: ProgressComponents)
 }
 
 /** The first offset of each partition that a group may not have finished. It runs on the group's coordinator. */
-export function firstUnfinishedOffsets(
+export async function firstUnfinishedOffsets(
+  groupId: string,
+  topic: TopicImage,
+  components: ProgressComponents,
+): Promise<number[]> {
+  const outdated = new OutdatedCommits(components);
+  const commits = (await storedPositions(groupId, topic, components)).map((stored, partitionIndex) => {
+    const commit = { partitionIndex, committedOffset: stored.offset, committedLeaderEpoch: -1, metadata: '' };
+    return outdated.check(topic.name, stored, commit);
+  });
+  await outdated.complete();
+  // Only a leader can tell what its log has lost.
+  return commits.map(({ committedOffset }, index) =>
+    topic.partitions[index]!.leader < 0 ? 0 : Math.max(0, Number(committedOffset)),
+  );
+}
+
+function storedPositions(
   groupId: string,
   topic: TopicImage,
   { groups, shares }: ProgressComponents,
-): Promise<number[]> {
+): Promise<StoredPosition[]> {
   const { machine } = groups.shardOf(groupId);
   const leased = new Set(
     machine.shareGroups.initializedTopics(groupId).find(({ topicId }) => topicId === topic.id)?.partitions,
   );
-  const offsetOf = async (partition: number): Promise<number> => {
+  const positionOf = async (partition: number): Promise<StoredPosition> => {
     // A share group has committed offsets only until it has imported them, so they are its latest progress.
     const committed = machine.offset(groupId, topic.name, partition);
-    if (committed !== undefined && [ZERO_UUID, topic.id].includes(committed.topicId)) return Number(committed.offset);
-    if (!leased.has(partition)) return 0;
-    return (await shares.state.sendWithRetries({ groupId, topicId: topic.id, partition }, { kind: 'summarize' }))
-      .startOffset;
+    if (committed !== undefined && [ZERO_UUID, topic.id].includes(committed.topicId)) return committed;
+    if (!leased.has(partition)) return NO_POSITION;
+    const key = { groupId, topicId: topic.id, partition };
+    const { startOffset, leaderEpoch } = await shares.state.sendWithRetries(key, { kind: 'summarize' });
+    // The summary has no time, so its epoch alone places it before or after a loss.
+    return { offset: BigInt(startOffset), leaderEpoch, committedMs: 0 };
   };
-  return Promise.all(topic.partitions.map(async (_, partition) => Math.max(0, await offsetOf(partition))));
+  return Promise.all(topic.partitions.map((_, partition) => positionOf(partition)));
 }

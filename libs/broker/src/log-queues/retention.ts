@@ -13,17 +13,13 @@ import { finishingGroupOf, type TopicImage } from '@trunkline/metadata';
 import { errorName, QUEUE_MOVE_STEPS, QueueMove } from '@trunkline/protocol';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { RateLimitedLog } from '../core/rate-limited-log.js';
-import type { Peers } from '../peers/peers.js';
 import type { Partition } from '../replica/partition.js';
-import type { ReplicaManager } from '../replica/replica-manager.js';
 import { coordinatorOf, firstUnfinishedOffsets, type ProgressComponents } from './group-progress.js';
 
 interface Dependencies extends ProgressComponents {
   readonly config: BrokerConfig;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly peers: Peers;
-  readonly replicas: ReplicaManager;
 }
 
 const REQUEST_OPTIONS = { connectionName: 'queue-move', timeoutMs: 10_000 };
