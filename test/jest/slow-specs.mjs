@@ -1,13 +1,14 @@
 /** These need only Node, but wait or compute for more than a few seconds each. `npm run test:slow` runs them. */
 export const SLOW_SPECS = [
-  'apps/cli/src/{cluster/cluster,dev/dev}',
+  'apps/cli/src/{cluster/cluster,dev/dev,plan/plan}',
   'apps/email/src/{mail/attachments,mail/newsletters,mail/smtp-failures,traces}',
   'apps/query/src/http/{incomplete-results,page}',
+  'libs/**/*{.,-}model',
   'libs/broker/src/directories/{crashed-move,log-directories,lost-metadata}',
   'libs/broker/src/jobs/{durable-state,queue-retention,replicated-queue}',
   'libs/broker/src/node/{cluster,cut-off-coordinator,full-disk,throttled-replicas}',
   'libs/broker/src/quorum/{duplicate-node,quorum-cluster,quorum-topologies,stale-disk}',
-  'libs/broker/src/replica/{compacted-replicas,deferred-replicas}',
+  'libs/broker/src/replica/{compacted-replicas,deferred-replicas,replication}',
   'libs/broker/src/replica/recovery/{repair,shortage}',
   'libs/broker/src/resource-limits',
   'libs/broker/src/transactions/transactions',
@@ -20,6 +21,6 @@ export const SLOW_SPECS = [
   'test/integration/!(nest-embedded)',
   'test/simulation/{calls-cut,client-cut,client-cut-recovery,corpus,elections-after-crashes,idle-process}',
   'test/simulation/{silent-faults,transactions-after-power-failure}',
-  'test/wire/{authorization,broker-app,calls,calls-cluster,calls-security,hang-groups}',
-  'test/wire/{job-exchange,job-exchange-features,push,push-idle,security-guards,server-fuzz,share-groups}',
+  'test/wire/{authentication,authorization,broker-app,calls,calls-cluster,calls-security,groups-transactions,hang-groups}',
+  'test/wire/{job-exchange,job-exchange-features,push,push-idle,queue-moves,security-guards,server-fuzz,share-groups}',
 ].map((name) => `**/${name}.spec.ts`);
