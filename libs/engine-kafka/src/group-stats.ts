@@ -9,7 +9,7 @@ import {
 } from '@trunkline/client';
 import { asTrunklineError } from './errors.js';
 import { findShareGroup } from './leases/group-type.js';
-import { decodeProgress } from './progress-codec.js';
+import { decodeProgress, ownMetadata } from './progress-codec.js';
 
 const TIMEOUT_MS = 5_000;
 const OPTIONS = { timeoutMs: TIMEOUT_MS };
@@ -117,8 +117,9 @@ async function partitionLags(
         end,
         lag: Math.min(share.lag, end - start),
       };
-    const { offset = start, metadata = '' } = committed.get(partition)?.value ?? {};
-    const { finished, summary } = decodeProgress(offset, metadata);
+    const commit = committed.get(partition)?.value;
+    const offset = commit?.offset ?? start;
+    const { finished, summary } = decodeProgress(offset, ownMetadata(commit));
     const listed = finished.reduce((sum, { from, until }) => sum + Math.max(0, until - Math.max(start, from)), 0);
     const position = Math.max(start, offset);
     const done = Math.max(listed, (summary?.finishedCount ?? 0) - (position - offset));

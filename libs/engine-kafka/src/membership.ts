@@ -17,7 +17,7 @@ import type { CrashTracker } from './crash-tracker.js';
 import { revokedError } from './exclusive-run.js';
 import { GroupSession, type GroupSessionOptions } from './group-session.js';
 import type { KafkaSettings } from './options.js';
-import { NO_PROGRESS, decodeProgress, withProgress } from './progress-codec.js';
+import { NO_PROGRESS, decodeProgress, ownMetadata, withProgress } from './progress-codec.js';
 import type { PartitionReader } from './reader.js';
 import { type StartPolicy, startOffsets } from './start-offsets.js';
 import { isRecreated } from './topic-watch.js';
@@ -235,7 +235,8 @@ export class Membership implements TransactionalMember {
     added.forEach((partition, index) => {
       if (!wanted.has(partition)) return;
       const name = nameOfPartition(partition);
-      const { offset, leaderEpoch, metadata } = committed[index] ?? { ...starts.get(name)!, metadata: '' };
+      const { offset, leaderEpoch } = committed[index] ?? starts.get(name)!;
+      const metadata = ownMetadata(committed[index]);
       const state = this.#stateAt(offset, leaderEpoch, decodeProgress(offset, metadata));
       this.#committed.set(name, state);
       if (this.session.isRetained(partition) && this.#resume(partition, state, metadata)) return;
@@ -322,7 +323,7 @@ export class Membership implements TransactionalMember {
     crashMetadata = this.options.crashTracker?.metadataOf(partition),
   ): GroupOffset {
     const { topic, partition: index } = partition;
-    const metadata = withProgress(crashMetadata ?? '', state.offset, state.progress);
+    const metadata = withProgress(crashMetadata ?? '', state.offset, state.progress, state.leaderEpoch);
     const topicId = this.#topicIds.get(nameOfPartition(partition));
     return { topic, partition: index, offset: state.offset, leaderEpoch: state.leaderEpoch, metadata, topicId };
   }

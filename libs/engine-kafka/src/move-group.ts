@@ -1,7 +1,7 @@
 import { type GroupMove, TrunklineError, movedPosition } from '@trunkline/bus/engine';
 import { type Admin, type Cluster, KafkaError } from '@trunkline/client';
 import { countMembers } from './group-stats.js';
-import { decodeProgress, withProgress } from './progress-codec.js';
+import { decodeProgress, ownMetadata, withProgress } from './progress-codec.js';
 
 const OPTIONS = { timeoutMs: 10_000 };
 
@@ -15,11 +15,13 @@ export async function moveGroup(cluster: Cluster, admin: Admin, move: GroupMove)
   const offsets = targets.flatMap(({ channel: topic, partition, offset: target }) => {
     const found = committed.value({ topic, partition });
     if (found === undefined) return skipsUnfinished ? [{ topic, partition, offset: target, metadata: '' }] : [];
-    const stored = { position: found.offset, progress: decodeProgress(found.offset, found.metadata) };
+    const stored = { position: found.offset, progress: decodeProgress(found.offset, ownMetadata(found)) };
     const { position, progress } = movedPosition(stored, target, skipsUnfinished);
     // If the log has lost records since the commit, the messages that replaced them are unfinished.
     const leaderEpoch = skipsUnfinished ? -1 : (found.leaderEpoch ?? -1);
-    return [{ topic, partition, offset: position, leaderEpoch, metadata: withProgress('', position, progress) }];
+    return [
+      { topic, partition, offset: position, leaderEpoch, metadata: withProgress('', position, progress, leaderEpoch) },
+    ];
   });
   try {
     if (offsets.length > 0) (await admin.groups.alterOffsets(groupId, offsets, OPTIONS)).check();

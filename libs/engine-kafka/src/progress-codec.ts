@@ -17,8 +17,9 @@ export const NO_PROGRESS: Progress = { finished: [], retries: [] };
  * redelivered.
  *
  * The summary is written only if the ranges do not suffice, because earlier releases ignore metadata that has one.
+ * They reject new fields too, so a leading zero of the position marks a commit that has a `leaderEpoch`.
  */
-export function withProgress(prefix: string, position: number, progress: Progress): string {
+export function withProgress(prefix: string, position: number, progress: Progress, leaderEpoch = -1): string {
   const { finished, retries, summary } = progress;
   if (finished.length === 0 && retries.length === 0 && summary === undefined) return prefix;
   let available = MAX_METADATA_LENGTH - prefix.length - FRAMING_LENGTH;
@@ -32,11 +33,20 @@ export function withProgress(prefix: string, position: number, progress: Progres
     done = encodeFinished(position, finished, Math.min(available / 4, MAX_RANGES_LENGTH_WITH_SUMMARY));
   }
   const again = encodeRetries(position, retries, available - done.text.length);
-  const fields = [prefix === '' ? PREFIX : prefix, `at=${position}`];
+  const fields = [prefix === '' ? PREFIX : prefix, `at=${leaderEpoch < 0 ? '' : '0'}${position}`];
   if (done.text !== '') fields.push(`done=${done.text}`);
   if (again !== '') fields.push(`again=${again}`);
   if (open !== '') fields.push(`open=${open}`);
   return `${fields.join(' ')}.`; // The final dot reveals truncation.
+}
+
+/**
+ * The metadata of a commit, or none if it has lost the leader epoch that it was written with. MirrorMaker copies commits
+ * that way, and their metadata refers to the offsets of another log.
+ */
+export function ownMetadata(commit?: { readonly metadata: string; readonly leaderEpoch?: number | undefined }): string {
+  const { metadata = '', leaderEpoch = -1 } = commit ?? {};
+  return leaderEpoch < 0 && /^0\d/.test(metadataFields(metadata)['at'] ?? '') ? '' : metadata;
 }
 
 /** Decodes the progress past `position`. Foreign or malformed metadata has none. */

@@ -10,7 +10,7 @@ import {
   supportsLeases,
 } from '@trunkline/client';
 import { countCrashes, decodeCrashRecord } from '../crash-record.js';
-import { decodeProgress } from '../progress-codec.js';
+import { decodeProgress, ownMetadata } from '../progress-codec.js';
 import { groupTypeOf } from '../leases/group-type.js';
 import { encodeJobState } from '../leases/job-state.js';
 
@@ -45,7 +45,7 @@ export async function importProgress(cluster: Cluster, admin: Admin, groupId: st
     const found = committed.value({ topic, partition });
     if (found === undefined) continue;
     const starts = byTopic.get(topic) ?? [];
-    starts.push(leaseStartOf(partition, found.offset, found.metadata));
+    starts.push(leaseStartOf(partition, found.offset, ownMetadata(found)));
     byTopic.set(topic, starts);
   }
   for (const [topic, starts] of byTopic) await resetLeases(cluster, groupId, topic, starts);
