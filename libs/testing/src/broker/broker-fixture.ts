@@ -46,9 +46,9 @@ export async function startTestBroker(options: TestBrokerOptions = {}): Promise<
   const dataDir = options.dataDir ?? (await mkdtemp(join(tmpdir(), 'trunkline-broker-')));
   const network = options.network ?? new InProcessNetwork();
   const defects: Error[] = [];
-  const start = (config: Readonly<Record<string, string>>): Promise<Broker> => {
+  const start = async (config: Readonly<Record<string, string>>): Promise<Broker> => {
     const settings = { listeners: 'PLAINTEXT://127.0.0.1:0', 'log.dirs': dataDir, ...config };
-    return Broker.start({
+    return await Broker.start({
       config: brokerConfig([{ origin: 'test', values: new Map(Object.entries(settings)) }]),
       disk: options.disk ?? new NodeDisk(),
       network,
@@ -65,7 +65,10 @@ export async function startTestBroker(options: TestBrokerOptions = {}): Promise<
     });
   };
   let config = options.config ?? {};
-  let broker = await start(config);
+  let broker = await start(config).catch(async (reason: unknown) => {
+    if (options.dataDir === undefined) await rm(dataDir, { recursive: true, force: true });
+    throw reason;
+  });
   let own: LinkClient | undefined;
   const connect = (clientId?: string | null): LinkClient => new LinkClient(broker.link(), clientId);
   return {
