@@ -72,7 +72,7 @@ export class RecoveryApp {
     expect(history).toEqual(expect.arrayContaining([...FINISHED, ...WAITING]));
     if (hasOldJobs) await expectOldJobs(sender);
     if (hasOldJobs) await expectAll('the waiting mails are sent', this.#mails, WAITING);
-    await eventually('health is up', async () => expect(await service.health()).toMatchObject({ status: 'up' }));
+    await eventually('health is up', async () => expect(service.health()).toMatchObject({ status: 'up' }));
     await Promise.all([this.#stop(sender), this.#stop(service)]);
     this.#running = undefined;
 

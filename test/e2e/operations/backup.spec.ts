@@ -22,7 +22,7 @@ const Report = queue('report', json<string>());
 
 /** An order passes from a topic through several queues, with delays and retries, to another topic. */
 function addPipeline(bus: Bus) {
-  bus.subscribe(Ordered, async (order) => void (await bus.enqueue(STEPS[0]!, order)));
+  bus.subscribe(Ordered, (order) => bus.enqueue(STEPS[0]!, order));
   for (const [index, step] of STEPS.entries()) {
     const next = STEPS[index + 1];
     bus.work(step, async (order, { attempt }) => {

@@ -1,3 +1,4 @@
+import type { TrackedQueue } from '@trunkline/bus';
 import type { Fleet } from './fleet.js';
 
 /**
@@ -18,7 +19,8 @@ export async function sendTimedJobs(fleet: Fleet): Promise<() => Promise<Record<
     const expiresAt = new Date(clock.nowMs() + (virtual ? ms : ms + 1_000));
     await operator.enqueue(kinds.timed, `expiring ${ms}`, { ...common, expiresAt });
   }
-  if (scenario.tracked) await operator.jobSet(fleet.queue, 'batch').seal({ queue: kinds.timed, payload: 'final' });
+  if (scenario.tracked)
+    await operator.jobSet(fleet.queue as TrackedQueue<number>, 'batch').seal({ queue: kinds.timed, payload: 'final' });
 
   const startsOf = (name: string) =>
     timedStarts.filter((start) => start.name === name).map(({ atMs }) => atMs - sentMs);

@@ -39,7 +39,7 @@ export async function start(name, options) {
     handled.push(await bus.job(Report, 'a').result(), await bus.request(Double, 2));
     const isDone = () => handled.length >= 6 && ticks >= 2;
     while (!isDone()) await sleep(10);
-    await bus.health();
+    bus.health();
     await bus.close();
     return handled.map(String).toSorted();
   };
