@@ -38,6 +38,8 @@ export async function* readRecords(
   const consumer = client.consumer({
     ...(partitionMaxBytes !== undefined && { partitionMaxBytes, maxPartitionPrefetchBytes: partitionMaxBytes }),
     maxPollRecords: 500,
+    // If retention removes the start of a range, its remaining records are still read.
+    reset: ends === undefined ? 'latest' : 'earliest',
     isolationLevel: committedOnly ? 'read_committed' : 'read_uncommitted',
   });
   const stop = (): void => void consumer.close(0);
@@ -48,8 +50,8 @@ export async function* readRecords(
     while (open.size > 0 && !signal.aborted) {
       const records = await consumer.poll(POLL_MS);
       for (const record of records) {
-        const end = open.get(`${record.topic}/${record.partition}`)?.end ?? 0;
-        if (record.offset < end) yield record;
+        const { offset: start = 0, end = 0 } = open.get(`${record.topic}/${record.partition}`) ?? {};
+        if (ends === undefined || (record.offset >= start && record.offset < end)) yield record;
       }
       if (signal.aborted) return;
       if (records.length > 0 || ends === undefined) lastRecordMs = clock.monotonicMs();

@@ -193,8 +193,10 @@ export class ConsumerPartitions implements FetchSink {
   moved(topic: string, partition: number, from: number, to: number, reason: MoveReason): void {
     this.cluster.ports.logger.warn('a position was reset', { topic, partition, from, to, reason });
     const queue = this.find({ topic, partition });
+    if (queue === undefined) return;
     // After a forward reset, buffered records are still valid. After a rewind or a re-created topic, they are not.
-    if (queue !== undefined && (to < from || reason !== 'out-of-range')) this.seek({ topic, partition, offset: to });
+    if (to < from || reason !== 'out-of-range') this.seek({ topic, partition, offset: to });
+    else queue.skipTo(to);
   }
 
   stop(): void {

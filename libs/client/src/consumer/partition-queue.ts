@@ -21,7 +21,7 @@ export class PartitionQueue {
   isWithheld = false;
   /** A record could not be read. The partition is stopped until the next seek. */
   isFailed = false;
-  readonly #fetched: FetchedPartition[] = [];
+  readonly #fetched: Pick<FetchedPartition, 'batches' | 'nextOffset'>[] = [];
   #batches: readonly FetchedBatch[] = [];
   #next = 0;
   #reader: BatchReader | undefined;
@@ -46,6 +46,12 @@ export class PartitionQueue {
 
   push(fetched: FetchedPartition): void {
     this.#fetched.push(fetched);
+    if (this.#fetched.length === 1) this.#open();
+  }
+
+  /** Moves the position forward once the buffered records have been returned. */
+  skipTo(nextOffset: number): void {
+    this.#fetched.push({ batches: [], nextOffset });
     if (this.#fetched.length === 1) this.#open();
   }
 
