@@ -82,7 +82,7 @@ export class CommitTracker implements FollowingPartition {
   /** Adds a waiter for an earlier append. If that is already complete, the waiter is notified synchronously. */
   await(nextOffset: Offset, waiter: CommitWaiter, waitsFor: WaitsFor): void {
     const forDisk = waitsFor === 'disk';
-    if (nextOffset <= (forDisk ? this.log.durableEnd : this.#highWatermark)) waiter.committed();
+    if (nextOffset <= (forDisk && !this.isHeld ? this.log.durableEnd : this.#highWatermark)) waiter.committed();
     else (forDisk ? this.#unflushed : this.#uncommitted).addWaiter(nextOffset, waiter);
   }
 

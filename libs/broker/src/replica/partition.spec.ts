@@ -304,3 +304,20 @@ describe('a partition', () => {
     await expect(partition.deleteRecords(3 as Offset)).rejects.toThrow('POLICY_VIOLATION');
   });
 });
+
+it('does not acknowledge a duplicate with acks=1 while commits are held', async () => {
+  const { log, config } = await openPartition('group-commit');
+  const state = { ...LEADER, replicas: [HERE, THERE], isr: [HERE, THERE] };
+  const partition = await Partition.open(
+    { topic: 't', topicId: TOPIC_ID, index: 0, log, config, context: CONTEXT },
+    state,
+  );
+  const { seen, waiter } = recorder();
+  partition.holdCommits(true);
+  partition.append(batch('a', 0), waiter('first'), 'disk');
+  await log.flush();
+  partition.append(batch('a', 0), waiter('again'), 'disk');
+  expect(seen).toEqual([]);
+  partition.holdCommits(false);
+  expect(seen).toEqual(['first committed', 'again committed']);
+});
