@@ -279,6 +279,15 @@ describe('a backup', () => {
     await expect(backups.create(await startBlank(path('blank')))).rejects.toThrow('has none of their topics');
   });
 
+  it('is not older than one that has overtaken it', async () => {
+    const { backups, restore, live } = await setUp();
+    await live.create('orders');
+    await backups.create(afterCut(live.broker, () => live.send('orders', 'a').then(() => backups.create(live.broker))));
+
+    expect(await backups.list()).toHaveLength(2);
+    expect(await (await restore()).values('orders')).toEqual(['a']);
+  });
+
   it('continues after all topics were deleted, and after a restore of them', async () => {
     const { backups, restore, live } = await setUp();
     await live.create('orders');

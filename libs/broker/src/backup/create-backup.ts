@@ -42,8 +42,15 @@ export async function createBackup(
   }
   return withLock(deps, 'backup', async ({ keys, assertHeld }) => {
     const run = await BackupRun.open(deps, source, options, keys);
-    const manifest = await run.copy();
-    const id = nextId(await listKeys(deps.store)); // Another backup may have finished meanwhile.
+    let id = nextId(keys);
+    let manifest: Manifest;
+    // A restore takes the highest id. So a backup that another has overtaken catches up with a later cut.
+    for (;;) {
+      manifest = await run.copy();
+      const freeId = nextId(await listKeys(deps.store));
+      if (freeId === id) break;
+      id = freeId;
+    }
     assertHeld();
     options.signal?.throwIfAborted();
     await writeManifest(deps, id, manifest);
@@ -54,6 +61,7 @@ export async function createBackup(
 class BackupRun {
   copiedBytes = 0;
   #readBytes = 0;
+  #latestCut: Cut | undefined;
   readonly #copies = new Map<string, LogCopy>();
   /** The keys of the chunks that need not be written. */
   readonly #stored: Set<string>;
@@ -83,7 +91,7 @@ class BackupRun {
   }
 
   async estimate(): Promise<BackupResult> {
-    const cut = await this.#cut(undefined);
+    const cut = await this.#cut();
     const { timestampMs, clusterId, nodeId, logs } = cut;
     const bytes = logs.reduce((sum, { sizeBytes }) => sum + sizeBytes, cut.metadata.byteLength);
     const copiedBytes = this.#missingBytes(cut);
@@ -95,10 +103,9 @@ class BackupRun {
    * less likely to lose one to retention.
    */
   async copy(): Promise<Manifest> {
-    let cut: Cut | undefined;
     let missed: readonly string[] = [];
     for (let count = 0; count < CUTS_MAX; count += 1) {
-      cut = await this.#cut(cut);
+      const cut = await this.#cut();
       missed = await this.#copyLogs(cut);
       if (missed.length > 0) continue;
       const { clusterId, nodeId, timestampMs, metadataEndOffset } = cut;
@@ -112,12 +119,14 @@ class BackupRun {
     throw new BackupError(`${why}; check that topic's retention and leader, or use a faster location`);
   }
 
-  async #cut(earlier: Cut | undefined): Promise<Cut> {
+  async #cut(): Promise<Cut> {
+    const earlier = this.#latestCut;
     const cut = await this.source.cut(earlier?.backupSessionId ?? ZERO_UUID);
     if (earlier !== undefined && earlier.clusterId !== cut.clusterId) {
       throw new BackupError(`cluster ${earlier.clusterId} was replaced by cluster ${cut.clusterId} during the backup`);
     }
     if (this.previous !== undefined) await requireSameOrigin(this.deps, this.keys, this.previous, cut);
+    this.#latestCut = cut;
     return cut;
   }
 
