@@ -77,6 +77,8 @@ it.each(['new', 'swapped'])(
 
 it('rebuilds the quorum from one node that was killed under load, and keeps the former nodes out', async () => {
   const { path, first, second, start, format, nodes, live, app } = await startCluster();
+  const cli = new CommandLine(() => ({ TRUNKLINE_BROKERS: `127.0.0.1:${first[0]}` }));
+  await cli.values('backup', 'create', path('backups'));
   const sent = ['a'];
   const sending = async () => {
     for (let index = 0; ; index += 1) sent.push(await live.send('orders', `${index}`).then(() => `${index}`));
@@ -121,13 +123,14 @@ it('rebuilds the quorum from one node that was killed under load, and keeps the 
   expect(brokerCommand('recover-quorum', path('node-3'), '--join', clusterId, '--yes')).toMatchObject({ status: 0 });
   await start(3, ports);
   await eventually(rebuilt, 'single', ['only']);
-  const cli = new CommandLine(() => ({ TRUNKLINE_BROKERS: `127.0.0.1:${ports[0]}` }));
   for (const id of [2, 3]) {
     const add = ['quorum', 'add', `${id}`, '--listener', `PLAINTEXT://127.0.0.1:${ports[id - 1]}`, '--yes'];
     await until(`node ${id} votes`, () => cli.values(...add), WAIT_MS);
   }
   const isr = async () => (await rebuilt.admin.topics.describe(['orders'])).value('orders').partitions[0]!.isr;
   await until('all replicas are in sync', async () => (await isr()).length === 3, WAIT_MS);
+  expect((await cli.run(['backup', 'create', path('backups')])).stderr).toContain('was rebuilt, so use a new location');
+  expect(await cli.values('backup', 'create', path('new-backups'))).toMatchObject([{ clusterId }]);
   const dump = (dir: string) => brokerCommand('dump-log', '--records', path(`${dir}/orders-0`)).output;
   expect(dump('node-3')).toContain('rebuilt');
   expect(dump('node-3')).not.toContain('from the former cluster');

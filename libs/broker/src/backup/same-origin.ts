@@ -6,6 +6,8 @@ import type { BackupDependencies, Cut } from './ports.js';
 import { intactManifests, readChunk } from './repository.js';
 
 const ADVICE = 'use another location, or restore the broker first';
+const REBUILT_ADVICE =
+  'its quorum was rebuilt, so use a new location, and keep this one for any records that were lost';
 
 /**
  * Rejects unless the cut continues a history that the location holds. Otherwise the backups of a blank replacement would
@@ -18,11 +20,12 @@ export async function requireSameOrigin(
   cut: Cut,
 ): Promise<void> {
   const held = `this location holds backups of cluster ${latest.clusterId}`;
-  if (latest.clusterId !== cut.clusterId) {
-    throw new BackupError(`${held}, but the broker belongs to cluster ${cut.clusterId}; ${ADVICE}`);
-  }
   const topicIds = new Set(cut.logs.map(({ topicId }) => topicId));
   const sharesTopic = ({ logs }: Manifest): boolean => logs.some(({ topicId }) => topicIds.has(topicId));
+  if (latest.clusterId !== cut.clusterId) {
+    const advice = sharesTopic(latest) ? REBUILT_ADVICE : ADVICE;
+    throw new BackupError(`${held}, but the broker belongs to cluster ${cut.clusterId}; ${advice}`);
+  }
   if (sharesTopic(latest)) return;
   let hasTopics = false;
   for await (const manifest of intactManifests(deps, keys)) {
