@@ -1,6 +1,7 @@
 import type { Clock, Compression, Crc32c, Logger, Random, Uuid } from '@trunkline/kernel';
 import type { LogCleaner } from '@trunkline/log';
 import type { MetadataManager, QuorumMetadataLog, TopicAutoCreation } from '@trunkline/metadata';
+import type { AdminGate } from './backup/admin-gate.js';
 import type { BackupSessions } from './backup/backup-sessions.js';
 import type { CallRouters } from './calls/call-routers.js';
 import type { BrokerConfig } from './config/broker-config.js';
@@ -85,6 +86,7 @@ export interface BrokerComponents {
   readonly cleaner?: LogCleaner;
   /** The backups that are reading from this node. */
   readonly backups: BackupSessions;
+  readonly adminGate: AdminGate;
   /** The partitions that this node hosts. */
   readonly replicas: ReplicaManager;
   /** Requests that wait for a watermark. */

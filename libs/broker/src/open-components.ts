@@ -1,6 +1,7 @@
 import { invariant } from '@trunkline/kernel';
 import { type MetadataImage, MetadataManager, TopicAutoCreation, readBootstrapRecords } from '@trunkline/metadata';
 import type { Voter } from '@trunkline/raft';
+import { AdminGate } from './backup/admin-gate.js';
 import { BackupSessions } from './backup/backup-sessions.js';
 import { CallRouters } from './calls/call-routers.js';
 import { resourceLimits } from './config/resource-limits.js';
@@ -45,7 +46,7 @@ export async function openComponents(
   handlers: readonly AnyHandler[],
   closeStack: CloseStack,
 ): Promise<OpenComponents> {
-  const { config, disk, network, clock, random, logger, crc32c, compression } = options;
+  const { config, disk, network, clock, random, logger, crc32c, compression, authentication } = options;
   const { dataDir: dir, nodeId, cluster } = config;
   await lockDirectory(disk, dir, closeStack);
   const here: { metadata?: MetadataManager; components?: BrokerComponents } = {};
@@ -74,7 +75,8 @@ export async function openComponents(
   closeStack.add(async () => activeController.close());
   if (!cluster.isAlone) startPeriodicElections(config, metadata, { ...options, peers, activeController }, closeStack);
   const forwarding = new EnvelopeForwarding(controllerChannel);
-  const createTopics = createTopicsViaController(metadata, activeController, forwarding);
+  const adminGate = new AdminGate(clock);
+  const createTopics = createTopicsViaController(metadata, activeController, forwarding, adminGate);
   const autoTopics = new TopicAutoCreation({ manager: metadata, statics: config.statics, clock, logger, createTopics });
   const onAllLost = (why: string): void => shutDown(why, options, closeStack);
   const limits = resourceLimits(config, options.resources);
@@ -99,8 +101,8 @@ export async function openComponents(
     calls: await CallRouters.open(coordinating),
     earlierConnections: new EarlierConnections(),
   };
-  const backups = new BackupSessions({ ...coordinating, cleaner });
-  const services = { ...node, ...data, ...stores, cleaner, backups, relays, authentication: options.authentication };
+  const backups = new BackupSessions({ ...coordinating, cleaner, adminGate });
+  const services = { ...node, ...data, ...stores, cleaner, backups, adminGate, relays, authentication };
   const events = new MetadataEvents(nodeId);
   await metadata.subscribe((delta) => events.apply(delta));
   here.components = { ...platform, metrics: new BrokerMetrics(), events, metadata, autoTopics, ...services };

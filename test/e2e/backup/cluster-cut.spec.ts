@@ -103,6 +103,29 @@ it('has every record that an included one depends on, however late a node is rea
   }
 });
 
+it('finds a cut while applications keep creating topics', async () => {
+  const { backups, live, cluster, restore } = await setUp();
+  await live.create('tenants', {}, IDS);
+  const loops = IDS.map((id) => {
+    const { create, send } = connect(nodes.bootstrap);
+    return repeat(async (index) => {
+      await create(`tenant-${id}-${index}`, {}, IDS);
+      await send('tenants', `tenant-${id}-${index}`);
+    });
+  });
+  await until('the load is running', () => loops.every(({ count }) => count > 1), WAIT_MS);
+  delayHolds(cluster, (nodeId) => (nodeId === 1 ? 50 : 0));
+  const { id } = await backups
+    .create({ backupSource: () => remoteSource(cluster, { timeoutMs: 30_000 }) })
+    .finally(() => Promise.all(loops.map((loop) => loop.stop())));
+
+  const restored = await restore(id);
+  const tenants = await restored.values('tenants');
+  expect(tenants.length).toBeGreaterThanOrEqual(6);
+  (await restored.admin.topics.describe(tenants)).check();
+  (await live.admin.topics.delete(await live.values('tenants'))).check();
+});
+
 it.each(['hangs', 'dies'])('acknowledges sends again if the backup %s during its cut', async (fate) => {
   const { live } = await setUp();
   await live.create(fate, {}, IDS);
@@ -120,6 +143,7 @@ it.each(['hangs', 'dies'])('acknowledges sends again if the backup %s during its
 it('rejects a cut during which the metadata changes, and steps that are unknown or out of order', async () => {
   const { live, cluster } = await setUp();
   const request = await openSession(cluster, 1);
+  await live.create('after-the-pause', {}, IDS); // Otherwise the next creation could outlast the hold.
   expect(await request(9)).toBe('INVALID_REQUEST');
   expect(await request(release)).toBe('REQUEST_TIMED_OUT');
   expect(await request(hold)).toBe('NONE');

@@ -3,6 +3,7 @@ import { ZERO_UUID } from '@trunkline/kernel';
 import { emptyImage } from '@trunkline/metadata';
 import { crc32c, nodeRandom } from '@trunkline/platform';
 import { ManualClock } from '@trunkline/testing';
+import { AdminGate } from './admin-gate.js';
 import { BackupSessions, type BackupSessionsOptions } from './backup-sessions.js';
 
 function setUp(brokerCount = 1) {
@@ -12,7 +13,12 @@ function setUp(brokerCount = 1) {
   const cleaner = { pauses: 0, pause: () => ((cleaner.pauses += 1), () => void (cleaner.pauses -= 1)) };
   const node = { config: { nodeId: 1 }, metadata: { image }, replicas: { image, whenOpen() {} } };
   const options = { ...node, cleaner, clock, random: nodeRandom, crc32c } as unknown as BackupSessionsOptions;
-  return { sessions: new BackupSessions(options), cleaner, clock, connection: new AbortController() };
+  return {
+    sessions: new BackupSessions({ ...options, adminGate: new AdminGate(clock) }),
+    cleaner,
+    clock,
+    connection: new AbortController(),
+  };
 }
 
 const READ = { topicId: ZERO_UUID, partition: 0, fromOffset: 0, untilOffset: 1, maxBytes: 1 };

@@ -14,6 +14,7 @@ import type { LogCleaner } from '@trunkline/log';
 import { type LoadedImage, type MetadataManager, encodeSnapshot, recordsOf } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';
+import type { AdminGate } from './admin-gate.js';
 import { CommitHold, HOLD_MS_MAX } from './commit-hold.js';
 import { NodeCut } from './node-cut.js';
 import type { Cut, ReadRequest } from './ports.js';
@@ -24,6 +25,7 @@ export interface BackupSessionsOptions {
   readonly metadata: MetadataManager;
   readonly replicas: ReplicaManager;
   readonly cleaner: Pick<LogCleaner, 'pause'> | undefined;
+  readonly adminGate: AdminGate;
   readonly clock: Clock;
   readonly random: Random;
   readonly crc32c: Crc32c;
@@ -72,7 +74,7 @@ export class BackupSessions {
       const advice = 'back it up with "trunkline backup create" of the same release as the brokers';
       throw new ApiError('INVALID_REQUEST', `the cluster has several brokers; ${advice}`);
     }
-    const { backupSessionId } = await this.open(sessionId, closed);
+    const backupSessionId = await this.#openLogs(sessionId, closed);
     return this.#serve(backupSessionId, (session) =>
       this.#withNewCut(session, (cut) => {
         if (cut.image.brokers.size > 1) throw new ApiError('INVALID_REQUEST', 'a broker has joined during the cut');
@@ -81,11 +83,11 @@ export class BackupSessions {
     );
   }
 
-  /** The first step of a cluster's cut: continues or opens a session as {@link cut} does, and opens every log. */
+  /** The first step of a cluster's cut: continues or opens a session as {@link cut} does, and pauses admin requests. */
   async open(sessionId: Uuid, closed: AbortSignal): Promise<Participant> {
-    const { metadata, replicas } = this.options;
-    const { id } = this.#sessions.get(sessionId) ?? this.#open(closed);
-    await this.#serve(id, async () => replicas.whenOpen(null));
+    const { metadata, adminGate } = this.options;
+    const id = await this.#openLogs(sessionId, closed);
+    await adminGate.pause();
     return participant(id, metadata.image as LoadedImage);
   }
 
@@ -109,6 +111,7 @@ export class BackupSessions {
   release(sessionId: Uuid): Promise<Cut & Participant> {
     return this.#serve(sessionId, async (session) => {
       const { cut, hold } = session;
+      this.options.adminGate.resumeSoon();
       if (cut === undefined || hold?.isActive !== true) {
         const advice = 'run the backup closer to the cluster, or when it is less busy';
         throw new ApiError('REQUEST_TIMED_OUT', `not every node responded within ${HOLD_MS_MAX} ms; ${advice}`);
@@ -143,6 +146,13 @@ export class BackupSessions {
         throw partition.ended ?? reason; // The log of a deleted topic only reports that it is closed.
       }
     });
+  }
+
+  /** Returns the id of the session, which is new if `sessionId` is unknown. */
+  async #openLogs(sessionId: Uuid, closed: AbortSignal): Promise<Uuid> {
+    const { id } = this.#sessions.get(sessionId) ?? this.#open(closed);
+    await this.#serve(id, async () => this.options.replicas.whenOpen(null));
+    return id;
   }
 
   #open(closed: AbortSignal): Session {

@@ -1,6 +1,7 @@
 import { ApiError } from '@trunkline/kernel';
 import type { CreateTopics as MakeTopics, MetadataManager, NewTopic } from '@trunkline/metadata';
 import { CreateTopics, errorName } from '@trunkline/protocol';
+import type { AdminGate } from '../backup/admin-gate.js';
 import type { PeerRequest } from '../peers/peers.js';
 import type { Forwarding } from '../server/forwarding.js';
 import type { ActiveController } from './active-controller.js';
@@ -21,8 +22,9 @@ export function createTopicsViaController(
   metadata: MetadataManager,
   active: ActiveController,
   forwarding: Forwarding,
+  gate: AdminGate,
 ): MakeTopics {
-  return async (wanted) => {
+  const create: MakeTopics = async (wanted) => {
     if (metadata.role.isActive) {
       const outcomes = await metadata.submit((controller) => controller.createTopics(wanted));
       await active.waitForPropagation();
@@ -34,6 +36,7 @@ export function createTopicsViaController(
       error: errorCode === 0 ? undefined : new ApiError(errorName(errorCode), errorMessage ?? ''),
     }));
   };
+  return (wanted) => gate.run(() => create(wanted));
 }
 
 function requestOf(wanted: readonly NewTopic[]): PeerRequest<typeof CreateTopics> {

@@ -1,5 +1,6 @@
 import { ApiError, InvariantViolated } from '@trunkline/kernel';
 import type { MetadataManager } from '@trunkline/metadata';
+import type { AdminGate } from '../../backup/admin-gate.js';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { ActiveController } from '../../node/active-controller.js';
 import type { Forwarding } from '../../server/forwarding.js';
@@ -11,6 +12,7 @@ interface Dependencies {
   readonly metadata: MetadataManager;
   readonly activeController: ActiveController;
   readonly forwarding: Forwarding;
+  readonly adminGate: AdminGate;
 }
 
 /** A handler whose requests are served by the active controller, whichever broker receives them (KIP-590). */
@@ -40,14 +42,16 @@ export function forwarded<Inner>(inner: AnyHandler<Inner>): ForwardedHandler<Inn
     decide,
     handle: async (request, components, context) => {
       if (components.config.cluster.isAlone) return inner.handle(request, components, context);
-      if (components.metadata.role.isActive) {
-        try {
-          return await decide(request, components, context);
-        } catch (reason) {
-          if (!isNotController(reason)) throw reason;
+      return components.adminGate.run(async () => {
+        if (components.metadata.role.isActive) {
+          try {
+            return await decide(request, components, context);
+          } catch (reason) {
+            if (!isNotController(reason)) throw reason;
+          }
         }
-      }
-      return components.forwarding.forward(inner.api, request, context);
+        return components.forwarding.forward(inner.api, request, context);
+      });
     },
     failed: (request, error, context) => inner.failed(request, error, context),
   };
