@@ -16,6 +16,8 @@ export interface RecordRange {
   readonly signal: AbortSignal;
   /** Skips the records of aborted transactions. Default: false. */
   readonly committedOnly?: boolean;
+  /** Where to continue from an offset outside the log. Default: `earliest` with `ends`, otherwise `latest`. */
+  readonly reset?: 'earliest' | 'latest';
   /** Limits what is fetched ahead of the reader from each partition. Default: the consumer's. */
   readonly partitionMaxBytes?: number;
 }
@@ -24,7 +26,7 @@ export interface RecordRange {
 export async function* readRecords(
   client: KafkaClient,
   topicPartitions: readonly TopicPartition[],
-  { startOffsets, ends, idleTimeoutMs, signal, committedOnly = false, partitionMaxBytes }: RecordRange,
+  { startOffsets, ends, idleTimeoutMs, signal, committedOnly = false, reset, partitionMaxBytes }: RecordRange,
 ): AsyncGenerator<FetchedRecord, void, undefined> {
   const open = new Map<string, TopicPartition & { readonly offset: number; readonly end: number }>();
   for (const { topic, partition } of topicPartitions) {
@@ -38,8 +40,7 @@ export async function* readRecords(
   const consumer = client.consumer({
     ...(partitionMaxBytes !== undefined && { partitionMaxBytes, maxPartitionPrefetchBytes: partitionMaxBytes }),
     maxPollRecords: 500,
-    // If retention removes the start of a range, its remaining records are still read.
-    reset: ends === undefined ? 'latest' : 'earliest',
+    reset: reset ?? (ends === undefined ? 'latest' : 'earliest'),
     isolationLevel: committedOnly ? 'read_committed' : 'read_uncommitted',
   });
   const stop = (): void => void consumer.close(0);

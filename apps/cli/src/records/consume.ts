@@ -67,7 +67,7 @@ async function recordsBetween(
     committedOnly,
   };
   requireOffsets(topicPartitions, range.startOffsets);
-  if (follow) return readRecords(client, topicPartitions, range);
+  if (follow) return readRecords(client, topicPartitions, { ...range, reset: 'earliest' });
   const ends = new Map(await offsetsAt(admin, topicPartitions, until));
   requireOffsets(topicPartitions, ends);
   // An export leaves out aborted transactions, and stops at the first open one.

@@ -76,7 +76,13 @@ async function tailOfCluster(
   return {
     before: (await Promise.all(topicPartitions.map(lastOf))).flat(),
     after: follow
-      ? readRecords(client, topicPartitions, { startOffsets: ends, idleTimeoutMs, signal: stopSignal, committedOnly })
+      ? readRecords(client, topicPartitions, {
+          startOffsets: ends,
+          idleTimeoutMs,
+          signal: stopSignal,
+          committedOnly,
+          reset: 'earliest',
+        })
       : [],
   };
 }

@@ -38,3 +38,11 @@ it.each([
   }
   expect(offsets).toEqual(remaining);
 });
+
+it('follows a log from its oldest remaining record with reset: earliest', async () => {
+  await deleteBefore(1);
+  const range = { startOffsets: new Map([['mail/0', 0]]), idleTimeoutMs: 5_000, signal: AbortSignal.timeout(10_000) };
+  const records = readRecords(test.client, [MAIL], { ...range, reset: 'earliest' });
+  expect((await records.next()).value?.offset).toBe(1);
+  await records.return();
+});
