@@ -1,7 +1,7 @@
 import type { Clock, Compression, Crc32c, Logger, Random, Uuid } from '@trunkline/kernel';
 import type { LogCleaner } from '@trunkline/log';
 import type { MetadataManager, QuorumMetadataLog, TopicAutoCreation } from '@trunkline/metadata';
-import type { AdminGate } from './backup/admin-gate.js';
+import type { AdminGate } from './core/admin-gate.js';
 import type { BackupSessions } from './backup/backup-sessions.js';
 import type { CallRouters } from './calls/call-routers.js';
 import type { BrokerConfig } from './config/broker-config.js';

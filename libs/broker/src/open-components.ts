@@ -1,7 +1,7 @@
 import { invariant } from '@trunkline/kernel';
 import { type MetadataImage, MetadataManager, TopicAutoCreation, readBootstrapRecords } from '@trunkline/metadata';
 import type { Voter } from '@trunkline/raft';
-import { AdminGate } from './backup/admin-gate.js';
+import { AdminGate } from './core/admin-gate.js';
 import { BackupSessions } from './backup/backup-sessions.js';
 import { CallRouters } from './calls/call-routers.js';
 import { resourceLimits } from './config/resource-limits.js';

@@ -3,7 +3,7 @@ import { ZERO_UUID } from '@trunkline/kernel';
 import { emptyImage } from '@trunkline/metadata';
 import { crc32c, nodeRandom } from '@trunkline/platform';
 import { ManualClock } from '@trunkline/testing';
-import { AdminGate } from './admin-gate.js';
+import { AdminGate } from '../core/admin-gate.js';
 import { BackupSessions, type BackupSessionsOptions } from './backup-sessions.js';
 
 function setUp(brokerCount = 1) {

@@ -14,7 +14,7 @@ import type { LogCleaner } from '@trunkline/log';
 import { type LoadedImage, type MetadataManager, encodeSnapshot, recordsOf } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';
-import type { AdminGate } from './admin-gate.js';
+import type { AdminGate } from '../core/admin-gate.js';
 import { CommitHold, HOLD_MS_MAX } from './commit-hold.js';
 import { NodeCut } from './node-cut.js';
 import type { Cut, ReadRequest } from './ports.js';

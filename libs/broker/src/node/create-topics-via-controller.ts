@@ -1,7 +1,7 @@
 import { ApiError } from '@trunkline/kernel';
 import type { CreateTopics as MakeTopics, MetadataManager, NewTopic } from '@trunkline/metadata';
 import { CreateTopics, errorName } from '@trunkline/protocol';
-import type { AdminGate } from '../backup/admin-gate.js';
+import type { AdminGate } from '../core/admin-gate.js';
 import type { PeerRequest } from '../peers/peers.js';
 import type { Forwarding } from '../server/forwarding.js';
 import type { ActiveController } from './active-controller.js';

@@ -1,6 +1,6 @@
 import { ApiError, InvariantViolated } from '@trunkline/kernel';
 import type { MetadataManager } from '@trunkline/metadata';
-import type { AdminGate } from '../../backup/admin-gate.js';
+import type { AdminGate } from '../../core/admin-gate.js';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { ActiveController } from '../../node/active-controller.js';
 import type { Forwarding } from '../../server/forwarding.js';

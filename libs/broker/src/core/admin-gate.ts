@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@trunkline/kernel';
-import { withTimeout } from '../core/with-timeout.js';
+import { withTimeout } from './with-timeout.js';
 
 /** The longest delay of an admin request, whatever becomes of the backup. */
 const PAUSE_MS_MAX = 1_000;
@@ -9,8 +9,8 @@ const DRAIN_MS_MAX = 600;
 const LINGER_MS = 50;
 
 /**
- * Delays the admin requests that enter a cluster through this node. A change of the metadata voids a cut, so without a
- * pause, applications that keep creating topics would prevent every backup. A cut's correctness does not depend on it.
+ * Delays the admin requests that enter a cluster through this node. A change of the metadata voids a backup's cut, so
+ * applications that keep creating topics would otherwise prevent every backup. A cut is correct without the pause.
  */
 export class AdminGate {
   readonly #running = new Set<Promise<unknown>>();
