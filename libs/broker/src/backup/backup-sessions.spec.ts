@@ -63,7 +63,7 @@ it('allows one hold at a time, until it is released, expires or loses its connec
   for (const end of [() => sessions.release(first), () => clock.advance(500), () => connection.abort()]) {
     await sessions.hold(first);
     await expect(sessions.hold(second)).rejects.toThrow('another backup is taking a cut');
-    await end();
+    await Promise.resolve(end());
     await sessions.hold(second);
     await sessions.release(second);
   }
