@@ -97,5 +97,5 @@ export const VERSIONS = {
       postgres: { outboxPayload },
     },
   },
-  v12: { stores: { 'single-node': { decommission }, cluster: { logLoss }, postgres: { outboxDelay } } },
+  v12: { stores: { 'single-node': { decommission, blockedKey }, cluster: { logLoss }, postgres: { outboxDelay } } },
 };
