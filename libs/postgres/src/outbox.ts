@@ -126,10 +126,10 @@ export class PostgresOutbox {
     options: EnqueueOptions = {},
   ): Promise<{ readonly id: string } | void> {
     const { prepared } = this.#options.bus;
-    const created = await prepared.create(contract, value, options);
-    const copy = prepared.payloadCopies.of(created);
     // The time of a test bus passes without the database's.
     const delayMs = prepared.clock instanceof VirtualClock ? undefined : options.delayMs;
+    const created = await prepared.create(contract, value, options);
+    const copy = prepared.payloadCopies.of(created);
     if (!('tracked' in contract)) return await this.#table.add(sql, created, copy, delayMs);
     const { message } = created;
     const id = message.headers.get(HEADER.jobId) ?? message.headers.get(HEADER.ceId)!;

@@ -102,6 +102,15 @@ describeUnless(whyLeftOut('postgresql'), 'the jobs and large payloads of an outb
     }
   });
 
+  it('keeps the delay of each call when the caller reuses its options object', async () => {
+    const options = { delayMs: DAY_MS };
+    const first = outbox.publish(pool, Measure, 'a', options);
+    options.delayMs = 0;
+    await first;
+    const { rows } = await pool.query('DELETE FROM trunkline_outbox RETURNING due_at_ms');
+    expect(Number(rows[0].due_at_ms) - Date.now()).toBeGreaterThan(DAY_MS / 2);
+  });
+
   it('counts a delay in the virtual time of a test', async () => {
     const clock = new VirtualClock();
     const writer = await startBus(memory({ clock }), { clock });
