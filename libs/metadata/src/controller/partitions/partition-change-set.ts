@@ -7,7 +7,12 @@ import { directoryOfNew, hasDirectory } from '../nodes/directories.js';
 import type { PartitionImage, TopicImage } from '../../image/image.js';
 import { changedPartition } from '../../image/record-conversions.js';
 import { changePartition, type PartitionRules, type PartitionUpdate } from './partition-changes.js';
-import { CONFIG_RESOURCE_TYPES, type MetadataRecord, type PartitionChangeRecord } from '../../records.js';
+import {
+  CONFIG_RESOURCE_TYPES,
+  LEADER_RECOVERY_STATES,
+  type MetadataRecord,
+  type PartitionChangeRecord,
+} from '../../records.js';
 import type { Topics } from '../topics/topics.js';
 
 /** The state that partition decisions read. */
@@ -64,8 +69,21 @@ export class PartitionChangeSet {
     invariant(before !== undefined, 'a partition that changes belongs to its topic');
     this.records.push(record);
     this.#changed.set(before, changedPartition(partition, record));
-    if (isUncleanElection(partition, update, record)) this.#recordLoss(topic, partition);
+    if (isUncleanElection(partition, update, record) || this.#mayLackUnsynced(topic, partition, record))
+      this.#recordLoss(topic, partition);
     return record;
+  }
+
+  /** Whether the last known leader returns from a crash to a log whose records are read before they are synced. */
+  #mayLackUnsynced(
+    { name }: TopicImage,
+    { leader: before, lastKnownElr, leaderRecoveryState }: PartitionImage,
+    record: PartitionChangeRecord,
+  ): boolean {
+    const { leader } = record;
+    if (leader === undefined || before >= 0 || leader !== lastKnownElr[0]) return false;
+    if ((record.leaderRecoveryState ?? leaderRecoveryState) !== LEADER_RECOVERY_STATES.recovering) return false;
+    return topicConfigText(this.state.configs, this.state.statics, name, 'trunkline.flush') !== 'group-commit';
   }
 
   #recordLoss({ name }: TopicImage, { index, leaderEpoch }: PartitionImage): void {
