@@ -268,7 +268,7 @@ export class StateReader {
       signal.throwIfAborted();
       if (newest?.position === marker?.position && !this.#needsLoad) {
         if (replica === undefined) {
-          const advice = `if ${this.writer.channel} was deleted, delete ${snapshotChannel(this.writer.queue)} too`;
+          const advice = `if ${this.writer.channel} was deleted or has lost records, stop the queue's processes, delete ${snapshotChannel(this.writer.queue)}, and start them again`;
           throw new TrunklineError('ENGINE_UNAVAILABLE', `its newest snapshot is incomplete; ${advice}`);
         }
         this.#replica = replica;
