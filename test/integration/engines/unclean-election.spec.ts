@@ -1,11 +1,12 @@
 import { expect, it } from '@jest/globals';
 import { Bus, fixed, json, queue, topic } from '@trunkline/bus';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient, ShareConsumer } from '@trunkline/client';
 import { EmbeddedCluster } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
 import { nodePorts } from '../../conformance/client/brokers.js';
+import { take, valuesOf } from '../../conformance/client/share-fixture.js';
 import { afterTest } from '../../e2e/backup/fixture.js';
 import { RecoveryApp } from '../../e2e/recovery-app.js';
 
@@ -50,7 +51,15 @@ async function startCluster() {
     await cluster.waitUntilHealthy();
   }
 
-  return { cluster, admin, start, lose };
+  async function startEngine() {
+    const engine = kafka({ brokers: cluster.bootstrap.split(','), jobStore: false });
+    const operator = new Bus({ service: 'operator', engine, clock: nodeClock, random: nodeRandom });
+    afterTest(() => operator.close());
+    await operator.start();
+    return engine;
+  }
+
+  return { cluster, client, admin, start, startEngine, lose };
 }
 
 const publish = (bus: Bus, ids: string[]) => Promise.all(ids.map((id) => bus.publish(Orders, id, { key: id })));
@@ -180,6 +189,117 @@ it('counts and retains the jobs that are enqueued after the loss, while no worke
   await until('retention has run', async () => !(await logStarts()).includes(0));
   expect({ jobs, logStarts: await logStarts() }).toEqual({ jobs: NEW.length, logStarts: [1, 1, 1] });
   await expectHandled(NEW);
+});
+
+it('corrects the share state from before the loss, once, and keeps a later reset', async () => {
+  const { client, admin, start, lose } = await startCluster();
+  const bus = await start();
+  const reset = async (groupId: string, startOffset: number) =>
+    (await admin.shareGroups.alterOffsets(groupId, [{ ...ORDERS, startOffset }])).check();
+  const expectDelivered = async (groupId: string, ids: string[], released?: string) => {
+    const consumer = new ShareConsumer(client.cluster, { groupId, acknowledgementMode: 'explicit' });
+    consumer.subscribe(['orders']);
+    const records = await take(consumer, 1, 10_000);
+    const values = valuesOf(records).map((value) => JSON.parse(value) as string);
+    for (const [at, record] of records.entries())
+      consumer.acknowledge(record, values[at] === released ? 'release' : 'accept');
+    await consumer.close();
+    expect(values).toEqual(ids);
+  };
+  await publish(bus, ['kept-0', 'kept-1']);
+  for (const groupId of ['beyond', 'behind', 'reset']) await reset(groupId, 0);
+  await lose(async () => {
+    await publish(bus, ['lost-0', 'lost-1']);
+    const all = ['kept-0', 'kept-1', 'lost-0', 'lost-1'];
+    await Promise.all([expectDelivered('beyond', all), expectDelivered('behind', all, 'kept-0')]);
+  });
+  await publish(bus, NEW);
+  await reset('reset', 5);
+
+  await expectDelivered('beyond', NEW);
+  await expectDelivered('behind', ['kept-0', ...NEW]);
+  await expectDelivered('reset', NEW.slice(3));
+  await publish(bus, ['last']);
+  await expectDelivered('beyond', ['last']);
+});
+
+it('reports and migrates the corrected share state of stopped leased queues', async () => {
+  const { admin, start, startEngine, lose } = await startCluster();
+  const queues = ['leased', 'owned', 'blocked'].map((name) => queue(name, json<string>(), { partitions: 1 }));
+  const sender = await start(undefined, false);
+  const engine = await startEngine();
+  const groupOf = async (name: string) =>
+    (await admin.groups.list()).find(({ groupId }) => groupId.includes(name))!.groupId;
+  const enqueue = async (ids: string[]) => {
+    for (const id of ids) await Promise.all(queues.map((one) => sender.enqueue(one, id, { key: id })));
+  };
+  const expectHandled = async (ids: string[], owned: string) => {
+    const handled = queues.map((): string[] => []);
+    const worker = await start((bus) => {
+      for (const [at, one] of queues.entries()) {
+        const handle = (id: string) => {
+          handled[at]!.push(id);
+          if (one.name === 'blocked' && id === 'kept-0') throw new Error('holds the position back');
+        };
+        bus.work(one, handle, { transactional: one.name === owned, retry: { attempts: 2, backoff: fixed(600_000) } });
+      }
+    }, false);
+    await eventually(() => expect(handled.map((some) => some.toSorted())).toEqual([ids, ids, ids]));
+    await worker.drain(5_000);
+  };
+  await enqueue(['kept-0', 'kept-1']);
+  await expectHandled(['kept-0', 'kept-1'], 'owned');
+  await lose(async () => {
+    await enqueue(['lost-0', 'lost-1']);
+    await expectHandled(['lost-0', 'lost-1'], 'owned');
+    await engine.capabilities.admin!.migrateToLeases!(['owned'], await groupOf('owned'));
+  });
+  await enqueue(NEW);
+
+  const backlogs = await Promise.all(queues.map((one) => sender.backlog(one)));
+  expect(backlogs.map(({ jobs }) => jobs)).toEqual([6, 6, 7]);
+  await engine.capabilities.admin!.migrateToPartitions!(['leased'], await groupOf('leased'));
+  await expectHandled(NEW, 'leased');
+});
+
+it('corrects a commit when the only replica returns without its unsynced records', async () => {
+  const { cluster, admin, start } = await startCluster();
+  const bus = await start();
+  await publish(bus, ['kept']);
+  (await admin.cluster.alterReassignments([{ ...ORDERS, replicas: [2] }])).check();
+  const replicas = async () => (await admin.topics.describe(['orders'])).value('orders').partitions[0]!.replicas;
+  await until('the partition has moved', async () => (await replicas()).length === 1);
+  (await admin.configs.alter([{ type: 'topic', name: 'orders', set: { 'trunkline.flush': 'os' } }])).check();
+  // The group has read three more records than the log holds after the crash.
+  (await admin.groups.alterOffsets('beyond', [{ ...ORDERS, offset: 4 }])).check();
+  await cluster.crash(2);
+  await cluster.restart(2);
+  await cluster.waitUntilHealthy();
+  await publish(bus, NEW);
+  (await admin.groups.alterOffsets('later', [{ ...ORDERS, offset: 4 }])).check();
+
+  const found = await admin.groups.listOffsets([{ groupId: 'beyond' }, { groupId: 'later' }]);
+  expect(['beyond', 'later'].map((groupId) => found.value(groupId).value(ORDERS)?.offset)).toEqual([1, 4]);
+});
+
+it('names a working remedy for a snapshot marker without its chunks', async () => {
+  const { admin, start, startEngine } = await startCluster();
+  const Tracked = queue('tracked', json<string>(), { tracked: true, partitions: 1 });
+  const sender = await start(undefined, false);
+  await sender.enqueue(Tracked, 'kept', { id: 'kept' });
+  await sender.close();
+  const engine = await startEngine();
+  const value = Buffer.from(JSON.stringify({ token: 'lost', position: 50, chunks: 1 }));
+  await engine.publish([{ channel: 'tracked.tl-snapshots', key: Buffer.from('lost'), value, headers: new Map() }]);
+  const stuck = await start(undefined, false);
+  await expect(stuck.job(Tracked, 'kept').status()).rejects.toThrow(/lost records.*delete tracked.tl-snapshots/);
+
+  await stuck.close();
+  (await admin.topics.delete(['tracked.tl-snapshots'])).check();
+  const handled: string[] = [];
+  const worker = await start((bus) => bus.work(Tracked, (id) => void handled.push(id)), false);
+  await worker.enqueue(Tracked, 'new');
+  await eventually(() => expect(handled.toSorted()).toEqual(['kept', 'new']));
 });
 
 it('repeats and skips nothing after clean elections, a reset, deleted records and a re-created topic', async () => {

@@ -22,10 +22,12 @@ import {
 import { type MetadataManager, SHARE_STATE_TOPIC, type TopicAutoCreation } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { PartitionShardLog } from '../groups/partition-shard-log.js';
+import type { Peers } from '../peers/peers.js';
 import type { Partition } from '../replica/partition.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';
 import { type HostedShard, type ShardEndpoint, ShardHost } from '../groups/shard-host.js';
 import { afterMetadataChange } from './after-metadata-change.js';
+import { isRead, readSurvivingState } from './outdated-share-state.js';
 import { requireShareGroups } from './share-group-settings.js';
 import type { LocalShareCoordinator } from './share-state-client.js';
 
@@ -34,6 +36,7 @@ export interface ShareCoordinatorOptions {
   readonly metadata: MetadataManager;
   readonly autoTopics: TopicAutoCreation;
   readonly replicas: ReplicaManager;
+  readonly peers: Peers;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly crc32c: Crc32c;
@@ -105,9 +108,18 @@ export class ShareCoordinator implements LocalShareCoordinator {
   }
 
   /** Rejects with the coordinator errors of {@link ShardRuntime.submit}, or with the error of the operation. */
-  async submit(key: SharePartitionKey, operation: ShareStateOperation): Promise<ShareStateView> {
+  submit(key: SharePartitionKey, operation: ShareStateOperation): Promise<ShareStateView> {
+    if (!isRead(operation)) return this.#submit(key, operation);
+    return readSurvivingState(this.options, key, operation, (read, loss) => this.#submit(key, read, loss));
+  }
+
+  async #submit(
+    key: SharePartitionKey,
+    operation: ShareStateOperation,
+    loss?: ShareStateInput['loss'],
+  ): Promise<ShareStateView> {
     const { runtime } = this.#host.shardOf(coordinatorKeyOf(key));
-    const result = await runtime.submit<ShareStateView | ApiError>((reply) => ({ key, operation, reply }));
+    const result = await runtime.submit<ShareStateView | ApiError>((reply) => ({ key, operation, loss, reply }));
     if (result instanceof ApiError) throw result;
     return result;
   }

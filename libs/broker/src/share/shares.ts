@@ -2,7 +2,6 @@ import { type DeliveryCounters, newDeliveryCounters } from '@trunkline/coordinat
 import { type ApiError, printable } from '@trunkline/kernel';
 import { CONFIG_RESOURCE_TYPES } from '@trunkline/metadata';
 import type { GroupCoordinator } from '../groups/group-coordinator.js';
-import type { Peers } from '../peers/peers.js';
 import { RateLimitedLog } from '../core/rate-limited-log.js';
 import type { Scheduler } from '../server/scheduler.js';
 import { afterMetadataChange } from './after-metadata-change.js';
@@ -17,7 +16,6 @@ import { type JournalRequester, ShareStateClient, isTransient } from './share-st
 
 export interface SharesOptions extends ShareCoordinatorOptions {
   readonly groups: GroupCoordinator;
-  readonly peers: Peers;
   readonly scheduler: Scheduler;
   readonly requestJournal: JournalRequester;
 }

@@ -7,7 +7,14 @@ import {
   type StoredShareState,
   coordinatorKeyOf,
 } from './share-state-records.js';
-import { type ShareProgress, INT32_MAX, areValidBatches, isFinished, mergeBatches } from './state-batches.js';
+import {
+  type ShareProgress,
+  INT32_MAX,
+  areValidBatches,
+  countFinished,
+  mergeBatches,
+  progressBefore,
+} from './state-batches.js';
 
 /** One operation on the state of a share partition. Apart from those of leases, each is one of Kafka's state RPCs. */
 export type ShareStateOperation =
@@ -31,6 +38,8 @@ export type LeaseOperation =
 export interface ShareStateView extends ShareProgress {
   readonly stateEpoch: number;
   readonly leaderEpoch: number;
+  /** Set by `summarize`: the leader epoch of the progress, and when the state was created or reset. */
+  readonly age?: { readonly leaderEpoch: number; readonly resetMs: number } | undefined;
   /** Set by `open-journal` and `read-journal`. */
   readonly page?: JournalPage | undefined;
   /** Set by the operations on a journal: {@link ShareStateEnvironment.memoryUsage} after the operation. */
@@ -48,6 +57,8 @@ export const NO_SHARE_STATE: ShareStateView = Object.freeze({
 export interface ShareStateInput {
   readonly key: SharePartitionKey;
   readonly operation: ShareStateOperation;
+  /** For a read: the log lost its records from `endOffset` on after `leaderEpoch`, while the state was in `stateEpoch`. */
+  readonly loss?: { readonly stateEpoch: number; readonly leaderEpoch: number; readonly endOffset: number } | undefined;
   readonly reply: Reply<ShareStateView | ApiError>;
 }
 
@@ -116,9 +127,13 @@ export class ShareStateShard implements StateMachine<ShareStateInput, ShareState
     else this.#states.set(id, { key: record.key, value });
   }
 
-  decide({ key, operation, reply }: ShareStateInput, now: Now): Step<ShareStateRecord> {
+  decide({ key, operation, loss, reply }: ShareStateInput, now: Now): Step<ShareStateRecord> {
     try {
-      const { record, append, result = NO_SHARE_STATE } = this.#decide(key, operation, now);
+      const {
+        record,
+        append,
+        result = NO_SHARE_STATE,
+      } = this.#decideAfterLoss(key, operation, loss) ?? this.#decide(key, operation, now);
       const records = record === undefined ? [] : [record];
       if (append !== undefined) records.push({ kind: 'journal', key, value: append });
       if (!operation.kind.endsWith('-journal')) return { records, replies: [() => reply(result)] };
@@ -179,6 +194,38 @@ export class ShareStateShard implements StateMachine<ShareStateInput, ShareState
     this.#sizeBytes += sign * sizeBytes;
   }
 
+  #ageOf(key: SharePartitionKey, stored: StoredShareState): NonNullable<ShareStateView['age']> {
+    const leaderEpoch = this.#journals.get(coordinatorKeyOf(key))?.progressEpoch ?? stored.leaderEpoch;
+    return { leaderEpoch, resetMs: stored.createdMs };
+  }
+
+  /** Undefined if the loss does not apply, for example because the state was reset or corrected during its lookup. */
+  #decideAfterLoss(
+    key: SharePartitionKey,
+    operation: ShareStateOperation,
+    loss: ShareStateInput['loss'],
+  ): Outcome | undefined {
+    if (loss === undefined) return undefined;
+    const stored = this.#states.get(coordinatorKeyOf(key))?.value;
+    if (stored?.stateEpoch !== loss.stateEpoch || this.#ageOf(key, stored).leaderEpoch > loss.leaderEpoch)
+      return undefined;
+    const journal = this.#journals.get(coordinatorKeyOf(key));
+    const kept = { ...stored, ...progressBefore(stored, loss.endOffset) };
+    if (operation.kind === 'summarize') {
+      const count = journal?.countFinished(kept.startOffset, loss.endOffset) ?? kept.deliveryCompleteCount;
+      return { result: { ...kept, deliveryCompleteCount: Math.min(count, INT32_MAX) } };
+    }
+    if (operation.kind !== 'read' && operation.kind !== 'open-journal') return undefined;
+    const { leaderEpoch } = operation;
+    if (leaderEpoch <= loss.leaderEpoch || leaderEpoch < stored.leaderEpoch) return undefined;
+    // An update cannot move the state back, so a snapshot replaces it. A journal is rewritten by its leader.
+    const value = { ...kept, leaderEpoch, snapshotEpoch: stored.snapshotEpoch + 1 };
+    const record = journal === undefined ? ({ kind: 'snapshot', key, value } as const) : undefined;
+    if (operation.kind === 'read') return record && { record, result: value };
+    const { append, page } = (journal ?? new LeaseJournal()).decide(kept, operation, loss.leaderEpoch);
+    return { record, append, result: { ...kept, page } };
+  }
+
   #decide(key: SharePartitionKey, operation: ShareStateOperation, now: Now): Outcome {
     if (key.groupId === '' || key.partition < 0) {
       throw new ApiError('INVALID_REQUEST', 'a share partition needs a group id and a non-negative partition');
@@ -197,7 +244,7 @@ export class ShareStateShard implements StateMachine<ShareStateInput, ShareState
       const position = { stateEpoch, leaderEpoch: stored?.leaderEpoch ?? 0, writer: 0, sequence: 0, keepFrom: 0 };
       return { record, append: record && { ...position, startOffset, finishedCount, entry } };
     }
-    if (operation.kind === 'summarize') return stored ? { result: stored } : {};
+    if (operation.kind === 'summarize') return stored ? { result: { ...stored, age: this.#ageOf(key, stored) } } : {};
     if (stored === undefined) {
       throw new ApiError('INVALID_REQUEST', 'the share group has no state for this partition; join the group first');
     }
@@ -282,13 +329,11 @@ function updated(
   const startOffset = Math.max(stored.startOffset, update.startOffset);
   const stateBatches = mergeBatches(stored.stateBatches, update.stateBatches, startOffset);
   // The count in the update is not used, because it is too low if the write was overtaken by a later one.
-  const finished = stateBatches.filter(({ deliveryState }) => isFinished(deliveryState));
-  const finishedCount = finished.reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset - firstOffset + 1, 0);
   return {
     ...stored,
     leaderEpoch: Math.max(stored.leaderEpoch, update.leaderEpoch),
     startOffset,
-    deliveryCompleteCount: Math.min(finishedCount, INT32_MAX),
+    deliveryCompleteCount: countFinished(stateBatches),
     stateBatches,
   };
 }

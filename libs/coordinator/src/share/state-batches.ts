@@ -28,6 +28,22 @@ export function isFinished(state: number): boolean {
   return state >= DELIVERY_STATE.acknowledged;
 }
 
+/** The `deliveryCompleteCount` of these batches. */
+export function countFinished(batches: readonly StateBatch[]): number {
+  const finished = batches.filter(({ deliveryState }) => isFinished(deliveryState));
+  const count = finished.reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset - firstOffset + 1, 0);
+  return Math.min(count, INT32_MAX);
+}
+
+/** Forgets the progress from `endOffset` on. */
+export function progressBefore(progress: ShareProgress, endOffset: number): ShareProgress {
+  const stateBatches = progress.stateBatches
+    .filter(({ firstOffset }) => firstOffset < endOffset)
+    .map((batch) => ({ ...batch, lastOffset: Math.min(batch.lastOffset, endOffset - 1) }));
+  const startOffset = Math.min(progress.startOffset, endOffset);
+  return { startOffset, deliveryCompleteCount: countFinished(stateBatches), stateBatches };
+}
+
 /** Whether the batches are well-formed, in offset order and without overlaps. */
 export function areValidBatches(batches: readonly StateBatch[]): boolean {
   let next = 0;

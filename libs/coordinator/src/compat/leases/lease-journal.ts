@@ -1,7 +1,7 @@
 import { ApiError } from '@trunkline/kernel';
 import { appendRange } from '@trunkline/protocol';
 import { type ShareProgress, isFinished } from '../../share/state-batches.js';
-import { encodeEntry } from './journal-entries.js';
+import { countOffsets, encodeEntry, replayEntries } from './journal-entries.js';
 
 /** Identifies the one partition leader that may append to a journal. */
 export interface JournalPosition {
@@ -27,7 +27,7 @@ export interface JournalPage {
   readonly writer: number;
   readonly firstSequence: number;
   readonly entries: readonly Uint8Array[];
-  /** In the first page: the epoch of the last leader that has changed the state, or -1. */
+  /** In the first page: the epoch of the last leader that has changed the state, else that of a loss, or -1. */
   readonly writtenEpoch?: number;
 }
 
@@ -52,6 +52,20 @@ export class LeaseJournal {
   readonly appends: JournalAppend[] = [];
   sizeBytes = 0;
 
+  /** The leader epoch of the progress. Opening a journal again does not change it. */
+  get progressEpoch(): number | undefined {
+    return (this.#lastChange ?? this.appends[0])?.leaderEpoch;
+  }
+
+  get #lastChange(): JournalAppend | undefined {
+    return this.appends.findLast(({ sequence, writer }) => sequence !== writer);
+  }
+
+  countFinished(startOffset: number, endOffset: number): number {
+    const entries = this.appends.map(({ entry }) => entry);
+    return countOffsets(replayEntries(entries, startOffset, endOffset).finished);
+  }
+
   /** Returns false for an entry that it already has, which a snapshot of the shard repeats. */
   replay(append: JournalAppend): boolean {
     const { appends } = this;
@@ -65,11 +79,15 @@ export class LeaseJournal {
   }
 
   /** Returns the entry to store, if any, and the page to respond with. Throws an ApiError for a fenced writer. */
-  decide(stored: StoredProgress, operation: JournalOperation): { append?: JournalAppend; page?: JournalPage } {
+  decide(
+    stored: StoredProgress,
+    operation: JournalOperation,
+    lossEpoch = -1,
+  ): { append?: JournalAppend; page?: JournalPage } {
     const last = this.appends.at(-1);
     if (operation.kind === 'open-journal') {
       const append = this.#opening(stored, operation.leaderEpoch);
-      const writtenEpoch = this.appends.findLast(({ sequence, writer }) => sequence !== writer)?.leaderEpoch ?? -1;
+      const writtenEpoch = this.#lastChange?.leaderEpoch ?? lossEpoch;
       return { append, page: { ...pageOf([...this.appends, append], append.writer), writtenEpoch } };
     }
     if (operation.stateEpoch !== stored.stateEpoch || operation.writer !== last?.writer) throw fenced();
