@@ -142,7 +142,7 @@ export class ClusterSource implements BackupSource {
   }
 }
 
-/** A broker that is not fenced may lead partitions, even if clients are no longer told of it. */
+/** A broker that is not fenced may lead partitions, even if Metadata no longer lists it. */
 function requireEveryBroker(nodeIds: readonly number[], responses: readonly CutResponse[]): void {
   if (responses.length === 0) throw new ApiError('BROKER_NOT_AVAILABLE', 'no broker is running');
   const missing = responses.flatMap(({ brokerIds }) => brokerIds).find((nodeId) => !nodeIds.includes(nodeId));

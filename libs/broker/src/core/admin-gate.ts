@@ -28,7 +28,7 @@ export class AdminGate {
     return running.finally(() => this.#running.delete(running));
   }
 
-  /** Starts a pause unless one is under way, and waits briefly for the running requests. */
+  /** Starts a pause unless one is in progress, and waits briefly for the running requests. */
   async pause(): Promise<void> {
     this.#linger?.cancel();
     this.#linger = undefined;
