@@ -4,7 +4,7 @@ import { ManualClock } from '@trunkline/testing';
 import { AdminGate } from './admin-gate.js';
 
 it.each([
-  { event: 'a release', act: (gate: AdminGate) => gate.resumeSoon(), remainingMs: 50 },
+  { event: 'a release', act: async (gate: AdminGate) => gate.resumeSoon(), remainingMs: 50 },
   { event: 'a second pause', act: (gate: AdminGate) => gate.pause(), remainingMs: 600 },
 ])('starts a delayed request $remainingMs ms after $event', async ({ act, remainingMs }) => {
   const clock = new ManualClock();
