@@ -4,6 +4,7 @@ import { until } from '@trunkline/testing';
 import { type TestClient, interceptRequests, startTestClient } from '../../test/test-client.js';
 import type { KafkaClient } from '../client.js';
 import type { Cluster } from '../cluster/cluster.js';
+import { KafkaError } from '../error.js';
 import type { TopicPartition } from '../topic-partition.js';
 import { Consumer } from './consumer.js';
 
@@ -46,4 +47,20 @@ describe('a consumer in a group', () => {
     await first.close();
     expect(calls.filter((line) => line.startsWith('loses')).join()).toContain(String(kept!.partition));
   });
+
+  it.each(['UNKNOWN_MEMBER_ID', 'STALE_MEMBER_EPOCH'] as const)(
+    'loads its positions again when %s outlasts commitTimeoutMs',
+    async (code) => {
+      let lookups = 0;
+      const cluster = interceptRequests(client.cluster, (api, options) => {
+        if (api.key === OffsetFetch.key && ++lookups === 1) throw new KafkaError(code, 'the member was fenced');
+        return options;
+      });
+      const consumer = new Consumer(cluster, { reset: 'earliest', retryBackoffMaxMs: 100 });
+      await consumer.subscribe({ groupId: code, topics: ['mail'], commitTimeoutMs: 1 });
+      while (consumer.assignment.length < 2) await consumer.poll(20);
+      expect(lookups).toBe(2);
+      await consumer.close();
+    },
+  );
 });

@@ -115,7 +115,8 @@ export class ConsumerMembership {
         return still.map((position) => this.#add(position));
       } catch (reason) {
         const error = KafkaError.from(reason, 'UNREACHABLE', "the group's positions");
-        if (!error.retriable) {
+        // A fenced member joins again, and then loses these partitions or can read their offsets.
+        if (!error.retriable && !error.is('STALE_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID')) {
           this.partitions.fail(error);
           return [];
         }
