@@ -147,6 +147,9 @@ export class CallClient {
   #ended(connection: CallConnection, reason: KafkaError): void {
     this.#connections.delete(connection.nodeId);
     if (reason.is('CLOSED')) return;
+    // Nothing is sent on it, so it would keep the API versions of a broker that has lost power and been upgraded.
+    if (reason.is('UNSUPPORTED_BROKER'))
+      this.#owner.cluster.closeConnections(this.#owner.connectionName, connection.nodeId);
     for (const route of this.#routesOn(connection)) route.failed(reason);
   }
 }

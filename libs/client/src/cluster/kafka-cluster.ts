@@ -197,9 +197,10 @@ export class KafkaCluster extends DeprecatedClusterMethods implements Cluster {
     return this.#connectionOf(nodeId, connectionName)?.connection?.openBatches(listener);
   }
 
-  closeConnections(connectionName: ConnectionName): void {
+  /** With `nodeId`, closes only the connection to that broker. */
+  closeConnections(connectionName: ConnectionName, nodeId?: number): void {
     invariant(connectionName !== CONTROL_CONNECTION, 'the control connection is shared and cannot be closed');
-    this.#nodes.closeConnections(connectionName);
+    this.#nodes.closeConnections(connectionName, nodeId);
   }
 
   after(delayMs: number, run: () => void): Timer {

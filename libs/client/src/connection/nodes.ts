@@ -118,11 +118,11 @@ export class Nodes {
     for (const connection of node.connections.values()) connection.reconnect(reason);
   }
 
-  closeConnections(name: string): void {
+  closeConnections(name: string, nodeId?: number): void {
     const reason = new KafkaError('DISCONNECTED', `the connection ${name} was closed`);
     for (const node of this.all()) {
       const connection = node.connections.get(name);
-      if (connection === undefined) continue;
+      if (connection === undefined || (nodeId !== undefined && node.nodeId !== nodeId)) continue;
       node.connections.delete(name);
       connection.close(reason);
     }
