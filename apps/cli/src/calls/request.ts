@@ -76,9 +76,12 @@ async function explainError(session: Session, name: string, reason: unknown): Pr
     if (session.print.isJson) session.print.result({ error: { code, text, details } }, () => '');
     return new CliError(escapeControls(`${name} responded with ${code}: ${text}`));
   }
-  if (!(reason instanceof TrunklineError && reason.code === 'TIMED_OUT')) return reason;
+  if (!(reason instanceof TrunklineError)) return reason;
   const group = respondersGroup(name);
-  return (await countMembers(session, name, group)) === 0
+  // A short timeout can expire before the bus has concluded that no responder is running.
+  const isAbsent =
+    reason.code === 'NO_RESPONDER' || (reason.code === 'TIMED_OUT' && (await countMembers(session, name, group)) === 0);
+  return isAbsent
     ? new CliError(`no responder for ${name}: the group ${group} has no members; start the service that handles it`)
     : reason;
 }
