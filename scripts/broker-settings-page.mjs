@@ -57,9 +57,11 @@ function standardRow(subject, settings) {
   return `| ${subject} | ${defaults.join('<br> ')} |`;
 }
 
+/** The page omits the settings that have no reason of their own, because the broker's warning names those that are set. */
 function ignoredRows(settings) {
   const byReason = new Map();
   for (const { name, description } of settings) byReason.set(description, [...(byReason.get(description) ?? []), name]);
+  byReason.delete('Apache Kafka setting; ignored.');
   return [...byReason].map(([reason, names]) => `| ${cell(reason)} | ${names.map(code).join(', ')} |`);
 }
 
@@ -90,7 +92,7 @@ ${standard.join('\n')}
 
 ## Settings without an effect
 
-These are accepted so that a file written for Apache Kafka works unchanged. The broker lists those that are set in one warning.
+Kafka's other settings are accepted so that a file written for it works unchanged. The broker lists those that are set in one warning. These have a reason or an alternative:
 
 | reason | settings |
 |---|---|
