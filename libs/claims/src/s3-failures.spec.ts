@@ -58,6 +58,16 @@ it('gives up before its timeout and names the network error', async () => {
   await expect(impatient.get(ticket.key, 100)).rejects.toThrow(/ECONNRESET|other side closed/);
 });
 
+it('stops waiting for credentials at the timeout, or when it is aborted', async () => {
+  const options = { endpoint: server.endpoint, bucket: 'payloads', credentials: () => new Promise<never>(() => {}) };
+  await expect(s3({ ...options, timeoutMs: 50 }).list(1)).rejects.toThrow('no credentials within 50 ms');
+
+  const stop = new AbortController();
+  const listing = s3(options).list(1, undefined, stop.signal);
+  stop.abort(new Error('interrupted'));
+  await expect(listing).rejects.toThrow('interrupted');
+}, 5_000);
+
 it('lists past empty pages, up to the limit', async () => {
   server.objects.clear();
   const keys = Array.from({ length: 1_500 }, (_, at) => `kept-${1_000 + at}`);

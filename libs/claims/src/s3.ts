@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { TrunklineError } from '@trunkline/bus';
 import { type BackoffPolicy, backoffDelayMs } from '@trunkline/kernel';
@@ -145,7 +146,7 @@ class S3Store implements PayloadStore {
   }
 
   async #request(path: string, init: RequestInit, signal?: AbortSignal, maxBytes?: number): Promise<S3Response> {
-    const client = await this.#client();
+    const { AwsClient: Client } = await aws4fetch();
     signal?.throwIfAborted();
     // In Node 20, `AbortSignal.any` leaks on a long-lived signal, and can let a timeout be garbage-collected.
     const request = new AbortController();
@@ -153,6 +154,9 @@ class S3Store implements PayloadStore {
     const abort = (): void => request.abort(sources.find((source) => source?.aborted)?.reason);
     for (const source of sources) source?.addEventListener('abort', abort);
     try {
+      const { region = 'us-east-1' } = this.options;
+      const credentials = await this.#credentials(request.signal, signal);
+      const client = new Client({ ...credentials, service: 's3', region, retries: 0, cache: this.#signingKeys });
       return await this.#withRetries(client, path, init, request.signal, maxBytes);
     } finally {
       for (const source of sources) source?.removeEventListener('abort', abort);
@@ -181,11 +185,15 @@ class S3Store implements PayloadStore {
     }
   }
 
-  async #client(): Promise<AwsClient> {
-    const { credentials, region = 'us-east-1' } = this.options;
-    const { AwsClient: Client } = await aws4fetch();
-    const current = typeof credentials === 'function' ? await credentials() : credentials;
-    return new Client({ ...current, service: 's3', region, retries: 0, cache: this.#signingKeys });
+  /** A provider may call a token service, and takes no signal. `request` is aborted by the timeout or by `caller`. */
+  async #credentials(request: AbortSignal, caller?: AbortSignal): Promise<S3Credentials> {
+    const { credentials } = this.options;
+    if (typeof credentials !== 'function') return credentials;
+    const aborted = once(request, 'abort').then(() => {
+      caller?.throwIfAborted();
+      throw new Error(`the credential provider returned no credentials within ${this.#timeoutMs} ms`);
+    });
+    return await Promise.race([credentials(), aborted]);
   }
 }
 
