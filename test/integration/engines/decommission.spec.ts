@@ -70,6 +70,21 @@ describe('a node with the only replica of a topic', () => {
     expect(await cli.output('topics', 'describe', 'orders')).not.toContain('throttled');
   });
 
+  it('loses the throttle of an interrupted decommission that is cancelled after its moves have ended', async () => {
+    const command = start('cluster decommission 4 --throttle 1000');
+    await until('it waits', () => command.stderr().includes('moving replicas'), WAIT_MS);
+    await command.interrupt();
+    (await admin.cluster.alterReassignments([{ topic: 'orders', partition: 0, replicas: null }])).check();
+    await until('the move has ended', async () => (await moving()) === 0, WAIT_MS);
+    expect(await cli.output('cluster', 'decommission', '4', '--cancel')).toContain('can get replicas again');
+    const isThrottled = async () => (await cli.output('topics', 'describe', 'orders')).includes('throttled');
+    await until('the throttle is removed', async () => !(await isThrottled()));
+  });
+
+  it('is not reported as kept by the cancellation of a node that is not leaving', async () => {
+    expect(await cli.output('cluster', 'decommission', '3', '--cancel')).toContain('nothing was cancelled');
+  });
+
   it('leaves its records to the others, and stays out after every voter has restarted', async () => {
     await cli.output('cluster', 'decommission', '4', '--yes');
     await until('it has exited', () => !cluster.running.includes(4), WAIT_MS);

@@ -111,8 +111,11 @@ async function requireBrokersForNewTopics(
 }
 
 async function cancel(operation: Operation, nodeId: number): Promise<void> {
-  if (await new LeavingNode(operation, nodeId, true).cancel()) await revertEvacuation(operation, nodeId);
-  const summary = `node ${nodeId} can get replicas again; "trunkline cluster balance" moves some to it`;
+  const wasLeaving = await new LeavingNode(operation, nodeId, true).cancel();
+  if (wasLeaving) await revertEvacuation(operation, nodeId);
+  const summary = wasLeaving
+    ? `node ${nodeId} can get replicas again; "trunkline cluster balance" moves some to it`
+    : `node ${nodeId} is not leaving, so nothing was cancelled; "trunkline doctor" names the nodes that are`;
   operation.session.print.result({ nodeId, isCordoned: false }, () => summary);
 }
 
@@ -121,8 +124,8 @@ async function revertEvacuation(operation: Operation, nodeId: number): Promise<v
   const { admin } = operation;
   const moves = await ongoingMoves(admin);
   const outgoing = moves.filter(({ removing }) => removing.includes(nodeId));
-  if (outgoing.length === 0) return;
-  await cancelMoves(operation, outgoing);
+  if (outgoing.length > 0) await cancelMoves(operation, outgoing);
+  // An interrupted run leaves its throttle even if its moves have completed since.
   if (outgoing.length === moves.length) await removeThrottles(admin, await permanentlyThrottled(admin));
 }
 
