@@ -90,7 +90,7 @@ export function createComponents(options: BusOptions): Components {
     serverStore: (channel, stored) =>
       new JobStoreAdapter({ ...sending, onWorker, sendFinal: (job) => sendOrThrow(prepared, job) }, channel, stored),
   });
-  const router = new QueueRouter(channels, stores);
+  const router = new QueueRouter(context, channels, stores);
   const prepared = new PreparedMessages({ ...sending, delays, router });
   const inbox = new Inbox({ ...context, channels });
   return {

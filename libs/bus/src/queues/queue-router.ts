@@ -1,4 +1,5 @@
 import { type Channels, highChannel } from '../core/channels.js';
+import type { BusContext } from '../core/context.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { HEADER } from '../core/messages/headers.js';
 import { headerText } from '../core/messages/message.js';
@@ -12,8 +13,11 @@ import type { StoreSelector } from './store-selector.js';
 export class QueueRouter implements StoredJobRouter {
   /** Channels without a known contract that exist and are not in the job store. Only their stage is checked again. */
   readonly #plain = new Set<string>();
+  /** Channels for which a message without settings has been checked. */
+  readonly #checked = new Set<string>();
 
   constructor(
+    private readonly deps: Pick<BusContext, 'engine' | 'logger'>,
     private readonly channels: Channels,
     private readonly stores: StoreSelector,
   ) {}
@@ -48,7 +52,20 @@ export class QueueRouter implements StoredJobRouter {
       ? this.stores.open(name, settings.spec)
       : this.stores.find(name));
     if (exists && store === undefined) this.#plain.add(name);
+    if (!exists && store === undefined && settings === undefined) await this.#warnIfNew(name);
     return store;
+  }
+
+  /** A job that an earlier release has prepared looks like an event, so its channel must be created as a topic. */
+  async #warnIfNew(name: string): Promise<void> {
+    const { capabilities } = this.deps.engine;
+    if (this.#checked.has(name) || capabilities.jobs?.moves?.takesQueues !== true) return;
+    this.#checked.add(name);
+    if ((await capabilities.hasChannel?.(name).catch(() => true)) !== false) return;
+    this.deps.logger.warn(
+      `${name}: creating it as a topic with default settings, because this process does not know its contract; ` +
+        'if it is a queue, it is log-based until its workers move it',
+    );
   }
 }
 
