@@ -19,7 +19,7 @@ export interface ChannelConfig {
   readonly isWork: boolean;
   /** It is a queue of the job store. Another process may have disowned or moved it since. */
   readonly isStored: boolean;
-  /** It was a plain channel before the job store took it, which is permanent. */
+  /** It was a plain channel before the job store took it. */
   readonly isMoved: boolean;
   /** The messages are requests or replies, which are read within moments or never. */
   readonly isEphemeral: boolean;

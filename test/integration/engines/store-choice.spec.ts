@@ -4,7 +4,9 @@ import { type Bus, type Queue, type WorkOptions, every, json, queue } from '@tru
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
+import { type Logger, silentLogger } from '@trunkline/kernel';
 import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { Redis } from 'ioredis';
 import { TestCli } from '../../../apps/cli/src/in-process.js';
 import { startBus } from '../../../libs/console/test/console-client.js';
 
@@ -31,9 +33,9 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
   const hasRun = (jobs: readonly number[]) =>
     until('the jobs have run', () => jobs.every((job) => ran.includes(job)), WAIT_MS);
 
-  async function start(jobStore = true): Promise<Bus> {
+  async function start(jobStore = true, logger: Logger = silentLogger): Promise<Bus> {
     const engine = isBroker ? kafka({ brokers: [server.url], jobStore }) : redis({ url: server.url, jobStore });
-    const bus = await startBus(engine, { service: 'shop', limits: { moveQueuesAfterMs: 1 } });
+    const bus = await startBus(engine, { service: 'shop', logger, limits: { moveQueuesAfterMs: 1 } });
     buses.push(bus);
     return bus;
   }
@@ -97,6 +99,22 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
     expect({ stage: await stageOf(jobs.name), partitions: ranges.length }).toEqual({ stage, partitions: 3 });
     const headers = await new Promise((resolve) => sender.work(jobs, (_, job) => resolve([...job.headers.keys()])));
     expect(headers).not.toContain('tl-queue');
+  });
+
+  it("a relay warns once if it must create a channel that may be an earlier release's queue", async () => {
+    const jobs = queue('relayed-earlier', json<number>());
+    const warnings: string[] = [];
+    const logger = { ...silentLogger, warn: (line: string) => void warnings.push(line) };
+    const [sender, relay, other] = [await start(), await start(true, logger), await start(true, logger)];
+    for (const [job, bus] of [relay, relay, other].entries()) {
+      const { message } = await sender.prepared.create(jobs, job);
+      const headers = new Map([...message.headers].filter(([name]) => name !== 'tl-queue'));
+      expect(await bus.prepared.send([{ message: { ...message, headers } }])).toEqual([undefined]);
+    }
+    expect(warnings).toEqual([expect.stringMatching(/^relayed-earlier: .* log-based until its workers move it/)]);
+    await work(jobs);
+    await hasRun(numbers(3));
+    await until('it has moved', async () => (await stageOf(jobs.name)) === 'stored', WAIT_MS);
   });
 
   it('a reader that is deployed first leaves a queue to the job store', async () => {
@@ -194,7 +212,53 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
         expect(keys()).not.toBe('');
         expect({ code: (await migrate(jobs.name)).code, keys: keys() }).toEqual({ code: 0, keys: '' });
       });
-      return;
+
+      it('takes back a moved queue with priorities and tracked jobs, while its senders keep running', async () => {
+        const jobs = queue('moved-tracked', json<number>(), { tracked: true, priorities: true, partitions: 2 });
+        const sender = await start();
+        const runAll = async (from: number, bus: Bus) => {
+          await bus.enqueue(jobs, from, { id: 'a', priority: 'high' });
+          await bus.enqueue(jobs, from + 1, { id: `b${from}`, delayMs: 50 });
+          await Promise.all(['a', `b${from}`].map((id) => bus.job(jobs, id).result()));
+        };
+        const first = await work(jobs, {}, false);
+        await runAll(0, sender);
+        await sender.enqueue(jobs, -1, { id: 'imported', delayMs: HOUR_MS });
+        await first.drain(WAIT_MS);
+        const mover = await work(jobs);
+        await until('it has moved', async () => (await stageOf(jobs.name)) === 'stored', WAIT_MS);
+        const later = await start();
+        await runAll(2, later);
+        await mover.drain(WAIT_MS);
+        expect((await migrate(jobs.name)).stderr).toContain('it has unfinished jobs');
+        await sender.job(jobs, 'imported').cancel();
+        expect(await migrate(jobs.name)).toMatchObject({ code: 0, stderr: '' });
+
+        const owner = await work(jobs, OWNER);
+        // Both have cached the settings of a moved queue.
+        for (const bus of [sender, later])
+          expect(await bus.connection.engine.capabilities.jobs!.find(jobs.name)).toBeUndefined();
+        expect(await owner.job(jobs, 'imported').status()).toBeUndefined();
+        await runAll(4, owner);
+        await Promise.all([sender.enqueue(jobs, 6), later.enqueue(jobs, 7)]);
+        await hasRun(numbers(8));
+        expect(ran.toSorted((a, b) => a - b)).toEqual(numbers(8));
+        expect(owner.health().status).toBe('up');
+      });
+
+      it('keeps a moved queue in the job store while a process of 0.2.0 is connected', async () => {
+        const jobs = queue('moved-early', json<number>());
+        await (await start(false)).enqueue(jobs, 0);
+        const mover = await work(jobs);
+        await until('it has moved', async () => (await stageOf(jobs.name)) === 'stored', WAIT_MS);
+        await mover.drain(WAIT_MS);
+        const earlier = new Redis(server.url, { connectionName: 'trunkline-writes~' });
+        await earlier.ping();
+        const { stderr } = await migrate(jobs.name).finally(() => earlier.quit());
+        expect(stderr).toContain('no process of a release before 0.3.0');
+        expect(await stageOf(jobs.name)).toBe('stored');
+        expect((await migrate(jobs.name)).code).toBe(0);
+      });
     }
 
     it('takes back a queue that has moved to the job store', async () => {

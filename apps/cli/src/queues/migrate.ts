@@ -23,10 +23,12 @@ export async function migrate(session: Session, name: string, { to }: MigrateOpt
   const stored = await findStored(session, name);
   // An interrupted migration can leave a queue that only looks plain.
   if (to === 'partitions') await leaveJobStore(session, name, stored);
-  const ofStored = to === 'partitions' ? 'migrated' : 'unchanged';
-  const outcome = stored
-    ? ofStored
-    : await engine.capabilities.admin?.[method]?.(await channelsOf(session, name), workersGroup(name));
+  // After a move to the job store, the channel of high-priority jobs still uses leases.
+  const ofLog =
+    stored && to === 'leases'
+      ? 'unchanged'
+      : await engine.capabilities.admin?.[method]?.(await channelsOf(session, name), workersGroup(name));
+  const outcome = stored && to === 'partitions' ? 'migrated' : ofLog;
   if (outcome === undefined) throw new CliError(`the ${engine.name} engine cannot migrate a queue to ${to}`);
   const text =
     outcome === 'migrated'

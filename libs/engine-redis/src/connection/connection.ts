@@ -2,7 +2,7 @@ import { type OutageLog, TrunklineError } from '@trunkline/bus/engine';
 import { ExponentialBackoff, asError } from '@trunkline/kernel';
 import type { Cluster, Redis } from 'ioredis';
 import { RETRY_BACKOFF, createClient } from './client.js';
-import { CURRENT_MARK } from './release-mark.js';
+import { CONNECTION_MARK } from './release-mark.js';
 import { withSlotGuard } from './slot-guard.js';
 import { Watchdog } from './watchdog.js';
 import { asTrunklineError } from '../errors.js';
@@ -26,7 +26,7 @@ export class Connection {
     private readonly settings: RedisSettings,
     name: string,
   ) {
-    this.client = createClient(settings, `trunkline-${name}${CURRENT_MARK}`);
+    this.client = createClient(settings, `trunkline-${name}${CONNECTION_MARK}`);
     this.client.on('ready', () => {
       if (isReady(this.client)) this.#lastError = undefined;
       this.#restartBackoff.reset();

@@ -1,4 +1,4 @@
-import { type ChannelSpec, type JobStore, type EngineQueue, TrunklineError } from '@trunkline/bus/engine';
+import type { ChannelSpec, EngineQueue, JobStore } from '@trunkline/bus/engine';
 import type { Timer } from '@trunkline/kernel';
 import { JOB_LIMITS } from '@trunkline/jobs';
 import type { ChannelConfig } from '../channels.js';
@@ -58,14 +58,7 @@ export class RedisJobStore implements JobStore {
     const { channels } = this.context;
     const config = await channels.refresh(channel);
     if (config?.isStored !== true) return undefined;
-    if (config.isMoved) {
-      // Any process that has cached these settings would take the partitions again, and lock their owners out.
-      const remedy = "define a queue with a new name and sharing: 'partitions'";
-      throw new TrunklineError(
-        'UNSUPPORTED',
-        `${channel} is in the job store after a move, which is final on Redis; ${remedy}`,
-      );
-    }
+    if (config.isMoved && !(await this.moves.prepareToLeave(channel))) return 'jobs';
     const queue = this.#queueOf(channel, config);
     if (!(await disownPartitions(queue.partitions, 'drained')))
       return (await queue.stats()).workers > 0 ? 'workers' : 'jobs';
@@ -107,8 +100,8 @@ export class RedisJobStore implements JobStore {
     );
     if (!replies.includes(undefined)) return queue;
     // It was disowned, and may have been moved back since.
-    const current = config.isMoved ? undefined : await this.context.channels.refresh(channel);
-    return current?.isMoved === true ? await this.#ownedQueue(channel, current) : undefined;
+    const current = await this.context.channels.refresh(channel);
+    return !config.isMoved && current?.isMoved === true ? await this.#ownedQueue(channel, current) : undefined;
   }
 
   #queueOf(channel: string, config: ChannelConfig): RedisQueue {

@@ -14,7 +14,7 @@ const MAX_CHANNELS_PER_COMMAND = 1_000;
  */
 export async function findEarlierClients(context: RedisContext): Promise<readonly string[]> {
   try {
-    const connections = await earlierConnections(context);
+    const connections = await connectionsMarked(context, '');
     if (connections?.length === 0) return [];
     const activity = (await earlierSubscription(context)) ?? (await earlierSend(context));
     if (connections === undefined) return activity === undefined ? [] : [`a process that ${activity}`];
@@ -25,11 +25,21 @@ export async function findEarlierClients(context: RedisContext): Promise<readonl
   }
 }
 
-/** Resolves with undefined if the server does not list its clients. */
-async function earlierConnections(context: RedisContext): Promise<readonly string[] | undefined> {
+/** The connected processes of all releases before 0.3.0, with any prefix. Undefined if the server does not list them. */
+export async function findOutdatedConnections(context: RedisContext): Promise<readonly string[] | undefined> {
+  try {
+    return await connectionsMarked(context, `${CURRENT_MARK}?`);
+  } catch (reason) {
+    throw asTrunklineError(reason, context.settings.where);
+  }
+}
+
+/** `mark` is a pattern for the end of their names. Resolves with undefined if the server does not list its clients. */
+async function connectionsMarked(context: RedisContext, mark: string): Promise<readonly string[] | undefined> {
   const lists = await askNodes(context, (node) => node.call('client', ['list', 'type', 'normal']));
   if (lists.includes(undefined)) return undefined;
-  const pattern = new RegExp(`\\baddr=(\\S+) .* name=trunkline-(writes|reads) .* db=${context.reads.database} `, 'g');
+  const name = `trunkline-(writes|reads)${mark}`;
+  const pattern = new RegExp(`\\baddr=(\\S+) .* name=${name} .* db=${context.reads.database} `, 'g');
   const found = [...lists.join('\n').matchAll(pattern)];
   // A process has both, but in a cluster it connects to a node only when it needs it.
   const writers = found.filter(([, , role]) => role === 'writes');

@@ -13,7 +13,7 @@ import { jobKeys, leasingKeys } from '../../keys.js';
 import type { Script } from '../../script.js';
 import { gatherDedupeIds } from './dedupe-ids.js';
 import { readDelayed } from './delayed.js';
-import { findEarlierClients } from './earlier-clients.js';
+import { findEarlierClients, findOutdatedConnections } from './earlier-clients.js';
 import { FINISH_MOVE, HOLD, RELEASE_HOLD, TAKE_CHANNEL, TAKE_PARTITION } from './scripts.js';
 import { checkSpace, discardState, missingSpace } from './space.js';
 import { StageReader } from './stages.js';
@@ -113,12 +113,42 @@ export class RedisQueueMoves implements QueueMoves {
   async takePartitions(channel: string, partitions: number): Promise<void> {
     const { keys, reads } = this.context;
     const group = workersGroup(channel);
+    const args = [group, Number((await this.#stages.stageOf(channel)) === 'importing')];
     await Promise.all(
       Array.from({ length: partitions }, (_, index) => {
         const partition = keys.partition(channel, index);
-        return reads.run(TAKE_PARTITION, [...leasingKeys(partition, group).all, jobKeys(partition).state], [group]);
+        return reads.run(TAKE_PARTITION, [...leasingKeys(partition, group).all, jobKeys(partition).state], args);
       }),
     );
+  }
+
+  /**
+   * Prepares a moved queue for leaving the store. Resolves with false if jobs from before the move remain outside the store.
+   * Otherwise it deletes the old state logs, which the log-based store would take as current.
+   */
+  async prepareToLeave(channel: string): Promise<boolean> {
+    const { context } = this;
+    await this.#requireCurrentClients(channel);
+    if ((await this.#stages.stageOf(channel)) === 'importing') return false;
+    const high = highChannel(channel);
+    const delayed = await Promise.all([channel, high].map((name) => this.delayed(name, 1)));
+    if (delayed.some(({ messages }) => messages.length > 0)) return false;
+    const hasHigh = (await context.channels.lookup(high)) !== undefined;
+    if (hasHigh && (await countLag(context, high, workersGroup(channel))) > 0) return false;
+    await this.discardState(channel, 0);
+    return true;
+  }
+
+  /** A process of 0.2.0 that has cached the queue's settings would take its partitions again, and lock their owners out. */
+  async #requireCurrentClients(channel: string): Promise<void> {
+    const outdated = await findOutdatedConnections(this.context);
+    if (outdated?.length === 0) return;
+    const remedy =
+      outdated === undefined
+        ? 'use a Redis user that may run CLIENT LIST, to check that'
+        : `upgrade or stop ${outdated.slice(0, 3).join(', ')}`;
+    const rule = 'can leave it only while no process of a release before 0.3.0 is connected';
+    throw new TrunklineError('ENGINE_REFUSED', `${channel} has moved to the job store, and ${rule}; ${remedy}`);
   }
 
   async #runDurably(script: Script, keys: readonly string[], args: readonly string[]): Promise<unknown> {

@@ -38,12 +38,15 @@ return 1`);
  * Locks the log-based workers out of a partition of a taken channel, and leaves their group's position before its first
  * unfinished job, where the store starts. Such a job was sent after the check for a drained queue.
  *
- * Keys: those of `leasingKeys`, then the store's state. Arguments: group.
+ * Once the move has finished, a disowned partition has left the store, and the caller's settings are out of date.
+ *
+ * Keys: those of `leasingKeys`, then the store's state. Arguments: group, 1 if the move is unfinished.
  */
 export const TAKE_PARTITION = workerScript(`${FIRST_UNFINISHED_LUA}
 local log, lock, group = KEYS[1], KEYS[4], ARGV[1]
 local member, cursor = unpack(redis.call('HMGET', lock, 'member', 'cursor'))
 if member == '${STORE_OWNER}' then return 0 end
+if ARGV[2] ~= '1' and redis.call('GET', string.sub(log, 1, -4) .. 'jobs:state') == 'disowned' then return 0 end
 local last, position = end_of(KEYS[2]), 0
 restore_groups(log, KEYS[3], last)
 for _, each in ipairs(groups_of(log)) do
