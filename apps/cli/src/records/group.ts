@@ -1,4 +1,4 @@
-import { workersGroup } from '@trunkline/kernel';
+import { queueOfWorkers } from '@trunkline/kernel';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import type { Position } from '../core/time.js';
@@ -15,7 +15,8 @@ export async function consumeInGroup(session: Session, { from, ...rest }: GroupR
   }
   await requireTopic(session, topic);
   const redis = await session.redis();
-  const isWorkers = [group, group.replace(/\.workers$/, '.high.workers')].includes(workersGroup(topic));
+  const queue = queueOfWorkers(group);
+  const isWorkers = queue !== undefined && [queue, `${queue}.high`].includes(topic);
   const [channel] = (await redis?.overview((name) => name === topic)) ?? [];
   if (channel?.isWork === true && !isWorkers) {
     throw new UsageError(
@@ -26,9 +27,7 @@ export async function consumeInGroup(session: Session, { from, ...rest }: GroupR
   if (stored !== undefined && holdsSchedules(topic))
     throw new CliError(`${topic} holds the runs of schedules, and taking them would end those; remove --group`);
   if (isWorkers && isLeftover(topic, await storedQueues(session, (name) => `${name}.high` === topic)))
-    throw new CliError(
-      `${topic} is no longer used; the job store keeps all priorities in ${group.replace(/\.workers$/, '')}`,
-    );
+    throw new CliError(`${topic} is no longer used; the job store keeps all priorities in ${queue}`);
   if (isWorkers) await session.confirm(`take jobs from ${topic} so that no worker runs them`);
   const read = { from, ...rest };
   const leases =

@@ -19,7 +19,8 @@ export function busTopics(topics: readonly string[], groups: readonly string[]):
     const [, base = '', suffix] = /^(.+)\.(control|high|dead|redriven)$/.exec(name) ?? [];
     if (suffix === 'control' || suffix === 'high') return existing.has(base);
     // A schedule of the job store has no topic of its own.
-    if (base.endsWith('.schedule.workers') && services.some((service) => base.startsWith(`${service}.`))) return true;
+    if (base.endsWith(workersGroup('.schedule')) && services.some((service) => base.startsWith(`${service}.`)))
+      return true;
     return topicOfGroup(base, existing) !== undefined;
   };
   return new Set(topics.filter(isBusTopic));
