@@ -13,8 +13,8 @@ import type { StoreSelector } from './store-selector.js';
 export class QueueRouter implements StoredJobRouter {
   /** Channels without a known contract that exist and are not in the job store. Only their stage is checked again. */
   readonly #plain = new Set<string>();
-  /** Channels for which a message without settings has been checked. */
-  readonly #checked = new Set<string>();
+  /** One check for each channel of a message without settings. Concurrent sends share it, and so keep their order. */
+  readonly #checks = new Map<string, Promise<void>>();
 
   constructor(
     private readonly deps: Pick<BusContext, 'engine' | 'logger'>,
@@ -52,15 +52,17 @@ export class QueueRouter implements StoredJobRouter {
       ? this.stores.open(name, settings.spec)
       : this.stores.find(name));
     if (exists && store === undefined) this.#plain.add(name);
-    if (!exists && store === undefined && settings === undefined) await this.#warnIfNew(name);
+    if (!exists && store === undefined && settings === undefined) {
+      if (!this.#checks.has(name)) this.#checks.set(name, this.#warnIfNew(name));
+      await this.#checks.get(name);
+    }
     return store;
   }
 
   /** A job that an earlier release has prepared looks like an event, so its channel must be created as a topic. */
   async #warnIfNew(name: string): Promise<void> {
     const { capabilities } = this.deps.engine;
-    if (this.#checked.has(name) || capabilities.jobs?.moves?.takesQueues !== true) return;
-    this.#checked.add(name);
+    if (capabilities.jobs?.moves?.takesQueues !== true) return;
     if ((await capabilities.hasChannel?.(name).catch(() => true)) !== false) return;
     this.deps.logger.warn(
       `${name}: creating it as a topic with default settings, because this process does not know its contract; ` +
