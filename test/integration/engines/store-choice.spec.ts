@@ -246,7 +246,7 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
         expect(owner.health().status).toBe('up');
       });
 
-      it('keeps a moved queue in the job store while a process of 0.2.0 is connected', async () => {
+      it('keeps a moved queue in the job store while a process of 0.2.0 may be connected', async () => {
         const jobs = queue('moved-early', json<number>());
         await (await start(false)).enqueue(jobs, 0);
         const mover = await work(jobs);
@@ -256,6 +256,10 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
         await earlier.ping();
         const { stderr } = await migrate(jobs.name).finally(() => earlier.quit());
         expect(stderr).toContain('no process of a release before 0.3.0');
+        const redisServer = server as Awaited<ReturnType<typeof startRedis>>;
+        redisServer.cli('acl', 'setuser', 'default', '-client|list');
+        const denied = await migrate(jobs.name).finally(() => redisServer.cli('acl', 'setuser', 'default', '+@all'));
+        expect(denied.stderr).toContain('may run CLIENT LIST');
         expect(await stageOf(jobs.name)).toBe('stored');
         expect((await migrate(jobs.name)).code).toBe(0);
       });
