@@ -31,6 +31,7 @@ export async function start(name, options) {
   await Promise.all(handlers.map((handler) => handler.ready()));
 
   return async () => {
+    await sleep(5_100); // A send after five seconds checks that its queue is still in the job store.
     await bus.publish(Orders, 'event', { key: 'a' });
     await bus.enqueue(Mail, 'keyed', { key: 'a' });
     await bus.enqueue(Mail, 'delayed', { delayMs: 50 });

@@ -184,7 +184,7 @@ export class StoreSelector {
     const current = (): Choice => this.#chosen.get(name) ?? this.#moving.get(name)?.moved;
     const store = current();
     if (store === undefined || this.#jobs?.disownDrained === undefined) return;
-    if ((await this.#jobs.moves?.stageOf(name)) !== 'log' || !(await this.#exists(name))) return;
+    if ((await this.#jobs.find(name)) !== undefined || !(await this.#exists(name))) return;
     await store.idle(); // Later calls must not overtake its pending ones.
     if (current() !== store) return;
     this.#chosen.delete(name);
