@@ -57,6 +57,7 @@ import type {
   QueueJobs,
   UntrackedQueue,
 } from './queues/job-types.js';
+import type { OptionalBatch, SubscriberOf, WorkerOf } from './handler-overloads.js';
 import type { HandlerControl } from './lifecycle/lifecycle.js';
 import type { Recurrence } from './queues/schedules/recurrence.js';
 import type { PreparedMessages } from './send/prepared.js';
@@ -291,6 +292,11 @@ export class Bus implements BusApi {
     handler: SubscribeHandler<NoInfer<T>>,
     options?: SubscribeOptions,
   ): RegisteredHandler;
+  subscribe<Source extends TopicSource, Size = never>(
+    source: Source,
+    handler: SubscriberOf<Source, Size>,
+    options?: SubscribeOptions & OptionalBatch<Size>,
+  ): RegisteredHandler;
   subscribe(
     source: TopicSource,
     handler: Handler,
@@ -319,6 +325,11 @@ export class Bus implements BusApi {
     options: WorkOptions & Batched,
   ): RegisteredHandler;
   work<T, In>(queue: UntrackedQueue<T, In>, handler: WorkHandler<NoInfer<T>>, options?: WorkOptions): RegisteredHandler;
+  work<Source extends Queue<unknown, never>, Size = never>(
+    queue: Source,
+    handler: WorkerOf<Source, Size>,
+    options?: WorkOptions & OptionalBatch<Size>,
+  ): RegisteredHandler;
   work(queue: Queue<unknown>, handler: Handler, options: WorkOptions & Partial<Batched> = {}): RegisteredHandler {
     return this.#assembly.registrar.work(queue, handler, options);
   }
