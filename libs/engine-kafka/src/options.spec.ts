@@ -23,6 +23,7 @@ describe('options of kafka()', () => {
   it.each([
     [{ brokers: [] }, /brokers must list at least one/],
     [{ brokers: ['http://x:1'] }, /invalid broker address "http:\/\/x:1"; use "host:port"/],
+    [{ brokers: [undefined as never] }, /brokers must contain only "host:port" strings, got undefined/],
     [{ brokers: ['x:99999'] }, /invalid broker address "x:99999"/],
     [{ brokers: ['x'], commitMs: 0 }, /commitMs must be an integer from 1 to 60000, got 0/],
     [

@@ -271,7 +271,9 @@ const ADDRESS = /^(?:\[([0-9a-fA-F:.]+)\]|([^\s:[\]]+))(?::(\d{1,5}))?$/;
 const PORT = 9_092;
 
 /** Validates an address, and adds Kafka's default port if it has none. */
-function addressOf(broker: string): string {
+function addressOf(broker: unknown): string {
+  if (typeof broker !== 'string')
+    throw new TrunklineError('MISUSE', `kafka: brokers must contain only "host:port" strings, got ${typeof broker}`);
   if (broker.startsWith('unix:/')) return broker;
   const match = ADDRESS.exec(broker);
   const port = Number(match?.[3] ?? PORT);

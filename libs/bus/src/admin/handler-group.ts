@@ -13,6 +13,7 @@ import {
   encodeLimitChanges,
   withLimit,
 } from '../core/options/group-limits.js';
+import { checkContract } from '../core/options/input-types.js';
 import { HEADER, headerNumber } from '../core/messages/headers.js';
 import { needsJobStore } from '../core/contracts/job-kinds.js';
 import { equalsAscii } from '../core/messages/message.js';
@@ -50,6 +51,7 @@ export class HandlerGroup {
     readonly contract: Contract,
     group: string | undefined,
   ) {
+    checkContract(contract);
     this.name = handlerGroupName(deps.service, contract, group);
   }
 

@@ -1,4 +1,5 @@
 import { type Contract, isCall } from './contracts/contract.js';
+import { checkCodecs } from './contracts/contract-codecs.js';
 import type { BusEngine, ChannelSpec } from './engine.js';
 import { TrunklineError } from './errors/error.js';
 import { withoutKind } from './contracts/job-kinds.js';
@@ -12,13 +13,14 @@ export class Channels {
 
   constructor(readonly engine: BusEngine) {}
 
-  /** Registers a contract's name. Throws `MISUSE` if an incompatible contract already uses it. */
+  /** Registers a contract's name. Throws `MISUSE` if a codec is missing, or an incompatible contract already uses the name. */
   claim(given: Contract): void {
     checkContract(given);
     const known = this.#contracts.get(given.name);
     if (known === given) return;
     const contract = withoutKind(given);
     if (known === contract) return;
+    checkCodecs(contract);
     if (known === undefined) {
       this.#contracts.set(contract.name, contract);
       return;

@@ -87,6 +87,7 @@ export class JobAccess {
   }
 
   async backlog(queue: Contract): Promise<Backlog> {
+    checkContract(queue);
     if (queue.kind !== 'queue')
       throw new TrunklineError('MISUSE', `${queue.name}: bus.backlog needs a queue, got a ${queue.kind}`);
     return await this.#use(queue, (store) => store.backlog(queue));

@@ -7,6 +7,7 @@ import {
 } from '../core/contracts/contract.js';
 import type { Items } from '../core/iterators.js';
 import type { GatherOptions, Gathered, RequestOptions, StreamOptions } from '../core/options/send-options.js';
+import { checkContract } from '../core/options/input-types.js';
 import { checkRequestOptions } from '../send/send-checks.js';
 import { deferStreamErrors } from './sources.js';
 import type { StreamCallerDependencies } from './stream-reader.js';
@@ -77,6 +78,7 @@ export class Caller {
     call: Pick<Call<never, never>, 'name' | 'timeoutMs'>,
     options: RequestOptions,
   ): CallDeadline {
+    checkContract(call);
     checkRequestOptions(call.name, options);
     const timeoutMs = checkedTimeout(`${method} ${call.name}`, options.timeoutMs ?? call.timeoutMs);
     return new CallDeadline(this.deps.clock, call.name, timeoutMs, options.signal);

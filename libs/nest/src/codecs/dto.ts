@@ -27,6 +27,8 @@ interface DtoCodec<T> extends Codec<T> {
  * const OrderPlaced = topic('orders.placed', dto(Order));
  */
 export function dto<T extends object>(type: Type<T>): Codec<T> {
+  // After a circular import the class is undefined. The bus reports an undefined codec when its contract is first used.
+  if ((type as Type<T> | undefined) === undefined) return undefined as never;
   // class-validator has over 200 files, so it is loaded lazily. All of its copies share their metadata through a
   // global.
   const load = createRequire(import.meta.url);

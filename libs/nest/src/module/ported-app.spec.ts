@@ -5,7 +5,7 @@ import { Test, type TestingModule } from '@nestjs/testing';
 import { memory } from '@trunkline/engine-memory';
 import { silentLogger } from '@trunkline/kernel';
 import { Bus, type Message, TrunklineModule, type TrunklineModuleOptions, Work } from '../index.js';
-import { allKinds, json, queue, text } from '../index.js';
+import { allKinds, call, dto, json, queue, text } from '../index.js';
 import { createTestBus } from '../testing/index.js';
 
 let app: TestingModule | undefined;
@@ -102,9 +102,24 @@ describe('common mistakes', () => {
   const missing = undefined as unknown as typeof Jobs;
 
   it('names a circular import for an undefined contract', async () => {
-    const { bus } = await start();
-    await expect(bus.enqueue(missing, 1)).rejects.toThrow('circular import');
+    const { test, bus } = await start();
+    const requests = [
+      () => bus.enqueue(missing, 1),
+      () => bus.request(missing as never, 1),
+      () => bus.gather(missing as never, 1),
+      () => bus.upload(missing as never, 1, []),
+      () => bus.backlog(missing),
+      () => test.deadLetters(missing),
+    ];
+    for (const request of requests) await expect(request()).rejects.toThrow('circular import');
     const uses = [
+      () => bus.requestStream(missing as never, 1),
+      () => bus.jobSet(missing, 'a'),
+      () => bus.tenant(missing, 'a'),
+      () => bus.schedules(missing),
+      () => bus.group(missing),
+      () => test.sent(missing),
+      () => test.spy.on(missing),
       () => bus.work(missing, () => {}),
       () => bus.subscribe(missing as never, () => {}),
       () => bus.respond(missing as never, () => {}),
@@ -114,6 +129,20 @@ describe('common mistakes', () => {
       () => allKinds(missing),
     ];
     for (const use of uses) expect(use).toThrow('circular import');
+  });
+
+  it.each([
+    ['undefined', () => undefined, 'circular import'],
+    ['for an undefined class', () => dto(undefined as never), 'circular import'],
+    ['function that was not called', () => json, 'such as json() or dto(Class)'],
+  ])('rejects the first use of a codec %s, and keeps reporting health', async (_, createCodec, advice) => {
+    const { bus } = await start();
+    const codec = createCodec() as never;
+    const Broken = queue('broken', codec);
+    expect(() => bus.work(Broken, () => {})).toThrow(advice);
+    await expect(bus.enqueue(Broken, {})).rejects.toThrow(advice);
+    await expect(bus.request(call('price', { request: json(), reply: codec }), 1)).rejects.toThrow(advice);
+    expect(bus.health().status).toBe('up');
   });
 
   it('names the method whose contract is undefined', async () => {

@@ -9,7 +9,7 @@ import {
   TrunklineError,
   type UploadCall,
 } from '@trunkline/bus';
-import { kindInHeaders } from '@trunkline/bus/engine';
+import { checkContract, kindInHeaders } from '@trunkline/bus/engine';
 import { handlerName, hasSeveralTopics, targetName } from '../decorators/handler-target.js';
 import type { DiscoveredHandler } from '../discovery/explorer.js';
 import type { RunHandler } from '../module/test-hooks.js';
@@ -95,6 +95,7 @@ export class Spies {
   ): HandlerSpy<Req>;
   on<Req, Part, Rep, ReqIn, PartIn, RepIn>(contract: UploadCall<Req, Part, Rep, ReqIn, PartIn, RepIn>): HandlerSpy<Req>;
   on(contract: Contract): HandlerSpy<never> {
+    checkContract(contract);
     const name = handlerName(contract);
     const spy = new HandlerSpy<unknown>(name);
     this.#spies.set(name, [...(this.#spies.get(name) ?? []), spy]);

@@ -16,6 +16,7 @@ import {
   type AdaptedEngine,
   type AnyEngine,
   adaptEngine,
+  checkContract,
   isJobKind,
   kindInHeaders,
   kindsOf,
@@ -164,11 +165,13 @@ export class TestBus {
     contract: UploadCall<Req, Part, Rep, ReqIn, PartIn, RepIn>,
   ): readonly SentMessage<ReqIn>[];
   sent(contract: Contract): readonly SentMessage<never>[] {
+    checkContract(contract);
     return this.#sent.of(contract) as readonly SentMessage<never>[];
   }
 
   /** The dead letters of a topic, a queue with all its kinds, or one kind, from all groups that consume it. */
   async deadLetters<T, In>(contract: Topic<T, In> | Queue<T, In>): Promise<readonly TestDeadLetter<T>[]> {
+    checkContract(contract);
     const { name } = contract;
     const bus = this.#buses.findLast((each) => each.health().state === 'running');
     if (bus === undefined)

@@ -1,3 +1,5 @@
+import { TrunklineError } from '../errors/error.js';
+import { wrongType } from '../options/input-types.js';
 import type { Codec } from './codec.js';
 import { type Contract, isTracked } from './contract.js';
 import { kindsOf } from './job-kinds.js';
@@ -15,6 +17,19 @@ export function handlerCodecs(contract: Contract): readonly AnyCodec[] {
   if (contract.kind === 'stream') return [contract.item];
   if ('reply' in contract) return [contract.reply];
   return isTracked(contract) ? [contract.result, contract.output].filter((codec) => codec !== undefined) : [];
+}
+
+/** Throws `MISUSE` for a value that cannot be a codec. Defining such a contract is harmless, as long as nothing uses it. */
+export function checkCodecs(contract: Contract): void {
+  const codecs: readonly unknown[] = [...senderCodecs(contract), ...handlerCodecs(contract)];
+  for (const codec of codecs) {
+    if (codec === undefined) {
+      const advice = 'the usual cause is a circular import, so move it to a file that imports no contracts';
+      throw new TrunklineError('MISUSE', `${contract.name}: a codec or its DTO class is undefined; ${advice}`);
+    }
+    if (!('encode' in Object(codec) || 'decode' in Object(codec)))
+      throw wrongType(`${contract.name}: a codec`, 'the result of a call such as json() or dto(Class)', codec);
+  }
 }
 
 /** The first problem that a codec of these contracts reports. */

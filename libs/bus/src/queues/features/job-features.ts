@@ -3,6 +3,7 @@ import { TrunklineError } from '../../core/errors/error.js';
 import { needsJobStore } from '../../core/contracts/job-kinds.js';
 import { checkJobName } from '../../core/jobs/job-names.js';
 import { errorMessage, propertyOf } from '../../core/errors/thrown-value.js';
+import { checkContract } from '../../core/options/input-types.js';
 import { notTracked } from '../../core/options/tracking-options.js';
 import type { JobSet, QueueSchedules, TenantHandle } from '../feature-types.js';
 import type { StoredJobAccess } from '../job-access.js';
@@ -38,6 +39,7 @@ export class JobFeatures implements StoredJobAccess {
   ) {}
 
   jobSet(queue: Contract, name: string): JobSet {
+    checkContract(queue);
     if (!isTracked(queue)) throw notTracked(queue.name, 'bus.jobSet');
     checkJobName(queue.name, 'set', name);
     const { batcher } = this.deps;
@@ -118,6 +120,7 @@ export class JobFeatures implements StoredJobAccess {
 }
 
 function requireQueue(contract: Contract, operation: string): AnyQueue {
+  checkContract(contract);
   if (contract.kind === 'queue') return contract;
   throw new TrunklineError('MISUSE', `${contract.name}: ${operation} needs a queue, got a ${contract.kind}`);
 }
