@@ -1,6 +1,8 @@
 import { asError } from '@trunkline/kernel';
 
 const POLL_INTERVAL_MS = 10;
+/** The tests for Windows run under Wine, where files, timers and new processes are several times slower. */
+const DEFAULT_LIMIT_MS = process.platform === 'win32' ? 120_000 : 20_000;
 
 /**
  * Polls `condition` until it returns something other than false or undefined, and resolves with that value. A thrown
@@ -9,7 +11,7 @@ const POLL_INTERVAL_MS = 10;
 export async function until<T>(
   what: string,
   condition: () => T | Promise<T>,
-  limitMs = 20_000,
+  limitMs = DEFAULT_LIMIT_MS,
 ): Promise<Exclude<T, false | undefined>> {
   const startedMs = performance.now();
   let last: unknown;
