@@ -8,8 +8,11 @@ import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals
 import { AddOffsetsToTxn, ApiVersions, Fetch, FindCoordinator, InitProducerId, Metadata } from '@trunkline/protocol';
 import { RawClient, freePort, until, itUnless, whyNotPosix } from '@trunkline/testing';
 
-const BIN = fileURLToPath(new URL('../../apps/broker/bin/trunkline-broker.js', import.meta.url));
-const STEP_TIMEOUT_MS = 30_000;
+// Under Wine the checkout of the specs is not built, so the program comes from the installed package.
+const app = process.env['TRUNKLINE_WINDOWS_APP'];
+const ROOT = app === undefined ? fileURLToPath(new URL('../..', import.meta.url)) : join(app, 'node_modules/trunkline');
+const BIN = join(ROOT, 'apps/broker/bin/trunkline-broker.js');
+const STEP_TIMEOUT_MS = app === undefined ? 30_000 : 120_000;
 jest.setTimeout(2 * STEP_TIMEOUT_MS);
 
 /** The broker program as a user starts it, with stdout and stderr captured separately. */

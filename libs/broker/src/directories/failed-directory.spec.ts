@@ -1,5 +1,5 @@
 import { rm } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, normalize, sep } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { asError, type Disk, type DiskFile } from '@trunkline/kernel';
 import { NodeDisk } from '@trunkline/platform';
@@ -14,7 +14,7 @@ class BreakableDisk extends NodeDisk implements Disk {
   override async open(path: string): Promise<DiskFile> {
     const file = await super.open(path);
     const mustWork = (): void => {
-      if (this.broken === undefined || !path.startsWith(this.broken)) return;
+      if (this.broken === undefined || !normalize(path).startsWith(this.broken)) return;
       throw Object.assign(new Error(`EIO: i/o error, write '${path}'`), { code: 'EIO' });
     };
     return {
@@ -153,7 +153,7 @@ describe('a data directory that fails', () => {
       const send: SendRequest = (api, version, body) => broker.send(api, version, body);
       const topic = broken === root ? 'all' : 'one';
       await createTopic(send, topic, 2);
-      disk.broken = `${broken}/`;
+      disk.broken = broken + sep;
       const writes = [0, 1].map((index) => produce(send, topic, index, 'x').catch(() => 'ended'));
       await until('the broker stops', () => !broker.broker.ready);
       await Promise.all(writes);
