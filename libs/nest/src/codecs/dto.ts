@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module';
-import { type Codec, type PayloadIssue, invalidPayload, json } from '@trunkline/bus';
+import { type Codec, type PayloadIssue, TrunklineError, invalidPayload, json } from '@trunkline/bus';
 import type { Type } from '@nestjs/common';
 import { plainToInstance } from 'class-transformer';
 import type { ValidationError } from 'class-validator';
@@ -27,8 +27,10 @@ interface DtoCodec<T> extends Codec<T> {
  * const OrderPlaced = topic('orders.placed', dto(Order));
  */
 export function dto<T extends object>(type: Type<T>): Codec<T> {
-  // After a circular import the class is undefined. The bus reports an undefined codec when its contract is first used.
-  if ((type as Type<T> | undefined) === undefined) return undefined as never;
+  if ((type as Type<T> | undefined) === undefined) {
+    const advice = 'the usual cause is a circular import, so move it to a file that imports no contracts';
+    throw new TrunklineError('MISUSE', `dto: the class is undefined; ${advice}`);
+  }
   // class-validator has over 200 files, so it is loaded lazily. All of its copies share their metadata through a
   // global.
   const load = createRequire(import.meta.url);

@@ -133,7 +133,6 @@ describe('common mistakes', () => {
 
   it.each([
     ['undefined', () => undefined, 'circular import'],
-    ['for an undefined class', () => dto(undefined as never), 'circular import'],
     ['function that was not called', () => json, 'such as json() or dto(Class)'],
   ])('rejects the first use of a codec %s, and keeps reporting health', async (_, createCodec, advice) => {
     const { bus } = await start();
@@ -143,6 +142,10 @@ describe('common mistakes', () => {
     await expect(bus.enqueue(Broken, {})).rejects.toThrow(advice);
     await expect(bus.request(call('price', { request: json(), reply: codec }), 1)).rejects.toThrow(advice);
     expect(bus.health().status).toBe('up');
+  });
+
+  it('rejects an undefined DTO class, which would validate nothing', () => {
+    expect(() => dto(undefined as never)).toThrow('circular import');
   });
 
   it('names the method whose contract is undefined', async () => {

@@ -25,7 +25,7 @@ export function checkCodecs(contract: Contract): void {
   for (const codec of codecs) {
     if (codec === undefined) {
       const advice = 'the usual cause is a circular import, so move it to a file that imports no contracts';
-      throw new TrunklineError('MISUSE', `${contract.name}: a codec or its DTO class is undefined; ${advice}`);
+      throw new TrunklineError('MISUSE', `${contract.name}: a codec is undefined; ${advice}`);
     }
     if (!('encode' in Object(codec) || 'decode' in Object(codec)))
       throw wrongType(`${contract.name}: a codec`, 'the result of a call such as json() or dto(Class)', codec);
