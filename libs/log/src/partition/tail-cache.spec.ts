@@ -57,6 +57,29 @@ describe('the tail cache', () => {
     expect(cache.sizeBytes).toBeGreaterThan(20_000);
   });
 
+  it('copies the oldest batches out of larger buffers, so that all caches together retain only their budget', () => {
+    const budget = new TailBudget(1e6);
+    const caches = [new TailCache(1e6, budget), new TailCache(1e6, budget)];
+    const sent = Array.from({ length: 20 }, (_, at) => {
+      const { bytes } = batchOf([{ value: new Uint8Array(5_000).fill(at) }]);
+      const networkBuffer = new Uint8Array(250_000);
+      networkBuffer.set(bytes, 100);
+      const batch = RecordBatch.parse(networkBuffer, 100);
+      batch.assign(at as Offset, 0 as Epoch);
+      for (const cache of caches) cache.add(batch);
+      return batch.bytes;
+    });
+    for (const cache of caches) {
+      const { chunks } = cache.read(0, 20, 1e6, true)!;
+      expect(Buffer.concat(chunks).equals(Buffer.concat(sent))).toBe(true);
+      expect(chunks.flatMap(({ buffer }, at) => (buffer === sent[at]!.buffer ? [at] : []))).toEqual([16, 17, 18, 19]);
+    }
+    caches[0]!.shrinkTo(0);
+    expect(budget.pinned.sizeBytes).toBe(1e6);
+    caches[1]!.clear();
+    expect(budget.pinned.sizeBytes).toBe(0);
+  });
+
   it('evicts the oldest batches above its limit', () => {
     const cache = new TailCache(1000, new TailBudget(1e6));
     fill(cache, 0, 300);

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES, type Offset } from '@trunkline/kernel';
 import type { RecordBatch } from '@trunkline/records';
 import type { LogRead } from '../log.js';
+import { PinnedBuffers } from './pinned-buffers.js';
 
 /**
  * Smaller batches are copied next to each other, so that they are sent as one chunk and do not retain a network buffer.
@@ -21,6 +22,8 @@ export interface ByteSlice {
 }
 
 interface TailEntry extends ByteSlice {
+  /** {@link PinnedBuffers} may replace it with a copy. */
+  chunk: Uint8Array;
   readonly baseOffset: number;
   readonly nextOffset: number;
 }
@@ -30,10 +33,14 @@ const DROPPED: TailEntry = { baseOffset: -1, nextOffset: -1, chunk: EMPTY_BYTES,
 
 /** The memory limit shared by tail caches. Above it, the caches that were filled first are halved. */
 export class TailBudget {
+  /** @internal */
+  readonly pinned: PinnedBuffers;
   #usedBytes = 0;
   readonly #caches = new Set<TailCache>();
 
-  constructor(readonly bytesMax: number) {}
+  constructor(readonly bytesMax: number) {
+    this.pinned = new PinnedBuffers(bytesMax);
+  }
 
   get usedBytes(): number {
     return this.#usedBytes;
@@ -95,6 +102,7 @@ export class TailCache {
     const { baseOffset, nextOffset } = batch;
     const entry: TailEntry = { baseOffset, nextOffset, chunk, start, end: start + size };
     this.#entries.push(entry);
+    if (size >= COPIED_BELOW_BYTES) this.budget.pinned.add(entry);
     this.#sizeBytes += size;
     if (this.#sizeBytes > this.bytesMax) this.shrinkTo(this.bytesMax);
     this.budget.took(this, size);
@@ -147,9 +155,8 @@ export class TailCache {
   shrinkTo(bytesMax: number): void {
     let freed = 0;
     while (this.#sizeBytes - freed > bytesMax && this.#head < this.#entries.length) {
-      const { start, end } = this.#entries[this.#head]!;
+      freed += this.#release(this.#entries[this.#head]!);
       this.#entries[this.#head++] = DROPPED;
-      freed += end - start;
     }
     if (this.#head > 64 && this.#head * 2 > this.#entries.length) this.#compact();
     this.#free(freed);
@@ -164,8 +171,7 @@ export class TailCache {
   truncateTo(end: number): void {
     let freed = 0;
     while (this.#entries.length > this.#head && this.#entries.at(-1)!.nextOffset > end) {
-      const entry = this.#entries.pop()!;
-      freed += entry.end - entry.start;
+      freed += this.#release(this.#entries.pop()!);
     }
     this.#chunk = new Uint8Array(0);
     this.#chunkEnd = 0;
@@ -174,6 +180,13 @@ export class TailCache {
 
   clear(): void {
     this.truncateTo(0);
+  }
+
+  /** Returns the size of an entry that leaves the cache. */
+  #release(entry: TailEntry): number {
+    const size = entry.end - entry.start;
+    if (size >= COPIED_BELOW_BYTES) this.budget.pinned.delete(entry);
+    return size;
   }
 
   #free(bytes: number): void {
