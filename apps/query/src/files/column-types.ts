@@ -11,7 +11,7 @@ interface Format {
 /** Codes with a leading zero or plus, and dates such as 01/02/2024, match none of these. */
 const FORMATS: readonly Format[] = [
   { type: 'BIGINT', pattern: /-?(0|[1-9]\d*)/ },
-  { type: 'DOUBLE', pattern: /-?(0|[1-9]\d{0,14})(\.\d+)?([eE][+-]\d+)?/, ambiguousWith: ';' },
+  { type: 'DOUBLE', pattern: /-?(0|[1-9]\d{0,14})(\.\d+)?([eE][+-]\d+)?/, ambiguousWith: ';\t|' },
   { type: 'DOUBLE', pattern: /-?(0|[1-9]\d{0,14})(,\d+)?([eE][+-]\d+)?/, ambiguousWith: ',;\t|' },
   { type: 'DATE', pattern: /\d{4}-\d\d-\d\d/ },
   { type: 'TIMESTAMP', pattern: /\d{4}-\d\d-\d\d([ T]\d\d:\d\d(:\d\d(\.\d{1,6})?Z?)?)?/ },

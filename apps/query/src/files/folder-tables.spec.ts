@@ -18,6 +18,9 @@ const EQUIVALENT = {
   utf16: Buffer.from(`\ufeff${SALES.replaceAll(',', '\t')}`, 'utf16le'),
   ansi: Buffer.from(SALES.replaceAll('\n', '\r'), 'latin1'),
   captioned: `Sales\n${SALES}`,
+  padded: SALES.replaceAll(',', ', '),
+  dated: `Sales,,March\n,,\n${SALES}`,
+  described: `Account,1234,\nPeriod,March,\n\n${SALES}`,
   titled: `Sales,,\r\n\n${SALES},,\n`,
 };
 const OTHERS = {
@@ -28,6 +31,10 @@ const OTHERS = {
   declared: 'sep=;\na;b\nx;y\n',
   people: 'name\nSmith, Ada\nJones, Bob\n',
   unnamed: 'id,\n1,x\n2,y\n',
+  grouped: 'Buyer,,Order\nname,zip,price\nAda,01234,1.5\n',
+  headless: '1,Ada\n2,Bob\n',
+  indexed: ',name,,n\n0,Ada,x,1\n',
+  tabbed: 'a\tb\n1.234\t1.5\n',
   twin: 'a\nx\n',
 };
 let database: QueryDatabase;
@@ -63,12 +70,17 @@ it.each(Object.keys(EQUIVALENT))('reads the same rows from %s', async (name) => 
 
 it('guesses neither ambiguous values nor an encoding', async () => {
   expect(await all('FROM ambiguous')).toEqual([['1.234', '1,234', '01/02/2024', '12345678901234567890123']]);
+  expect(await all('FROM tabbed')).toEqual([['1.234', 1.5]]);
   await expect(detectEncoding(join(folder, 'ansi.csv'), undefined)).rejects.toThrow('QUERY_FILES_ENCODING');
 });
 
 it('reads one column of decimal commas, and a file that declares its separator', async () => {
   expect(await all('SELECT price FROM prices')).toEqual([[1.5], [-2.25]]);
   expect(await all('SELECT a, b FROM declared')).toEqual([['x', 'y']]);
+});
+
+it('names the unnamed columns above a row of data', async () => {
+  expect(await all('SELECT column1, column3 FROM indexed')).toEqual([['0', 'x']]);
 });
 
 it('converts a file again only after it has changed', async () => {
@@ -93,6 +105,8 @@ it.each([
   ['unclosed', /Line: 2.*unterminated quote/],
   ['people', /row 2 could be the header or data/],
   ['unnamed', /row 2 could be the header or data/],
+  ['grouped', /row 2 could be the header or data/],
+  ['headless', /row 1 could be the header or data/],
   ['broken', /cannot be read as Parquet/],
   ['link', /links and folders are not followed/],
 ])('names the reason why %s cannot be queried', async (name, reason) => {

@@ -38,9 +38,10 @@ export async function importCsv(
 }
 
 /** Selects the rows that are not blank, as text. */
-function selectText(path: string, { delimiter, skippedRows, names }: CsvLayout): string {
+function selectText(path: string, { delimiter, skippedRows, names, isPadded }: CsvLayout): string {
   const columns = names.map((name) => `${sqlString(name)}: 'VARCHAR'`).join(', ');
-  return `FROM read_csv(${sqlString(path)}, auto_detect = false, header = true, skip = ${skippedRows},
+  const values = names.map(sqlName).map((name) => (isPadded ? `nullif(ltrim(${name}), '') AS ${name}` : name));
+  return `SELECT ${values.join(', ')} FROM read_csv(${sqlString(path)}, auto_detect = false, header = true, skip = ${skippedRows},
       delim = ${sqlString(delimiter)}, quote = '"', escape = '"', buffer_size = 4194304, columns = {${columns}})
     WHERE coalesce(${names.map(sqlName).join(', ')}) IS NOT NULL`;
 }
