@@ -1,6 +1,7 @@
 import { Injectable } from '@nestjs/common';
 import { Bus, type JobState, Work } from 'trunkline';
 import { type BatchOutcome, ExpandNewsletter, type NewsletterBatch, SendEmail } from '../contracts.js';
+import type { SendEmail as Email } from '../gen/trunkline/email/v1/email_pb.js';
 import { EmailComposer, type Reader } from './email-composer.js';
 
 /** The JSON length of a batch's readers: a few hundred of them. */
@@ -34,8 +35,7 @@ export class NewsletterBatches {
   @Work(ExpandNewsletter, { order: 'key', concurrency: 4 })
   async expand({ newsletter, readers, hasSet, isRepeat }: NewsletterBatch): Promise<BatchOutcome> {
     const emails = readers.map(({ to, fields }) => this.composer.newsletter(newsletter, to, fields));
-    const jobs = await Promise.all(emails.map(({ id }) => this.bus.job(SendEmail, id).status()));
-    const unknown = emails.filter((_, index) => jobs[index] === undefined);
+    const unknown = (await Promise.all(emails.map((email) => this.#unlessQueued(email, newsletter.id)))).flat();
     if (isRepeat && unknown.length > 0 && (await this.#hasForgottenJobs(newsletter.id))) return 'forgotten';
     const enqueues = unknown.map(async (email) => {
       const key = email.to.toLowerCase();
@@ -45,6 +45,13 @@ export class NewsletterBatches {
     });
     await Promise.all(enqueues);
     return 'queued';
+  }
+
+  /** Newsletter `a` to `b-c@d` has the same job id as `a-b` to `c@d`, so the later one gets a suffix. */
+  async #unlessQueued(email: Email, set: string): Promise<Email[]> {
+    const job = await this.bus.job(SendEmail, email.id).status();
+    if (job === undefined) return [email];
+    return (job.set ?? set) === set ? [] : await this.#unlessQueued({ ...email, id: `${email.id}/${set}` }, set);
   }
 
   /** A full store forgets finished jobs early, but their set still counts them. */

@@ -129,6 +129,16 @@ describe('on the job store', () => {
     expect(await status()).toMatchObject({ waiting: 0, sent: 2 });
   });
 
+  it('two newsletters reach their readers although their ids and addresses join to the same text', async () => {
+    await start(true);
+    await newsletter(['de-info@a.example'], { id: 'news' });
+    for (const _ of ['first', 'repeated']) {
+      await newsletter(['info@a.example'], { id: 'news-de' });
+      await until('nothing waits', async () => (await live()).waiting === 0);
+    }
+    expect(['de-info@a.example', 'info@a.example'].map((to) => server.subjects(to))).toEqual([['Bells'], ['Bells']]);
+  });
+
   it('a finished query is e-mailed once, and its text stays text', async () => {
     await start(true);
     const sql = `SELECT '<img src=x> <%= 1 + 1 %>'\nBcc: eve@a.example`;
