@@ -24,6 +24,7 @@ import { Attachments } from './mail/attachments.js';
 import { Deferrals } from './mail/deferrals.js';
 import { EmailWorker } from './mail/email.worker.js';
 import { EmailComposer } from './mail/email-composer.js';
+import { EmailRequests } from './mail/email-requests.js';
 import { LiveStatusReader } from './mail/live-status.js';
 import { NewsletterBatches } from './mail/newsletter-batches.js';
 import { Newsletters } from './mail/newsletters.js';
@@ -69,6 +70,7 @@ export class AppModule implements NestModule {
         SuppressionList,
         EmailWorker,
         Notifications,
+        EmailRequests,
         Newsletters,
         NewsletterBatches,
         Deferrals,

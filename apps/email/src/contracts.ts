@@ -23,11 +23,14 @@ export const SendEmail = queue('email.send', proto(SendEmailSchema), {
   partitions: 4,
   tracked: true,
   priorities: true,
-  // A repeated request is recognized for as long as its finished jobs are kept.
+  // A repeated newsletter or event is recognized for as long as its finished jobs are kept.
   keepFinishedMs: 604_800_000,
   keepFinishedCount: 1_000_000,
   retry: { attempts: 8, backoff: exponential(1_000, 60_000) },
 });
+
+/** An e-mail from `POST /emails`, on its way to {@link SendEmail}. It is untracked, because `dedupeMs` requires that. */
+export const RequestEmail = queue('email.requests', proto(SendEmailSchema));
 
 export interface NewsletterBatch {
   readonly newsletter: Newsletter;

@@ -15,7 +15,7 @@ import { EMAIL_CONFIG } from '../config.js';
 import type { EmailConfig } from '../config.js';
 import { SendEmailSchema } from '../gen/trunkline/email/v1/email_pb.js';
 import { Attachments } from '../mail/attachments.js';
-import { Notifications } from '../mail/notifications.js';
+import { EmailRequests } from '../mail/email-requests.js';
 import { WithAttachments, decodeAttachments } from './attachments.dto.js';
 import { throwUnavailable } from './unavailable.js';
 
@@ -23,7 +23,7 @@ import { throwUnavailable } from './unavailable.js';
 export class SendEmailRequest extends WithAttachments {
   @ApiPropertyOptional({
     example: 'invoice-1001',
-    description: 'Idempotency key: requests with the same id send one e-mail',
+    description: 'Idempotency key: requests with the same id and recipient send one e-mail within a week',
   })
   @IsOptional()
   @Matches(/^[A-Za-z0-9._-]{1,100}$/, { message: 'id must be 1 to 100 letters, digits, dots, dashes or underscores' })
@@ -61,7 +61,7 @@ export class EmailAccepted {
 @Controller('emails')
 export class EmailsController {
   constructor(
-    private readonly notifications: Notifications,
+    private readonly requests: EmailRequests,
     private readonly attachments: Attachments,
     @Inject(EMAIL_CONFIG) private readonly config: EmailConfig,
   ) {}
@@ -77,7 +77,7 @@ export class EmailsController {
     const files = decodeAttachments(email, this.config.maxAttachmentBytes);
     const attachments = await this.attachments.store(files, false).catch(throwUnavailable);
     const job = create(SendEmailSchema, { id: `email-${id}`, to, subject, text, html, attachments });
-    await this.notifications.enqueue(job).catch(throwUnavailable);
+    await this.requests.accept(job).catch(throwUnavailable);
     return { id };
   }
 }
