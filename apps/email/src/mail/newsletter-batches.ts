@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { Injectable } from '@nestjs/common';
 import { Bus, type JobState, Work } from 'trunkline';
 import { type BatchOutcome, ExpandNewsletter, type NewsletterBatch, SendEmail } from '../contracts.js';
@@ -6,6 +7,7 @@ import { EmailComposer, type Reader } from './email-composer.js';
 
 /** The JSON length of a batch's readers: a few hundred of them. */
 const BATCH_LENGTH = 16_000;
+const MAX_JOB_ID_LENGTH = 256;
 
 /** The newsletter's id takes no more readers. */
 export class NewsletterClosed extends Error {}
@@ -49,8 +51,9 @@ export class NewsletterBatches {
 
   /** Newsletter `a` to `b-c@d` has the same job id as `a-b` to `c@d`, so the later one gets a suffix. */
   async #unlessQueued(email: Email, set: string): Promise<Email[]> {
-    const job = await this.bus.job(SendEmail, email.id).status();
-    if (job === undefined) return [email];
+    const id = email.id.length > MAX_JOB_ID_LENGTH ? createHash('sha256').update(email.id).digest('hex') : email.id;
+    const job = await this.bus.job(SendEmail, id).status();
+    if (job === undefined) return [{ ...email, id }];
     return (job.set ?? set) === set ? [] : await this.#unlessQueued({ ...email, id: `${email.id}/${set}` }, set);
   }
 

@@ -20,9 +20,10 @@ import { LiveStatusReader } from './live-status.js';
 let server: MailServer;
 let app: NestFastifyApplication;
 
-async function start(jobStore: boolean, environment = {}): Promise<void> {
+async function start(jobStore: boolean | ReturnType<typeof embedded>, environment = {}): Promise<void> {
   server = await MailServer.start();
-  const bus = await createTestBus({ engine: embedded({ memory: true, client: { jobStore } }) });
+  const engine = typeof jobStore === 'boolean' ? embedded({ memory: true, client: { jobStore } }) : jobStore;
+  const bus = await createTestBus({ engine });
   const config = emailConfig({ SMTP_URL: server.url, EMAIL_CONCURRENCY: '1', ...environment });
   const module = await bus.override(Test.createTestingModule({ imports: [AppModule.with(config)] })).compile();
   app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
@@ -139,6 +140,16 @@ describe('on the job store', () => {
     expect(['de-info@a.example', 'info@a.example'].map((to) => server.subjects(to))).toEqual([['Bells'], ['Bells']]);
   });
 
+  it('an address that is too long for a job id gets its e-mail once, and so do the other readers', async () => {
+    await start(true);
+    const long = `${'a'.repeat(60)}@${'b'.repeat(60)}.${'c'.repeat(60)}.example`;
+    for (const _ of ['first', 'repeated']) {
+      expect((await newsletter([long, 'ada@a.example'], { id: 'n'.repeat(100) })).statusCode).toBe(202);
+      await until('nothing waits', async () => (await live()).waiting === 0);
+    }
+    expect([long, 'ada@a.example'].map((to) => server.subjects(to))).toEqual([['Bells'], ['Bells']]);
+  });
+
   it('a finished query is e-mailed once, and its text stays text', async () => {
     await start(true);
     const sql = `SELECT '<img src=x> <%= 1 + 1 %>'\nBcc: eve@a.example`;
@@ -164,6 +175,16 @@ describe('on the job store', () => {
     expect(failed!.html).toContain('&lt;i&gt;no');
     expect(`${finished!.html}${failed!.html}`).not.toMatch(/<img|<b>|<i>|javascript/);
   });
+});
+
+it('on an engine that cannot drop duplicates, a repeated request still sends one e-mail', async () => {
+  const engine = embedded({ memory: true, client: { jobStore: false } });
+  await start(engine);
+  Object.defineProperty(engine, 'capabilities', { value: { ...engine.capabilities, dedupes: undefined } });
+  for (const id of ['first', 'first', 'second'])
+    expect((await post('/emails', { id, to: 'ada@a.example', subject: id, text: 'Hi.' })).statusCode).toBe(202);
+  await until('the last one is sent', () => server.subjects('ada@a.example').includes('second'));
+  expect(server.subjects('ada@a.example')).toEqual(['first', 'second']);
 });
 
 it('on the log-based store, a newsletter is sent without a set, and a report is rejected before anything is queued', async () => {
