@@ -51,6 +51,13 @@ it('reports an address whose domain is in another encoding', async () => {
   });
 });
 
+it('reports an address with an invisible character', async () => {
+  expect(await read('email\n\u200ba@a.example\nb@a.example', 'Hi')).toMatchObject({
+    readers: ['b@a.example Hi'],
+    errors: [{ line: 2, reason: expect.stringContaining('invisible') }],
+  });
+});
+
 it('uses the default for an empty field', async () => {
   expect((await read('email,name\na@a.example,', '{{ name | reader }}')).readers).toEqual(['a@a.example reader']);
 });

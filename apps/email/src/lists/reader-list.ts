@@ -102,7 +102,8 @@ function rowReader(header: Header, placeholders: readonly Placeholder[]): (cells
     if (cells.slice(width).some(Boolean)) return `the row has ${cells.length} fields, and the header has ${width}`;
     const to = cells[addressIndex] ?? '';
     if (to.includes('\uFFFD')) return `the address has invalid characters; ${ENCODING_HINT}`;
-    if (/\p{Cc}/u.test(to) || !isEmail(to)) return `${JSON.stringify(to.slice(0, 100))} is not an e-mail address`;
+    if (/[\p{Cc}\p{Cf}]/u.test(to)) return 'the address has an invisible character; type it again';
+    if (!isEmail(to)) return `${JSON.stringify(to.slice(0, 100))} is not an e-mail address`;
     const fields: Record<string, string> = {};
     for (const { name, key, index, hasDefault } of columns) {
       const value = (cells[index] ?? '').replaceAll(/\p{Cc}+/gu, ' ').trim();
