@@ -47,29 +47,31 @@ export function csvLayout(start: string): CsvLayout {
   };
 }
 
-/** A title can have several cells. It is then followed by an empty row, and by a row that names more columns. */
+/** A title can be rows of a label and a value. An empty row then follows, and a row that names more columns. */
 function isTitle(rows: readonly string[][], index: number): boolean {
   const [row = [], ...below] = rows.slice(index);
   const blank = below.findIndex((cells) => !hasText(cells));
   const header = below.slice(blank).find(hasText) ?? [];
-  return blank !== -1 && [row, ...below.slice(0, blank)].every((title) => namesMore(header, title));
+  const title = [row, ...below.slice(0, blank)];
+  return blank !== -1 && title.every((cells) => countText(cells) <= 2 && namesMore(header, cells));
 }
 
 /** Whether `row` has only names, and more of them than `other` has cells with text. */
 function namesMore(row: readonly string[], other: readonly string[]): boolean {
   const isName = (cell: string): boolean => cell.trim() !== '' && !NUMBER_OR_DATE.test(cell.trim());
-  return row.every(isName) && row.length > other.filter((cell) => cell.trim() !== '').length;
+  return row.every(isName) && row.length > countText(other);
 }
 
 /** A wrong choice of the header would silently lose a row of data, or add one. */
 function assertClearHeader(rows: readonly string[][], index: number): void {
-  const [above = [], header = [], below = []] = [rows[index - 1], rows[index], rows[index + 1]];
+  const next = rows.findIndex((cells, other) => other > index && hasText(cells));
+  const [above = [], header = [], below = []] = [rows[index - 1], rows[index], rows[next]];
   // A header with one name looks like a title.
   const followsOneCell = above.length === 1 && hasText(above) && above[0]?.startsWith('sep=') !== true;
   const mayBeOneColumn = followsOneCell && (header.length === 2 || header.some((cell) => cell.startsWith(' ')));
   if (mayBeOneColumn || NUMBER_OR_DATE.test(header[0] ?? '')) throw unclearHeader(index);
   // The first column is often unnamed, above the labels of the rows.
-  if (below.length === header.length && namesMore(below.slice(1), header.slice(1))) throw unclearHeader(index + 1);
+  if (below.length === header.length && namesMore(below.slice(1), header.slice(1))) throw unclearHeader(next);
 }
 
 function unclearHeader(index: number): Error {
@@ -83,7 +85,11 @@ function parse(text: string, delimiter: string): string[][] {
 }
 
 function hasText(cells: readonly string[]): boolean {
-  return cells.some((cell) => cell.trim() !== '');
+  return countText(cells) > 0;
+}
+
+function countText(cells: readonly string[]): number {
+  return cells.filter((cell) => cell.trim() !== '').length;
 }
 
 function uniqueNames(header: readonly string[]): string[] {

@@ -32,6 +32,7 @@ const OTHERS = {
   people: 'name\nSmith, Ada\nJones, Bob\n',
   unnamed: 'id,\n1,x\n2,y\n',
   grouped: 'Buyer,,Order\nname,zip,price\nAda,01234,1.5\n',
+  gapped: 'a,b,c,\nu,v,w,\n\nx,y,z,note\n',
   headless: '1,Ada\n2,Bob\n',
   indexed: ',name,,n\n0,Ada,x,1\n',
   tabbed: 'a\tb\n1.234\t1.5\n',
@@ -81,6 +82,10 @@ it('reads one column of decimal commas, and a file that declares its separator',
 
 it('names the unnamed columns above a row of data', async () => {
   expect(await all('SELECT column1, column3 FROM indexed')).toEqual([['0', 'x']]);
+});
+
+it('does not take the rows above an empty one for a title', async () => {
+  expect(await all('SELECT a FROM gapped')).toEqual([['u'], ['x']]);
 });
 
 it('converts a file again only after it has changed', async () => {
