@@ -1,6 +1,7 @@
 import { asError, sleep } from '@trunkline/kernel';
 import type { Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
+import { isTransientLookupError } from '../group/commits/committed-offsets.js';
 import { GroupMember } from '../group/group-member.js';
 import type { GroupOptions } from '../group/group-options.js';
 import type { CommitOptions, GroupOffset } from '../group/offsets.js';
@@ -115,8 +116,7 @@ export class ConsumerMembership {
         return still.map((position) => this.#add(position));
       } catch (reason) {
         const error = KafkaError.from(reason, 'UNREACHABLE', "the group's positions");
-        // A fenced member joins again, and then loses these partitions or can read their offsets.
-        if (!error.retriable && !error.is('STALE_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID')) {
+        if (!isTransientLookupError(error)) {
           this.partitions.fail(error);
           return [];
         }

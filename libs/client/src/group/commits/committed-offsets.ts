@@ -18,6 +18,11 @@ const STABLE_SINCE = 7;
 
 type Found = Map<string, CommittedOffset>;
 
+/** A fenced member joins again, and then loses its partitions or can read their offsets. */
+export function isTransientLookupError(error: KafkaError): boolean {
+  return error.retriable || error.is('STALE_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID');
+}
+
 /** Reads a group's committed offsets. Lookups in the same tick share a request. */
 export class CommittedOffsets {
   #wanted = new Map<string, TopicPartition>();
@@ -64,8 +69,7 @@ export class CommittedOffsets {
       if (!(error instanceof KafkaError)) return error;
       if (actionFor(error) === 'findCoordinator') this.cluster.forgetCoordinator('group', this.settings.groupId);
       const delayMs = backoff.next();
-      const isTransient = error.retriable || error.is('STALE_MEMBER_EPOCH', 'UNKNOWN_MEMBER_ID');
-      if (!isTransient || this.#isClosed || clock.monotonicMs() + delayMs > untilMs) throw error;
+      if (!isTransientLookupError(error) || this.#isClosed || clock.monotonicMs() + delayMs > untilMs) throw error;
       await sleep(this.cluster, delayMs);
     }
   }
