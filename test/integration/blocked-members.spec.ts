@@ -24,9 +24,13 @@ afterEach(async () => {
 const overTcp = (network = new HoldingNetwork()) =>
   new KafkaEngine({ brokers: [broker.bootstrap], ...CLIENT }, { network });
 
-async function block(): Promise<void> {
+async function stall(durationMs: number): Promise<void> {
   await new Promise((resolve) => setImmediate(resolve)); // The broker's timers then run before it reads a heartbeat.
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, BLOCK_MS);
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, durationMs);
+}
+
+async function block(): Promise<void> {
+  await stall(BLOCK_MS);
   await yieldFor(400); // The member learns what has become of it before the handler returns.
 }
 
@@ -77,13 +81,22 @@ it('a success after leaseMs is committed if no other member has had the partitio
   expect(await handle(overTcp(), block)).toMatchObject({ runs: 1, crashes: 0 });
 });
 
-it('a handler that blocks beyond leaseMs and obeys its signal gets enough time in its second run', async () => {
-  const seen = await handle(overTcp(), async (isAborted) => {
-    await block();
-    if (isAborted()) throw new Error('aborted');
-  });
-  expect(seen).toMatchObject({ runs: 2, crashes: 0 });
-});
+it.each([
+  ['once', [BLOCK_MS]],
+  ['and then briefly', [BLOCK_MS, 300]],
+])(
+  'a handler that blocks beyond leaseMs %s, and obeys its signal, gets enough time in its second run',
+  async (_, stalls) => {
+    let runs = 0;
+    const seen = await handle(overTcp(), async (isAborted) => {
+      for (const durationMs of stalls) await stall(durationMs);
+      if ((runs += 1) === 1) await until('the first run is aborted', isAborted);
+      else await yieldFor(400);
+      if (isAborted()) throw new Error('aborted');
+    });
+    expect(seen).toMatchObject({ runs: 2, crashes: 0 });
+  },
+);
 
 it('a run is aborted while the coordinator is silent, and its success still counts', async () => {
   const network = new HoldingNetwork();

@@ -80,3 +80,19 @@ it('does not count a stall against the deadline of a partition that is being rel
   finish();
   expect(await released).toBe(1);
 });
+
+it('reports the longest of the stalls that follow each other closely', () => {
+  const { time, clock } = setUp();
+  const stalls = new StallDetector(clock, 10_000);
+  const after = (...stepsMs: number[]) => {
+    for (const stepMs of stepsMs) {
+      time.ms += stepMs;
+      time.tick();
+    }
+    return stalls.recentStallMs();
+  };
+  expect(after(70_000)).toBe(70_000);
+  expect(after(1_000, 3_000)).toBe(70_000);
+  expect(after(...Array(11).fill(1_000))).toBeUndefined();
+  expect(after(4_000)).toBe(4_000);
+});

@@ -14,6 +14,8 @@ export class StallDetector {
   #lastTickMs: number;
   #stalledMs = 0;
   #latest: Stall | undefined;
+  /** Of the latest series of stalls, in which each began within `timeoutMs` of the previous one's end. */
+  #longestMs = 0;
 
   constructor(
     readonly clock: Clock,
@@ -27,17 +29,23 @@ export class StallDetector {
   latest(nowMs = this.clock.monotonicMs()): Stall | undefined {
     const overdueMs = this.#lastTickMs + this.timeoutMs / 4;
     if (nowMs >= overdueMs) {
-      this.#latest = { durationMs: Math.round(nowMs - this.#lastTickMs), overdueMs, endedMs: nowMs };
+      const durationMs = Math.round(nowMs - this.#lastTickMs);
+      const isInSeries = this.#latest !== undefined && this.#lastTickMs - this.#latest.endedMs <= this.timeoutMs;
+      this.#longestMs = isInSeries ? Math.max(this.#longestMs, durationMs) : durationMs;
+      this.#latest = { durationMs, overdueMs, endedMs: nowMs };
       this.#stalledMs += nowMs - overdueMs;
       this.#lastTickMs = nowMs;
     }
     return this.#latest;
   }
 
-  /** The duration of the latest stall, if it ended within the last `withinMs`. */
+  /**
+   * The longest duration in a series of stalls that ended within the last `withinMs`. A short stall can follow the one
+   * that cost a lease before the process learns of the loss.
+   */
   recentStallMs(withinMs = this.timeoutMs): number | undefined {
     const stall = this.latest();
-    return stall !== undefined && this.clock.monotonicMs() - stall.endedMs <= withinMs ? stall.durationMs : undefined;
+    return stall !== undefined && this.clock.monotonicMs() - stall.endedMs <= withinMs ? this.#longestMs : undefined;
   }
 
   /** A monotonic time in which each stall takes only a quarter of `timeoutMs`. */
