@@ -1,9 +1,8 @@
 import type { Clock, Logger, PermitUpdate, Timer } from '@trunkline/kernel';
-import { localStateOf } from '../compat/aliases/renamed-fields.js';
 import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import type { Delivery } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
-import type { DeliveredMessage } from '../core/messages/message.js';
+import { type DeliveredMessage, historyOf } from '../core/messages/message.js';
 import type { SharedLease } from './shared-lease.js';
 
 /** The messages that a handler is working on. */
@@ -68,7 +67,7 @@ export class ConcurrencyLimiter {
   async run(delivery: Delivery, deliver: () => Promise<void>): Promise<void> {
     if (this.#spare === 0) {
       throw new RedeliverAfter(POLL_MS.max, {
-        localState: localStateOf(delivery),
+        localState: historyOf(delivery).localState,
         until: (redeliver) => this.#wait(redeliver),
       });
     }

@@ -2,7 +2,6 @@ import { JOB_LIMITS, jobOptionsOf } from '@trunkline/jobs';
 import { type Codec, CodecUnavailable, isPromise } from '../core/contracts/codec.js';
 import type { BusContext } from '../core/context.js';
 import { decodePayload } from '../core/contracts/decoding.js';
-import { crashesOf, localStateOf } from '../compat/aliases/renamed-fields.js';
 import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import type { Delivery, Failures } from '../core/engine.js';
 import { errorSummary } from '../core/errors/error-text.js';
@@ -12,7 +11,7 @@ import { latestDueAtMs } from '../core/messages/expiry.js';
 import { HEADER, headerNumber } from '../core/messages/headers.js';
 import type { Interceptor } from '../core/interceptor.js';
 import { positionOf } from '../core/messages/log-position.js';
-import { DeliveredMessage, equalsAscii } from '../core/messages/message.js';
+import { DeliveredMessage, equalsAscii, historyOf } from '../core/messages/message.js';
 import type { HandledBy, BusObserver, ObservedRun } from '../core/monitoring/observer.js';
 import { type HandlerRetryPolicy, exponential, retryDelayMs } from '../core/options/retry.js';
 import { caught } from '../core/errors/thrown-value.js';
@@ -120,7 +119,7 @@ export class DeliveryPipeline {
     if (localState?.failure !== undefined) return await this.#deadLetter(delivery, localState.failure, consumer);
     if (this.#isForOtherGroup(delivery)) return;
     const { failures } = delivery;
-    const crashes = crashesOf(delivery);
+    const { crashes = 0 } = historyOf(delivery);
     if (failures !== undefined && failures.count >= this.#retries.policyOf(delivery).attempts) {
       const reason = new TrunklineError(
         'HANDLER_FAILED',
@@ -160,7 +159,7 @@ export class DeliveryPipeline {
     postponement ??= consumer.breaker?.admit(delivery);
     if (postponement !== undefined) throw postponement;
     if (delivery.insertion instanceof RedrivenEvent) await delivery.insertion.starting(delivery);
-    if (crashes > 0 || delivery.repeatReason !== undefined) this.#reportRepeat(message, consumer);
+    if (crashes > 0 || delivery.repeatReason !== undefined) this.#reportRepeat(message, crashes, consumer);
     const startedMs = this.#deps.clock.monotonicMs();
     try {
       if (tracker === undefined && this.#deps.observer?.started === undefined) {
@@ -192,10 +191,10 @@ export class DeliveryPipeline {
     return runObserved(observer, { by: this.#options.by, tracker }, { payload, message }, handle);
   }
 
-  #reportRepeat(message: DeliveredMessage, consumer: HandlerConsumer): void {
+  #reportRepeat(message: DeliveredMessage, crashes: number, consumer: HandlerConsumer): void {
     const { delivery } = message;
     const reason = delivery.repeatReason ?? 'crashed';
-    const crash = `${positionOf(delivery)} ${crashesOf(delivery)}`;
+    const crash = `${positionOf(delivery)} ${crashes}`;
     if (reason === 'crashed' && this.#reported.get(delivery.headers) === crash) return;
     this.#reported.set(delivery.headers, crash);
     consumer.counters.repeated += 1;
@@ -335,8 +334,7 @@ export class DeliveryPipeline {
 
 /** Only the pipeline sets `localState`. */
 function redeliveryStateOf(delivery: Delivery): RedeliveryState | undefined {
-  const localState = localStateOf(delivery);
-  return localState as RedeliveryState | undefined;
+  return historyOf(delivery).localState as RedeliveryState | undefined;
 }
 
 /** Errors that a retry with the same payload cannot fix. */

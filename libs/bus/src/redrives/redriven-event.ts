@@ -1,8 +1,9 @@
 import type { BusContext } from '../core/context.js';
-import { crashFields, crashesOf, localStateOf } from '../compat/aliases/renamed-fields.js';
+import { crashFields } from '../compat/aliases/renamed-fields.js';
 import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import type { Deliver, Delivery, OwnedPartition } from '../core/engine.js';
 import { errorMessage } from '../core/errors/thrown-value.js';
+import { historyOf } from '../core/messages/message.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { type RunState, eventOf, finishRecords, runRecord } from './records.js';
 import type { RedriveLog, WaitingEvent } from './redrive-log.js';
@@ -73,11 +74,9 @@ export class RedrivenEvent {
   /** Call it just before the handler starts, so that an event that crashes its process is dead-lettered again. */
   async starting(delivery: Delivery): Promise<void> {
     const { attempt, failures } = delivery;
+    const { crashes = 0 } = historyOf(delivery);
     this.#hasStarted = true;
-    await this.#orPostponed(
-      delivery,
-      this.#store({ attempt: attempt + 1, crashes: crashesOf(delivery) + 1, failures }),
-    );
+    await this.#orPostponed(delivery, this.#store({ attempt: attempt + 1, crashes: crashes + 1, failures }));
   }
 
   async #run(delivery: Delivery, handle: Deliver): Promise<void> {
@@ -126,7 +125,7 @@ export class RedrivenEvent {
   #postponed(delivery: Delivery, delayMs: number): RedeliverAfter {
     const { clock } = this.context;
     return new RedeliverAfter(delayMs, {
-      localState: localStateOf(delivery),
+      localState: historyOf(delivery).localState,
       until: (again) => clock.after(delayMs, again),
     });
   }

@@ -18,6 +18,10 @@ export function localStateOf({ localState, memory }: Pick<Delivery, 'localState'
   return localState ?? memory;
 }
 
+export function withCurrentNames(delivery: Delivery): { crashes: number; localState: unknown } {
+  return { crashes: crashesOf(delivery), localState: localStateOf(delivery) };
+}
+
 type CrashOptions = Pick<SubscriptionOptions, 'countsCrashes' | 'countsDeaths'>;
 
 export function crashOptions(countsCrashes: boolean): CrashOptions {

@@ -1,4 +1,5 @@
 import { type Placed, fromUtf8 } from '@trunkline/kernel';
+import { withCurrentNames } from '../../compat/aliases/renamed-fields.js';
 import type { Delivery, MessageHeaders } from '../engine.js';
 import type { TrunklineError } from '../errors/error.js';
 import { nameInHeaders } from '../jobs/job-names.js';
@@ -68,6 +69,11 @@ export interface UploadMessage<Part> extends Message {
 export function headerText(headers: MessageHeaders, name: string): string | undefined {
   const found = headers.get(name);
   return found === undefined ? undefined : fromUtf8(found);
+}
+
+/** What a message's earlier deliveries have left. Any engine or wrapper may report it under the deprecated names. */
+export function historyOf(delivery: Delivery): Pick<Delivery, 'crashes' | 'localState'> {
+  return delivery.deaths === undefined && delivery.memory === undefined ? delivery : withCurrentNames(delivery);
 }
 
 /** Like `message.signal.aborted`, without creating the signal. */

@@ -1,5 +1,5 @@
 import { type Clock, type Timer, InFlightMap, backoffDelayMs, invariant, soon } from '@trunkline/kernel';
-import { countsCrashes, crashesOf } from '../../compat/aliases/renamed-fields.js';
+import { countsCrashes } from '../../compat/aliases/renamed-fields.js';
 import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Deliver, SubscriptionCapacity, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
 import type { TrunklineError } from '../../core/errors/error.js';
@@ -13,7 +13,7 @@ import { PrefetchWindow } from './prefetch-window.js';
 import { isInterruption, isRetriedHere, nextAttemptOf, redeliveryOf, releaseOf } from './redelivery.js';
 import { SettlementQueue } from './settlement-queue.js';
 import type { LeaseOperation } from './store-call.js';
-import { SUSPECT_CRASHES, SuspectIsolation } from './suspect-isolation.js';
+import { SUSPECT_CRASHES, SuspectIsolation, crashCount } from './suspect-isolation.js';
 
 export interface LeaseDispatcherOptions<L extends Lease> {
   /** Its order must be `key` or `none`. */
@@ -57,6 +57,7 @@ const LINGER_BATCHES = 4;
  */
 export class LeaseDispatcher<L extends Lease = Lease> {
   readonly #options: LeaseDispatcherOptions<L>;
+  readonly #countsCrashes: boolean;
   #concurrency: number;
   #heldMax: number;
   #waitingMax: number;
@@ -91,6 +92,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     invariant(Number.isInteger(concurrency) && concurrency >= 1, 'concurrency is 1 or more');
     invariant(order !== 'partition', 'leases cannot keep the order of a partition');
     this.#options = options;
+    this.#countsCrashes = countsCrashes(subscription);
     this.#concurrency = concurrency;
     this.#heldMax = concurrency + heldMax;
     this.#waitingMax = waitingMax;
@@ -156,7 +158,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     const firsts = this.#held.add(leases, clock.monotonicMs(), (lease) => sinceMs + leaseMsOf(source, lease));
     this.#expectsSuspect = false;
     for (const held of firsts) if (held.state === 'behind') this.#admit(held);
-    if (leases.some(({ delivery }) => crashesOf(delivery) > 0)) this.#window.reset();
+    if (leases.some(({ delivery }) => crashCount(delivery) > 0)) this.#window.reset();
     this.#renewer.start();
     this.#pump();
   }
@@ -246,8 +248,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   #admit(held: HeldLease<L>): void {
     const isStopped = this.#isClosing || held.hasLapsed || (this.#isPaused && !isRetriedHere(held));
     if (isStopped || this.#isolation.isActive) return this.#release(held);
-    if (!countsCrashes(this.#options.subscription) || crashesOf(held.delivery) < SUSPECT_CRASHES)
-      return this.#held.move(held, 'ready');
+    if (!this.#countsCrashes || crashCount(held.delivery) < SUSPECT_CRASHES) return this.#held.move(held, 'ready');
     const delayMs = this.#isolation.postponementMs(held, this.inFlight);
     if (delayMs > 0) return this.#postpone(held, delayMs);
     this.#expectsSuspect = true;

@@ -1,6 +1,7 @@
 import type { Clock, Timer } from '@trunkline/kernel';
-import { crashesOf } from '../../compat/aliases/renamed-fields.js';
+import type { Delivery } from '../../core/engine.js';
 import { positionOf } from '../../core/messages/log-position.js';
+import { historyOf } from '../../core/messages/message.js';
 import type { HeldLease } from './held-leases.js';
 import type { Lease, LeaseSource } from './lease-source.js';
 
@@ -54,14 +55,14 @@ export class SuspectIsolation<L extends Lease> {
   get notice(): string | undefined {
     if (this.#current === undefined) return undefined;
     const { delivery } = this.#current.held;
-    return `job ${positionOf(delivery)} was interrupted by ${crashesOf(delivery)} crashes, so no other job starts in this process until it has finished`;
+    return `job ${positionOf(delivery)} was interrupted by ${crashCount(delivery)} crashes, so no other job starts in this process until it has finished`;
   }
 
   /** How long a suspect that arrives now must be postponed; 0 if it may be isolated. */
   postponementMs({ delivery }: HeldLease<L>, inFlight: number): number {
     if (this.#turn === undefined) return 0;
     // A suspect that waits in this member is charged for the crashes of the other jobs.
-    if (this.deps.source.delaysReleases !== true && crashesOf(delivery) >= LAST_CHANCE_CRASHES) return 0;
+    if (this.deps.source.delaysReleases !== true && crashCount(delivery) >= LAST_CHANCE_CRASHES) return 0;
     const nowMs = this.deps.clock.monotonicMs();
     const { endMs, lastRunMs } = this.#turn;
     if (nowMs < endMs && (inFlight > 0 || nowMs - lastRunMs < IDLE_MS)) return WAIT_MS;
@@ -76,7 +77,7 @@ export class SuspectIsolation<L extends Lease> {
     this.#current = current;
     // Long jobs are running here. An idle member may take the suspect, and otherwise it joins them.
     held.timer = clock.after(WAIT_MS, () => {
-      current.mayShare = this.#hasYielded && crashesOf(held.delivery) < LAST_CHANCE_CRASHES;
+      current.mayShare = this.#hasYielded && crashCount(held.delivery) < LAST_CHANCE_CRASHES;
       if (!current.mayShare) this.#yield(held);
       changed();
     });
@@ -120,4 +121,8 @@ export class SuspectIsolation<L extends Lease> {
       changed();
     });
   }
+}
+
+export function crashCount(delivery: Delivery): number {
+  return historyOf(delivery).crashes ?? 0;
 }
