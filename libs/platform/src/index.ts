@@ -1,4 +1,3 @@
-export * from './process/async-isolation.js';
 export * from './testing/cluster-link.js';
 export * from './process/end-with-parent.js';
 export * from './process/env-number.js';

@@ -1,10 +1,11 @@
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { hostname } from 'node:os';
 import type { Runtime } from '@trunkline/kernel';
-import { withIsolatedContext } from './async-isolation.js';
 
 /** All buses of the process share it, because a handler of one bus may send through another. */
 const storage = new AsyncLocalStorage<unknown>();
+/** The async context in which this file was loaded, before the application has entered any `AsyncLocalStorage`. */
+const ROOT = new AsyncResource('Trunkline');
 
 export const nodeRuntime: Runtime = {
   get host() {
@@ -18,3 +19,14 @@ export const nodeRuntime: Runtime = {
   },
   isolated: withIsolatedContext,
 };
+
+/**
+ * Wraps `run` so that each call has a clean async context of its own. An engine delivers from whichever context woke it
+ * up, which may be that of a sender or of the previous message.
+ */
+export function withIsolatedContext<Input, Output>(run: (input: Input) => Output): (input: Input) => Output {
+  // Before Node 24, `enterWith` writes to the current resource, so calls cannot share one.
+  const inOwnScope = (input: Input): Output =>
+    new AsyncResource('TrunklineDelivery').runInAsyncScope(run, undefined, input);
+  return (input) => ROOT.runInAsyncScope(inOwnScope, undefined, input);
+}
