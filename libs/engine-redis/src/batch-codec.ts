@@ -1,7 +1,6 @@
 import type { Dedupe, Delivery } from '@trunkline/bus/engine';
 import { FIXED_FIELDS, type Position } from './delivery.js';
-import { type Packable, packValues } from './pack-values.js';
-import { ValueReader } from './value-reader.js';
+import { type Packable, packValues, ValueReader } from './message-pack.js';
 
 /*
  * A batch is the argument of `APPEND`, and a small one is also the content of its notification. The job store caches

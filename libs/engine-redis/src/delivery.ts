@@ -1,6 +1,6 @@
 import type { Delivery, MessageHeaders, OutgoingMessage } from '@trunkline/bus/engine';
 import { invariant } from '@trunkline/kernel';
-import type { ValueReader } from './value-reader.js';
+import type { ValueReader } from './message-pack.js';
 
 /** The number of fields before the headers. */
 export const FIXED_FIELDS = 4;

@@ -9,7 +9,7 @@ import { RouterClient } from '../../../libs/engine-redis/src/calls/router-client
 import { Connection } from '../../../libs/engine-redis/src/connection/connection.js';
 import { Keys } from '../../../libs/engine-redis/src/keys.js';
 import { redisSettings } from '../../../libs/engine-redis/src/options.js';
-import type { Packable } from '../../../libs/engine-redis/src/pack-values.js';
+import type { Packable } from '../../../libs/engine-redis/src/message-pack.js';
 import { RedisFixture, numbered } from './redis-fixture.js';
 
 const call = 'price';

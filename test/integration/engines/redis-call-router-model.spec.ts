@@ -17,7 +17,7 @@ import { ROUTED, RouterClient } from '../../../libs/engine-redis/src/calls/route
 import { Connection } from '../../../libs/engine-redis/src/connection/connection.js';
 import { Keys } from '../../../libs/engine-redis/src/keys.js';
 import { redisSettings } from '../../../libs/engine-redis/src/options.js';
-import type { Packable } from '../../../libs/engine-redis/src/pack-values.js';
+import type { Packable } from '../../../libs/engine-redis/src/message-pack.js';
 
 const SEEDS = Number(process.env['SEEDS'] ?? 12);
 const STEPS = 600;

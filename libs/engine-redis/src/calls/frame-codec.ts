@@ -1,6 +1,6 @@
 import { type PeerFrame, type Refusal, type RouterFrame, keyHash } from '@trunkline/calls';
 import { stringHash } from '@trunkline/kernel';
-import { type Packable, packValues } from '../pack-values.js';
+import { type Packable, packValues } from '../message-pack.js';
 
 /** The first byte of each frame that the router publishes. */
 export const FRAME_KINDS = { DELIVER: 1, REPLY: 2, REFUSED: 3, PRESENCE: 4, ATTACHED: 5, PROBE: 6, ABORT: 7 } as const;

@@ -1,5 +1,5 @@
 import type { RouterKeys } from '../keys.js';
-import { type Packable, packValues } from '../pack-values.js';
+import { type Packable, packValues } from '../message-pack.js';
 import type { RouterServer } from './router-server.js';
 import { ROUTER, type RouterScript } from './scripts.js';
 

@@ -4,7 +4,7 @@ import { asError } from '@trunkline/kernel';
 import { withIsolatedContext } from '@trunkline/platform';
 import type { RedisContext } from '../context.js';
 import { asTrunklineError } from '../errors.js';
-import type { Packable } from '../pack-values.js';
+import type { Packable } from '../message-pack.js';
 import { readFrames, writeFrame } from './frame-codec.js';
 import { FrameReader } from './frame-reader.js';
 import { ROUTED, RouterClient } from './router-client.js';

@@ -9,7 +9,7 @@ import {
   type JobSighting,
   type NameQuery,
 } from '@trunkline/jobs';
-import type { Packable } from '../pack-values.js';
+import type { Packable } from '../message-pack.js';
 
 /** The nearest number that a script can take. */
 export function integerOf(value: number): number {

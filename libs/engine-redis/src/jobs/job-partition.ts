@@ -2,8 +2,7 @@ import { TrunklineError } from '@trunkline/bus/engine';
 import type { Connection } from '../connection/connection.js';
 import { type JobKeys, type PartitionKeys, jobKeys } from '../keys.js';
 import type { RedisSettings } from '../options.js';
-import { type Packable, packValues } from '../pack-values.js';
-import { ValueReader } from '../value-reader.js';
+import { type Packable, packValues, ValueReader } from '../message-pack.js';
 import { JOB_REQUEST, type JobScript } from './scripts.js';
 
 /** The most jobs, leases or ids that one script takes. */

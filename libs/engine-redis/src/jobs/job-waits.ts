@@ -1,6 +1,5 @@
 import type { RedisContext } from '../context.js';
-import type { Packable } from '../pack-values.js';
-import { ValueReader } from '../value-reader.js';
+import { type Packable, ValueReader } from '../message-pack.js';
 import { CheckedWaits } from './checked-waits.js';
 import { type JobPartition, STEP_JOBS } from './job-partition.js';
 import type { JobScript } from './scripts.js';

@@ -8,7 +8,7 @@ import {
   type MultiStateQuery,
   statesOf,
 } from '@trunkline/jobs';
-import type { Packable } from '../pack-values.js';
+import type { Packable } from '../message-pack.js';
 import { integerOf, scopeArguments } from './arguments.js';
 import type { JobPartition } from './job-partition.js';
 import { readCounts, readJob, readList } from './replies.js';

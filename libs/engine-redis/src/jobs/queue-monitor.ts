@@ -1,8 +1,7 @@
 import type { Timer, Clock } from '@trunkline/kernel';
 import { randomInt } from 'node:crypto';
 import { RETRY_BACKOFF } from '../connection/client.js';
-import { packValues } from '../pack-values.js';
-import { ValueReader } from '../value-reader.js';
+import { packValues, ValueReader } from '../message-pack.js';
 import { CrashDetector } from './crash-detector.js';
 import { IdleCheck } from './idle-check.js';
 import type { JobPartition } from './job-partition.js';

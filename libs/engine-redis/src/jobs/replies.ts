@@ -3,7 +3,7 @@ import { type FailedAttempt, JOB_STATES, type JobError, type JobFailures, type J
 import { invariant } from '@trunkline/kernel';
 import { decodeBatch } from '../batch-codec.js';
 import { readDelivery } from '../delivery.js';
-import type { ValueReader } from '../value-reader.js';
+import type { ValueReader } from '../message-pack.js';
 
 // Decodes the results of the scripts, in which 0 stands for an absent value.
 

@@ -1,6 +1,6 @@
 import type { Page, StoredSets } from '@trunkline/bus/engine';
 import { type JobSetInfo, type NameQuery, checkSetName } from '@trunkline/jobs';
-import type { ValueReader } from '../value-reader.js';
+import type { ValueReader } from '../message-pack.js';
 import { pageArguments } from './arguments.js';
 import { readCounts, readPage } from './replies.js';
 import type { QueuePartitions } from './queue-partitions.js';

@@ -1,7 +1,7 @@
 import type { QueueStats } from '@trunkline/bus/engine';
 import { JOB_STATES, type JobState } from '@trunkline/jobs';
 import type { RedisContext } from '../context.js';
-import type { ValueReader } from '../value-reader.js';
+import type { ValueReader } from '../message-pack.js';
 import { JobPartition } from './job-partition.js';
 import { readCounts } from './replies.js';
 

@@ -7,8 +7,7 @@ import {
   checkTenantChange,
   checkTenantDefaults,
 } from '@trunkline/jobs';
-import type { Packable } from '../pack-values.js';
-import type { ValueReader } from '../value-reader.js';
+import type { Packable, ValueReader } from '../message-pack.js';
 import { pageArguments } from './arguments.js';
 import type { JobPartition } from './job-partition.js';
 import { readCounts, readPage } from './replies.js';

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { JOB_STATES, type JobUpdate, type JobUpdates } from '@trunkline/jobs';
 import type { RedisContext } from '../context.js';
-import { ValueReader } from '../value-reader.js';
+import { ValueReader } from '../message-pack.js';
 import { integerOf } from './arguments.js';
 import { CheckedWaits } from './checked-waits.js';
 import type { JobPartition } from './job-partition.js';

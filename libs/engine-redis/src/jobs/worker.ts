@@ -15,7 +15,7 @@ import {
   type OutputAdmission,
   leaseTimes,
 } from '@trunkline/jobs';
-import { ValueReader } from '../value-reader.js';
+import { ValueReader } from '../message-pack.js';
 import { demandArguments, integerOf, settlementArguments } from './arguments.js';
 import { type JobPartition, stepsOf } from './job-partition.js';
 import type { MonitoredWorker, QueueMonitor } from './queue-monitor.js';

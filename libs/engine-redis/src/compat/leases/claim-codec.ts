@@ -1,6 +1,6 @@
 import { type Delivery, type Lease, type Settlement, crashFields } from '@trunkline/bus/engine';
 import { readDelivery } from '../../delivery.js';
-import { ValueReader } from '../../value-reader.js';
+import { ValueReader } from '../../message-pack.js';
 
 /** The jobs that one call has leased in one partition. They are renewed and expire together. */
 export interface Claim {

@@ -2,7 +2,7 @@ import type { DelayedMessages, OutgoingMessage } from '@trunkline/bus/engine';
 import type { RedisContext } from '../../context.js';
 import { readDelivery } from '../../delivery.js';
 import { DELAYED_PREFIX_BYTES } from '../../scripts.js';
-import { ValueReader } from '../../value-reader.js';
+import { ValueReader } from '../../message-pack.js';
 
 /** A member of a partition's set of delayed messages. */
 interface DelayedEntry {
