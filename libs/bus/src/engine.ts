@@ -17,7 +17,7 @@ export {
   summarizeSchedules,
 } from './queues/job-store/queue-summary.js';
 export { subscribeToJobs } from './queues/job-store/worker/job-subscription.js';
-export { needsOnePartition } from './core/jobs/job-partitions.js';
+export { needsOnePartition } from './core/contracts/contract.js';
 export { decodeResult } from './queues/job-store/stored-result.js';
 export { SCHEDULE_PREFIX, carriedJob } from './queues/job-store/internal-record.js';
 export { type ScheduleRecords, scheduleRecords } from './queues/job-store/schedules/schedule-records.js';

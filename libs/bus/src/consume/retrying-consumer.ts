@@ -4,7 +4,7 @@ import type { Codec } from '../core/contracts/codec.js';
 import { type Contract, isTracked } from '../core/contracts/contract.js';
 import { deadLetterSpec } from '../core/dead-letter-channels.js';
 import { lacksFeature } from '../compat/aliases/missing-features.js';
-import type { ChannelSpec, DeliveryOrder, SubscriptionMode } from '../core/engine.js';
+import type { ChannelSpec, Deliver, DeliveryOrder, SubscriptionMode } from '../core/engine.js';
 import { TrunklineError, unsupportedFeature } from '../core/errors/error.js';
 import type { BatchHandler, Batched, WorkOptions } from '../core/options/handler-options.js';
 import type { HandlerKind, Interceptor } from '../core/interceptor.js';
@@ -13,7 +13,7 @@ import type { HandledBy } from '../core/monitoring/observer.js';
 import type { HandlerRetryPolicy } from '../core/options/retry.js';
 import { type RunTimes, checkedRunTimes } from '../core/options/run-times.js';
 import type { GroupRedrives } from '../redrives/group-redrives.js';
-import { withRedrives } from '../redrives/redriven-event.js';
+import { RedrivenEvent } from '../redrives/redriven-event.js';
 import { BatchCollector } from './batches.js';
 import { breakerPolicy } from './breaker-policy.js';
 import type { CircuitBreaker } from './circuit-breaker.js';
@@ -92,6 +92,10 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const pipeline: DeliveryRouter = spec.route?.(pipelineOf(first), addHandler) ?? pipelineOf(first);
   const commits = (): CommitListener | undefined =>
     options.transactional === true ? source?.current?.tracker?.commits : undefined;
+  const deliver: Deliver = (delivery) =>
+    source?.current?.divert?.(delivery, consumer) ??
+    limits.permits?.run(delivery, () => pipeline.deliver(delivery, consumer)) ??
+    pipeline.deliver(delivery, consumer);
   const consumer: HandlerConsumer = new HandlerConsumer(
     deps,
     {
@@ -123,12 +127,8 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       ...(limits.permitGroup !== undefined && { permitGroup: limits.permitGroup }),
       prepare: limits.checkFeatures,
     },
-    withRedrives(
-      (delivery) =>
-        source?.current?.divert?.(delivery, consumer) ??
-        limits.permits?.run(delivery, () => pipeline.deliver(delivery, consumer)) ??
-        pipeline.deliver(delivery, consumer),
-    ),
+    (delivery) =>
+      delivery.insertion instanceof RedrivenEvent ? delivery.insertion.deliver(delivery, deliver) : deliver(delivery),
   );
   for (const each of [first.timeout, limits, redrives]) consumer.blockers.watch(each?.problem);
   consumer.blockers.watch(() => commits()?.problem());

@@ -18,12 +18,6 @@ export interface RedrivenEventContext extends Pick<BusContext, 'clock'> {
 
 const WRITE_RETRY_MS = 1_000;
 
-/** Lets redriven events record the outcome of `deliver`. Other deliveries pass unchanged. */
-export function withRedrives(deliver: Deliver): Deliver {
-  return (delivery) =>
-    delivery.insertion instanceof RedrivenEvent ? delivery.insertion.deliver(delivery, deliver) : deliver(delivery);
-}
-
 /**
  * A redriven event in the partition that runs it. The engine stores nothing about an inserted delivery, so this records
  * its attempts, crashes and outcome in the redrive channel.

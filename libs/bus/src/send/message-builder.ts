@@ -3,14 +3,13 @@ import { type PayloadCopy, keepsJobPayloads } from '../core/messages/claims.js';
 import { isPromise } from '../core/contracts/codec.js';
 import type { BusContext } from '../core/context.js';
 import type { Queue, Topic } from '../core/contracts/contract.js';
-import { requirePayload } from '../core/contracts/encoding.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { HEADER } from '../core/messages/headers.js';
 import type { SendExchange } from '../core/interceptor.js';
 import type { EnqueueOptions } from '../core/options/send-options.js';
 import { addJobHeaders, channelFor, dedupeOf, dueAt } from './job-options.js';
-import { type PayloadEncoder, cachedUtf8, keyBytes } from './payload-encoder.js';
+import { type PayloadEncoder, UNDEFINED_PAYLOAD, cachedUtf8, keyBytes } from './payload-encoder.js';
 import { checkHeaders, checkKeySize } from './send-checks.js';
 
 /** A contract whose messages get no reply. */
@@ -125,4 +124,11 @@ function checkKeyless({ name, tombstones, compact }: Topic<unknown, never>, payl
     throw new TrunklineError('MISUSE', `${name}: a tombstone (null) deletes a key, so options.key is required`);
   }
   if (compact) throw new TrunklineError('MISUSE', `${name}: a compacted topic needs options.key in every message`);
+}
+
+/** Throws `ENCODE_FAILED` for `undefined`, which only calls may carry: in an event or job it is a mistake. */
+function requirePayload(channel: string, value: Uint8Array | null): void {
+  if (value === UNDEFINED_PAYLOAD) {
+    throw new TrunklineError('ENCODE_FAILED', `${channel}: the payload of an event or job must not be undefined`);
+  }
 }

@@ -2,11 +2,20 @@ import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
 import { type PayloadCopy, addTicket, storePayload } from '../core/messages/claims.js';
 import type { Codec } from '../core/contracts/codec.js';
 import type { BusContext } from '../core/context.js';
-import { EncodedPayload, UNDEFINED_PAYLOAD, encodePayload } from '../core/contracts/encoding.js';
-import { tooLarge } from '../core/errors/error.js';
+import { tooLarge, TrunklineError } from '../core/errors/error.js';
 import { HEADER } from '../core/messages/headers.js';
+import { isBytes, typeName } from '../core/options/input-types.js';
+import { errorMessage } from '../core/errors/thrown-value.js';
 
 const TRUE = utf8('true');
+
+/** Wraps a payload that is already encoded, so that it is not encoded twice. */
+export class EncodedPayload {
+  constructor(readonly bytes: Uint8Array) {}
+}
+
+/** The encoded form of `undefined`, recognized by identity. It is sent with the header `tl-undefined`. */
+export const UNDEFINED_PAYLOAD = utf8('null');
 
 /** Encodes payloads and sets the headers that describe them. */
 export class PayloadEncoder {
@@ -63,6 +72,19 @@ export class PayloadEncoder {
     if (value === UNDEFINED_PAYLOAD) headers.set(HEADER.isUndefined, TRUE);
     headers.set(HEADER.contentType, cachedUtf8(this.#contentTypes, codec.contentType));
     return value;
+  }
+}
+
+/** The bytes of a payload. Throws `ENCODE_FAILED`, or the `TrunklineError` of the codec. */
+export function encodePayload<In>(codec: Codec<unknown, In>, channel: string, payload: In): Uint8Array {
+  if (payload === undefined && codec.decodeUndefined !== undefined) return UNDEFINED_PAYLOAD;
+  try {
+    const bytes = codec.encode(payload);
+    if (isBytes(bytes)) return bytes;
+    throw new TypeError(`the codec must produce a Uint8Array, got ${typeName(bytes)}`);
+  } catch (reason) {
+    if (reason instanceof TrunklineError) throw reason;
+    throw new TrunklineError('ENCODE_FAILED', `${channel}: ${errorMessage(reason)}`, { cause: reason });
   }
 }
 

@@ -1,7 +1,7 @@
 import type { Clock } from '@trunkline/kernel';
 import { type Codec, isPromise } from '../core/contracts/codec.js';
 import type { Contract } from '../core/contracts/contract.js';
-import { EncodedPayload, UNDEFINED_PAYLOAD, encodePayload } from '../core/contracts/encoding.js';
+import { EncodedPayload, UNDEFINED_PAYLOAD, encodePayload } from './payload-encoder.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { SendExchange, SendNext } from '../core/interceptor.js';
 import type { BusLimits } from '../core/options/limits.js';

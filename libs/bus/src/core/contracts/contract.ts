@@ -1,7 +1,6 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
 import { checkInteger, trackingOptions } from '../options/tracking-options.js';
 import { TrunklineError } from '../errors/error.js';
-import { needsOnePartition } from '../jobs/job-partitions.js';
 import { DEFAULT_RETRY, retryPolicy } from '../options/retry.js';
 import { checkedRunTimes } from '../options/run-times.js';
 import { checkedTimeout } from '../options/timeouts.js';
@@ -35,6 +34,20 @@ export function isCall(contract: Contract): contract is Exclude<Contract, { read
 /** Whether a contract is a queue with `tracked: true`. */
 export function isTracked(contract: Contract): contract is TrackedQueue<unknown, never, unknown, never> {
   return 'tracked' in contract && contract.tracked === true;
+}
+
+export interface PartitionNeeds {
+  readonly priorities: boolean;
+  readonly tracked?: boolean | undefined;
+  readonly maxWaiting?: number | undefined;
+}
+
+/**
+ * Whether all jobs of a queue of the job store go to partition 0. Ids, priorities and `maxWaiting` hold only within a
+ * partition.
+ */
+export function needsOnePartition({ priorities, tracked, maxWaiting }: PartitionNeeds): boolean {
+  return priorities || tracked === true || maxWaiting !== undefined;
 }
 
 /** Whether every responding process receives each request of a call. */

@@ -1,7 +1,7 @@
 import { type Timer, InFlight } from '@trunkline/kernel';
 import type { Delivery } from '../../core/engine.js';
 import { fnv1a } from '../partition-queue.js';
-import type { Lease } from './lease-source.js';
+import type { Lease, LeaseSource } from './lease-source.js';
 
 /**
  * - `behind`: an earlier message of its run is unfinished.
@@ -177,4 +177,9 @@ class ReadyList<L extends Lease> {
     }
     return undefined;
   }
+}
+
+/** How long a member may rely on a lease after it requested its claim or renewal. */
+export function leaseMsOf(source: Pick<LeaseSource, 'leaseMs' | 'keyedLeaseMs'>, { delivery }: Lease): number {
+  return (delivery.key === null ? undefined : source.keyedLeaseMs) ?? source.leaseMs;
 }

@@ -1,6 +1,6 @@
 import type { Timer } from '@trunkline/kernel';
-import type { HeldLease, HeldLeases } from './held-leases.js';
-import { type Lease, type LeaseSource, leaseMsOf } from './lease-source.js';
+import { type HeldLease, type HeldLeases, leaseMsOf } from './held-leases.js';
+import type { Lease, LeaseSource } from './lease-source.js';
 import { type StoreCallDependencies, StoreCall } from './store-call.js';
 
 export interface RenewerDependencies<L extends Lease> extends StoreCallDependencies {

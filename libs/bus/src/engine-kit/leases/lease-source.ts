@@ -123,8 +123,3 @@ export interface LeaseSource<L extends Lease = Lease> {
   /** For stall reports: whether a message with its key waits for this one, as far as the engine knows. Default: false. */
   hasSuccessor?(lease: L): boolean;
 }
-
-/** How long a member may rely on a lease after it requested its claim or renewal. */
-export function leaseMsOf(source: Pick<LeaseSource, 'leaseMs' | 'keyedLeaseMs'>, { delivery }: Lease): number {
-  return (delivery.key === null ? undefined : source.keyedLeaseMs) ?? source.leaseMs;
-}

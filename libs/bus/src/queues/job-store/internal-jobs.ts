@@ -1,5 +1,5 @@
 import { INTERNAL_ID_PREFIX, type JobSettlement } from '@trunkline/jobs';
-import { backoffDelayMs, sleep, soon } from '@trunkline/kernel';
+import { type Clock, type Timer, backoffDelayMs, sleep, soon } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { ClaimedJob, JobWorker, LeaseReference } from '../../core/port/job-store.js';
 import { errorMessage } from '../../core/errors/thrown-value.js';
@@ -12,6 +12,8 @@ const BACKOFF = { initialMs: 250, maxMs: 10_000 };
 /** A failure that has not recurred this long after its retry was due has been resolved by another process. */
 const RESOLVED_AFTER_MS = 5_000;
 const SETTLE_RETRY_MS = 500;
+/** A dispatcher that has not claimed for this long is busy with long jobs. */
+const BUSY_MS = 250;
 
 /** A demand for no other jobs. */
 export const ONLY_INTERNAL = { kinds: [], takesInternal: true, bytes: 8_388_608, perKeyMax: 1 };
@@ -116,4 +118,86 @@ export class InternalJobs {
 
 function isInternal({ id }: ClaimedJob): boolean {
   return id !== undefined && id.startsWith(INTERNAL_ID_PREFIX);
+}
+
+export interface SpareClaimDependencies {
+  readonly clock: Clock;
+  readonly worker: JobWorker;
+  readonly internal: InternalJobs;
+}
+
+/**
+ * Claims schedules and seals while the dispatcher has no free slot, so that they do not wait for long jobs. A worker may
+ * have only one claim in flight, so it gives way to the dispatcher.
+ */
+export class SpareClaims {
+  #isAllowed = true;
+  #isDispatcherClaiming = false;
+  #hasDispatcherClaimed = false;
+  #timer: Timer | undefined;
+  #abort: AbortController | undefined;
+  #claiming: Promise<void> | undefined;
+
+  constructor(private readonly deps: SpareClaimDependencies) {}
+
+  /** Call it before a claim of the dispatcher, and await the result if there is one. */
+  giveWay(): Promise<void> | undefined {
+    this.#isDispatcherClaiming = this.#hasDispatcherClaimed = true;
+    this.#abort?.abort();
+    return this.#claiming;
+  }
+
+  /** Call it after that claim. */
+  takeOver(): void {
+    this.#isDispatcherClaiming = false;
+    this.#startLater();
+  }
+
+  /** Resolves when its claim has ended. */
+  async pause(): Promise<void> {
+    this.#isAllowed = false;
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#abort?.abort();
+    await this.#claiming;
+  }
+
+  resume(): void {
+    this.#isAllowed = true;
+    this.#startLater();
+  }
+
+  /** Has no effect if it may not claim. */
+  start(): void {
+    if (this.#claiming !== undefined || !this.#mayClaim || this.deps.internal.capacity === 0) return;
+    const { worker, internal } = this.deps;
+    const { signal } = (this.#abort = new AbortController());
+    this.#claiming = worker.claim({ ...ONLY_INTERNAL, count: internal.capacity }, signal).then(
+      ({ jobs }) => {
+        internal.take(jobs);
+        this.#ended(jobs.length > 0);
+      },
+      () => this.#ended(false), // The renewals of the running jobs report an outage.
+    );
+  }
+
+  get #mayClaim(): boolean {
+    return this.#isAllowed && !this.#isDispatcherClaiming;
+  }
+
+  #ended(hasJobs: boolean): void {
+    this.#claiming = this.#abort = undefined;
+    if (hasJobs) this.start();
+    else this.#startLater();
+  }
+
+  #startLater(): void {
+    if (this.#timer !== undefined || !this.#mayClaim) return;
+    this.#hasDispatcherClaimed = false;
+    this.#timer = this.deps.clock.after(BUSY_MS, () => {
+      this.#timer = undefined;
+      if (this.#hasDispatcherClaimed) this.#startLater();
+      else this.start();
+    });
+  }
 }

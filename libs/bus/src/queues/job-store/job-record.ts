@@ -1,9 +1,8 @@
 import { JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
 import { highChannel } from '../../core/channels.js';
-import { isTracked } from '../../core/contracts/contract.js';
+import { isTracked, needsOnePartition } from '../../core/contracts/contract.js';
 import { asOrdinaryJob } from '../../core/jobs/job-names.js';
-import { needsOnePartition } from '../../core/jobs/job-partitions.js';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { latestDueAtMs } from '../../core/messages/expiry.js';
 import { HEADER, headerNumber } from '../../core/messages/headers.js';

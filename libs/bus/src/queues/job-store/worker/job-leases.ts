@@ -2,13 +2,12 @@ import { type JobDemand, JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
 import { type Clock, NumberMap, bytesEqual } from '@trunkline/kernel';
 import type { ClaimedJob, JobWorker, LeaseReference, EngineQueue } from '../../../core/port/job-store.js';
 import type { ClaimRequest, LeaseSource, Settlement } from '../../../engine-kit/leases/lease-source.js';
-import { type InternalJobs, ONLY_INTERNAL } from '../internal-jobs.js';
+import { type InternalJobs, type SpareClaims, ONLY_INTERNAL } from '../internal-jobs.js';
 import { positionOf } from '../../../core/messages/log-position.js';
 import type { BacklogProbe } from './backlog-probe.js';
 import { LeasedJob, jobSettlement } from './leased-job.js';
 import { PermitWait } from './permit-wait.js';
-import type { SlowedTenants } from './slowed-tenants.js';
-import type { SpareClaims } from './spare-claims.js';
+import type { SlowedTenants } from './lease-tracker.js';
 import { SplitKeys } from './split-keys.js';
 
 /** After a failure, a claim that has waited this long without another one shows that the store is back. */

@@ -13,11 +13,10 @@ import { waitAtMost } from '../../../core/waiting.js';
 import { LeaseDispatcher } from '../../../engine-kit/leases/lease-dispatcher.js';
 import type { HandledKinds } from '../../queue-backend.js';
 import { BacklogProbe } from './backlog-probe.js';
-import { type InternalJobDependencies, InternalJobs } from '../internal-jobs.js';
+import { type InternalJobDependencies, InternalJobs, SpareClaims } from '../internal-jobs.js';
 import { JobLeases } from './job-leases.js';
 import { type LeasedJob, withOwnKey } from './leased-job.js';
-import type { SlowedTenants } from './slowed-tenants.js';
-import { SpareClaims } from './spare-claims.js';
+import type { SlowedTenants } from './lease-tracker.js';
 import { TenantDefaultsWriter } from './tenant-defaults.js';
 import { UnhandledKinds } from './unhandled-kinds.js';
 

@@ -6,6 +6,7 @@ import { isTracked } from '../../../core/contracts/contract.js';
 import type { Delivery } from '../../../core/engine.js';
 import { errorStack } from '../../../core/errors/error-text.js';
 import { SlowTenant, TrunklineError } from '../../../core/errors/error.js';
+import { nameInHeaders } from '../../../core/jobs/job-names.js';
 import { HEADER, headerNumber } from '../../../core/messages/headers.js';
 import type { EngineQueue } from '../../../core/port/job-store.js';
 import { positionOf } from '../../../core/messages/log-position.js';
@@ -22,9 +23,10 @@ import { encodeResult } from '../stored-result.js';
 import { progressText } from '../../job-results.js';
 import { AttemptWriter } from '../../attempt-writer.js';
 import { LeasedJob } from './leased-job.js';
-import type { SlowedTenants } from './slowed-tenants.js';
 
 const DONE = Promise.resolve();
+/** Longer than a worker keeps a job that it has leased ahead. */
+const REMEMBERED_MS = 60_000;
 
 /** Absent for the ticks of a schedule, which are not tracked and have neither kinds nor tenants. */
 export interface QueueWorker extends Pick<BusContext, 'clock' | 'logger'> {
@@ -243,5 +245,36 @@ class LeasedAttempt implements RunningJob {
       // Progress is not worth failing the job for. The renewals report a lasting outage.
     }
     if (this.#unsent === undefined) this.storing = undefined;
+  }
+}
+
+/** The tenants that a worker has slowed. Their jobs that it had already leased must not start either. */
+export class SlowedTenants {
+  /** When the store confirmed each wait, on the monotonic clock, oldest first. Infinite until then. */
+  readonly #storedAtMs = new Map<string, number>();
+
+  constructor(private readonly clock: Clock) {}
+
+  /** Runs `store`, which makes the tenant wait. */
+  async slow<T>(tenant: string, store: () => Promise<T>): Promise<T> {
+    this.#storedAtMs.set(tenant, Infinity);
+    try {
+      return await store();
+    } finally {
+      const nowMs = this.clock.monotonicMs();
+      this.#storedAtMs.delete(tenant);
+      this.#storedAtMs.set(tenant, nowMs);
+      for (const [name, atMs] of this.#storedAtMs) {
+        if (atMs === Infinity) continue;
+        if (atMs > nowMs - REMEMBERED_MS) break;
+        this.#storedAtMs.delete(name);
+      }
+    }
+  }
+
+  /** Whether the job was leased before the store knew that its tenant must wait. */
+  withholds({ delivery, sinceMs }: LeasedJob): boolean {
+    const tenant = this.#storedAtMs.size === 0 ? undefined : nameInHeaders(delivery.headers, 'tenant');
+    return tenant !== undefined && sinceMs < (this.#storedAtMs.get(tenant) ?? -Infinity);
   }
 }
