@@ -88,7 +88,7 @@ export class SourceTree {
   /** Bundles this version's sample app, with the decorator metadata that Nest needs, and returns the script's path. */
   bundleSample(name) {
     const directory = join(this.root, 'apps', name);
-    // Generated code is not in the history. The current messages only have more fields.
+    // Earlier commits lack the generated code. The current messages only have more fields.
     const generated = join(directory, 'src/gen');
     if (!existsSync(generated)) cpSync(join(REPOSITORY, 'apps', name, 'src/gen'), generated, { recursive: true });
     const jsc = {
