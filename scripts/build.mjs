@@ -53,7 +53,9 @@ function compile() {
 /** The page imports only types from the libs, so it does not wait for the compiler. */
 async function buildConsolePage() {
   const page = 'apps/console';
-  const inputsMs = ['index.html', 'vite.config.mjs', 'package.json'].map((file) => statSync(`${page}/${file}`).mtimeMs);
+  const inputsMs = ['index.html', 'vite.config.mjs', 'icon-plugin.mjs', 'package.json'].map(
+    (file) => statSync(`${page}/${file}`).mtimeMs,
+  );
   if (existsSync(`${page}/dist`) && Math.max(lastModifiedMs(`${page}/src`), ...inputsMs) < builtMs) return;
   await run('scripts/bundle/console-page.mjs', []);
 }

@@ -1,8 +1,10 @@
 import { defineConfig } from 'vite';
+import { iconPlugin } from './icon-plugin.mjs';
 
 export default defineConfig({
   base: './', // The console can be mounted under any path.
   logLevel: 'warn',
+  plugins: [iconPlugin],
   build: {
     target: ['chrome123', 'firefox120', 'safari17.5'], // The first versions with light-dark().
     assetsInlineLimit: 0,

@@ -55,6 +55,7 @@ describe('the contents', () => {
   it("include the licenses of the libraries in the console's page", () => {
     const licenses = readShipped('dist/console-page/THIRD-PARTY-LICENSES.md');
     for (const name of ['react-dom', 'uplot', '@xyflow/react']) expect(licenses).toContain(`## ${name} `);
+    expect(readShipped('dist/console-page/LUCIDE-LICENSE.txt')).toContain('Lucide Icons and Contributors');
   });
 
   it('are built from no test or sample', () => {

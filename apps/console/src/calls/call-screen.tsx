@@ -1,4 +1,3 @@
-import { MessagesSquare, Waypoints } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import type { CallDetail, CallService } from '../../../../libs/console/src/calls/api-types.js';
@@ -6,6 +5,7 @@ import { path, useLive, withParams } from '../api/index.js';
 import { HistoryCard } from '../history/history-card.js';
 import { Amount } from '../overview/cells.js';
 import { UncheckedNotice } from '../overview/unchecked-notice.js';
+import { MessagesSquare, Waypoints } from '../ui/icons.js';
 import {
   ButtonLink,
   Card,

@@ -1,8 +1,8 @@
-import { ArrowLeftRight } from 'lucide-react';
 import type { ReactNode } from 'react';
 import type { CallList, CallSummary } from '../../../../libs/console/src/calls/api-types.js';
 import { useLive } from '../api/index.js';
 import { UncheckedNotice } from '../overview/unchecked-notice.js';
+import { ArrowLeftRight } from '../ui/icons.js';
 import {
   Card,
   EmptyState,

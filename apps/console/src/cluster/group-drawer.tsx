@@ -1,7 +1,7 @@
-import { History } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import type { GroupMemberView, GroupPartitionView, GroupView } from '../../../../libs/console/src/cluster/api-types.js';
 import { useApi } from '../api/index.js';
+import { History } from '../ui/icons.js';
 import {
   Button,
   Card,

@@ -1,7 +1,7 @@
-import { Search } from 'lucide-react';
 import type { ReactNode } from 'react';
 import type { PartitionView, TopicDetails } from '../../../../libs/console/src/cluster/api-types.js';
 import { useApi, withParams } from '../api/index.js';
+import { Search } from '../ui/icons.js';
 import {
   Badge,
   ButtonLink,

@@ -1,9 +1,9 @@
-import { CircleCheck } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import type { DeadLetterCount } from '../../../../libs/console/src/dead-letters/api-types.js';
 import { useApi, withParams } from '../api/index.js';
 import { deadLettersHref } from '../queues/links.js';
+import { CircleCheck } from '../ui/icons.js';
 import {
   Badge,
   Card,

@@ -1,7 +1,7 @@
-import { CircleCheck, RefreshCw, Redo2, Trash2, X } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import type { DeadLetterScan, DeadLetterSelection } from '../../../../libs/console/src/dead-letters/api-types.js';
 import { useReadOnly } from '../api/index.js';
+import { CircleCheck, RefreshCw, Redo2, Trash2, X } from '../ui/icons.js';
 import {
   Button,
   Card,

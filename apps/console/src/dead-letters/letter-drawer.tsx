@@ -1,4 +1,3 @@
-import { Workflow, Redo2, Trash2 } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import type { DeadLetterDetails, DeadLetterSelection } from '../../../../libs/console/src/dead-letters/api-types.js';
@@ -6,6 +5,7 @@ import { useApi, useReadOnly } from '../api/index.js';
 import { flowHref } from '../messages/links.js';
 import { Payload, bytesText } from '../messages/payload.js';
 import { jobHref } from '../queues/links.js';
+import { Workflow, Redo2, Trash2 } from '../ui/icons.js';
 import {
   Button,
   ButtonLink,

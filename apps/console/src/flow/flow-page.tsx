@@ -1,9 +1,9 @@
-import { LoaderCircle, RotateCw, SearchX, Square } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import type { FlowEvent, FlowNode } from '../../../../libs/console/src/flow/api-types.js';
 import { useStream, withParams } from '../api/index.js';
 import { MessageDrawer } from '../messages/message-details.js';
 import { UnreadNotice } from '../messages/unread-notice.js';
+import { LoaderCircle, RotateCw, SearchX, Square } from '../ui/icons.js';
 import {
   Button,
   ButtonLink,

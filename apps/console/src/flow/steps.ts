@@ -1,16 +1,16 @@
+import type { FlowNode, FlowStep } from '../../../../libs/console/src/flow/api-types.js';
 import {
   Check,
   Clock,
   CornerDownLeft,
-  type LucideIcon,
+  type IconComponent,
   MailWarning,
   Redo2,
   RotateCw,
   Send,
   Trash2,
   X,
-} from 'lucide-react';
-import type { FlowNode, FlowStep } from '../../../../libs/console/src/flow/api-types.js';
+} from '../ui/icons.js';
 import { type Tone, formatDuration, plural } from '../ui/index.js';
 
 /** How a step is shown. */
@@ -18,7 +18,7 @@ export interface StepStyle {
   readonly label: string;
   readonly detail: string;
   readonly tone: Tone;
-  readonly icon: LucideIcon;
+  readonly icon: IconComponent;
 }
 
 const SEND_VERBS: Partial<Record<FlowNode['kind'], string>> = {

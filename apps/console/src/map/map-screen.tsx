@@ -1,8 +1,8 @@
-import { Waypoints } from 'lucide-react';
 import type { ReactNode } from 'react';
 import type { ServiceMap } from '../../../../libs/console/src/map/api-types.js';
 import { useLive } from '../api/index.js';
 import { UncheckedNotice } from '../overview/unchecked-notice.js';
+import { Waypoints } from '../ui/icons.js';
 import { Checkbox, EmptyState, Loaded, Page, SearchInput, formatCount, plural, useFilters } from '../ui/index.js';
 import { MapCanvas } from './canvas.js';
 import { NodePanel } from './node-panel.js';

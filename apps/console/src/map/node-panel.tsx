@@ -1,7 +1,7 @@
-import { X } from 'lucide-react';
 import type { ReactNode } from 'react';
 import type { ContractNode, MapNode } from '../../../../libs/console/src/map/api-types.js';
 import { path, withParams } from '../api/index.js';
+import { X } from '../ui/icons.js';
 import { Button, ButtonLink, Card, Notice } from '../ui/index.js';
 import { EdgeFigures } from './edge-view.js';
 import { captionOf } from './node-view.js';

@@ -1,7 +1,7 @@
 import { Handle, type Node, type NodeProps, Position } from '@xyflow/react';
-import { ArrowLeftRight, Box, ListOrdered, Radio, Users } from 'lucide-react';
 import type { ReactNode } from 'react';
 import type { MapNode } from '../../../../libs/console/src/map/api-types.js';
+import { ArrowLeftRight, Box, ListOrdered, Radio, Users } from '../ui/icons.js';
 import { type Tone, formatRate, plural } from '../ui/index.js';
 import { STATUS_TONES, UNREAD_LABELS } from './tones.js';
 

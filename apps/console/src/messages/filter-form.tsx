@@ -1,7 +1,7 @@
-import { Search } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import type { ChannelsResponse } from '../../../../libs/console/src/messages/api-types.js';
 import { useApi } from '../api/index.js';
+import { Search } from '../ui/icons.js';
 import { Button, Field, SearchInput, formatDateTime } from '../ui/index.js';
 
 /** `last` is a key of `PERIODS`. `since` and `until` are milliseconds since the epoch. */

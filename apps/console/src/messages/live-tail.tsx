@@ -1,8 +1,8 @@
-import { Eraser, Pause, Play, Radio } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import type { TailEvent } from '../../../../libs/console/src/messages/api-types.js';
 import type { MessageSummary } from '../../../../libs/console/src/payloads/api-types.js';
 import { type Params, useStream } from '../api/index.js';
+import { Eraser, Pause, Play, Radio } from '../ui/icons.js';
 import { Badge, Button, EmptyState, Notice, formatCount, plural } from '../ui/index.js';
 import { positionOf } from './links.js';
 import { type MessageSelection, MessageTable } from './message-table.js';

@@ -1,8 +1,8 @@
-import { Workflow } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { Link } from 'wouter';
 import type { MessageView } from '../../../../libs/console/src/payloads/api-types.js';
 import { useApi, withParams } from '../api/index.js';
+import { Workflow } from '../ui/icons.js';
 import {
   ButtonLink,
   CopyButton,

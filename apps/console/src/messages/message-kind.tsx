@@ -1,6 +1,6 @@
-import { ArrowLeftRight, Clock, CornerDownLeft, ListOrdered, Mail, MailWarning, Radio } from 'lucide-react';
 import type { ReactNode } from 'react';
 import type { MessageKind } from '../../../../libs/console/src/payloads/api-types.js';
+import { ArrowLeftRight, Clock, CornerDownLeft, ListOrdered, Mail, MailWarning, Radio } from '../ui/icons.js';
 import { Badge } from '../ui/index.js';
 
 export const KINDS = {

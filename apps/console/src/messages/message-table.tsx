@@ -1,7 +1,7 @@
-import { Workflow } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import type { MessageSummary } from '../../../../libs/console/src/payloads/api-types.js';
+import { Workflow } from '../ui/icons.js';
 import { type Column, DataTable, formatBytes, formatDateTime, formatTime } from '../ui/index.js';
 import { flowHref, positionOf } from './links.js';
 import { KindBadge } from './message-kind.js';

@@ -1,6 +1,6 @@
-import { Send } from 'lucide-react';
 import { type ReactNode, useMemo, useState } from 'react';
 import { useReadOnly } from '../api/index.js';
+import { Send } from '../ui/icons.js';
 import { Button, Card, Page, Tabs, useFilters } from '../ui/index.js';
 import { FilterForm, type Filters, NO_FILTERS, PERIODS } from './filter-form.js';
 import { LiveTail } from './live-tail.js';

@@ -1,8 +1,8 @@
-import { ChevronsDown, RotateCw, SearchX, Square } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import type { SearchEvent } from '../../../../libs/console/src/messages/api-types.js';
 import type { MessageSummary } from '../../../../libs/console/src/payloads/api-types.js';
 import { type Params, type Stream, useStream } from '../api/index.js';
+import { ChevronsDown, RotateCw, SearchX, Square } from '../ui/icons.js';
 import {
   Button,
   EmptyState,

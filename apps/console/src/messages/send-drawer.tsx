@@ -1,7 +1,7 @@
-import { Send } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import type { SendRequest, SendResponse, SendableContract } from '../../../../libs/console/src/send/api-types.js';
 import { useAction, useApi } from '../api/index.js';
+import { Send } from '../ui/icons.js';
 import { Button, Checkbox, Drawer, EmptyState, Field, Loaded, Notice } from '../ui/index.js';
 import { BLANK_JOB, type JobDraft, JobFields, jobOptionsOf } from './job-fields.js';
 import { SendResult } from './send-result.js';

@@ -1,8 +1,8 @@
-import { Workflow } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import type { SendResponse, SendableContract } from '../../../../libs/console/src/send/api-types.js';
 import { path, withParams } from '../api/index.js';
+import { Workflow } from '../ui/icons.js';
 import { ButtonLink, Notice, formatDuration, plural } from '../ui/index.js';
 import { Payload } from './payload.js';
 

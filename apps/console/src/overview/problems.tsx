@@ -1,6 +1,6 @@
-import { CircleAlert, CircleCheck, CircleHelp, LoaderCircle, TriangleAlert } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import type { Overview, Problem } from '../../../../libs/console/src/overview/api-types.js';
+import { CircleAlert, CircleCheck, CircleHelp, LoaderCircle, TriangleAlert } from '../ui/icons.js';
 import { Badge, Button, ButtonLink, Card, plural } from '../ui/index.js';
 
 const COLLAPSED_COUNT = 5;

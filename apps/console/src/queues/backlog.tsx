@@ -1,4 +1,3 @@
-import { CircleCheck } from 'lucide-react';
 import type { ReactNode } from 'react';
 import type { MessageSummary } from '../../../../libs/console/src/payloads/api-types.js';
 import type { QueuedMessages } from '../../../../libs/console/src/queues/api-types.js';
@@ -6,6 +5,7 @@ import { path, useApi } from '../api/index.js';
 import { positionOf } from '../messages/links.js';
 import { MessageDrawer } from '../messages/message-details.js';
 import { bytesText } from '../messages/payload.js';
+import { CircleCheck } from '../ui/icons.js';
 import { Card, type Column, DataTable, EmptyState, Loaded, Time, useFilters } from '../ui/index.js';
 
 const COLUMNS: readonly Column<MessageSummary>[] = [

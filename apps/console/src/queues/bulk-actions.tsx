@@ -1,7 +1,7 @@
-import { RotateCw, Trash2 } from 'lucide-react';
 import type { ReactNode } from 'react';
 import type { RetryResult } from '../../../../libs/console/src/queues/api-types.js';
 import { path } from '../api/index.js';
+import { RotateCw, Trash2 } from '../ui/icons.js';
 import { ActionButton, Facts, formatCount, plural } from '../ui/index.js';
 import { isFinished } from './job-controls.js';
 import { NAME_FIELDS, NAME_LABELS, type Names } from './job-filters.js';

@@ -1,7 +1,7 @@
-import { Pencil } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import type { EditResult, StoredScheduleView } from '../../../../libs/console/src/queues/api-types.js';
 import { path, useApi } from '../api/index.js';
+import { Pencil } from '../ui/icons.js';
 import { ActionDialog, DialogButton, Field, Loaded } from '../ui/index.js';
 import { aboutName } from './named-list.js';
 import { PayloadField } from './payload-field.js';

@@ -1,7 +1,7 @@
-import { Ban, RotateCw, Trash2, Zap } from 'lucide-react';
 import type { ReactNode } from 'react';
 import type { JobStateName, JobView } from '../../../../libs/console/src/queues/api-types.js';
 import { path } from '../api/index.js';
+import { Ban, RotateCw, Trash2, Zap } from '../ui/icons.js';
 import { ActionButton, Badge, type Tone } from '../ui/index.js';
 import { aboutName } from './named-list.js';
 

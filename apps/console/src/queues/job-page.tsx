@@ -1,4 +1,3 @@
-import { Workflow } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { useLocation } from 'wouter';
 import type {
@@ -11,6 +10,7 @@ import type {
 import { path, useApi } from '../api/index.js';
 import { flowHref } from '../messages/links.js';
 import { Payload, bytesText } from '../messages/payload.js';
+import { Workflow } from '../ui/icons.js';
 import {
   Badge,
   ButtonLink,

@@ -1,6 +1,6 @@
-import { Pause } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import { path } from '../api/index.js';
+import { Pause } from '../ui/icons.js';
 import { ActionDialog, DialogButton, Field } from '../ui/index.js';
 
 interface PauseTenantProps {

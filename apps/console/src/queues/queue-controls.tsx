@@ -1,7 +1,7 @@
-import { Pause, Play, Zap } from 'lucide-react';
 import type { ReactNode } from 'react';
 import type { QueueStats, ScheduleStats } from '../../../../libs/console/src/queues/api-types.js';
 import { path } from '../api/index.js';
+import { Pause, Play, Zap } from '../ui/icons.js';
 import { ActionButton, Badge, formatDuration } from '../ui/index.js';
 
 export function isSchedule(stats: QueueStats | ScheduleStats): stats is ScheduleStats {

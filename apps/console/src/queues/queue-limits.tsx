@@ -1,7 +1,7 @@
-import { Gauge } from 'lucide-react';
 import { type ReactNode, useState } from 'react';
 import type { QueueLimits, QueueStats } from '../../../../libs/console/src/queues/api-types.js';
 import { path } from '../api/index.js';
+import { Gauge } from '../ui/icons.js';
 import { ActionDialog, DialogButton, Field, IntegerField } from '../ui/index.js';
 
 type FieldName =

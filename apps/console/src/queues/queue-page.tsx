@@ -1,4 +1,3 @@
-import { MailWarning, Search } from 'lucide-react';
 import type { ReactNode } from 'react';
 import type {
   QueueDetails,
@@ -8,6 +7,7 @@ import type {
 } from '../../../../libs/console/src/queues/api-types.js';
 import { path, useApi, withParams } from '../api/index.js';
 import { HistoryCard } from '../history/history-card.js';
+import { MailWarning, Search } from '../ui/icons.js';
 import {
   Badge,
   ButtonLink,

@@ -1,8 +1,8 @@
-import { ListChecks } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import type { QueueList, QueueStats, ScheduleStats } from '../../../../libs/console/src/queues/api-types.js';
 import { useApi } from '../api/index.js';
+import { ListChecks } from '../ui/icons.js';
 import {
   Badge,
   Card,

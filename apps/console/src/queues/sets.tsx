@@ -1,7 +1,7 @@
-import { Ban } from 'lucide-react';
 import { type ReactNode, useMemo } from 'react';
 import type { SetView } from '../../../../libs/console/src/queues/api-types.js';
 import { path } from '../api/index.js';
+import { Ban } from '../ui/icons.js';
 import { ActionButton, Badge, type Column, plural } from '../ui/index.js';
 import { JobNameLink } from './job-filters.js';
 import { NamedList, aboutName, actionsColumn, countColumn } from './named-list.js';

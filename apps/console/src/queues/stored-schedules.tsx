@@ -1,8 +1,8 @@
-import { Trash2, Zap } from 'lucide-react';
 import { type ReactNode, useMemo, useState } from 'react';
 import type { StoredScheduleView } from '../../../../libs/console/src/queues/api-types.js';
 import { path, useApi } from '../api/index.js';
 import { Payload } from '../messages/payload.js';
+import { Trash2, Zap } from '../ui/icons.js';
 import { ActionButton, Button, type Column, Drawer, Facts, Loaded, Time, formatDateTime } from '../ui/index.js';
 import { EditScheduleButton } from './edit-schedule.js';
 import { NamedList, aboutName, actionsColumn } from './named-list.js';

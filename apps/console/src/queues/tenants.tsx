@@ -1,7 +1,7 @@
-import { Ban, Pause, Play } from 'lucide-react';
 import { type ReactNode, useMemo } from 'react';
 import type { TenantView } from '../../../../libs/console/src/queues/api-types.js';
 import { path } from '../api/index.js';
+import { Ban, Pause, Play } from '../ui/icons.js';
 import { ActionButton, Badge, type Column, formatDateTime, formatDuration, plural } from '../ui/index.js';
 import { JobNameLink } from './job-filters.js';
 import { NamedList, aboutName, actionsColumn, countColumn } from './named-list.js';

@@ -1,9 +1,9 @@
-import { Unplug } from 'lucide-react';
 import { type ReactNode, useEffect, useRef, useState } from 'react';
 import { useLocation } from 'wouter';
 import type { ConsoleStatus } from '../../../../libs/console/src/core/api-types.js';
 import type { ApiError } from '../api/client.js';
 import { refreshQueries, useStatusPolling } from '../api/queries.js';
+import { Unplug } from '../ui/icons.js';
 import { Toasts } from '../ui/toasts.js';
 import { Login } from './login.js';
 import { Screens } from './screens.js';

@@ -1,9 +1,9 @@
-import { Compass } from 'lucide-react';
 import { Component, type ReactNode, Suspense, lazy } from 'react';
 import { Route, Switch, useLocation } from 'wouter';
 import { OverviewScreen } from '../overview/overview-screen.js';
 import { SCREENS } from '../routes.js';
 import { ButtonLink } from '../ui/button.js';
+import { Compass } from '../ui/icons.js';
 import { Page } from '../ui/layout.js';
 import { EmptyState, ErrorState, Loading } from '../ui/states.js';
 

@@ -2,18 +2,18 @@ import {
   ArrowLeftRight,
   LayoutDashboard,
   ListOrdered,
-  type LucideIcon,
+  type IconComponent,
   MailWarning,
   MessagesSquare,
   Server,
   Waypoints,
-} from 'lucide-react';
+} from '../ui/icons.js';
 
 /** An entry of the sidebar. */
 export interface Section {
   readonly label: string;
   readonly href: string;
-  readonly icon: LucideIcon;
+  readonly icon: IconComponent;
   /** The key that opens it after `g`. */
   readonly key: string;
   /** The first path segment of other screens that belong to it. */

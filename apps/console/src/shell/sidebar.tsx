@@ -1,8 +1,8 @@
-import { Keyboard, Moon, Sun } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { Link, useLocation } from 'wouter';
 import { useStatus } from '../api/queries.js';
 import { Button } from '../ui/button.js';
+import { Keyboard, Moon, Sun } from '../ui/icons.js';
 import { Badge } from '../ui/indicators.js';
 import { toggleTheme, useTheme } from '../ui/theme.js';
 import logo from './logo.svg';

@@ -1,13 +1,13 @@
-import { Check, Copy, LoaderCircle, type LucideIcon } from 'lucide-react';
 import { type ComponentProps, type ReactNode, useState } from 'react';
 import { Link } from 'wouter';
+import { Check, Copy, LoaderCircle, type IconComponent } from './icons.js';
 import { toast } from './toasts.js';
 
 interface Appearance {
   readonly variant?: 'default' | 'primary' | 'danger' | 'ghost' | undefined;
   readonly small?: boolean | undefined;
   /** A button with only an icon needs an `aria-label`. */
-  readonly icon?: LucideIcon | undefined;
+  readonly icon?: IconComponent | undefined;
   readonly children?: ReactNode;
 }
 

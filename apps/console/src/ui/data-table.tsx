@@ -5,11 +5,11 @@ import {
   tableFeatures,
   useTable,
 } from '@tanstack/react-table';
-import { ArrowDown, ArrowUp, ChevronLeft, ChevronRight } from 'lucide-react';
 import { type KeyboardEvent, type MouseEvent, type ReactNode, useMemo, useState } from 'react';
 import { useLocation } from 'wouter';
 import { Button } from './button.js';
 import { formatCount } from './format.js';
+import { ArrowDown, ArrowUp, ChevronLeft, ChevronRight } from './icons.js';
 import { EmptyState } from './states.js';
 
 type SortValue = string | number | null | undefined;

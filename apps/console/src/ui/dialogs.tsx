@@ -1,7 +1,7 @@
-import { X } from 'lucide-react';
 import { type ReactNode, useId, useLayoutEffect, useRef } from 'react';
 import { createPortal } from 'react-dom';
 import { Button } from './button.js';
+import { X } from './icons.js';
 import { Notice } from './indicators.js';
 
 interface DialogProps {

@@ -1,6 +1,6 @@
-import { Search } from 'lucide-react';
 import type { KeyboardEvent, ReactNode } from 'react';
 import { formatCompact } from './format.js';
+import { Search } from './icons.js';
 
 interface FieldProps {
   readonly label: string;

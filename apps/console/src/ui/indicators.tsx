@@ -1,6 +1,6 @@
-import { CircleAlert, CircleCheck, Info, TriangleAlert } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { formatAgo, formatDateTime, formatTime } from './format.js';
+import { CircleAlert, CircleCheck, Info, TriangleAlert } from './icons.js';
 import { createStore } from './store.js';
 
 export type Tone = 'neutral' | 'info' | 'success' | 'warning' | 'danger' | 'accent';

@@ -1,6 +1,6 @@
-import { ChevronRight } from 'lucide-react';
 import { Fragment, type ReactNode, useEffect, useId } from 'react';
 import { Link } from 'wouter';
+import { ChevronRight } from './icons.js';
 
 interface PageProps {
   readonly title: string;

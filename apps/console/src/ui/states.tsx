@@ -1,12 +1,12 @@
-import { CircleAlert, Inbox, type LucideIcon, RotateCw } from 'lucide-react';
 import type { ReactNode } from 'react';
 import { useStatus } from '../api/queries.js';
 import { Button } from './button.js';
+import { CircleAlert, Inbox, type IconComponent, RotateCw } from './icons.js';
 import { Notice } from './indicators.js';
 
 interface EmptyStateProps {
   readonly title: string;
-  readonly icon?: LucideIcon;
+  readonly icon?: IconComponent;
   readonly action?: ReactNode;
   /** Why there is nothing, and what would change that. */
   readonly children?: ReactNode;

@@ -1,5 +1,5 @@
-import { CircleAlert, CircleCheck, X } from 'lucide-react';
 import { type ReactNode, useEffect, useRef } from 'react';
+import { CircleAlert, CircleCheck, X } from './icons.js';
 import { createStore } from './store.js';
 
 interface Toast {
