@@ -35,6 +35,7 @@ const unit = {
 const SLOW_ENGINES = [
   '/client/(groups-restart|groups-mixed|share-locks|producer-restarts|cluster-failures|interop|interop-groups)\\.spec',
   '/engines/(kafka-apache-failures|kafka-apache-tls|kafka-trunkline|long-jobs)\\.spec',
+  '/engines/(job-payloads|redis-call-outages)\\.spec',
   '/clients/(apache-tools|reassign-tool)\\.spec',
   '\\.slow\\.spec',
 ];
@@ -75,13 +76,19 @@ const clusters = {
   testPathIgnorePatterns: [],
 };
 
+/** `SHORT=1` leaves these out too. They wait for real backoffs, or start each sample many times. */
+const SLOW_END_TO_END = ['/test/e2e/(mail-outage|start-one)\\.spec'];
+
 // `npm run test:e2e`: runs the built apps as processes, and kills and restarts them.
 const e2e = {
   ...base,
   maxWorkers: 1,
   testTimeout: 120_000,
   testMatch: ['<rootDir>/test/e2e/**/*.spec.ts'],
-  testPathIgnorePatterns: ['/test/e2e/backup/under-load', '/test/e2e/operations/', '/test/e2e/cluster/'], // `npm run test:clusters` and `npm test` run these.
+  testPathIgnorePatterns: [
+    ...['/test/e2e/backup/under-load', '/test/e2e/operations/', '/test/e2e/cluster/'], // `npm run test:clusters` and `npm test` run these.
+    ...(process.env.SHORT === '1' ? SLOW_END_TO_END : []),
+  ],
 };
 
 // `npm run test:console`: drives the console in Chromium. All specs share one demo and one browser.
@@ -106,7 +113,7 @@ const installedPackage = {
   // `SHORT=1` keeps CI within its time limit: installing from a git URL builds the whole project again, and
   // getting-started.spec.ts installs two more projects. The Nest specs follow that page too, up to its end-to-end test.
   // Each slow spec installs a project of its own.
-  testPathIgnorePatterns: process.env.SHORT === '1' ? ['/git-url', '/getting-started', '\\.slow\\.'] : [],
+  testPathIgnorePatterns: process.env.SHORT === '1' ? ['/git-url', '/getting-started', '/nest-11', '\\.slow\\.'] : [],
   testMatch: ['<rootDir>/test/package/*.spec.ts'],
 };
 

@@ -1,5 +1,5 @@
 // `npm run test:sim [-- SIMULATION...]` runs seeds of the named simulations, or of all. SEED=7 runs one seed; otherwise
-// RUNS seeds are run (100, or 15 of `jobs`), starting at FIRST=1 and STRIDE=1 apart. STEPS sets the length of a run,
+// RUNS seeds are run (see `defaultRuns`), starting at FIRST=1 and STRIDE=1 apart. STEPS sets the length of a run,
 // TRACE=1 prints its events, and WORKERS=2 sets the number of threads.
 import { bundle } from './bundle.mjs';
 import { defaultRuns, selectSimulations } from './simulation-names.mjs';

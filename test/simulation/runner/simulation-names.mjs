@@ -1,8 +1,8 @@
 /** The same names as in `../simulations.ts`. A spec checks that they match. */
 export const SIMULATION_NAMES = ['broker', 'raft', 'partitions', 'cluster', 'system', 'jobs', 'calls'];
 
-/** The default number of seeds. A seed of `jobs` or `calls` is expensive, and reaches most of its situations. */
-export const defaultRuns = (simulation) => ({ jobs: 15, calls: 24 })[simulation] ?? 100;
+/** The default number of seeds. A seed of these three is expensive, and reaches most of its situations. */
+export const defaultRuns = (simulation) => ({ cluster: 50, jobs: 15, calls: 24 })[simulation] ?? 100;
 
 /** Returns the named simulations, or all if none is named. Exits the process if a name is unknown. */
 export function selectSimulations(names) {
