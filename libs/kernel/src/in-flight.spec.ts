@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { setFlagsFromString } from 'node:v8';
+import { GCProfiler, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { InFlight, InFlightMap, type Placed } from './in-flight.js';
 
@@ -69,11 +69,13 @@ describe('deleted entries', () => {
 
   /**
    * Returns the MB of heap that survive minor collections after many entries passed through an old-generation
-   * collection.
+   * collection. A major collection can start at any time and would free them all, so it makes the count start again.
    */
   function retainedMb(add: (id: number) => void, remove: (id: number) => void): number {
     for (let id = 0; id < 8; id++) add(id);
     for (let time = 0; time < 3; time++) collect();
+    const profiler = new GCProfiler();
+    profiler.start();
     const before = process.memoryUsage().heapUsed;
     for (let id = 8; id < 50_000; id++) {
       add(id);
@@ -81,7 +83,9 @@ describe('deleted entries', () => {
       if (id % 5_000 === 0) collect({ type: 'minor' });
     }
     collect({ type: 'minor' });
-    return (process.memoryUsage().heapUsed - before) / 1e6;
+    const grownMb = (process.memoryUsage().heapUsed - before) / 1e6;
+    const isDisturbed = profiler.stop().statistics.some(({ gcType }) => gcType === 'MarkSweepCompact');
+    return isDisturbed ? retainedMb(add, remove) : grownMb;
   }
 
   const payload = (): Placed & { numbers: number[] } => ({

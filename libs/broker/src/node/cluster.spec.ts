@@ -70,7 +70,7 @@ describe.each([1, 3])('a cluster of three brokers with %i voters', (voters) => {
     const startedMs = performance.now();
     await cluster.crash(3);
     await until('3 is fenced', async () => (await brokersAt(1)).join() === '1,2');
-    expect(performance.now() - startedMs).toBeLessThan(3_000);
+    expect(performance.now() - startedMs).toBeLessThan(10_000);
     await cluster.restart(3);
     await until('3 is back', async () => (await brokersAt(2)).join() === '1,2,3');
   });

@@ -53,13 +53,15 @@ describe('three voters', () => {
   });
 
   it('continue without the active controller, and let it rejoin', async () => {
-    cluster = await start();
+    // The closed connection must start the election, well before this timeout.
+    const config = { 'min.insync.replicas': '2', 'controller.quorum.fetch.timeout.ms': '16000' };
+    cluster = await startTestCluster({ nodes: 3, voters: 3, config });
     const first = await active();
     expect(await create(first, 'before')).toBe(0);
     const startedMs = performance.now();
     await cluster.crash(first);
     const second = await active();
-    expect(performance.now() - startedMs).toBeLessThan(2_000);
+    expect(performance.now() - startedMs).toBeLessThan(8_000);
     expect(second).not.toBe(first);
     for (const node of others(first)) {
       expect(await create(node, `from-${node}`)).toBe(0);

@@ -208,7 +208,7 @@ describe('a partition with three replicas', () => {
   });
 
   it('sends a consumer to the replica in its rack, which serves records as soon as they are committed', async () => {
-    await started();
+    await started({ 'replica.fetch.wait.max.ms': '5000' });
     const { leaderId } = await partitionAt(1);
     const [near] = NODES.filter((node) => node !== leaderId);
     await produce(leaderId, 'a');
@@ -224,6 +224,6 @@ describe('a partition with three replicas', () => {
     const startedMs = performance.now();
     await produce(leaderId, 'b');
     expect((await parked).values).toEqual(['b']);
-    expect(performance.now() - startedMs).toBeLessThan(400);
+    expect(performance.now() - startedMs).toBeLessThan(2_500);
   });
 });
