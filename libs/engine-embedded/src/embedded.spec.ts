@@ -131,6 +131,12 @@ describe('the embedded engine rejects', () => {
     );
   });
 
+  it.each(['dir', null, ['dir']].map((options) => [options]))('%j instead of options', async (options) => {
+    const message = `[MISUSE] embedded: options must be an object such as { dataDir: './data' }, got ${JSON.stringify(options)}`;
+    expect(() => embedded(options as never)).toThrow(message);
+    await expect(EmbeddedBroker.start(options as never)).rejects.toThrow(message);
+  });
+
   it('too little memory', () => {
     expect(() => embedded({ memory: { maxBytes: 5 } })).toThrow(
       /memory.maxBytes must be an integer of at least 1048576, got 5/,

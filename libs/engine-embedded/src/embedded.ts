@@ -2,7 +2,7 @@ import { EmbeddedClusterEngine } from './cluster/embedded-cluster-engine.js';
 import { checkCluster } from './cluster/cluster-settings.js';
 import { EmbeddedBroker } from './embedded-broker.js';
 import { EmbeddedEngine } from './engine.js';
-import { type EmbeddedClusterOptions, type EmbeddedOptions, embeddedSettings } from './options.js';
+import { type EmbeddedClusterOptions, type EmbeddedOptions, checkIsObject, embeddedSettings } from './options.js';
 
 /**
  * Creates an engine with its own in-process broker, or with a cluster of `nodes` brokers that tests can crash and
@@ -18,6 +18,7 @@ import { type EmbeddedClusterOptions, type EmbeddedOptions, embeddedSettings } f
 export function embedded(options: EmbeddedClusterOptions): EmbeddedClusterEngine;
 export function embedded(options?: EmbeddedOptions): EmbeddedEngine;
 export function embedded(options: EmbeddedOptions | EmbeddedClusterOptions = {}): EmbeddedEngine {
+  checkIsObject(options);
   if ('nodes' in options) {
     checkCluster(options);
     return new EmbeddedClusterEngine(options);

@@ -65,6 +65,7 @@ export interface EmbeddedSettings {
  * files.
  */
 export function embeddedSettings(options: EmbeddedOptions): EmbeddedSettings & { readonly lockWaitMs: number } {
+  checkIsObject(options);
   const { dataDir, memory = false, listeners = LISTENERS, set = {}, lockWaitMs = LOCK_WAIT_MS } = options;
   if (!Number.isSafeInteger(lockWaitMs) || lockWaitMs < 0) {
     throw new TrunklineError('MISUSE', `embedded: lockWaitMs must be a non-negative integer, got ${lockWaitMs}`);
@@ -88,4 +89,13 @@ export function embeddedSettings(options: EmbeddedOptions): EmbeddedSettings & {
   const reserve = reserveBytes < RESERVE_BYTES && { 'trunkline.disk.reserve.bytes': `${reserveBytes}` };
   const values = new Map(Object.entries({ ...defaults, ...reserve, ...set, listeners, 'log.dirs': dir }));
   return { dataDir: dir, lockWaitMs, memoryBytesMax: inMemory ? bytesMax : undefined, values };
+}
+
+/** Plain JavaScript can pass anything, such as a directory instead of the options. */
+export function checkIsObject(options: unknown): void {
+  if (typeof options === 'object' && options !== null && !Array.isArray(options)) return;
+  throw new TrunklineError(
+    'MISUSE',
+    `embedded: options must be an object such as { dataDir: './data' }, got ${JSON.stringify(options)}`,
+  );
 }

@@ -21,6 +21,9 @@ describe('options of kafka()', () => {
   });
 
   it.each([
+    [undefined as never, /\[MISUSE\] kafka: options must be an object such as \{ brokers: .*, got undefined/],
+    [null as never, /options must be an object .*, got null/],
+    ['x:9092' as never, /options must be an object .*, got "x:9092"/],
     [{ brokers: [] }, /brokers must list at least one/],
     [{ brokers: ['http://x:1'] }, /invalid broker address "http:\/\/x:1"; use "host:port"/],
     [{ brokers: [undefined as never] }, /brokers must contain only "host:port" strings, got undefined/],

@@ -201,6 +201,12 @@ const RANGES = {
 
 /** Applies the defaults. Throws `MISUSE` with the option's name, its value and the allowed range. */
 export function kafkaSettings(options: KafkaOptions): KafkaSettings {
+  if (typeof options !== 'object' || options === null) {
+    throw new TrunklineError(
+      'MISUSE',
+      `kafka: options must be an object such as { brokers: ['localhost:9092'] }, got ${JSON.stringify(options)}`,
+    );
+  }
   const { brokers, tls, sasl, logger: _logger, ...given } = withCurrentNames(options);
   const listed: unknown = brokers;
   if (!Array.isArray(listed)) {
