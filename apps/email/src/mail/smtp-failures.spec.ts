@@ -41,6 +41,9 @@ const suppressed = async (): Promise<number> => (await app.inject('/suppressions
 
 it.each<[Command, string]>([
   ['CONNECT', '554 5.7.1 no service for this client'],
+  ['CONNECT', '421 4.7.0 too many connections'],
+  ['MAIL FROM', '421 closing'],
+  ['RCPT TO', '421 4.3.2 shutting down'],
   ['AUTH', '535 5.7.8 bad credentials'],
   ['AUTH', '454 4.7.0 temporary authentication failure'],
   ['MAIL FROM', '530 5.7.0 authentication required'],
@@ -89,7 +92,7 @@ it.each<[Command, string, number]>([
   expect((await health()).status).toBe('up');
 });
 
-it.each(['451 4.7.1 try again later', '450 4.2.0 greylisted'])(
+it.each(['451 4.7.1 try again later', '450 4.2.0 greylisted', '421 4.7.0 too many messages for this domain'])(
   'a domain that defers with "%s" delays only itself',
   async (text) => {
     const deferred = ['a', 'b', 'c', 'd'].map((name) => `${name}@slow.example`);

@@ -28,7 +28,8 @@ const POLICY_TEXT = /relay|sender|auth|spam|block|blacklist|policy|denied|limit|
 
 /** Classifies an error reply by its code, its enhanced status and the command that it responds to. */
 export function scopeOf(replyCode: number, reply: string, command: string | undefined): FailureScope {
-  if (replyCode === 421) return 'connection';
+  // Servers also throttle one domain with 421. If the server is really stopping, the next connection fails.
+  if (replyCode === 421 && command !== 'RCPT TO') return 'connection';
   if (!MESSAGE_COMMANDS.includes(command ?? '') || LOGIN_CODES.includes(replyCode)) return 'account';
   const status = /^\d{3}[ -]#?[45]\.(\d{1,3}\.\d{1,3})\b/.exec(reply)?.[1] ?? '';
   const text = reply

@@ -75,9 +75,9 @@ export class Smtp {
       });
       return String(sent.messageId);
     } catch (reason) {
-      const { responseCode, response = '', command, message: text } = reason as SmtpFailure;
+      const { responseCode, response = '', message: text } = reason as SmtpFailure;
       if (responseCode !== undefined) {
-        const scope = scopeOf(responseCode, response, command);
+        const scope = scopeOf(responseCode, response, commandOf(reason as SmtpFailure));
         throw new SmtpError(responseCode, scope, response === '' ? text : response, { cause: reason });
       }
       const problem = `no SMTP reply from the mail server ${this.#server} (SMTP_URL): ${text}; is it running?`;
@@ -104,6 +104,11 @@ interface SmtpFailure extends Error {
   readonly responseCode?: number;
   readonly response?: string;
   readonly command?: string;
+}
+
+/** With pipelining, nodemailer reports a 421 reply to RCPT TO as the end of the connection, and no other reply that way. */
+function commandOf({ command, message }: SmtpFailure): string | undefined {
+  return command === 'CONN' && message.startsWith('Server closed the connection: 421') ? 'RCPT TO' : command;
 }
 
 function toNodemailerAttachment({
