@@ -58,11 +58,11 @@ describe('the tail cache', () => {
   });
 
   it('copies the oldest batches out of larger buffers, so that all caches together retain only their budget', () => {
-    const budget = new TailBudget(1e6);
+    const budget = new TailBudget(240_000);
     const caches = [new TailCache(1e6, budget), new TailCache(1e6, budget)];
     const sent = Array.from({ length: 20 }, (_, at) => {
       const { bytes } = batchOf([{ value: new Uint8Array(5_000).fill(at) }]);
-      const networkBuffer = new Uint8Array(250_000);
+      const networkBuffer = new Uint8Array(40_000);
       networkBuffer.set(bytes, 100);
       const batch = RecordBatch.parse(networkBuffer, 100);
       batch.assign(at as Offset, 0 as Epoch);
@@ -72,11 +72,39 @@ describe('the tail cache', () => {
     for (const cache of caches) {
       const { chunks } = cache.read(0, 20, 1e6, true)!;
       expect(Buffer.concat(chunks).equals(Buffer.concat(sent))).toBe(true);
-      expect(chunks.flatMap(({ buffer }, at) => (buffer === sent[at]!.buffer ? [at] : []))).toEqual([16, 17, 18, 19]);
+      expect(chunks.flatMap(({ buffer }, at) => (buffer === sent[at]!.buffer ? [at] : []))).toEqual([
+        14, 15, 16, 17, 18, 19,
+      ]);
     }
     caches[0]!.shrinkTo(0);
-    expect(budget.pinned.sizeBytes).toBe(1e6);
+    expect(budget.pinned.sizeBytes).toBe(240_000);
     caches[1]!.clear();
+    expect(budget.pinned.sizeBytes).toBe(0);
+  });
+
+  it.each([
+    ['has left', 20, 14],
+    ['never used', 0, 16],
+  ])("copies a quiet log's batches early out of buffers that a busy log %s", (_, busyCount, firstPinned) => {
+    const budget = new TailBudget(4e6);
+    const [quiet, busy] = [new TailCache(1e6, budget), new TailCache(250_000, budget)];
+    const sent = Array.from({ length: 20 }, (_, at) => {
+      const networkBuffer = new Uint8Array(250_000);
+      const receive = (cache: TailCache, size: number, position: number) => {
+        networkBuffer.set(batchOf([{ value: new Uint8Array(size).fill(at) }]).bytes, position);
+        const batch = RecordBatch.parse(networkBuffer, position);
+        batch.assign(at as Offset, 0 as Epoch);
+        cache.add(batch);
+        return batch.bytes;
+      };
+      if (at < busyCount) receive(busy, 100_000, 10_000);
+      return receive(quiet, 5_000, 0);
+    });
+    const { chunks } = quiet.read(0, 20, 1e6, true)!;
+    expect(Buffer.concat(chunks).equals(Buffer.concat(sent))).toBe(true);
+    const pinned = chunks.flatMap(({ buffer }, at) => (buffer === sent[at]!.buffer ? [at] : []));
+    expect(pinned).toEqual([...sent.keys()].slice(firstPinned));
+    for (const cache of [quiet, busy]) cache.clear();
     expect(budget.pinned.sizeBytes).toBe(0);
   });
 
