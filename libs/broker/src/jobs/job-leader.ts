@@ -106,6 +106,11 @@ export class JobLeader implements JobPartition {
     this.#operations = jobOperations(machine, journal, () => this.#offloader.isActive);
   }
 
+  /** The unfinished jobs, and the finished ones that are kept. */
+  get jobCount(): number {
+    return this.#machine.size;
+  }
+
   get unfinishedCount(): number {
     return this.#machine.unfinishedCount;
   }

@@ -14,6 +14,11 @@ export interface JobOffloaderOptions extends Pick<JobServices, 'memory' | 'canOf
 
 /** The most steps that one request pays for. */
 const STEPS_PER_REQUEST_MAX = 8;
+/**
+ * Until offloading starts, a queue packs the details of its jobs whenever it has grown by this much, because V8 allows
+ * garbage in proportion to the heap. The 10,000 finished jobs that a queue keeps by default usually stay below it.
+ */
+const PACK_INTERVAL_BYTES = 8 * 1024 * 1024;
 
 /** Decides when a queue moves what its jobs have grown by from memory to its log. */
 export class JobOffloader {
@@ -22,8 +27,10 @@ export class JobOffloader {
   #isOverdue = false;
   /** The machine's `grownBytes` at the last check. */
   #checkedBytes = 0;
-  /** Its growth since the latest sweep started. */
+  /** Its growth since the latest sweep to offload started. */
   #unsweptBytes = 0;
+  /** Its growth since any sweep started. */
+  #unpackedBytes = 0;
   /** The latest sweep could only pack, because a broker of an earlier release was registered. */
   #isIncomplete = false;
 
@@ -48,6 +55,7 @@ export class JobOffloader {
     const { machine } = this.options;
     const growth = machine.grownBytes - this.#checkedBytes;
     this.#unsweptBytes = Math.max(0, this.#unsweptBytes + growth);
+    this.#unpackedBytes = Math.max(0, this.#unpackedBytes + growth);
     this.#checkedBytes += growth;
     this.#sweep ??= this.#startIfDue();
     // A request frees twice what it has added, so that no number of workers can outpace the sweep.
@@ -59,12 +67,20 @@ export class JobOffloader {
 
   #startIfDue(): Steps | undefined {
     const { machine, journal, memory, canOffload } = this.options;
-    if (!memory.needsOffloading) return undefined;
+    if (!memory.needsOffloading) return this.#startPackingIfDue();
     if (this.#unsweptBytes <= memory.sweepIntervalBytes && !(this.#isIncomplete && canOffload())) return undefined;
     this.#isOverdue = this.#unsweptBytes > 2 * memory.sweepIntervalBytes;
     this.#unsweptBytes = 0;
+    this.#unpackedBytes = 0;
     this.#isIncomplete = !canOffload();
     return machine.offload(this.#isIncomplete ? undefined : (value) => journal.appendRecord(encodeResult(value)));
+  }
+
+  #startPackingIfDue(): Steps | undefined {
+    if (this.#unpackedBytes <= PACK_INTERVAL_BYTES) return undefined;
+    this.#isOverdue = false;
+    this.#unpackedBytes = 0;
+    return this.options.machine.offload(undefined);
   }
 
   #step(): void {

@@ -78,6 +78,13 @@ export class JobQueues implements JobPartitions {
     return count;
   }
 
+  /** The jobs of the loaded queues, including the finished ones that are kept. */
+  get jobCount(): number {
+    let count = 0;
+    for (const { leader, isLoaded } of this.#hosted.values()) if (isLoaded) count += leader!.jobCount;
+    return count;
+  }
+
   find(partition: Partition): JobPartition | Promise<JobPartition> {
     return this.#host(partition).find();
   }
