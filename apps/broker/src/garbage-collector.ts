@@ -8,9 +8,15 @@ const FRUGAL = ['--heap-growing-percent=20', '--semi-space-growth-factor=1'];
 const MINIMAL = ['--heap-growing-percent=5', '--semi-space-growth-factor=1'];
 const LARGE_BACKLOG = 50_000;
 const HUGE_BACKLOG = 200_000;
+/** Twice the finished jobs that one queue keeps by default. */
+const MANY_JOBS = 20_000;
+/** The share of one core from which a broker counts as busy. */
+const BUSY_CPU_SHARE = 0.5;
+/** The weight of the latest check in the average CPU share. One collection or snapshot must not count as being busy. */
+const LATEST_WEIGHT = 1 / 8;
 const CHECK_MS = 250;
 const IS_TESTED_VERSION = process.versions.node.startsWith('24.');
-let current = FAST;
+let current: readonly string[] = FAST;
 
 /**
  * Tunes V8's garbage collector for socket buffers, which live outside the heap. By default they count against the limit
@@ -26,18 +32,32 @@ export function tuneGarbageCollector(): void {
   setFlags(['--external-memory-accounted-in-global-limit', ...current]);
 }
 
-/**
- * Collects sooner while many jobs wait. Their index and caches are then full, and three times that would take the
- * broker past 350 MB. It is not the default, because it slows a produce at full speed by a quarter.
- */
-export function saveMemoryDuringBacklogs(broker: Broker): void {
+/** Adapts the garbage collector to the broker's load, four times a second. */
+export function saveMemoryWithManyJobs(broker: Broker): void {
+  let usage = process.cpuUsage();
+  let checkedMs = performance.now();
+  let cpuShare = 0;
   setInterval(() => {
-    const { shares, jobs } = broker.components;
-    const waiting = shares.extension?.counts.backlog ?? 0;
-    const stored = jobs.backlog;
-    const wanted = stored >= HUGE_BACKLOG ? MINIMAL : waiting + stored >= LARGE_BACKLOG ? FRUGAL : FAST;
+    const { user, system } = process.cpuUsage(usage);
+    const elapsedMs = performance.now() - checkedMs;
+    usage = process.cpuUsage();
+    checkedMs += elapsedMs;
+    cpuShare += LATEST_WEIGHT * ((user + system) / 1_000 / elapsedMs - cpuShare);
+    const wanted = flagsFor(broker, cpuShare);
     if (wanted !== current) setFlags((current = wanted));
   }, CHECK_MS).unref();
+}
+
+/**
+ * Collects sooner while many jobs wait. Their index and caches are then full, and three times that would take the
+ * broker past 350 MB. It is not the default, because it slows a produce at full speed by a quarter. Finished jobs may
+ * stay for weeks, so they count only while the broker has CPU time to spare.
+ */
+function flagsFor({ components: { shares, jobs } }: Broker, cpuShare: number): readonly string[] {
+  const stored = jobs.backlog;
+  if (stored >= HUGE_BACKLOG) return MINIMAL;
+  if (stored + (shares.extension?.counts.backlog ?? 0) >= LARGE_BACKLOG) return FRUGAL;
+  return jobs.jobCount >= MANY_JOBS && cpuShare < BUSY_CPU_SHARE ? FRUGAL : FAST;
 }
 
 function setFlags(flags: readonly string[]): void {

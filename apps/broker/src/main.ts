@@ -14,7 +14,7 @@ import {
   stderrLogger,
 } from '@trunkline/platform';
 import { descriptorShares } from './descriptors.js';
-import { saveMemoryDuringBacklogs, tuneGarbageCollector } from './garbage-collector.js';
+import { saveMemoryWithManyJobs, tuneGarbageCollector } from './garbage-collector.js';
 import { FLAGS, type FlagValues, flagValues, isFileArgument } from './flags.js';
 import { type HttpSettings, type Settings, readSettings } from './settings.js';
 import { ShutdownSignals, exitOnSignals } from './signals.js';
@@ -130,7 +130,7 @@ async function run(args: readonly string[]): Promise<void> {
       onShutdown?.(name === 'NodeDecommissioned' ? 0 : 1);
     },
   });
-  saveMemoryDuringBacklogs(broker);
+  saveMemoryWithManyJobs(broker);
   onShutdown = (exitCode) => void broker.close().finally(() => process.exit(exitCode));
   const serve = async (wanted: HttpSettings): Promise<{ close(): Promise<void> } | undefined> => {
     const { serveHttp } = await import('./http/http-server.js');
