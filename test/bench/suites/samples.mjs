@@ -1,4 +1,5 @@
-// The peak memory of each sample and its broker, against new processes that get a tenth of the input.
+// The peak memory of each sample, with a separate broker and with its embedded one, against new processes that get a
+// tenth of the input.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -26,32 +27,40 @@ async function upload(url, form) {
   return JSON.parse(await text(response));
 }
 
-async function measure(app, dir, settings, load) {
-  const broker = await startBroker(DEFAULT_FLUSH);
+/** Returns the peak of each process. With `isEmbedded`, the sample runs as a user starts it, without V8 flags. */
+async function measure(app, isEmbedded, dir, settings, load) {
+  const broker = isEmbedded ? undefined : await startBroker(DEFAULT_FLUSH);
   const port = await freePort();
   const prefix = app.toUpperCase();
   const env = {
     ...settings,
     [`${prefix}_PORT`]: port,
     [`${prefix}_DATA_DIR`]: join(dir, 'data'),
-    TRUNKLINE_BROKERS: `127.0.0.1:${broker.port}`,
+    ...(broker && { TRUNKLINE_BROKERS: `127.0.0.1:${broker.port}` }),
   };
   let service;
   try {
-    service = await serve(process.execPath, [...HEAP_LIMITS, `apps/${app}/dist/main.js`], port, dir, {
-      env,
-      readyTimeoutMs: 600_000, // The query service converts its files first.
-      stdio: ['ignore', 'ignore', 'inherit'],
-    });
+    service = await serve(
+      process.execPath,
+      [...(isEmbedded ? [] : HEAP_LIMITS), `apps/${app}/dist/main.js`],
+      port,
+      dir,
+      {
+        env,
+        readyTimeoutMs: 600_000, // The query service converts its files first.
+        stdio: ['ignore', 'ignore', 'inherit'],
+      },
+    );
     await load(`http://127.0.0.1:${port}`);
+    if (isEmbedded) return { 'service with its embedded broker': peakMb(service) };
     return { service: peakMb(service), broker: peakMb(broker) };
   } finally {
     await service?.stop();
-    await broker.stop();
+    await broker?.stop();
   }
 }
 
-async function sendNewsletter(readers) {
+async function sendNewsletter(readers, isEmbedded) {
   let received = 0;
   const smtp = new SMTPServer({
     disabledCommands: ['STARTTLS', 'AUTH'],
@@ -64,7 +73,7 @@ async function sendNewsletter(readers) {
   smtp.on('error', () => {}); // A client disconnected.
   await once(smtp.listen(0, '127.0.0.1'), 'listening');
   const settings = { SMTP_URL: `smtp://127.0.0.1:${smtp.server.address().port}`, EMAIL_CONCURRENCY: 100 };
-  return await measure('email', tempDirectory('email'), settings, async (url) => {
+  return await measure('email', isEmbedded, tempDirectory('email'), settings, async (url) => {
     const rows = Array.from({ length: readers }, (_, index) => `reader-${index}@d${index % 50}.example;Zoë ${index}`);
     const body = new FormData();
     body.set('subject', 'News');
@@ -78,7 +87,7 @@ async function sendNewsletter(readers) {
 }
 
 /** The CSV file has the rows of the sample's own table. */
-async function exportOrders(rows) {
+async function exportOrders(rows, isEmbedded) {
   const { ordersTable } = await import('../../../apps/query/dist/data/orders-table.js');
   const dir = tempDirectory('query');
   const instance = await DuckDBInstance.create();
@@ -86,7 +95,7 @@ async function exportOrders(rows) {
   await connection.run(`COPY (FROM '${await ordersTable(join(dir, 'data'), rows)}') TO '${dir}/orders.csv'`);
   connection.closeSync();
   instance.closeSync();
-  return await measure('query', dir, { QUERY_FILES: dir }, async (url) => {
+  return await measure('query', isEmbedded, dir, { QUERY_FILES: dir }, async (url) => {
     const body = JSON.stringify({ sql: 'SELECT * FROM orders' });
     const { id } = await json(`${url}/queries`, {
       method: 'POST',
@@ -104,10 +113,12 @@ async function exportOrders(rows) {
 }
 
 async function compare(report, tenth, what, run) {
-  const [small, large] = [await run(tenth), await run(10 * tenth)];
-  for (const [role, goal] of Object.entries({ service: LEVEL, broker: undefined })) {
-    const name = `${(10 * tenth).toLocaleString('en')} ${what}: peak memory of the ${role}`;
-    report.add({ name, unit: 'MB', ours: large[role], yardstickName: 'a tenth', yardstick: small[role], goal });
+  for (const isEmbedded of [true, false]) {
+    const [small, large] = [await run(tenth, isEmbedded), await run(10 * tenth, isEmbedded)];
+    for (const [role, ours] of Object.entries(large)) {
+      const name = `${(10 * tenth).toLocaleString('en')} ${what}: peak memory of the ${role}`;
+      report.add({ name, unit: 'MB', ours, yardstickName: 'a tenth', yardstick: small[role], goal: LEVEL });
+    }
   }
 }
 
