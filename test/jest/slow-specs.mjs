@@ -1,4 +1,7 @@
-/** These need only Node, but wait or compute for more than a few seconds each. `npm run test:slow` runs them. */
+/**
+ * These need only Node, but wait or compute for more than a few seconds each, or import a package of test/package.json.
+ * `npm run test:slow` runs them.
+ */
 export const SLOW_SPECS = [
   'apps/cli/src/{cluster/cluster,dev/dev,plan/plan}',
   'apps/email/src/{mail/attachments,mail/newsletters,mail/smtp-failures,traces}',
@@ -16,7 +19,9 @@ export const SLOW_SPECS = [
   'libs/client/src/hostile/{hostile-fuzz,hostile-groups}',
   'libs/console/src/{operations-routes,overview/overview}',
   'libs/engine-embedded/src/{cluster/embedded-cluster,defaults}',
+  'libs/nest/src/traces/bus-tracer',
   'libs/protocol/src/codec/{fuzz,hot}',
+  'libs/schema-registry/src/schema-registry',
   'test/conformance/embedded',
   'test/integration/!(nest-embedded)',
   'test/simulation/{calls-cut,client-cut,client-cut-recovery,corpus,elections-after-crashes,idle-process}',

@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { SchemaRegistry as OtherClient, SchemaType } from '@kafkajs/confluent-schema-registry';
+import { SchemaRegistry as OtherClient, SchemaType } from '../../../test/peers/confluent-registry.js';
 import { Bus, type BusOptions, bytes, call, fixed, queue, text, topic } from '@trunkline/bus';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';

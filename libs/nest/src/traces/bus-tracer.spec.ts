@@ -8,8 +8,8 @@ import {
   NodeTracerProvider,
   type ReadableSpan,
   SimpleSpanProcessor,
-} from '@opentelemetry/sdk-trace-node';
-import * as conventions from '@opentelemetry/semantic-conventions/incubating';
+  conventions,
+} from '../../../../test/peers/opentelemetry.js';
 import { memory } from '@trunkline/engine-memory';
 import { utf8 } from '@trunkline/kernel';
 import { until } from '@trunkline/testing';
