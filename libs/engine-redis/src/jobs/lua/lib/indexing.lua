@@ -14,8 +14,16 @@ local now = storage.now
 local state = require('lib.partition').state
 
 local DEFAULT_LANE = struct.pack('>BH', constants.PRIORITY_LEVELS, 0)
--- The headers of the features.
+-- The headers that the store reads. Most headers of an entry are others, which cost only one lookup here.
 local OPTION_NAMES = {
+  [headers.ID] = 'id',
+  [headers.IF_EXISTS] = 'if_exists',
+  [headers.DUE_AT] = 'due_at',
+  [headers.PRIORITY] = 'priority',
+  [headers.KIND] = 'kind',
+  [headers.REDRIVES] = 'redrives',
+  [headers.RETRY] = 'retry',
+  -- The options of the features.
   [headers.TENANT] = 'tenant',
   [headers.SET] = 'set',
   [headers.MAX_WAITING] = 'max_waiting',
@@ -69,24 +77,27 @@ local function read_job(seq, time, fields, count)
   local id = ''
   local if_exists, due_at, priority, kind, redrives, retry, options
   for at = 5, count - 1, 2 do
-    local name = fields[at]
-    if name == headers.ID then
-      id = #fields[at + 1] <= constants.MAX_ID_BYTES and fields[at + 1] or ''
-    elseif name == headers.IF_EXISTS then
-      if_exists = fields[at + 1]
-    elseif name == headers.DUE_AT then
-      due_at = fields[at + 1]
-    elseif name == headers.PRIORITY then
-      priority = fields[at + 1]
-    elseif name == headers.KIND then
-      kind = fields[at + 1]
-    elseif name == headers.REDRIVES then
-      redrives = true
-    elseif name == headers.RETRY then
-      retry = fields[at + 1]
-    elseif OPTION_NAMES[name] then
-      options = options or features.admitting.empty_options()
-      options[OPTION_NAMES[name]] = fields[at + 1]
+    local name = OPTION_NAMES[fields[at]]
+    if name then
+      local value = fields[at + 1]
+      if name == 'id' then
+        id = #value <= constants.MAX_ID_BYTES and value or ''
+      elseif name == 'if_exists' then
+        if_exists = value
+      elseif name == 'due_at' then
+        due_at = value
+      elseif name == 'priority' then
+        priority = value
+      elseif name == 'kind' then
+        kind = value
+      elseif name == 'redrives' then
+        redrives = true
+      elseif name == 'retry' then
+        retry = value
+      else
+        options = options or features.admitting.empty_options()
+        options[name] = value
+      end
     end
   end
   if id ~= '' then new_fields[#new_fields + 1] = 'i' .. id end
