@@ -13,6 +13,8 @@ local transitions = require('lib.transitions')
 local now = storage.now
 local state = require('lib.partition').state
 
+-- `read_job` uses these for every entry.
+local BLOCK, MAX_ID_BYTES, INTERNAL_FIRST_BYTE = records.BLOCK, constants.MAX_ID_BYTES, constants.INTERNAL_FIRST_BYTE
 local DEFAULT_LANE = struct.pack('>BH', constants.PRIORITY_LEVELS, 0)
 -- The headers that the store reads. Most headers of an entry are others, which cost only one lookup here.
 local OPTION_NAMES = {
@@ -81,7 +83,7 @@ local function read_job(seq, time, fields, count)
     if name then
       local value = fields[at + 1]
       if name == 'id' then
-        id = #value <= constants.MAX_ID_BYTES and value or ''
+        id = #value <= MAX_ID_BYTES and value or ''
       elseif name == 'if_exists' then
         if_exists = value
       elseif name == 'due_at' then
@@ -104,7 +106,7 @@ local function read_job(seq, time, fields, count)
   if if_exists and not redrives then policies[seq] = if_exists end
   local lane, span, is_plain = lane_of(priority, kind), open_span, not due_at
   local key = fields[3] == 'key' and ordering.key_name(lane, fields[4]) or ''
-  if not options and id ~= '' and string.byte(id) == constants.INTERNAL_FIRST_BYTE then
+  if not options and id ~= '' and string.byte(id) == INTERNAL_FIRST_BYTE then
     options = features.admitting.empty_options()
   end
   if options then
@@ -121,7 +123,7 @@ local function read_job(seq, time, fields, count)
   if
     is_plain
     and seq == span_end
-    and seq % records.BLOCK > 0
+    and seq % BLOCK > 0
     and lane == span.lane
     and time == span.written_at
     and (id == '') == (span.id == '')

@@ -84,22 +84,27 @@ local function write_all(name, key, words)
 end
 
 local function write_changes()
-  local added, removed, size = pending.set_fields, {}, #pending.set_fields
+  -- The sizes are counted, because `#` searches for the end of a list each time.
+  local added, removed = pending.set_fields, {}
+  local size, removed_size = #added, 0
   for field, value in pairs(pending.fields) do
     if value then
       added[size + 1], added[size + 2], size = field, value, size + 2
     else
-      removed[#removed + 1] = field
+      removed_size = removed_size + 1
+      removed[removed_size] = field
     end
   end
   write_all('HSET', records_key, added)
   write_all('HDEL', records_key, removed)
-  added, removed, size = pending.added_members, pending.removed_members, #pending.added_members
+  added, removed = pending.added_members, pending.removed_members
+  size, removed_size = #added, #removed
   for member, is_added in pairs(pending.members) do
     if is_added then
       added[size + 1], added[size + 2], size = '0', member, size + 2
     else
-      removed[#removed + 1] = member
+      removed_size = removed_size + 1
+      removed[removed_size] = member
     end
   end
   write_all('ZADD', index_key, added)

@@ -90,8 +90,9 @@ local function drop(job)
   records.count_job(job, -1)
   local extra = records.extra_of(job)
   if job.id ~= '' then
-    for _, id in ipairs(extra.ids or { job.id }) do
-      pending.fields['i' .. id], pending.members['n' .. id] = false, false
+    local ids, fields, members = extra.ids or { job.id }, pending.fields, pending.members
+    for at = 1, #ids do
+      fields['i' .. ids[at]], members['n' .. ids[at]] = false, false
     end
     pending.members[spans.finished_member(job)] = false
     if job.state == states.FAILED and state.extension then features.failed_retention.unlist(job) end

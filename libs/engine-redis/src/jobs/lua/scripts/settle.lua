@@ -74,11 +74,11 @@ local function complete_span(at)
   local span = seq and spans.find_stored(seq)
   local limit = span and span.seq + records.size_of(span) - seq or 0
   if limit < 2 then return nil end
-  local count, results, has_results = 0, {}, false
+  local count, results, has_results, max_bytes = 0, {}, false, spans.MAX_INLINE_BYTES
   while count < limit and args[at] == token + count do
     local kind = args[at + 1]
     local result = kind == COMPLETE_WITH_RESULT and args[at + 2]
-    if kind ~= COMPLETE and (not result or #result > spans.MAX_INLINE_BYTES) then break end
+    if kind ~= COMPLETE and (not result or #result > max_bytes) then break end
     count, at, has_results = count + 1, at + 2 + VALUE_COUNTS[kind], has_results or result
     results[count] = result
   end
