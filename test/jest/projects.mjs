@@ -86,7 +86,10 @@ const e2e = {
   testTimeout: 120_000,
   testMatch: ['<rootDir>/test/e2e/**/*.spec.ts'],
   testPathIgnorePatterns: [
-    ...['/test/e2e/backup/under-load', '/test/e2e/operations/', '/test/e2e/cluster/'], // `npm run test:clusters` and `npm test` run these.
+    // `npm run test:clusters` and `npm test` run these three.
+    '/test/e2e/backup/under-load',
+    '/test/e2e/operations/',
+    '/test/e2e/cluster/',
     ...(process.env.SHORT === '1' ? SLOW_END_TO_END : []),
   ],
 };
