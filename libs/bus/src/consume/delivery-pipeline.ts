@@ -11,7 +11,7 @@ import { latestDueAtMs } from '../core/messages/expiry.js';
 import { HEADER, headerNumber } from '../core/messages/headers.js';
 import type { Interceptor } from '../core/interceptor.js';
 import { positionOf } from '../core/messages/log-position.js';
-import { DeliveredMessage, equalsAscii, historyOf } from '../core/messages/message.js';
+import { DeliveredMessage, crashCount, equalsAscii, historyOf } from '../core/messages/message.js';
 import type { HandledBy, BusObserver, ObservedRun } from '../core/monitoring/observer.js';
 import { type HandlerRetryPolicy, exponential, retryDelayMs } from '../core/options/retry.js';
 import { caught } from '../core/errors/thrown-value.js';
@@ -119,7 +119,7 @@ export class DeliveryPipeline {
     if (localState?.failure !== undefined) return await this.#deadLetter(delivery, localState.failure, consumer);
     if (this.#isForOtherGroup(delivery)) return;
     const { failures } = delivery;
-    const { crashes = 0 } = historyOf(delivery);
+    const crashes = crashCount(delivery);
     if (failures !== undefined && failures.count >= this.#retries.policyOf(delivery).attempts) {
       const reason = new TrunklineError(
         'HANDLER_FAILED',

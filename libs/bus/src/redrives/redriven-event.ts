@@ -3,7 +3,7 @@ import { crashFields } from '../compat/aliases/renamed-fields.js';
 import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import type { Deliver, Delivery, OwnedPartition } from '../core/engine.js';
 import { errorMessage } from '../core/errors/thrown-value.js';
-import { historyOf } from '../core/messages/message.js';
+import { crashCount, historyOf } from '../core/messages/message.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { type RunState, eventOf, finishRecords, runRecord } from './records.js';
 import type { RedriveLog, WaitingEvent } from './redrive-log.js';
@@ -68,7 +68,7 @@ export class RedrivenEvent {
   /** Call it just before the handler starts, so that an event that crashes its process is dead-lettered again. */
   async starting(delivery: Delivery): Promise<void> {
     const { attempt, failures } = delivery;
-    const { crashes = 0 } = historyOf(delivery);
+    const crashes = crashCount(delivery);
     this.#hasStarted = true;
     await this.#orPostponed(delivery, this.#store({ attempt: attempt + 1, crashes: crashes + 1, failures }));
   }

@@ -76,6 +76,10 @@ export function historyOf(delivery: Delivery): Pick<Delivery, 'crashes' | 'local
   return delivery.deaths === undefined && delivery.memory === undefined ? delivery : withCurrentNames(delivery);
 }
 
+export function crashCount(delivery: Delivery): number {
+  return historyOf(delivery).crashes ?? 0;
+}
+
 /** Like `message.signal.aborted`, without creating the signal. */
 export function isAborted(message: Message): boolean {
   return message instanceof DeliveredMessage ? message.isAborted : message.signal.aborted;

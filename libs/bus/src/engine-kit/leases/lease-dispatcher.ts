@@ -3,6 +3,7 @@ import { countsCrashes } from '../../compat/aliases/renamed-fields.js';
 import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Deliver, SubscriptionCapacity, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
 import type { TrunklineError } from '../../core/errors/error.js';
+import { crashCount } from '../../core/messages/message.js';
 import { IdleWaiter, waitAtMost } from '../../core/waiting.js';
 import { type HeldLease, HeldLeases, leaseMsOf } from './held-leases.js';
 import { LeaseClaimer, PrefetchWindow } from './lease-claimer.js';
@@ -12,7 +13,7 @@ import { type Stall, findStall } from './lease-stalls.js';
 import { isInterruption, isRetriedHere, nextAttemptOf, redeliveryOf, releaseOf } from './redelivery.js';
 import { SettlementQueue } from './settlement-queue.js';
 import type { LeaseOperation } from './store-call.js';
-import { SUSPECT_CRASHES, SuspectIsolation, crashCount } from './suspect-isolation.js';
+import { SUSPECT_CRASHES, SuspectIsolation } from './suspect-isolation.js';
 
 export interface LeaseDispatcherOptions<L extends Lease> {
   /** Its order must be `key` or `none`. */

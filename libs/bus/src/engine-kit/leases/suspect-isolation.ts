@@ -1,7 +1,6 @@
 import type { Clock, Timer } from '@trunkline/kernel';
-import type { Delivery } from '../../core/engine.js';
 import { positionOf } from '../../core/messages/log-position.js';
-import { historyOf } from '../../core/messages/message.js';
+import { crashCount } from '../../core/messages/message.js';
 import type { HeldLease } from './held-leases.js';
 import type { Lease, LeaseSource } from './lease-source.js';
 
@@ -121,8 +120,4 @@ export class SuspectIsolation<L extends Lease> {
       changed();
     });
   }
-}
-
-export function crashCount(delivery: Delivery): number {
-  return historyOf(delivery).crashes ?? 0;
 }
