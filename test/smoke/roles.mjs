@@ -180,6 +180,8 @@ async function transactionsAndTables(fixture) {
   const flow = { port, name: 'flow', workload: 'follow-up', isOn: true, inFlight: 2 };
   const { role } = await fixture.start('telemetry.mjs', flow);
   assert.ok((await role.request({ count: 10 })).perSecond > 0);
+  const groups = await fixture.start('many-groups.mjs', { port, name: 'groups', topics: 2, isBackground: false });
+  assertPositive(await groups.role.request(LOAD), 'p99');
 }
 
 async function redisPeers(fixture) {

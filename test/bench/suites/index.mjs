@@ -1,3 +1,4 @@
+import { backgroundCommitsSuite } from './background-commits.mjs';
 import { brokerSuite } from './broker.mjs';
 import { callOverloadSuite } from './call-overload.mjs';
 import { callsSuite } from './calls.mjs';
@@ -136,6 +137,7 @@ export const suites = {
   overhead: overheadSuite,
   'service-start': serviceStartSuite,
   telemetry: telemetrySuite,
+  'background-commits': backgroundCommitsSuite,
   'console-search': consoleSearchSuite,
   client: clientSuite,
   kafka: kafkaSuite,
