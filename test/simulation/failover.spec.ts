@@ -6,9 +6,11 @@ import { QuorumInvariants } from './raft/invariants.js';
 import { RaftNetwork } from './raft/network.js';
 import { RaftSimNode } from './raft/node.js';
 
-/** A sync takes up to 4 ms and a message up to 2 ms. Timeouts have their default values. */
+/** A sync takes up to 4 ms and a message up to 2 ms. Timeouts have the broker's default values. */
 const RUNS = Number(process.env['RUNS'] ?? '15');
 const START_MS_MAX = 2000;
+/** The broker's default `controller.quorum.fetch.timeout.ms`, which is longer than the library's. */
+const FETCH_TIMEOUT_MS = 2000;
 /** At this slowdown, a disk takes up to half a second to store a vote. */
 const OVERLOADED = 300;
 
@@ -33,7 +35,7 @@ class ThreeNodeQuorum {
         network,
         observer,
         clockRate: 1,
-        raft: { initialVoters },
+        raft: { initialVoters, fetchTimeoutMs: FETCH_TIMEOUT_MS },
       });
       this.nodes.push(node);
       network.nodes.set(id, node);
@@ -107,17 +109,17 @@ describe('leader failover', () => {
   it('takes a fetch timeout when the leader falls silent', async () => {
     const times = await failoverTimes((leader) => leader.end(true, true));
     report('silent', times);
-    expect(times[0]).toBeGreaterThan(0);
+    expect(times[0]).toBeGreaterThan(FETCH_TIMEOUT_MS / 2);
     expect(times.at(-1)).toBeLessThan(4000);
   });
 
-  it('does not happen when a process is suspended for half a second', async () => {
+  it('does not happen when a process is suspended for a second', async () => {
     for (let seed = 1; seed <= RUNS; seed++) {
       const quorum = new ThreeNodeQuorum(seed);
       const { leader } = await quorum.start();
       const { epoch } = leader.status()!;
       const suspended = quorum.nodes[seed % 3]!;
-      suspended.suspend(500);
+      suspended.suspend(1000);
       await quorum.sim.run(3000);
       expect(quorum.ready()).toBe(leader);
       expect(quorum.nodes.map((node) => node.status()?.epoch)).toEqual([epoch, epoch, epoch]);
