@@ -23,6 +23,8 @@ export class ConsumerGroup {
   static async create(conversation: Conversation, base: string): Promise<ConsumerGroup> {
     const client = await conversation.connect();
     const topic = await createTopic(conversation, client, `kip848-${base}`, { partitions: 4 });
+    // Apache Kafka tells its coordinators of a topic after that is usable, but before it applies the next change.
+    await createTopic(conversation, client, `kip848-${base}-barrier`);
     return new ConsumerGroup(conversation, client, await createGroup(conversation, client, `kip848-${base}`), topic);
   }
 
