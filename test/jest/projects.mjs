@@ -31,12 +31,15 @@ const unit = {
   testMatch: hasPath ? UNIT : [...UNIT, ...SLOW_SPECS.map((pattern) => `!${pattern}`)],
 };
 
-/** `SHORT=1` leaves these out to keep CI within its time limit. They restart servers, start JVMs or wait for timeouts. */
+/** `SHORT=1` leaves these out to keep CI within its time limit. They restart servers, start JVMs, or run for long. */
 const SLOW_ENGINES = [
   '/client/(groups-restart|groups-mixed|share-locks|producer-restarts|cluster-failures|interop|interop-groups)\\.spec',
   '/engines/(kafka-apache-failures|kafka-apache-tls|kafka-trunkline|long-jobs)\\.spec',
-  '/engines/(job-payloads|redis-call-outages)\\.spec',
-  '/clients/(apache-tools|reassign-tool)\\.spec',
+  '/engines/(job-payloads|redis-call-outages|redis-job-store-dense-model)\\.spec',
+  '/engines/(kafka-transactions|kafka-apache-acls|kafka-apache-calls|redis-cluster|unclean-election)\\.spec',
+  '/client/cluster-(sasl|tls)\\.spec',
+  '/clients/(apache-tools|reassign-tool|groups-restart)\\.spec',
+  '/differential/(directories|partition-changes)\\.spec',
   '\\.slow\\.spec',
 ];
 
