@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeId, utf8, type Uuid } from '@trunkline/kernel';
+import { BROKER_CONFIG_DEFINITIONS } from '@trunkline/metadata';
 import type { Voter } from '@trunkline/raft';
 import { Simulator } from './simulator.js';
 import { QuorumInvariants } from './raft/invariants.js';
@@ -9,8 +10,8 @@ import { RaftSimNode } from './raft/node.js';
 /** A sync takes up to 4 ms and a message up to 2 ms. Timeouts have the broker's default values. */
 const RUNS = Number(process.env['RUNS'] ?? '15');
 const START_MS_MAX = 2000;
-/** The broker's default `controller.quorum.fetch.timeout.ms`, which is longer than the library's. */
-const FETCH_TIMEOUT_MS = 2000;
+/** The broker's default is longer than the library's. */
+const FETCH_TIMEOUT_MS = Number(BROKER_CONFIG_DEFINITIONS.get('controller.quorum.fetch.timeout.ms')!.defaultValue);
 /** At this slowdown, a disk takes up to half a second to store a vote. */
 const OVERLOADED = 300;
 

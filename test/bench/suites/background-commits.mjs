@@ -43,6 +43,7 @@ export async function backgroundCommitsSuite(report, runs, options) {
       ours: median(all.map(([withThem]) => withThem)),
       yardstickName: 'without background commits',
       yardstick: median(all.map(([, without]) => without)),
+      goal: { atMost: 0.9 },
     });
   }
 }
