@@ -32,3 +32,12 @@ it('no npm script uses syntax that cmd.exe lacks', () => {
   const posixOnly = /(^|&& )\w+=|['$;]/;
   expect(Object.values<string>(root.scripts).filter((script) => posixOnly.test(script))).toEqual([]);
 });
+
+it('npm ci runs no install script of a dependency, so it downloads nothing outside the lockfile', () => {
+  expect(Object.keys(root.allowScripts).filter((name) => root.allowScripts[name])).toEqual([]);
+  expect(Object.keys(read('package-lock.json').packages)).not.toContain('node_modules/node');
+});
+
+it('npm scripts start the programs of test/ through scripts/node24.mjs', () => {
+  expect(Object.values<string>(root.scripts).filter((script) => script.includes('node test/'))).toEqual([]);
+});

@@ -7,7 +7,7 @@ import { until } from '@trunkline/testing';
 /** The PATH of the user's shell, without the directories that `npm run` puts before it. */
 const SHELL_PATH = (process.env['PATH'] ?? '').split(delimiter).filter((dir) => !dir.includes('node_modules'));
 
-/** `machine`: the Node of the user's shell. `checkout`: the Node that `npm ci` installed. */
+/** `machine`: the Node of the user's shell. `checkout`: the Node that runs the tests. */
 export type NodeChoice = 'machine' | 'checkout';
 
 export interface RunningProgram {

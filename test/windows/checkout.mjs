@@ -46,7 +46,7 @@ function writeIfChanged(path, bytes) {
 }
 
 /**
- * Leaves out .bin, which has Node for Linux, and the caches.
+ * Leaves out .bin, which has links for Linux, and the caches.
  *
  * @param {string} source
  * @param {string} target

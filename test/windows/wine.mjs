@@ -23,6 +23,7 @@ export class Wine {
       ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^npm_/i.test(name))), // They have Linux paths.
       npm_config_update_notifier: 'false',
       NODE_OPTIONS: '--require C:/no-keep-alive.cjs',
+      TRUNKLINE_TEST_NODE: `${NODE_FOLDER}\\node.exe`,
       WINEPREFIX: prefix,
       WINEPATH: NODE_FOLDER,
       WINEDEBUG: '-all',
