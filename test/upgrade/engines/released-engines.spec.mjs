@@ -1,5 +1,6 @@
 // The memory engine of each release stands in for a third party's engine: its imports resolve to the working tree.
 // The first two implement the deprecated `Engine`. The third implements `BusEngine`, and has a job store.
+// The fourth also repairs jobs and routes calls.
 import { spawnSync } from 'node:child_process';
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
@@ -10,6 +11,7 @@ import { describeBusDelays } from '../../../libs/testing/src/conformance/bus/del
 import { describeDuplicates } from '../../../libs/testing/src/conformance/bus/duplicates.ts';
 import { describeGlobalConcurrency } from '../../../libs/testing/src/conformance/bus/global-concurrency.ts';
 import { describeBusHandling } from '../../../libs/testing/src/conformance/bus/handlers.ts';
+import { describeJobRepairs } from '../../../libs/testing/src/conformance/bus/job-repairs.ts';
 import { describeBusOptions } from '../../../libs/testing/src/conformance/bus/options.ts';
 import { describeBusPausing } from '../../../libs/testing/src/conformance/bus/pausing.ts';
 import { describePoison } from '../../../libs/testing/src/conformance/bus/poison-messages.ts';
@@ -19,6 +21,7 @@ import { describeBusRates } from '../../../libs/testing/src/conformance/bus/rate
 import { describeBusReplies } from '../../../libs/testing/src/conformance/bus/replies.ts';
 import { describeBusRequests } from '../../../libs/testing/src/conformance/bus/requests.ts';
 import { describeRestarts } from '../../../libs/testing/src/conformance/bus/restarts.ts';
+import { describeRouting } from '../../../libs/testing/src/conformance/bus/routing.ts';
 import { describeStoredQueues } from '../../../libs/testing/src/conformance/bus/stored-queues.ts';
 import { describeTelemetry } from '../../../libs/testing/src/conformance/bus/telemetry.ts';
 import { describeTrackedJobs } from '../../../libs/testing/src/conformance/bus/tracked-jobs.ts';
@@ -30,7 +33,15 @@ import { describeLeases } from '../../../libs/testing/src/conformance/port/lease
 import { describePublishing } from '../../../libs/testing/src/conformance/port/publishing.ts';
 import { describeRetries } from '../../../libs/testing/src/conformance/port/retries.ts';
 import { expectRepairsUnsupported } from '../missing-repairs.mjs';
-import { FIRST_RELEASE, REPOSITORY, SECOND_RELEASE, SourceTree, THIRD_RELEASE, whyUnavailable } from '../release.mjs';
+import {
+  FIRST_RELEASE,
+  FOURTH_RELEASE,
+  REPOSITORY,
+  SECOND_RELEASE,
+  SourceTree,
+  THIRD_RELEASE,
+  whyUnavailable,
+} from '../release.mjs';
 
 const SECTIONS = [
   describeGroups,
@@ -56,6 +67,8 @@ const SECTIONS = [
 const LATER_SECTIONS = [describeAsyncContext, describePublishing, describeBusPubSub, describeLeases, describeTelemetry];
 /** The sections that use what the third release added to the port. */
 const JOB_STORE_SECTIONS = [describeBusQueues, describeStoredQueues, describeTrackedJobs, describeMissingRepairs];
+/** The sections that use what the fourth release added. */
+const ROUTER_AND_REPAIR_SECTIONS = [describeBusRequests, describeRouting, describeJobRepairs];
 
 const ENGINE = 'libs/engine-memory/src/index.ts';
 /** A wrapper that forwards each member of another engine. */
@@ -64,13 +77,18 @@ const WRAPPER = 'libs/nest/src/testing/tracked-engine.ts';
 await describeRelease(FIRST_RELEASE, SECTIONS, [ENGINE]);
 await describeRelease(SECOND_RELEASE, [...SECTIONS, ...LATER_SECTIONS], [ENGINE, WRAPPER]);
 await describeRelease(THIRD_RELEASE, [describeGroups, describeBusPubSub, ...JOB_STORE_SECTIONS], [ENGINE, WRAPPER]);
+await describeRelease(
+  FOURTH_RELEASE,
+  [describeGroups, describeBusQueues, ...ROUTER_AND_REPAIR_SECTIONS],
+  [ENGINE, WRAPPER],
+);
 
 async function describeRelease(commit, sections, files) {
   const name = `an engine written against ${commit}`;
   const reason = whyUnavailable(commit);
   if (reason !== undefined) return it.skip(`${name} (${reason})`, () => {});
   const tree = SourceTree.released(commit);
-  useOwnJobMachine(tree.root);
+  for (const lib of ['jobs', 'calls']) useOwnLibrary(tree.root, lib);
   const { MemoryEngine, MemoryStore } = await import(join(tree.root, ENGINE));
 
   describe(name, () => {
@@ -80,7 +98,8 @@ async function describeRelease(commit, sections, files) {
 
     const kit = new Kit({
       features: new MemoryEngine().features,
-      hasJobStore: commit === THIRD_RELEASE,
+      hasJobStore: commit === THIRD_RELEASE || commit === FOURTH_RELEASE,
+      routesCalls: commit === FOURTH_RELEASE,
       open: async () => {
         const store = new MemoryStore();
         return {
@@ -102,11 +121,11 @@ function describeMissingRepairs(kit) {
   });
 }
 
-/** `@trunkline/jobs` is internal. A third party has its own store, which does not change with the working tree. */
-function useOwnJobMachine(root) {
-  const own = join(root, 'libs/jobs/src/index.js');
+/** The library is internal. A third party has its own store and router, which do not change with the working tree. */
+function useOwnLibrary(root, lib) {
+  const own = join(root, `libs/${lib}/src/index.js`);
   for (const file of globSync(join(root, 'libs/engine-memory/src/**/*.ts'))) {
-    writeFileSync(file, readFileSync(file, 'utf8').replaceAll('@trunkline/jobs', relative(dirname(file), own)));
+    writeFileSync(file, readFileSync(file, 'utf8').replaceAll(`@trunkline/${lib}`, relative(dirname(file), own)));
   }
 }
 

@@ -1,18 +1,24 @@
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { describeUnless, freePort, itUnless, startRedis } from '@trunkline/testing';
-import { THIRD_RELEASE, whyUnavailable } from '../release.mjs';
+import { FOURTH_RELEASE, THIRD_RELEASE, whyUnavailable } from '../release.mjs';
 import { whyNoRedis } from '../requirements.mjs';
 import { Deployment, buildVersions } from './deployment.mjs';
 
 const SERVICE = fileURLToPath(new URL('calls-service.mjs', import.meta.url));
 const REPLIES_PER_ROUTE = 10;
 
-describeUnless(whyUnavailable(THIRD_RELEASE), `a rolling deploy from ${THIRD_RELEASE} and back, under calls`, () => {
+for (const release of [THIRD_RELEASE, FOURTH_RELEASE]) {
+  describeUnless(whyUnavailable(release), `a rolling deploy from ${release} and back, under calls`, () =>
+    describeDeploy(release),
+  );
+}
+
+function describeDeploy(release) {
   let versions;
   let deployment;
   beforeAll(async () => {
-    versions = await buildVersions(THIRD_RELEASE, SERVICE);
+    versions = await buildVersions(release, SERVICE);
   });
   afterAll(() => versions?.close());
   beforeEach(() => {
@@ -45,7 +51,7 @@ describeUnless(whyUnavailable(THIRD_RELEASE), `a rolling deploy from ${THIRD_REL
     await oldResponder.stop();
     await waitForReplies('old to new', 'new to new');
 
-    // This responder reads the recorded copies of routed requests, and must not run them.
+    // A responder of the third release reads the recorded copies of routed requests, and must not run them.
     const rolledBack = await start('old', 'responder');
     await waitForReplies('old to old', 'new to new');
     await newResponder.stop();
@@ -73,4 +79,4 @@ describeUnless(whyUnavailable(THIRD_RELEASE), `a rolling deploy from ${THIRD_REL
       await server.close();
     }
   });
-});
+}

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { describeUnless, itUnless } from '@trunkline/testing';
-import { THIRD_RELEASE, whyUnavailable } from '../../release.mjs';
+import { FOURTH_RELEASE, THIRD_RELEASE, whyUnavailable } from '../../release.mjs';
 import { whyNoRedis } from '../../requirements.mjs';
 import { JobsFixture } from './fixture.mjs';
 import { expectGuarantees, expectTrackedOutcomes } from './guarantees.mjs';
@@ -9,8 +9,14 @@ import { KINDS, Traffic } from './traffic.mjs';
 const QUEUES = ['plain', 'tracked'];
 const VERSIONS = ['old', 'new'];
 
-describeUnless(whyUnavailable(THIRD_RELEASE), 'the third release and the current version share the job store', () => {
-  const fixture = new JobsFixture(THIRD_RELEASE);
+for (const release of [THIRD_RELEASE, FOURTH_RELEASE]) {
+  describeUnless(whyUnavailable(release), `${release} and the current version share the job store`, () =>
+    describeDeploy(release),
+  );
+}
+
+function describeDeploy(release) {
+  const fixture = new JobsFixture(release);
   const startWorker = (version) => fixture.startWorker(version, QUEUES, { hasSchedule: true });
 
   /** Waits until every kind of job from both versions has run from now on, and each of the workers has run a job. */
@@ -68,4 +74,4 @@ describeUnless(whyUnavailable(THIRD_RELEASE), 'the third release and the current
   itUnless(whyNoRedis, 'keeps every guarantee through a deploy and its rollback on Redis', () =>
     deployAndRollBack('Redis'),
   );
-});
+}
