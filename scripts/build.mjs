@@ -50,12 +50,13 @@ function compile() {
   return run('node_modules/typescript-native/bin/tsc', ['-b', '--noCheck', '--checkers', '1'], env);
 }
 
-/** The page imports only types from the libs, so it does not wait for the compiler. */
+/** The page imports no compiled lib, so it does not wait for the compiler. */
 async function buildConsolePage() {
   const page = 'apps/console';
   const inputsMs = ['index.html', 'vite.config.mjs', 'icon-plugin.mjs', 'package.json'].map(
     (file) => statSync(`${page}/${file}`).mtimeMs,
   );
+  inputsMs.push(statSync('libs/console/src/payloads/mask-fields.ts').mtimeMs);
   if (existsSync(`${page}/dist`) && Math.max(lastModifiedMs(`${page}/src`), ...inputsMs) < builtMs) return;
   await run('scripts/bundle/console-page.mjs', []);
 }

@@ -8,8 +8,10 @@ const SCOPE = '@trunkline/';
 const TEST_KIT = 'nest/testing';
 /** Subpaths that only the entry points of the `trunkline` package import. */
 const ENTRY_SUBPATHS = [TEST_KIT, 'nest/transport', 'nest/api', 'bus/api', 'console/nest'];
-/** The console's page is bundled, so its packages are development dependencies. It shares only types with its server. */
+/** The console's page is bundled, so its packages are development dependencies. */
 const PAGE = 'apps/console/';
+/** The page shares with its server only types, and this file without imports. */
+const MASKING = 'libs/console/src/payloads/mask-fields.js';
 const API_TYPES = /^libs\/console\/src\/[\w/-]+\/[\w-]*api-types\.js$/;
 
 /** Yields a message for each import that the layer table does not allow. */
@@ -36,7 +38,7 @@ function pathViolation(path: string, location: PackageLocation, imported: string
   const own = `${location.kind}/${location.name}/`;
   if (!target.startsWith(own)) {
     if (!location.isShipped && !/^(libs|apps)\//.test(target)) return undefined; // A spec may import fixtures from test/.
-    if (own === PAGE && API_TYPES.test(target)) return undefined;
+    if (own === PAGE && (API_TYPES.test(target) || target === MASKING)) return undefined;
     const other = packageOf(target)?.name;
     return `reaches into ${other ?? target} by a path; import it by its package name`;
   }

@@ -1,15 +1,15 @@
 import 'reflect-metadata';
-import { afterAll, expect, it } from '@jest/globals';
+import { afterEach, expect, it } from '@jest/globals';
 import type { INestApplication } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { Bus, TrunklineModule, json, queue } from 'trunkline';
 import { TrunklineConsoleModule } from 'trunkline/console';
 import { memory } from 'trunkline/memory';
-import { openConsole } from './harness.js';
+import { openConsole, screenshot } from './harness.js';
 
 const TOKEN = 'a-token-for-the-nest-app';
 let app: INestApplication | undefined;
-afterAll(() => app?.close());
+afterEach(() => app?.close());
 
 it('works under the path of a Nest app, opens deep links, and disables actions in read-only mode', async () => {
   const imports = [
@@ -32,4 +32,33 @@ it('works under the path of a Nest app, opens deep links, and disables actions i
   await page.getByText('Read-only', { exact: true }).waitFor();
   expect(await page.getByRole('heading', { level: 1 }).textContent()).toContain(id);
   expect(await page.getByRole('button', { name: 'Cancel' }).isDisabled()).toBe(true);
+});
+
+it('masks secrets until they are revealed, and never shows redacted values', async () => {
+  const imports = [
+    TrunklineModule.forRoot({ service: 'shop', engine: memory(), metrics: false }),
+    TrunklineConsoleModule.forRoot({ token: TOKEN, redact: ['iban'] }),
+  ];
+  app = await NestFactory.create({ module: class AppModule {}, imports }, { logger: false, abortOnError: false });
+  await app.listen(0, '127.0.0.1');
+  const payload = { user: 'user-7', password: 'masked-1', bank: { iban: 'redacted-1' } };
+  const options = { id: 'first', headers: { authorization: 'masked-2' } };
+  await app.get(Bus).enqueue(queue('signups', json(), { tracked: true }), payload, options);
+  const loginUrl = `${await app.getUrl()}/trunkline?token=${TOKEN}`;
+  const open = async (path: string) => {
+    const page = await openConsole(path, loginUrl);
+    await page.getByText('user-7').first().waitFor();
+    expect(await page.content()).not.toMatch(/(masked|redacted)-\d/);
+    return page;
+  };
+  await open('/queues/signups');
+  await open('/queues/signups/jobs/first');
+  const page = await open('/messages?channel=signups');
+  await page.getByText('user-7').click();
+  await page.getByText('authorization').waitFor();
+  expect(await page.content()).not.toMatch(/masked-\d/);
+  await screenshot(page, 'secrets');
+  await page.getByRole('button', { name: 'Reveal secrets' }).first().click();
+  await page.getByText('masked-2').waitFor();
+  expect(new Set((await page.content()).match(/(masked|redacted)-\d/g))).toEqual(new Set(['masked-1', 'masked-2']));
 });

@@ -10,6 +10,7 @@ export function addConsole(program: Command): void {
     .option('--host <address>', 'address to listen on', address, '127.0.0.1')
     .option('--allowed-host <name>', 'a host name that browsers use, besides localhost; repeatable', collect)
     .option('--read-only', 'reject every action')
+    .option('--redact <names...>', 'never show the values of these payload fields and headers')
     .option('--token-file <path>', 'read the token from a file (default: TRUNKLINE_CONSOLE_TOKEN, or a random one)')
     .option('--shared-topic-prefix <prefix>', "the sharedTopicPrefix of the services' buses")
     .action(lazyAction(async () => (await import('../console/console.js')).serveConsole));

@@ -11,6 +11,7 @@ export interface ConsoleOptions {
   readonly host: string;
   readonly allowedHost?: readonly string[];
   readonly readOnly?: boolean;
+  readonly redact?: readonly string[];
   readonly tokenFile?: string;
   readonly sharedTopicPrefix?: string;
 }
@@ -29,6 +30,7 @@ export async function serveConsole(session: Session, options: ConsoleOptions): P
     allowedHosts,
     sharedTopicPrefix,
     readOnly,
+    redact: options.redact,
     token,
     host,
     port,

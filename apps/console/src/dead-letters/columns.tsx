@@ -5,7 +5,7 @@ import type {
   ErrorGroup,
 } from '../../../../libs/console/src/dead-letters/api-types.js';
 import { bytesText } from '../messages/payload.js';
-import { Badge, type Column, Time, type Tone, formatCount } from '../ui/index.js';
+import { Badge, type Column, Time, type Tone, formatCount, Masked } from '../ui/index.js';
 
 const STATUSES: Readonly<Record<DeadLetterStatus, readonly [label: string, tone: Tone]>> = {
   open: ['Open', 'danger'],
@@ -96,7 +96,11 @@ export const LETTER_COLUMNS: readonly Column<DeadLetterRow>[] = [
     id: 'payload',
     header: 'Payload',
     truncate: true,
-    cell: ({ message }) => <span className="mono muted">{message.preview}</span>,
+    cell: ({ message }) => (
+      <span className="mono muted">
+        <Masked json={message.preview} />
+      </span>
+    ),
   },
   { id: 'attempts', header: 'Attempts', numeric: true, width: 90, value: ({ attempts }) => attempts },
   { id: 'redrives', header: 'Redrives', numeric: true, width: 90, value: ({ redrives }) => redrives },

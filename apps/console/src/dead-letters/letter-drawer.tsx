@@ -17,6 +17,7 @@ import {
   formatBytes,
   formatCount,
   formatDateTime,
+  HeaderValue,
 } from '../ui/index.js';
 import { LetterStatus } from './columns.js';
 import type { Resolution } from './resolve-dialog.js';
@@ -105,7 +106,7 @@ function Details(details: DeadLetterDetails): ReactNode {
           .map((header) => [
             header.name,
             <span key={header.name} className="mono wrap">
-              {bytesText(header)}
+              <HeaderValue name={header.name} text={bytesText(header)} />
             </span>,
           ])}
       />

@@ -2,7 +2,7 @@ import type { ReactNode } from 'react';
 import type { FlowNode, FlowStep } from '../../../../libs/console/src/flow/api-types.js';
 import { positionOf } from '../messages/links.js';
 import { Timestamp } from '../messages/message-table.js';
-import { type Column, DataTable, formatDuration } from '../ui/index.js';
+import { type Column, DataTable, formatDuration, Masked } from '../ui/index.js';
 import type { FlowViewProps } from './flow-tree.js';
 import { styleOf } from './steps.js';
 
@@ -24,7 +24,9 @@ const COLUMNS: readonly Column<Row>[] = [
     truncate: true,
     width: '80%',
     cell: ({ step: { error, message, handler } }) => (
-      <code className="muted">{error ? `${error.code}: ${error.message}` : (message?.preview ?? handler)}</code>
+      <code className="muted">
+        {error ? `${error.code}: ${error.message}` : message ? <Masked json={message.preview} /> : handler}
+      </code>
     ),
   },
   {

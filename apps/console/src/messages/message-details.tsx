@@ -13,6 +13,7 @@ import {
   formatDateTime,
   formatTime,
   plural,
+  HeaderValue,
 } from '../ui/index.js';
 import { flowHref } from './links.js';
 import { KindBadge } from './message-kind.js';
@@ -68,7 +69,12 @@ export function MessageDetails({ message, onLoadAll }: DetailsProps): ReactNode 
           <p className="muted">None</p>
         ) : (
           <div className="message-headers mono">
-            <Facts items={headers.map((header) => [header.name, bytesText(header)])} />
+            <Facts
+              items={headers.map((header) => [
+                header.name,
+                <HeaderValue key={header.name} name={header.name} text={bytesText(header)} />,
+              ])}
+            />
           </div>
         )}
         {omittedHeaders > 0 && <p className="muted small">{plural(omittedHeaders, 'more header')} not shown</p>}

@@ -2,7 +2,7 @@ import type { ReactNode } from 'react';
 import { Link } from 'wouter';
 import type { MessageSummary } from '../../../../libs/console/src/payloads/api-types.js';
 import { Workflow } from '../ui/icons.js';
-import { type Column, DataTable, formatBytes, formatDateTime, formatTime } from '../ui/index.js';
+import { type Column, DataTable, formatBytes, formatDateTime, formatTime, Masked } from '../ui/index.js';
 import { flowHref, positionOf } from './links.js';
 import { KindBadge } from './message-kind.js';
 import { bytesText } from './payload.js';
@@ -31,7 +31,11 @@ const COLUMNS: readonly Column<MessageSummary>[] = [
     header: 'Payload',
     truncate: true,
     width: '36%',
-    cell: ({ preview }) => <code className="muted">{preview}</code>,
+    cell: ({ preview }) => (
+      <code className="muted">
+        <Masked json={preview} />
+      </code>
+    ),
   },
   { id: 'size', header: 'Size', numeric: true, cell: ({ bytes }) => formatBytes(bytes) },
   {

@@ -6,7 +6,7 @@ import { positionOf } from '../messages/links.js';
 import { MessageDrawer } from '../messages/message-details.js';
 import { bytesText } from '../messages/payload.js';
 import { CircleCheck } from '../ui/icons.js';
-import { Card, type Column, DataTable, EmptyState, Loaded, Time, useFilters } from '../ui/index.js';
+import { Card, type Column, DataTable, EmptyState, Loaded, Time, useFilters, Masked } from '../ui/index.js';
 
 const COLUMNS: readonly Column<MessageSummary>[] = [
   {
@@ -21,7 +21,11 @@ const COLUMNS: readonly Column<MessageSummary>[] = [
     id: 'payload',
     header: 'Payload',
     truncate: true,
-    cell: ({ preview }) => <span className="mono muted">{preview}</span>,
+    cell: ({ preview }) => (
+      <span className="mono muted">
+        <Masked json={preview} />
+      </span>
+    ),
   },
 ];
 

@@ -1,7 +1,7 @@
 import { Fragment, type ReactNode } from 'react';
 import { Link } from 'wouter';
 import type { JobView } from '../../../../libs/console/src/queues/api-types.js';
-import { type Column, Time, formatDuration } from '../ui/index.js';
+import { type Column, Time, formatDuration, useMasked } from '../ui/index.js';
 import { JobActions, JobState, attemptsText, durationOf } from './job-controls.js';
 import { JobNameLink, NAME_FIELDS, NAME_LABELS } from './job-filters.js';
 import { jobHref } from './links.js';
@@ -45,9 +45,7 @@ export function jobColumns(queue: string, isStored: boolean, jobs: readonly JobV
           <Link className="mono" href={jobHref(queue, id)}>
             {id}
           </Link>
-          <div className="job-detail mono muted small" title={preview}>
-            {preview && breakable(preview)}
-          </div>
+          <Preview json={preview ?? ''} />
         </>
       ),
     },
@@ -89,9 +87,9 @@ function detailsOf({ state, error, progress, waitReasons = [] }: JobView): React
     <>
       {error !== undefined && line('toned tone-danger', error.text)}
       {known.length > 0 && line(isBlocked(known) ? 'toned tone-warning' : 'muted', reasonsText(known))}
-      {state === 'running' &&
-        progress !== undefined &&
-        line('mono muted', typeof progress === 'string' ? progress : JSON.stringify(progress))}
+      {state === 'running' && progress !== undefined && (
+        <Preview json={typeof progress === 'string' ? progress : JSON.stringify(progress)} />
+      )}
     </>
   );
 }
@@ -104,4 +102,13 @@ function breakable(preview: string): ReactNode {
       <wbr />
     </Fragment>
   ));
+}
+
+function Preview({ json }: { readonly json: string }): ReactNode {
+  const text = useMasked(json);
+  return (
+    <div className="job-detail mono muted small" title={text}>
+      {text && breakable(text)}
+    </div>
+  );
 }

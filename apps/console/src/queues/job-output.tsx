@@ -1,7 +1,17 @@
 import { type ReactNode, useState } from 'react';
 import type { JobOutputPage, JobView } from '../../../../libs/console/src/queues/api-types.js';
 import { path, useApi } from '../api/index.js';
-import { Button, Card, type Column, DataTable, Loaded, formatCount } from '../ui/index.js';
+import {
+  Button,
+  Card,
+  type Column,
+  DataTable,
+  Loaded,
+  formatCount,
+  Masked,
+  RevealButton,
+  hasSecrets,
+} from '../ui/index.js';
 
 const PAGE_SIZE = 25;
 const FOLLOW_MS = 1_000;
@@ -18,8 +28,9 @@ const COLUMNS: readonly Column<Row>[] = [
       'text' in payload && (
         <span className="mono job-name">
           {payload.format === 'hex' && '0x'}
-          {payload.text}
+          <Masked json={payload.text} />
           {payload.isTruncated && '…'}
+          {hasSecrets(payload.text) && <RevealButton />}
         </span>
       ),
   },

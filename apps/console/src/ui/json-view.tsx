@@ -1,6 +1,7 @@
 import { type ReactNode, useMemo, useState } from 'react';
 import { Button, CopyButton } from './button.js';
 import { formatCount } from './format.js';
+import { RevealButton, hasSecrets, useMasked } from './secrets.js';
 
 /** Longer text is cut until the user asks for all of it, and is then shown without highlighting. */
 const PREVIEW_LENGTH = 20_000;
@@ -24,7 +25,9 @@ function highlight(json: string): ReactNode {
 }
 
 /** Preformatted text, such as a stack trace, with a copy button. */
-export function CodeBlock({ text, isJson = false }: { readonly text: string; readonly isJson?: boolean }): ReactNode {
+export function CodeBlock(props: { readonly text: string; readonly isJson?: boolean }): ReactNode {
+  const { isJson = false } = props;
+  const text = useMasked(props.text);
   const [isExpanded, setExpanded] = useState(false);
   const isLong = text.length > PREVIEW_LENGTH;
   const content = useMemo(() => {
@@ -35,6 +38,7 @@ export function CodeBlock({ text, isJson = false }: { readonly text: string; rea
     <div className="code-block">
       <pre tabIndex={0}>{content}</pre>
       <CopyButton text={text} />
+      {hasSecrets(props.text) && <RevealButton />}
       {isLong && !isExpanded && (
         <Button small onClick={() => setExpanded(true)}>
           Show all {formatCount(text.length)} characters

@@ -2,6 +2,7 @@ import type { Bus } from '@trunkline/bus';
 import type { AdaptedEngine } from '@trunkline/bus/engine';
 import type { KafkaClient } from '@trunkline/client';
 import type { Clock, Logger } from '@trunkline/kernel';
+import type { Redaction } from '../payloads/redaction.js';
 
 /** The connections of a console. They are fixed when it starts; no request can change them. */
 export interface ConsoleContext {
@@ -12,6 +13,7 @@ export interface ConsoleContext {
   /** The engine's client, if it speaks the Kafka protocol. */
   readonly kafka: KafkaClient | undefined;
   readonly sharedTopicPrefix: string;
+  readonly redaction?: Redaction | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Aborted when the console closes. */

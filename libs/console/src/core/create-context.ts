@@ -4,6 +4,7 @@ import { type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
 import { KafkaClient } from '@trunkline/client';
 import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
+import { Redaction } from '../payloads/redaction.js';
 import type { ConsoleContext } from './context.js';
 
 /** The bus that a console shows. Closing the console does not close it. */
@@ -11,6 +12,8 @@ export interface ConsoleSource {
   readonly bus: Bus;
   readonly engine: AnyEngine;
   readonly sharedTopicPrefix?: string | undefined;
+  /** The names of fields and headers whose values never leave the server. */
+  readonly redact?: readonly string[] | undefined;
   readonly logger?: Logger | undefined;
   readonly clock?: Clock | undefined;
 }
@@ -22,6 +25,7 @@ export function createContext(source: ConsoleSource, signal: AbortSignal): Conso
     bus,
     engine: adaptEngine(engine),
     sharedTopicPrefix,
+    redaction: Redaction.of(source.redact),
     logger,
     clock,
     signal,

@@ -28,8 +28,8 @@ export class DeadLetterActions {
     const options: RedriveOptions = {
       ...(await this.#optionsOf(selection, signal)),
       ...overrides,
-      where(letter) {
-        const isWanted = isSelected(letter, selection);
+      where: (letter) => {
+        const isWanted = isSelected(this.reader.searchable(letter), selection);
         if (isWanted) results.select(letter);
         return isWanted;
       },
@@ -83,6 +83,11 @@ export class DeadLetterActions {
       throw new HttpError(400, `untilOffset must be from 0 to ${letters} offsets after fromOffset.`);
     }
     await this.reader.logsOf(group); // The bus would create the channels of any group.
-    return { fromOffset, untilOffset, signal, where: (letter) => isSelected(letter, selection) };
+    return {
+      fromOffset,
+      untilOffset,
+      signal,
+      where: (letter) => isSelected(this.reader.searchable(letter), selection),
+    };
   }
 }

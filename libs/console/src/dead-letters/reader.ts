@@ -1,4 +1,4 @@
-import { HEADER, headerText } from '@trunkline/bus';
+import { type DeadLetter, HEADER, headerText } from '@trunkline/bus';
 import { DeadLetterMarkers, toDeadLetter } from '@trunkline/bus/engine';
 import { type Clock, queueOfWorkers } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
@@ -73,7 +73,7 @@ export class DeadLetterReader {
     let bytes = 0;
     let reportedMs = clock.monotonicMs();
     for await (const record of this.inventory.source.read([{ ...stored, start, end }], signal)) {
-      result.add(toDeadLetter(record, markers), () => this.decoder.summary(record));
+      result.add(this.searchable(toDeadLetter(record, markers)), () => this.decoder.summary(record));
       bytes += messageBytes(record);
       if (bytes >= budget.bytes) return yield state(record.offset + 1, true);
       if (clock.monotonicMs() - reportedMs < PROGRESS_INTERVAL_MS) continue;
@@ -81,6 +81,11 @@ export class DeadLetterReader {
       reportedMs = clock.monotonicMs();
     }
     if (!signal.aborted) yield state(end, true);
+  }
+
+  /** The letter without what is redacted. */
+  searchable(letter: DeadLetter): DeadLetter {
+    return this.decoder.searchable(letter, letter.origin.channel);
   }
 
   async details(group: string, offset: number, signal: AbortSignal): Promise<DeadLetterDetails> {

@@ -13,8 +13,21 @@ const BACKSLASH = Buffer.from('\\');
 const UNICODE_ESCAPE = Buffer.from('\\u');
 const NO_HEADERS = new Map<string, Uint8Array>();
 
-/** Builds the matcher of a filter. Conditions that need no decoding are checked first. */
+type Codecs = Pick<PayloadDecoder, 'codecOf'>;
+
+/** Builds the matcher of a filter. */
 export function createMatcher(filter: MessageFilter, decoder: PayloadDecoder): Matcher {
+  const stored = allConditions(filter, decoder);
+  if (decoder.redaction === undefined) return stored;
+  const shown = allConditions(filter, { codecOf: () => undefined });
+  return {
+    ...stored,
+    matches: (message) => stored.matches(message) && shown.matches(decoder.searchable(message, message.channel)),
+  };
+}
+
+/** Conditions that need no decoding are checked first. */
+function allConditions(filter: MessageFilter, decoder: Codecs): Matcher {
   const { id, key, text, headers = [], fields = [], sinceMs = -Infinity, untilMs = Infinity } = filter;
   const conditions: Matcher[] = [];
   if (key !== undefined) conditions.push(keyIs(key));
@@ -55,7 +68,7 @@ function headerIs({ name, value }: NamedValue): Matcher {
   return { mayMatch: (_, records) => records.includes(name), matches: ({ headers }) => headers.has(name) };
 }
 
-function containsText(text: string, decoder: PayloadDecoder): Matcher {
+function containsText(text: string, decoder: Codecs): Matcher {
   const wanted = Buffer.from(text);
   const isIn = (bytes: Uint8Array | null): boolean =>
     bytes !== null && bytes.byteLength >= wanted.byteLength && asBuffer(bytes).includes(wanted);
@@ -69,7 +82,7 @@ function containsText(text: string, decoder: PayloadDecoder): Matcher {
   };
 }
 
-function fieldsAre(fields: readonly NamedValue[], decoder: PayloadDecoder): Matcher {
+function fieldsAre(fields: readonly NamedValue[], decoder: Codecs): Matcher {
   const conditions = fields.map(({ name, value }) => ({ path: name.split('.'), value }));
   const literals = conditions.flatMap(({ path, value }) => [
     ...(value === undefined ? [] : [value]),
@@ -102,12 +115,12 @@ function mayBeUnquoted(text: string): boolean {
 }
 
 /** Protobuf stores no field names, and numbers in binary, so its raw bytes say nothing about its JSON form. */
-function mayHoldProtobuf(channel: string, records: Buffer, decoder: PayloadDecoder): boolean {
+function mayHoldProtobuf(channel: string, records: Buffer, decoder: Codecs): boolean {
   return records.includes(PROTOBUF) || decoder.codecOf({ channel, headers: NO_HEADERS })?.protobuf !== undefined;
 }
 
 /** Undefined unless the message is protobuf of an announced type. */
-function protobufJson(message: StoredMessage, decoder: PayloadDecoder, withDefaults: boolean): string | undefined {
+function protobufJson(message: StoredMessage, decoder: Codecs, withDefaults: boolean): string | undefined {
   const { value, headers } = message;
   const contentType = headerText(headers, HEADER.contentType);
   if (contentType?.startsWith('application/protobuf') === false) return undefined;

@@ -18,7 +18,7 @@ const FULL_PAYLOAD_LENGTH = 4 * 1024 * 1024;
 
 /** The routes of the Messages and Message flow screens. */
 export function messageRoutes(context: ConsoleContext, directory: ServiceDirectory): Route[] {
-  const decoder = new PayloadDecoder(directory);
+  const decoder = new PayloadDecoder(directory, context.redaction);
   const search = new MessageSearch(context, decoder);
   const scans = new StreamLimiter(MAX_SCANS, 'searches');
   const tails = new StreamLimiter(MAX_TAILS, 'live tails');

@@ -30,7 +30,7 @@ export class MountedConsole implements OnModuleInit, OnModuleDestroy {
   /** Nest has just bound the routes to the global guards, so a guard that is added later does not count. */
   onModuleInit(): void {
     if (!this.http.httpAdapter) return; // The same modules may also run as a worker without an HTTP server.
-    const { readOnly, allowedHosts, pageDirectory } = this.options;
+    const { readOnly, redact, allowedHosts, pageDirectory } = this.options;
     const bus = this.modules.get<Bus>(busToken(this.options.bus), { strict: false });
     this.#handler = new ConsoleHandler({
       ...bus.connection,
@@ -39,6 +39,7 @@ export class MountedConsole implements OnModuleInit, OnModuleDestroy {
       target: `${bus.service} on ${bus.connection.engine.name}`,
       token: this.options.token ?? this.#defaultToken(bus.service),
       readOnly,
+      redact,
       allowedHosts,
       pageDirectory,
     });

@@ -13,6 +13,8 @@ export interface TrunklineConsoleOptions {
   readonly keepToken?: boolean | undefined;
   /** The host names that browsers use to reach the console, besides `localhost` and IP addresses. */
   readonly allowedHosts?: readonly string[] | undefined;
+  /** The names of payload fields and headers whose values never leave the server, such as `['password']`. */
+  readonly redact?: readonly string[] | undefined;
   /** The `name` of the bus to show. Default: the unnamed bus. */
   readonly bus?: string | undefined;
   /** A copy of the package's `dist/console-page`, for an application that bundles its dependencies. */

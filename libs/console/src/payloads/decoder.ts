@@ -3,7 +3,8 @@ import type { AnnouncedCodec, AnnouncedContract, Delivery } from '@trunkline/bus
 import type { MessageKind, MessageSummary, MessageView, PayloadView } from './api-types.js';
 import { bytesView, utf8Prefix } from './bytes-view.js';
 import { messageId, shortHeader } from './message-identity.js';
-import { type PayloadSource, payloadView } from './payload-view.js';
+import { MAX_DECODED_BYTES, type PayloadSource, payloadView } from './payload-view.js';
+import type { Redaction } from './redaction.js';
 
 /** The announced contracts. */
 export interface ContractSource {
@@ -27,7 +28,10 @@ const PROTOBUF_TYPE_PREFIX = 'application/protobuf; messageType=';
 
 /** Converts stored messages to what the page shows, decoding their payloads by the announced contracts. */
 export class PayloadDecoder {
-  constructor(private readonly source: ContractSource) {}
+  constructor(
+    private readonly source: ContractSource,
+    readonly redaction?: Redaction,
+  ) {}
 
   /** The contract of a message, also while it is delayed or dead-lettered. A reply does not name its contract. */
   contractOf({ channel, headers }: ChannelMessage): AnnouncedContract | undefined {
@@ -54,13 +58,27 @@ export class PayloadDecoder {
 
   /** Decodes a value that is not a message of a channel, such as a reply or the result of a job. */
   payload(source: PayloadSource, codec: AnnouncedCodec | undefined): PayloadView {
-    return payloadView(source, codec, { maxLength: DEFAULT_PAYLOAD_LENGTH });
+    return payloadView(source, codec, { maxLength: DEFAULT_PAYLOAD_LENGTH, redaction: this.redaction });
+  }
+
+  /** What a search may look at. Otherwise a redacted value could be guessed, one character at a time. */
+  searchable<M extends PayloadSource>(message: M, channel: string): M {
+    const { redaction } = this;
+    if (redaction === undefined) return message;
+    const codec = this.codecOf({ channel, headers: message.headers });
+    const view = payloadView(message, codec, { maxLength: MAX_DECODED_BYTES, isCompact: true, redaction });
+    const value = 'text' in view ? Buffer.from(view.text) : null;
+    return { ...message, value, headers: redaction.headers(message.headers) };
   }
 
   summary(message: StoredMessage): MessageSummary {
     const { channel, partition, offset, timestampMs, key, value, headers } = message;
     const id = messageId(headers);
-    const payload = payloadView(message, this.codecOf(message), { maxLength: PREVIEW_LENGTH, isCompact: true });
+    const payload = payloadView(message, this.codecOf(message), {
+      maxLength: PREVIEW_LENGTH,
+      isCompact: true,
+      redaction: this.redaction,
+    });
     return {
       channel,
       partition,
@@ -82,7 +100,7 @@ export class PayloadDecoder {
     const causeId = shortHeader(headers, HEADER.causeId);
     const contentType = shortHeader(headers, HEADER.contentType);
     const contract = this.contractOf(message)?.name;
-    const shown = [...headers].slice(0, MAX_HEADERS);
+    const shown = [...(this.redaction?.headers(headers) ?? headers)].slice(0, MAX_HEADERS);
     return {
       ...this.summary(message),
       key: key === null ? null : bytesView(key, MAX_HEADER_BYTES),
@@ -92,7 +110,7 @@ export class PayloadDecoder {
       ...(contentType !== undefined && { contentType }),
       headers: shown.map(([name, value]) => ({ name: name.slice(0, 256), ...bytesView(value, MAX_HEADER_BYTES) })),
       omittedHeaders: headers.size - shown.length,
-      payload: payloadView(message, this.codecOf(message), { maxLength }),
+      payload: payloadView(message, this.codecOf(message), { maxLength, redaction: this.redaction }),
     };
   }
 

@@ -4,6 +4,7 @@ import { asError, isJson, prettyJson } from '@trunkline/kernel';
 import type { PayloadContent, PayloadView } from './api-types.js';
 import { hexPrefix, utf8Prefix } from './bytes-view.js';
 import { type ProtobufSchema, protobufType } from './protobuf.js';
+import type { Redaction } from './redaction.js';
 
 /** Parsing blocks the event loop, so a larger payload is shown as its first bytes. */
 export const MAX_DECODED_BYTES = 2 * 1024 * 1024;
@@ -18,6 +19,7 @@ export interface PayloadOptions {
   readonly maxLength: number;
   /** Leaves JSON as it was written, instead of indenting it. */
   readonly isCompact?: boolean;
+  readonly redaction?: Redaction | undefined;
 }
 
 type Content = Omit<PayloadContent, 'bytes'>;
@@ -40,7 +42,7 @@ export function payloadView(
   const originalBytes = headerText(headers, HEADER.truncatedFrom);
   if (originalBytes !== undefined) {
     const note = `This dead letter holds only the beginning of a payload of ${Number(originalBytes)} bytes.`;
-    return { ...rawContent(value, options), bytes, note };
+    return { ...undecoded(value, options, note), bytes };
   }
   const contentType = headerText(headers, HEADER.contentType) ?? codec?.contentType;
   return { ...decode(value, contentType, codec?.protobuf, options), bytes };
@@ -52,7 +54,7 @@ function decode(
   schema: ProtobufSchema | undefined,
   options: PayloadOptions,
 ): Content {
-  const raw = (note?: string): Content => ({ ...rawContent(value, options), ...(note !== undefined && { note }) });
+  const raw = (note?: string): Content => undecoded(value, options, note);
   if (value.byteLength > MAX_DECODED_BYTES) return raw('Payloads over 2 MiB are not decoded.');
   if (contentType?.startsWith('application/protobuf') === true) {
     if (schema === undefined) return raw('No running service announces the schema of this protobuf message.');
@@ -65,7 +67,11 @@ function decode(
   if (contentType?.startsWith('application/x-confluent-') === true) {
     return raw('This payload needs a schema registry, which the console does not query.');
   }
-  if (contentType?.startsWith('text/') === true) return raw();
+  if (contentType?.startsWith('text/') === true) {
+    const content = rawContent(value, options);
+    if (content.format !== 'text') return raw();
+    return { ...content, text: options.redaction?.json(content.text) ?? content.text };
+  }
   const text = utf8Prefix(value, MAX_DECODED_BYTES)?.replace(/^\uFEFF/, '');
   if (text !== undefined && isJson(text)) return jsonContent(text, options);
   return raw(isJsonType(contentType) && value.byteLength > 0 ? 'The payload is not valid JSON.' : undefined);
@@ -75,9 +81,18 @@ export function isJsonType(contentType: string | undefined): boolean {
   return /^[^;]*[/+]json\s*(;|$)/i.test(contentType?.slice(0, 200) ?? '');
 }
 
-function jsonContent(json: string, { maxLength, isCompact = false }: PayloadOptions): Content {
+function jsonContent(stored: string, { maxLength, isCompact = false, redaction }: PayloadOptions): Content {
+  const json = redaction?.json(stored) ?? stored;
   const text = isCompact ? json : prettyJson(json, maxLength + 1);
   return { format: 'json', text: text.slice(0, maxLength), isTruncated: text.length > maxLength };
+}
+
+/** Fields cannot be found in bytes that are not decoded, so a redaction withholds all of them. */
+function undecoded(value: Uint8Array, options: PayloadOptions, note: string | undefined): Content {
+  if (options.redaction === undefined || value.byteLength === 0)
+    return { ...rawContent(value, options), ...(note !== undefined && { note }) };
+  const withheld = `${note ?? ''} The payload is withheld, because its fields cannot be redacted.`;
+  return { format: 'text', text: '[withheld]', isTruncated: false, note: withheld.trim() };
 }
 
 function rawContent(value: Uint8Array, { maxLength }: PayloadOptions): Content {

@@ -73,7 +73,13 @@ export function featureRoutes(context: ConsoleContext, { queues, inventory, deco
     }),
     action('schedule/delete', true, (request) => schedules(request).delete(request.inputs.text('id'))),
     query('job-output', async ({ name, stored, inputs, signal }) => {
-      const page = await readOutput(stored, inputs.text('id'), inputs.optionalInteger('from'), signal);
+      const page = await readOutput(
+        stored,
+        inputs.text('id'),
+        inputs.optionalInteger('from'),
+        signal,
+        decoder.redaction,
+      );
       if (page === undefined) throw unknownJob(name, inputs.text('id'));
       return page;
     }),

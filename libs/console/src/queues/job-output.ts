@@ -1,5 +1,6 @@
 import type { EngineQueue } from '@trunkline/bus/engine';
 import { payloadView } from '../payloads/payload-view.js';
+import type { Redaction } from '../payloads/redaction.js';
 import type { JobOutputPage } from './api-types.js';
 
 const PAGE_SIZE = 25;
@@ -12,6 +13,7 @@ export async function readOutput(
   id: string,
   from: number | undefined,
   signal: AbortSignal,
+  redaction: Redaction | undefined,
 ): Promise<JobOutputPage | undefined> {
   // A sighting without a state differs from the job, so the store responds immediately.
   const first = await stored.watch(id, undefined, signal);
@@ -25,7 +27,7 @@ export async function readOutput(
     if (report?.job.offset !== job.offset || report.outputs.length === 0) break; // It was replaced or removed meanwhile.
     outputs.push(...report.outputs.slice(0, end - start - outputs.length));
   }
-  const options = { maxLength: ITEM_LENGTH_MAX, isCompact: true };
+  const options = { maxLength: ITEM_LENGTH_MAX, isCompact: true, redaction };
   const items = outputs.map(({ attempt, value }) => {
     return { attempt, payload: payloadView({ value, headers: NO_HEADERS }, undefined, options) };
   });

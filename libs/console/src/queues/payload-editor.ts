@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import { isDeepStrictEqual } from 'node:util';
 import { HEADER, headerText } from '@trunkline/bus';
 import { type AnnouncedCodec, jobOptionsOf } from '@trunkline/bus/engine';
 import { HttpError } from '../core/route.js';
@@ -15,7 +16,7 @@ export class PayloadEditor {
   readonly #codec: AnnouncedCodec;
 
   constructor(
-    decoder: PayloadDecoder,
+    private readonly decoder: PayloadDecoder,
     private readonly message: Pick<StoredMessage, 'channel' | 'value' | 'headers'>,
   ) {
     const announced = decoder.codecOf(message);
@@ -34,6 +35,9 @@ export class PayloadEditor {
     if (view.format === 'claim') return { unsupported: 'It is in a claim store, which the console does not read.' };
     const bytes = Buffer.from(this.message.value ?? []);
     if (bytes.length > LENGTH_MAX) return TOO_LARGE;
+    const { redaction } = this.decoder;
+    if (redaction && !isDeepStrictEqual(view, payloadView(this.message, codec, { maxLength: LENGTH_MAX, redaction })))
+      return { unsupported: 'It has redacted values.' };
     const form = { input: inputOf(codec), hasSchema: (codec.jsonSchema ?? codec.protobuf) !== undefined };
     if (form.input === 'base64') return { ...form, text: bytes.toString('base64') };
     if (view.format === 'json' && form.input === 'json')

@@ -4,7 +4,7 @@ import { Inputs } from '../inventory/inputs.js';
 import { sum } from '../inventory/source.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { ServiceDirectory } from '../services/directory.js';
-import type { JobDetails, JobList } from './api-types.js';
+import type { JobDetails, JobList, JobView } from './api-types.js';
 import { type JobActions, unknownJob } from './job-actions.js';
 import type { JobExplainer } from './job-explainer.js';
 import { jobFilterIn } from './job-names.js';
@@ -34,6 +34,8 @@ export function queueQueryRoutes({ queues, explainer, jobs, decoder, directory }
       handle: (request) => handle(nameOf(request), new Inputs(request.query), request.signal),
     };
   };
+  const { redaction } = decoder;
+  const redacted = (job: JobView): JobView => (redaction ? { ...job, progress: redaction.value(job.progress) } : job);
   return [
     query('/queues', () => queues.list()),
     query('/queues/:name', (name) => queues.details(name)),
@@ -45,7 +47,7 @@ export function queueQueryRoutes({ queues, explainer, jobs, decoder, directory }
       const page = await backend.list({ ...jobFilterIn(inputs), ...position, states, limit: PAGE_SIZE });
       const { matching } = page;
       const total = matching && sum((states ?? JOB_STATES).map((state) => matching[state]));
-      return { ...page, total, jobs: await explainer.explain(name, backend, page.jobs, signal) };
+      return { ...page, total, jobs: await explainer.explain(name, backend, page.jobs.map(redacted), signal) };
     }),
     query('/queues/:name/job-draft', (name, inputs, signal) => jobs.draft(name, inputs.text('id'), signal)),
     query('/queues/:name/job', async (name, inputs, signal): Promise<JobDetails> => {
@@ -57,7 +59,7 @@ export function queueQueryRoutes({ queues, explainer, jobs, decoder, directory }
       const result = stored && decoder.payload(stored, directory.contract(name)?.reply);
       const isStored = (await queues.stats(name)).isStored === true;
       const [job = found.job] = await explainer.explain(name, backend, [found.job], signal);
-      return { job, isStored, failedAttempts: found.failedAttempts, result };
+      return { job: redacted(job), isStored, failedAttempts: found.failedAttempts, result };
     }),
     query(
       '/queues/:name/job-message',
