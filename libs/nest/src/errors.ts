@@ -5,6 +5,16 @@ import { CallFailed, Reject, TrunklineError } from '@trunkline/bus';
 /** The 4xx statuses for which a retry may succeed. */
 const RETRIABLE_STATUSES: ReadonlySet<number> = new Set([408, 409, 423, 425, 429]);
 
+/** A plain object or a string that a filter threw for `cause`. That is how a microservice's filter responds with an error. */
+export class FilterResponse extends Error {
+  constructor(
+    readonly body: unknown,
+    cause: unknown,
+  ) {
+    super('an exception filter responded with an error', { cause });
+  }
+}
+
 /**
  * Maps an error of a Nest handler to an outcome for the bus.
  *
@@ -14,6 +24,7 @@ const RETRIABLE_STATUSES: ReadonlySet<number> = new Set([408, 409, 423, 425, 429
  * other error is unchanged and follows the retry policy.
  */
 export function toBusError(reason: unknown, isCall: boolean): unknown {
+  if (reason instanceof FilterResponse) return isCall ? fromFilterResponse(reason) : reason.body;
   if (isCall && isRpcException(reason)) return fromRpcException(reason);
   if (!(reason instanceof HttpException)) return reason;
   const status = reason.getStatus();
@@ -39,6 +50,13 @@ function fromRpcException(reason: RpcException): unknown {
   const code: unknown = Reflect.get(reason, 'code');
   const hasCode = typeof code === 'string' && code.length > 0;
   return new CallFailed(hasCode ? code : 'HANDLER_FAILED', reason.message, undefined, response);
+}
+
+function fromFilterResponse({ body, cause }: FilterResponse): unknown {
+  if (isRpcException(cause) && cause.getError() === body) return fromRpcException(cause);
+  const { message }: { message?: unknown } = Object(body);
+  const text = typeof message === 'string' ? message : TrunklineError.from(body).detail;
+  return new CallFailed('HANDLER_FAILED', text, undefined, { ...statusIn(body), body });
 }
 
 function statusIn(error: unknown): { status?: number } {

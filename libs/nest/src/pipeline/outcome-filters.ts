@@ -1,5 +1,7 @@
 import { type ArgumentsHost, HttpException, HttpStatus, Logger } from '@nestjs/common';
 import { BatchFailed, CallFailed, Reject, RetryLater } from '@trunkline/bus';
+import { types } from 'node:util';
+import { FilterResponse } from '../errors.js';
 import type { FilterChain, NestInternals } from './nest-internals.js';
 import { resultOf } from './fast-path.js';
 
@@ -23,9 +25,11 @@ export function filterRunner(label: string): RunFilters {
     try {
       const result = await invoke();
       // Microservice filters return observables, and rethrow through them.
-      if (result !== undefined) return await resultOf(result);
+      const value = await resultOf(result);
+      if (result !== undefined && !isFailure(value, reason)) return value;
     } catch (thrown) {
-      if (thrown === reason || isTranslation(thrown)) throw thrown;
+      if (thrown === reason) throw thrown;
+      if (isTranslation(thrown)) throw isError(thrown) ? thrown : new FilterResponse(thrown, reason);
       if (!hasWarned) {
         new Logger('Trunkline').warn(
           `An exception filter of ${label} failed, so the handler's own error is used: ${String(thrown)}. ` +
@@ -36,6 +40,15 @@ export function filterRunner(label: string): RunFilters {
     }
     throw reason;
   };
+}
+
+/** Whether a filter's result reports the failure instead of handling it, as those of GraphQL filters do. */
+export function isFailure(result: unknown, reason: unknown): boolean {
+  return result === reason || isError(result);
+}
+
+function isError(value: unknown): boolean {
+  return value instanceof Error || types.isNativeError(value); // The latter may come from another realm, as in Jest.
 }
 
 /** Whether a filter threw this on purpose, as a more specific description of the error. */

@@ -70,6 +70,8 @@ describe('an event handler', () => {
     ['is absent', undefined],
     ['crashes', { catch: respond }],
     ['crashes asynchronously', { catch: async (error: Error, host: ArgumentsHost) => respond(error, host) }],
+    ['returns the exception', { catch: (error: Error) => error }],
+    ['emits another error as a value', { catch: () => of(new Error('masked')) }],
     ['resolves with nothing', { catch: async () => {} }],
     ['emits a generic error', { catch: () => throwError(() => new InternalServerErrorException()) }],
     ["extends Nest's default filter", new (class extends BaseRpcExceptionFilter {})()],
@@ -105,6 +107,11 @@ describe('a request handler', () => {
     await expect(request('error')).rejects.toEqual({ status: 'error', message: 'Internal server error' });
     await expect(request('wrapped')).rejects.toEqual({ status: 'error', message: 'no such customer' });
     expect(warnings).toEqual([expect.stringMatching(/exception filter of the handler for request failed.*status/)]);
+  });
+
+  it('fails if its filter returns the exception', async () => {
+    await start({ catch: (error: Error) => error });
+    await expect(request('error')).rejects.toEqual({ status: 'error', message: 'Internal server error' });
   });
 
   it('responds with the error that an RPC filter emits', async () => {

@@ -4,7 +4,7 @@ import { RpcExceptionsHandler } from '@nestjs/microservices/exceptions/rpc-excep
 import { Reject, RetryLater } from '@trunkline/bus';
 import { Observable, isObservable, of, throwError } from 'rxjs';
 import type { FilterChain } from '../pipeline/nest-internals.js';
-import { filtersOfOutcomes, isTranslation, withFilters } from '../pipeline/outcome-filters.js';
+import { filtersOfOutcomes, isFailure, isTranslation, withFilters } from '../pipeline/outcome-filters.js';
 import { TrunklineContext } from './trunkline-context.js';
 
 type Catch = (this: unknown, exception: unknown, host: ArgumentsHost, ...rest: never[]) => Observable<unknown>;
@@ -81,10 +81,14 @@ function runFilters(
     };
     const onResult = (result: unknown): void => {
       if (result === undefined) return useDefault();
+      let isHandled = true;
       const subscription = (isObservable(result) ? result : of(result)).subscribe({
-        next: (value) => subscriber.next(value),
+        next: (value) => {
+          isHandled &&= !isFailure(value, exception);
+          if (isHandled) subscriber.next(value);
+        },
         error: (thrown: unknown) => (isEvent ? onFilterError(thrown) : subscriber.error(thrown)),
-        complete: () => subscriber.complete(),
+        complete: () => (isHandled ? subscriber.complete() : useDefault()),
       });
       subscriber.add(subscription);
     };
