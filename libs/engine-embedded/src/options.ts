@@ -44,7 +44,7 @@ export interface EmbeddedClusterOptions extends EmbeddedOptions {
 }
 
 const DATA_DIR = './.trunkline';
-/** Three times the default `drainMs` of a Nest application. */
+/** Longer than a Nest application's shutdown waits for its handlers by default. */
 const LOCK_WAIT_MS = 30_000;
 const DEFAULT_MEMORY_BYTES = 1_073_741_824;
 /** The broker's default reserve, and the largest share of a memory disk that it may take. */

@@ -95,6 +95,7 @@ export function watchCancellation(
   cancellations.watch(id, cancel);
   if (delivery instanceof RoutedRequest) delivery.onCancel = cancel;
   if (delivery instanceof RoutedRequest && delivery.isCancelled) cancel();
+  message.isRequest = true;
   consumer.track(message);
   return {
     ignoreDeadline: () => timer?.cancel(),

@@ -8,8 +8,9 @@ import type { BusContext } from '../core/context.js';
 import { type Call, isBroadcastCall } from '../core/contracts/contract.js';
 import { decodePayload } from '../core/contracts/decoding.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
-import { TrunklineError } from '../core/errors/error.js';
+import { CallFailed, Reject, TrunklineError } from '../core/errors/error.js';
 import type { RespondHandler, RespondOptions } from '../core/options/handler-options.js';
+import { isHandlerTimeout } from '../core/options/timeouts.js';
 import { caught } from '../core/errors/thrown-value.js';
 import type { PayloadEncoder } from '../send/payload-encoder.js';
 import type { SendBatcher } from '../send/send-batcher.js';
@@ -93,8 +94,9 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       return await this.#publish(delivery, rejection);
     }
     const reply = await (shedder?.measure(() => this.#reply(request)) ?? this.#reply(request));
-    if (message.aborted?.code === 'CLOSED') throw message.aborted; // Another responder will receive it.
-    if (message.aborted !== undefined) {
+    if (message.aborted?.code === 'CLOSED') {
+      if (message.isCutShort || message.isAbandoned) throw message.aborted; // Another responder will receive it.
+    } else if (message.aborted !== undefined) {
       this.consumer.counters.expired += 1;
       return this.deps.logger.debug(
         `${this.consumer.name}: reply dropped because the request was cancelled or timed out`,
@@ -152,6 +154,9 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       const reason = caught(thrown);
       this.consumer.responded(message, startedMs, reason);
       this.consumer.failureLog.requestFailed(message, reason);
+      // The application is closing its pools and clients, so another responder may succeed.
+      const isDeliberate = reason instanceof CallFailed || reason instanceof Reject || isHandlerTimeout(reason);
+      if (message.isPastDrain && !isDeliberate) message.abort(TrunklineError.from(reason));
       return errorFrame(to, headers, reason);
     } finally {
       watching?.end();

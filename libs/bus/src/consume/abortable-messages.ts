@@ -12,7 +12,6 @@ export class AbortableMessages extends InFlight<DeliveredMessage> {
   }
 
   interruptForShutdown(message: DeliveredMessage): void {
-    message.isPastDrain = true;
     message.interrupt(this.#closing());
   }
 
@@ -48,6 +47,6 @@ export class AbortableMessages extends InFlight<DeliveredMessage> {
   }
 
   #closing(): TrunklineError {
-    return new TrunklineError('CLOSED', `${this.handler.name}: the bus is closing`);
+    return new TrunklineError('CLOSED', `${this.handler.name}: the bus is closing`, { details: { isShutdown: true } });
   }
 }

@@ -1,5 +1,6 @@
 import type { Clock, Timer } from '@trunkline/kernel';
 import type { DeliveredMessage } from '../core/messages/message.js';
+import { DEFAULT_DRAIN_MS, SHUTDOWN_WAIT_MS } from '../core/options/run-times.js';
 import { IdleWaiter } from '../core/waiting.js';
 import type { AbortableMessages } from './abortable-messages.js';
 
@@ -15,17 +16,23 @@ export class ConsumerDrain {
   constructor(
     private readonly clock: Clock,
     private readonly running: AbortableMessages,
-    private readonly defaultMs: number,
+    private readonly defaultMs: number | undefined,
   ) {
     for (const message of running) this.add(message);
   }
 
   add(message: DeliveredMessage): void {
-    const timer = this.#after(message.drainMs ?? this.defaultMs, () => {
+    const drainMs = message.drainMs ?? this.defaultMs;
+    // A job that observes its signal can continue elsewhere. A request would start again, too late for its caller.
+    const early = this.#after(drainMs === undefined ? DEFAULT_DRAIN_MS : Infinity, () => {
+      if (!message.isRequest) this.running.interruptForShutdown(message);
+    });
+    const limit = this.#after(drainMs ?? SHUTDOWN_WAIT_MS, () => {
+      message.isPastDrain = true;
       this.running.interruptForShutdown(message);
       this.delete(message);
     });
-    this.#awaited.set(message, timer);
+    this.#awaited.set(message, { cancel: () => [early, limit].forEach((timer) => timer?.cancel()) });
   }
 
   /** Stops waiting for a run. */

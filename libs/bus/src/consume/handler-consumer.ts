@@ -9,7 +9,7 @@ import type { HandlerHealth } from '../core/monitoring/health.js';
 import { positionOf } from '../core/messages/log-position.js';
 import type { DeliveredMessage } from '../core/messages/message.js';
 import { type HandlerMetrics, Outcomes } from '../core/monitoring/metrics.js';
-import { DEFAULT_DRAIN_MS } from '../core/options/run-times.js';
+import { DEFAULT_DRAIN_MS, SHUTDOWN_WAIT_MS } from '../core/options/run-times.js';
 import type { StartRetrier } from '../core/start-retrier.js';
 import { waitAtMost } from '../core/waiting.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
@@ -22,6 +22,7 @@ import { lagOfConsumer } from './consumer-lag.js';
 import type { ConsumerSpec } from './consumer-spec.js';
 import { FailureLog } from './failure-log.js';
 import { HandlerLosses } from './handler-losses.js';
+import { HeldRequests } from './held-requests.js';
 import type { KindBreakers } from './kind-breakers.js';
 import { RejoiningSubscription, subscribe } from './rejoining-subscription.js';
 import type { SkippedRuns } from './skipped-runs.js';
@@ -71,6 +72,8 @@ export class HandlerConsumer implements RegisteredHandler {
   readonly #running = new AbortableMessages(this, (message, reason) => {
     if (this.spec.isRedelivered === true && this.spec.mode.kind === 'group') this.failureLog.abandoned(message, reason);
   });
+  /** Set for a responder. */
+  readonly #requests: HeldRequests | undefined;
   readonly #closeListeners: (() => void)[] = [];
   readonly #subscribedListeners: ((subscription: Subscription) => void)[] = [];
   #subscription: Subscription | undefined;
@@ -101,6 +104,7 @@ export class HandlerConsumer implements RegisteredHandler {
     this.#started = new Promise((resolve) => (markStarted = resolve));
     this.#markStarted = markStarted;
     this.name = spec.name;
+    this.#requests = spec.control && new HeldRequests();
     this.journal = deps.journal;
     this.outcomes = new Outcomes(deps.clock);
     this.losses = new HandlerLosses(deps, this);
@@ -255,11 +259,11 @@ export class HandlerConsumer implements RegisteredHandler {
    * Starts no more messages, and waits for each running one for its `drainMs`, or else `defaultMs`. Those that outlast it
    * stay with this process until they finish or `close` gives them up.
    */
-  async stop(defaultMs: number): Promise<void> {
+  async stop(defaultMs: number | undefined): Promise<void> {
     if (this.#closed) return;
-    if (this.spec.isRedelivered !== true) return await this.close(defaultMs);
-    this.#subscription?.pause();
-    if (this.#running.size === 0) return await this.close(defaultMs);
+    if (this.#requests === undefined) this.#subscription?.pause();
+    if (this.#running.size === 0) return await this.close(defaultMs ?? SHUTDOWN_WAIT_MS);
+    this.#requests?.leave(this.#starting, () => this.#subscription);
     const drain = new ConsumerDrain(this.deps.clock, this.#running, defaultMs);
     // After the last run, its transaction may have yet to commit.
     const closed = drain.ended().then(() => this.#unsubscribe(this.#running.size === 0 ? DEFAULT_DRAIN_MS : 0));
@@ -287,12 +291,13 @@ export class HandlerConsumer implements RegisteredHandler {
     await this.#starting?.catch(() => {});
     const abort = this.deps.clock.after(deadlineMs, () => {
       this.#running.abandonAll();
+      this.#requests?.giveUp();
       this.spec.limits?.permits?.refresh();
     });
     try {
       // A stream that is aborted at the deadline gets a moment to notify its caller.
       const settled = waitAtMost(this.deps.clock, deadlineMs + ABORT_SETTLES_MS, this.settle());
-      await Promise.all([this.#subscription?.close(deadlineMs), settled]);
+      await Promise.all([this.#requests?.closed ?? this.#subscription?.close(deadlineMs), settled]);
     } finally {
       abort.cancel();
     }
@@ -428,7 +433,8 @@ export class HandlerConsumer implements RegisteredHandler {
         ...(this.spec.resumed !== undefined && { resumed: this.spec.resumed }),
       };
       const options = transactional ? { ...base, transactional } : base;
-      const deliver = this.deps.flowIds.tracking(this.deliver, this.spec.route !== undefined);
+      const held = this.#requests?.wrap(this.deliver) ?? this.deliver;
+      const deliver = this.deps.flowIds.tracking(held, this.spec.route !== undefined);
       const routed = this.spec.route?.(options, deliver);
       this.#subscription =
         routed ?? (await (source?.current?.subscribe(options, deliver) ?? subscribe(this.deps, options, deliver)));

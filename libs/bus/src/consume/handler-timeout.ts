@@ -6,6 +6,7 @@ import type { BatchHandler } from '../core/options/handler-options.js';
 import { wrongType } from '../core/options/input-types.js';
 import { positionOf } from '../core/messages/log-position.js';
 import type { DeliveredMessage } from '../core/messages/message.js';
+import type { RunController } from '../core/messages/run-signals.js';
 import { handlerTimedOut } from '../core/options/timeouts.js';
 import type { Handle, Handler } from './intercepted-handler.js';
 
@@ -112,17 +113,18 @@ export class HandlerTimeout {
 
 interface LinkedCopy {
   readonly copy: DeliveredMessage;
-  readonly controller: AbortController;
+  readonly controller: RunController;
   readonly unlink: () => void;
 }
 
 /** A copy of a message whose signal is aborted by the original's, or by `controller`. */
 function linkedCopy(message: DeliveredMessage): LinkedCopy {
-  const { unreadSignal: signal, signalUse } = message;
-  const controller = new AbortController();
+  const { unreadSignal: signal, signals } = message;
+  const isOwn = signals.owns(signal); // An interceptor may have replaced it.
+  const controller = signals.create(isOwn ? signal : undefined);
   const forward = (): void => controller.abort(message.abortReason);
   if (message.isAborted) forward();
-  else signalUse.unrecorded(() => signal.addEventListener('abort', forward));
+  else if (!isOwn) signal.addEventListener('abort', forward);
   const unlink = (): void => signal.removeEventListener('abort', forward);
   return { copy: message.withSignal(controller.signal), controller, unlink };
 }

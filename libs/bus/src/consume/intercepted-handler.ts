@@ -18,8 +18,8 @@ export function withInterceptors(by: HandledBy, interceptors: readonly Intercept
 }
 
 /**
- * Like {@link withInterceptors}, but a run whose signal is aborted does not start. One that has read its aborted
- * signal does not succeed, because it may have returned with its work half done. The interceptors see that as a failure
+ * Like {@link withInterceptors}, but a run whose signal is aborted does not start. One that may have noticed
+ * an abort does not succeed, because it may have returned with its work half done. The interceptors see that as a failure
  * too, so they neither commit nor record the run.
  */
 export function interruptible(by: HandledBy, interceptors: readonly Interceptor[], handler: Handler): Handle {
@@ -52,7 +52,7 @@ const LAZY_SIGNAL: PropertyDescriptor = {
   enumerable: true,
   get(this: Exchange): AbortSignal {
     const { message } = this;
-    return message instanceof DeliveredMessage ? message.signalUse.watch(message.unreadSignal) : message.signal;
+    return message instanceof DeliveredMessage ? message.unreadSignal : message.signal;
   },
 };
 

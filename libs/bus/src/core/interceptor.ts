@@ -16,7 +16,7 @@ export interface Exchange {
   readonly group?: string | undefined;
   readonly payload: unknown;
   readonly message: Message;
-  /** Using it counts as a read of `message.signal`. Passing it on to `next` does not. */
+  /** Using it counts as a use of `message.signal`. Passing it on to `next` does not. */
   readonly signal: AbortSignal;
 }
 
@@ -58,7 +58,9 @@ export type SendInterceptor = (next: SendNext) => SendNext;
  */
 export function timeout(limitMs: number, clock: Clock): Interceptor {
   return (next) => async (exchange) => {
-    const limit = new AbortController();
+    const signals = exchange.message instanceof DeliveredMessage ? exchange.message.signals : undefined;
+    const linked = signals?.owns(exchange.signal) === true ? signals.create(exchange.signal) : undefined;
+    const limit = linked ?? new AbortController();
     let expire: (error: TrunklineError) => void = () => {};
     const expired = new Promise<never>((_, reject) => (expire = reject));
     const timer = clock.after(limitMs, () => {
@@ -67,9 +69,7 @@ export function timeout(limitMs: number, clock: Clock): Interceptor {
       expire(error);
     });
     try {
-      const combine = (): AbortSignal => AbortSignal.any([exchange.signal, limit.signal]);
-      const use = exchange.message instanceof DeliveredMessage ? exchange.message.signalUse : undefined;
-      const signal = use === undefined ? combine() : use.watch(use.unrecorded(combine));
+      const signal = linked?.signal ?? AbortSignal.any([exchange.signal, limit.signal]);
       return await Promise.race([next({ ...exchange, signal }), expired]);
     } finally {
       timer.cancel();

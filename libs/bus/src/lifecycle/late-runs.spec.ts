@@ -55,7 +55,13 @@ describe('a run that outlasts drainMs', () => {
       expect(warnings()).toEqual([]);
     });
 
-    it('is repeated with a warning if it did', async () => {
+    it('succeeds if it used its signal only before the abort', async () => {
+      const handler = (_job: unknown, given: Message) =>
+        sleep(world.clock, 10, [given].flat()[0]!.signal).then(() => wait(5_000));
+      expect(await deploy(handler, options())).toEqual({ repeats: 0, state: 'completed' });
+    });
+
+    it('is repeated with a warning if it listens to its signal', async () => {
       const handler = (_job: unknown, given: Message) => sleep(world.clock, 60_000, [given].flat()[0]!.signal);
       expect(await deploy(handler, options())).toEqual({ repeats: 1, state: 'completed' });
       expect(warnings()[0]).toMatchObject({ fields: { jobId: 'one', reason: expect.stringContaining('closing') } });
@@ -63,10 +69,24 @@ describe('a run that outlasts drainMs', () => {
   });
 
   it.each<[string, (signal: AbortSignal) => unknown]>([
-    ['aborted', (signal) => signal.aborted],
+    ['aborted', (signal) => wait(3_000).then(() => signal.aborted)],
     ['onabort', (signal) => Object.assign(signal, { onabort() {} })],
     ['addEventListener', (signal) => signal.addEventListener('abort', () => {})],
-    ['AbortSignal.any', (signal) => AbortSignal.any([signal])],
+    [
+      'a bound method',
+      (signal) =>
+        wait(3_000)
+          .then(signal.throwIfAborted.bind(signal))
+          .catch(() => {}),
+    ],
+    ['EventTarget', (signal) => EventTarget.prototype.addEventListener.call(signal, 'abort', () => {})],
+    ['a Request', (signal) => Promise.all([new Request('data:,', { signal }), wait(3_000)])],
+    ['a derived signal with a listener', (signal) => sleep(world.clock, 3_000, AbortSignal.any([signal]))],
+    [
+      'a derived signal that it polls',
+      (signal) =>
+        Promise.all([AbortSignal.any([AbortSignal.any([signal])]), wait(3_000)]).then(([derived]) => derived.aborted),
+    ],
   ])('is repeated if an interceptor used the signal through %s', async (_name, use) => {
     const using: Interceptor = (next) => (exchange) => (use(exchange.signal), next(exchange));
     const interceptors = [spreading, timeout(60_000, world.clock), using];
@@ -247,7 +267,7 @@ describe('the log', () => {
     await old.start();
     await old.enqueue(Zip, 'pages', { id: 'one' });
     await world.pass(10);
-    await Promise.all([old.drain(), next.start(), world.pass(20_000)]);
+    await Promise.all([old.drain(), next.start(), world.pass(35_000)]);
     const fields = { queue: 'files', kind: 'zip', jobId: 'one' };
     expect(logger.lines.filter(({ level }) => level === 'warn' || level === 'error')).toMatchObject([
       { message: expect.stringContaining('gave up a running job'), fields },

@@ -84,10 +84,13 @@ export interface HandlerControl {
   /** @deprecated Use {@link activate}. */
   release(): Promise<void>;
   /**
-   * Stops every handler, and ends the watches. It waits for each run for its own `drainMs`, or else for this one (default:
-   * 10,000), and then aborts its signal. Such a run keeps its job or event. Sending and tables keep working.
+   * Stops every handler, and ends the watches. It waits for each run for its own `drainMs`, or else for this one, and then
+   * aborts its signal. Without either, it waits 25,000 ms, and aborts the signals of jobs and events after 10,000. A run
+   * that outlasts the wait keeps its message. Sending and tables keep working.
    */
   stop(drainMs?: number): Promise<void>;
+  /** @internal Logs the handlers that are still running after `stop`. Call it before the shutdown hooks. */
+  warnOfRunningHandlers?(): void;
   /** Closes the bus like `drain`, but does not wait again for the runs that `stop` has waited for. */
   finishShutdown(drainMs?: number): Promise<void>;
 }
@@ -149,7 +152,7 @@ export class Lifecycle implements HandlerControl {
     else consuming.catch(() => {}); // The background start reports it.
   }
 
-  async stop(drainMs = DEFAULT_DRAIN_MS): Promise<void> {
+  async stop(drainMs?: number): Promise<void> {
     this.#deps.engine.capabilities.shutdownStarted?.();
     const handlers = [...this.#components.consumers.values()].filter(({ spec }) => spec.isTable !== true);
     const { discovery } = this.#components;
@@ -164,6 +167,14 @@ export class Lifecycle implements HandlerControl {
     this.#components.jobs.endWatches();
   }
 
+  warnOfRunningHandlers(): void {
+    for (const { name, running } of this.#stopped) {
+      if (running.size === 0) continue;
+      const advice = "raise drainMs, and the platform's grace period, to let it finish first";
+      this.#deps.logger.warn(`${name}: still running as the shutdown hooks start; ${advice}`, { runs: running.size });
+    }
+  }
+
   /** Adds a handler, and starts it if `start` has already been called. */
   add(consumer: HandlerConsumer): void {
     if (this.#held !== undefined) consumer.hold();
@@ -175,13 +186,13 @@ export class Lifecycle implements HandlerControl {
     });
   }
 
-  finishShutdown(drainMs = DEFAULT_DRAIN_MS): Promise<void> {
+  finishShutdown(drainMs?: number): Promise<void> {
     if (this.#state === 'running') void this.stop(drainMs); // Now, so that a `close` in this tick finds the handlers.
     this.#closed ??= this.#close(async () => {
       await this.stop(drainMs);
-      await this.#closeStopped(Math.min(drainMs, RUNS_SETTLE_MS));
+      await this.#closeStopped(Math.min(drainMs ?? Infinity, RUNS_SETTLE_MS));
       // `Infinity` is for handlers. A stream that this process reads might never end.
-      await this.#drain(drainMs === Infinity ? DEFAULT_DRAIN_MS : drainMs);
+      await this.#drain(drainMs === undefined || drainMs === Infinity ? DEFAULT_DRAIN_MS : drainMs);
     });
     return this.#closed;
   }

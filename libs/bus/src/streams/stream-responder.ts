@@ -100,6 +100,7 @@ class StreamResponder {
     const release = await this.deps.streamSlots.acquire(request.message.signal);
     if (release === undefined) {
       watching.end();
+      if (request.message.aborted?.code === 'CLOSED') throw request.message.aborted; // Another responder can start it.
       this.consumer.counters.expired += 1;
       return;
     }

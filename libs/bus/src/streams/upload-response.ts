@@ -84,7 +84,7 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
       const reason = caught(thrown);
       consumer.responded(message, startedMs, reason);
       consumer.failureLog.requestFailed(message, reason);
-      return errorFrame(to, headers, reason);
+      return errorFrame(to, headers, message.aborted?.code === 'CLOSED' ? message.aborted : reason);
     }
   }
 

@@ -69,6 +69,7 @@ export class AppLifecycle {
   }
 
   async stopConsuming(): Promise<void> {
+    const isRepeated = this.#isStopping;
     this.#isStopping = true;
     this.#stopSweeping ??= sweepIdleConnections(this.http.httpAdapter?.getHttpServer());
     this.#findBinders(); // An application can be closed without having been initialized.
@@ -77,6 +78,8 @@ export class AppLifecycle {
       ...this.#binders.map(({ bus, drainMs }) => bus.handlerControl.stop(drainMs)),
       ...[...this.#servers].map((server) => server.stopConsuming()),
     ]);
+    if (isRepeated) return;
+    for (const { bus } of [...this.#binders, ...this.#servers]) bus.handlerControl.warnOfRunningHandlers?.();
   }
 
   async close(): Promise<void> {

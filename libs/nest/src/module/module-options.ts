@@ -14,7 +14,8 @@ export interface TrunklineModuleOptions extends Omit<BusOptions, 'clock' | 'rand
   readonly name?: string;
   /**
    * How long the application's shutdown waits for a running handler before it aborts its `signal`, unless the handler or
-   * its queue sets `drainMs`. `Infinity` waits until it returns. Default: 10,000.
+   * its queue sets `drainMs`. `Infinity` waits until it returns. Default: a wait of 25,000, with the signals of jobs and
+   * events aborted at 10,000.
    */
   readonly drainMs?: number;
   /**

@@ -236,7 +236,17 @@ export class TestBus {
     const logger = given.logger ?? this.logger;
     // Telemetry would count as activity, use up injected faults, and slow down long stretches of virtual time.
     const telemetry = { announcements: false, journal: false };
-    return { ...given, ...telemetry, engine, clock: this.clock, random: this.#random, logger, sendInterceptors };
+    const drainMs = given.drainMs ?? 10_000; // A test that leaves a handler running should not wait as a deploy does.
+    return {
+      ...given,
+      ...telemetry,
+      drainMs,
+      engine,
+      clock: this.clock,
+      random: this.#random,
+      logger,
+      sendInterceptors,
+    };
   }
 }
 

@@ -134,6 +134,11 @@ export class RemoteError extends TrunklineError {
     this.name = 'RemoteError';
   }
 
+  /** True if the responder's shutdown ended a stream or an upload, which another instance can serve. */
+  override get retriable(): boolean {
+    return this.remote.code === 'CLOSED' && Reflect.get(Object(this.details), 'isShutdown') === true;
+  }
+
   /** The error code on the other side. */
   get remoteCode(): string {
     return this.remote.code;

@@ -6,9 +6,7 @@ import { nameInHeaders } from '../jobs/job-names.js';
 import { notTracked } from '../options/tracking-options.js';
 import { HEADER, idHeader } from './headers.js';
 import { rootIdOf } from './message-ids.js';
-
-/** Code cannot learn of an abort without one of these, or `onabort`, whose setter calls `addEventListener`. */
-const SIGNAL_MEMBERS = ['aborted', 'reason', 'throwIfAborted', 'addEventListener'] as const;
+import { type RunController, RunSignals } from './run-signals.js';
 
 /** The metadata that a handler receives with a payload. */
 export interface Message {
@@ -48,8 +46,9 @@ export interface Message {
   header(name: string): string | undefined;
   /**
    * Aborted when a request is cancelled or reaches its deadline, when a graceful shutdown reaches its deadline, or when
-   * the lease or partition of a job or event is lost. After such an abort, a run that has read this property is repeated
-   * even if it returns, because it may have stopped early. A run that returns without having read it succeeds.
+   * the lease or partition of a job or event is lost. A run that may have noticed such an abort is repeated even if it
+   * returns, because it may have stopped early. It may have if the signal had a listener or a derived signal at the
+   * abort, or was used after it. Any other run that returns succeeds.
    */
   readonly signal: AbortSignal;
   /** The undecoded value. */
@@ -122,14 +121,15 @@ export class DeliveredMessage implements Message, Placed {
   drainMs: number | undefined;
   /** A shutdown has stopped waiting for it. Its signal may have been aborted earlier, for another reason. */
   isPastDrain = false;
+  /** A caller waits for it, so a shutdown does not abort it early. */
+  isRequest = false;
   #job: RunningJob | undefined;
   #key: string | null | undefined;
   #headers: MessageHeaders | undefined;
-  #controller: AbortController | undefined;
+  #controller: RunController | undefined;
   #signal: AbortSignal | undefined;
   #aborted: TrunklineError | undefined;
-  #signalUse: SignalUse | undefined;
-  /** For a copy: the message that the consumer tracks. */
+  #signals: RunSignals | undefined;
   #original: DeliveredMessage | undefined;
   #mustFail = false;
   #isAbandoned = false;
@@ -210,23 +210,28 @@ export class DeliveredMessage implements Message, Placed {
   }
 
   get signal(): AbortSignal {
-    this.signalUse.wasRead = true;
+    if (this.isAborted) this.signals.wasNoticed = true;
     return this.unreadSignal;
   }
 
   /** Shared with its copies. */
-  get signalUse(): SignalUse {
-    return (this.#signalUse ??= new SignalUse());
+  get signals(): RunSignals {
+    return (this.#signals ??= new RunSignals());
   }
 
-  /** The signal, for the bus's own code. Use it within `signalUse.unrecorded`. */
+  /** The signal, for code that only passes it on. */
   get unreadSignal(): AbortSignal {
     if (this.#signal === undefined) {
-      this.#controller = new AbortController();
+      this.#controller = this.signals.create();
       this.#signal = this.#controller.signal;
       if (this.#aborted !== undefined) this.#controller.abort(this.#aborted);
     }
     return this.#signal;
+  }
+
+  /** The message that the consumer tracks: itself, unless it is a copy. */
+  get original(): DeliveredMessage {
+    return this.#original ?? this;
   }
 
   /** Set for the jobs of a tracked queue. */
@@ -273,15 +278,15 @@ export class DeliveredMessage implements Message, Placed {
   }
 
   get abortReason(): unknown {
-    return this.#aborted ?? (this.#signal && this.signalUse.unrecorded((): unknown => this.#signal?.reason));
+    return this.#aborted ?? (this.#signal && this.signals.reasonOf(this.#signal));
   }
 
   /** Whether its signal is aborted, unless by an interruption that the run cannot have noticed. */
   get isCutShort(): boolean {
     const reason = this.abortReason;
     if (reason === undefined) return false;
-    const original = this.#original ?? this;
-    return reason !== original.#aborted || original.#mustFail || this.#signalUse?.wasRead === true;
+    const { original } = this;
+    return reason !== original.#aborted || original.#mustFail || this.#signals?.wasNoticed === true;
   }
 
   get isAbandoned(): boolean {
@@ -294,11 +299,11 @@ export class DeliveredMessage implements Message, Placed {
     this.interrupt(reason);
   }
 
-  /** Aborts the signal. A run that has started and never reads it can still succeed. */
+  /** Aborts the signal. A run that has started and does not notice can still succeed. */
   interrupt(reason: TrunklineError): void {
     this.#aborted ??= reason;
-    // Node may read the signal to pass the abort on. A listener was counted when it was added.
-    this.signalUse.unrecorded(() => this.#controller?.abort(reason));
+    if (this.#controller === undefined) this.#signals?.onAbort?.();
+    else this.#controller.abort(reason);
   }
 
   /**
@@ -315,8 +320,8 @@ export class DeliveredMessage implements Message, Placed {
   withSignal(signal: AbortSignal): DeliveredMessage {
     const copy = new DeliveredMessage(this.delivery);
     copy.#signal = signal;
-    copy.#signalUse = this.signalUse;
-    copy.#original = this.#original ?? this;
+    copy.#signals = this.signals;
+    copy.#original = this.original;
     copy.parts = this.parts;
     copy.#job = this.#job;
     return copy;
@@ -324,33 +329,5 @@ export class DeliveredMessage implements Message, Placed {
 
   #unavailable(feature: string): Promise<never> {
     return Promise.reject(notTracked(this.channel, feature));
-  }
-}
-
-/** Records whether application code has read the signal of one run. A run that has not cannot have stopped early for it. */
-class SignalUse {
-  wasRead = false;
-
-  /** Runs the bus's own code, whose reads do not count. */
-  unrecorded<T>(read: () => T): T {
-    const { wasRead } = this;
-    try {
-      return read();
-    } finally {
-      this.wasRead = wasRead;
-    }
-  }
-
-  /** Makes a signal count as read when it is used. An interceptor also obtains one just by spreading its exchange. */
-  watch(signal: AbortSignal): AbortSignal {
-    if (Object.hasOwn(signal, 'aborted')) return signal;
-    for (const name of SIGNAL_MEMBERS) {
-      const get = (): unknown => {
-        this.wasRead = true;
-        return Reflect.get(AbortSignal.prototype, name, signal);
-      };
-      Object.defineProperty(signal, name, { get, configurable: true });
-    }
-    return signal;
   }
 }

@@ -1,8 +1,10 @@
 import { TrunklineError } from '../errors/error.js';
 import { wrongType } from './input-types.js';
 
-/** The default of `drainMs`. */
+/** Without a `drainMs`: when a shutdown aborts the signals of jobs and events. Also the default deadline of `close`. */
 export const DEFAULT_DRAIN_MS = 10_000;
+/** Without a `drainMs`: how long a shutdown waits. It leaves 5 s of Kubernetes's default grace period for the hooks. */
+export const SHUTDOWN_WAIT_MS = 25_000;
 
 /** How long a run may keep its message. A handler's values override its kind's, which override its queue's. */
 export interface RunTimes {
@@ -14,8 +16,8 @@ export interface RunTimes {
   readonly leaseMs?: number;
   /**
    * How long a shutdown waits for a run before it aborts its `signal` and continues. The run keeps its message until the
-   * bus closes. `Infinity` waits until it returns. `bus.drain(ms)` overrides it. Default: the queue's, the module's, or
-   * 10,000.
+   * bus closes. `Infinity` waits until it returns. `bus.drain(ms)` overrides it. Default: the queue's, the module's, or a
+   * wait of 25,000 with the abort at 10,000.
    */
   readonly drainMs?: number;
 }
