@@ -193,6 +193,14 @@ export class GroupMember {
     this.#topics.clear();
   }
 
+  /**
+   * Whether the latest assignment includes a partition. If it is still being revoked, `onAssigned` follows its release.
+   * @internal
+   */
+  isTarget(partition: TopicPartition): boolean {
+    return this.#machine.isTarget(partition);
+  }
+
   /** Triggers a rebalance. Added partitions are detected without it. */
   rejoin(reason: string): void {
     this.#changed(reason);
@@ -253,7 +261,8 @@ export class GroupMember {
 
   /** Runs `onRevoked`, then waits for commits that it started but did not await. */
   async #revoke(partitions: readonly TopicPartition[], release: ReleasePartitions): Promise<void> {
-    const { revokeTimeoutMs, groupId } = this.#settings;
+    const { revokeTimeoutMs, commitTimeoutMs, groupId } = this.#settings;
+    const commitsMs = revokeTimeoutMs === Infinity ? commitTimeoutMs : revokeTimeoutMs;
     const left = new Map(partitions.map((partition) => [nameOfPartition(partition), partition]));
     this.#leaving.add(left);
     const releaseSome: ReleasePartitions = (all) => {
@@ -267,7 +276,7 @@ export class GroupMember {
         resolve();
       });
       void this.#call('onRevoked', () => this.listener.onRevoked(partitions, releaseSome))
-        .then(() => this.#commits.settled(partitions, this.#isClosing ? LAST_COMMITS_MS : revokeTimeoutMs))
+        .then(() => this.#commits.settled(partitions, this.#isClosing ? LAST_COMMITS_MS : commitsMs))
         .then(() => {
           timer.cancel();
           resolve();

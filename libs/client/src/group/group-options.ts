@@ -38,7 +38,7 @@ export interface GroupOptions {
   /** [heartbeat.interval.ms] Classic protocol only. Default: 3,000 ms or a third of the session, whichever is less. */
   readonly heartbeatMs?: number;
   /**
-   * How long to wait for `onRevoked`. Default: 60,000 ms. It is capped at `rebalanceTimeoutMs`, except for classic
+   * How long to wait for `onRevoked`, or `Infinity`. Default: 60,000 ms. It is capped at `rebalanceTimeoutMs`, except for classic
    * members whose assignors are all cooperative: they keep joining rebalances while revoking, so no other member waits
    * for them.
    */
@@ -169,6 +169,7 @@ function checkClassic({ assignors, heartbeatMs, sessionTimeoutMs }: GroupSetting
 }
 
 function checkTime(option: string, value: number): void {
+  if (option === 'revokeTimeoutMs' && value === Infinity) return;
   if (!Number.isInteger(value) || value < 1 || value > TIME_MAX_MS) {
     throw misuse(option, value, `an integer number of milliseconds from 1 to ${TIME_MAX_MS}`);
   }

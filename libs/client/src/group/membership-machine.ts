@@ -48,6 +48,11 @@ export abstract class MembershipMachine<Request, Response> implements Membership
     return this.currentError;
   }
 
+  /** Whether the latest assignment includes a partition. */
+  isTarget(partition: TopicPartition): boolean {
+    return this.ownership.isTarget(partition);
+  }
+
   step(input: MembershipInput<Response>): readonly MembershipEffect<Request>[] {
     this.effects = [];
     this.#nowMs = input.nowMs;

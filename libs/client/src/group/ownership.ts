@@ -43,6 +43,10 @@ export class Ownership {
     return this.#held.has(nameOfPartition(partition));
   }
 
+  isTarget(partition: TopicPartition): boolean {
+    return this.#target.has(nameOfPartition(partition));
+  }
+
   /** Whether exactly the target assignment is owned and nothing is being revoked. */
   get isSettled(): boolean {
     if (this.isReleasing || this.#held.size !== this.#target.size) return false;
