@@ -1,14 +1,14 @@
 // `npm run test:engines`: tests the bus, the broker and real clients against real servers. It lists missing programs,
-// and fails in CI if a required one is missing. TRUNKLINE_KAFKA_VERSION selects an Apache Kafka version other than
-// 4.3.1, and so does a first argument of --kafka=VERSION.
+// whose specs are skipped. TRUNKLINE_KAFKA_VERSION selects an Apache Kafka version other than 4.3.1, and so does a
+// first argument of --kafka=VERSION.
 import { spawn, spawnSync } from 'node:child_process';
 import {
   APACHE_KAFKA_DEFAULT_VERSION as DEFAULT_VERSION,
-  apacheKafkaFolder,
   apacheKafkaJars,
   apacheKafkaVersion,
 } from '../libs/testing/src/apache-kafka-jars.ts';
-import { postgresFolder } from '../libs/testing/src/postgres-folder.ts';
+import { ENGINE_PROGRAMS } from './checks/parts.mjs';
+import { describeMissing, extendPath, isMissing } from './checks/programs.mjs';
 import './test-dependencies.mjs';
 
 /** The specs with fixed ports use other offsets from the same base. */
@@ -17,34 +17,13 @@ const paths = process.argv.slice(2);
 if (paths[0]?.startsWith('--kafka=')) process.env.TRUNKLINE_KAFKA_VERSION = paths.shift().split('=')[1];
 const kafkaVersion = apacheKafkaVersion();
 const versions = new Set([DEFAULT_VERSION, kafkaVersion]);
-const runs = (command, args) => spawnSync(command, args, { stdio: 'ignore' }).status === 0;
 
-const required = [
-  ['java', 'Java 17 or newer (apt-get install default-jre-headless)', () => runs('java', ['-version'])],
-  ...[...versions].map((version) => [
-    `Apache Kafka ${version}`,
-    `its jars in ${apacheKafkaFolder(version)} (npm run kafka:jars -- ${version})`,
-    () => apacheKafkaJars(version) !== undefined,
-  ]),
-  ['redis-server', 'apt-get install redis-server', () => runs('redis-server', ['--version'])],
-  ['postgresql', 'apt-get install postgresql', () => postgresFolder() !== undefined],
-  ['kcat', 'apt-get install kcat', () => runs('kcat', ['-V'])],
-  [
-    'python3-confluent-kafka',
-    'apt-get install python3-confluent-kafka',
-    () => runs('/usr/bin/python3', ['-c', 'import confluent_kafka']),
-  ],
-];
-/** Not available on every system that CI may run on. */
-const optional = [['valkey-server', 'apt-get install valkey-server', () => runs('valkey-server', ['--version'])]];
-const isAbsent = ([, , isInstalled]) => !isInstalled();
-const missing = [...required, ...optional].filter(isAbsent);
-for (const [name, installHint] of missing) console.log('missing:', name, installHint);
-if (required.some((program) => missing.includes(program)) && process.env.CI) {
-  console.log('CI requires these programs; install them as shown above');
-  process.exit(1);
-}
-const names = missing.map(([name]) => name).join(',');
+extendPath();
+const missingPrograms = ENGINE_PROGRAMS.filter(isMissing);
+const missingVersions = [...versions].filter((version) => apacheKafkaJars(version) === undefined);
+for (const name of missingPrograms) console.log(describeMissing(name));
+for (const version of missingVersions) console.log(`Apache Kafka is missing: npm run kafka:jars -- ${version}`);
+const missing = [...missingPrograms, ...missingVersions.map((version) => `Apache Kafka ${version}`)];
 const kafka = await startShared();
 const child = spawn(
   process.execPath,
@@ -54,7 +33,7 @@ const child = spawn(
     env: {
       ...process.env,
       TEST_PROJECT: 'engines',
-      TRUNKLINE_MISSING: names,
+      TRUNKLINE_MISSING: missing.join(','),
       ...(kafka && { TRUNKLINE_TEST_KAFKA: kafka.bootstrap }),
     },
   },
@@ -68,8 +47,8 @@ child.once('exit', async (status) => {
 /** Starts one Apache Kafka for all client specs that can share it, since it starts slower than most of them run. */
 async function startShared() {
   const isNeeded = paths.length === 0 || paths.some((path) => path.includes('client'));
-  const isMissing = names.includes(`Apache Kafka ${kafkaVersion}`) || names.includes('java');
-  if (!isNeeded || isMissing || process.env.TRUNKLINE_TEST_KAFKA !== undefined) return undefined;
+  const canStart = !missingVersions.includes(kafkaVersion) && !missing.includes('java');
+  if (!isNeeded || !canStart || process.env.TRUNKLINE_TEST_KAFKA !== undefined) return undefined;
   const { status } = spawnSync(process.execPath, ['scripts/build.mjs'], { stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
   const { startApacheKafka } = await import('../libs/testing/dist/apache-kafka.js');

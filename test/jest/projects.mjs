@@ -31,18 +31,6 @@ const unit = {
   testMatch: hasPath ? UNIT : [...UNIT, ...SLOW_SPECS.map((pattern) => `!${pattern}`)],
 };
 
-/** `SHORT=1` leaves these out to keep CI within its time limit. They restart servers, start JVMs, or run for long. */
-const SLOW_ENGINES = [
-  '/client/(groups-restart|groups-mixed|share-locks|producer-restarts|cluster-failures|interop|interop-groups)\\.spec',
-  '/engines/(kafka-apache-failures|kafka-apache-tls|kafka-trunkline|long-jobs)\\.spec',
-  '/engines/(job-payloads|redis-call-outages|redis-job-store-dense-model)\\.spec',
-  '/engines/(kafka-transactions|kafka-apache-acls|kafka-apache-calls|redis-cluster|unclean-election)\\.spec',
-  '/client/cluster-(sasl|tls)\\.spec',
-  '/clients/(apache-tools|reassign-tool|groups-restart)\\.spec',
-  '/differential/(directories|partition-changes)\\.spec',
-  '\\.slow\\.spec',
-];
-
 // `npm run test:engines`: real servers and real clients. Five files run at a time, because they mostly wait for their
 // servers. Tests that kill the nodes of a cluster are in the project `clusters`.
 const engines = {
@@ -51,7 +39,7 @@ const engines = {
   maxWorkers: 5,
   testSequencer: '<rootDir>/test/jest/longest-first.mjs',
   testTimeout: 120_000,
-  testPathIgnorePatterns: ['/three-nodes', '/cluster-nemesis', ...(process.env.SHORT === '1' ? SLOW_ENGINES : [])],
+  testPathIgnorePatterns: ['/three-nodes', '/cluster-nemesis'],
   testMatch: [
     '<rootDir>/test/{conformance,integration}/engines/*.spec.ts',
     '<rootDir>/test/{conformance,integration}/client/*.spec.ts',
@@ -61,7 +49,7 @@ const engines = {
 };
 
 // `npm run test:clusters`: three-node clusters of Apache Kafka and Trunkline, with kills, restarts and reassignments.
-// It takes many minutes, so CI runs only a part. The script runs Jest under isolate.sh, which the network faults need.
+// The script runs Jest under isolate.sh, which the network faults need.
 const clusters = {
   ...engines,
   reporters: base.reporters,
@@ -79,9 +67,6 @@ const clusters = {
   testPathIgnorePatterns: [],
 };
 
-/** `SHORT=1` leaves these out too. They wait for real backoffs, or start each sample many times. */
-const SLOW_END_TO_END = ['/test/e2e/(mail-outage|start-one)\\.spec'];
-
 // `npm run test:e2e`: runs the built apps as processes, and kills and restarts them.
 const e2e = {
   ...base,
@@ -93,7 +78,6 @@ const e2e = {
     '/test/e2e/backup/under-load',
     '/test/e2e/operations/',
     '/test/e2e/cluster/',
-    ...(process.env.SHORT === '1' ? SLOW_END_TO_END : []),
   ],
 };
 
@@ -116,10 +100,6 @@ const installedPackage = {
   testSequencer: '<rootDir>/test/jest/longest-first.mjs',
   testTimeout: 900_000,
   globalSetup: '<rootDir>/test/package/pack.mjs',
-  // `SHORT=1` keeps CI within its time limit: installing from a git URL builds the whole project again, and
-  // getting-started.spec.ts installs two more projects. The Nest specs follow that page too, up to its end-to-end test.
-  // Each slow spec installs a project of its own.
-  testPathIgnorePatterns: process.env.SHORT === '1' ? ['/git-url', '/getting-started', '/nest-11', '\\.slow\\.'] : [],
   testMatch: ['<rootDir>/test/package/*.spec.ts'],
 };
 

@@ -4,7 +4,7 @@ import { stripVTControlCharacters } from 'node:util';
 const MAX_REASON_LENGTH = 300;
 
 /**
- * Prints the skipped and the failed tests, then `N passed, N failed` as the last line. `.ci/run` parses this output.
+ * Prints the skipped and the failed tests, then `N passed, N failed` as the last line. `npm run parts` parses this output.
  */
 export default class SummaryReporter {
   onRunComplete(_contexts, results) {

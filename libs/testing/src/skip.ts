@@ -8,8 +8,7 @@ export type Needed =
 
 /**
  * The reason to skip tests that need a prerequisite, or undefined if it is installed. `npm run test:engines` lists the
- * missing ones in `TRUNKLINE_MISSING`; in CI it fails instead. Apache Kafka also needs Java. `version` selects one of
- * several versions.
+ * missing ones in `TRUNKLINE_MISSING`. Apache Kafka also needs Java. `version` selects one of several versions.
  */
 export function whyLeftOut(needed: Needed, version?: string): string | undefined {
   const name = version === undefined ? needed : `${needed} ${version}`;

@@ -1,6 +1,6 @@
 // Runs both halves of each sample of docs/migrating.md, with two instances, and compares their outcomes.
 import 'reflect-metadata';
-import { afterEach, expect } from '@jest/globals';
+import { afterEach, expect, it } from '@jest/globals';
 import { BullModule, InjectQueue, Processor, WorkerHost, getQueueToken } from '@nestjs/bullmq';
 import { Controller, type DynamicModule, Injectable, Module, type ModuleMetadata } from '@nestjs/common';
 import { ConfigModule, ConfigService } from '@nestjs/config';
@@ -82,8 +82,7 @@ async function runTransport(sample: string, scope: object, copies: number) {
 }
 
 // The groups of kafkajs take about 15 seconds to form.
-const whyNotKafka = process.env['SHORT'] === '1' ? 'SHORT=1' : undefined;
-itUnless(whyNotKafka, "from Nest's Kafka transport", async () => {
+it("from Nest's Kafka transport", async () => {
   const [before, after] = halves("From Nest's Kafka transport");
   const expected = await runTransport(before, { brokers: await startBroker() }, 1);
   expect(await runTransport(after, { brokers: await startBroker() }, 1)).toEqual(expected);
@@ -213,13 +212,13 @@ itUnless(whyNoProgram('rabbitmq-server'), "from golevelup's RabbitMQ module: bef
   expect(await placeOrders(halves("From golevelup's RabbitMQ module")[0], rabbit, module)).toEqual(ORDERS);
 });
 
-itUnless(undefined, "from golevelup's RabbitMQ module: after", async () => {
+it("from golevelup's RabbitMQ module: after", async () => {
   const brokers = await startBroker();
   const module = () => TrunklineModule.forRoot({ service: 'billing', engine: kafka({ brokers }) });
   expect(await placeOrders(halves("From golevelup's RabbitMQ module")[1], trunkline, module)).toEqual(ORDERS);
 });
 
-itUnless(undefined, 'the forRootAsync sample of docs/nest.md takes its numbers from the environment', async () => {
+it('the forRootAsync sample of docs/nest.md takes its numbers from the environment', async () => {
   const [sample] = samplesOf('docs/nest.md', 'Configure handlers at run time');
   const { configured } = runSample(`export const configured = ${sample}`, { TrunklineModule, ConfigService, kafka });
   const Invoices = queue('invoices.send', json<number>());

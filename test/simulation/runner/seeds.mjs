@@ -57,7 +57,7 @@ console.log(totals.table);
 const empty = runsOf() > 1 ? totals.empty.map((simulation) => `${simulation}: nothing was acknowledged`) : [];
 for (const line of empty) console.log(line);
 for (const fault of totals.missingFaults) console.log(`${fault}: this fault was never injected`);
-for (const line of totals.failures) console.log(`failed: ${line}`); // `.ci/run` repeats these lines at its end.
+for (const line of totals.failures) console.log(`failed: ${line}`); // `npm run parts` repeats these lines at its end.
 const failed = totals.failures.length + differing.length + empty.length + totals.missingFaults.length;
 console.log(`${totals.seeds - totals.failures.length} passed, ${failed} failed`);
 process.exit(failed === 0 ? 0 : 1);

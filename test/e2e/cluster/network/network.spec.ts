@@ -7,9 +7,8 @@ import { selectFaults } from './faults.js';
 import { networkUnavailableReason } from './network.js';
 import { NetworkedNodes } from './networked-nodes.js';
 
-const SHORT_SET = 'silent:controller,link:leader-peer,client-cut:leader';
 /** `FAULTS=silent,link:leader-peer` selects faults by kind or name; see faults.ts. */
-const FAULTS = selectFaults(process.env['FAULTS'] ?? (process.env['SHORT'] === '1' ? SHORT_SET : 'all'));
+const FAULTS = selectFaults(process.env['FAULTS'] ?? 'all');
 const SEED = Number(process.env['SEED'] ?? Date.now() % 1_000_000);
 /** The upper limit only detects a hang. `npm run bench -- --only network` measures the stalls. */
 const DURATION = { minMs: 5_000, maxMs: 60_000 };

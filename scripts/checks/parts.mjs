@@ -1,0 +1,113 @@
+// Every check of the project, as parts that run alone.
+import { existsSync } from 'node:fs';
+
+/**
+ * @typedef {object} Part
+ * @property {string} name
+ * @property {string} command A line for `sh`.
+ * @property {string[]} [programs] Names in programs.mjs.
+ * @property {string} [project] The Jest project that the command runs.
+ * @property {string[]} [specs] Globs that select files of the project, which are appended to the command. A file belongs
+ *   to the first part that matches it. Default: the command runs the whole project.
+ * @property {number} [timeoutMinutes] Default: 60.
+ */
+
+/** An optional input. The repository has a selection of them. */
+const ALL_VECTORS = '../shared/kafka-messages/vectors';
+const REST = ['**'];
+const STORES = ['redis-server', 'postgresql'];
+const KAFKA = ['java', 'mvn'];
+const CLIENTS = ['kcat', 'python3-confluent-kafka', 'javac'];
+
+/** The specs of `npm run test:engines` are skipped without these. */
+export const ENGINE_PROGRAMS = [...STORES, ...KAFKA, ...CLIENTS, 'valkey-server', 'nats-server', 'rabbitmq-server'];
+
+/** @type {(command: string) => string} */
+const withKafka = (command) => `npm run kafka:jars && ${command}`;
+
+// Three files at a time leave a machine with two cores enough for their real timeouts.
+const engines = {
+  project: 'engines',
+  command: withKafka('npm run build && npm run test:engines -- --maxWorkers=3'),
+  programs: ENGINE_PROGRAMS,
+};
+const conformance = { ...engines, programs: ['redis-server', ...KAFKA] };
+const clusters = {
+  project: 'clusters',
+  command: withKafka('npm run test:clusters --'),
+  programs: [...KAFKA, ...CLIENTS],
+};
+const installed = { project: 'package', command: 'npm run test:package --', programs: [...STORES, 'curl'] };
+const upgrade = { project: 'upgrade', command: 'npm run build && npm run test:upgrade --', programs: STORES };
+
+/** What `.ci/run` runs for every change. @type {Part[]} */
+export const GATE = [
+  // First, so that it runs without the packages of test/package.json, as it does for a user.
+  { name: 'unit', project: 'unit', command: 'npm test' },
+  { name: 'format', command: 'npm run format' },
+  { name: 'lint', command: 'npm run lint' },
+  {
+    name: 'lint-scripts',
+    command: [
+      'npm run lint:lua',
+      "shellcheck --severity=warning .ci/run $(git ls-files '*.sh')",
+      "pyflakes3 $(git ls-files '*.py')",
+    ].join(' && '),
+    programs: ['luacheck', 'shellcheck', 'pyflakes3'],
+  },
+  { name: 'types', command: 'npm run types' },
+  { name: 'lockfiles', command: 'node scripts/lockfile.mjs' },
+  { name: 'contracts', command: 'npm run proto:check' },
+  { name: 'spec-files', command: 'node scripts/checks/unassigned-specs.mjs' },
+  { name: 'getting-started', ...installed, specs: ['test/package/getting-started.*'], programs: ['curl'] },
+  { name: 'conformance', ...conformance, specs: ['test/conformance/engines/{kafka-trunkline,kafka-apache,redis}.*'] },
+  { name: 'stored-formats', ...upgrade, specs: ['test/upgrade/{api,data}/**'] },
+  { name: 'simulation-short', command: 'RUNS=8 npm run test:sim' },
+  {
+    name: 'fleet-short',
+    command: 'npm run test:fleet -- --short --kills yes --seed 1 --systems broker,redis',
+    programs: ['redis-server'],
+  },
+].map((part) => ({ timeoutMinutes: 15, ...part }));
+
+/** @type {Part[]} */
+export const NIGHTLY = [
+  { name: 'workflows', command: 'actionlint', programs: ['actionlint', 'shellcheck'] },
+  { name: 'example-types', project: 'types', command: 'npm run test:types' },
+  {
+    name: 'wire-vectors',
+    command: `npm run build && npm run wire:vectors -- ${existsSync(ALL_VECTORS) ? ALL_VECTORS : 'test/wire/golden'}`,
+  },
+  { name: 'slow', project: 'slow', command: 'npm run test:slow' },
+  { name: 'guarantees', ...conformance, specs: ['test/conformance/engines/guarantees-*'] },
+  { name: 'conformance-rest', ...engines, specs: ['test/conformance/engines/**'] },
+  { name: 'client', ...engines, specs: ['test/*/client/**'] },
+  { name: 'other-clients', ...engines, specs: ['test/wire/**'] },
+  { name: 'engines-slow', ...engines, specs: ['**/*.slow.spec.*'] },
+  { name: 'engines-redis', ...engines, specs: ['**/redis-*'] },
+  { name: 'engines', ...engines, specs: REST },
+  { name: 'upgrade', ...upgrade, specs: REST },
+  { name: 'e2e', project: 'e2e', command: 'npm run test:e2e', programs: [...STORES, 'curl', 'weed'] },
+  { name: 'console', project: 'console', command: 'npm run test:console', programs: ['chromium', 'redis-server'] },
+  { name: 'package', ...installed, specs: REST },
+  { name: 'fleet', command: 'npm run test:fleet -- --systems broker,redis', programs: ['redis-server'] },
+  { name: 'fleet-cluster', command: 'npm run test:fleet -- --systems cluster' },
+  { name: 'simulation', command: 'npm run test:sim' },
+  { name: 'fuzz', command: 'npm run test:fuzz' },
+  { name: 'smoke', command: withKafka('npm run test:smoke'), programs: ['redis-server', 'nats-server', ...KAFKA] },
+  { name: 'cluster-network', ...clusters, specs: ['test/e2e/cluster/network/**'], programs: [...KAFKA, 'ip', 'nft'] },
+  { name: 'cluster-faults', ...clusters, specs: ['test/e2e/cluster/**'] },
+  { name: 'cluster-clients', ...clusters, specs: ['test/{conformance,integration}/**'] },
+  { name: 'cluster-operations', ...clusters, specs: REST },
+  { name: 'kafka-3.9', command: withKafka('npm run test:engines:3.9'), programs: [...KAFKA, ...CLIENTS] },
+  {
+    name: 'share-clients',
+    command: withKafka('npm run test:share-clients'),
+    programs: [...KAFKA, 'javac', 'go', 'python3-venv'],
+  },
+  { name: 'streams', project: 'streams', command: withKafka('npm run test:streams'), programs: [...KAFKA, 'javac'] },
+  { name: 'windows', project: 'windows', command: 'npm run test:windows', programs: ['wine', 'ld'] },
+  { name: 'mutants', command: 'npm run test:mutants', programs: ['redis-server'], timeoutMinutes: 120 },
+];
+
+export const PARTS = [...GATE, ...NIGHTLY];

@@ -1,0 +1,98 @@
+// The programs that the checks need besides Node, and how to install them.
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { postgresFolder } from '../../libs/testing/src/postgres-folder.ts';
+
+/**
+ * @typedef {object} Program
+ * @property {string} [apt] Its Debian packages.
+ * @property {string} [conda] Its package on conda-forge, if Debian 12 has none.
+ * @property {() => boolean} [isInstalled] Default: whether its name is on the PATH.
+ */
+
+const CONDA_FOLDER = join(homedir(), '.cache/trunkline/programs');
+
+/** @type {(command: string, ...args: string[]) => boolean} */
+const succeeds = (command, ...args) => spawnSync(command, args, { stdio: 'ignore' }).status === 0;
+
+/** @type {Record<string, Program>} */
+const PROGRAMS = {
+  actionlint: { conda: 'actionlint' },
+  chromium: { apt: 'chromium fonts-liberation' },
+  curl: { apt: 'curl' },
+  go: { conda: 'go-nocgo' },
+  ip: { apt: 'iproute2' },
+  // macOS has these two commands even without Java.
+  java: { apt: 'default-jre-headless', isInstalled: () => succeeds('java', '-version') },
+  javac: { apt: 'default-jdk-headless', isInstalled: () => succeeds('javac', '-version') },
+  kcat: { apt: 'kcat' },
+  ld: { apt: 'binutils' },
+  luacheck: { apt: 'lua-check' },
+  mvn: { apt: 'maven' },
+  'nats-server': { apt: 'nats-server' },
+  nft: { apt: 'nftables' },
+  postgresql: { apt: 'postgresql', isInstalled: () => postgresFolder() !== undefined },
+  pyflakes3: { apt: 'pyflakes3' },
+  // The package installs into Debian's python3, which may not be the first one on the PATH.
+  'python3-confluent-kafka': {
+    apt: 'python3-confluent-kafka',
+    isInstalled: () => succeeds('/usr/bin/python3', '-c', 'import confluent_kafka'),
+  },
+  'python3-venv': { apt: 'python3-venv', isInstalled: () => succeeds('python3', '-c', 'import ensurepip') },
+  'rabbitmq-server': { apt: 'rabbitmq-server' },
+  'redis-server': { apt: 'redis-server' },
+  shellcheck: { apt: 'shellcheck' },
+  'valkey-server': { conda: 'valkey-server' },
+  weed: { conda: 'seaweedfs' },
+  wine: { apt: 'wine wine64' },
+};
+
+/**
+ * Adds the folders that `install` fills. RabbitMQ's comes first, because its wrapper in /usr/sbin needs root.
+ *
+ * @returns {void}
+ */
+export function extendPath() {
+  const folders = Object.values(PROGRAMS).flatMap(({ conda }) => (conda ? [join(CONDA_FOLDER, conda, 'bin')] : []));
+  process.env.PATH = ['/usr/lib/rabbitmq/bin', process.env.PATH, '/usr/sbin', ...folders].join(delimiter);
+}
+
+/** @type {(name: string) => boolean} */
+export function isMissing(name) {
+  const isOnPath = () => process.env.PATH.split(delimiter).some((folder) => existsSync(join(folder, name)));
+  return !(PROGRAMS[name].isInstalled ?? isOnPath)();
+}
+
+/** @type {(name: string) => string} */
+export function describeMissing(name) {
+  const { apt, conda } = PROGRAMS[name];
+  return `${name} is missing: install ${apt ? `Debian's ${apt}` : `conda-forge's ${conda}`}`;
+}
+
+/**
+ * Installs those that are missing. A failure is only printed, so that the parts that do not need the program still run.
+ *
+ * @param {string[]} names
+ * @returns {void}
+ */
+export function install(names) {
+  const missing = [...new Set(names)].filter(isMissing).map((name) => PROGRAMS[name]);
+  const packages = missing.flatMap(({ apt }) => apt?.split(' ') ?? []);
+  if (packages.length > 0) {
+    const aptGet = [...(process.getuid?.() === 0 ? [] : ['sudo']), 'env', 'DEBIAN_FRONTEND=noninteractive', 'apt-get'];
+    run(...aptGet, '-qq', 'update');
+    run(...aptGet, '-qq', '-o', 'DPkg::Lock::Timeout=300', 'install', '--no-install-recommends', ...packages);
+  }
+  for (const { conda } of missing) {
+    if (conda) run('micromamba', 'create', '-y', '-q', '-p', join(CONDA_FOLDER, conda), '-c', 'conda-forge', conda);
+  }
+}
+
+/** @type {(command: string, ...args: string[]) => void} */
+function run(command, ...args) {
+  console.log(command, ...args);
+  const { error } = spawnSync(command, args, { stdio: ['inherit', 'ignore', 'inherit'] });
+  if (error !== undefined) console.error(`could not run ${command}: ${error.message}`);
+}
