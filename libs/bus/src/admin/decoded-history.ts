@@ -62,6 +62,8 @@ export async function* decodedHistory<T, In>(
       if (contract.kind === 'queue' && isInternalRecord(delivery.headers)) continue;
       // Earlier releases wrote a redriven event to its topic again.
       if (contract.kind === 'topic' && delivery.headers.has(HEADER.forGroup)) continue;
+      // A call with `record: 'headers'` leaves no payload to decode.
+      if (delivery.headers.has(HEADER.recorded) && delivery.headers.has(HEADER.record)) continue;
       const isTombstone = delivery.value === null && contract.kind === 'topic' && contract.tombstones;
       const kind = hasKinds ? kindInHeaders(delivery.headers) : '';
       if (isJobKind(contract) && kind !== contract.kindName) continue;

@@ -21,6 +21,7 @@ import type { CallDeadline } from './call-deadline.js';
 import { cancelFrame } from './frames.js';
 import type { Inbox } from './inbox.js';
 import { type RequestHost, PendingRequest } from './pending-request.js';
+import { RECORD_HEADER } from './record-policy.js';
 import { responseError } from './refusals.js';
 import { RequestTimeouts } from './request-timeouts.js';
 import { ResponderMonitor } from './responder-monitor.js';
@@ -89,6 +90,7 @@ export class Requests {
     options: RequestOptions,
     deadline: CallDeadline,
   ): Promise<Rep> {
+    this.deps.routes.records.check(call);
     const origin = { cause: this.deps.flowIds.causeOf(options), parent: this.deps.routes.parentIn(call.name) };
     const result = this.deps.sendPipeline.run('request', call, value, options, async ({ payload, headers }) => {
       const { encoder, claimOrder } = this.deps;
@@ -115,6 +117,7 @@ export class Requests {
     collector: Collector,
   ): { readonly sent: Promise<void>; readonly stop: () => void } {
     const { deps } = this;
+    if (!deps.routes.records.allowsChannels(call)) throw deps.routes.records.violation(call, 'gather uses no router');
     const id = deps.uniqueId();
     const cause = deps.flowIds.causeOf(options);
     if (this.pending >= deps.limits.maxPendingRequests) throw this.#overloaded(call.name);
@@ -176,6 +179,8 @@ export class Requests {
     return new Promise<Delivery>((resolve, reject) => {
       const id = deps.uniqueId();
       this.#address(headers, id, deadline);
+      const record = deps.routes.records.of(call);
+      if (record !== 'payloads') headers.set(HEADER.record, RECORD_HEADER[`${record}`]);
       const key = keyBytes(options.key);
       const { name: channel } = call;
       const message = key === undefined ? { channel, value, headers } : { channel, key, value, headers };
@@ -202,6 +207,8 @@ export class Requests {
           message,
           deadlineMs: deadline.endMs,
           mayRedeliver: call.redeliver !== false,
+          mayOverflow: record === 'payloads' && call.partitions !== 1,
+          record,
           parent,
           onReply: pending.onReply,
           onFailure: pending.onSent,
@@ -222,7 +229,9 @@ export class Requests {
 
   /** Sends a request through its call's channel, and receives the reply through the inbox. */
   #publish(call: Call<unknown, unknown, never, never>, pending: PendingRequest, message: OutgoingMessage): void {
-    const { inbox, channels, batcher } = this.deps;
+    const { inbox, channels, batcher, routes } = this.deps;
+    if (!routes.records.allowsChannels(call))
+      return pending.fail(routes.records.violation(call, 'its broker or its responders use no router'));
     inbox.receive(pending.id, pending.onReply);
     this.#after(pending, inbox.open(), channels.ready(call), () => {
       (message.headers as Map<string, Uint8Array>).set(HEADER.replyTo, inbox.address); // Opening may change it.

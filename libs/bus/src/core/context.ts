@@ -1,5 +1,6 @@
 import { type Clock, type Logger, type Random, silentLogger } from '@trunkline/kernel';
 import type { BusOptions } from './options/bus-options.js';
+import { type CallRecord, checkedRecord } from './options/call-record.js';
 import type { ClaimCheck } from './messages/claims.js';
 import { combineObservers } from './monitoring/combined-observers.js';
 import { channelName } from './contracts/contract.js';
@@ -25,6 +26,7 @@ export interface BusContext {
   readonly sendInterceptors: readonly SendInterceptor[];
   readonly observer: BusObserver | undefined;
   readonly retry: RetryPolicy;
+  readonly record: CallRecord | undefined;
   readonly shared: SharedChannels;
   /** Identifies this bus in its announcements and journal entries. */
   readonly instance: string;
@@ -53,6 +55,7 @@ export function createContext(options: BusOptions): BusContext {
     sendInterceptors: options.sendInterceptors ?? [],
     observer: options.observer && combineObservers([options.observer], options.logger ?? silentLogger),
     retry: retryPolicy(options.retry, DEFAULT_RETRY, 'bus options'),
+    record: checkedRecord('bus options', options.record),
     shared: sharedChannels(options.sharedTopicPrefix),
     instance,
     idPrefix,

@@ -56,6 +56,7 @@ export class Caller {
     options: StreamOptions,
   ): AsyncIterableIterator<Item> {
     const deadline = this.#deadline('requestStream', call, options);
+    this.deps.routes.records.check(call);
     const connecting = this.beforeSend(call, deadline);
     connecting?.catch(() => {}); // The first `next` reports it, and may come late or never.
     return this.streams.read(call, value, options, deadline.timeoutMs, connecting);
@@ -69,6 +70,7 @@ export class Caller {
   ): Promise<Rep> {
     deferStreamErrors(parts);
     const deadline = this.#deadline('upload', call, options);
+    this.deps.routes.records.check(call);
     await this.beforeSend(call, deadline);
     return await this.streams.upload(call, value, parts, options, deadline);
   }

@@ -1,5 +1,6 @@
 import type { CallDeadline } from '../calls/call-deadline.js';
 import { cancelFrame } from '../calls/frames.js';
+import type { AnyCall } from '../calls/record-policy.js';
 import { responseError } from '../calls/refusals.js';
 import type { CallerDependencies } from '../calls/requests.js';
 import type { ParentRequest, RequestRoute } from '../calls/routed/routed-exchange.js';
@@ -22,7 +23,7 @@ export class OpeningRequest {
 
   constructor(
     private readonly deps: Pick<CallerDependencies, 'routes' | 'batcher' | 'logger'>,
-    private readonly call: { readonly name: string; readonly redeliver?: boolean },
+    private readonly call: AnyCall,
     private readonly id: string,
     private readonly opener: Opener,
   ) {
@@ -43,6 +44,8 @@ export class OpeningRequest {
       message,
       deadlineMs: deadline.endMs,
       mayRedeliver: call.redeliver !== false,
+      mayOverflow: call.partitions !== 1,
+      record: routes.records.of(call),
       parent: this.#parent,
       onReply: (frame) => opener.fail(responseError(call.name, frame)), // Only a failure is answered this way.
       onFailure: opener.fail,

@@ -1,9 +1,12 @@
-import { decodeMessage } from '@trunkline/calls';
+import { type DecodedMessage, decodeMessage } from '@trunkline/calls';
 import { EMPTY_BYTES, type Timer, soon, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { HEADER } from '../../core/messages/headers.js';
+import type { CallRecord } from '../../core/options/call-record.js';
+import { RECORD_HEADER } from '../record-policy.js';
+import { CopyBudget } from './copy-budget.js';
 
 /** Many copies share one write, so that recording takes little from the calls. */
 const LINGER_MS = 100;
@@ -15,12 +18,26 @@ const UNACKNOWLEDGED_BYTES_MAX = 16 * 1024 * 1024;
 const MESSAGE_OVERHEAD_BYTES = 256;
 const WARNING_INTERVAL_MS = 300_000;
 const EXPIRED = utf8('0');
+const DEFAULT_BYTES_PER_SECOND = 1024 * 1024;
+/** What `record: 'headers'` keeps. An error's text and body, baggage and a claim's ticket can reveal application data. */
+const METADATA: ReadonlySet<string> = new Set([
+  HEADER.correlationId,
+  HEADER.replyTo,
+  HEADER.rootId,
+  HEADER.causeId,
+  HEADER.frame,
+  HEADER.errorCode,
+  HEADER.errorStatus,
+  HEADER.traceParent,
+  HEADER.traceState,
+]);
 
 /** A message that is about to be recorded. */
 export interface PendingCopy {
   readonly channel: string;
   /** The encoded message, because the application may reuse the bytes of its payload. */
   readonly body: Uint8Array;
+  readonly hasPayload: boolean;
   readonly sentAtMs: number;
   /** Its owner clears this to withdraw it, and the recorder does when it writes it. */
   isDue: boolean;
@@ -36,17 +53,21 @@ export class CallRecorder {
   #unacknowledgedBytes = 0;
   #timer: Timer | undefined;
   #warnedAtMs = -Infinity;
+  #hasReportedBudget = false;
+  readonly #budget: CopyBudget;
   /** A write to the memory engine costs nothing, and its tests may never advance the clock. */
   readonly #isImmediate: boolean;
 
   constructor(private readonly deps: Pick<BusContext, 'engine' | 'clock' | 'logger'>) {
     const { durable, multiProcess } = deps.engine.capabilities;
+    this.#budget = new CopyBudget(deps.clock);
     this.#isImmediate = durable !== true && multiProcess !== true;
   }
 
-  add(channel: string, body: Uint8Array): PendingCopy {
+  add(channel: string, body: Uint8Array, record: CallRecord): PendingCopy | undefined {
+    if (record === false) return undefined;
     const { clock } = this.deps;
-    const copy = { channel, body, sentAtMs: clock.nowMs(), isDue: true };
+    const copy = { channel, body, hasPayload: record === 'payloads', sentAtMs: clock.nowMs(), isDue: true };
     this.#waitingBytes += MESSAGE_OVERHEAD_BYTES + body.byteLength;
     const isFull = this.#waiting.push(copy) >= BATCH_MESSAGES_MAX || this.#waitingBytes >= BATCH_BYTES_MAX;
     if (isFull) soon(this.#flushIfFull);
@@ -64,7 +85,7 @@ export class CallRecorder {
     this.#timer = undefined;
     const [waiting, bytes] = [this.#waiting, this.#waitingBytes];
     [this.#waiting, this.#waitingBytes] = [[], 0];
-    const copies = recordsOf(waiting);
+    const copies = recordsOf(this.#isImmediate ? waiting : this.#withinBudget(waiting));
     if (copies.length === 0) return;
     if (this.#unacknowledgedBytes >= UNACKNOWLEDGED_BYTES_MAX) return this.#warn('the engine is not keeping up');
     void this.#write(copies, bytes);
@@ -73,6 +94,23 @@ export class CallRecorder {
   readonly #flushIfFull = (): void => {
     if (this.#waiting.length >= BATCH_MESSAGES_MAX || this.#waitingBytes >= BATCH_BYTES_MAX) this.flush();
   };
+
+  #withinBudget(waiting: readonly PendingCopy[]): PendingCopy[] {
+    const { engine, logger } = this.deps;
+    const bytesPerSecond = engine.capabilities.calls?.copyBytesPerSecond ?? DEFAULT_BYTES_PER_SECOND;
+    this.#budget.refill(bytesPerSecond);
+    const due = waiting.filter(({ isDue }) => isDue);
+    const kept = due.filter(({ hasPayload, body }) =>
+      this.#budget.take(hasPayload ? body.byteLength : MESSAGE_OVERHEAD_BYTES),
+    );
+    if (kept.length < due.length && !this.#hasReportedBudget) {
+      this.#hasReportedBudget = true;
+      logger.info('history omits the requests and replies that exceed its budget; the calls are not affected', {
+        bytesPerSecond,
+      });
+    }
+    return kept;
+  }
 
   async #write(copies: readonly OutgoingMessage[], bytes: number): Promise<void> {
     this.#unacknowledgedBytes += bytes;
@@ -101,7 +139,7 @@ function recordsOf(waiting: readonly PendingCopy[]): OutgoingMessage[] {
     if (!copy.isDue) continue;
     copy.isDue = false;
     if (copy.sentAtMs !== time.atMs) time = { atMs: copy.sentAtMs, bytes: utf8(String(Math.floor(copy.sentAtMs))) };
-    const { key, value, headers } = decodeMessage(copy.body)!;
+    const { key, value, headers } = contentOf(copy);
     headers.set(HEADER.recorded, headers.get(HEADER.replyTo) ?? EMPTY_BYTES).set(HEADER.sentAt, time.bytes);
     // A responder that reads the channel must not run a copy, even one that does not know `tl-recorded`.
     if (headers.delete(HEADER.replyTo)) headers.set(HEADER.deadline, EXPIRED);
@@ -109,4 +147,12 @@ function recordsOf(waiting: readonly PendingCopy[]): OutgoingMessage[] {
     records.push(key === null ? record : { ...record, key });
   }
   return records;
+}
+
+function contentOf({ body, hasPayload }: PendingCopy): Omit<DecodedMessage, 'attempt'> {
+  const message = decodeMessage(body)!;
+  if (hasPayload) return message;
+  const { headers } = message;
+  for (const name of headers.keys()) if (!METADATA.has(name)) headers.delete(name);
+  return { key: null, value: EMPTY_BYTES, headers: headers.set(HEADER.record, RECORD_HEADER.headers) };
 }

@@ -11,6 +11,7 @@ import type {
 import type { TrunklineError } from '../../core/errors/error.js';
 import { HEADER } from '../../core/messages/headers.js';
 import { headerText } from '../../core/messages/message.js';
+import { RecordPolicy } from '../record-policy.js';
 import { CallConnection } from './call-connection.js';
 import { CallRecorder } from './call-recorder.js';
 import { RecentReplies } from './recent-replies.js';
@@ -20,7 +21,10 @@ import type { OutgoingRequest, ParentRequest, RequestRoute } from './routed-exch
 import { RoutedSubscription, type RoutedSubscriptionDependencies } from './routed-subscription.js';
 import { UnroutedMembers } from './unrouted-members.js';
 
-interface RoutesDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger' | 'limits' | 'instance'> {
+interface RoutesDependencies extends Pick<
+  BusContext,
+  'engine' | 'clock' | 'logger' | 'limits' | 'instance' | 'record'
+> {
   readonly onLateReply: RoutedCallerDependencies['onLateReply'];
 }
 
@@ -33,12 +37,14 @@ interface RoutedCall {
 
 /** Connects the callers and responders of a bus to the engine's routers, over one link. */
 export class CallRoutes {
+  readonly records: RecordPolicy;
   readonly #deps: RoutesDependencies & RoutedCallerDependencies & RoutedSubscriptionDependencies;
   readonly #calls = new Map<string, RoutedCall>();
   #link: CallLink | undefined;
   #isClosed = false;
 
   constructor(deps: RoutesDependencies) {
+    this.records = new RecordPolicy(deps);
     this.#deps = {
       ...deps,
       recorder: new CallRecorder(deps),

@@ -157,7 +157,7 @@ export class RoutedCaller implements ExchangeOwner {
     const { body, wasSent: isResent } = exchange;
     exchange.state = 'sent';
     exchange.wasSent = true;
-    exchange.copy ??= this.deps.recorder.add(this.#call, body);
+    exchange.copy ??= this.deps.recorder.add(this.#call, body, exchange.request.record);
     const key = message.key ?? null;
     this.connection.send({ kind: 'request', call: this.#call, id, key, remainingMs, parent, isResent, body });
   }
@@ -186,7 +186,8 @@ export class RoutedCaller implements ExchangeOwner {
   /** Responders that the router does not know may still have capacity. A key stays with its responder. */
   async #overloaded(exchange: RoutedExchange): Promise<void> {
     const { unrouted } = this;
-    const mayOverflow = exchange.request.message.key === undefined && exchange.request.mayRedeliver;
+    const { request } = exchange;
+    const mayOverflow = request.mayOverflow && request.mayRedeliver && request.message.key === undefined;
     exchange.state = 'held';
     if (mayOverflow && !unrouted.wereJustChecked)
       await waitAtMost(this.deps.clock, OVERFLOW_LOOKUP_MS, unrouted.check());

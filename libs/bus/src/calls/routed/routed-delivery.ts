@@ -1,5 +1,6 @@
 import type { DecodedMessage } from '@trunkline/calls';
 import type { Delivery, OutgoingMessage } from '../../core/engine.js';
+import type { CallRecord } from '../../core/options/call-record.js';
 
 /** A request or reply that came from a router. It has no position in a log. */
 export class RoutedMessage implements Delivery {
@@ -40,6 +41,8 @@ export interface ReplyRoute {
 export class RoutedRequest extends RoutedMessage {
   /** Set by the responder, and sent when the delivery resolves. */
   reply: OutgoingMessage | undefined;
+  /** What is stored of `reply`. */
+  record: CallRecord = 'payloads';
   /** Whether the router counts its slot. Undefined if it holds none. */
   slot: 'counted' | 'uncounted' | undefined;
   isAnswered = false;

@@ -1,5 +1,6 @@
 import type { Delivery, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
+import type { CallRecord } from '../../core/options/call-record.js';
 import type { PendingCopy } from './call-recorder.js';
 
 /** The request to the same call whose handler sends a request. */
@@ -17,6 +18,9 @@ export interface OutgoingRequest {
   readonly deadlineMs: number;
   /** Whether it may go to a second process. */
   readonly mayRedeliver: boolean;
+  /** Whether it may go to the responders that read only the channel, when the router's are overloaded. */
+  readonly mayOverflow: boolean;
+  readonly record: CallRecord;
   readonly parent: ParentRequest | undefined;
   readonly onReply: (frame: Delivery) => void;
   readonly onFailure: (error: TrunklineError) => void;

@@ -237,7 +237,7 @@ export class RoutedSubscription implements Subscription {
     this.connection.send({ kind: 'reply', call, id, body });
     recentReplies.add({ call, id, owner, body });
     if (reply === undefined || body === null) return;
-    recorder.add(reply.channel, body);
+    recorder.add(reply.channel, body, request.record);
     recorder.answered();
   }
 

@@ -1,5 +1,6 @@
 import type { Codec } from './codec.js';
 import type { RetryPolicy } from '../options/retry.js';
+import type { CallRecord } from '../options/call-record.js';
 import type { RunTimes } from '../options/run-times.js';
 
 /** Settings used when a contract's channel is created. An existing channel keeps its own. */
@@ -44,13 +45,20 @@ export interface Queue<T, In = T> extends ChannelOptions, RunTimes {
   readonly sharing?: 'leases' | 'partitions';
 }
 
+interface RecordedCall {
+  /** See {@link CallOptions.record}. */
+  readonly record?: CallRecord;
+  /** For adapters: applies if neither the call nor the bus sets `record`, and is ignored where it cannot hold. */
+  readonly defaultRecord?: CallRecord;
+}
+
 /** An error that responders may return; see {@link callError}. */
 export interface DeclaredError {
   readonly code: string;
 }
 
 /** A request with one reply. */
-export interface Call<Request, Reply, RequestIn = Request, ReplyIn = Reply> extends ChannelOptions {
+export interface Call<Request, Reply, RequestIn = Request, ReplyIn = Reply> extends ChannelOptions, RecordedCall {
   readonly kind: 'call';
   readonly name: string;
   readonly request: Codec<Request, RequestIn>;
@@ -67,7 +75,7 @@ export interface Call<Request, Reply, RequestIn = Request, ReplyIn = Reply> exte
 }
 
 /** A request whose response is a stream of items. */
-export interface StreamCall<Request, Item, RequestIn = Request, ItemIn = Item> extends ChannelOptions {
+export interface StreamCall<Request, Item, RequestIn = Request, ItemIn = Item> extends ChannelOptions, RecordedCall {
   readonly kind: 'stream';
   readonly name: string;
   readonly request: Codec<Request, RequestIn>;
@@ -81,14 +89,8 @@ export interface StreamCall<Request, Item, RequestIn = Request, ItemIn = Item> e
 }
 
 /** A request that is followed by a stream of parts and gets one reply. */
-export interface UploadCall<
-  Request,
-  Part,
-  Reply,
-  RequestIn = Request,
-  PartIn = Part,
-  ReplyIn = Reply,
-> extends ChannelOptions {
+export interface UploadCall<Request, Part, Reply, RequestIn = Request, PartIn = Part, ReplyIn = Reply>
+  extends ChannelOptions, RecordedCall {
   readonly kind: 'upload';
   readonly name: string;
   readonly request: Codec<Request, RequestIn>;
@@ -204,6 +206,11 @@ export interface CallOptions<Request, Reply, RequestIn, ReplyIn> extends Channel
    * Default: true.
    */
   readonly redeliver?: boolean;
+  /**
+   * What is stored of requests and replies. `'headers'` keeps ids, times, error codes and the trace, and `false` nothing.
+   * Both need a router, and fail with `UNSUPPORTED` without one. Default: the bus's `record`.
+   */
+  readonly record?: 'payloads' | 'headers' | false;
   /** The errors that responders may return, for documentation; see {@link callError}. */
   readonly errors?: readonly DeclaredError[];
 }
@@ -215,6 +222,8 @@ export interface StreamCallOptions<Request, Item, RequestIn, ItemIn> extends Cha
   readonly timeoutMs?: number;
   /** See {@link CallOptions.redeliver}. */
   readonly redeliver?: boolean;
+  /** Exempts it from the bus's `record`. Its frames always travel through channels, which store them. */
+  readonly record?: 'payloads';
   /** See {@link CallOptions.errors}. */
   readonly errors?: readonly DeclaredError[];
 }
@@ -228,6 +237,8 @@ export interface UploadCallOptions<Request, Part, Reply, RequestIn, PartIn, Repl
   readonly timeoutMs?: number;
   /** See {@link CallOptions.redeliver}. */
   readonly redeliver?: boolean;
+  /** Exempts it from the bus's `record`. Its frames always travel through channels, which store them. */
+  readonly record?: 'payloads';
   /** See {@link CallOptions.errors}. */
   readonly errors?: readonly DeclaredError[];
 }

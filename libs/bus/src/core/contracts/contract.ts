@@ -1,6 +1,7 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
 import { checkInteger, trackingOptions } from '../options/tracking-options.js';
 import { TrunklineError } from '../errors/error.js';
+import { type CallRecord, checkedRecord } from '../options/call-record.js';
 import { DEFAULT_RETRY, retryPolicy } from '../options/retry.js';
 import { checkedRunTimes } from '../options/run-times.js';
 import { checkedTimeout } from '../options/timeouts.js';
@@ -141,6 +142,7 @@ function callWithOneReply<Request, Reply, RequestIn = Request, ReplyIn = Reply>(
     everyone: broadcast,
     errors: options.errors ?? [],
     ...redeliveryOption(name, options.redeliver),
+    ...recordOption(name, options.record),
     ...channelOptions(name, options),
   });
 }
@@ -157,6 +159,7 @@ function callWithStream<Request, Item, RequestIn = Request, ItemIn = Item>(
     timeoutMs: timeoutOf(name, options.timeoutMs),
     errors: options.errors ?? [],
     ...redeliveryOption(name, options.redeliver),
+    ...recordOption(name, options.record),
     ...channelOptions(name, options),
   });
 }
@@ -174,6 +177,7 @@ function callWithParts<Request, Part, Reply, RequestIn = Request, PartIn = Part,
     timeoutMs: timeoutOf(name, options.timeoutMs),
     errors: options.errors ?? [],
     ...redeliveryOption(name, options.redeliver),
+    ...recordOption(name, options.record),
     ...channelOptions(name, options),
   });
 }
@@ -249,6 +253,11 @@ function redeliveryOption(name: string, redeliver: unknown): { readonly redelive
   if (redeliver === undefined) return {};
   if (typeof redeliver === 'boolean') return { redeliver };
   throw new TrunklineError('MISUSE', `call ${name}: redeliver must be true or false, got ${JSON.stringify(redeliver)}`);
+}
+
+function recordOption(name: string, given: unknown): { readonly record?: CallRecord } {
+  const record = checkedRecord(`call ${name}`, given);
+  return record === undefined ? {} : { record };
 }
 
 function timeoutOf(name: string, timeoutMs: number = TIMEOUT_MS): number {

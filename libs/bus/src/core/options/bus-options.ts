@@ -35,6 +35,11 @@ export interface BusOptions {
    */
   readonly validateOnSend?: boolean;
   /**
+   * What is stored of the requests that this process sends, of their replies, and of its own replies, unless a call sets
+   * its own `record`. A call for which it cannot hold fails with `UNSUPPORTED`. Default: `'payloads'`.
+   */
+  readonly record?: 'payloads' | 'headers' | false;
+  /**
    * `start` resolves immediately, and the bus keeps trying to connect. Until it has, health is `down` and each send waits for
    * at most `limits.connectWaitMs`. Applies to Kafka and Redis; engines in the process start as usual. Default: false.
    */

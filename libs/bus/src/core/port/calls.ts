@@ -11,6 +11,8 @@ export interface CallRouting {
    * in another language. They get requests only through the call's channel.
    */
   readonly unroutedMembers: (call: string, group: string) => Promise<number>;
+  /** The average rate at which one process may record requests and replies. Default: 1 MiB. */
+  readonly copyBytesPerSecond?: number;
   /** For a wrapper of an engine: wraps the function that runs a responder's routed requests, which bypass `subscribe`. */
   readonly intercept?: (options: SubscriptionOptions, deliver: Deliver) => Deliver;
 }

@@ -1,0 +1,49 @@
+import { utf8 } from '@trunkline/kernel';
+import type { BusContext } from '../core/context.js';
+import { type Contract, isBroadcastCall } from '../core/contracts/contract.js';
+import type { MessageHeaders } from '../core/engine.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { HEADER } from '../core/messages/headers.js';
+import { equalsAscii } from '../core/messages/message.js';
+import type { CallRecord } from '../core/options/call-record.js';
+
+export type AnyCall = Exclude<Contract, { readonly kind: 'topic' | 'queue' }>;
+
+/** The values of `tl-record`. */
+export const RECORD_HEADER = { headers: utf8('headers'), false: utf8('false') } as const;
+
+/** Decides what is stored of each call, and rejects an explicit `record` option that cannot hold. */
+export class RecordPolicy {
+  constructor(private readonly deps: Pick<BusContext, 'engine' | 'record'>) {}
+
+  of(call: AnyCall): CallRecord {
+    return call.record ?? this.deps.record ?? call.defaultRecord ?? 'payloads';
+  }
+
+  /** Whether its messages may travel through channels, which store them in full. */
+  allowsChannels(call: AnyCall): boolean {
+    return (call.record ?? this.deps.record ?? 'payloads') === 'payloads';
+  }
+
+  /** Throws `UNSUPPORTED` if the call forbids channels but always needs them. For a plain call, the engine must be started. */
+  check(call: AnyCall): void {
+    if (this.allowsChannels(call)) return;
+    const { engine } = this.deps;
+    if (call.kind !== 'call') throw this.violation(call, `the frames of its ${call.kind}s bypass the router`);
+    if (isBroadcastCall(call)) throw this.violation(call, 'a broadcast call has no router');
+    if (engine.capabilities.calls === undefined) throw this.violation(call, `this ${engine.name} engine has no router`);
+  }
+
+  violation(call: AnyCall, cause: string): TrunklineError {
+    const setting = this.of(call) === false ? 'false' : "'headers'";
+    const detail = `${call.name}: record: ${setting} cannot hold, because ${cause}, so a channel would store its payloads`;
+    return new TrunklineError('UNSUPPORTED', `${detail}; set record: 'payloads' on this call to allow that`);
+  }
+}
+
+/** A reply follows the stricter of its responder's setting and its caller's. */
+export function recordOfReply(own: CallRecord, request: MessageHeaders): CallRecord {
+  const requested = request.get(HEADER.record);
+  if (requested === undefined || own === false) return own;
+  return equalsAscii(requested, 'headers') ? 'headers' : false;
+}
