@@ -74,7 +74,7 @@ it.each([
     isBroken = false;
     expect(await shop.job(Pay, 'ada').retry()).toBe(true);
     await shop.job(Pay, 'ada').result();
-    expect(await shop.jobs(Pay).clean({ state: 'failed' })).toBe(1);
+    expect(await shop.jobs(Pay).clean({ state: 'failed', discardDeadLetters: true })).toBe(1);
     expect({ shop: shop.health().status, alerts: alerts.health().status }).toEqual({ shop: 'up', alerts: 'up' });
   },
   3 * WAIT_MS,

@@ -81,8 +81,12 @@ export async function retry(session: Session, name: string, offset: number): Pro
 export async function discard(session: Session, name: string, offset: number): Promise<void> {
   const group = await requireGroup(session, name);
   await session.confirm(`discard dead letter ${offset} of ${group}`);
-  await (await session.bus()).deadLetters(group).discard(offset);
-  session.print.result({ group, offset, outcome: 'discarded' }, () => `discarded: dead letter ${offset} of ${group}`);
+  const box = (await session.bus()).deadLetters(group);
+  await box.discard(offset);
+  let outcome = 'discarded';
+  for await (const { isDiscarded } of box.list({ fromOffset: offset, untilOffset: offset + 1 }))
+    if (isDiscarded !== true) outcome = 'already redriven';
+  session.print.result({ group, offset, outcome }, () => `${outcome}: dead letter ${offset} of ${group}`);
 }
 
 async function requireGroup(session: Session, name: string): Promise<string> {

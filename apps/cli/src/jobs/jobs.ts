@@ -79,7 +79,7 @@ export async function clean(session: Session, name: string, options: CleanOption
   const jobs = await jobsOf(session, name);
   const age = olderThan === 0 ? '' : ` that finished at least ${formatDuration(olderThan)} ago`;
   await session.confirm(`remove the ${state} jobs of ${name}${filterText(filter)}${age}`);
-  const removed = await jobs.clean({ ...filter, state, olderThanMs: olderThan });
+  const removed = await jobs.clean({ ...filter, state, olderThanMs: olderThan, discardDeadLetters: true });
   session.print.result({ queue: name, removed }, () => `removed ${jobCount(removed)}`);
 }
 

@@ -84,7 +84,11 @@ export class DeadLetterBox {
    * @throws {TrunklineError} `MISUSE` if it does not exist, was already redriven or discarded, or cannot run.
    */
   async retry(offset: number): Promise<void> {
-    const letter = await this.#unresolved(offset);
+    const letter = await this.#letterAt(offset);
+    if (letter.isRedriven) {
+      const outcome = letter.isDiscarded === true ? 'discarded' : 'redriven';
+      throw new TrunklineError('MISUSE', `${this.channel}: dead letter ${offset} was already ${outcome}`);
+    }
     const results: RedriveResult[] = [];
     const settings = { maxRedrives: Infinity, force: true, dryRun: false, onResult: results.push.bind(results) };
     await new Redrive(this.deps, this.#failures, settings).send([letter]);
@@ -94,14 +98,14 @@ export class DeadLetterBox {
 
   /**
    * Marks the dead letter at `offset` so that it is never redriven, and removes its failed job. The dead letter stays
-   * in `list` until it expires.
+   * in `list` until it expires, and until then `job.retry()` can run the job. It does nothing if the dead letter was
+   * already redriven or discarded.
    *
-   * @throws {TrunklineError} `MISUSE` if it does not exist, or was already redriven or discarded.
+   * @throws {TrunklineError} `MISUSE` if it does not exist.
    */
   async discard(offset: number): Promise<void> {
-    const letter = indexedLetter(await this.#unresolved(offset));
-    // If another process was faster, this throws with its outcome.
-    if ((await discardLetters(this.#failures, [letter])) === 0) await this.#unresolved(offset);
+    const letter = await this.#letterAt(offset);
+    if (!letter.isRedriven) await discardLetters(this.#failures, [indexedLetter(letter)]);
   }
 
   /** Discards the selected dead letters that were neither redriven nor discarded, and resolves with their number. */
@@ -178,13 +182,10 @@ export class DeadLetterBox {
     return this.deps.failures.of(this.group);
   }
 
-  async #unresolved(offset: number): Promise<DeadLetter> {
+  async #letterAt(offset: number): Promise<DeadLetter> {
     this.#checkedOffset('offset', offset);
     for await (const letter of this.list({ fromOffset: offset, untilOffset: offset + 1 })) {
-      if (letter.offset !== offset) break;
-      if (!letter.isRedriven) return letter;
-      const outcome = letter.isDiscarded === true ? 'discarded' : 'redriven';
-      throw new TrunklineError('MISUSE', `${this.channel}: dead letter ${offset} was already ${outcome}`);
+      if (letter.offset === offset) return letter;
     }
     throw new TrunklineError('MISUSE', `${this.channel} has no dead letter at offset ${offset}; it may have expired`);
   }

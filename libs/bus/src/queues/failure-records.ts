@@ -1,11 +1,14 @@
 import type { JobScope } from '@trunkline/jobs';
 import type { Delivery } from '../core/engine.js';
+import type { Correction } from './job-correction.js';
 
 /** Changes the failed jobs of one queue together with their dead letters. */
 export interface FailedJobActions {
-  /** Runs `apply`, which changes the job in its store. Resolves with its result, or with false for a discarded job's retry. */
+  /** Runs `apply`, which changes the job in its store. Resolves with its result. */
   change(id: string, change: 'retry' | 'remove', apply: () => Promise<boolean>): Promise<boolean>;
-  /** Resolves with whether each job was retried. */
+  /** Like `change`, but a job that a discard has removed is enqueued again from its dead letter. */
+  retry(id: string, apply: () => Promise<boolean>, correctionFor?: (kind: string) => Correction): Promise<boolean>;
+  /** Resolves with whether each job was retried. It skips those whose dead letters were discarded. */
   retryEach(ids: readonly string[]): Promise<boolean[]>;
   /** Retries each matching job once, and resolves with their number. */
   retryAll(filter: JobScope): Promise<number>;

@@ -105,7 +105,7 @@ export class JobAccess {
   }
 
   async #clean(queue: string, jobs: JobsOperations, options: JobCleanOptions): Promise<number> {
-    if (options.state !== 'failed') return await jobs.clean(options);
+    if (options.state !== 'failed' || options.discardDeadLetters !== true) return await jobs.clean(options);
     const cleaning = { ...scopeOf(options), olderThanMs: options.olderThanMs };
     return await this.deps.failures
       .failedJobs(queue)

@@ -42,7 +42,8 @@ export function checkCleanOptions(queue: string, options: JobCleanOptions | unde
   const { state = 'undefined', olderThanMs = 0 } = options ?? {};
   if (options === undefined || !FINISHED_STATES.includes(state))
     throw new TrunklineError('MISUSE', `${queue}: clean needs a state of ${FINISHED_STATES.join(', ')}, got ${state}`);
-  checkOptionNames(`${queue}: clean`, options, ['state', 'olderThanMs', ...FILTER_FIELDS]);
+  checkOptionNames(`${queue}: clean`, options, ['state', 'olderThanMs', 'discardDeadLetters', ...FILTER_FIELDS]);
+  booleanOption(`${queue}: discardDeadLetters`, options.discardDeadLetters);
   checkInteger(`${queue}: olderThanMs`, olderThanMs, Number.MAX_SAFE_INTEGER, 0);
   checkNames(queue, options);
 }

@@ -106,7 +106,7 @@ export interface JobHandle<Result = void, T = unknown, Output = unknown, In = un
   /**
    * Enqueues a `failed` job again with all its attempts, after the waiting jobs with its key. False in any other state.
    * With a new payload too, it keeps its id, kind, key, tenant, set, priority, checkpoint and output.
-   * It closes the job's dead letter, and is false if that was discarded.
+   * It closes the job's dead letter. A job that a discard has removed runs from that letter, without checkpoint and output.
    *
    * @throws {TrunklineError} `INVALID_PAYLOAD` if the codec rejects the payload. The job then stays `failed`.
    */
@@ -165,6 +165,8 @@ export interface JobCleanOptions extends JobFilter {
   readonly state: 'completed' | 'failed' | 'cancelled';
   /** Only jobs that finished at least this long ago. Default: 0. */
   readonly olderThanMs?: number;
+  /** Also discards the dead letters of failed jobs, so that no redrive runs them. Default: false. */
+  readonly discardDeadLetters?: boolean;
 }
 
 /** The jobs of a tracked queue. `counts` and `list` take time in proportion to their number. */
@@ -175,7 +177,7 @@ export interface QueueJobs<T = unknown> {
   retry(filter?: JobFilter): Promise<number>;
   /** Cancels every job that is `delayed`, `waiting` or `retrying`, and resolves with their number. */
   purge(): Promise<number>;
-  /** Removes finished jobs, and resolves with their number. The dead letters of failed ones are discarded. */
+  /** Removes finished jobs, and resolves with their number. By default, a redrive can still run the failed ones. */
   clean(options: JobCleanOptions): Promise<number>;
   /** It needs the job store. */
   sets(options?: NamePageOptions): Promise<NamePage<JobSetStatus>>;

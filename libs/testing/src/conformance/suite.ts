@@ -30,6 +30,7 @@ import { describeJobRepairs } from './bus/job-repairs.js';
 import { describeTrackedJobs } from './bus/tracked-jobs.js';
 import { describeRedrivenEvents } from './bus/redriven-events.js';
 import { describeRestarts } from './bus/restarts.js';
+import { describeDiscards } from './bus/discards.js';
 import { describeDuplicates } from './bus/duplicates.js';
 import { describeGroups } from './port/groups.js';
 import { type EngineUnderTest, Kit } from './kit.js';
@@ -87,6 +88,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     if (tested.features.replay) describeBusTables(kit);
     if (tested.features.replay) describeTrackedJobs(kit);
     if (tested.features.replay) describeJobRepairs(kit);
+    if (tested.features.replay) describeDiscards(kit);
     if (tested.features.replay) describeJobRaces(kit);
     if (tested.features.partitionedBroadcast) {
       describeBusPausing(kit);
@@ -142,6 +144,7 @@ function describeQueues(kit: Kit): void {
   describeBusDeadLetters(kit);
   describeTrackedJobs(kit);
   describeJobRepairs(kit);
+  describeDiscards(kit);
   describeJobRaces(kit);
   describeRepairModel(kit);
   describeBusPausing(kit);

@@ -5,13 +5,14 @@ import type { GroupFailures } from './group-failures.js';
 import { type JobSource, type KnownJob, isPermanent, lettersOf } from './job-source.js';
 import { KeySequence } from './key-sequence.js';
 import type { IndexedLetter, LetterIndex } from './letter-index.js';
-import type { LockedMessage } from './letter-ledger.js';
+import type { LetterScope, LockedMessage } from './letter-ledger.js';
 import { pollWhile } from './polling.js';
+import { restoreJob } from './restore-job.js';
 
 /** A crash can leave the dead letters of one batch open although their jobs have run. */
 export const BATCH_SIZE = 100;
 
-interface Action {
+interface Action extends LetterScope {
   readonly change: 'retry' | 'remove' | 'clean';
   /** Changes a failed job in its store. If it resolves with true, the job's dead letters are closed. */
   readonly apply: (job: KnownJob) => Promise<boolean>;
@@ -38,7 +39,13 @@ export class FailedJobs implements FailedJobActions {
       const state = (await jobs.find(id))?.state;
       if (state === 'completed' || state === 'cancelled') return await apply();
     }
-    return (await this.#run(jobs, [id], { change, apply })).get(id) === true;
+    return (await this.#run(jobs, [id], { change, apply, includesDiscarded: change === 'retry' })).get(id) === true;
+  }
+
+  async retry(...[id, apply, correctionFor]: Parameters<FailedJobActions['retry']>): Promise<boolean> {
+    if (await this.change(id, 'retry', apply)) return true;
+    const jobs = await this.failures.jobs({ awaitsMove: false });
+    return jobs !== undefined && (await restoreJob(this.failures, jobs, id, correctionFor));
   }
 
   async retryEach(ids: readonly string[]): Promise<boolean[]> {
@@ -94,16 +101,16 @@ export class FailedJobs implements FailedJobActions {
     try {
       await ledger.createChannels();
       const [index, resolutions] = await Promise.all([ledger.letters.read(), ledger.resolutions.read()]);
+      const skipsDiscarded = action.change === 'retry' && action.includesDiscarded !== true;
       targets = (await withLetters(index, failed)).filter(
-        ({ letter }) => action.change !== 'retry' || (letter && resolutions.outcomeOf(letter)) !== 'discarded',
+        ({ letter }) => !skipsDiscarded || (letter && resolutions.outcomeOf(letter)) !== 'discarded',
       );
-      const open = targets.flatMap(({ letter }) =>
-        letter && resolutions.outcomeOf(letter) === undefined ? letter : [],
-      );
-      await ledger.locking(index, open, (messages) => {
+      const open = targets.flatMap(({ letter }) => (letter && resolutions.isOpen(letter, action) ? letter : []));
+      const applyLocked = (messages: readonly LockedMessage[]): Promise<void> => {
         hasStarted = true;
         return applyAll(targets, action, results, (letter) => messages[open.indexOf(letter)]);
-      });
+      };
+      await ledger.locking(index, open, applyLocked, action);
     } catch (reason) {
       if (hasStarted) throw reason;
       this.#continueWithoutLetters(action, reason);

@@ -91,10 +91,18 @@ async function run(
     if ((await jobs.find(indexed.jobId)) !== undefined) return blocked('its job has just changed');
   }
   if (holder?.isFinished === false) return blocked(idTaken(indexed.jobId));
-  // Each partition of a job store has its own ids and keys, so a job returns to the one that it came from.
-  const placed = jobs instanceof StoredJobSource ? { ...message, partition: letter.origin.partition } : message;
-  const rejection = await jobs.add(indexed.jobId, placed);
+  const rejection = await addFromLetter(jobs, indexed.jobId, letter, message);
   return rejection === undefined ? REDRIVEN : blocked(rejection);
+}
+
+/** See {@link JobSource.add}. Each partition of a job store has its own ids and keys, so the job returns to its own. */
+export function addFromLetter(
+  jobs: JobSource,
+  id: string,
+  { origin }: DeadLetter,
+  message: OutgoingMessage,
+): Promise<string | undefined> {
+  return jobs.add(id, jobs instanceof StoredJobSource ? { ...message, partition: origin.partition } : message);
 }
 
 export function blocked(reason: string): Outcome {

@@ -18,6 +18,7 @@ export interface IndexedLetter {
   readonly enqueueId: string | undefined;
   /** The position of its message. */
   readonly origin: string;
+  readonly isTruncated: boolean;
 }
 
 export function indexed(record: Pick<Delivery, 'offset' | 'timestampMs' | 'key' | 'headers'>): IndexedLetter {
@@ -31,6 +32,7 @@ export function indexed(record: Pick<Delivery, 'offset' | 'timestampMs' | 'key' 
     messageId: headerText(headers, HEADER.ceId),
     enqueueId: headerText(headers, HEADER.jobRun),
     origin: originOf(headers),
+    isTruncated: headers.has(HEADER.truncatedFrom),
   };
 }
 

@@ -154,12 +154,33 @@ describe.each([true, false])('with jobStore: %p', (jobStore) => {
     expect(await paid()).toEqual(['ada']);
   });
 
+  it('retries a job that a discard of 0.2.0 has left failed, but not in bulk', async () => {
+    const { bus, engine, box, fail, paid } = await setUp(jobStore);
+    await fail('ada', { id: 'a' });
+    await box.redrive({ dryRun: true });
+    await engine.publish([{ channel: MARKERS, value: utf8('0'), headers: new Map([['tl-discarded', utf8('1')]]) }]);
+    expect(await bus.jobs(Pay).retry()).toBe(0);
+    expect(await bus.job(Pay, 'a').retry()).toBe(true);
+    expect(await paid()).toEqual(['ada']);
+    await expect(box.retry(0)).rejects.toThrow('already redriven');
+  });
+
+  it('keeps the job of a truncated dead letter through a discard', async () => {
+    const { bus, box, fail, paid, copyLetter } = await setUp(jobStore);
+    await fail('ada', { id: 'a' });
+    await copyLetter({ 'tl-truncated-from': '2000000' });
+    await box.discard(1);
+    expect(await bus.jobs(Pay).counts()).toMatchObject({ failed: 1 });
+    expect(await bus.job(Pay, 'a').retry()).toBe(true);
+    expect(await paid()).toEqual(['ada']);
+  });
+
   it('discards the dead letters of the cleaned jobs only', async () => {
     const { bus, box, fail, paid } = await setUp(jobStore);
     await fail('old');
     await world.pass(60_000);
     await fail('new');
-    expect(await bus.jobs(Pay).clean({ state: 'failed', olderThanMs: 30_000 })).toBe(1);
+    expect(await bus.jobs(Pay).clean({ state: 'failed', olderThanMs: 30_000, discardDeadLetters: true })).toBe(1);
     await box.redrive();
     expect(await paid()).toEqual(['new']);
   });
@@ -172,7 +193,7 @@ describe.each([true, false])('with jobStore: %p', (jobStore) => {
       if (messages[0].channel === MARKERS) await new Promise((resolve) => world.clock.after(500, resolve));
       await publish(messages);
     };
-    const removed = bus.jobs(Pay).clean({ state: 'failed' });
+    const removed = bus.jobs(Pay).clean({ state: 'failed', discardDeadLetters: true });
     await world.pass(100);
     await fail('new');
     await world.pass(2_000);
@@ -263,7 +284,7 @@ it('keeps the dead letter of a young job when a process whose clock is ahead cle
   const operator = world.bus('operator', { clock: ahead });
   await operator.start();
   await fail('ada');
-  expect(await operator.jobs(Pay).clean({ state: 'failed', olderThanMs: 60_000 })).toBe(0);
+  expect(await operator.jobs(Pay).clean({ state: 'failed', olderThanMs: 60_000, discardDeadLetters: true })).toBe(0);
   expect(await box.redrive()).toMatchObject({ redriven: 1 });
 });
 

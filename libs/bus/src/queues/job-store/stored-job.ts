@@ -6,7 +6,7 @@ import { kindNameOf, kindsOf, otherKind, withoutKind } from '../../core/contract
 import type { StoredJob, EngineQueue } from '../../core/port/job-store.js';
 import type { CallOrder } from '../call-order.js';
 import type { FailureRecords } from '../failure-records.js';
-import { type CorrectionDependencies, payloadCorrection } from '../job-correction.js';
+import { type Correction, type CorrectionDependencies, payloadCorrection } from '../job-correction.js';
 import { jobCancelled, jobFailed, jobNotFound } from '../job-errors.js';
 import { payloadOf } from '../job-payload.js';
 import { dropsFinishedJobs } from '../job-retention.js';
@@ -62,27 +62,24 @@ export class StoredJobOperations implements JobOperations {
   change(change: JobChange): Promise<boolean> {
     const { id, deps } = this;
     const apply = (): Promise<boolean> => deps.stored.change(id, change);
-    return change === 'retry' ? this.#withDeadLetter(change, apply) : deps.order.run(id, apply);
+    return change === 'retry' ? this.#retry(apply) : deps.order.run(id, apply);
   }
 
   retryWith(payload: unknown): Promise<boolean> {
     const { id, deps, queue } = this;
-    return this.#withDeadLetter('retry', () =>
-      correctJob(deps, queue.name, id, (kind) => payloadCorrection(deps, this.#contractFor(kind), payload)),
-    );
+    const correctionFor = (kind: string): Correction => payloadCorrection(deps, this.#contractFor(kind), payload);
+    return this.#retry(() => correctJob(deps, queue.name, id, correctionFor), correctionFor);
   }
 
   remove(): Promise<boolean> {
     const { id, deps, queue } = this;
-    return this.#withDeadLetter(
-      'remove',
-      async () => await adminOf(deps.stored, queue.name, 'remove').change(id, 'remove'),
-    );
+    const apply = async (): Promise<boolean> => await adminOf(deps.stored, queue.name, 'remove').change(id, 'remove');
+    return deps.order.run(id, () => deps.failures.failedJobs(queue.name).change(id, 'remove', apply));
   }
 
-  #withDeadLetter(change: 'retry' | 'remove', apply: () => Promise<boolean>): Promise<boolean> {
-    const { order, failures } = this.deps;
-    return order.run(this.id, () => failures.failedJobs(this.queue.name).change(this.id, change, apply));
+  #retry(apply: () => Promise<boolean>, correctionFor?: (kind: string) => Correction): Promise<boolean> {
+    const { id, deps, queue } = this;
+    return deps.order.run(id, () => deps.failures.failedJobs(queue.name).retry(id, apply, correctionFor));
   }
 
   /** The handle of a queue covers the kinds that this process has defined, and that of a kind only its own jobs. */

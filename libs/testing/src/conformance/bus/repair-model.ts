@@ -16,6 +16,8 @@ interface ModelJob {
   readonly id: string;
   state: 'open' | 'completed' | 'discarded';
   hasFailed: boolean;
+  /** Its dead letter was discarded directly, so a retry by id may still run it. */
+  isRestorable?: boolean;
   runs: number;
 }
 
@@ -25,6 +27,8 @@ class RepairModel {
   readonly #runs: number[] = [];
   /** The job that last had each id. */
   readonly #holders = new Map<string, ModelJob>();
+  /** The job that last failed with each id. */
+  readonly #lastFailed = new Map<string, ModelJob>();
   #isBroken = true;
   #turn = 0;
 
@@ -51,7 +55,7 @@ class RepairModel {
       retryAny: () => this.#change(id, 'retry'),
       remove: () => this.#change(id, 'remove'),
       retryLetter: () => this.#box.retry(letter.offset).then(() => this.#ran(this.#jobOf(letter))),
-      discard: () => this.#box.discard(letter.offset).then(() => void (this.#jobOf(letter).state = 'discarded')),
+      discard: () => this.#box.discard(letter.offset).then(() => this.#discarded(this.#jobOf(letter))),
       redrive: () => this.#redrive(),
       bulk: () => this.#changeAll(random.below(3) === 0 ? 'clean' : 'retry'),
       race: () => this.#race(letter),
@@ -87,17 +91,20 @@ class RepairModel {
     const handle = this.#bus.job(this.contract, id);
     const job = this.#holders.get(id)!;
     if (!(await handle[change]())) expect((await handle.status())?.state).not.toBe('failed');
-    else if (change === 'retry') this.#ran(job);
+    else if (change === 'retry') this.#retried(this.#lastFailed.get(id)!);
     else if (job.state === 'open') job.state = 'discarded';
   }
 
   async #changeAll(change: 'retry' | 'clean'): Promise<void> {
     const jobs = this.#bus.jobs(this.contract);
     const failed = await this.#failed();
-    expect(await (change === 'retry' ? jobs.retry() : jobs.clean({ state: 'failed' }))).toBe(failed.length);
+    const discardDeadLetters = this.random.below(2) === 0;
+    expect(await (change === 'retry' ? jobs.retry() : jobs.clean({ state: 'failed', discardDeadLetters }))).toBe(
+      failed.length,
+    );
     for (const job of failed) {
       if (change === 'retry') this.#ran(job);
-      else job.state = 'discarded';
+      else if (discardDeadLetters) job.state = 'discarded';
     }
   }
 
@@ -112,7 +119,7 @@ class RepairModel {
     for (const job of due) this.#ran(job);
   }
 
-  /** Several operators act on one failure at the same moment, and exactly one succeeds. */
+  /** Several operators act on one failure at the same moment, and exactly one succeeds. Only a retry by id can follow a discard. */
   async #race(letter: DeadLetter): Promise<void> {
     const job = this.#jobOf(letter);
     const hasId = this.#holders.get(job.id) === job;
@@ -122,22 +129,35 @@ class RepairModel {
         () => false,
       );
     this.#isBroken = false;
-    const results = await Promise.all([
-      this.random.below(2) === 0 && succeeds(this.#box.discard(letter.offset)),
+    const range = { fromOffset: letter.offset, untilOffset: letter.offset + 1 };
+    const [isDiscarded, first, second, isRetried] = await Promise.all([
+      this.random.below(2) === 0 && this.#box.discardAll(range).then((count) => count > 0),
       succeeds(this.#box.retry(letter.offset)),
       succeeds(this.#box.retry(letter.offset)),
       hasId && this.#bus.job(this.contract, job.id).retry(),
     ]);
-    expect(results.filter(Boolean)).toHaveLength(1);
-    if (results[0]) job.state = 'discarded';
+    expect([isDiscarded || isRetried, first, second].filter(Boolean)).toHaveLength(1);
+    if (isDiscarded && !isRetried) this.#discarded(job);
     else this.#ran(job);
+  }
+
+  #discarded(job: ModelJob): void {
+    job.state = 'discarded';
+    job.isRestorable = true;
+  }
+
+  #retried(job: ModelJob): void {
+    if (job.isRestorable === true) job.state = 'open';
+    job.isRestorable = false;
+    this.#ran(job);
   }
 
   #ran(job: ModelJob): void {
     expect(job.state).toBe('open');
     job.runs += 1;
     job.hasFailed ||= this.#isBroken;
-    if (!this.#isBroken) job.state = 'completed';
+    if (this.#isBroken) this.#lastFailed.set(job.id, job);
+    else job.state = 'completed';
     this.#holders.set(job.id, job);
   }
 

@@ -70,25 +70,23 @@ export class LoggedJob implements JobOperations {
   }
 
   remove(): Promise<boolean> {
-    return this.#withDeadLetter('remove', async () => {
+    const { order, failures, queue } = this.#deps;
+    const apply = async (): Promise<boolean> => {
       const entry = await this.#entry();
       return entry !== undefined && isFinished(entry) && (await removeJob(this.#deps, this.id, entry));
-    });
+    };
+    return order.run(this.id, () => failures.failedJobs(queue.name).change(this.id, 'remove', apply));
   }
 
   #sendAgain(state: 'delayed' | 'failed', correct?: Correction): Promise<boolean> {
-    const { queue, reader, sender, clock, order } = this.#deps;
+    const { queue, reader, sender, clock, order, failures } = this.#deps;
     const deps = { sender, clock, attachment: (key: string) => reader.attachment(key) };
     const wasAdded = (enqueueId: string): Promise<boolean> =>
       reader.commit().then(() => reader.table.wasAdded(this.id, enqueueId));
     const job = { queue: queue.name, id: this.id, wasAdded, entry: () => this.#entry() };
     const send = (): Promise<boolean> => sendAgain(deps, job, state, correct);
-    return state === 'failed' ? this.#withDeadLetter('retry', send) : order.run(this.id, send);
-  }
-
-  #withDeadLetter(change: 'retry' | 'remove', apply: () => Promise<boolean>): Promise<boolean> {
-    const { order, failures, queue } = this.#deps;
-    return order.run(this.id, () => failures.failedJobs(queue.name).change(this.id, change, apply));
+    if (state === 'delayed') return order.run(this.id, send);
+    return order.run(this.id, () => failures.failedJobs(queue.name).retry(this.id, send, correct && (() => correct)));
   }
 
   async #entry(): Promise<JobEntry | undefined> {
