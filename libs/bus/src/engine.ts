@@ -114,7 +114,14 @@ export {
   needsSummary,
 } from './engine-kit/progress.js';
 export { copyDelivery } from './engine-kit/dispatch/entry.js';
-export { ProgressCursor } from './engine-kit/dispatch/progress-cursor.js';
+export {
+  type CrashRecord,
+  MAX_RECORDED_OFFSETS,
+  NO_CRASH_RECORD,
+  countCrashes,
+} from './engine-kit/crashes/crash-record.js';
+export { CrashTracker, type InheritedState, LAST_RUN_LEASE_MS } from './engine-kit/crashes/crash-tracker.js';
+export { ExclusiveRun, revokedError } from './engine-kit/crashes/exclusive-run.js';
 export type { PartitionLog, StoredMessages } from './engine-kit/dispatch/types.js';
 export type { GroupMove, PositionTarget } from './core/port/positions.js';
 export { type InboxPartitionOptions, InboxPartition } from './engine-kit/inbox-partition.js';

@@ -1,11 +1,6 @@
 import { expect, it } from '@jest/globals';
-import {
-  type CrashRecord,
-  MAX_RECORDED_OFFSETS,
-  decodeCrashRecord,
-  countCrashes,
-  encodeCrashRecord,
-} from './crash-record.js';
+import { type CrashRecord, MAX_RECORDED_OFFSETS, countCrashes } from '@trunkline/bus/engine';
+import { decodeCrashRecord, encodeCrashRecord } from './crash-record.js';
 
 /** offset.metadata.max.bytes */
 const METADATA_MAX = 4_096;

@@ -1,17 +1,7 @@
-/** The part of the commit metadata that names a partition's owner and the messages that may be in flight. */
-export interface CrashRecord {
-  /** The process that owns the partition. Absent after a graceful release. */
-  readonly holder?: string;
-  /** The offsets of started messages, as far as they were recorded. */
-  readonly begun: readonly number[];
-  /** By offset, the number of processes that crashed while the message was in flight. */
-  readonly crashes: ReadonlyMap<number, number>;
-}
+import { type CrashRecord, MAX_RECORDED_OFFSETS, NO_CRASH_RECORD } from '@trunkline/bus/engine';
 
 /** The brokers' default `offset.metadata.max.bytes`. */
 export const MAX_METADATA_LENGTH = 4_096;
-/** This many started offsets and crash counts together take less than 2,500 characters. */
-export const MAX_RECORDED_OFFSETS = 64;
 export const PREFIX = 'trunkline';
 const CRASH_RECORD =
   /^trunkline(?: holder=(?<holder>[\w-]{1,64}))?(?: begun=(?<begun>[\d,]+))?(?: deaths=(?<crashes>[\d:,]+))?/;
@@ -24,8 +14,11 @@ export function metadataFields(metadata: string): Readonly<Partial<Record<string
   return METADATA.exec(metadata)?.groups ?? {};
 }
 
-/** Returns an empty string for an empty record. Entries beyond `MAX_RECORDED_OFFSETS` are omitted. */
-export function encodeCrashRecord({ holder, begun, crashes }: CrashRecord): string {
+/**
+ * Returns an empty string for an empty record. Entries beyond `MAX_RECORDED_OFFSETS` are omitted, so that it takes less
+ * than 2,500 characters.
+ */
+export function encodeCrashRecord({ holder, begun, crashes }: CrashRecord = NO_CRASH_RECORD): string {
   const fields: string[] = [];
   if (holder !== undefined) fields.push(`holder=${holder}`);
   if (begun.length > 0) fields.push(`begun=${begun.slice(0, MAX_RECORDED_OFFSETS).join(',')}`);
@@ -47,20 +40,6 @@ export function decodeCrashRecord(metadata: string): CrashRecord {
     begun: begun === '' ? [] : begun.split(',').map(Number).filter(isCount),
     crashes: counted,
   };
-}
-
-/**
- * Computes the crash counts for the new owner `processId`. A process that finds its own record did not crash; it only
- * lost its group membership for a while.
- */
-export function countCrashes(
-  record: CrashRecord,
-  processId: string,
-): { readonly wasGraceful: boolean; readonly crashes: Map<number, number> } {
-  const crashes = new Map(record.crashes);
-  const wasGraceful = record.holder === undefined || record.holder === processId;
-  if (!wasGraceful) for (const offset of record.begun) crashes.set(offset, (crashes.get(offset) ?? 0) + 1);
-  return { wasGraceful, crashes };
 }
 
 function isCount(value: number | undefined): value is number {

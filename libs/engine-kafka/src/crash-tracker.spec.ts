@@ -1,13 +1,17 @@
 import { beforeEach, expect, it } from '@jest/globals';
-import type { AssignedPartition, Delivery } from '@trunkline/bus/engine';
+import { type AssignedPartition, CrashTracker, type Delivery, ExclusiveRun } from '@trunkline/bus/engine';
 import { type TopicPartition, nameOfPartition } from '@trunkline/client';
 import { silentLogger } from '@trunkline/kernel';
 import { ManualClock } from '@trunkline/testing';
-import { CrashTracker } from './crash-tracker.js';
-import { ExclusiveRun } from './exclusive-run.js';
+import { decodeCrashRecord, encodeCrashRecord } from './crash-record.js';
+import { NO_PROGRESS } from './progress-codec.js';
 
 const MAIL = { topic: 'mail', partition: 0 };
 const BILLS = { topic: 'bills', partition: 0 };
+
+function inherited(metadata = '') {
+  return { position: 0, progress: NO_PROGRESS, record: decodeCrashRecord(metadata), aliveUntilMs: 0 };
+}
 
 /** A process with two subscriptions. The committed metadata outlives it. */
 class Process {
@@ -24,6 +28,7 @@ class Process {
   ) {
     for (const partition of [MAIL, BILLS]) {
       const { topic } = partition;
+      const name = nameOfPartition(partition);
       const inFlight = this.#inFlight;
       this.#exclusiveRun.add({
         get inFlight() {
@@ -37,12 +42,11 @@ class Process {
         logger: silentLogger,
         deliver: (delivery) =>
           new Promise((finish) => this.running.set(`${delivery.channel} ${delivery.offset}`, { delivery, finish })),
-        commit: async (topicPartition) =>
-          void committed.set(nameOfPartition(topicPartition), tracker.metadataOf(topicPartition)),
+        commit: async () => void committed.set(name, encodeCrashRecord(tracker.recordOf(name))),
       });
       this.#trackers.set(topic, tracker);
-      const metadata = tracker.assign(partition, 0, committed.get(nameOfPartition(partition)) ?? '');
-      if (metadata !== undefined) committed.set(nameOfPartition(partition), metadata);
+      const record = tracker.assign(name, inherited(committed.get(name)));
+      if (record !== undefined) committed.set(name, encodeCrashRecord(record));
     }
   }
 
@@ -214,7 +218,7 @@ it('does not start a waiting message whose partition is revoked', async () => {
   await process.settle();
   process.start(BILLS, 0);
   await process.settle();
-  process.tracker(BILLS).revoke([BILLS]);
+  process.tracker(BILLS).revoke(['bills/0']);
   await process.finish('mail 0');
   expect(await process.settle()).toEqual([]);
 });
@@ -226,7 +230,7 @@ it('cancels a pending exclusive run when its partition is revoked', async () => 
   await process.settle();
   process.start(MAIL, 0);
   await process.settle();
-  process.tracker(MAIL).revoke([MAIL]);
+  process.tracker(MAIL).revoke(['mail/0']);
   await process.settle();
   process.start(BILLS, 1); // No exclusive run is pending any more.
   expect(await process.settle()).toEqual(['bills 0', 'bills 1']);
@@ -238,7 +242,7 @@ it('does not start a message whose partition is revoked while it is being record
   await crash(1, 0);
   const process = new Process('l', committed);
   process.start(MAIL, 0);
-  process.tracker(MAIL).revoke([MAIL]);
+  process.tracker(MAIL).revoke(['mail/0']);
   expect(await process.settle()).toEqual([]);
 });
 
@@ -247,7 +251,7 @@ it('clears its own started messages on a graceful release, but keeps earlier cra
   const process = new Process('h', committed);
   process.start(MAIL, 1);
   await process.settle();
-  expect(process.tracker(MAIL).remove(MAIL)).toBe('trunkline deaths=0:1');
+  expect(encodeCrashRecord(process.tracker(MAIL).remove('mail/0'))).toBe('trunkline deaths=0:1');
 });
 
 it('stops recording once it is past all messages that may have run before the crash', async () => {
@@ -266,13 +270,13 @@ it('with transactions, records only the first message, and only until it has run
   process.start(MAIL, 0);
   await process.settle();
   expect(committed.get('mail/0')).toBe('trunkline holder=t begun=0');
-  expect(process.tracker(MAIL).metadataOf(MAIL)).toBe('trunkline holder=t begun=0');
+  expect(encodeCrashRecord(process.tracker(MAIL).recordOf('mail/0'))).toBe('trunkline holder=t begun=0');
   committed.set('mail/0', ''); // The transaction commits this.
   await process.finish('mail 0');
   process.start(MAIL, 1);
   expect(await process.settle()).toEqual(['mail 1']);
   expect(committed.get('mail/0')).toBe('');
-  expect(process.tracker(MAIL).remove(MAIL)).toBe(''); // The final commit removes the holder that transactions wrote.
+  expect(process.tracker(MAIL).remove('mail/0')).toEqual({ begun: [], crashes: new Map() }); // The final commit removes the holder that transactions wrote.
 });
 
 it('keeps the count of a job unchanged when the same process gets its partition back', async () => {
@@ -282,8 +286,10 @@ it('keeps the count of a job unchanged when the same process gets its partition 
   await process.settle();
   await process.finish('mail 0'); // The position after the job is never committed.
   const tracker = process.tracker(MAIL);
-  tracker.remove(MAIL);
-  expect(tracker.assign(MAIL, 0, committed.get('mail/0')!)).toBe('trunkline holder=p deaths=0:3');
+  tracker.remove('mail/0');
+  expect(encodeCrashRecord(tracker.assign('mail/0', inherited(committed.get('mail/0'))))).toBe(
+    'trunkline holder=p deaths=0:3',
+  );
 });
 
 it('records a message that follows thousands of parked ones after a crash', async () => {

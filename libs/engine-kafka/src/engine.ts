@@ -5,6 +5,7 @@ import {
   type EngineCapabilities,
   type EngineStartOptions,
   EngineWithAliases,
+  ExclusiveRun,
   OutageLog,
   type OutgoingMessage,
   type Subscription,
@@ -58,7 +59,6 @@ import { outageObserver } from './outage-observer.js';
 import { planKafka } from './plan.js';
 import { checkCompression } from './producer-options.js';
 import { Publisher } from './publisher.js';
-import { ExclusiveRun } from './exclusive-run.js';
 import { isCutOff } from './unreachable-leaders.js';
 
 /** How long `close` waits for running handlers. Subscriptions that were closed earlier had their own deadline. */

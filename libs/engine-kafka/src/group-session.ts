@@ -1,4 +1,4 @@
-import { OwnershipGuard, type StallDetector } from '@trunkline/bus/engine';
+import { LAST_RUN_LEASE_MS, OwnershipGuard, type StallDetector } from '@trunkline/bus/engine';
 import { type Cluster, type GroupMember, type TopicPartition, nameOfPartition } from '@trunkline/client';
 import type { PartitionReader } from './reader.js';
 import { type SharedStallDetector, shareStallDetector } from './shared-stall-detector.js';
@@ -13,14 +13,12 @@ export interface GroupSessionOptions {
   readonly recheck: () => void;
 }
 
-/** How long a connected process may block during the last run of a message that is suspected of crashing it. */
-const LAST_RUN_LEASE_MS = 300_000;
-
 /** Decides what a group member's handlers may do while it is uncertain whether the member still owns their partitions. */
 export class GroupSession {
   readonly #shared: SharedStallDetector;
   readonly #stalls: StallDetector;
   readonly #guard: OwnershipGuard;
+  readonly #startedMs: number;
   /** Partitions of a lost membership. Their results count if they return before another member has read them. */
   readonly #retained = new Map<string, TopicPartition>();
 
@@ -32,12 +30,21 @@ export class GroupSession {
     private readonly options: GroupSessionOptions,
   ) {
     this.#shared = shareStallDetector(cluster, timeoutMs);
+    this.#startedMs = cluster.ports.clock.nowMs();
     this.#stalls = this.#shared.detector;
     this.#guard = new OwnershipGuard(this.#stalls);
   }
 
   get retained(): readonly TopicPartition[] {
     return [...this.#retained.values()];
+  }
+
+  /**
+   * The latest time at which the crashed owner of a newly assigned partition was alive. The coordinator has waited a
+   * session for it, unless the coordinator restarted with this process. Half of that allows for heartbeats and clock skew.
+   */
+  get previousOwnerAliveUntilMs(): number {
+    return Math.max(this.#startedMs, this.cluster.ports.clock.nowMs() - this.#stalls.timeoutMs / 2);
   }
 
   isRetained(partition: TopicPartition): boolean {

@@ -1,4 +1,13 @@
-import { type AssignedPartition, type PendingRetry, type Progress, waitAtMost } from '@trunkline/bus/engine';
+import {
+  type AssignedPartition,
+  type CrashRecord,
+  type CrashTracker,
+  NO_CRASH_RECORD,
+  type PendingRetry,
+  type Progress,
+  revokedError,
+  waitAtMost,
+} from '@trunkline/bus/engine';
 import {
   type Cluster,
   type CommitOptions,
@@ -12,9 +21,7 @@ import {
   routedMemberAssignor,
 } from '@trunkline/client';
 import { type Timer, type Uuid, ZERO_UUID, asError, ExponentialBackoff, sleep } from '@trunkline/kernel';
-import { decodeCrashRecord } from './crash-record.js';
-import type { CrashTracker } from './crash-tracker.js';
-import { revokedError } from './exclusive-run.js';
+import { decodeCrashRecord, encodeCrashRecord } from './crash-record.js';
 import { GroupSession, type GroupSessionOptions } from './group-session.js';
 import type { KafkaSettings } from './options.js';
 import { NO_PROGRESS, decodeProgress, ownMetadata, withProgress } from './progress-codec.js';
@@ -143,7 +150,7 @@ export class Membership implements TransactionalMember {
   }
 
   metadataOf(partition: TopicPartition, retry: PendingRetry | undefined): string {
-    const owner = this.options.crashTracker?.metadataOf(partition) ?? '';
+    const owner = encodeCrashRecord(this.options.crashTracker?.recordOf(nameOfPartition(partition)));
     return retry === undefined ? owner : withProgress(owner, retry.offset, { finished: [], retries: [retry] });
   }
 
@@ -174,7 +181,8 @@ export class Membership implements TransactionalMember {
     if (assigned === undefined || !this.#committed.has(name)) return;
     this.options.transactions?.of(partition)?.truncate(assigned.position);
     if (isOtherTopic) this.#topicIds.set(name, this.cluster.image.topics.get(partition.topic)?.topicId ?? ZERO_UUID);
-    this.options.crashTracker?.assign(partition, assigned.position, '');
+    const inherited = { position: assigned.position, progress: NO_PROGRESS, record: NO_CRASH_RECORD, aliveUntilMs: 0 };
+    this.options.crashTracker?.assign(name, inherited);
     // No commit has this text, so the next one includes the partition.
     this.#committed.set(name, { ...this.#stateOf(assigned), text: 'rewound' });
     this.moved();
@@ -225,6 +233,7 @@ export class Membership implements TransactionalMember {
   }
 
   async #add(added: readonly TopicPartition[], remaining: () => readonly TopicPartition[]): Promise<void> {
+    const aliveUntilMs = this.session.previousOwnerAliveUntilMs;
     await this.options.transactions?.assign(added); // This ends any open transaction of the previous owner.
     const topicIds = added.map(({ topic }) => this.cluster.image.topics.get(topic)?.topicId ?? ZERO_UUID);
     const committed = await this.#member.committed(added);
@@ -238,22 +247,25 @@ export class Membership implements TransactionalMember {
       const { offset, leaderEpoch } = committed[index] ?? starts.get(name)!;
       const metadata = ownMetadata(committed[index]);
       const state = this.#stateAt(offset, leaderEpoch, decodeProgress(offset, metadata));
+      const record = decodeCrashRecord(metadata);
       this.#committed.set(name, state);
-      if (this.session.isRetained(partition) && this.#resume(partition, state, metadata)) return;
+      if (this.session.isRetained(partition) && this.#resume(partition, state, record)) return;
       this.#topicIds.set(name, topicIds[index]!);
-      const crashMetadata = this.options.crashTracker?.assign(partition, offset, metadata);
-      this.options.transactions?.of(partition)?.start(offset, decodeCrashRecord(metadata).holder !== undefined);
+      const inherited = { position: offset, progress: state.progress, record, aliveUntilMs };
+      const crashRecord = this.options.crashTracker?.assign(name, inherited);
+      this.options.transactions?.of(partition)?.start(offset, record.holder !== undefined);
       this.options.started(partition, offset, committed[index] !== undefined);
       // Committing the start pins "latest": a later owner must not skip messages by resolving it again.
       const isLatest = committed[index] === undefined && this.options.from === 'latest';
-      if (crashMetadata !== undefined || isLatest) first.push(this.#offsetOf(partition, state, crashMetadata ?? ''));
+      if (crashRecord !== undefined || isLatest)
+        first.push(this.#offsetOf(partition, state, crashRecord ?? NO_CRASH_RECORD));
     });
     await this.#commit(first);
     for (const partition of remaining()) {
       if (!wanted.has(partition)) continue;
       if (this.#isObsolete(partition)) throw new Error(`topic ${partition.topic} was re-created during the assignment`);
       const { offset, leaderEpoch, progress } = this.#committed.get(nameOfPartition(partition))!;
-      if (this.options.crashTracker?.hasLastRun(partition) === true) this.session.prepareLastRun();
+      if (this.options.crashTracker?.hasLastRun(nameOfPartition(partition)) === true) this.session.prepareLastRun();
       this.reader.add(partition, offset, leaderEpoch, progress);
     }
   }
@@ -282,7 +294,7 @@ export class Membership implements TransactionalMember {
 
   async #release(partition: TopicPartition): Promise<void> {
     const { transactions, crashTracker } = this.options;
-    crashTracker?.revoke([partition]);
+    crashTracker?.revoke([nameOfPartition(partition)]);
     const assigned = await this.reader.release(partition, this.options.revokeDeadlineMs);
     const isInterrupted = assigned?.busy === true && this.options.isRequests !== true;
     if (isInterrupted && this.#committed.has(nameOfPartition(partition)) && !this.#isClosing) {
@@ -293,17 +305,17 @@ export class Membership implements TransactionalMember {
     const before = this.#committed.get(nameOfPartition(partition));
     this.#forget(partition);
     const committed = transactions === undefined ? -1 : await transactions.release(partition);
-    const crashMetadata = crashTracker?.remove(partition);
+    const crashRecord = crashTracker?.remove(nameOfPartition(partition));
     // After transactions, a plain commit only removes this process from the metadata.
-    if (committed === undefined || (transactions !== undefined && crashMetadata === undefined)) return;
+    if (committed === undefined || (transactions !== undefined && crashRecord === undefined)) return;
     const now = assigned === undefined ? before : this.#stateOf(assigned);
     const known = (now?.offset ?? -1) < (before?.offset ?? -1) ? before : now;
     const last =
       committed > (known?.offset ?? -1) ? this.#stateAt(committed, this.reader.leaderEpochOf(partition)) : known;
     if (this.#isObsolete(partition)) return;
-    if (last === undefined || (crashMetadata === undefined && !hasChanged(last, before))) return;
+    if (last === undefined || (crashRecord === undefined && !hasChanged(last, before))) return;
     // If this commit fails, the next owner handles the messages again.
-    await this.#commit([this.#offsetOf(partition, last, crashMetadata ?? '')]).catch(() => {});
+    await this.#commit([this.#offsetOf(partition, last, crashRecord ?? NO_CRASH_RECORD)]).catch(() => {});
   }
 
   #stateOf({ channel: topic, partition, position, progress }: AssignedPartition): PartitionState {
@@ -316,14 +328,14 @@ export class Membership implements TransactionalMember {
     return { offset, leaderEpoch, progress, text: withProgress('', offset, progress) };
   }
 
-  /** Builds the offset to commit. Its metadata is `crashMetadata` followed by the progress. */
+  /** Builds the offset to commit. Its metadata is `crashRecord` followed by the progress. */
   #offsetOf(
     partition: TopicPartition,
     state: PartitionState,
-    crashMetadata = this.options.crashTracker?.metadataOf(partition),
+    crashRecord = this.options.crashTracker?.recordOf(nameOfPartition(partition)),
   ): GroupOffset {
     const { topic, partition: index } = partition;
-    const metadata = withProgress(crashMetadata ?? '', state.offset, state.progress, state.leaderEpoch);
+    const metadata = withProgress(encodeCrashRecord(crashRecord), state.offset, state.progress, state.leaderEpoch);
     const topicId = this.#topicIds.get(nameOfPartition(partition));
     return { topic, partition: index, offset: state.offset, leaderEpoch: state.leaderEpoch, metadata, topicId };
   }
@@ -355,10 +367,10 @@ export class Membership implements TransactionalMember {
 
   #drop(partitions: readonly TopicPartition[]): void {
     if (partitions.length === 0) return;
-    this.options.crashTracker?.revoke(partitions);
+    this.options.crashTracker?.revoke(partitions.map(nameOfPartition));
     this.reader.revoke(partitions);
     for (const partition of partitions) {
-      this.options.crashTracker?.remove(partition);
+      this.options.crashTracker?.remove(nameOfPartition(partition));
       this.session.resolve(partition);
     }
     this.options.transactions?.revoke(partitions);
@@ -369,9 +381,9 @@ export class Membership implements TransactionalMember {
   }
 
   /** Continues a retained partition and returns true, or drops it if another member has had it. */
-  #resume(partition: TopicPartition, { offset }: PartitionState, metadata: string): boolean {
+  #resume(partition: TopicPartition, { offset }: PartitionState, record: CrashRecord): boolean {
     const position = this.reader.assignedOf(partition)?.position ?? -1;
-    if (this.options.crashTracker?.isOwnRecord(metadata) !== true || position < offset || this.#isObsolete(partition)) {
+    if (this.options.crashTracker?.isOwnRecord(record) !== true || position < offset || this.#isObsolete(partition)) {
       this.#drop([partition]);
       return false;
     }

@@ -1,5 +1,7 @@
 import {
+  CrashTracker,
   type Deliver,
+  type ExclusiveRun,
   type HistoryMode,
   type HistoryPoint,
   HistoryWatch,
@@ -23,7 +25,6 @@ import {
 } from '@trunkline/client';
 import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
 import { existingTopic } from './channels.js';
-import { CrashTracker } from './crash-tracker.js';
 import { asTrunklineError } from './errors.js';
 import { joinClassicGroup } from './leases/group-type.js';
 import { Membership } from './membership.js';
@@ -33,7 +34,6 @@ import { partitionLog } from './read-offsets.js';
 import { PartitionReader } from './reader.js';
 import { READY_TIMEOUT_MS, awaitReady } from './readiness.js';
 import { RequestHandover } from './request-handover.js';
-import type { ExclusiveRun } from './exclusive-run.js';
 import { coveredPartitions } from './start-offsets.js';
 import { TopicWatch, missingTopicError, reportRecreated } from './topic-watch.js';
 import type { TransactionContext } from './transactions/context.js';
@@ -112,6 +112,7 @@ export class KafkaSubscription implements Subscription {
         },
         progressed: () => this.#member?.moved(),
         ...(crashTracker !== undefined && { settled: () => shared.exclusiveRun.settled() }),
+        interrupted: (delivery) => crashTracker?.interrupted(delivery),
         lost: ({ channel, partition }) => options.lost?.(channel, partition),
       },
     });
@@ -301,7 +302,8 @@ export class KafkaSubscription implements Subscription {
   #createCrashTracker(deliver: Deliver): CrashTracker {
     const { processId, exclusiveRun } = this.shared;
     const isTransactional = this.#transactions !== undefined;
-    const commit = async (partition: TopicPartition): Promise<void> => await this.#member?.commitPartition(partition);
+    const commit = async (topic: string, partition: number): Promise<void> =>
+      await this.#member?.commitPartition({ topic, partition });
     return new CrashTracker({
       processId,
       exclusiveRun,

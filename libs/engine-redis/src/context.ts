@@ -1,3 +1,4 @@
+import type { ExclusiveRun } from '@trunkline/bus/engine';
 import type { Logger } from '@trunkline/kernel';
 import type { Channels } from './channels.js';
 import type { BatchedScript } from './connection/batched-script.js';
@@ -24,6 +25,7 @@ export interface RedisContext {
   /** Checks the idle queues of the job store together. */
   readonly queueChecks: BatchedScript;
   readonly heartbeat: Heartbeat;
+  readonly exclusiveRun: ExclusiveRun;
   readonly notifications: Notifications;
   /**
    * Holds the subscriptions by which other processes see that a worker is alive. It carries no payloads, because Redis

@@ -29,8 +29,6 @@ export interface ReaderOptions {
   readonly until?: number;
   /** Reads until a read reaches the end of the stream, then stops and calls this with that offset. */
   readonly reachedEnd?: (offset: number) => void;
-  /** Applied to each message until it returns one: the first that an earlier owner may have been running. */
-  readonly firstRunnable?: (delivery: Delivery) => Delivery | undefined;
   readonly onTruncation: TruncationPolicy;
   readonly missed?: SubscriptionOptions['missed'];
 }
@@ -69,7 +67,6 @@ export class PartitionReader {
   #hasMore = false;
   /** Batches that arrived inside notifications. */
   #pushed: PushedBatch[] = [];
-  #firstRunnable: ReaderOptions['firstRunnable'];
   #readSize = INITIAL_READ_MESSAGES;
   #isReading = false;
   #needsCheck = false;
@@ -91,7 +88,6 @@ export class PartitionReader {
     this.#until = options.until ?? Infinity;
     this.#assigned = options.assigned;
     this.#polledPosition = options.assigned.position;
-    this.#firstRunnable = options.firstRunnable;
   }
 
   get lastError(): string | undefined {
@@ -209,9 +205,7 @@ export class PartitionReader {
   #offer(delivery: Delivery): void {
     this.#cursor.offset = delivery.offset + 1;
     this.#cursor.timeMs = delivery.timestampMs;
-    const first = this.#firstRunnable?.(delivery);
-    if (first !== undefined) this.#firstRunnable = undefined;
-    this.#assigned.offer(first ?? (this.#epoch > 0 ? { ...delivery, epoch: this.#epoch } : delivery));
+    this.#assigned.offer(this.#epoch > 0 ? { ...delivery, epoch: this.#epoch } : delivery);
   }
 
   #isHistory(): boolean {

@@ -214,14 +214,14 @@ end`;
  * lease ms, the extra ms for which the member keeps an expired lease while it is connected, a member that is known to be
  * disconnected, `1` to leave expired leases with their owners.
  *
- * Returns the fencing number (`0` if another member has the lease, `leases` if the group leases jobs), the position, the progress, the number of takeovers
- * since the position advanced or its message failed, and the cursor time of the position. If the owner is in its extra
- * time, returns `0` and that owner.
+ * Returns the fencing number (`0` if another member has the lease, `leases` if the group leases jobs), the position, the
+ * progress, the cursor time of the position, the crash record, and the owner and expiry of a lease that was not released.
+ * If the owner is in its extra time, returns `0` and that owner.
  */
 export const ACQUIRE_LEASE = workerScript(`${START_POSITION}
 local now = now_ms()
-local member, until_ms, fence, progress, died, extra_ms =
-  unpack(redis.call('HMGET', KEYS[2], 'member', 'untilMs', 'fence', 'progress', 'died', 'extraMs'))
+local member, until_ms, fence, progress, crashes, extra_ms =
+  unpack(redis.call('HMGET', KEYS[2], 'member', 'untilMs', 'fence', 'progress', 'crashes', 'extraMs'))
 if member == '${LEASED}' then return { member } end
 local function number_of(value, field) return tonumber(value or 0) or corrupt(KEYS[2], field) end
 if member and member ~= ARGV[2] then
@@ -230,7 +230,6 @@ if member and member ~= ARGV[2] then
 end
 -- The time keeps the fencing number rising even if the key was lost.
 fence = text(math.max(number_of(fence, 'fence') + 1, now))
-died = number_of(died, 'died') + (member and member ~= ARGV[2] and 1 or 0)
 local last = end_of(KEYS[3])
 redis.call('XRANGE', KEYS[1], '0', '0') -- Fails before the first write if the key is not a stream.
 restore_groups(KEYS[1], KEYS[4], last)
@@ -246,15 +245,18 @@ if position ~= stored then set_position(KEYS[1], ARGV[1], position) end
 if not progress or committed and committed ~= position then
   progress = '[' .. text(position) .. ',[],[]]'
   redis.call('HSET', KEYS[2], 'progress', progress)
+  crashes = false
+  redis.call('HDEL', KEYS[2], 'crashes')
 end
-redis.call('HSET', KEYS[2], 'member', ARGV[2], 'untilMs', text(now + ARGV[3]), 'fence', fence, 'died', text(died),
-  'extraMs', ARGV[4] or '0')
-return { fence, text(position), progress, tostring(died), time_at(KEYS[1], position) }`);
+redis.call('HSET', KEYS[2], 'member', ARGV[2], 'untilMs', text(now + ARGV[3]), 'fence', fence, 'extraMs', ARGV[4] or '0')
+-- Earlier releases count takeovers in this field, and would charge them to whichever message comes next.
+redis.call('HDEL', KEYS[2], 'died')
+return { fence, text(position), progress, time_at(KEYS[1], position), crashes or '', member or '', until_ms or '0' }`);
 
 /**
  * Commits, and renews or releases a lease. Keys: log, lease, end, groups. Arguments: group, fencing number, lease ms (0
  * releases it), position (empty if unchanged), progress (empty if unchanged), the pub/sub channel on which to announce
- * a release, the reader's cursor (offset, time).
+ * a release, the reader's cursor (offset, time), the crash record if there is one.
  *
  * Returns 1; 0 if the lease is lost, which commits nothing; -1 if the log was truncated, which releases the lease and
  * commits nothing.
@@ -273,7 +275,9 @@ if not is_owner then return 0 end
 if ARGV[4] ~= '' then
   restore_groups(KEYS[1], KEYS[4], end_of(KEYS[3]))
   set_position(KEYS[1], ARGV[1], tonumber(ARGV[4]))
-  redis.call('HSET', KEYS[2], 'died', '0')
+end
+if ARGV[9] and ARGV[9] ~= '' then redis.call('HSET', KEYS[2], 'crashes', ARGV[9])
+else redis.call('HDEL', KEYS[2], 'crashes')
 end
 if ARGV[5] ~= '' then redis.call('HSET', KEYS[2], 'progress', ARGV[5]) end
 if ARGV[3] == '0' then release()

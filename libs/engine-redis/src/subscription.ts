@@ -11,6 +11,7 @@ import {
   type SubscriptionOptions,
   type SubscriptionStatus,
   TrunklineError,
+  countsCrashes,
   historyOffset,
   partitionLeaseMs,
 } from '@trunkline/bus/engine';
@@ -41,7 +42,7 @@ export class RedisSubscription implements Subscription {
   private constructor(
     private readonly context: RedisContext,
     private readonly options: SubscriptionOptions,
-    deliver: Deliver,
+    private readonly deliver: Deliver,
     private readonly open: Set<Subscription>,
   ) {
     const { order, concurrency, mode } = options;
@@ -53,15 +54,18 @@ export class RedisSubscription implements Subscription {
       assigned: options.assigned,
       log: options.isEvents === true ? { read: this.#reread.bind(this), missed: options.missed } : undefined,
       clock: context.settings.clock,
-      deliver,
+      deliver: (delivery) => this.#group?.crashTracker?.deliver(delivery) ?? deliver(delivery),
       mayStart: (channel, partition) => this.#group?.mayStart(channel, partition) ?? true,
       events: {
         ready: ({ channel, partition }) => this.#readers.get(partitionName(channel, partition))?.read(),
         moved: (assigned) => {
+          this.#group?.crashTracker?.moved(assigned);
           this.#group?.changed(assigned);
           this.#history?.moved(assigned.channel, assigned.partition, assigned.position);
         },
         progressed: (assigned) => this.#group?.changed(assigned),
+        settled: () => context.exclusiveRun.settled(),
+        interrupted: (delivery) => this.#group?.crashTracker?.interrupted(delivery),
         lost: ({ channel, partition }) => options.lost?.(channel, partition),
       },
     });
@@ -149,7 +153,8 @@ export class RedisSubscription implements Subscription {
         from,
         channels: configs,
         revokeDeadlineMs,
-        order: this.options.order,
+        countsCrashes: countsCrashes(this.options),
+        deliver: this.deliver,
         isRouted: this.options.isRouted === true,
         leaseMs: partitionLeaseMs(this.options, blockMs, leaseMs),
         abort: this.options.lost,
@@ -264,11 +269,12 @@ export class RedisSubscription implements Subscription {
     this.#state = 'closed';
     this.#removeGrowthListener?.();
     await this.#group?.stop();
+    this.#group?.crashTracker?.revoke();
     await this.#dispatcher.drain(deadlineMs);
     for (const reader of this.#readers.values()) reader.stop();
+    this.#dispatcher.close();
     await this.#group?.leave();
     this.#readers.clear();
-    this.#dispatcher.close();
     this.open.delete(this);
     this.#end();
   }

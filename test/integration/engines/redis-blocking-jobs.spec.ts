@@ -2,7 +2,7 @@ import { setTimeout as yieldFor } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { queue, text } from '@trunkline/bus';
 import { describeUnless, startProcess, until, whyLeftOut } from '@trunkline/testing';
-import { RedisFixture, collect, publish } from './redis-fixture.js';
+import { RedisFixture, collect, crashOwner, publish } from './redis-fixture.js';
 
 const Jobs = queue('renders', text(), { partitions: 1, sharing: 'partitions' });
 const LEASE = 'tl:{renders/0}:lease:renders.workers';
@@ -57,14 +57,13 @@ describeUnless(whyLeftOut('redis-server'), 'a job on Redis that outlasts its lea
     const attempts: number[] = [];
     const handler = bus.work(Jobs, (_job, { attempt }) => {
       if (attempts.push(attempt) > 1) return;
-      // Simulates four other workers that took the lease in turn.
-      server.cli('hset', LEASE, 'member', 'other', 'fence', '1', 'untilMs', String(Date.now() + 2_500), 'died', '4');
+      crashOwner(server, LEASE);
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_600);
     });
     await bus.start();
     await bus.enqueue(Jobs, 'report');
     await until('the job has ended', () => attempts.length + handler.health().deadLettered === 2);
-    expect(attempts).toEqual([1, 2]);
+    expect(attempts).toEqual([1, 1]);
     expect(Number(server.cli('hget', LEASE, 'extraMs'))).toBeGreaterThan(3_200);
     expect(fixture.warnings).toContain('event loop was blocked');
   });
@@ -73,18 +72,20 @@ describeUnless(whyLeftOut('redis-server'), 'a job on Redis that outlasts its lea
     const server = await fixture.server();
     const bus = fixture.bus({ url: server.url, leaseMs: 1_000 });
     const attempts: number[] = [];
+    let extraMs = 0;
     const handler = bus.work(Jobs, async (_job, { attempt, signal }) => {
       attempts.push(attempt);
-      // Simulates a worker that took the lease and then stalled too.
-      server.cli('hset', LEASE, 'member', 'other', 'fence', '1', 'untilMs', '1');
+      extraMs = Number(server.cli('hget', LEASE, 'extraMs'));
+      crashOwner(server, LEASE);
       await new Promise((resolve) => signal.addEventListener('abort', resolve));
     });
     await bus.start();
     await bus.enqueue(Jobs, 'report');
     await until('the job is a dead letter', () => handler.health().deadLettered === 1);
-    expect(attempts).toEqual([1, 2, 3, 4, 5]);
+    expect(attempts).toEqual([1, 1, 2, 3, 4, 5]);
+    expect(extraMs).toBe(300_000);
     expect(fixture.warnings).toContain('another member took it over');
-    expect(fixture.warnings).toMatch(/delivering renders\/0 offset 0 as attempt 5: .*lease expired/);
+    expect(fixture.warnings).toContain('running a job again, because the process that had it exited');
   });
 
   it('is counted and logged, but never dead-lettered, when Redis was unreachable', async () => {
@@ -104,5 +105,6 @@ describeUnless(whyLeftOut('redis-server'), 'a job on Redis that outlasts its lea
     await until('the job runs again', () => seen.length === 2);
     expect(seen.map(({ attempt }) => attempt)).toEqual([1, 2]);
     expect(fixture.warnings).toContain('could not be renewed');
+    expect(fixture.warnings).toContain('running a job again, because its earlier run was aborted');
   });
 });

@@ -63,3 +63,11 @@ export async function collect(engine: BusEngine, channel: string, mode: Subscrip
   );
   return { values, subscription };
 }
+
+/** Leaves a partition's lease as its owner's crash would: expired, and in the name of a member that never returns. */
+export function crashOwner(server: RedisServer, leaseKey: string): void {
+  const script = `
+    local record = string.gsub(redis.call('HGET', KEYS[1], 'crashes') or '', '"[^"]+"', '"other"')
+    redis.call('HSET', KEYS[1], 'member', 'other', 'fence', '1', 'untilMs', '1', 'crashes', record)`;
+  server.cli('eval', script, '1', leaseKey);
+}

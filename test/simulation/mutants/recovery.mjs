@@ -52,8 +52,8 @@ export const RECOVERY = [
     foundBy: 'test/integration/late-completion.spec.ts',
     changes: [
       {
-        file: 'libs/engine-kafka/src/crash-tracker.ts',
-        find: 'decodeCrashRecord(metadata).holder === this.options.processId',
+        file: 'libs/bus/src/engine-kit/crashes/crash-tracker.ts',
+        find: 'holder === this.options.processId',
         replace: 'true',
       },
     ],

@@ -54,7 +54,8 @@ export class FailureLog {
   }
 
   repeated(message: DeliveredMessage, reason: RepeatReason): void {
-    const line = `${this.handler}: running a ${this.#noun} again, because ${REPEAT_CAUSES[reason]}`;
+    const doubt = reason === 'lease-expired' && this.queue === undefined ? '; it may not have started there' : '';
+    const line = `${this.handler}: running a ${this.#noun} again, because ${REPEAT_CAUSES[reason]}${doubt}`;
     this.logger.warn(line, { ...this.#fields(message), reason });
   }
 

@@ -8,6 +8,7 @@ import { ParkedReader } from './dispatch/parked-reader.js';
 import { ReadyMessages } from './dispatch/ready-list.js';
 import { backoffMs, redeliveryOf, retryAfter } from './dispatch/redelivery.js';
 import type { AssignedPartition, DispatcherEvents, DispatcherOptions } from './dispatch/types.js';
+import { isInterruption } from './leases/redelivery.js';
 import { type Entry, PartitionQueue } from './partition-queue.js';
 import type { Progress } from './progress.js';
 
@@ -252,7 +253,7 @@ export class PartitionDispatcher {
     return this.#running - (this.#options.finishing?.count ?? 0) < this.#concurrency;
   }
 
-  #emit(queue: PartitionQueue, event: Exclude<keyof DispatcherEvents, 'settled'>): void {
+  #emit(queue: PartitionQueue, event: Exclude<keyof DispatcherEvents, 'settled' | 'interrupted'>): void {
     const { events } = this.#options;
     if (events[event] === undefined) return;
     const partition = this.#partitions.get(queue);
@@ -330,6 +331,7 @@ export class PartitionDispatcher {
     const { queue } = entry;
     entry.startedMs = undefined;
     this.#requeue(entry);
+    if (queue.state !== 'revoked' && isInterruption(reason)) this.#options.events.interrupted?.(entry.delivery!);
     const requested = reason instanceof RedeliverAfter ? reason : undefined;
     const isActive = queue.state === 'assigned' && !this.#stopped;
     // A handler failure counts as an attempt even while its partition is being released. An interruption does not.
@@ -364,7 +366,10 @@ export class PartitionDispatcher {
   #revoke(queue: PartitionQueue): void {
     const running = [...queue.runningEntries()];
     if (running.length > 0) this.#emit(queue, 'lost');
-    for (const entry of running) this.#abandoned.add(entry);
+    for (const entry of running) {
+      this.#options.events.interrupted?.(entry.delivery!);
+      this.#abandoned.add(entry);
+    }
     queue.state = 'revoked';
     queue.idle.changed();
     queue.drop();

@@ -1,4 +1,4 @@
-import { TrunklineError } from '@trunkline/bus/engine';
+import { TrunklineError, countCrashes } from '@trunkline/bus/engine';
 import {
   type Admin,
   type Cluster,
@@ -9,7 +9,7 @@ import {
   resetLeases,
   supportsLeases,
 } from '@trunkline/client';
-import { countCrashes, decodeCrashRecord } from '../crash-record.js';
+import { decodeCrashRecord } from '../crash-record.js';
 import { decodeProgress, ownMetadata } from '../progress-codec.js';
 import { groupTypeOf } from '../leases/group-type.js';
 import { encodeJobState } from '../leases/job-state.js';

@@ -1,4 +1,4 @@
-import type { OutgoingMessage, PendingRetry } from '@trunkline/bus/engine';
+import { type OutgoingMessage, type PendingRetry, revokedError } from '@trunkline/bus/engine';
 import {
   KafkaError,
   PRODUCER_DEFAULTS,
@@ -9,7 +9,6 @@ import {
 } from '@trunkline/client';
 import { backoffDelayMs, sleep } from '@trunkline/kernel';
 import { asTrunklineError } from '../errors.js';
-import { revokedError } from '../exclusive-run.js';
 import { producerOptions } from '../producer-options.js';
 import { headersOf } from '../publisher.js';
 import type { TransactionContext } from './context.js';

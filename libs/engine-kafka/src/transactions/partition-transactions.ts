@@ -1,7 +1,13 @@
-import { type Deliver, type Delivery, type PendingRetry, RedeliverAfter, waitAtMost } from '@trunkline/bus/engine';
+import {
+  type Deliver,
+  type Delivery,
+  type PendingRetry,
+  RedeliverAfter,
+  revokedError,
+  waitAtMost,
+} from '@trunkline/bus/engine';
 import { type Producer, type TopicPartition, nameOfPartition } from '@trunkline/client';
 import { asTrunklineError } from '../errors.js';
-import { revokedError } from '../exclusive-run.js';
 import type { AcceptedSends } from './accepted-sends.js';
 import { CommitQueue, MAX_BATCH_MESSAGES, type PendingCommit } from './commit-queue.js';
 import type { TransactionContext } from './context.js';

@@ -1,6 +1,5 @@
-import type { Deliver, Delivery } from '@trunkline/bus/engine';
+import { type Deliver, type Delivery, revokedError } from '@trunkline/bus/engine';
 import { type TopicPartition, nameOfPartition } from '@trunkline/client';
-import { revokedError } from '../exclusive-run.js';
 import { AcceptedSends } from './accepted-sends.js';
 import type { TransactionContext } from './context.js';
 import { PartitionTransactions } from './partition-transactions.js';

@@ -1,22 +1,31 @@
 import {
   type AssignedPartition,
-  type Delivery,
-  type DeliveryOrder,
+  type CrashRecord,
+  CrashTracker,
+  type Deliver,
+  LAST_RUN_LEASE_MS,
+  NO_CRASH_RECORD,
   OwnershipGuard,
   type PartitionDispatcher,
   type StallDetector,
   type SubscriptionOptions,
+  revokedError,
 } from '@trunkline/bus/engine';
+import type { LogFields } from '@trunkline/kernel';
 import { Lease, type Acquired, type LeaseLoss } from './lease.js';
 import { Membership, type MembershipOptions, type PartitionOwner } from './membership.js';
 import { type RedisContext, partitionName } from '../context.js';
-import { leaseKey } from '../keys.js';
 import { PartitionReader } from '../reader.js';
-import { Redeliveries, runnableFilter } from './redeliveries.js';
+
+const LOSS_CAUSES: Readonly<Record<LeaseLoss, string>> = {
+  'taken-over': 'its lease expired and another member took it over',
+  truncated: 'Redis lost data',
+};
 
 export interface GroupOptions extends MembershipOptions {
   readonly revokeDeadlineMs: number;
-  readonly order: DeliveryOrder;
+  readonly countsCrashes: boolean;
+  readonly deliver: Deliver;
   /** Aborts the signals of a partition's running handlers. */
   readonly abort: ((channel: string, partition: number) => void) | undefined;
   readonly missed: SubscriptionOptions['missed'];
@@ -24,8 +33,8 @@ export interface GroupOptions extends MembershipOptions {
 
 /** The partitions that a member of a group reads, each with its lease. */
 export class GroupReaders implements PartitionOwner {
+  readonly crashTracker: CrashTracker | undefined;
   readonly #membership: Membership;
-  readonly #redeliveries: Redeliveries;
   readonly #stalls: StallDetector;
   readonly #leases = new Map<string, Lease>();
   readonly #releasing = new Set<Lease>();
@@ -37,8 +46,19 @@ export class GroupReaders implements PartitionOwner {
     private readonly readers: Map<string, PartitionReader>,
   ) {
     this.#membership = new Membership(context, options, this);
-    this.#redeliveries = new Redeliveries(options.group, context.logger);
     this.#stalls = context.heartbeat.stalls;
+    if (!options.countsCrashes) return;
+    const { exclusiveRun, logger } = context;
+    exclusiveRun.add(dispatcher);
+    this.crashTracker = new CrashTracker({
+      processId: this.#membership.member,
+      exclusiveRun,
+      isTransactional: false,
+      deliver: options.deliver,
+      logger,
+      commit: (channel, partition) =>
+        this.#leases.get(partitionName(channel, partition))?.commitNow() ?? Promise.reject(revokedError()),
+    });
   }
 
   get lastError(): string | undefined {
@@ -57,10 +77,11 @@ export class GroupReaders implements PartitionOwner {
     await this.#membership.stop();
   }
 
-  /** Commits and releases all partitions. The caller must have drained the dispatcher. */
+  /** Commits and releases all partitions. The caller must have closed the dispatcher. */
   async leave(): Promise<void> {
     const { keys, trimmer } = this.context;
-    await Promise.all([...this.#leases.values()].map((lease) => lease.release()));
+    this.context.exclusiveRun.delete(this.dispatcher);
+    await Promise.all([...this.#leases].map(([name, lease]) => lease.release(this.#untrack(name, lease))));
     for (const { assigned } of this.#leases.values()) {
       const { channel, partition } = assigned;
       trimmer.used(keys.partition(channel, partition), this.options.channels.get(channel)!, 0, 0);
@@ -104,35 +125,35 @@ export class GroupReaders implements PartitionOwner {
       },
       suspended: () => {
         if (!assigned.busy) return;
-        this.#redeliveries.suspended(assigned);
+        this.#warn(
+          `the lease on ${name} could not be renewed because Redis did not respond; running handlers are aborted`,
+        );
         this.options.abort?.(channel, partition);
       },
       confirmed: () => this.dispatcher.recheck(),
+      crashRecord: () => this.crashTracker?.recordOf(name) ?? NO_CRASH_RECORD,
     });
     this.#leases.set(name, lease);
+    this.crashTracker?.assign(name, acquired);
     const config = channels.get(channel)!;
-    const canRun = runnableFilter(acquired.progress, this.options.order, this.context.settings.clock.nowMs());
-    const firstRunnable = (delivery: Delivery): Delivery | undefined => {
-      if (!canRun(delivery)) return undefined;
-      lease.suspectOffset = delivery.offset;
-      return this.#redeliveries.count(delivery, acquired);
-    };
     const onTruncation = { kind: 'stop', stopped: (): void => void lease.abandon() } as const;
     const reader = new PartitionReader(this.context, {
       assigned,
       config,
       cursor: acquired.cursor,
-      firstRunnable,
       onTruncation,
       missed: this.options.missed,
     });
     this.readers.set(name, reader);
     try {
+      // One more takeover would dead-letter a message. Its earlier owners may only have been slow, so it gets more time.
+      if (this.crashTracker?.hasLastRun(name) === true)
+        await lease.extend(Math.max(LAST_RUN_LEASE_MS, this.options.leaseMs ?? 0));
       await reader.start();
     } catch (reason) {
       // Without a subscription the reader would miss messages while blocking other members. The next rebalance retries.
       assigned.revoke();
-      await lease.release();
+      await lease.release(this.#untrack(name, lease));
       this.#forget(name, lease);
       throw reason;
     }
@@ -144,8 +165,9 @@ export class GroupReaders implements PartitionOwner {
     if (lease === undefined || this.#releasing.has(lease)) return;
     this.#releasing.add(lease);
     this.readers.get(name)?.stop();
+    this.crashTracker?.revoke([name]);
     await lease.assigned.release(this.options.revokeDeadlineMs);
-    await lease.release();
+    await lease.release(this.#untrack(name, lease));
     this.#releasing.delete(lease);
     this.#forget(name, lease);
   }
@@ -154,22 +176,33 @@ export class GroupReaders implements PartitionOwner {
     for (const lease of this.#leases.values()) lease.renew(nowMs);
   }
 
-  #interrupted(assigned: AssignedPartition, cause: LeaseLoss): void {
-    this.#redeliveries.lost(assigned, cause);
-    const { group, leaseMs } = this.options;
-    const { keys, reads, logger, settings } = this.context;
+  #interrupted({ channel, partition, position }: AssignedPartition, cause: LeaseLoss): void {
+    const name = partitionName(channel, partition);
+    this.#warn(`lost ${name}, whose uncommitted messages will be redelivered: ${LOSS_CAUSES[cause]}`, {
+      offset: position,
+    });
+    const { leaseMs } = this.options;
     const stallMs = this.#stalls.recentStallMs() ?? 0;
     if (cause !== 'taken-over' || leaseMs === undefined || stallMs < leaseMs / 2) return;
-    logger.warn(`group ${group}: the event loop was blocked for ${stallMs} ms; use a worker thread, or raise leaseMs`);
+    this.#warn(`the event loop was blocked for ${stallMs} ms; use a worker thread, or raise leaseMs`);
     // The message will probably block again, and would otherwise pass between the members indefinitely.
-    this.#membership.extendLease(2 * stallMs + settings.leaseMs);
-    // This process was slow, and did not crash. If the reset fails, the takeover stays counted.
-    const key = leaseKey(keys.partition(assigned.channel, assigned.partition), group);
-    reads.command('hdel', [key, 'died']).catch(() => {});
+    this.#membership.extendLease(2 * stallMs + this.#stalls.timeoutMs);
+  }
+
+  #warn(text: string, fields?: LogFields): void {
+    this.context.logger.warn(`group ${this.options.group}: ${text}`, fields);
+  }
+
+  /** Returns the record for the final commit. The partition may have been lost and acquired again meanwhile. */
+  #untrack(name: string, lease: Lease): CrashRecord | undefined {
+    if (this.#leases.get(name) !== lease) return undefined;
+    this.crashTracker?.revoke([name]);
+    return this.crashTracker?.remove(name);
   }
 
   #forget(name: string, lease: Lease): void {
     if (this.#leases.get(name) !== lease) return;
+    this.#untrack(name, lease);
     this.#leases.delete(name);
     this.readers.get(name)?.stop();
     this.readers.delete(name);

@@ -1,4 +1,10 @@
-import type { AssignedPartition, OwnershipGuard, Progress } from '@trunkline/bus/engine';
+import {
+  type AssignedPartition,
+  type CrashRecord,
+  type InheritedState,
+  type OwnershipGuard,
+  revokedError,
+} from '@trunkline/bus/engine';
 import { asError } from '@trunkline/kernel';
 import type { BatchItem } from '../connection/batched-script.js';
 import { withoutSubscriber } from '../connection/subscribers.js';
@@ -9,6 +15,7 @@ import { leasingGroupError } from '../errors.js';
 import { LEASED } from '../script.js';
 import { decodeProgress, encodeProgress } from '../progress-codec.js';
 import { COMMIT, ACQUIRE_LEASE } from '../scripts.js';
+import { decodeCrashRecord, encodeCrashRecord } from './crash-record.js';
 
 /** Why a member no longer owns a partition. */
 export type LeaseLoss = 'taken-over' | 'truncated';
@@ -26,15 +33,10 @@ export interface LeaseOwner {
 }
 
 /** The stored state of a partition when its lease was acquired. */
-export interface Acquired {
+export interface Acquired extends InheritedState {
   readonly fence: string;
-  readonly position: number;
   /** Starts at the position. The reader advances it, and each commit is checked against it. */
   readonly cursor: Cursor;
-  /** The progress past the position. */
-  readonly progress: Progress;
-  /** The number of consecutive takeovers from expired leases while the position did not advance. */
-  readonly takeovers: number;
 }
 
 export interface LeaseTerms {
@@ -51,14 +53,18 @@ export interface LeaseEvents {
   suspended(): void;
   /** Messages may start again. */
   confirmed(): void;
+  /** Supplies the record of each commit. */
+  crashRecord(): CrashRecord;
 }
 
 type AcquireReply = [
   fence: string,
   offsetOrOwner: string | undefined,
   progress: string,
-  takeovers: string,
   timeMs: number,
+  crashes: string,
+  previousOwner: string,
+  expiredMs: string,
 ];
 
 /** Acquires the lease on a partition. Returns undefined if another member has it. */
@@ -84,7 +90,7 @@ export async function acquire(
     const absent = await withoutSubscriber(context.reads, [context.keys.member(silentOwner)]);
     if (absent.length > 0) reply = await request(silentOwner);
   }
-  const [fence, offset, progress, takeovers, timeMs] = reply;
+  const [fence, offset, progress, timeMs, crashes, previousOwner, expiredMs] = reply;
   if (fence === LEASED) throw leasingGroupError(group);
   if (fence === '0') return undefined;
   const position = Number(offset);
@@ -94,7 +100,9 @@ export async function acquire(
     position,
     cursor,
     progress: decodeProgress(position, progress),
-    takeovers: Number(takeovers),
+    record: decodeCrashRecord(crashes, previousOwner),
+    // A live owner would have renewed its lease before half of it had passed.
+    aliveUntilMs: Number(expiredMs) - durationMs / 2,
   };
 }
 
@@ -103,14 +111,15 @@ export async function acquire(
  * member whose lease was taken over finds that out, and its commit is ignored.
  */
 export class Lease {
-  /** The first message that could run when the lease was acquired. Takeovers are charged to it. */
-  suspectOffset: number | undefined;
   readonly #renewal: BatchItem;
   /** When the renewal that is in flight was sent. */
   #renewalSentMs: number | undefined;
   #committedPosition: number;
   /** The encoded progress that Redis has. */
   #committedProgress: string;
+  #committedRecord: string;
+  /** Set once the lease is being released. */
+  #finalRecord: CrashRecord | undefined;
   #renewedMs: number;
   #isCommitScheduled = false;
   #isChanged = false;
@@ -137,6 +146,7 @@ export class Lease {
     };
     this.#committedPosition = acquired.position;
     this.#committedProgress = encodeProgress(acquired.position, acquired.progress);
+    this.#committedRecord = encodeCrashRecord(acquired.record);
     this.#renewedMs = context.settings.clock.monotonicMs();
   }
 
@@ -163,9 +173,22 @@ export class Lease {
     leases.add(this.#renewal);
   }
 
+  /** Commits immediately. Rejects if the commit fails, or the lease has ended. */
+  async commitNow(): Promise<void> {
+    const error = this.#hasEnded ? undefined : await this.#commitAndRenew(this.context.heartbeat.durationMs);
+    if (error !== undefined) throw error;
+    if (this.#hasEnded) throw revokedError();
+  }
+
+  /** Lets this member keep the expired lease for `extraMs` while it is connected. */
+  async extend(extraMs: number): Promise<void> {
+    await this.context.reads.command('hset', [this.#renewal.key, 'extraMs', extraMs]);
+  }
+
   /** Commits and releases the lease. If the commit fails, the next owner handles those messages again. */
-  async release(): Promise<void> {
+  async release(record: CrashRecord | undefined): Promise<void> {
     if (this.#hasEnded) return;
+    this.#finalRecord ??= record;
     await this.#commitAndRenew(0);
     this.#hasEnded = true;
   }
@@ -183,7 +206,11 @@ export class Lease {
   #isCommitted(): boolean {
     const { position, progress } = this.assigned;
     if (this.#lastError !== undefined || position !== this.#committedPosition) return false;
-    return encodeProgress(position, progress) === this.#committedProgress && !this.#isSuspectCleared(progress);
+    return encodeProgress(position, progress) === this.#committedProgress && this.#record() === this.#committedRecord;
+  }
+
+  #record(): string {
+    return encodeCrashRecord(this.#finalRecord ?? this.events.crashRecord());
   }
 
   #onRenewal(result: unknown): void {
@@ -207,15 +234,14 @@ export class Lease {
     if (this.#isChanged && this.#lastError === undefined) this.changed();
   }
 
-  async #commitAndRenew(leaseMs: number): Promise<void> {
+  /** Resolves with the error if Redis did not run the commit. */
+  async #commitAndRenew(leaseMs: number): Promise<Error | void> {
     const { position, progress } = this.assigned;
     const sentMs = this.context.settings.clock.monotonicMs();
     const { group, members } = this.owner;
     const encoded = encodeProgress(position, progress);
-    // Sending a position, even an unchanged one, resets the takeover count.
-    const hasMoved = position !== this.#committedPosition;
-    const isCleared = this.#isSuspectCleared(progress);
-    const moved = hasMoved || isCleared ? position : '';
+    const record = this.#record();
+    const moved = position === this.#committedPosition ? '' : position;
     const args = [
       group,
       this.acquired.fence,
@@ -226,32 +252,20 @@ export class Lease {
     ];
     const { log, end, groups } = this.keys;
     const { cursor } = this.acquired;
-    args.push(cursor.offset, cursor.timeMs);
+    args.push(cursor.offset, cursor.timeMs, record);
     try {
       const result = await this.context.reads.run(COMMIT, [log, this.#renewal.key, end, groups], args);
       this.#lastError = undefined;
       if (result === TRUNCATED && !this.#hasEnded) reportTruncation(this.context, this.assigned, cursor);
       if (result !== COMMITTED) return this.#lose(result === TRUNCATED ? 'truncated' : 'taken-over');
       this.#committedPosition = Math.max(this.#committedPosition, position);
-      if (isCleared || position > (this.suspectOffset ?? Infinity)) this.suspectOffset = undefined;
+      this.#committedRecord = record;
       this.#committedProgress = encoded;
       if (leaseMs > 0) this.#renewed(sentMs);
     } catch (reason) {
       this.#lastError = asError(reason).message;
+      return asError(reason);
     }
-  }
-
-  /** Whether the suspect has finished or failed here. Either shows that it does not crash the process any more. */
-  #isSuspectCleared({ finished, retries, summary }: Progress): boolean {
-    const suspect = this.suspectOffset;
-    if (suspect === undefined) return false;
-    if (finished.some(({ from, until }) => suspect >= from && suspect < until)) return true;
-    // The suspect is the first unfinished message of its key, so a summary lists it until it finishes.
-    if (summary && suspect < summary.until && !summary.unfinished.some(({ offset }) => offset === suspect)) return true;
-    const attemptIn = (list: Progress['retries']): number | undefined =>
-      list.find(({ offset }) => offset === suspect)?.attempt;
-    const attempt = attemptIn(retries);
-    return attempt !== undefined && attempt !== (attemptIn(this.acquired.progress.retries) ?? 1);
   }
 
   #lose(cause: LeaseLoss): void {

@@ -24,6 +24,8 @@ export interface DispatcherEvents {
   progressed?(partition: AssignedPartition): void;
   /** The partition was revoked while deliveries were running. Their results are ignored. */
   lost?(partition: AssignedPartition): void;
+  /** A run has no outcome: it ended because it was aborted, or it was still running when its partition was revoked. */
+  interrupted?(delivery: Delivery): void;
   /** A delivery has settled, so `inFlight` decreased. */
   settled?(): void;
 }

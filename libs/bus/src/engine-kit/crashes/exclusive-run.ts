@@ -1,5 +1,5 @@
-import { IdleWaiter, waitAtMost } from '@trunkline/bus/engine';
 import type { Clock } from '@trunkline/kernel';
+import { IdleWaiter, waitAtMost } from '../../core/waiting.js';
 
 /** Counts a subscription's deliveries in flight, including those that wait here. */
 export interface InFlightCounter {

@@ -1,12 +1,14 @@
-import { type AssignedPartition, type Deliver, type Delivery, crashFields } from '@trunkline/bus/engine';
-import { type TopicPartition, nameOfPartition } from '@trunkline/client';
 import type { Logger } from '@trunkline/kernel';
-import { MAX_RECORDED_OFFSETS, decodeCrashRecord, countCrashes, encodeCrashRecord } from './crash-record.js';
-import { decodeProgress } from './progress-codec.js';
+import { crashFields } from '../../compat/aliases/renamed-fields.js';
+import type { Deliver, Delivery } from '../../core/engine.js';
+import type { AssignedPartition } from '../dispatch/types.js';
+import type { Progress } from '../progress.js';
+import { type CrashRecord, MAX_RECORDED_OFFSETS, NO_CRASH_RECORD, countCrashes } from './crash-record.js';
 import { type ExclusiveRun, revokedError } from './exclusive-run.js';
+import { RepeatMarks } from './repeat-marks.js';
 
 export interface CrashTrackerOptions {
-  /** Identifies this process in the commit metadata. */
+  /** Identifies this process in the crash records. */
   readonly processId: string;
   readonly exclusiveRun: ExclusiveRun;
   /**
@@ -15,11 +17,21 @@ export interface CrashTrackerOptions {
   readonly isTransactional: boolean;
   readonly deliver: Deliver;
   readonly logger: Pick<Logger, 'warn'>;
-  /** Commits the partition's position again, with the current result of `metadataOf`. */
-  readonly commit: (partition: TopicPartition) => Promise<void>;
+  /** Commits the partition's position again, with the current result of `recordOf`. Rejects if it is not stored. */
+  readonly commit: (channel: string, partition: number) => Promise<void>;
+}
+
+/** What a partition's previous owner has left. */
+export interface InheritedState {
+  readonly position: number;
+  readonly progress: Progress;
+  readonly record: CrashRecord;
+  /** If it crashed: the latest time at which it may have started a message, in milliseconds since the epoch. */
+  readonly aliveUntilMs: number;
 }
 
 interface TrackedPartition {
+  readonly repeats: RepeatMarks;
   readonly crashes: Map<number, number>;
   readonly started: Set<number>;
   /** Messages below this offset are recorded in a commit before they start. */
@@ -44,9 +56,12 @@ const DEAD_LETTER_FROM_CRASHES = 5;
  * The concurrency of a partition while its messages are recorded. One slot of the record is kept for an exclusive run.
  */
 const MAX_RECORDED_IN_FLIGHT = MAX_RECORDED_OFFSETS - 1;
+/** How long a connected process may block during the last run of a message that is suspected of crashing it. */
+export const LAST_RUN_LEASE_MS = 300_000;
 
 /**
- * Finds the poison message that crashes its process, using the metadata of committed offsets.
+ * Finds the poison message that crashes its process, and marks the deliveries that repeat a run. The engine stores a
+ * {@link CrashRecord} with each partition's position. Partitions are named `channel/partition`.
  *
  * The owner of a partition names itself in each commit and removes its name on a graceful release. A new owner that
  * finds another's name commits each message's offset before starting it. An owner that finds such offsets counts a
@@ -63,53 +78,66 @@ export class CrashTracker {
     return this.#isFastPath && !exclusiveRun.isActive ? deliver(delivery) : this.#deliverTracked(delivery);
   }
 
-  /** Whether this process wrote the metadata. Every owner commits its name before it reads. */
-  isOwnRecord(metadata: string): boolean {
-    return decodeCrashRecord(metadata).holder === this.options.processId;
+  /** Whether this process wrote the record. Every owner commits its name before it reads. */
+  isOwnRecord({ holder }: CrashRecord): boolean {
+    return holder === this.options.processId;
   }
 
   /** Whether one more crash may dead-letter a message of the partition. */
-  hasLastRun(partition: TopicPartition): boolean {
-    const counts = this.#partitions.get(nameOfPartition(partition))?.crashes.values() ?? [];
+  hasLastRun(name: string): boolean {
+    const counts = this.#partitions.get(name)?.crashes.values() ?? [];
     return [...counts].includes(DEAD_LETTER_FROM_CRASHES - 1);
   }
 
-  /** Takes over a partition with its committed metadata. Returns the metadata to commit at `offset` before reading. */
-  assign(partition: TopicPartition, offset: number, metadata: string): string | undefined {
+  /** Takes over a partition. Returns the record to commit before reading. */
+  assign(name: string, { position: offset, progress, record, aliveUntilMs }: InheritedState): CrashRecord | undefined {
     const { processId, isTransactional } = this.options;
-    const name = nameOfPartition(partition);
-    const { wasGraceful, crashes } = countCrashes(decodeCrashRecord(metadata), processId);
+    const { wasGraceful, crashes } = countCrashes(record, processId);
     for (const known of crashes.keys()) if (known < offset) crashes.delete(known);
-    if (!wasGraceful) this.#logRedelivery(name, offset, crashes);
-    const { finished, summary } = decodeProgress(offset, metadata);
+    const { finished, retries, summary } = progress;
+    const repeats = new RepeatMarks();
+    if (wasGraceful) {
+      for (const begun of record.begun) if (begun >= offset) repeats.interrupted.add(begun);
+    } else {
+      this.#logRedelivery(name, offset, crashes);
+      repeats.ownerCrashed(aliveUntilMs, retries);
+    }
     const lastFinished = summary?.until ?? finished.at(-1)?.until ?? offset;
     const untilOffset = isTransactional ? Infinity : wasGraceful && crashes.size === 0 ? 0 : lastFinished + LOOK_AHEAD;
     const recorded = { untilOffset, lastFinished, remaining: LOOK_AHEAD };
-    const tracked = { crashes, started: new Set<number>(), ...recorded, running: 0, isRevoking: false };
+    const tracked = { repeats, crashes, started: new Set<number>(), ...recorded, running: 0, isRevoking: false };
     this.#partitions.set(name, tracked);
     this.#updateFastPath();
-    return isTransactional ? undefined : this.metadataOf(partition);
+    return isTransactional ? undefined : this.recordOf(name);
   }
 
-  /** The metadata to commit while this process owns the partition. */
-  metadataOf(partition: TopicPartition): string {
-    const tracked = this.#partitions.get(nameOfPartition(partition));
-    if (tracked === undefined) return '';
-    return encodeCrashRecord({ holder: this.options.processId, begun: [...tracked.started], crashes: tracked.crashes });
+  /** The record to commit while this process owns the partition. */
+  recordOf(name: string): CrashRecord {
+    const tracked = this.#partitions.get(name);
+    if (tracked === undefined) return NO_CRASH_RECORD;
+    return { holder: this.options.processId, begun: [...tracked.started], crashes: tracked.crashes };
   }
 
   /** Call when the position of a partition has advanced. */
-  moved({ channel: topic, partition, position }: AssignedPartition): void {
+  moved(assigned: AssignedPartition): void {
     if (this.#isFastPath) return;
-    const tracked = this.#partitions.get(nameOfPartition({ topic, partition }));
+    const tracked = this.#trackedOf(assigned);
+    const { position } = assigned;
     if (tracked === undefined || position < tracked.untilOffset) return;
     tracked.untilOffset = 0;
+    if (position >= tracked.lastFinished + LOOK_AHEAD) tracked.repeats.forgetBefore(position);
+    this.#updateFastPath();
+  }
+
+  /** See `DispatcherEvents.interrupted`. */
+  interrupted(delivery: Delivery): void {
+    if (delivery.insertion !== undefined) return;
+    this.#trackedOf(delivery)?.repeats.interrupted.add(delivery.offset);
     this.#updateFastPath();
   }
 
   /** Marks the partitions (default: all) as being revoked. Waiting messages do not start; running ones continue. */
-  revoke(partitions?: readonly TopicPartition[]): void {
-    const names = partitions?.map(nameOfPartition) ?? [...this.#partitions.keys()];
+  revoke(names: Iterable<string> = this.#partitions.keys()): void {
     for (const name of names) {
       const tracked = this.#partitions.get(name);
       if (tracked !== undefined) tracked.isRevoking = true;
@@ -117,16 +145,19 @@ export class CrashTracker {
     this.options.exclusiveRun.wake();
   }
 
-  /** Forgets a partition. Returns the metadata for its final commit, or undefined if none is needed or safe. */
-  remove(partition: TopicPartition): string | undefined {
-    const name = nameOfPartition(partition);
+  /** Forgets a partition. Returns the record for its final commit, or undefined if none is needed or safe. */
+  remove(name: string): CrashRecord | undefined {
     const tracked = this.#partitions.get(name);
     this.#partitions.delete(name);
     this.#updateFastPath();
     if (tracked === undefined) return undefined;
     // A transaction may have advanced the offset already, or may still do so.
     if (this.options.isTransactional && tracked.running > 0) return undefined;
-    return encodeCrashRecord({ begun: [], crashes: tracked.crashes });
+    return { begun: [...tracked.repeats.interrupted], crashes: tracked.crashes };
+  }
+
+  #trackedOf({ channel, partition }: Pick<Delivery, 'channel' | 'partition'>): TrackedPartition | undefined {
+    return this.#partitions.get(`${channel}/${partition}`);
   }
 
   #logRedelivery(name: string, offset: number, crashes: ReadonlyMap<number, number>): void {
@@ -136,13 +167,15 @@ export class CrashTracker {
   }
 
   #updateFastPath(): void {
-    this.#isFastPath = [...this.#partitions.values()].every(({ untilOffset }) => untilOffset === 0);
+    this.#isFastPath = [...this.#partitions.values()].every(
+      ({ untilOffset, repeats }) => untilOffset === 0 && repeats.isEmpty,
+    );
   }
 
   async #deliverTracked(delivery: Delivery): Promise<void> {
     const { exclusiveRun, deliver } = this.options;
-    const { channel: topic, partition, offset } = delivery;
-    const tracked = this.#partitions.get(nameOfPartition({ topic, partition }));
+    const { offset } = delivery;
+    const tracked = this.#trackedOf(delivery);
     if (tracked !== undefined && delivery.attempt === 1) extendRecording(tracked, offset);
     const isAssigned = (): boolean => tracked?.isRevoking === false;
     if (delivery.insertion !== undefined) {
@@ -156,7 +189,8 @@ export class CrashTracker {
       // Another waiter may have taken the free slot first.
       do await exclusiveRun.admit(isAssigned, hasCapacity);
       while (!hasCapacity());
-      if (tracked === undefined || offset >= tracked.untilOffset) return await deliver(delivery);
+      if (tracked === undefined) return await deliver(delivery);
+      if (offset >= tracked.untilOffset) return await tracked.repeats.deliver(delivery, deliver);
       return await this.#deliverRecorded(tracked, withCrashes(delivery, crashes));
     }
     const onShared = async (): Promise<void> => {
@@ -167,11 +201,11 @@ export class CrashTracker {
 
   async #deliverRecorded(tracked: TrackedPartition, delivery: Delivery): Promise<void> {
     const { isTransactional, deliver } = this.options;
-    const { channel: topic, partition, offset, crashes = 0 } = delivery;
+    const { channel, partition, offset, crashes = 0 } = delivery;
     if (!tracked.started.has(offset)) {
       tracked.started.add(offset);
       try {
-        await this.options.commit({ topic, partition });
+        await this.options.commit(channel, partition);
       } catch (reason) {
         this.#clearStarted(tracked, offset);
         throw reason;
@@ -181,7 +215,7 @@ export class CrashTracker {
     tracked.running += 1;
     let isFinished = false;
     try {
-      await deliver(delivery);
+      await tracked.repeats.deliver(delivery, deliver);
       isFinished = true;
       if (isTransactional) this.#transactionCommitted(tracked);
     } finally {
@@ -209,9 +243,9 @@ export class CrashTracker {
   }
 
   /** Call before other messages start: from then on, a crash may be caused by any of them. */
-  async #commitCleared(tracked: TrackedPartition, { channel: topic, partition, offset }: Delivery): Promise<void> {
+  async #commitCleared(tracked: TrackedPartition, { channel, partition, offset }: Delivery): Promise<void> {
     this.#clearStarted(tracked, offset);
-    await this.options.commit({ topic, partition }).catch(() => {});
+    await this.options.commit(channel, partition).catch(() => {});
   }
 }
 

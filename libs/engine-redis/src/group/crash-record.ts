@@ -1,0 +1,23 @@
+import type { CrashRecord } from '@trunkline/bus/engine';
+
+/** The holder is empty after a graceful release. */
+type EncodedRecord = readonly [
+  holder: string,
+  begun: readonly number[],
+  crashes: readonly (readonly [number, number])[],
+];
+
+/** Encodes the field `crashes` of a lease. The lease names its owner already, so a record without offsets is empty. */
+export function encodeCrashRecord({ holder = '', begun, crashes }: CrashRecord): string {
+  if (begun.length === 0 && crashes.size === 0) return '';
+  return JSON.stringify([holder, begun, [...crashes]] satisfies EncodedRecord);
+}
+
+/**
+ * `owner` is the member that had the lease and did not release it, or empty. Earlier releases leave the field unchanged,
+ * so its starts count only if that member wrote them.
+ */
+export function decodeCrashRecord(text: string, owner: string): CrashRecord {
+  const [holder, begun, crashes]: EncodedRecord = text === '' ? ['', [], []] : (JSON.parse(text) as EncodedRecord);
+  return { ...(owner !== '' && { holder: owner }), begun: holder === owner ? begun : [], crashes: new Map(crashes) };
+}
