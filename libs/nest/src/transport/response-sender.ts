@@ -1,3 +1,4 @@
+import type { RequestWatch } from '@trunkline/bus/engine';
 import { Observable, Subject } from 'rxjs';
 
 /** One response to a request, in the shape that Nest's transports pass to their serializers. */
@@ -38,26 +39,36 @@ export class ResponseSender {
     readonly isHandlerFailure: (error: unknown) => boolean,
   ) {}
 
-  /** Resolves when every response has been sent. Rejects with a handler failure, or when `signal` is aborted. */
-  async sendAll(values: Observable<unknown>, signal: AbortSignal): Promise<void> {
-    const abort = (): void => this.#fail(signal.reason);
-    signal.addEventListener('abort', abort, { once: true });
-    if (signal.aborted) abort();
-    else {
-      takeUntil(values, this.#stopped).subscribe({
-        next: (response) => this.#next(response),
-        error: (err: unknown) => {
-          if (!this.#hasResponded && this.isHandlerFailure(err)) this.#fail(err);
-          else this.#add({ err, isDisposed: true });
-        },
-        complete: () => this.#complete(),
-      });
-    }
-    try {
-      await this.#done;
-    } finally {
-      signal.removeEventListener('abort', abort);
-    }
+  /** Resolves when every response has been sent. Rejects with a handler failure, or if the request must run again. */
+  async sendAll(values: Observable<unknown>, request: RequestWatch): Promise<void> {
+    if (request.reason !== undefined) throw asError(request.reason);
+    request.onAbort(() => this.#aborted(request));
+    const unlessLost = (respond: () => void): void => {
+      if (this.#isLast) return;
+      if (request.isLost) this.#fail(request.reason);
+      else respond();
+    };
+    takeUntil(values, this.#stopped).subscribe({
+      next: (response) => unlessLost(() => this.#next(response)),
+      error: (err: unknown) => unlessLost(() => this.#error(err, request)),
+      complete: () => unlessLost(() => this.#complete()),
+    });
+    await this.#done;
+  }
+
+  #error(err: unknown, { isPastDrain }: RequestWatch): void {
+    // Late in a shutdown, a hook may have closed what the handler needs.
+    if (!this.#hasResponded && (isPastDrain || this.isHandlerFailure(err))) this.#fail(err);
+    else this.#add({ err, isDisposed: true });
+  }
+
+  /** A shutdown ends an open stream with an error, because another server would repeat its first values. */
+  #aborted({ isPastDrain, isLost, reason }: RequestWatch): void {
+    if (isPastDrain && this.#hasResponded && !this.#isLast) {
+      const err = { status: 'error', message: 'the server is shutting down', code: 'CLOSED', retriable: true };
+      this.#add({ err, isDisposed: true });
+      this.#stopped.next();
+    } else if (isLost) this.#fail(reason);
   }
 
   #next(response: unknown): void {
@@ -68,7 +79,6 @@ export class ResponseSender {
   }
 
   #complete(): void {
-    if (this.#isLast) return;
     const last = this.#queue.at(-1);
     if (last === undefined) this.#add({ isDisposed: true });
     else last.isDisposed = true;

@@ -22,7 +22,7 @@ import {
   topic,
   topicPattern,
 } from '@trunkline/bus';
-import { FlowIds, SendBatcher, adaptEngine, resolveLimits } from '@trunkline/bus/engine';
+import { FlowIds, SendBatcher, adaptEngine, resolveLimits, watchRequest } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { types } from 'node:util';
@@ -214,7 +214,10 @@ export class TrunklineServer
     if (handler === undefined) return void (await send({ err: NO_MESSAGE_HANDLER, isDisposed: true }));
     const isHandlerFailure = (error: unknown): boolean => error instanceof KafkaRetriableException;
     await this.#withProcessingHooks(context, () =>
-      new ResponseSender(send, isHandlerFailure).sendAll(this.#run(handler, packet, context), context.message.signal),
+      new ResponseSender(send, isHandlerFailure).sendAll(
+        this.#run(handler, packet, context),
+        watchRequest(context.message),
+      ),
     );
   }
 
