@@ -4,6 +4,15 @@ import { fnv1a } from '../partition-queue.js';
 import type { Lease, LeaseSource } from './lease-source.js';
 
 /**
+ * ```text
+ * claim ─→ behind ─→ (admit) ─→ ready or suspect ─→ running ─→ ended
+ *                       ↑              ↓               │
+ *                       ├────────── blocked            │
+ *                       └────── queued or delayed ←────┘
+ * ```
+ *
+ * A release or a lost lease leads from any state to `ended`, which is final.
+ *
  * - `behind`: an earlier message of its run is unfinished.
  * - `ready`: it needs only a concurrency slot.
  * - `blocked`: a delivery with its key is still running here, under a lease that was lost.

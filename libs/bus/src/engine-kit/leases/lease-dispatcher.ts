@@ -35,6 +35,19 @@ export interface LeaseDispatcherOptions<L extends Lease> {
   readonly onError?: (operation: LeaseOperation, error: TrunklineError) => void;
 }
 
+/**
+ * ```text
+ * active ⇄ paused
+ *    └───────┴─ close ─→ draining ─ no run is left, or the deadline ─→ drained
+ * ```
+ *
+ * - `active`: it claims and starts messages.
+ * - `paused`: it keeps only the messages that run, or that are retried in this process.
+ * - `draining`: it keeps only the messages that run.
+ * - `drained`: it holds no lease. It sends the last settlements, and does not retry a failure.
+ */
+type DispatcherState = 'active' | 'paused' | 'draining' | 'drained';
+
 const WAITING_MAX = 1_000;
 /** The backoff for a rejection that does not specify a delay. */
 const REDELIVERY_BACKOFF = { initialMs: 100, maxMs: 10_000 };
@@ -47,6 +60,9 @@ const LINGER_BATCHES = 4;
  * Runs leased messages with bounded concurrency, renews their leases and settles them. It does no I/O of its own, and
  * every engine that supports `LeaseMode` uses it. It starts to claim in the tick after its construction.
  *
+ * It is in one {@link DispatcherState}, and each lease in one `HeldState`. Its invariants:
+ *
+ * - Only an `active` dispatcher claims. A lease ends once, in `#end`, with at most one settlement.
  * - The messages of a run start in order, each after the previous one was accepted. Otherwise the rest is released.
  * - A failed message goes back to the store with its attempt. One that waits for an event, or carries `localState`,
  *   keeps its lease. Neither counts against `concurrency`.
@@ -79,9 +95,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   #expectsSuspect = false;
   #staleCheck: Timer | undefined;
   #staleCheckedMs = -Infinity;
-  #isPaused: boolean;
-  #isClosing = false;
-  #isDrained = false;
+  #state: DispatcherState;
   #closed: Promise<void> | undefined;
   #isPumping = false;
   #isSyncDue = false;
@@ -96,7 +110,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     this.#concurrency = concurrency;
     this.#heldMax = concurrency + heldMax;
     this.#waitingMax = waitingMax;
-    this.#isPaused = subscription.paused === true;
+    this.#state = subscription.paused === true ? 'paused' : 'active';
     this.#held = new HeldLeases(channels, preferred, order === 'key');
     this.#window = new PrefetchWindow(concurrency, Math.min(heldMax, options.prefetchMax ?? heldMax));
     const deps = { clock, source, onError, changed: () => this.#pump() };
@@ -139,7 +153,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     const reason = this.#settlements.failure ?? this.#renewer.failure ?? this.#claimer.failure ?? failure;
     if (this.#isClosing) return { state: 'closed', ...common };
     if (reason !== undefined) return { state: 'failed', reason, ...common };
-    return { state: this.#isPaused ? 'paused' : 'running', ...common };
+    return { state: this.#state === 'paused' ? 'paused' : 'running', ...common };
   }
 
   /** Messages may have become available: they were published, released by another member, or their delay has passed. */
@@ -177,13 +191,13 @@ export class LeaseDispatcher<L extends Lease = Lease> {
 
   /** Nothing starts until `resume`. Running deliveries continue, and other members get the prefetched messages. */
   pause(): void {
-    this.#isPaused = true;
+    if (this.#state === 'active') this.#state = 'paused';
     this.#giveBack((held) => !isRetriedHere(held));
     this.#pump();
   }
 
   resume(): void {
-    this.#isPaused = false;
+    if (this.#state === 'paused') this.#state = 'active';
     this.#claimer.wake();
     this.#pump();
   }
@@ -204,19 +218,23 @@ export class LeaseDispatcher<L extends Lease = Lease> {
 
   async #close(deadlineMs: number): Promise<void> {
     const { clock } = this.#options;
-    this.#isClosing = true;
+    this.#state = 'draining';
     this.#giveBack(() => true);
     this.#pump();
     if (this.inFlight > 0) await waitAtMost(clock, deadlineMs, this.#idle.wait());
     const unfinished = this.#held.select(() => true);
     this.#abandon(unfinished, 'release');
-    this.#isDrained = true;
+    this.#state = 'drained';
     this.#settlements.retryNow();
     await waitAtMost(clock, CLOSE_FLUSH_MS, this.#flushed.wait());
     this.#renewer.stop();
     this.#claimer.stop();
     this.#staleCheck?.cancel();
     this.#isolation.stop();
+  }
+
+  get #isClosing(): boolean {
+    return this.#state === 'draining' || this.#state === 'drained';
   }
 
   #freeSlots(): number {
@@ -234,7 +252,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     const isIsolating = this.#isolation.isActive || this.#isolation.isYielding;
     const isOutOfBytes = this.#bytesFree() <= 0;
     const holdsUpOthers = (isReached: boolean): boolean =>
-      isReached && !this.#isPaused && !this.#isClosing && (ready + suspect > 0 || (source.hasAvailable?.() ?? true));
+      isReached && this.#state === 'active' && (ready + suspect > 0 || (source.hasAvailable?.() ?? true));
     const limits = {
       running: holdsUpOthers(isIsolating || isOutOfBytes || this.inFlight >= this.#concurrency),
       held: holdsUpOthers(this.#held.size >= this.#heldMax),
@@ -246,7 +264,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
 
   /** Handles a message that waits for no other message and no event. */
   #admit(held: HeldLease<L>): void {
-    const isStopped = this.#isClosing || held.hasLapsed || (this.#isPaused && !isRetriedHere(held));
+    const isStopped = this.#isClosing || held.hasLapsed || (this.#state === 'paused' && !isRetriedHere(held));
     if (isStopped || this.#isolation.isActive) return this.#release(held);
     if (!this.#countsCrashes || crashCount(held.delivery) < SUSPECT_CRASHES) return this.#held.move(held, 'ready');
     const delayMs = this.#isolation.postponementMs(held, this.inFlight);
@@ -269,7 +287,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     // A crash would also be charged to the messages whose settlements the store does not have yet.
     const suspect = this.#isolation.startable(this.inFlight);
     if (suspect !== undefined && this.#settlements.size === 0 && this.#freeSlots() > 0) this.#start(suspect);
-    while (!this.#isPaused && this.#freeSlots() > 0) {
+    while (this.#state === 'active' && this.#freeSlots() > 0) {
       const next = this.#held.nextReady();
       if (next === undefined) break;
       this.#start(next);
@@ -288,7 +306,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   readonly #sync = (): void => {
     this.#isSyncDue = false;
     // After a failure at the end of `close`, the remaining leases are left to expire.
-    const isAbandoned = this.#isDrained && this.#settlements.failure !== undefined;
+    const isAbandoned = this.#state === 'drained' && this.#settlements.failure !== undefined;
     if (!isAbandoned && (this.#isClosing || !this.#claimer.isPausing)) this.#settlements.flush();
     this.#claimer.claim(this.#demand(), this.#bytesFree());
     this.#flushed.changed();
@@ -300,16 +318,24 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     });
   };
 
-  /** The number of messages to claim now. */
+  /**
+   * The number of messages to claim now. The aim is one message for each free slot, plus a prefetch window that hides the
+   * round trip of the next claim.
+   */
   #demand(): number {
-    if (this.#isPaused || this.#isClosing || this.#isolation.isActive) return 0;
+    if (this.#state !== 'active' || this.#isolation.isActive) return 0;
     if (this.#isolation.isYielding && this.inFlight > 0) return 0;
+    // Work whose outcome the store does not accept would be repeated.
     if (this.#settlements.failure !== undefined || this.#settlements.size > this.#heldMax) return 0;
     const { ready, behind, queued } = this.#held.counts;
     const prefetch = this.#window.size;
+    // Negative if ready messages outnumber the slots. The surplus is part of the window.
     const freeSlots = this.#freeSlots() - ready;
+    // Messages that wait for their key fill the window but no slot, so free slots are claimed for even if it is full.
     const missing = freeSlots + prefetch - behind;
+    // While every slot has work, the window is refilled only when half empty, so that claims are few and large.
     if (freeSlots <= 0 && missing < prefetch / 2) return 0;
+    // If messages wait for a permit, new ones probably will too, and each then needs a position.
     const limit = queued > 0 ? Math.min(this.#freePositions(true), this.#freePositions(false)) : Infinity;
     const wanted = this.#expectsSuspect ? 1 : Math.max(freeSlots, missing);
     return Math.min(wanted, limit, this.#heldMax - this.#held.size);
@@ -397,7 +423,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   /** Keeps a message until an event, such as a rate-limit permit. */
   #queue(held: HeldLease<L>, requested: RedeliverAfter, until: (again: () => void) => Timer): void {
     const isNew = held.delivery === held.lease.delivery;
-    const isStopped = this.#isPaused || this.#isClosing || this.#isolation.isActive;
+    const isStopped = this.#state !== 'active' || this.#isolation.isActive;
     const mayPostpone = !isRetriedHere(held) && !isStopped && this.#options.source.looksPastReleases === true;
     const delayMs = mayPostpone ? requested.postpone?.(this.#usedShare()) : undefined;
     if (delayMs !== undefined) {
