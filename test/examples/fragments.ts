@@ -72,6 +72,12 @@ export class HealthController {
     private readonly trunkline: TrunklineHealthIndicator,
   ) {}
 
+  @Get('ready')
+  @HealthCheck()
+  ready() {
+    return this.health.check([() => this.trunkline.checkReadiness('bus')]);
+  }
+
   @Get('health')
   @HealthCheck()
   check() {

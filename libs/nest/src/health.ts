@@ -1,6 +1,7 @@
 import { Injectable } from '@nestjs/common';
 import { DiscoveryService } from '@nestjs/core';
 import { Bus, type BusHealth, type HandlerHealth } from '@trunkline/bus';
+import { AppLifecycle } from './lifecycle/app-lifecycle.js';
 
 /** The result of a health check in Terminus's format, with one entry per bus. */
 export type HealthResult = Record<string, BusHealth & { readonly message?: string }>;
@@ -54,6 +55,7 @@ export class TrunklineHealthIndicator {
     return [...buses, ...this.#sources].map((bus) => bus.health());
   }
 
+  /** Whether {@link check} is up. For a readiness probe, use {@link checkReadiness}. */
   get ready(): boolean {
     return this.all().every((health) => problemOf(health, {}) === undefined);
   }
@@ -69,6 +71,28 @@ export class TrunklineHealthIndicator {
       return [name, problem === undefined ? health : { ...health, status: 'down' as const, message: problem }] as const;
     });
     return Object.fromEntries(entries);
+  }
+
+  /**
+   * For a readiness probe: `{ [key]: { status: 'up' } }` from when every bus has started until the shutdown begins. It
+   * ignores problems that instances share, such as an open breaker or an outage of the server, because they would take
+   * all instances out of service together. Alert on {@link check} for those. It never rejects.
+   *
+   * @example
+   * health.check([() => trunkline.checkReadiness('bus')]);
+   */
+  async checkReadiness(
+    key = 'trunkline',
+  ): Promise<Record<string, { readonly status: 'up' | 'down'; readonly message?: string }>> {
+    const message = this.#whyNotServing();
+    return { [key]: message === undefined ? { status: 'up' } : { status: 'down', message } };
+  }
+
+  #whyNotServing(): string | undefined {
+    if (this.discovery.getProviders().some(({ instance }) => instance instanceof AppLifecycle && instance.isStopping))
+      return 'the application is shutting down';
+    const idle = this.all().find(({ state }) => state !== 'running');
+    return idle && `the bus is ${idle.state}${idle.reason === undefined ? '' : `: ${idle.reason}`}`;
   }
 }
 

@@ -1,14 +1,15 @@
 import { Controller, Get, HttpCode, ServiceUnavailableException } from '@nestjs/common';
 import { ApiExcludeController } from '@nestjs/swagger';
-import { Bus } from 'trunkline';
+import { Bus, TrunklineHealthIndicator } from 'trunkline';
 import { Deferrals } from '../mail/deferrals.js';
 
-/** Liveness and readiness probes. The service is ready while its handlers are consuming. */
+/** `live` and `serving` are the liveness and readiness probes. `ready` also covers the handlers, so it suits alerts. */
 @ApiExcludeController()
 @Controller('health')
 export class HealthController {
   constructor(
     private readonly bus: Bus,
+    private readonly indicator: TrunklineHealthIndicator,
     private readonly deferrals: Deferrals,
   ) {}
 
@@ -16,6 +17,13 @@ export class HealthController {
   @HttpCode(200)
   live(): { status: string } {
     return { status: 'up' };
+  }
+
+  @Get('serving')
+  async serving(): Promise<unknown> {
+    const { bus } = await this.indicator.checkReadiness('bus');
+    if (bus?.status !== 'up') throw new ServiceUnavailableException(bus);
+    return bus;
   }
 
   @Get('ready')

@@ -62,6 +62,7 @@ it.each<[Command, string]>([
     return (await health()).status !== 'up' || (await bus.deadLetters(SendEmail)).length > 0;
   });
   expect(await health()).toMatchObject({ status: 'degraded', reason: expect.stringContaining(text) });
+  expect((await app.inject('/health/serving')).json()).toEqual({ status: 'up' });
   expect((await app.get(LiveStatusReader).read()).awaySinceMs).not.toBeNull();
   server.rejections.clear();
   server.failures.clear();

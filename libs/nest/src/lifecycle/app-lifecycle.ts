@@ -44,6 +44,11 @@ export class AppLifecycle {
     });
   }
 
+  /** Whether the shutdown has started. The buses keep running until its last hook. */
+  get isStopping(): boolean {
+    return this.#isStopping;
+  }
+
   /** Registers the handlers without letting them consume, and connects. */
   connect(): Promise<void> {
     this.#connected ??= this.#startUpStep(async () => {
