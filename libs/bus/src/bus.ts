@@ -7,6 +7,7 @@ import { type Assembly, assemble } from './assembly.js';
 import type { BusApi } from './bus-api.js';
 import { type Components, createComponents } from './components.js';
 import type { Handler } from './consume/intercepted-handler.js';
+import { ChannelNames } from './core/channel-names.js';
 import type { BusOptions } from './core/options/bus-options.js';
 import {
   type Call,
@@ -65,6 +66,9 @@ import type { TopicSource } from './topics/subscriptions.js';
 import type { TableOptions, Table } from './topics/table.js';
 import type { PayloadOf, TopicList, TopicPattern } from './topics/topic-pattern.js';
 
+/** By its options, the bus whose components a view shares. */
+const VIEWED = new WeakMap<BusOptions, Bus>();
+
 /**
  * Publish/subscribe, work queues and request/response over one engine.
  *
@@ -77,18 +81,21 @@ export class Bus implements BusApi {
   /** Builds messages now and sends them later, for transactional outboxes. */
   readonly prepared: PreparedMessages;
   readonly #components: Components;
-  readonly #sharedTopicPrefix: string;
+  readonly #options: BusOptions;
+  readonly #names: ChannelNames;
   readonly #assembly: Assembly;
 
   /** @throws {TrunklineError} `MISUSE` for an invalid service name, limit or retry policy. */
   constructor(options: BusOptions) {
-    const components = createComponents(options);
+    const viewed = VIEWED.get(options);
+    const components = viewed ? viewed.#components : createComponents(options);
     this.#components = components;
-    this.#sharedTopicPrefix = options.sharedTopicPrefix ?? '';
+    this.#options = { ...options };
+    this.#names = viewed ? new ChannelNames() : components.names;
     this.service = components.service;
     this.logger = components.logger;
     this.prepared = components.prepared;
-    this.#assembly = assemble(components, this, options);
+    this.#assembly = viewed ? viewed.#assembly : assemble(components, this, options);
   }
 
   /**
@@ -98,9 +105,10 @@ export class Bus implements BusApi {
    * await bus.publish(OrderPlaced, { id }, { key: id });
    */
   async publish<T, In>(topic: Topic<T, In>, value: NoInfer<In>, options: PublishOptions = {}): Promise<void> {
-    const connecting = this.#assembly.lifecycle.beforeSend(topic);
+    const mapped = this.#names.of(topic);
+    const connecting = this.#assembly.lifecycle.beforeSend(mapped);
     if (connecting !== undefined) await connecting;
-    await this.#components.sender.send(topic, value, options);
+    await this.#components.sender.send(mapped, value, options);
   }
 
   /**
@@ -119,7 +127,8 @@ export class Bus implements BusApi {
     options?: TrackedEnqueueOptions,
   ): Promise<EnqueuedJob>;
   enqueue<T, In>(queue: Queue<T, In>, job: NoInfer<In>, options?: EnqueueOptions): Promise<void>;
-  async enqueue(queue: Queue<unknown>, job: unknown, options: EnqueueOptions = {}): Promise<EnqueuedJob | void> {
+  async enqueue(given: Queue<unknown>, job: unknown, options: EnqueueOptions = {}): Promise<EnqueuedJob | void> {
+    const queue = this.#names.of(given);
     const connecting = this.#assembly.lifecycle.beforeSend(queue);
     if (connecting !== undefined) await connecting;
     const { stores } = this.#components;
@@ -138,12 +147,12 @@ export class Bus implements BusApi {
     queue: TrackedQueue<T, In, Result, never, Output>,
     id: string,
   ): JobHandle<Result, T, Output, In> {
-    return this.#assembly.jobs.job(queue, id) as JobHandle<Result, T, Output, In>;
+    return this.#assembly.jobs.job(this.#names.of(queue), id) as JobHandle<Result, T, Output, In>;
   }
 
   /** Counts, lists and purges the jobs of a queue. Throws `MISUSE` for an untracked queue or a kind. */
   jobs<T = unknown>(queue: TrackedQueue<T, never, unknown, never>): QueueJobs<T> {
-    return this.#assembly.jobs.jobs(queue) as QueueJobs<T>;
+    return this.#assembly.jobs.jobs(this.#names.of(queue)) as QueueJobs<T>;
   }
 
   /**
@@ -153,7 +162,7 @@ export class Bus implements BusApi {
    * await bus.jobSet(SendEmail, 'issue-12').seal({ queue: NewsletterDone, payload: { issue: 12 } });
    */
   jobSet(queue: TrackedQueue<unknown, never, unknown, never>, name: string): JobSet {
-    return this.#assembly.features.jobSet(queue, name);
+    return this.#assembly.features.jobSet(this.#names.of(queue), name);
   }
 
   /**
@@ -163,7 +172,7 @@ export class Bus implements BusApi {
    * await bus.tenant(SendEmail, shopId).setLimits({ weight: 3 });
    */
   tenant(queue: Queue<unknown, never>, name: string): TenantHandle {
-    return this.#assembly.features.tenant(queue, name);
+    return this.#assembly.features.tenant(this.#names.of(queue), name);
   }
 
   /**
@@ -174,7 +183,7 @@ export class Bus implements BusApi {
    * await bus.schedules(Runs).set('flow-7', { recurrence: cron('0 3 * * *'), payload: { flow: 7 } });
    */
   schedules<T, In>(queue: Queue<T, In>): QueueSchedules<T, In> {
-    return this.#assembly.features.schedules(queue) as QueueSchedules<T, In>;
+    return this.#assembly.features.schedules(this.#names.of(queue)) as QueueSchedules<T, In>;
   }
 
   /**
@@ -185,7 +194,7 @@ export class Bus implements BusApi {
    * const { jobs, oldestWaitingMs } = await bus.backlog(SendEmail);
    */
   backlog(queue: Queue<unknown, never>): Promise<Backlog> {
-    return this.#assembly.jobs.backlog(queue);
+    return this.#assembly.jobs.backlog(this.#names.of(queue));
   }
 
   /**
@@ -201,7 +210,7 @@ export class Bus implements BusApi {
     value: NoInfer<ReqIn>,
     options: RequestOptions = {},
   ): Promise<Rep> {
-    return this.#assembly.caller.request(call, value, options);
+    return this.#assembly.caller.request(this.#names.of(call), value, options);
   }
 
   /** Collects the replies of all responders of a `broadcast` call, until there are enough or the timeout passes. */
@@ -210,7 +219,7 @@ export class Bus implements BusApi {
     value: NoInfer<ReqIn>,
     options: GatherOptions = {},
   ): Promise<Gathered<Rep>> {
-    return this.#assembly.caller.gather(call, value, options);
+    return this.#assembly.caller.gather(this.#names.of(call), value, options);
   }
 
   /**
@@ -222,7 +231,7 @@ export class Bus implements BusApi {
     value: NoInfer<ReqIn>,
     options: StreamOptions = {},
   ): AsyncIterableIterator<Item> {
-    return this.#assembly.caller.requestStream(call, value, options);
+    return this.#assembly.caller.requestStream(this.#names.of(call), value, options);
   }
 
   /**
@@ -235,7 +244,7 @@ export class Bus implements BusApi {
     parts: Items<NoInfer<PartIn>>,
     options: RequestOptions = {},
   ): Promise<Rep> {
-    return this.#assembly.caller.upload(call, value, parts, options);
+    return this.#assembly.caller.upload(this.#names.of(call), value, parts, options);
   }
 
   /**
@@ -302,7 +311,7 @@ export class Bus implements BusApi {
     handler: Handler,
     options: SubscribeOptions & Partial<Batched> = {},
   ): RegisteredHandler {
-    return this.#assembly.registrar.subscribe(source, handler, options);
+    return this.#assembly.registrar.subscribe(this.#names.of(source), handler, options);
   }
 
   /**
@@ -331,7 +340,7 @@ export class Bus implements BusApi {
     options?: WorkOptions & OptionalBatch<Size>,
   ): RegisteredHandler;
   work(queue: Queue<unknown>, handler: Handler, options: WorkOptions & Partial<Batched> = {}): RegisteredHandler {
-    return this.#assembly.registrar.work(queue, handler, options);
+    return this.#assembly.registrar.work(this.#names.of(queue), handler, options);
   }
 
   /**
@@ -346,7 +355,7 @@ export class Bus implements BusApi {
     handler: JobFailureHandler<NoInfer<T>>,
     options: JobFailureOptions = {},
   ): RegisteredHandler {
-    return this.#assembly.registrar.onJobFailed(queue, handler, options);
+    return this.#assembly.registrar.onJobFailed(this.#names.of(queue), handler, options);
   }
 
   /**
@@ -365,7 +374,7 @@ export class Bus implements BusApi {
     handler: RespondHandler<NoInfer<Req>, NoInfer<RepIn>>,
     options: RespondOptions = {},
   ): RegisteredHandler {
-    return this.#assembly.registrar.respond(call, handler, options);
+    return this.#assembly.registrar.respond(this.#names.of(call), handler, options);
   }
 
   respondStream<Req, Item, ReqIn, ItemIn>(
@@ -373,7 +382,7 @@ export class Bus implements BusApi {
     handler: StreamHandler<NoInfer<Req>, NoInfer<ItemIn>>,
     options: RespondOptions = {},
   ): RegisteredHandler {
-    return this.#assembly.registrar.respondStream(call, handler, options);
+    return this.#assembly.registrar.respondStream(this.#names.of(call), handler, options);
   }
 
   respondUpload<Req, Part, Rep, ReqIn, PartIn, RepIn>(
@@ -381,7 +390,7 @@ export class Bus implements BusApi {
     handler: UploadHandler<NoInfer<Req>, NoInfer<Part>, NoInfer<RepIn>>,
     options: RespondOptions = {},
   ): RegisteredHandler {
-    return this.#assembly.registrar.respondUpload(call, handler, options);
+    return this.#assembly.registrar.respondUpload(this.#names.of(call), handler, options);
   }
 
   /**
@@ -393,8 +402,8 @@ export class Bus implements BusApi {
     of: Topic<T, In> | Queue<T, In>,
     options: HistoryOptions = {},
   ): AsyncGenerator<PastMessage<T>, void, undefined> {
-    await this.#assembly.lifecycle.beforeSend(of);
-    yield* decodedHistory(this.#components, of, options);
+    await this.#assembly.lifecycle.beforeSend(this.#names.of(of));
+    yield* decodedHistory(this.#components, this.#names.of(of), options);
   }
 
   /**
@@ -402,7 +411,7 @@ export class Bus implements BusApi {
    * `table.ready()` before calling `table.get(key)`.
    */
   table<T, In>(topic: Topic<T | null, In>, options: TableOptions = {}): Table<T> {
-    return this.#assembly.registrar.table(topic, options);
+    return this.#assembly.registrar.table(this.#names.of(topic), options);
   }
 
   /**
@@ -410,7 +419,7 @@ export class Bus implements BusApi {
    * `<topic>.<service>[.<group>].broadcast`, or `<service>.<name>.schedule.workers` for a schedule.
    */
   deadLetters(group: string): DeadLetterBox {
-    return new DeadLetterBox(this.#components, group);
+    return new DeadLetterBox(this.#components, this.#names.groupOf(group));
   }
 
   /**
@@ -418,7 +427,13 @@ export class Bus implements BusApi {
    * to topics: `<service>` or `<service>.<group>`. Default: this service. Throws `MISUSE`.
    */
   group(contract: Contract, name?: string): HandlerGroup {
-    return new HandlerGroup(this.#components, this.#components.inbox, contract, name);
+    const names = this.#names;
+    return new HandlerGroup(this.#components, this.#components.inbox, names.of(contract), name && names.prefix + name);
+  }
+
+  /** The name of a contract's channel, as in `message.channel`. It differs from the contract's only with `channelNames`. */
+  channelOf(contract: Contract): string {
+    return this.#names.of(contract).name;
   }
 
   /**
@@ -437,7 +452,8 @@ export class Bus implements BusApi {
 
   /** Looks up a handler of this process by its name in `health()`, such as `work email.send`. */
   handler(name: string): RegisteredHandler | undefined {
-    return this.#assembly.registrar.find(name);
+    const { registrar } = this.#assembly;
+    return registrar.find(name) ?? registrar.find(this.#names.handlerOf(name));
   }
 
   /**
@@ -455,7 +471,15 @@ export class Bus implements BusApi {
 
   /** For the console: the engine that this bus runs on. Do not start or close it. */
   get connection(): { readonly engine: AdaptedEngine; readonly sharedTopicPrefix: string } {
-    return { engine: adaptEngine(this.#components.engine), sharedTopicPrefix: this.#sharedTopicPrefix };
+    const { engine, names } = this.#components;
+    return { engine: adaptEngine(engine), sharedTopicPrefix: names.prefix + (this.#options.sharedTopicPrefix ?? '') };
+  }
+
+  /** For the console, which knows only channels: the same bus, whose methods ignore `channelNames`. */
+  withoutChannelNames(): Bus {
+    if (this.#names.isIdentity) return this;
+    VIEWED.set(this.#options, this);
+    return new Bus(this.#options);
   }
 
   /**

@@ -16,6 +16,7 @@ import { Delays } from './queues/log-store/delays/delays.js';
 import { MessageBuilder } from './send/message-builder.js';
 import { PayloadEncoder } from './send/payload-encoder.js';
 import { PreparedMessages, sendOrThrow } from './send/prepared.js';
+import { propagatedHeaders } from './send/propagated-headers.js';
 import { FullChannels, SendBatcher } from './send/send-batcher.js';
 import { type SendOrder, createClaimOrder } from './send/send-order.js';
 import { SendPipeline } from './send/send-pipeline.js';
@@ -71,11 +72,12 @@ export function createComponents(options: BusOptions): Components {
     ? new SendValidator(clock, limits)
     : undefined;
   const codecs = new CodecPreparer(limits);
-  const sendPipeline = new SendPipeline({ ...context, validator, codecs });
+  const hasFlowIds = booleanOption('flowIds', options.flowIds ?? true);
+  const flowIds = new FlowIds(engine.capabilities, limits, hasFlowIds, propagatedHeaders(options.propagateHeaders));
+  const sendPipeline = new SendPipeline({ ...context, flowIds, validator, codecs });
   const builder = new MessageBuilder({ ...context, encoder });
   const delays: Delays = new Delays({ ...context, channels, batcher, toJobStore: (...job) => leftovers.copy(...job) });
   const telemetry = telemetrySettings(options);
-  const flowIds = new FlowIds(engine.capabilities, limits, booleanOption('flowIds', options.flowIds ?? true));
   const sender = new Sender({ channels, sendPipeline, builder, claimOrder, batcher, delays, flowIds });
   const failures: FailureRegistry = new FailureRegistry(() => ({ ...context, channels, stores }));
   const sending = { ...context, failures, channels, batcher, encoder, sender };

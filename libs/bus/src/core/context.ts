@@ -1,4 +1,5 @@
 import { type Clock, type Logger, type Random, silentLogger } from '@trunkline/kernel';
+import { ChannelNames } from './channel-names.js';
 import type { BusOptions } from './options/bus-options.js';
 import { type CallRecord, checkedRecord } from './options/call-record.js';
 import type { ClaimCheck } from './messages/claims.js';
@@ -27,6 +28,7 @@ export interface BusContext {
   readonly observer: BusObserver | undefined;
   readonly retry: RetryPolicy;
   readonly record: CallRecord | undefined;
+  readonly names: ChannelNames;
   readonly shared: SharedChannels;
   /** Identifies this bus in its announcements and journal entries. */
   readonly instance: string;
@@ -42,9 +44,10 @@ export function createContext(options: BusOptions): BusContext {
   const engine = adaptEngine(options.engine);
   const instance = random.uuid();
   const idPrefix = `${instance}.`;
+  const names = new ChannelNames(options.channelNames);
   let ids = 0;
   return {
-    service: channelName(`service "${options.service}"`, options.service),
+    service: names.prefix + channelName(`service "${options.service}"`, options.service),
     engine,
     clock,
     random,
@@ -56,7 +59,8 @@ export function createContext(options: BusOptions): BusContext {
     observer: options.observer && combineObservers([options.observer], options.logger ?? silentLogger),
     retry: retryPolicy(options.retry, DEFAULT_RETRY, 'bus options'),
     record: checkedRecord('bus options', options.record),
-    shared: sharedChannels(options.sharedTopicPrefix),
+    names,
+    shared: sharedChannels(options.sharedTopicPrefix, names.prefix),
     instance,
     idPrefix,
     uniqueId: () => idPrefix + String(ids++),

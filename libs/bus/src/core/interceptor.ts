@@ -10,7 +10,7 @@ export type HandlerKind = 'subscribe' | 'work' | 'respond' | 'respondStream' | '
 /** A decoded and validated message on its way to its handler. */
 export interface Exchange {
   readonly kind: HandlerKind;
-  /** The contract's name. */
+  /** The contract's name, as `channelNames` maps it. */
   readonly channel: string;
   /** The full name of the handler's group. Absent for a broadcast handler. */
   readonly group?: string | undefined;

@@ -23,11 +23,12 @@ const HOUR_MS = 3_600_000;
 const TELEMETRY = { partitions: 1, flush: 'os', isInternal: true } as const;
 
 /** Throws `MISUSE` if the prefix cannot start a topic's name. */
-export function sharedChannels(prefix: unknown = ''): SharedChannels {
-  if (typeof prefix !== 'string' || !/^(?!__)[a-zA-Z0-9._-]{0,150}$/.test(prefix)) {
+export function sharedChannels(given: unknown = '', environment = ''): SharedChannels {
+  if (typeof given !== 'string' || !/^(?!__)[a-zA-Z0-9._-]{0,150}$/.test(given)) {
     const rule = 'must have at most 150 characters from a-z A-Z 0-9 . _ - and not start with __';
-    throw new TrunklineError('MISUSE', `sharedTopicPrefix ${rule}, got ${JSON.stringify(prefix)}`);
+    throw new TrunklineError('MISUSE', `sharedTopicPrefix ${rule}, got ${JSON.stringify(given)}`);
   }
+  const prefix = environment + given;
   return {
     pauses: { channel: `${prefix}trunkline.pauses`, partitions: 1, compact: true, isInternal: true },
     delays: `${prefix}trunkline.delays`,

@@ -1,5 +1,6 @@
 import { handlerGroupName } from '../admin/handler-group.js';
 import type { Channels } from '../core/channels.js';
+import type { BusContext } from '../core/context.js';
 import { type Contract, isCall } from '../core/contracts/contract.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { ContractUsage, NamedGroup } from '../core/port/resources.js';
@@ -14,7 +15,7 @@ export class Declarations {
   /** The contract of each group, by its full name. */
   readonly manages = new Map<string, Contract>();
 
-  constructor(private readonly deps: { readonly service: string; readonly channels: Channels }) {}
+  constructor(private readonly deps: Pick<BusContext, 'service' | 'names'> & { readonly channels: Channels }) {}
 
   /** Throws `MISUSE` for an unknown role, a contract that does not fit its role, or a name with two meanings. */
   add(declared: readonly Contract[] | ContractUsage): void {
@@ -39,10 +40,13 @@ export class Declarations {
 
   #addGroup(managed: Contract | NamedGroup): void {
     const [contract, group] = 'contract' in managed ? [managed.contract, managed.group] : [managed, undefined];
-    this.manages.set(handlerGroupName(this.deps.service, contract, group), this.#claimed(contract));
+    const { service, names } = this.deps;
+    const name = handlerGroupName(service, names.of(contract), group && names.prefix + group);
+    this.manages.set(name, this.#claimed(contract));
   }
 
-  #claimed(contract: Contract): Contract {
+  #claimed(given: Contract): Contract {
+    const contract = this.deps.names.of(given);
     this.deps.channels.claim(contract);
     return contract;
   }

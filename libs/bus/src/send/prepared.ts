@@ -25,7 +25,7 @@ export interface StoredJobRouter {
   routesOf(messages: readonly OutgoingMessage[]): Promise<readonly (StoredJobRoute | undefined)[]>;
 }
 
-interface PreparedDependencies extends Pick<BusContext, 'limits' | 'claims' | 'clock'> {
+interface PreparedDependencies extends Pick<BusContext, 'limits' | 'claims' | 'clock' | 'names'> {
   readonly channels: Channels;
   readonly sender: Sender;
   readonly batcher: SendBatcher;
@@ -59,10 +59,11 @@ export class PreparedMessages {
    * started.
    */
   async create<T, In>(
-    contract: Topic<T, In> | Queue<T, In>,
+    given: Topic<T, In> | Queue<T, In>,
     value: NoInfer<In>,
     options: PublishOptions | EnqueueOptions | TrackedEnqueueOptions = {},
   ): Promise<PreparedMessage> {
+    const contract = this.deps.names.of(given);
     this.deps.channels.claim(contract);
     if ('ifExists' in options && (options.ifExists === 'replace' || options.ifExists === 'after')) {
       throw new TrunklineError(

@@ -13,6 +13,7 @@ import type {
   TrackedEnqueueOptions,
 } from '../core/options/send-options.js';
 import { UnknownOptionLog, type KnownOptions, type Names } from '../core/options/unknown-option-log.js';
+import type { FlowIds } from '../telemetry/flow-ids.js';
 import type { CodecPreparer } from './codec-preparer.js';
 import { checkKey } from './send-checks.js';
 import type { SendValidator } from './send-validator.js';
@@ -60,6 +61,7 @@ const SEND_OPTIONS: Readonly<Record<SendKind, KnownOptions>> = {
 };
 
 interface SendPipelineDependencies extends Pick<BusContext, 'clock' | 'logger' | 'sendInterceptors'> {
+  readonly flowIds: FlowIds;
   readonly codecs: CodecPreparer;
   readonly validator: SendValidator | undefined;
 }
@@ -90,6 +92,7 @@ export class SendPipeline {
     this.#unknownOptions.check(kind, contract.name, options);
     const headers = new Map<string, Uint8Array>();
     if (options.cause !== undefined) copyTraceContext(options.cause.headers, headers);
+    this.deps.flowIds.propagate(options, headers);
     if (options.headers !== undefined) addUserHeaders(headers, options.headers);
     const { sendInterceptors, clock, validator, codecs } = this.deps;
     const inner = validator?.before(contract, innermost) ?? innermost;

@@ -16,7 +16,7 @@ const NEAR_BATCH_LIMIT_BYTES = 2_048;
 const MAX_OWN_HEADER_BYTES = 16_384;
 const NAME_BYTES = HEADER.rootId.length + HEADER.causeId.length;
 
-/** Passes the ids of the message that is being handled on to the messages that its handler sends. */
+/** Passes the ids and the propagated headers of the message that is being handled on to the messages that its handler sends. */
 export class FlowIds {
   readonly #handling: AsyncContext | undefined;
   readonly #runtime: EngineCapabilities['runtime'];
@@ -25,9 +25,10 @@ export class FlowIds {
     { runtime }: Pick<EngineCapabilities, 'runtime'>,
     private readonly limits: Pick<BusLimits, 'maxHeaders' | 'maxHeaderBytes'>,
     readonly isEnabled: boolean,
+    private readonly propagated: readonly string[] = [],
   ) {
     this.#runtime = runtime;
-    this.#handling = isEnabled ? runtime?.handling : undefined;
+    this.#handling = isEnabled || propagated.length > 0 ? runtime?.handling : undefined;
   }
 
   /**
@@ -47,6 +48,16 @@ export class FlowIds {
   inBatch<T>(messages: readonly Message[], run: () => T): T {
     if (this.#handling === undefined) return run();
     return this.#handling.run(messages.length === 1 ? messages[0] : undefined, run);
+  }
+
+  /** Adds the propagated headers to those of a send that starts now. A new flow has them too. */
+  propagate({ cause }: SendOptions, to: Map<string, Uint8Array>): void {
+    if (this.propagated.length === 0) return;
+    const from = cause ?? (this.#handling?.current() as Identified | undefined);
+    for (const name of this.propagated) {
+      const value = from?.headers.get(name);
+      if (value !== undefined) to.set(name, value);
+    }
   }
 
   /** The cause of a send that starts now. */

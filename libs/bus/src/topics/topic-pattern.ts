@@ -1,4 +1,5 @@
 import { workersGroup } from '@trunkline/kernel';
+import type { ChannelNames } from '../core/channel-names.js';
 import { type Codec, bindCodec } from '../core/contracts/codec.js';
 import type { Topic } from '../core/contracts/contract.js';
 import type { ListedChannel } from '../core/engine.js';
@@ -79,15 +80,19 @@ export function isRegExp(value: unknown): value is RegExp {
   return Object.prototype.toString.call(value) === '[object RegExp]';
 }
 
+/** With the option `channelNames`, a pattern matches the names of contracts. */
+type MappedPattern = TopicPattern<unknown> & { readonly names?: ChannelNames };
+
 /** `search` ignores `lastIndex`, so a sticky expression gives the same result each time. */
-export function matches({ pattern }: TopicPattern<unknown>, name: string): boolean {
-  return name.search(pattern) >= 0;
+export function matches({ pattern, names }: MappedPattern, channel: string): boolean {
+  const name = names === undefined ? channel : names.contractNameOf(channel);
+  return name !== undefined && name.search(pattern) >= 0;
 }
 
 /** The literal text that an anchored pattern starts with, such as `tenant.` for `/^tenant\.\w+$/`. */
-export function literalPrefix({ pattern }: TopicPattern<unknown>): string {
+export function literalPrefix({ pattern, names }: MappedPattern): string {
   const [, literal = ''] = /^\^((?:(?:[\w-]|\\[.-])(?![?*{]))*)/.exec(pattern.source) ?? [];
-  return literal.replaceAll('\\', '');
+  return (names?.prefix ?? '') + literal.replaceAll('\\', '');
 }
 
 /** The contract of one topic that a pattern has matched. */

@@ -34,7 +34,7 @@ export class MountedConsole implements OnModuleInit, OnModuleDestroy {
     const bus = this.modules.get<Bus>(busToken(this.options.bus), { strict: false });
     this.#handler = new ConsoleHandler({
       ...bus.connection,
-      bus,
+      bus: bus.withoutChannelNames(),
       logger: this.#logger,
       target: `${bus.service} on ${bus.connection.engine.name}`,
       token: this.options.token ?? this.#defaultToken(bus.service),

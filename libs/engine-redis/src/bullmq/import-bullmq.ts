@@ -55,10 +55,10 @@ export async function importBullMq(
 ): Promise<BullMqImportReport | undefined> {
   const jobs = bus.jobs(queue);
   checkOptions(options);
-  const plan = planOf(queue, options);
+  const plan = { ...planOf(queue, options), queue: bus.channelOf(queue) };
   await jobs.counts(); // This waits for the connection, and creates the queue with the settings of its contract.
   const { engine } = bus.connection;
-  const stored = await engine.capabilities.jobs?.find(queue.name);
+  const stored = await engine.capabilities.jobs?.find(plan.queue);
   if (stored === undefined)
     throw new TrunklineError('UNSUPPORTED', `importBullMq needs the job store, but ${queue.name} is log-based`);
   const { from, fromQueue = queue.name, fromPrefix = 'bull', signal = new AbortController().signal } = options;

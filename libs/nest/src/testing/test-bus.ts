@@ -240,6 +240,7 @@ export class TestBus {
     return {
       ...given,
       ...telemetry,
+      channelNames: {}, // Spies and faults name contracts, and a test has its engine to itself.
       drainMs,
       engine,
       clock: this.clock,

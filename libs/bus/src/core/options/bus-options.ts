@@ -50,6 +50,10 @@ export interface BusOptions {
    * groups and let the shared delay log run empty. Default: none.
    */
   readonly sharedTopicPrefix?: string;
+  /** Maps the names of contracts to those of channels, so that environments can share a cluster. Default: they are the same. */
+  readonly channelNames?: ChannelNameOptions;
+  /** The headers that pass from a handled message to all that its handler sends, such as `['x-tenant']`. Default: none. */
+  readonly propagateHeaders?: readonly string[];
   /**
    * Reports this process's contracts, handlers and metrics to `trunkline.announcements`, for the console. Default: true.
    */
@@ -58,6 +62,14 @@ export interface BusOptions {
   readonly journal?: boolean | JournalOptions;
   /** Adds the headers `tl-root-id` and `tl-cause-id` to the messages that a handler sends. Default: true. */
   readonly flowIds?: boolean;
+}
+
+/** The settings of the `channelNames` option. */
+export interface ChannelNameOptions {
+  /** Prepended to the names of contracts, of the service and of the shared topics, such as `staging.`. Default: none. */
+  readonly prefix?: string;
+  /** The complete channel names of single contracts. They get no prefix. */
+  readonly rename?: Readonly<Record<string, string>>;
 }
 
 /** The settings of the `announcements` option. */

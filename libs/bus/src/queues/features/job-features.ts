@@ -22,7 +22,7 @@ import { type ScheduleDependencies, StoredQueueSchedules } from './queue-schedul
 import { StoredTenant, tenantStatus } from './tenant.js';
 import { Watches } from './watches.js';
 
-export interface FeatureDependencies extends ScheduleDependencies, Pick<BusContext, 'engine'> {
+export interface FeatureDependencies extends ScheduleDependencies, Pick<BusContext, 'names' | 'engine'> {
   readonly channels: Channels;
   readonly stores: StoreSelector;
   readonly jobEvents: typeof jobEvents;
@@ -97,7 +97,8 @@ export class JobFeatures implements StoredJobAccess {
     };
   }
 
-  readonly #prepareFinalJob = async (queue: AnyQueue, payload: unknown, options: object): Promise<PreparedMessage> => {
+  readonly #prepareFinalJob = async (given: AnyQueue, payload: unknown, options: object): Promise<PreparedMessage> => {
+    const queue = this.deps.names.of(given);
     const job = await this.deps.prepared.create(queue, payload as never, options);
     try {
       await this.#openTarget(queue, job);
