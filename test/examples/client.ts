@@ -56,12 +56,12 @@ export async function produce(client: KafkaClient): Promise<{ partition: number;
 export async function consume(client: KafkaClient, handle: Handler): Promise<void> {
   const consumer = client.consumer({ reset: 'earliest' });
   await consumer.subscribe({ groupId: 'mail', topics: ['orders'] });
-  for await (const record of consumer) await handle(record.value);
+  await consumer.each((record) => handle(record.value));
 }
 
-export async function pollAndSkip(consumer: Consumer, handle: Handler): Promise<void> {
+export async function consumeAndSkip(consumer: Consumer, handle: Handler): Promise<void> {
   try {
-    for (const record of await consumer.poll(1_000)) await handle(record.value);
+    await consumer.each((record) => handle(record.value));
   } catch (error) {
     if (!(error instanceof FetchError) || !error.is('CORRUPT_MESSAGE') || error.nextOffset === undefined) throw error;
     consumer.seek(error.topic, error.partition, error.nextOffset); // skips the corrupt batch

@@ -151,15 +151,24 @@ export class ConsumerMembership {
     for (const queue of queues) queue.isWithheld = true;
     const notified = this.#takeNotified(revoked);
     try {
+      const handling = queues.find((queue) => queue.handling !== undefined)?.handling;
+      if (handling !== undefined) {
+        await this.#commitRevoked(queues); // The handler may outlast the revocation.
+        await handling;
+      }
       if (notified.length > 0) await this.listener.onRevoked?.(notified);
-      // After revokeTimeoutMs the group has reassigned them, and the new owners may have committed later offsets.
-      const held = new Set(this.member.assigned.map(nameOfPartition));
-      const still = queues.filter((queue) => this.partitions.find(queue) === queue && held.has(nameOfPartition(queue)));
-      if (this.settings.autoCommitIntervalMs > 0) await this.#commitQuietly(this.#processedOffsets(still));
+      await this.#commitRevoked(queues);
     } finally {
       // A partition that was lost and reassigned meanwhile has a new queue, which must stay.
       for (const queue of queues) if (this.partitions.find(queue) === queue) this.partitions.remove(queue);
     }
+  }
+
+  async #commitRevoked(queues: readonly PartitionQueue[]): Promise<void> {
+    // After revokeTimeoutMs the group has reassigned them, and the new owners may have committed later offsets.
+    const held = new Set(this.member.assigned.map(nameOfPartition));
+    const still = queues.filter((queue) => this.partitions.find(queue) === queue && held.has(nameOfPartition(queue)));
+    if (this.settings.autoCommitIntervalMs > 0) await this.#commitQuietly(this.#processedOffsets(still));
   }
 
   #lost(lost: readonly TopicPartition[]): void {

@@ -18,8 +18,8 @@ export interface Assignment extends TopicPartition {
 type OffsetName = Exclude<OffsetSpec, number>;
 
 /**
- * Consumes partitions that are assigned manually or by a group, and prefetches their records. Read them with `poll` or
- * `for await`.
+ * Consumes partitions that are assigned manually or by a group, and prefetches their records. Read them with `each`,
+ * `poll` or `for await`.
  *
  * If a partition cannot be read, the next read throws once, with an error that names the offset. The other partitions
  * continue, and the failed one stays stopped until `seek`. After a missing right or a failed login, it is retried instead.
@@ -27,7 +27,7 @@ type OffsetName = Exclude<OffsetSpec, number>;
  * @example
  * const consumer = client.consumer({ reset: 'earliest' });
  * await consumer.subscribe({ groupId: 'mail', topics: ['orders'] });
- * for await (const record of consumer) console.log(record.offset, record.value);
+ * await consumer.each((record) => console.log(record.offset, record.value));
  */
 export class Consumer implements AsyncIterable<FetchedRecord> {
   readonly #settings: ConsumerSettings;
@@ -35,6 +35,7 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
   #membership: ConsumerMembership | undefined;
   #wake: (() => void) | undefined;
   #isClosed = false;
+  #isHandling = false;
   #closing: Promise<void> | undefined;
   /** The queues of the records returned last. Those records count as processed at the next read. */
   readonly #delivered = new Set<PartitionQueue>();
@@ -112,6 +113,22 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
   }
 
   /**
+   * Calls `handler` for one record at a time, until the consumer is closed. A record counts as processed only once its
+   * handler has returned. A revocation and `close` wait for a running handler, so it must not await `close`.
+   *
+   * Rejects with the handler's error, and the next read returns that record again. It also rejects like {@link poll}.
+   */
+  async each(handler: (record: FetchedRecord) => unknown): Promise<void> {
+    if (typeof handler !== 'function') throw misuse(`each() needs a function, got ${typeof handler}`);
+    while (!this.#isClosed) {
+      this.#startRead();
+      const record = this.#nextRecord();
+      if (record !== undefined) await this.#handle(record, handler);
+      else await this.#waitForWake(this.#settings.autoCommitIntervalMs || undefined); // An idle consumer commits too.
+    }
+  }
+
+  /**
    * Returns the next records of one or more partitions, waiting up to `maxWaitMs` for the first. The result is empty
    * after a timeout or if the consumer closes. The records of the previous `poll` now count as processed.
    *
@@ -134,7 +151,7 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
 
   /**
    * Yields records until the consumer is closed. Leaving the loop, even by an exception, marks the current record as
-   * processed and does not close the consumer.
+   * processed and does not close the consumer. Use {@link each} if a failed record must be delivered again.
    */
   [Symbol.asyncIterator](): AsyncIterator<FetchedRecord, undefined, void> {
     return {
@@ -219,11 +236,33 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
   }
 
   async #close(deadlineMs: number): Promise<void> {
-    this.#markProcessed();
+    if (!this.#isHandling) this.#markProcessed();
     this.#isClosed = true;
     this.#wake?.();
     await this.#membership?.close(deadlineMs);
     this.#partitions.stop();
+  }
+
+  async #handle(record: FetchedRecord, handler: (record: FetchedRecord) => unknown): Promise<void> {
+    const queue = this.#partitions.get(record);
+    const { topic, partition, position, leaderEpoch } = queue;
+    let finish!: () => void;
+    queue.handling = new Promise((resolve) => (finish = resolve));
+    this.#isHandling = true;
+    try {
+      await handler(record);
+      this.#markProcessed();
+    } catch (reason) {
+      this.#delivered.clear();
+      // The partition may have been lost, or the handler may have chosen another position.
+      const isUnmoved = !this.#isClosed && this.#partitions.find(record) === queue && queue.position === position;
+      if (isUnmoved) this.#partitions.seek({ topic, partition, offset: record.offset, leaderEpoch });
+      throw reason;
+    } finally {
+      this.#isHandling = false;
+      queue.handling = undefined;
+      finish();
+    }
   }
 
   async #positions(assignments: readonly Assignment[]): Promise<ConsumerPosition[]> {
@@ -285,6 +324,7 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
   /** Starts a read, which marks the records returned so far as processed. */
   #startRead(): void {
     this.#throwIfClosed();
+    if (this.#isHandling) throw misuse('records cannot be read, because a handler of each() is still running');
     if (this.#wake !== undefined) throw misuse('another poll or iteration is already waiting for records');
     this.#markProcessed();
     this.#membership?.autoCommit(this.#nowMs());

@@ -21,6 +21,8 @@ export class PartitionQueue {
   isWithheld = false;
   /** A record could not be read. The partition is stopped until the next seek. */
   isFailed = false;
+  /** Set while a handler of `Consumer.each` runs for one of its records. It never rejects. */
+  handling: Promise<void> | undefined;
   readonly #fetched: Pick<FetchedPartition, 'batches' | 'nextOffset'>[] = [];
   #batches: readonly FetchedBatch[] = [];
   #next = 0;
