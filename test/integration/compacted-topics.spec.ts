@@ -34,6 +34,13 @@ async function compactedTo(name: string, count: number): Promise<void> {
   await until(`${name} has ${count} records`, async () => (await stored()) <= count, 20_000);
 }
 
+it('a new topic keeps its tombstones for a week', async () => {
+  await writer.publish(topic('users', text(), { compact: true, tombstones: true }), null, { key: 'ada' });
+  const resource = { type: 'topic', name: 'users' } as const;
+  const configs = (await fixture.admin.configs.describe([resource])).value(resource);
+  expect(configs.get('delete.retention.ms')?.value).toBe('604800000');
+});
+
 it('a table and a group read a log whose values and tombstones were removed', async () => {
   const Prices = topic('prices', text(), { compact: true, tombstones: true });
   await writer.publish(Prices, 'gone', { key: 'milk' });

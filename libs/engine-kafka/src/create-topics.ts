@@ -8,6 +8,7 @@ const SEGMENT_CONFIGS = new Set(['segment.bytes', 'segment.ms', 'max.compaction.
 const OPTIONAL_CONFIGS: readonly ((name: string, value: string) => boolean)[] = [
   (name) => SEGMENT_CONFIGS.has(name),
   (name, value) => name === 'retention.bytes' && value === NO_SIZE_LIMIT,
+  (name) => name === 'delete.retention.ms',
 ];
 
 /** The outcome of creating one topic. */
@@ -26,8 +27,8 @@ export function isOptionalConfig(name: string, value: string): boolean {
 
 /**
  * Creates the topics of a plan, and returns their outcomes in the same order. Managed services limit topic configs, so
- * a topic whose configs are rejected is requested again without its segment configs, and then without
- * `retention.bytes=-1`. Its `requiredConfigs` are always sent.
+ * a topic whose configs are rejected is requested again without its segment configs, then without
+ * `retention.bytes=-1`, and then without `delete.retention.ms`. Its `requiredConfigs` are always sent.
  */
 export async function createPlannedTopics(
   admin: Admin,

@@ -42,6 +42,8 @@ export function topicConfigs(spec: ChannelSpec, options: TopicConfigOptions): Re
   if (compact === true) {
     configs['cleanup.policy'] = 'compact';
     Object.assign(configs, promptCompactionConfigs(maxMessageBytes));
+    // A stopped subscriber gets as long to receive a deletion as to receive the events of other topics.
+    if (spec.isInternal !== true) configs['delete.retention.ms'] = String(KAFKA_DEFAULT_RETENTION_MS);
   } else if (retentionMs !== undefined && !(retentionMs >= 0 && Number.isSafeInteger(retentionMs))) {
     configs['retention.ms'] = '-1';
   } else if (retentionMs !== undefined) {

@@ -63,7 +63,7 @@ export interface RedisOptions extends DeprecatedRedisOptions {
    * state of tracked jobs also keeps its tombstones for this long. Default: 5,000.
    */
   readonly compactionLagMs?: number;
-  /** How long a compacted topic keeps a tombstone after its key's values were removed. Default: 1 day. */
+  /** How long a compacted topic keeps a tombstone after its key's values were removed. Default: 7 days. */
   readonly tombstoneRetentionMs?: number;
   /** How long to wait for a connection. Default: 5,000. */
   readonly connectTimeoutMs?: number;
@@ -148,7 +148,7 @@ export const REDIS_DEFAULTS = Object.freeze({
   replayMs: 3_600_000,
   maxReplayMessages: 100_000,
   compactionLagMs: 5_000,
-  tombstoneRetentionMs: 86_400_000,
+  tombstoneRetentionMs: 604_800_000,
   connectTimeoutMs: 5_000,
   requestTimeoutMs: 5_000,
   deliveryTimeoutMs: 30_000,
