@@ -14,7 +14,10 @@ export async function moveGroup(cluster: Cluster, admin: Admin, move: GroupMove)
   const committed = (await admin.groups.listOffsets([{ groupId, partitions }], OPTIONS)).value(groupId);
   const offsets = targets.flatMap(({ channel: topic, partition, offset: target }) => {
     const found = committed.value({ topic, partition });
-    if (found === undefined) return skipsUnfinished ? [{ topic, partition, offset: target, metadata: '' }] : [];
+    if (found === undefined) {
+      move.onNoPosition?.({ channel: topic, partition, offset: target });
+      return skipsUnfinished ? [{ topic, partition, offset: target, metadata: '' }] : [];
+    }
     const stored = { position: found.offset, progress: decodeProgress(found.offset, ownMetadata(found)) };
     const { position, progress } = movedPosition(stored, target, skipsUnfinished);
     // If the log has lost records since the commit, the messages that replaced them are unfinished.

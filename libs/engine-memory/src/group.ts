@@ -108,11 +108,15 @@ export class MemoryGroup {
   }
 
   /** See `EngineAdmin.moveGroup`. */
-  movePositions({ targets, skipsUnfinished }: GroupMove): boolean {
+  movePositions({ targets, skipsUnfinished, onNoPosition }: GroupMove): boolean {
     if (this.size > 0 || this.#owners.size > 0) return false;
     for (const { channel, partition: index, offset } of targets) {
       const partition = this.store.partitionsOf(channel)[index];
-      if (partition === undefined || !(skipsUnfinished || this.#committed.has(partition))) continue;
+      if (partition === undefined) continue;
+      if (!this.#committed.has(partition)) {
+        onNoPosition?.({ channel, partition: index, offset });
+        if (!skipsUnfinished) continue;
+      }
       const progress = this.progress.get(partition) ?? { finished: [], retries: [] };
       const moved = movedPosition({ position: this.#committed.get(partition) ?? 0, progress }, offset, skipsUnfinished);
       this.#committed.set(partition, moved.position);

@@ -5,8 +5,9 @@ import { type Contract, checkedTimeout } from '../core/contracts/contract.js';
 import type { EngineAdmin } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { typeName } from '../core/options/input-types.js';
-import type { PositionTarget } from '../core/port/positions.js';
+import type { GroupMove, PositionTarget } from '../core/port/positions.js';
 import type { SendBatcher } from '../send/send-batcher.js';
+import { replayWarnings } from './replay-warnings.js';
 
 /** A time, the oldest retained event, or an offset for each partition that is to move. */
 export type MoveTarget = Date | 'earliest' | readonly { readonly partition: number; readonly offset: number }[];
@@ -16,6 +17,8 @@ export interface MoveOptions {
   readonly skipUnfinished?: boolean;
   /** How long to wait for the instances and their running handlers. Default: 30,000. */
   readonly timeoutMs?: number;
+  /** Receives each warning about deleted events, open dead letters or an unknown group. Default: they are logged. */
+  readonly onWarning?: (warning: string) => void;
 }
 
 interface MovedGroup {
@@ -33,21 +36,32 @@ const LEAVE = utf8('leave');
  */
 export class GroupMover {
   constructor(
-    private readonly deps: Pick<BusContext, 'engine' | 'clock' | 'shared'> & { readonly batcher: SendBatcher },
+    private readonly deps: Pick<BusContext, 'engine' | 'clock' | 'shared' | 'logger'> & {
+      readonly batcher: SendBatcher;
+    },
     private readonly group: MovedGroup,
   ) {}
 
-  async move(target: MoveTarget, { skipUnfinished = false, timeoutMs = 30_000 }: MoveOptions): Promise<void> {
-    const { engine, clock } = this.deps;
+  async move(target: MoveTarget, options: MoveOptions): Promise<void> {
+    const { engine, clock, logger } = this.deps;
+    const { skipUnfinished = false, timeoutMs = 30_000, onWarning = (text: string) => logger.warn(text) } = options;
     const { name: group, contract } = this.group;
     if (contract.kind !== 'topic') throw this.#misuse('only the subscribers of a topic can be moved');
     if (typeof skipUnfinished !== 'boolean') throw this.#misuse('skipUnfinished must be a boolean');
+    if (typeof onWarning !== 'function') throw this.#misuse('onWarning must be a function');
     const untilMs = clock.monotonicMs() + checkedTimeout(`move ${group}`, timeoutMs);
     await this.#requirePaused();
     const { moveGroup, offsetRanges } = engine.capabilities.admin ?? {};
     if (moveGroup === undefined || offsetRanges === undefined)
       throw new TrunklineError('UNSUPPORTED', `${group}: the ${engine.name} engine cannot move a group`);
-    const move = { group, targets: await this.#resolve(target, offsetRanges), skipsUnfinished: skipUnfinished };
+    const resolved = await this.#resolve(target, offsetRanges);
+    const unread = new Set<number>();
+    const move: GroupMove = {
+      group,
+      targets: resolved,
+      skipsUnfinished: skipUnfinished,
+      onNoPosition: ({ partition }) => void unread.add(partition),
+    };
     try {
       // The request is repeated for members that were busy, or have just started.
       for (let round = 1; !(await moveGroup(move)); round++) {
@@ -59,6 +73,11 @@ export class GroupMover {
     } finally {
       await this.#request(null).catch(() => {}); // The members then rejoin by themselves.
     }
+    if (unread.size === resolved.length) onWarning(unknownGroup(group, contract.name, skipUnfinished));
+    const offsets = Array.isArray(target) ? (target as readonly Omit<PositionTarget, 'channel'>[]) : resolved;
+    const targets = offsets.map(({ partition, offset }) => ({ channel: contract.name, partition, offset }));
+    const isFromTime = typeName(target) === 'Date';
+    for (const warning of await replayWarnings(this.deps, { group, targets, isFromTime })) onWarning(warning);
   }
 
   async #resolve(
@@ -98,6 +117,11 @@ export class GroupMover {
   #misuse(problem: string): TrunklineError {
     return new TrunklineError('MISUSE', `${this.group.name} was not moved: ${problem}`);
   }
+}
+
+function unknownGroup(group: string, topic: string, isCreated: boolean): string {
+  const effect = isCreated ? 'the move created one' : 'nothing was moved';
+  return `${group}: the group had no position in ${topic}, so ${effect}; check its name, which is TOPIC.SERVICE by default`;
 }
 
 function membersRemain(group: string, timeoutMs: number): TrunklineError {

@@ -31,7 +31,10 @@ export interface DrainOptions {
 /** How long a drain waits for the members' reports before it polls again. */
 const POLL_BACKOFF = { initialMs: 200, maxMs: 2_000 };
 
-interface GroupDependencies extends Pick<BusContext, 'service' | 'engine' | 'clock' | 'uniqueId' | 'shared'> {
+interface GroupDependencies extends Pick<
+  BusContext,
+  'service' | 'engine' | 'clock' | 'uniqueId' | 'shared' | 'logger'
+> {
   readonly channels: Channels;
   readonly batcher: SendBatcher;
   readonly stores: StoreSelector;
@@ -81,7 +84,8 @@ export class HandlerGroup {
 
   /**
    * Moves the paused subscribers of a topic, which may keep running. After `resume`, they handle every retained event from
-   * the target on, once more if they had finished it. The move waits for running handlers.
+   * the target on, once more if they had finished it. The move waits for running handlers. It logs a warning if events
+   * may have been deleted, if replayed ones have open dead letters, or if the group has never read the topic.
    *
    * @throws {TrunklineError} `MISUSE` if the group is not paused or the target is invalid; `TIMED_OUT` if a handler keeps
    *   running or an instance runs an earlier release; `UNSUPPORTED` if the engine cannot move groups. Nothing has moved

@@ -14,7 +14,7 @@ const TERMS = { connectedMs: 0, mayTakeOver: true };
  */
 export async function moveGroup(
   context: RedisContext,
-  { group, targets, skipsUnfinished }: GroupMove,
+  { group, targets, skipsUnfinished, onNoPosition }: GroupMove,
 ): Promise<boolean> {
   const { keys, reads } = context;
   const member = randomUUID();
@@ -25,8 +25,10 @@ export async function moveGroup(
   const leases = new Map<PositionTarget, Acquired>();
   for (const target of targets) {
     const partition = keys.partition(target.channel, target.partition);
-    // Acquiring would create the group.
-    if (!skipsUnfinished && (await reads.command('exists', [leaseKey(partition, group)])) === 0) continue;
+    if ((await reads.command('exists', [leaseKey(partition, group)])) === 0) {
+      onNoPosition?.(target);
+      if (!skipsUnfinished) continue; // Acquiring would create the group.
+    }
     const lease = await acquire(
       context,
       partition,

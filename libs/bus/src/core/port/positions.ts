@@ -12,4 +12,6 @@ export interface GroupMove {
   readonly targets: readonly PositionTarget[];
   /** Whether unfinished messages before a target are skipped. Otherwise, a partition without a position is left as it is. */
   readonly skipsUnfinished: boolean;
+  /** Called for each target in whose partition the group had no position, so that the bus can warn about a wrong name. */
+  readonly onNoPosition?: (target: PositionTarget) => void;
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Bus, type MoveTarget, json, queue, topic } from '@trunkline/bus';
+import { type Bus, type MoveTarget, Reject, json, queue, topic } from '@trunkline/bus';
 import { until } from '../../until.js';
 import { Gate, type Kit, WAIT_MS, atLeast, subscribe } from '../kit.js';
 
@@ -20,8 +20,35 @@ async function setUp(kit: Kit, partitions: number) {
   return { orders, handled, operator, start, publish, group: operator.group(orders, 'billing') };
 }
 
+function describeWarnings(kit: Kit): void {
+  it('warns about an unknown group, and about the open dead letters of replayed events', async () => {
+    const { orders, operator, publish, group } = await setUp(kit, 1);
+    const warningsOf = async (offset: number, moved = group): Promise<string[]> => {
+      const warnings: string[] = [];
+      await moved.pause();
+      await moved.moveTo([{ partition: 0, offset }], { onWarning: (warning) => warnings.push(warning) });
+      return warnings;
+    };
+    const bus = kit.bus('billing');
+    bus.subscribe(orders, () => Promise.reject(new Reject('no')), { order: 'partition' });
+    await bus.start();
+    await publish(0, 1, 2, 3);
+    const box = operator.deadLetters(group.name);
+    await until('all have failed', async () => (await box.redrive({ dryRun: true })).matched === 4, WAIT_MS);
+    await bus.drain(WAIT_MS);
+    await box.discard(2);
+    expect(await warningsOf(4)).toEqual([]);
+    expect(await warningsOf(1)).toEqual([expect.stringContaining(`${box.channel}: 1, 3)`)]);
+    expect(await warningsOf(0, operator.group(orders, 'biling'))).toEqual([
+      expect.stringContaining('nothing was moved'),
+    ]);
+  });
+}
+
 export function describeGroupMoves(kit: Kit): void {
   describe('moving a paused group', () => {
+    describeWarnings(kit);
+
     it('replays from a time once, with several instances and after their restart', async () => {
       const { handled, start, publish, group } = await setUp(kit, 3);
       const instances = await Promise.all([start(), start()]);
