@@ -11,7 +11,7 @@ const UNIT = [
   '<rootDir>/test/{conformance,integration}/*.spec.ts',
   '<rootDir>/test/simulation/*.spec.ts',
   '<rootDir>/test/examples/*.spec.ts',
-  '<rootDir>/test/fleet/*.spec.mjs',
+  '<rootDir>/test/{fleet,released}/*.spec.mjs',
   '<rootDir>/test/soak/**/*.spec.ts',
   '<rootDir>/test/e2e/cluster/{checker,job-history,journal,proxy}.spec.ts',
 ];
