@@ -7,7 +7,7 @@ export const CLIENTS = [
     changes: [
       {
         file: 'libs/coordinator/src/group/commit.ts',
-        find: "if (generation !== group.generation) return 'ILLEGAL_GENERATION';",
+        find: "if (generation !== group.generationOf(memberId)) return 'ILLEGAL_GENERATION';",
         replace: '',
       },
     ],

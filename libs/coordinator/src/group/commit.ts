@@ -65,7 +65,7 @@ function validateCommit(stored: StoredGroups, group: LiveGroup | undefined, requ
   }
   const error = group.check(memberId, instanceId);
   if (error !== 'NONE') return error;
-  if (generation !== group.generation) return 'ILLEGAL_GENERATION';
+  if (generation !== group.generationOf(memberId)) return 'ILLEGAL_GENERATION';
   return group.phase === 'CompletingRebalance' && request.transaction === undefined ? 'REBALANCE_IN_PROGRESS' : 'NONE';
 }
 

@@ -120,7 +120,7 @@ function joinWithId(context: DecisionContext, group: LiveGroup, request: JoinReq
     return;
   }
   // A leader that rejoins a stable group has seen a change that member metadata does not show, such as new partitions.
-  const forcesRebalance = group.phase === 'Stable' && group.leader === memberId;
+  const forcesRebalance = (group.phase === 'Stable' && group.leader === memberId) || member.absence !== undefined;
   if (group.phase !== 'PreparingRebalance' && !forcesRebalance && sameProtocols(member.protocols, protocols)) {
     context.respond(reply, joinResponse(group, member));
     return;

@@ -134,11 +134,9 @@ export class LiveGroup {
     return count;
   }
 
-  /** Whether every member has sent JoinGroup and no member id is pending. */
-  get allJoined(): boolean {
-    if (this.pendingIds.size > 0) return false;
-    for (const member of this.members.values()) if (member.awaitingJoin === undefined) return false;
-    return true;
+  /** The generation that a member's requests must name. */
+  generationOf(memberId: string): number {
+    return this.members.get(memberId)?.absence?.generation ?? this.generation;
   }
 
   /** The longest rebalance timeout of any member. */

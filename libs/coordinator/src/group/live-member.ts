@@ -2,6 +2,16 @@ import type { Reply } from '../state-machine.js';
 import type { StoredMember } from './group-records.js';
 import type { JoinAnswer, JoinRequest, MemberLease, MemberProtocol, SyncAnswer } from './requests.js';
 
+/** A member that has missed a rebalance, and kept its partitions. See `absenceOf`. */
+export interface Absence {
+  /** The last generation that it joined. Its requests name this one. */
+  readonly generation: number;
+  /** What the leader receives as its metadata. */
+  readonly subscription: Uint8Array;
+  /** It replaces the leader's assignment. */
+  readonly assignment: Uint8Array;
+}
+
 /** The in-memory state of a member: its latest metadata and its parked requests. */
 export interface LiveMember {
   readonly memberId: string;
@@ -16,7 +26,8 @@ export interface LiveMember {
   /** When its session expires, in monotonic time. Undefined while it waits for a response from the coordinator. */
   sessionDeadlineMs: number | undefined;
   /** With its end, and the time at which an overdue member was last seen connected. Both are monotonic. */
-  lease?: (MemberLease & { untilMs: number; connectedMs: number }) | undefined;
+  lease?: (MemberLease & { untilMs: number; connectedMs: number; isOverdue: boolean }) | undefined;
+  absence?: Absence | undefined;
   awaitingJoin: Reply<JoinAnswer> | undefined;
   awaitingSync: Reply<SyncAnswer> | undefined;
 }

@@ -1,4 +1,5 @@
 import type { Reply } from '../state-machine.js';
+import { absenceOf } from './absent-members.js';
 import type { LiveGroup } from './live-group.js';
 import type { LiveMember } from './live-member.js';
 import {
@@ -25,11 +26,11 @@ export function decideHeartbeat(
 function heartbeat(context: DecisionContext, group: LiveGroup, claim: HeartbeatClaim): GroupError {
   const error = group.check(claim.memberId, claim.instanceId);
   if (error !== 'NONE') return error;
-  if (claim.generation !== group.generation) return 'ILLEGAL_GENERATION';
+  if (claim.generation !== group.generationOf(claim.memberId)) return 'ILLEGAL_GENERATION';
   const member = group.members.get(claim.memberId)!;
-  member.lease = claim.lease && { ...claim.lease, untilMs: -Infinity, connectedMs: -Infinity };
+  member.lease = claim.lease && { ...claim.lease, untilMs: -Infinity, connectedMs: -Infinity, isOverdue: false };
   restartSession(context, member);
-  return group.phase === 'PreparingRebalance' ? 'REBALANCE_IN_PROGRESS' : 'NONE';
+  return group.phase === 'PreparingRebalance' || member.absence !== undefined ? 'REBALANCE_IN_PROGRESS' : 'NONE';
 }
 
 /** Handles LeaveGroup: members leave, or an administrator removes static members by instance id. */
@@ -79,10 +80,20 @@ function expireSessions(context: DecisionContext, group: LiveGroup): void {
       member.sessionDeadlineMs = undefined; // Its request is parked; the response restarts the session.
       continue;
     }
-    if (extendByLease(member, context.now.monotonicMs)) continue;
+    if (extendByLease(member, context.now.monotonicMs)) {
+      stopWaitingFor(context, group, member);
+      continue;
+    }
     dropMember(context, group, member.memberId);
     membersChanged(context, group);
   }
+}
+
+/** Lets a rebalance continue without an overdue member. If that is its leader, it starts again with another one. */
+function stopWaitingFor(context: DecisionContext, group: LiveGroup, member: LiveMember): void {
+  const isAssigning = group.phase === 'CompletingRebalance' && group.leader === member.memberId;
+  if (isAssigning && absenceOf(context.stored, group, member) !== undefined) prepareRebalance(context, group);
+  else completeJoinIfAllJoined(context, group);
 }
 
 /** Extends an overdue session until the next check of the member's connection. Returns false if it must expire. */
@@ -93,6 +104,7 @@ function extendByLease(member: LiveMember, nowMs: number): boolean {
   // A process that wakes up may replace its connection, so it gets some time to do so.
   const endMs = Math.min(lease.untilMs, lease.connectedMs + sessionTimeoutMs / 4);
   if (endMs <= nowMs) return false;
+  lease.isOverdue = true;
   member.sessionDeadlineMs = Math.min(endMs, nowMs + sessionTimeoutMs / 10);
   return true;
 }

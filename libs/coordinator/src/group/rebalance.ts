@@ -1,4 +1,5 @@
 import { invariant } from '@trunkline/kernel';
+import { absenceOf } from './absent-members.js';
 import type { StoredMember } from './group-records.js';
 import type { LiveGroup } from './live-group.js';
 import { type LiveMember, metadataFor } from './live-member.js';
@@ -42,14 +43,16 @@ export function joinedMembers(group: LiveGroup): readonly JoinedMember[] {
   return [...group.members.values()].map((member) => ({
     memberId: member.memberId,
     instanceId: member.instanceId,
-    metadata: metadataFor(member, group.protocol),
+    metadata: member.absence?.subscription ?? metadataFor(member, group.protocol),
   }));
 }
 
 /** Gives a member a full session timeout from now. */
 export function restartSession(context: DecisionContext, member: LiveMember): void {
   member.sessionDeadlineMs = context.now.monotonicMs + member.sessionTimeoutMs;
-  if (member.lease !== undefined) member.lease.untilMs = context.now.monotonicMs + member.lease.durationMs;
+  if (member.lease === undefined) return;
+  member.lease.isOverdue = false;
+  member.lease.untilMs = context.now.monotonicMs + member.lease.durationMs;
 }
 
 export function respondToJoin(context: DecisionContext, member: LiveMember, response: JoinAnswer): void {
@@ -104,8 +107,13 @@ export function prepareRebalance(context: DecisionContext, group: LiveGroup): vo
 }
 
 export function completeJoinIfAllJoined(context: DecisionContext, group: LiveGroup): void {
-  if (group.phase === 'PreparingRebalance' && group.initialDelay === undefined && group.allJoined)
-    completeJoin(context, group);
+  if (group.phase !== 'PreparingRebalance' || group.initialDelay !== undefined || group.pendingIds.size > 0) return;
+  for (const member of group.members.values()) if (isAwaited(context, group, member)) return;
+  completeJoin(context, group);
+}
+
+function isAwaited(context: DecisionContext, group: LiveGroup, member: LiveMember): boolean {
+  return member.awaitingJoin === undefined && absenceOf(context.stored, group, member) === undefined;
 }
 
 /** Completes the join phase at its deadline, or extends the initial delay if members are still arriving. */
@@ -122,14 +130,14 @@ export function joinDeadlinePassed(context: DecisionContext, group: LiveGroup): 
 
 /**
  * Completes the join phase. Dynamic members that did not rejoin are removed; static ones stay until their session
- * expires. The next generation starts and the parked joins get their responses. If no member is left, the group is
- * recorded as empty.
+ * expires, and absent ones until their lease ends. The next generation starts and the parked joins get their responses.
+ * If no member is left, the group is recorded as empty.
  */
 function completeJoin(context: DecisionContext, group: LiveGroup): void {
   group.initialDelay = undefined;
   group.joinDeadlineMs = undefined;
   for (const member of group.members.values()) {
-    if (member.awaitingJoin === undefined && member.instanceId === null) dropMember(context, group, member.memberId);
+    if (isAwaited(context, group, member) && member.instanceId === null) dropMember(context, group, member.memberId);
   }
   if (group.members.size === 0) {
     becomeEmpty(context, group);
@@ -139,11 +147,13 @@ function completeJoin(context: DecisionContext, group: LiveGroup): void {
     group.joinDeadlineMs = context.now.monotonicMs + group.rebalanceTimeoutMs;
     return;
   }
+  for (const member of group.members.values()) member.absence = absenceOf(context.stored, group, member);
   group.generation += 1;
   group.protocol = group.electProtocol();
   group.updateSubscribedTopics();
   group.enter('CompletingRebalance', context.now.wallMs);
   for (const member of group.members.values()) {
+    if (member.absence !== undefined) continue;
     respondToJoin(context, member, joinResponse(group, member));
     restartSession(context, member);
     member.isNew = false;

@@ -36,11 +36,12 @@ function validateSync(group: LiveGroup, request: SyncRequest): GroupError {
   if (group.phase === 'Empty') return 'UNKNOWN_MEMBER_ID';
   const error = group.check(request.memberId, request.instanceId);
   if (error !== 'NONE') return error;
-  if (request.generation !== group.generation) return 'ILLEGAL_GENERATION';
+  if (request.generation !== group.generationOf(request.memberId)) return 'ILLEGAL_GENERATION';
   if (differs(request.protocolType, group.protocolType) || differs(request.protocol, group.protocol)) {
     return 'INCONSISTENT_GROUP_PROTOCOL';
   }
-  return group.phase === 'PreparingRebalance' ? 'REBALANCE_IN_PROGRESS' : 'NONE';
+  const mustRejoin = group.phase === 'PreparingRebalance' || request.generation !== group.generation;
+  return mustRejoin ? 'REBALANCE_IN_PROGRESS' : 'NONE';
 }
 
 function differs(requested: string | null, current: string | null): boolean {
@@ -50,7 +51,8 @@ function differs(requested: string | null, current: string | null): boolean {
 /** Writes the generation with its assignments, and responds to all parked SyncGroup requests. */
 function becomeStable(context: DecisionContext, group: LiveGroup, request: SyncRequest): void {
   const assignments = new Map(request.assignments.map(({ memberId, assignment }) => [memberId, assignment]));
-  const assignmentOf = (memberId: string): Uint8Array => assignments.get(memberId) ?? NO_BYTES;
+  const assignmentOf = (memberId: string): Uint8Array =>
+    group.members.get(memberId)?.absence?.assignment ?? assignments.get(memberId) ?? NO_BYTES;
   let bytes = group.protocolBytes;
   for (const memberId of group.members.keys()) bytes += assignmentOf(memberId).byteLength;
   if (bytes > context.config.groupRecordBytesMax) {
