@@ -3,7 +3,9 @@ export { groupOfRedriveChannel, redriveRecordKey } from './redrives/records.js';
 export { busTopics, topicOfGroup } from './admin/bus-topics.js';
 export { DEFAULT_MAX_REDRIVES, failedJobsOf } from './admin/dead-letter-box.js';
 export { deadLetterChannels, markedOffset } from './core/dead-letter-channels.js';
-export { highChannel } from './core/channels.js';
+export { type MayStream, StreamedReply } from './calls/streamed-reply.js';
+export type { Mixed } from './core/contracts/mixed-channels.js';
+export { controlChannel, highChannel } from './core/channels.js';
 export { HIGH_DEDUPE_PREFIX } from './core/port/queue-moves.js';
 export { JobInspector, type InspectedJob } from './queues/log-store/jobs/job-inspector.js';
 export { JobOperator } from './queues/log-store/jobs/job-operator.js';
@@ -80,7 +82,7 @@ export type {
 } from './core/engine.js';
 export { type ErrorCode, TrunklineError } from './core/errors/error.js';
 export { decodeLimitRecord, withLimit } from './core/options/group-limits.js';
-export { HEADER } from './core/messages/headers.js';
+export { HEADER, isUserHeader } from './core/messages/headers.js';
 export { type BusLimits, resolveLimits } from './core/options/limits.js';
 export type { PlannedAcl, PlannedGroup, PlannedResources, PlannedTopic } from './core/port/resources.js';
 export { IdleWaiter, waitAtMost } from './core/waiting.js';
@@ -133,7 +135,7 @@ export { PublishCall } from './engine-kit/publish-call.js';
 export { readHistory } from './engine-kit/read-history.js';
 export { SlidingWindowRates } from './engine-kit/sliding-window-rates.js';
 export { type SendCallback, SendBatcher } from './send/send-batcher.js';
-export { checkMessage } from './send/send-checks.js';
+export { checkKey, checkMessage } from './send/send-checks.js';
 export type {
   AnnouncedCodec,
   AnnouncedContract,

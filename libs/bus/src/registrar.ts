@@ -1,4 +1,5 @@
 import { Responder } from './calls/responder.js';
+import { mayStream } from './calls/streamed-reply.js';
 import type { Components } from './components.js';
 import type { HandlerConsumer } from './consume/handler-consumer.js';
 import type { HandlerRegistry } from './consume/handler-registry.js';
@@ -22,6 +23,7 @@ import type { JobFailureHandler, JobFailureOptions } from './queues/job-failure.
 import type { Recurrence } from './queues/schedules/recurrence.js';
 import { createSchedule } from './queues/schedules/schedule.js';
 import { Workers } from './queues/workers/workers.js';
+import { ReplyStreams } from './streams/reply-streams.js';
 import { createStreamConsumer, createUploadConsumer } from './streams/stream-responder.js';
 import { Subscriptions, type TopicSource } from './topics/subscriptions.js';
 import { type TableOptions, Table } from './topics/table.js';
@@ -81,7 +83,12 @@ export class Registrar {
     handler: RespondHandler<Req, RepIn>,
     options: RespondOptions,
   ): RegisteredHandler {
-    return this.#responder(call, options, () => new Responder(this.components, call, handler, options).consumer);
+    const streams = mayStream(call) ? new ReplyStreams(this.components, call) : undefined;
+    return this.#responder(
+      call,
+      options,
+      () => new Responder(this.components, call, handler, options, streams).consumer,
+    );
   }
 
   respondStream<Req, Item, ReqIn, ItemIn>(

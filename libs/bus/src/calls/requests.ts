@@ -27,6 +27,7 @@ import { RequestTimeouts } from './request-timeouts.js';
 import { ResponderMonitor } from './responder-monitor.js';
 import type { CallRoutes } from './routed/call-routes.js';
 import type { ParentRequest } from './routed/routed-exchange.js';
+import { type StreamedReply, mayStream } from './streamed-reply.js';
 
 export interface CallerDependencies extends Pick<
   BusContext,
@@ -54,6 +55,12 @@ interface Origin {
   readonly parent: ParentRequest | undefined;
 }
 
+type AdoptStream = (
+  call: Call<unknown, unknown, never, never>,
+  first: Delivery,
+  options: RequestOptions,
+) => StreamedReply;
+
 /** The caller's side of calls with one reply. */
 export class Requests {
   readonly #pending = new InFlightMap<string, PendingRequest>();
@@ -65,7 +72,10 @@ export class Requests {
   /** The last encoded deadline, which requests of the same millisecond share. */
   #deadline = { atMs: -1, bytes: EMPTY_BYTES };
 
-  constructor(private readonly deps: CallerDependencies) {
+  constructor(
+    private readonly deps: CallerDependencies,
+    private readonly adoptStream: AdoptStream,
+  ) {
     this.#host = {
       timeouts: new RequestTimeouts(deps.clock),
       settled: (id) => {
@@ -103,6 +113,7 @@ export class Requests {
       };
       const frame = await claimOrder.after(call, options.key, packed, send, isPromise(packed) ? 0 : packed.byteLength);
       if (headerText(frame.headers, HEADER.frame) === 'error') throw responseError(call.name, frame);
+      if (mayStream(call) && frame.headers.has(HEADER.streamId)) return this.adoptStream(call, frame, options);
       return attempt.decoding(decodePayload(call.reply, frame, this.deps));
     });
     return deadline.watch(result) as Promise<Rep>;
@@ -181,6 +192,7 @@ export class Requests {
       this.#address(headers, id, deadline);
       const record = deps.routes.records.of(call);
       if (record !== 'payloads') headers.set(HEADER.record, RECORD_HEADER[`${record}`]);
+      if (mayStream(call)) headers.set(HEADER.silenceMs, utf8(String(Math.ceil(deadline.timeoutMs))));
       const key = keyBytes(options.key);
       const { name: channel } = call;
       const message = key === undefined ? { channel, value, headers } : { channel, key, value, headers };
@@ -201,7 +213,9 @@ export class Requests {
       pending.watch();
       const publish = (): void => this.#publish(call, pending, message);
       if (pending.isBroadcast || !deps.routes.isAvailable) return publish();
-      this.#after(pending, deps.inbox.create(), deps.channels.ready(call), () => {
+      const inbox = mayStream(call) ? deps.inbox.open() : deps.inbox.create();
+      this.#after(pending, inbox, deps.channels.ready(call), () => {
+        if (mayStream(call)) this.#expectStream(pending, headers);
         pending.route = deps.routes.send({
           id,
           message,
@@ -217,6 +231,16 @@ export class Requests {
         if (pending.route === undefined) publish();
       });
     });
+  }
+
+  /** The frames of a stream come through the inbox, even if its request is routed. */
+  #expectStream(pending: PendingRequest, headers: Map<string, Uint8Array>): void {
+    const { inbox } = this.deps;
+    inbox.receive(pending.id, (frame) => {
+      pending.route?.end();
+      pending.onReply(frame);
+    });
+    headers.set(HEADER.replyTo, inbox.address); // Opening may have changed it.
   }
 
   /** Adds the correlation id, the reply address and the deadline. */

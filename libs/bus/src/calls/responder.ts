@@ -7,6 +7,7 @@ import { isPromise } from '../core/contracts/codec.js';
 import type { BusContext } from '../core/context.js';
 import { type Call, isBroadcastCall } from '../core/contracts/contract.js';
 import { decodePayload } from '../core/contracts/decoding.js';
+import { skippingOthers } from '../core/contracts/mixed-channels.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { CallFailed, Reject, TrunklineError } from '../core/errors/error.js';
 import type { RespondHandler, RespondOptions } from '../core/options/handler-options.js';
@@ -27,6 +28,7 @@ import { errorFrame } from './frames.js';
 import { LoadShedder } from './load-shedder.js';
 import type { CallRoutes } from './routed/call-routes.js';
 import { RoutedRequest } from './routed/routed-delivery.js';
+import { StreamedReply } from './streamed-reply.js';
 import { UnacknowledgedReplies } from './unacknowledged-replies.js';
 
 /** The default concurrency of a responder. It is high because responders mostly wait for I/O. */
@@ -39,6 +41,19 @@ export interface ResponderDependencies
   readonly batcher: SendBatcher;
   readonly cancellations: CancellationListener;
   readonly routes: CallRoutes;
+}
+
+/** Sends the results that are a {@link StreamedReply}. */
+export interface ReplyStreamer {
+  /** Takes over `watching`. Resolves once the first frame is written, after which no other responder could resume. */
+  open(
+    consumer: HandlerConsumer,
+    request: AcceptedRequest,
+    watching: CancellationWatch,
+    reply: StreamedReply,
+  ): Promise<undefined>;
+  /** Resolves when every open stream has ended. */
+  settled(): Promise<void>;
 }
 
 /** The responder's side of calls with one reply. The reply is written before the request is acknowledged. */
@@ -54,6 +69,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     readonly call: Call<Req, Rep, ReqIn, RepIn>,
     handler: RespondHandler<Req, RepIn>,
     options: RespondOptions,
+    private readonly streams?: ReplyStreamer,
   ) {
     const interceptors = [...deps.interceptors, ...(options.interceptors ?? [])];
     const group = respondersGroup(call.name);
@@ -75,9 +91,13 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
         channels: channelsOf(call),
         control: [call.name],
       },
-      timeout === undefined
-        ? (delivery) => this.#deliver(delivery)
-        : (delivery) => this.#deliver(delivery).finally(() => untilReturned(timeout, delivery)),
+      skippingOthers(
+        call,
+        timeout === undefined
+          ? (delivery) => this.#deliver(delivery)
+          : (delivery) => this.#deliver(delivery).finally(() => untilReturned(timeout, delivery)),
+      ),
+      streams && (() => streams.settled()),
     );
     this.consumer.blockers.watch(timeout?.problem);
   }
@@ -94,6 +114,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       return await this.#publish(delivery, rejection);
     }
     const reply = await (shedder?.measure(() => this.#reply(request)) ?? this.#reply(request));
+    if (reply === undefined) return;
     if (message.aborted?.code === 'CLOSED') {
       if (message.isCutShort || message.isAbandoned) throw message.aborted; // Another responder will receive it.
     } else if (message.aborted !== undefined) {
@@ -127,8 +148,8 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     this.deps.logger.error(`${this.consumer.name}: failed to send a reply`, { to, error: error.message });
   }
 
-  /** The reply, or an error frame. Never rejects. */
-  async #reply(request: AcceptedRequest): Promise<OutgoingMessage> {
+  /** The reply, or an error frame. Undefined for a stream, and it rejects only if that cannot be opened. */
+  async #reply(request: AcceptedRequest): Promise<OutgoingMessage | undefined> {
     const { idBytes, to, message } = request;
     const { call } = this;
     const headers = replyHeaders(message, idBytes);
@@ -144,6 +165,11 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       const payload = isPromise(decoded) ? await watched(decoded) : decoded;
       const running = this.#handle(payload, message);
       const result = isPromise(running) ? await watched(running) : running;
+      if (this.streams !== undefined && result instanceof StreamedReply) {
+        const handedOver = watching ?? watchCancellation(this.deps, this.consumer, request);
+        watching = undefined;
+        return this.streams.open(this.consumer, request, handedOver, result);
+      }
       const checking = this.deps.validator?.check(call.reply, call.name, result);
       const checked = isPromise(checking) ? await watched(checking) : checking;
       const packed = this.deps.encoder.pack(call.reply, call.name, checked ?? (result as RepIn), headers);

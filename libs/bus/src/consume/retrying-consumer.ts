@@ -2,6 +2,7 @@ import { channelsOf, highChannel } from '../core/channels.js';
 import { keepsJobPayloads } from '../core/messages/claims.js';
 import type { Codec } from '../core/contracts/codec.js';
 import { type Contract, isTracked } from '../core/contracts/contract.js';
+import { skippingOthers } from '../core/contracts/mixed-channels.js';
 import { deadLetterSpec } from '../core/dead-letter-channels.js';
 import { lacksFeature } from '../compat/aliases/missing-features.js';
 import type { ChannelSpec, Deliver, DeliveryOrder, SubscriptionMode } from '../core/engine.js';
@@ -127,8 +128,9 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       ...(limits.permitGroup !== undefined && { permitGroup: limits.permitGroup }),
       prepare: limits.checkFeatures,
     },
-    (delivery) =>
+    skippingOthers(contract, (delivery) =>
       delivery.insertion instanceof RedrivenEvent ? delivery.insertion.deliver(delivery, deliver) : deliver(delivery),
+    ),
   );
   for (const each of [first.timeout, limits, redrives]) consumer.blockers.watch(each?.problem);
   consumer.blockers.watch(() => commits()?.problem());

@@ -3,6 +3,7 @@ import { checkCodecs } from './contracts/contract-codecs.js';
 import type { BusEngine, ChannelSpec } from './engine.js';
 import { TrunklineError } from './errors/error.js';
 import { withoutKind } from './contracts/job-kinds.js';
+import { mixedKindOf } from './contracts/mixed-channels.js';
 import { checkContract } from './options/input-types.js';
 
 /** Tracks which channels exist, and which contract each name stands for in this process. */
@@ -81,7 +82,8 @@ const REQUEST_RETENTION_MS = 3_600_000;
  */
 export function channelsOf(contract: Contract): readonly ChannelSpec[] {
   const { name, partitions, retentionMs, kind } = contract;
-  const isCallChannel = isCall(contract);
+  const mixed = mixedKindOf(contract);
+  const isCallChannel = mixed === undefined ? isCall(contract) : mixed === 'call';
   const effectiveRetentionMs = retentionMs ?? (isCallChannel ? REQUEST_RETENTION_MS : undefined);
   const primary: ChannelSpec = {
     channel: name,
@@ -92,7 +94,7 @@ export function channelsOf(contract: Contract): readonly ChannelSpec[] {
     flush: isCallChannel ? 'os' : 'default',
   };
   if (kind === 'queue' && contract.priorities) return [primary, { ...primary, channel: highChannel(name) }];
-  if (!isCallChannel) return [primary];
+  if (!isCall(contract)) return [primary];
   const control = {
     channel: controlChannel(name),
     partitions: 1,
@@ -124,6 +126,7 @@ const KIND_NAMES = {
 } as const;
 
 function differenceBetween(known: Contract, other: Contract): string | undefined {
+  if (mixedKindOf(known) !== undefined && mixedKindOf(other) !== undefined) return undefined;
   if (known.kind !== other.kind) {
     return `is ${KIND_NAMES[known.kind]} in one place and ${KIND_NAMES[other.kind]} in another`;
   }

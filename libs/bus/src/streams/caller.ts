@@ -25,7 +25,7 @@ export class Caller {
     private readonly deps: StreamCallerDependencies,
     private readonly beforeSend: (call: Contract, deadline: CallDeadline) => Promise<void> | undefined,
   ) {
-    this.requests = new Requests(deps);
+    this.requests = new Requests(deps, (call, frame, options) => this.streams.adopt(call, frame, options));
     this.streams = new Streams(deps);
   }
 

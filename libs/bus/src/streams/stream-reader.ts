@@ -8,6 +8,7 @@ import { decodePayload } from '../core/contracts/decoding.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError, abortedError } from '../core/errors/error.js';
 import { type ReplyAddress, HEADER } from '../core/messages/headers.js';
+import { headerText } from '../core/messages/message.js';
 import type { Identified } from '../core/messages/message-ids.js';
 import type { StreamOptions } from '../core/options/send-options.js';
 import { keyBytes } from '../send/payload-encoder.js';
@@ -32,6 +33,8 @@ export interface ReaderSpec<ReqIn> {
   readonly creditItems: number;
   /** Set while the bus is still connecting. */
   readonly connecting: Promise<void> | undefined;
+  /** Set if the request has already been sent: the first frame of its response. */
+  readonly first?: Delivery;
 }
 
 /** Notifications from the caller's side of a stream or upload to its owner. */
@@ -76,7 +79,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     readonly spec: ReaderSpec<ReqIn>,
     readonly events: StreamEvents,
   ) {
-    this.#id = this.deps.uniqueId();
+    this.#id = (spec.first && headerText(spec.first.headers, HEADER.correlationId)) ?? this.deps.uniqueId();
     this.#cause = this.deps.flowIds.causeOf(spec.options);
     const opener = { published: () => events.published(this.#id), fail: (error: TrunklineError) => this.fail(error) };
     this.#request = new OpeningRequest(deps, call, this.#id, opener);
@@ -135,6 +138,10 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     this.#state = 'open';
     signal?.addEventListener('abort', this.#onAbort, { once: true });
     this.deps.inbox.receive(this.#id, (frame) => this.#receive(frame));
+    if (spec.first !== undefined) {
+      this.#receive(spec.first);
+      return this.#sendCredit();
+    }
     const deadline = this.#itemDeadline();
     const interrupted = new Promise<void>((resolve) => (this.#interrupt = resolve));
     try {

@@ -1,6 +1,8 @@
 import type { CallDeadline } from '../calls/call-deadline.js';
 import { type AwaitingResponse, ResponderMonitor } from '../calls/responder-monitor.js';
-import type { StreamCall, UploadCall } from '../core/contracts/contract.js';
+import { StreamedReply, streamOfReplies } from '../calls/streamed-reply.js';
+import type { Call, StreamCall, UploadCall } from '../core/contracts/contract.js';
+import type { Delivery } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { Items } from '../core/iterators.js';
 import type { RequestOptions, StreamOptions } from '../core/options/send-options.js';
@@ -57,6 +59,19 @@ export class Streams {
       this.#events(call.name, () => reader),
     );
     return reader;
+  }
+
+  /** Reads the stream with which a responder has begun to respond to a request. */
+  adopt(call: Call<unknown, unknown, never, never>, first: Delivery, options: RequestOptions): StreamedReply {
+    const timeoutMs = options.timeoutMs ?? call.timeoutMs;
+    const creditItems = this.deps.limits.streamCreditItems;
+    const reader: StreamReader<unknown, unknown, never, never> = new StreamReader(
+      this.deps,
+      streamOfReplies(call),
+      { value: undefined as never, options, timeoutMs, creditItems, connecting: undefined, first },
+      this.#events(call.name, () => reader),
+    );
+    return new StreamedReply(reader);
   }
 
   /** Sends parts until they end or the responder replies. */

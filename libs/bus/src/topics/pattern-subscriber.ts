@@ -1,6 +1,7 @@
 import { type Logger, asError } from '@trunkline/kernel';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { Topic } from '../core/contracts/contract.js';
+import { mixedKindOf } from '../core/contracts/mixed-channels.js';
 import type { HandlerHealth } from '../core/monitoring/health.js';
 import type { InitialTopics } from './initial-topics.js';
 import { SubscriberSet } from './subscriber-set.js';
@@ -118,7 +119,9 @@ export class PatternSubscriber extends SubscriberSet {
       return `${name} is not consumed, because more than ${maxTopics} topics match; narrow the pattern or raise maxTopics`;
     }
     try {
-      const consumer = this.subscribeTo(matchedTopic(this.pattern, name), this.initial?.has(name) === false);
+      const mixed = mixedKindOf(this.pattern);
+      const topic = { ...matchedTopic(this.pattern, name), ...(mixed !== undefined && { mixed }) };
+      const consumer = this.subscribeTo(topic, this.initial?.has(name) === false);
       if (consumer === undefined) {
         this.#yielded.add(name);
         this.logger.info(`${this.name}: skipping ${name}, which another handler consumes in the same group`);

@@ -1,7 +1,8 @@
 import { type Timer, asError } from '@trunkline/kernel';
-import { type Channels, highChannel } from '../core/channels.js';
+import { type Channels, controlChannel, highChannel } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import type { SubscriptionStatus } from '../core/engine.js';
+import { mixedKindOf } from '../core/contracts/mixed-channels.js';
+import type { ListedChannel, SubscriptionStatus } from '../core/engine.js';
 import type { PatternSubscriber } from './pattern-subscriber.js';
 import { applicationTopics } from './topic-pattern.js';
 
@@ -63,12 +64,13 @@ export class TopicDiscovery {
     const isCurrent = (): boolean => listing === this.#latestListing && this.#state === 'running';
     const waiting = this.subscribers;
     try {
-      const topics = applicationTopics(await this.deps.engine.capabilities.listChannels!()).filter((name) =>
-        this.#isTopic(name),
-      );
-      if (this.#state === 'running') await Promise.all(waiting.map((subscriber) => subscriber.prepare(topics)));
+      const listed = await this.deps.engine.capabilities.listChannels!();
+      const topicsOf = ({ pattern }: PatternSubscriber): string[] =>
+        this.#topics(listed, mixedKindOf(pattern) !== undefined);
+      if (this.#state === 'running')
+        await Promise.all(waiting.map((subscriber) => subscriber.prepare(topicsOf(subscriber))));
       if (this.#state !== 'running') return;
-      for (const subscriber of waiting) if (!subscriber.isClosed) subscriber.update(topics);
+      for (const subscriber of waiting) if (!subscriber.isClosed) subscriber.update(topicsOf(subscriber));
     } catch (reason) {
       if (isCurrent()) for (const each of waiting) each.report(`cannot list topics: ${asError(reason).message}`);
       throw reason;
@@ -81,6 +83,12 @@ export class TopicDiscovery {
     const intervals = this.subscribers.map(({ pattern }) => pattern.refreshMs);
     if (intervals.length === 0) return;
     this.#timer = this.deps.clock.after(Math.min(...intervals), () => this.#refreshInBackground());
+  }
+
+  /** The channel of another service's call may carry events too. Only its control channel shows that it is one. */
+  #topics(listed: readonly ListedChannel[], includesCalls: boolean): string[] {
+    const considered = includesCalls ? listed.filter(({ channel }) => !channel.endsWith(controlChannel(''))) : listed;
+    return applicationTopics(considered).filter((name) => this.#isTopic(name));
   }
 
   /** False if this process knows the name as a queue or a call. */

@@ -1,0 +1,29 @@
+import type { Deliver, Delivery } from '../engine.js';
+import { HEADER } from '../messages/headers.js';
+
+/**
+ * Marks the topic or call of a channel that carries both events and requests, as a pattern of a Nest transport does. Its
+ * subscribers then skip the requests, and its responders skip the events.
+ */
+export interface Mixed {
+  /** A missing channel is created with the retention and flushing of this kind. */
+  readonly mixed: 'topic' | 'call';
+}
+
+export function mixedKindOf(contract: object): Mixed['mixed'] | undefined {
+  return (contract as Partial<Mixed>).mixed;
+}
+
+/** For a mixed contract, acknowledges the messages of the other kind without delivering them. */
+export function skippingOthers(contract: { readonly kind: string }, deliver: Deliver): Deliver {
+  if (mixedKindOf(contract) === undefined) return deliver;
+  const wantsRequests = contract.kind === 'call';
+  return (delivery) => (isRequest(delivery) === wantsRequests ? deliver(delivery) : DONE);
+}
+
+const DONE = Promise.resolve();
+
+/** Whether a message is the request of a call, or its recorded copy. */
+function isRequest({ headers }: Delivery): boolean {
+  return headers.has(HEADER.replyTo) || headers.has(HEADER.recorded);
+}
