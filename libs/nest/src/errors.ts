@@ -59,7 +59,7 @@ function fromFilterResponse({ body, cause }: FilterResponse): unknown {
   return new CallFailed('HANDLER_FAILED', text, undefined, { ...statusIn(body), body });
 }
 
-function statusIn(error: unknown): { status?: number } {
+export function statusIn(error: unknown): { status?: number } {
   const { statusCode, status }: { statusCode?: unknown; status?: unknown } = Object(error);
   const found = [statusCode, status].find((value) => typeof value === 'number');
   return found === undefined ? {} : { status: found };

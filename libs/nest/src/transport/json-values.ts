@@ -3,16 +3,20 @@ import { type MessageHeaders, Reject, RetryLater } from '@trunkline/bus';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { misuse } from '../errors.js';
 import { type KafkaPacket, VALUES_HEADER } from './packets.js';
+import { checkReplaces } from './replaces/replaced-transport.js';
 import type { PacketOptions } from './server-options.js';
 
 /** Whether the options select JSON values. Throws `MISUSE` if they are invalid. */
 export function usesJsonValues(options: PacketOptions): boolean {
-  const { values = 'kafka' } = options;
+  const { replaces, values = replaces === undefined ? 'kafka' : 'json' } = options;
+  checkReplaces(replaces);
+  if (values === 'kafka' && replaces !== undefined) throw misuse("replaces needs JSON values; remove values: 'kafka'");
   if (values === 'kafka') return false;
   if (values !== 'json') throw misuse(`values must be 'kafka' or 'json', got ${JSON.stringify(values)}`);
   const conflict = (['serializer', 'deserializer', 'parser'] as const).find((name) => options[name] !== undefined);
   if (conflict === undefined) return true;
-  throw misuse(`values: 'json' cannot be combined with ${conflict}, which works on Kafka records; remove one of them`);
+  const option = replaces === undefined ? "values: 'json'" : 'replaces';
+  throw misuse(`${option} cannot be combined with ${conflict}, which works on Kafka records; remove one of them`);
 }
 
 export function hasJsonValue(headers: MessageHeaders): boolean {

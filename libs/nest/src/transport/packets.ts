@@ -24,6 +24,7 @@ export interface KafkaRecord {
 export interface KafkaPacket {
   readonly key?: unknown;
   readonly value?: unknown;
+  readonly partition?: unknown;
   readonly headers?: Readonly<Record<string, unknown>>;
 }
 

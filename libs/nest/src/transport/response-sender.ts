@@ -10,7 +10,7 @@ export interface RpcResponse {
 }
 
 /** The most responses that may wait for the engine. A source that emits more is stopped. */
-const MAX_QUEUED_RESPONSES = 10_000;
+export const MAX_QUEUED_RESPONSES = 10_000;
 
 /**
  * Sends the values of a source in order. If the source completes together with its last value, as a promise does, that

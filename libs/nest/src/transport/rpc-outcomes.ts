@@ -5,17 +5,17 @@ import { Reject, RetryLater } from '@trunkline/bus';
 import { Observable, isObservable, of, throwError } from 'rxjs';
 import type { FilterChain } from '../pipeline/nest-internals.js';
 import { filtersOfOutcomes, isFailure, isTranslation, withFilters } from '../pipeline/outcome-filters.js';
-import { TrunklineContext } from './trunkline-context.js';
+import { type HandlerContext, isHandlerContext } from './handler-context.js';
 
 type Catch = (this: unknown, exception: unknown, host: ArgumentsHost, ...rest: never[]) => Observable<unknown>;
 
 let isInstalled = false;
-const events = new WeakSet<TrunklineContext>();
+const events = new WeakSet<HandlerContext>();
 /** The topics for which a crashed filter has been logged. */
 const warned = new Set<string>();
 
 /** Marks a message that has no caller. Its error goes to the log and the dead letter, so Nest must not mask it. */
-export function markAsEvent(context: TrunklineContext): void {
+export function markAsEvent(context: HandlerContext): void {
   events.add(context);
 }
 
@@ -37,7 +37,7 @@ function wrapDefaultFilter(prototype: { catch: Catch }): void {
   const original = prototype.catch;
   prototype.catch = function (exception, host) {
     const context: unknown = host.getArgByIndex(1);
-    if (!(context instanceof TrunklineContext)) return original.call(this, exception, host);
+    if (!isHandlerContext(context)) return original.call(this, exception, host);
     const error = unwrap(exception);
     const isPassedOn = events.has(context) || isOutcome(error) || error instanceof KafkaRetriableException;
     return isPassedOn ? throwError(() => error) : original.call(this, exception, host);
@@ -48,7 +48,7 @@ function wrapDispatch(prototype: { handle: Catch }): void {
   const original = prototype.handle;
   prototype.handle = function (exception, host, ...rest) {
     const context: unknown = host.getArgByIndex(1);
-    if (!(context instanceof TrunklineContext)) return original.call(this, exception, host, ...rest);
+    if (!isHandlerContext(context)) return original.call(this, exception, host, ...rest);
     return runFilters(this as FilterChain & BaseRpcExceptionFilter, exception, host, context);
   };
 }
@@ -58,7 +58,7 @@ function runFilters(
   chain: FilterChain & BaseRpcExceptionFilter,
   exception: unknown,
   host: ArgumentsHost,
-  context: TrunklineContext,
+  context: HandlerContext,
 ): Observable<unknown> {
   const error = unwrap(exception);
   const isEvent = events.has(context);

@@ -2,8 +2,13 @@ import type { Deserializer, Serializer, Transport } from '@nestjs/microservices'
 import type { DeliveryOrder, TopicPatternOptions } from '@trunkline/bus';
 import type { TrunklineModuleOptions } from '../module/module-options.js';
 
-/** Options that the client and the server share with Nest's Kafka transport. */
+/** Options that the client and the server share. */
 export interface PacketOptions {
+  /**
+   * The Nest transport that the application was written for. Values are then JSON, requests are the bus's calls, and
+   * handlers get that transport's context and wildcards. Default: none, which follows Nest's Kafka transport.
+   */
+  readonly replaces?: Transport.RMQ | Transport.NATS | Transport.REDIS | Transport.TCP;
   /**
    * With `json`, payloads, responses and errors are JSON, as on Nest's Redis, NATS and TCP transports. It cannot be
    * combined with `serializer`, `deserializer` or `parser`. Default: `kafka`, which follows Nest's Kafka transport:
@@ -24,13 +29,20 @@ export interface PacketOptions {
 /** Options for a `TrunklineServer`: those of `TrunklineModule.forRoot`, and settings for its handlers. */
 export interface TrunklineServerOptions
   extends Omit<TrunklineModuleOptions, 'name' | 'handlers' | 'asyncApi'>, PacketOptions {
-  /** The number of messages of one topic that are handled concurrently. Default: `limits.concurrency`. */
+  /** The number of messages of one topic that are handled concurrently. Default: `limits.concurrency`; 64 for calls. */
   readonly concurrency?: number;
+  /**
+   * With `replaces: Transport.RMQ` and false, an event finishes only when its handler calls `ack` or `nack`, or throws.
+   * Default: true, so that a handler also succeeds by returning.
+   */
+  readonly noAck?: boolean;
+  /** With `noAck: false`: an event is retried this long after its handler has returned. Default: 1,800,000, as on RabbitMQ. */
+  readonly ackTimeoutMs?: number;
   /** Default: `key`. Nest's Kafka transport behaves like `partition`. */
   readonly order?: DeliveryOrder;
   /**
    * Where a new group starts reading a pattern's topic. Default: `earliest` for events, so that none is lost, and
-   * `latest` for requests, because the callers of old ones have stopped waiting.
+   * `latest` for requests without `replaces`, because the callers of old ones have stopped waiting.
    */
   readonly from?: 'earliest' | 'latest';
   /**
@@ -44,10 +56,10 @@ export interface TrunklineServerOptions
    * Default: any topic except queues and the bus's internal topics.
    */
   readonly replyTopics?: readonly (string | RegExp)[];
-  /** For patterns that are regular expressions: how often topics are listed, and how many may match each. */
+  /** For patterns that are wildcards or regular expressions: how often topics are listed, and how many may match each. */
   readonly patterns?: Pick<TopicPatternOptions, 'refreshMs' | 'maxTopics'>;
   /**
-   * The server binds the handlers that name this transport or none. Default: `Transport.KAFKA`, so that
+   * The server binds the handlers that name this transport or none. Default: `replaces`, or else `Transport.KAFKA`, so that
    * `@EventPattern('x', Transport.KAFKA)` works unchanged.
    */
   readonly transportId?: Transport | symbol;

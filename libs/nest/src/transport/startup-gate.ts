@@ -16,7 +16,7 @@ const holding = new Set<StartupGate>();
  */
 export class StartupGate {
   readonly #bus: Bus;
-  readonly #handlers = new Map<string | RegExp, RegisteredHandler>();
+  readonly #handlers = new Map<string | RegExp, readonly RegisteredHandler[]>();
   #phase: 'before-init' | 'initializing' | 'open' = 'open';
   #grace: Timer | undefined;
 
@@ -31,10 +31,7 @@ export class StartupGate {
   static beforeSend(topic: string, isRequest: boolean): void {
     for (const gate of holding) {
       if (!isRequest && gate.#phase === 'initializing') continue;
-      gate
-        .#handlerOf(topic)
-        ?.ready()
-        .catch(() => {}); // `open` reports the error.
+      for (const handler of gate.#handlersOf(topic)) handler.ready().catch(() => {}); // `open` reports the error.
     }
   }
 
@@ -50,9 +47,9 @@ export class StartupGate {
   }
 
   /** Starts the bus. Resolves when the handlers, given by topic or pattern, are consuming or held. */
-  async start(handlers: ReadonlyMap<string | RegExp, RegisteredHandler>): Promise<void> {
+  async start(handlers: ReadonlyMap<string | RegExp, readonly RegisteredHandler[]>): Promise<void> {
     if (this.#phase === 'open') return await this.#bus.start();
-    for (const [topic, handler] of handlers) this.#handlers.set(topic, handler);
+    for (const [topic, each] of handlers) this.#handlers.set(topic, each);
     this.#bus.handlerControl.hold();
     await this.#bus.start();
     this.#waitForInit();
@@ -71,9 +68,9 @@ export class StartupGate {
     holding.delete(this);
   }
 
-  #handlerOf(topic: string): RegisteredHandler | undefined {
+  #handlersOf(topic: string): readonly RegisteredHandler[] {
     const isMatch = (pattern: string | RegExp): boolean => typeof pattern !== 'string' && topic.search(pattern) >= 0;
-    return this.#handlers.get(topic) ?? [...this.#handlers].find(([pattern]) => isMatch(pattern))?.[1];
+    return this.#handlers.get(topic) ?? [...this.#handlers].find(([pattern]) => isMatch(pattern))?.[1] ?? [];
   }
 
   #waitForInit(): void {

@@ -12,7 +12,18 @@ const HASH_LENGTH = 8;
  */
 export function topicOf(route: string): string {
   if (TOPIC_NAME.test(route)) return route;
-  const slug = route.replace(/[^a-zA-Z0-9._]+/g, '-').replace(/^-+|-+$/g, '');
   const hash = createHash('sha256').update(route).digest('hex').slice(0, HASH_LENGTH);
-  return `${slug.slice(0, SLUG_LENGTH_MAX) || 'pattern'}-${hash}`;
+  return `${slugOf(route) || 'pattern'}-${hash}`;
+}
+
+/** The source of a regular expression for the hashed topics of the routes that start with `prefix`. */
+export function hashedTopicsOf(prefix: string): string {
+  return `${slugOf(prefix).replaceAll('.', '\\.')}.*-[0-9a-f]{${HASH_LENGTH}}`;
+}
+
+function slugOf(route: string): string {
+  return route
+    .replace(/[^a-zA-Z0-9._]+/g, '-')
+    .replace(/^-+|-+$/g, '')
+    .slice(0, SLUG_LENGTH_MAX);
 }

@@ -1,276 +1,183 @@
-import {
-  ClientProxy,
-  type IncomingResponse,
-  KafkaHeaders,
-  KafkaParser,
-  type ReadPacket,
-  type WritePacket,
-} from '@nestjs/microservices';
+import { ClientProxy, type ReadPacket, type WritePacket } from '@nestjs/microservices';
 import { KafkaResponseDeserializer } from '@nestjs/microservices/deserializers/kafka-response.deserializer.js';
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
-import { type Delivery, HEADER, type LimitOptions, type BusLimits, TrunklineError } from '@trunkline/bus';
-import {
-  type AdaptedEngine,
-  type AnyEngine,
-  FlowIds,
-  InboxPartition,
-  SendBatcher,
-  checkMessage,
-  resolveLimits,
-} from '@trunkline/bus/engine';
-import { type Clock, type Random, utf8 } from '@trunkline/kernel';
-import { nodeClock, nodeRandom } from '@trunkline/platform';
+import type { BusHealth, PublishOptions } from '@trunkline/bus';
+import { type AdaptedEngine, IdleWaiter, checkKey } from '@trunkline/bus/engine';
 import { type Observable, from } from 'rxjs';
-import { misuse } from '../errors.js';
-import { sharedEngine } from '../module/shared-engine.js';
-import { hasJsonValue, jsonPacket, markAsJson, parseJson, usesJsonValues } from './json-values.js';
-import { type KafkaPacket, outgoing, recordOf } from './packets.js';
-import { type PartitionEncoding, partitionBytes } from './reply-to.js';
-import type { PacketOptions } from './server-options.js';
-import { StartupGate } from './startup-gate.js';
-import { topicOf } from './topic-name.js';
+import { type TrunklineClientOptions, checkClientOptions } from './client-options.js';
+import { ConnectionStatus } from './connection-status.js';
+import { RecordClient } from './record-client.js';
+import { BusClient } from './replaces/bus-client.js';
 
-/** Options for a {@link TrunklineClient}. */
-export interface TrunklineClientOptions extends PacketOptions {
-  /** The name of the calling service. Its responses arrive on `<service>.replies`. */
-  readonly service: string;
-  /** The engine can be shared with the module, a `TrunklineServer` and other clients. */
-  readonly engine: AnyEngine;
-  /** How long to wait for the first response, and between two responses. Default: 30,000. */
-  readonly timeoutMs?: number;
-  /**
-   * The encoding of `kafka_replyPartition`: `text` (default) for Nest responders, `int32` for Spring. Trunkline reads
-   * both.
-   */
-  readonly replyPartition?: PartitionEncoding;
-  readonly limits?: LimitOptions;
-  /** Adds the headers `tl-root-id` and `tl-cause-id` to the messages that a handler sends. Default: true. */
-  readonly flowIds?: boolean;
-  /** Default: the system clock. */
-  readonly clock?: Clock;
-  readonly random?: Random;
-}
-
-const TIMEOUT_MS = 30_000;
-/** The partition count of a new reply channel. If there are more clients, they share partitions. */
-const REPLY_PARTITIONS = 16;
-const REPLY_RETENTION_MS = 600_000;
-const REPLY_CONCURRENCY = 1_000;
-
-/** A request that is waiting for responses. */
-interface Pending {
-  readonly callback: (packet: WritePacket) => void;
-  timer: { cancel(): void };
-}
+/** Nest leaves the result of `emit` untyped. */
+type EmitResult = ReadPacket['data'];
+type KeyedPacket = ReadPacket & Pick<PublishOptions, 'key'>;
 
 /**
  * A Nest `ClientProxy` for any engine of the bus.
  *
- * `emit` resolves when the engine has stored the event. `send` reaches a `TrunklineServer` or Nest's Kafka transport on
- * the same broker, and fails with `TIMED_OUT` after `timeoutMs` without a response.
+ * `emit` resolves when the engine has stored the event. With `replaces`, `send` is a call of the bus, which reaches a
+ * `@MessagePattern` or a `@Respond`. Without it, `send` reaches a `TrunklineServer` or Nest's Kafka transport on the same
+ * broker. Either fails with `TIMED_OUT` after `timeoutMs` without a response.
  *
  * @example
  * ClientsModule.register([{ name: 'BILLING', customClass: TrunklineClient, options: { service: 'shop', engine } }]);
  */
 export class TrunklineClient extends ClientProxy {
   readonly #options: TrunklineClientOptions;
-  readonly #usesJson: boolean;
-  #engine: AdaptedEngine;
-  readonly #clock: Clock;
-  readonly #limits: BusLimits;
-  readonly #batcher: SendBatcher;
-  readonly #flowIds: FlowIds;
-  readonly #replyChannel: string;
-  #inbox: InboxPartition;
-  readonly #parser: KafkaParser;
-  readonly #pending = new Map<string, Pending>();
+  readonly #connection: ConnectionStatus;
+  readonly #emitted = new IdleWaiter(() => this.#emitting === 0);
+  #emitting = 0;
+  #records: RecordClient;
+  /** Set while a client with `replaces` is connected. */
+  #calls: BusClient | undefined;
   #connecting: Promise<AdaptedEngine> | undefined;
+  #closing: Promise<void> | undefined;
 
   constructor(options: TrunklineClientOptions) {
     super();
-    const { service, engine, limits, parser, clock = nodeClock, random = nodeRandom, timeoutMs = TIMEOUT_MS } = options;
-    if (!/^[a-zA-Z0-9._-]{1,100}$/.test(service))
-      throw misuse(`service must be 1 to 100 characters from a-z A-Z 0-9 . _ -, got "${service}"`);
-    if (!(timeoutMs >= 1)) throw misuse(`timeoutMs must be at least 1, got ${timeoutMs}`);
+    checkClientOptions(options);
     this.#options = options;
-    this.#usesJson = usesJsonValues(options);
-    this.#engine = sharedEngine(engine);
-    this.#clock = clock;
-    this.#limits = resolveLimits(limits, engine);
-    this.#batcher = new SendBatcher(engine, this.#limits);
-    this.#flowIds = new FlowIds(this.#engine.capabilities, this.#limits, options.flowIds ?? true);
-    this.#replyChannel = `${service}.replies`;
-    this.#inbox = this.#createInbox(random.below(REPLY_PARTITIONS));
-    this.#parser = new KafkaParser({ keepBinary: parser?.keepBinary ?? false });
+    this.#connection = new ConnectionStatus(options, (status) => this._status$?.next(status)); // Nest 10 has no status.
+    this.#records = this.#createRecordClient();
     this.serializer = options.serializer ?? new KafkaRequestSerializer();
     this.deserializer = options.deserializer ?? new KafkaResponseDeserializer();
   }
 
+  /** `connected` or `disconnected`. From its first use on, it follows an outage within about four seconds. */
+  override get status(): Observable<string> {
+    this.#connection.watch();
+    return super.status;
+  }
+
+  /** Listens to a connection event of Nest's transports, such as `connect`, `disconnect` or `error`. */
+  override on(event: string, listener: Function): void {
+    this.#connection.on(event, listener);
+  }
+
   /** Rejects if the engine is unreachable. The next call tries again. */
-  async connect(): Promise<AdaptedEngine> {
-    this.#connecting ??= this.#engine.start().then(() => {
-      this._status$?.next('connected'); // Nest 10 has no status.
-      return this.#engine;
-    });
-    try {
-      return await this.#connecting;
-    } catch (reason) {
+  connect(): Promise<AdaptedEngine> {
+    this.#connecting ??= this.#connect().catch((reason: unknown) => {
       this.#connecting = undefined;
+      this.#connection.failedToOpen(reason);
       throw reason;
-    }
+    });
+    return this.#connecting;
   }
 
   /** Fails pending requests with `CLOSED`, and waits until emitted events have been sent. A later send connects again. */
-  async close(): Promise<void> {
-    for (const id of this.#pending.keys()) {
-      this.#settle(id, { err: new TrunklineError('CLOSED', 'the client was closed before the response arrived') });
-    }
-    if (this.#connecting === undefined) return;
-    await this.#connecting.catch(() => {});
-    await this.#inbox.close();
-    await this.#batcher.idle();
-    await this.#engine.close().finally(() => (this.#connecting = undefined));
-    // `ClientsModule.register` gives the same client to every application that is compiled from its module.
-    this.#engine = sharedEngine(this.#options.engine);
-    this.#inbox = this.#createInbox(this.#inbox.index);
-    this._status$?.next('disconnected');
+  close(): Promise<void> {
+    return (this.#closing ??= this.#close().finally(() => (this.#closing = undefined)));
+  }
+
+  /** The health of its bus. Undefined without `replaces`, and while it is not connected. */
+  health(): BusHealth | undefined {
+    return this.#calls?.bus.health();
   }
 
   /** Does nothing. It exists for code that was written for Nest's Kafka client. */
   subscribeToResponseOf(_pattern: unknown): void {}
 
+  /** Events of a pattern that have the same `key` are handled in order, one at a time. */
+  override emit<Result = EmitResult, Input = unknown>(
+    pattern: unknown,
+    data: Input,
+    options?: Pick<PublishOptions, 'key'>,
+  ): Observable<Result> {
+    if ((pattern ?? null) === null || (data ?? null) === null) return super.emit(pattern, data); // Nest's error.
+    return this.#emit(() => this.dispatchEvent({ ...this.#packetOf(pattern, data), ...options }));
+  }
+
   /** Emits several events, like the method of Nest's Kafka client. */
   emitBatch<T = unknown>(pattern: unknown, { messages }: { readonly messages: readonly T[] }): Observable<void> {
-    const sent = this.connect().then(async () => {
-      await Promise.all(messages.map((data) => this.dispatchEvent(this.createPacket(pattern, data))));
+    return this.#emit(async () => {
+      await Promise.all(messages.map((data) => this.dispatchEvent(this.#packetOf(pattern, data))));
     });
-    sent.catch(() => {}); // A subscriber receives the error, but subscribing is optional.
-    return from(sent);
   }
 
   /** Returns the engine. */
   unwrap<T = AdaptedEngine>(): T {
-    return this.#engine as T;
+    return this.#records.engine as T;
   }
 
-  protected async dispatchEvent<T>(packet: ReadPacket): Promise<T> {
-    await this.#send(packet, new Map());
+  protected async dispatchEvent<T>(packet: KeyedPacket): Promise<T> {
+    const { ordered, service } = this.#options;
+    const route = this.normalizePattern(packet.pattern as string);
+    checkKey(route, packet.key);
+    await (this.#calls ?? this.#records).emit(route, packet, packet.key ?? (ordered === true ? service : undefined));
     return undefined as T;
   }
 
-  protected publish(partial: ReadPacket, callback: (packet: WritePacket) => void): () => void {
-    const { id, ...packet } = this.assignPacketId(partial);
-    if (this.#pending.size >= this.#limits.maxPendingRequests) {
-      const text = `${this.#pending.size} requests are waiting for responses (limits.maxPendingRequests); await earlier ones first`;
-      callback({ err: new TrunklineError('OVERLOADED', text) });
-      return () => {};
-    }
-    this.#pending.set(id, { callback, timer: this.#timer(id, packet.pattern) });
-    this.#request(id, packet).catch((err: unknown) => this.#settle(id, { err }));
-    return () => this.#forget(id);
+  protected publish(packet: ReadPacket, callback: (packet: WritePacket) => void): () => void {
+    const route = this.normalizePattern(packet.pattern as string);
+    return this.#calls?.send(route, packet, callback) ?? this.#sendAsRecord(route, packet, callback);
   }
 
-  /** One channel serves every pattern. Nest's transport instead needs a topic `<pattern>.reply` for each. */
-  #createInbox(preferred: number): InboxPartition {
-    const engine = this.#engine;
-    const channel = this.#replyChannel;
-    const spec = { channel, partitions: REPLY_PARTITIONS, retentionMs: REPLY_RETENTION_MS, flush: 'os' } as const;
-    return new InboxPartition({
-      engine,
-      clock: this.#clock,
-      channel,
-      preferred,
-      subscription: { order: 'partition', concurrency: REPLY_CONCURRENCY },
-      createChannel: () => engine.ensure([spec]),
-      deliver: (response) => this.#receive(response),
-      pendingIds: () => this.#pending.keys(),
-    });
+  #sendAsRecord(route: string, packet: ReadPacket, callback: (packet: WritePacket) => void): () => void {
+    return this.#records.send(route, this.assignPacketId(packet), callback);
   }
 
-  async #request(id: string, packet: ReadPacket): Promise<void> {
-    await this.#inbox.open();
-    const { timeoutMs = TIMEOUT_MS, replyPartition = 'text' } = this.#options;
-    const headers = new Map([
-      [KafkaHeaders.CORRELATION_ID as string, utf8(id)],
-      [KafkaHeaders.REPLY_TOPIC, utf8(this.#replyChannel)],
-      [KafkaHeaders.REPLY_PARTITION, partitionBytes(this.#inbox.index, replyPartition)],
-      [HEADER.deadline, utf8(String(this.#clock.nowMs() + timeoutMs))],
-    ]);
-    if (this.#pending.has(id)) await this.#send(packet, headers);
+  #emit<T>(dispatch: () => Promise<T>): Observable<T> {
+    const sent = this.connect().then(dispatch);
+    // A sender that never pauses must not hold up `close`.
+    const count = this.#closing === undefined ? 1 : 0;
+    const settled = (): void => {
+      this.#emitting -= count;
+      this.#emitted.changed();
+    };
+    this.#emitting += count;
+    sent.then(settled, settled); // A subscriber receives the error, but subscribing is optional.
+    return from(sent);
   }
 
-  async #send({ pattern, data, metadata }: ReadPacket, transportHeaders: Map<string, Uint8Array>): Promise<void> {
-    const route = this.normalizePattern(pattern as string);
-    const channel = topicOf(route);
-    StartupGate.beforeSend(channel, transportHeaders.has(KafkaHeaders.REPLY_TOPIC));
-    await this.#engine.ensure([{ channel }]);
-    if (this.#usesJson) markAsJson(transportHeaders);
-    const packet = this.#usesJson
-      ? jsonPacket(data)
-      : ((await this.serializer.serialize(data as never, { pattern: route })) as KafkaPacket);
-    const message = outgoing(channel, { ...packet, headers: { ...metadata, ...packet.headers } }, transportHeaders);
-    checkMessage(message, this.#limits);
-    this.#flowIds.addTo(message, this.#flowIds.causeOf({}));
-    await this.#batcher.send(message);
+  /** Earlier versions of Nest have no dispatch hook. */
+  #packetOf(pattern: unknown, data: unknown): ReadPacket {
+    return this.createPacket?.(pattern, data) ?? { pattern, data };
   }
 
-  async #receive(delivery: Delivery): Promise<void> {
-    const idBytes = delivery.headers.get(KafkaHeaders.CORRELATION_ID);
-    const id = idBytes && Buffer.from(idBytes).toString();
-    if (id === undefined || !this.#pending.has(id)) return;
+  async #connect(): Promise<AdaptedEngine> {
+    await this.#records.start();
+    if (this.#options.replaces !== undefined) await this.#startBus();
+    this.#connection.opened();
+    return this.#records.engine;
+  }
+
+  async #startBus(): Promise<void> {
     try {
-      this.#handleResponse(
-        delivery,
-        hasJsonValue(delivery.headers) ? jsonResponse(id, delivery) : await this.#deserialize(delivery),
-      );
+      this.#calls = new BusClient(this.#options, this.#sendAsRecord.bind(this));
+      await this.#calls.bus.start();
     } catch (reason) {
-      // Rejecting would redeliver this response, and block all later ones in the meantime.
-      this.#settle(id, { err: TrunklineError.from(reason, 'DECODE_FAILED') });
+      await this.#disconnect();
+      throw reason;
     }
   }
 
-  async #deserialize(delivery: Delivery): Promise<IncomingResponse> {
-    return await this.deserializer.deserialize(
-      this.#parser.parse<unknown>(recordOf(delivery, delivery.key, delivery.value)),
-    );
+  async #close(): Promise<void> {
+    this.#records.failPending();
+    if (this.#connecting === undefined) return;
+    await this.#connecting.catch(() => {});
+    await this.#emitted.wait();
+    await this.#disconnect();
   }
 
-  #handleResponse(delivery: Delivery, packet: IncomingResponse): void {
-    const { err, response, isDisposed = false } = packet;
-    if (err !== undefined) return this.#settle(packet.id, { err, isDisposed: true });
-    const isEnd = isDisposed && delivery.headers.has(HEADER.frame);
-    if (isDisposed) return this.#settle(packet.id, isEnd ? { isDisposed } : { response, isDisposed });
-    const pending = this.#pending.get(packet.id);
-    if (pending === undefined) return;
-    pending.timer.cancel();
-    pending.timer = this.#timer(packet.id, delivery.channel);
-    pending.callback({ response });
+  async #disconnect(): Promise<void> {
+    this.#connection.closed();
+    try {
+      await this.#calls?.bus.close();
+      this.#records.failPending();
+      await this.#records.close();
+    } finally {
+      // `ClientsModule.register` gives the same client to every application that is compiled from its module.
+      this.#connecting = this.#calls = undefined;
+      this.#records = this.#createRecordClient();
+    }
   }
 
-  #timer(id: string, pattern: unknown): { cancel(): void } {
-    const { timeoutMs = TIMEOUT_MS } = this.#options;
-    return this.#clock.after(timeoutMs, () => {
-      const text = `${JSON.stringify(pattern)}: no response within ${timeoutMs} ms (timeoutMs)`;
-      this.#settle(id, { err: new TrunklineError('TIMED_OUT', text) });
+  /** A subclass may replace the serializers after this constructor has run. */
+  #createRecordClient(): RecordClient {
+    return new RecordClient(this.#options, {
+      serialize: (value: never, options) => this.serializer.serialize(value, options),
+      deserialize: (value) => this.deserializer.deserialize(value),
     });
   }
-
-  /** Ends a request with its final packet. */
-  #settle(id: string, packet: WritePacket): void {
-    const pending = this.#pending.get(id);
-    this.#forget(id);
-    pending?.callback(packet);
-  }
-
-  #forget(id: string): void {
-    this.#pending.get(id)?.timer.cancel();
-    this.#pending.delete(id);
-    this.#inbox.forget(id);
-  }
-}
-
-function jsonResponse(id: string, { headers, value }: Delivery): IncomingResponse {
-  const error = headers.get(KafkaHeaders.NEST_ERR);
-  if (error !== undefined) return { id, err: parseJson(error), isDisposed: true };
-  return { id, response: parseJson(value), isDisposed: headers.has(KafkaHeaders.NEST_IS_DISPOSED) };
 }

@@ -1,8 +1,9 @@
 import { KafkaContext } from '@nestjs/microservices';
 import { type Message, TrunklineError } from '@trunkline/bus';
+import { applicationHeaders } from './replaces/envelope.js';
 
 /**
- * The value of `@Ctx()` in a transport handler. It extends Nest's `KafkaContext`, so existing handlers work unchanged,
+ * The value of `@Ctx()` on a server without `replaces`. It extends Nest's `KafkaContext`, so existing handlers work unchanged,
  * and adds the bus's `message` with its attempt and abort signal.
  */
 export class TrunklineContext extends KafkaContext {
@@ -34,6 +35,11 @@ export class TrunklineContext extends KafkaContext {
   /** The parsed headers: strings, or objects for headers that contain JSON. */
   getHeaders(): NonNullable<ReturnType<KafkaContext['getMessage']>['headers']> {
     return this.getMessage().headers ?? {};
+  }
+
+  /** The packet's metadata, together with the other headers that its sender has set. Undefined if there are none. */
+  getMetadata(): Record<string, string> | undefined {
+    return applicationHeaders(this.message) as Record<string, string> | undefined;
   }
 
   /** Throws `UNSUPPORTED`. A message is acknowledged when its handler finishes. */

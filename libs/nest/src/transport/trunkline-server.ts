@@ -1,8 +1,6 @@
 import {
   type CustomTransportStrategy,
-  KafkaHeaders,
   KafkaParser,
-  KafkaRetriableException,
   type MessageHandler,
   type MsPattern,
   type ReadPacket,
@@ -12,44 +10,42 @@ import {
 import { NO_MESSAGE_HANDLER } from '@nestjs/microservices/constants.js';
 import { KafkaRequestDeserializer } from '@nestjs/microservices/deserializers/kafka-request.deserializer.js';
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
-import {
-  type Bus,
-  type BusHealth,
-  HEADER,
-  type RegisteredHandler,
-  type Message,
-  bytes,
-  topic,
-  topicPattern,
-} from '@trunkline/bus';
-import { FlowIds, SendBatcher, adaptEngine, resolveLimits, watchRequest } from '@trunkline/bus/engine';
-import { utf8 } from '@trunkline/kernel';
+import { type Bus, type BusHealth, HEADER, type Message, type RegisteredHandler } from '@trunkline/bus';
+import type { Timer } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { types } from 'node:util';
-import { type Observable, lastValueFrom } from 'rxjs';
+import { type Observable, forkJoin, throwError } from 'rxjs';
 import { misuse } from '../errors.js';
 import { createBus } from '../module/create-bus.js';
 import { drainMsOf } from '../module/drain-option.js';
-import { type RpcResponse, ResponseSender, asError } from './response-sender.js';
-import { checkNoWildcard, routeOptions } from './route-options.js';
-import { hasJsonValue, jsonError, jsonPacket, markAsJson, parseJson, usesJsonValues } from './json-values.js';
-import { type KafkaPacket, outgoing, recordOf } from './packets.js';
+import { ConnectionStatus } from './connection-status.js';
+import { EventRunner } from './event-runner.js';
+import type { HandlerContext } from './handler-context.js';
+import { parseJson } from './json-values.js';
+import { recordOf } from './packets.js';
+import { RecordResponder } from './record-responder.js';
+import { type ContextFactory, contextFactory } from './replaces/contexts.js';
+import { envelopeOf } from './replaces/envelope.js';
+import { replyOf } from './replaces/observed-reply.js';
+import { warnOfSharedPatterns } from './replaces/shared-patterns.js';
 import { type ReplyTo, replyToOf } from './reply-to.js';
-import { ReplyTopics } from './reply-topics.js';
-import { markAsEvent, preserveRpcOutcomes } from './rpc-outcomes.js';
+import { bindRoute } from './route-binding.js';
+import { type Route, createRoute, matchingHandlers } from './routes.js';
+import { preserveRpcOutcomes } from './rpc-outcomes.js';
 import type { TrunklineServerOptions } from './server-options.js';
 import { StartupGate } from './startup-gate.js';
 import { topicOf } from './topic-name.js';
 import { TrunklineContext } from './trunkline-context.js';
+import { unboundHandlerWarnings, watchHandlerBinding } from './unbound-handlers.js';
 
 /**
  * Runs `@MessagePattern` and `@EventPattern` controllers on any engine of the bus.
  *
- * Patterns, packets, headers and errors are those of Nest's Kafka transport, so both can share a broker. With
- * `values: 'json'`, payloads, responses and errors are those of its Redis, NATS and TCP transports. Each topic
- * has its own subscription, in the group `<topic>.<service>`. An event is acknowledged when its handler finishes; if
- * the handler throws, it is retried according to the retry policy and then dead-lettered. A request is acknowledged
- * when its responses have been written.
+ * With `replaces`, values, errors, contexts and wildcards are those of that transport, and requests are the bus's calls.
+ * Without it, they are those of Nest's Kafka transport, so both can share a broker.
+ *
+ * Each topic has its own subscription, in the group `<topic>.<service>`. An event is acknowledged when its handlers
+ * finish. A handler that throws is retried according to the retry policy, and the event is then dead-lettered.
  *
  * A pattern that is a RegExp matches existing and later topics. As in Nest, a handler for the exact name takes
  * precedence, and otherwise the first RegExp that matches.
@@ -67,34 +63,44 @@ export class TrunklineServer
   /** @internal Lets the application's lifecycle delay the handlers until start-up has finished. */
   readonly startupGate: StartupGate;
   readonly #options: TrunklineServerOptions;
-  readonly #usesJson: boolean;
   readonly #parser: KafkaParser;
-  readonly #batcher: SendBatcher;
-  readonly #flowIds: FlowIds;
-  readonly #replyTopics: ReplyTopics;
+  readonly #responder: RecordResponder;
+  readonly #events: EventRunner;
+  readonly #connection: ConnectionStatus;
+  readonly #createContext: ContextFactory;
   /** The regular expressions among the patterns, by route. */
   readonly #expressions = new Map<string, RegExp>();
+  readonly #routes = new Map<string, Route>();
+  readonly #wildcards: Route[] = [];
+  #sharedPatternCheck: Timer | undefined;
 
-  /** @throws {TrunklineError} `MISUSE` for an invalid name, limit or retry policy. */
+  /** @throws {TrunklineError} `MISUSE` for an invalid option. */
   constructor(options: TrunklineServerOptions) {
     super();
     preserveRpcOutcomes();
-    const { engine, limits, parser, transportId = Transport.KAFKA } = options;
+    watchHandlerBinding();
+    const { parser, replaces, transportId = replaces ?? Transport.KAFKA } = options;
     this.#options = options;
-    this.#usesJson = usesJsonValues(options);
     this.transportId = transportId;
     this.bus = createBus(options);
     this.startupGate = new StartupGate(this.bus);
-    this.#batcher = new SendBatcher(engine, resolveLimits(limits, engine));
-    this.#flowIds = new FlowIds(
-      adaptEngine(engine).capabilities,
-      resolveLimits(limits, engine),
-      options.flowIds ?? true,
-    );
-    this.#replyTopics = new ReplyTopics(options.replyTopics, adaptEngine(engine), (text) => this.logger.warn(text));
+    this.#responder = new RecordResponder(options, (value) => this.serializer.serialize(value as never), this.logger);
+    this.#events = new EventRunner(options, this.bus.logger);
+    this.#connection = new ConnectionStatus(options, (status) => this._status$?.next(status)); // Nest 10 has no status.
+    this.#createContext =
+      replaces === undefined
+        ? (pattern, value, message) =>
+            new TrunklineContext({ ...this.#parse(message), value: value as never }, message, pattern)
+        : contextFactory(replaces, this.#events.channel);
     this.#parser = new KafkaParser({ keepBinary: parser?.keepBinary ?? false });
     this.serializer = options.serializer ?? new KafkaRequestSerializer();
     this.deserializer = options.deserializer ?? new KafkaRequestDeserializer();
+  }
+
+  /** From its first use on, it follows an outage within about four seconds. */
+  override get status(): Observable<'connected' | 'disconnected'> {
+    this.#connection.watch();
+    return super.status;
   }
 
   /**
@@ -102,23 +108,24 @@ export class TrunklineServer
    * prevented it.
    */
   async listen(callback: (error?: unknown) => void): Promise<void> {
+    const { replaces, clock = nodeClock } = this.#options;
     try {
-      const handlers = new Map<string | RegExp, RegisteredHandler>();
-      for (const [route, handler] of this.messageHandlers)
-        handlers.set(this.#expressions.get(route) ?? topicOf(route), this.#subscribe(route, handler));
-      await this.startupGate.start(handlers);
+      for (const text of unboundHandlerWarnings(this)) this.bus.logger.warn(text);
+      await this.startupGate.start(new Map([...this.messageHandlers].map(([name, first]) => this.#bind(name, first))));
     } catch (reason) {
       return callback(reason);
     }
-    this._status$?.next('connected'); // Nest 10 has no status.
+    if (replaces !== undefined) this.#sharedPatternCheck = warnOfSharedPatterns(this.bus, clock);
+    this.#connection.opened();
     callback();
   }
 
   /** Stops fetching, lets running handlers finish, acknowledges their messages and closes the bus. */
   async close(): Promise<void> {
     this.startupGate.cancel();
+    this.#sharedPatternCheck?.cancel();
     await this.bus.handlerControl.finishShutdown(drainMsOf(this.#options));
-    this._status$?.next('disconnected');
+    this.#connection.closed();
   }
 
   /** Stops fetching and lets running handlers finish. `TrunklineModule` calls it before the first destroy hook. */
@@ -131,8 +138,9 @@ export class TrunklineServer
     return this.bus.health();
   }
 
-  on(event: string): never {
-    throw misuse(`TrunklineServer does not emit the event "${event}"; use status or health()`);
+  /** Listens to a connection event of Nest's transports, such as `connect`, `disconnect` or `error`. */
+  on(event: string, listener?: Function): void {
+    this.#connection.on(event, listener);
   }
 
   /** Returns the bus. */
@@ -148,136 +156,119 @@ export class TrunklineServer
     super.addHandler(route, callback, isEvent, extras);
   }
 
-  #subscribe(route: string, handler: MessageHandler): RegisteredHandler {
-    const options = routeOptions(route, handler, this.#options);
-    const expression = this.#expressions.get(route);
-    if (expression === undefined) {
-      if (this.#usesJson) checkNoWildcard(route);
-      const contract = topic(topicOf(route), bytes(), { tombstones: true });
-      return this.bus.subscribe(contract, (_value, message) => this.#handle(route, route, message), options);
-    }
-    const pattern = topicPattern(expression, bytes(), { ...this.#options.patterns, tombstones: true });
-    return this.bus.subscribe(pattern, (_value, message) => this.#handle(route, message.channel, message), options);
+  #bind(name: string, first: MessageHandler): [string | RegExp, RegisteredHandler[]] {
+    const route = createRoute(name, first, this.#expressions.get(name), this.#options);
+    this.#routes.set(name, route);
+    if (route.wildcard !== undefined) this.#wildcards.push(route);
+    const registered = bindRoute(this.bus, route, this.#options, {
+      record: (value, message) => this.#handleRecord(route, value, message),
+      call: (data, message) => this.#handleCall(first, data, this.#createContext(name, data, message)),
+    });
+    return [route.topics, registered];
   }
 
-  /** The deserializer takes `channel` as the packet's pattern, unless the message names another. */
-  async #handle(route: string, channel: string, message: Message): Promise<void> {
-    if (Number(message.header(HEADER.deadline) ?? Infinity) <= (this.#options.clock ?? nodeClock).nowMs()) return;
-    const record = this.#parser.parse<ParsedRecord>(recordOf(message, message.keyBytes, message.raw));
-    const isJson = this.#isJson(message);
-    const packet = isJson
-      ? await this.#jsonRequest(channel, message)
-      : await this.deserializer.deserialize(record, { channel });
-    if (packet === undefined) return;
-    const handler = this.messageHandlers.get(
-      channel === packet.pattern ? route : this.getRouteFromPattern(packet.pattern),
+  #handleCall(handler: MessageHandler, data: unknown, context: HandlerContext): Promise<unknown> {
+    const reply = (result: unknown): unknown => replyOf(result, context.message, () => this.#endProcessing(context));
+    return this.#startProcessing(context, () =>
+      Promise.resolve(handler(data, context)).then(reply, (error: unknown) => reply(throwError(() => error))),
     );
-    const context = new TrunklineContext(isJson ? { ...record, value: packet.data } : record, message, channel);
+  }
+
+  async #handleRecord(route: Route, value: Uint8Array | null, message: Message): Promise<void> {
+    if (Number(message.header(HEADER.deadline) ?? Infinity) <= (this.#options.clock ?? nodeClock).nowMs()) return;
+    const pattern = typeof route.topics === 'string' ? route.name : sentPattern(message);
+    if (!this.#responder.isJson(message)) return await this.#handleKafkaRecord(route, pattern, message);
+    const handlers = matchingHandlers(route, pattern, this.#wildcards, this.#options.replaces);
+    if (handlers.length === 0) return;
     // A message without a reply address is an event, even for a `@MessagePattern` handler. Nest's JSON transports
     // also respond to a request for an `@EventPattern` handler.
-    const replyTo = handler?.isEventHandler === true && !isJson ? undefined : replyToOf(message.headers);
-    if (replyTo !== undefined) return await this.#respond(handler, packet, context, replyTo);
-    if (handler === undefined) throw misuse(`no handler for the pattern ${this.normalizePattern(packet.pattern)}`);
-    markAsEvent(context);
-    await this.#withProcessingHooks(context, async () => {
-      const result = this.#run(handler, packet, context);
-      await lastValueFrom(result, { defaultValue: undefined }).catch((reason: unknown) => {
-        throw asError(reason);
-      });
+    const replyTo = replyToOf(message.headers);
+    let data: unknown;
+    try {
+      data = parseJson(value);
+    } catch (error) {
+      if (replyTo === undefined) throw error;
+      return await this.#responder.sendError(error, replyTo, message);
+    }
+    await this.#dispatch(handlers, data, this.#createContext(pattern, data, message), replyTo, pattern);
+  }
+
+  /** The deserializer takes `pattern` as the packet's, unless the message names another. */
+  async #handleKafkaRecord(own: Route, pattern: string, message: Message): Promise<void> {
+    const record = this.#parse(message);
+    const packet: ReadPacket | undefined = await this.deserializer.deserialize(record, { channel: pattern });
+    if (packet === undefined) return;
+    const route = packet.pattern === pattern ? own : this.#routes.get(this.getRouteFromPattern(packet.pattern));
+    const replyTo = route?.isEvent === true ? undefined : replyToOf(message.headers);
+    if (route !== undefined)
+      return await this.#dispatch(
+        route.handlers,
+        packet.data,
+        new TrunklineContext(record, message, pattern),
+        replyTo,
+        pattern,
+      );
+    if (replyTo === undefined) throw misuse(`no handler for the pattern ${this.normalizePattern(packet.pattern)}`);
+    await this.#responder.sendError(NO_MESSAGE_HANDLER, replyTo, message);
+  }
+
+  async #dispatch(
+    handlers: readonly MessageHandler[],
+    data: unknown,
+    context: HandlerContext,
+    replyTo: ReplyTo | undefined,
+    pattern: string,
+  ): Promise<void> {
+    const { message } = context;
+    if (replyTo !== undefined) await this.#responder.replyTopics.check(replyTo.channel);
+    // Each RabbitMQ handler acknowledges a message of its own, so that its `ack` cannot hide another's failure.
+    const contextOf = (index: number): HandlerContext =>
+      index > 0 && this.#options.replaces === Transport.RMQ ? this.#createContext(pattern, data, message) : context;
+    await this.#startProcessing(context, async () => {
+      try {
+        if (replyTo === undefined) await this.#events.run(handlers, data, message, contextOf);
+        else await this.#responder.sendAll(this.#responsesOf(handlers, data, context), replyTo, message);
+      } finally {
+        this.#endProcessing(context);
+      }
     });
   }
 
-  #isJson(message: Message): boolean {
-    return this.#usesJson || hasJsonValue(message.headers);
+  /** Several handlers respond together, in the shape that Nest gives to their results. */
+  #responsesOf(handlers: readonly MessageHandler[], data: unknown, context: HandlerContext): Observable<unknown> {
+    return handlers
+      .map((handler): Observable<unknown> => this.transformToObservable(handler(data, context) as Promise<unknown>))
+      .reduceRight((next, current) => forkJoin({ current, next }));
   }
 
-  /** A value that is not JSON dead-letters an event. A request gets an error response, and the result is undefined. */
-  async #jsonRequest(pattern: string, message: Message): Promise<ReadPacket | undefined> {
-    try {
-      return { pattern, data: parseJson(message.raw) };
-    } catch (err) {
-      const replyTo = replyToOf(message.headers);
-      if (replyTo === undefined) throw err;
-      await this.#replyTopics.check(replyTo.channel);
-      return void (await this.#send({ err, isDisposed: true }, replyTo, message));
-    }
+  #parse(message: Message): ReturnType<TrunklineContext['getMessage']> {
+    return this.#parser.parse(recordOf(message, message.keyBytes, message.raw));
   }
 
-  async #respond(
-    handler: MessageHandler | undefined,
-    packet: ReadPacket,
-    context: TrunklineContext,
-    replyTo: ReplyTo,
-  ): Promise<void> {
-    await this.#replyTopics.check(replyTo.channel);
-    const send = (response: RpcResponse): Promise<Error | undefined> => this.#send(response, replyTo, context.message);
-    if (handler === undefined) return void (await send({ err: NO_MESSAGE_HANDLER, isDisposed: true }));
-    const isHandlerFailure = (error: unknown): boolean => error instanceof KafkaRetriableException;
-    await this.#withProcessingHooks(context, () =>
-      new ResponseSender(send, isHandlerFailure).sendAll(
-        this.#run(handler, packet, context),
-        watchRequest(context.message),
-      ),
-    );
-  }
-
-  #run(handler: MessageHandler, packet: ReadPacket, context: TrunklineContext): Observable<unknown> {
-    return this.transformToObservable(handler(packet.data, context) as Promise<unknown>);
-  }
-
-  /** Runs a handler between Nest's processing hooks, which Nest 11.0 does not have. */
-  #withProcessingHooks(context: TrunklineContext, run: () => Promise<void>): Promise<void> {
+  /** Runs a handler inside Nest's start hook, which Nest 11.0 does not have. */
+  #startProcessing<T>(context: HandlerContext, run: () => Promise<T>): Promise<T> {
     if (typeof this.onProcessingStartHook !== 'function') return run();
-    const transportId = this.transportId ?? Transport.KAFKA;
-    // The start hook need not return the result of its callback.
+    // The hook need not return the result of its callback.
     return new Promise((resolve, reject) => {
-      const started: unknown = this.onProcessingStartHook(transportId, context, async () => {
-        await run().then(resolve, reject);
-        this.onProcessingEndHook?.(transportId, context);
-      });
+      const started: unknown = this.onProcessingStartHook(this.transportId!, context, () =>
+        run().then(resolve, reject),
+      );
       Promise.resolve(started).catch(reject);
     });
   }
 
-  /** Never rejects. If the response cannot be sent, it logs the error and resolves with it. */
-  async #send(
-    response: RpcResponse,
-    { channel, partition, correlationId }: ReplyTo,
-    request: Message,
-  ): Promise<Error | undefined> {
+  /** The handler has done its work, so a failing hook does not fail the message. */
+  #endProcessing(context: HandlerContext): void {
     try {
-      const isJson = this.#isJson(request);
-      const packet = isJson
-        ? jsonPacket(response.response)
-        : ((await this.serializer.serialize(response.response as never)) as KafkaPacket);
-      const headers = new Map([[KafkaHeaders.CORRELATION_ID as string, correlationId]]);
-      if (isJson) markAsJson(headers);
-      if (response.err !== undefined)
-        headers.set(KafkaHeaders.NEST_ERR, utf8((isJson ? jsonError : errorText)(response.err)));
-      if (response.isDisposed === true) headers.set(KafkaHeaders.NEST_IS_DISPOSED, new Uint8Array(1));
-      // Nest's client cannot distinguish the end from a final null. `TrunklineClient` uses this header to do so.
-      if (!('response' in response)) headers.set(HEADER.frame, utf8('end'));
-      const message = outgoing(channel, packet, headers);
-      this.#flowIds.addTo(message, this.#flowIds.causeOf({ cause: request }));
-      // The responses to one request stay in order, because they share a partition or a key.
-      const routing = partition === undefined ? { key: message.key ?? correlationId } : { partition };
-      await this.#batcher.send({ ...message, ...routing });
-      return undefined;
+      this.onProcessingEndHook?.(this.transportId!, context);
     } catch (reason) {
-      const error = asError(reason);
-      this.logger.error(`a response to ${channel} could not be sent: ${error.message}`);
-      return error;
+      this.logger.error(reason);
     }
   }
 }
 
-type ParsedRecord = ReturnType<TrunklineContext['getMessage']>;
-
-/**
- * Encodes an error as Nest does, with objects as JSON. An `Error` keeps its message, which `JSON.stringify` would omit.
- */
-function errorText(error: unknown): string {
-  if (typeof error === 'string') return error;
-  const body: unknown = error instanceof Error ? { status: 'error', message: error.message } : error;
-  return JSON.stringify(body) ?? 'error';
+/** A sender cannot claim the pattern of a topic that it did not write to. */
+function sentPattern(message: Message): string {
+  const { pattern } = envelopeOf(message);
+  return pattern !== undefined && topicOf(pattern) === message.channel ? pattern : message.channel;
 }

@@ -1,0 +1,242 @@
+import {
+  type Deserializer,
+  type IncomingResponse,
+  KafkaHeaders,
+  KafkaParser,
+  type ReadPacket,
+  type Serializer,
+  type WritePacket,
+} from '@nestjs/microservices';
+import { type BusLimits, type Delivery, HEADER, type PublishOptions, TrunklineError } from '@trunkline/bus';
+import {
+  type AdaptedEngine,
+  FlowIds,
+  InboxPartition,
+  SendBatcher,
+  checkMessage,
+  resolveLimits,
+} from '@trunkline/bus/engine';
+import { type Clock, utf8 } from '@trunkline/kernel';
+import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { misuse } from '../errors.js';
+import { sharedEngine } from '../module/shared-engine.js';
+import { BusTracer } from '../traces/bus-tracer.js';
+import { openTelemetry } from '../traces/open-telemetry.js';
+import type { TrunklineClientOptions } from './client-options.js';
+import { hasJsonValue, jsonPacket, markAsJson, parseJson, usesJsonValues } from './json-values.js';
+import { type KafkaPacket, outgoing, recordOf } from './packets.js';
+import { partitionBytes } from './reply-to.js';
+import { asError } from './response-sender.js';
+import { StartupGate } from './startup-gate.js';
+import { topicOf } from './topic-name.js';
+
+const TIMEOUT_MS = 30_000;
+/** The partition count of a new reply channel. If there are more clients, they share partitions. */
+const REPLY_PARTITIONS = 16;
+const REPLY_RETENTION_MS = 600_000;
+const REPLY_CONCURRENCY = 1_000;
+
+/** A request that is waiting for responses. */
+interface Pending {
+  readonly callback: (packet: WritePacket) => void;
+  /** Ends its span. */
+  readonly onEnd: (error: unknown) => void;
+  timer: { cancel(): void };
+}
+
+type Headers = Map<string, Uint8Array>;
+
+/** Sends events and requests as records in the format of Nest's Kafka transport. It serves one connection of a client. */
+export class RecordClient {
+  readonly engine: AdaptedEngine;
+  readonly #options: TrunklineClientOptions;
+  readonly #usesJson: boolean;
+  readonly #clock: Clock;
+  readonly #limits: BusLimits;
+  readonly #batcher: SendBatcher;
+  readonly #flowIds: FlowIds;
+  readonly #replyChannel: string;
+  readonly #inbox: InboxPartition;
+  readonly #parser: KafkaParser;
+  readonly #pending = new Map<string, Pending>();
+  #tracer: BusTracer | undefined;
+
+  constructor(
+    options: TrunklineClientOptions,
+    private readonly codec: Serializer & Deserializer<unknown, IncomingResponse>,
+  ) {
+    const { service, engine, limits, parser, clock = nodeClock, random = nodeRandom } = options;
+    this.#options = options;
+    this.#usesJson = usesJsonValues(options);
+    this.engine = sharedEngine(engine);
+    this.#clock = clock;
+    this.#limits = resolveLimits(limits, engine);
+    this.#batcher = new SendBatcher(engine, this.#limits);
+    this.#flowIds = new FlowIds(this.engine.capabilities, this.#limits, options.flowIds ?? true);
+    this.#replyChannel = `${service}.replies`;
+    this.#inbox = this.#createInbox(random.below(REPLY_PARTITIONS));
+    this.#parser = new KafkaParser({ keepBinary: parser?.keepBinary ?? false });
+  }
+
+  async start(): Promise<void> {
+    const api = openTelemetry(this.#options.traces);
+    this.#tracer = api && new BusTracer(api, this.engine.name);
+    await this.engine.start();
+  }
+
+  failPending(): void {
+    for (const id of this.#pending.keys()) {
+      this.#settle(id, { err: new TrunklineError('CLOSED', 'the client was closed before the response arrived') });
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#inbox.close();
+    await this.#batcher.idle();
+    await this.engine.close();
+  }
+
+  /** The key of a Kafka record takes precedence over `key`. */
+  async emit(route: string, packet: ReadPacket, key: PublishOptions['key']): Promise<void> {
+    await this.#traced('publish', route, (trace) => this.#send(route, packet, new Map(), trace, key));
+  }
+
+  /** Returns the function that stops waiting for responses. */
+  send(route: string, packet: ReadPacket & { id: string }, callback: (packet: WritePacket) => void): () => void {
+    const { id } = packet;
+    if (this.#pending.size >= this.#limits.maxPendingRequests) {
+      const text = `${this.#pending.size} requests are waiting for responses (limits.maxPendingRequests); await earlier ones first`;
+      callback({ err: new TrunklineError('OVERLOADED', text) });
+      return () => {};
+    }
+    const exchange = (trace: Headers | undefined): Promise<void> =>
+      new Promise((resolve, reject) => {
+        const onEnd = (error: unknown): void => (error === undefined ? resolve() : reject(asError(error)));
+        this.#pending.set(id, { callback, onEnd, timer: this.#timer(id, packet.pattern) });
+        this.#request(id, route, packet, trace).catch((err: unknown) => this.#settle(id, { err }));
+      });
+    this.#traced('request', route, exchange).catch(() => {}); // The callback receives the error.
+    return () => this.#forget(id);
+  }
+
+  /** Runs `send` in a span, with the headers that carry it. */
+  #traced(kind: 'publish' | 'request', route: string, send: (trace?: Headers) => Promise<void>): Promise<unknown> {
+    if (this.#tracer === undefined) return send();
+    const exchange = { kind, channel: topicOf(route), payload: undefined, headers: new Map(), options: {} };
+    return this.#tracer.sending(({ headers }) => send(headers))(exchange);
+  }
+
+  /** One channel serves every pattern. Nest's transport instead needs a topic `<pattern>.reply` for each. */
+  #createInbox(preferred: number): InboxPartition {
+    const { engine } = this;
+    const channel = this.#replyChannel;
+    const spec = { channel, partitions: REPLY_PARTITIONS, retentionMs: REPLY_RETENTION_MS, flush: 'os' } as const;
+    return new InboxPartition({
+      engine,
+      clock: this.#clock,
+      channel,
+      preferred,
+      subscription: { order: 'partition', concurrency: REPLY_CONCURRENCY },
+      createChannel: () => engine.ensure([spec]),
+      deliver: (response) => this.#receive(response),
+      pendingIds: () => this.#pending.keys(),
+    });
+  }
+
+  async #request(id: string, route: string, packet: ReadPacket, trace: Headers | undefined): Promise<void> {
+    await this.#inbox.open();
+    const { timeoutMs = TIMEOUT_MS, replyPartition = 'text' } = this.#options;
+    const headers = new Map([
+      [KafkaHeaders.CORRELATION_ID as string, utf8(id)],
+      [KafkaHeaders.REPLY_TOPIC, utf8(this.#replyChannel)],
+      [KafkaHeaders.REPLY_PARTITION, partitionBytes(this.#inbox.index, replyPartition)],
+      [HEADER.deadline, utf8(String(this.#clock.nowMs() + timeoutMs))],
+    ]);
+    if (this.#pending.has(id)) await this.#send(route, packet, headers, trace);
+  }
+
+  async #send(
+    route: string,
+    { data, metadata }: ReadPacket,
+    transportHeaders: Headers,
+    trace: Headers | undefined,
+    key?: PublishOptions['key'],
+  ): Promise<void> {
+    const channel = topicOf(route);
+    StartupGate.beforeSend(channel, transportHeaders.has(KafkaHeaders.REPLY_TOPIC));
+    await this.engine.ensure([{ channel }]);
+    if (this.#usesJson) markAsJson(transportHeaders);
+    const packet = this.#usesJson
+      ? jsonPacket(data)
+      : ((await this.codec.serialize(data as never, { pattern: route })) as KafkaPacket);
+    const headers = { ...(trace && Object.fromEntries(trace)), ...metadata, ...packet.headers };
+    const message = outgoing(channel, { value: packet.value, key: packet.key ?? key, headers }, transportHeaders);
+    checkMessage(message, this.#limits);
+    this.#flowIds.addTo(message, this.#flowIds.causeOf({}));
+    const partition = packet.partition ?? undefined;
+    if (partition === undefined) return await this.#batcher.send(message);
+    if (typeof partition !== 'number' || !Number.isInteger(partition) || partition < 0)
+      throw misuse(`${channel}: a record's partition must be an integer from 0, got ${JSON.stringify(partition)}`);
+    await this.#batcher.send({ ...message, partition });
+  }
+
+  async #receive(delivery: Delivery): Promise<void> {
+    const idBytes = delivery.headers.get(KafkaHeaders.CORRELATION_ID);
+    const id = idBytes && Buffer.from(idBytes).toString();
+    if (id === undefined || !this.#pending.has(id)) return;
+    try {
+      this.#handleResponse(
+        delivery,
+        hasJsonValue(delivery.headers) ? jsonResponse(id, delivery) : await this.#deserialize(delivery),
+      );
+    } catch (reason) {
+      // Rejecting would redeliver this response, and block all later ones in the meantime.
+      this.#settle(id, { err: TrunklineError.from(reason, 'DECODE_FAILED') });
+    }
+  }
+
+  async #deserialize(delivery: Delivery): Promise<IncomingResponse> {
+    return await this.codec.deserialize(this.#parser.parse<unknown>(recordOf(delivery, delivery.key, delivery.value)));
+  }
+
+  #handleResponse(delivery: Delivery, packet: IncomingResponse): void {
+    const { err, response, isDisposed = false } = packet;
+    if (err !== undefined) return this.#settle(packet.id, { err, isDisposed: true });
+    const isEnd = isDisposed && delivery.headers.has(HEADER.frame);
+    if (isDisposed) return this.#settle(packet.id, isEnd ? { isDisposed } : { response, isDisposed });
+    const pending = this.#pending.get(packet.id);
+    if (pending === undefined) return;
+    pending.timer.cancel();
+    pending.timer = this.#timer(packet.id, delivery.channel);
+    pending.callback({ response });
+  }
+
+  #timer(id: string, pattern: unknown): { cancel(): void } {
+    const { timeoutMs = TIMEOUT_MS } = this.#options;
+    return this.#clock.after(timeoutMs, () => {
+      const text = `${JSON.stringify(pattern)}: no response within ${timeoutMs} ms (timeoutMs)`;
+      this.#settle(id, { err: new TrunklineError('TIMED_OUT', text) });
+    });
+  }
+
+  /** Ends a request with its final packet. */
+  #settle(id: string, packet: WritePacket): void {
+    const pending = this.#pending.get(id);
+    this.#forget(id, packet.err);
+    pending?.callback(packet);
+  }
+
+  #forget(id: string, error?: unknown): void {
+    const pending = this.#pending.get(id);
+    pending?.timer.cancel();
+    pending?.onEnd(error);
+    this.#pending.delete(id);
+    this.#inbox.forget(id);
+  }
+}
+
+function jsonResponse(id: string, { headers, value }: Delivery): IncomingResponse {
+  const error = headers.get(KafkaHeaders.NEST_ERR);
+  if (error !== undefined) return { id, err: parseJson(error), isDisposed: true };
+  return { id, response: parseJson(value), isDisposed: headers.has(KafkaHeaders.NEST_IS_DISPOSED) };
+}
