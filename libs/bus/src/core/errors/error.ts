@@ -1,3 +1,4 @@
+import { shareAcrossCopies } from './shared-class.js';
 import { errorMessage } from './thrown-value.js';
 
 /** Every code that a {@link TrunklineError} can have, and whether a retry of the same operation may succeed. */
@@ -205,6 +206,9 @@ export class SlowTenant extends RetryLater {
     this.name = 'SlowTenant';
   }
 }
+
+for (const [name, type] of Object.entries({ TrunklineError, RemoteError, CallFailed, Reject, RetryLater, SlowTenant }))
+  shareAcrossCopies(type, name);
 
 /** The error for an option that needs a feature which the engine lacks. */
 export function unsupportedFeature(
