@@ -6,7 +6,7 @@ export interface CallPeer {
   readonly id: string;
   /** The login, or `''`. */
   readonly owner: string;
-  /** True while it has too much to read. It then gets no requests, and its host calls `drained` afterwards. */
+  /** True while it has too much to read. It then gets no requests, and its own wait. Its host calls `drained` afterwards. */
   readonly isBackedUp?: boolean;
   /** Must not call the router. */
   send(frame: RouterFrame): void;

@@ -14,6 +14,10 @@ export const CALL_LIMITS = {
   reattachMs: 1_000,
   /** How long a request that a caller looks for waits for a claim. It covers responders that find a new router later. */
   findMs: 5_000,
+  /** A wait is predicted from at least this many recent runs: half of the samples, so they decide the median. */
+  recentRunsMin: 16,
+  /** Runs stop being recent when a backlog starts this long after the last of them. */
+  recentRunsMs: 1_000,
   /** How often a host calls `tick` while a router needs that. */
   tickMs: 25,
 } as const;

@@ -9,7 +9,7 @@ const OVERHEAD_BYTES = 512;
 /** Resent requests count up from 0, and the others from here. */
 const FIRST_ORDER = 2 ** 52;
 
-/** The responders that may start a request: any, the owner of its key, or none while its key has no owner. */
+/** The responders that may start a request: any, the owner of its key, or none while its key has no owner or its caller is backed up. */
 export type Destination = 'any' | AttachedResponder | 'unassigned';
 
 /** The requests of one call that wait for a slot, oldest first. A removed request leaves its line lazily. */
@@ -66,11 +66,11 @@ export class RequestQueue {
   }
 
   /** Assigns every request again, after the owners of keys have changed. */
-  reassign(destinationOf: (frame: RequestFrame) => Destination): void {
+  reassign(destinationOf: (request: RoutedRequest) => Destination): void {
     const requests = this.snapshot().flatMap(([, line]) => line);
     this.#lines = new Map();
     for (const request of requests.sort((a, b) => a.order - b.order)) {
-      this.#line(destinationOf(request.frame!)).push(request);
+      this.#line(destinationOf(request)).push(request);
     }
   }
 

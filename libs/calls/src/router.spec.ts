@@ -13,7 +13,7 @@ function setUp(budget = new QueueBudget()) {
   let nowMs = 0;
   const peer = (id: string, owner = '') => {
     const frames: RouterFrame[] = [];
-    const self = { id, owner, send: (frame: RouterFrame) => void frames.push(frame) };
+    const self = { id, owner, isBackedUp: false, send: (frame: RouterFrame) => void frames.push(frame) };
     const send = (frame: object) => router.receive(self, { call, ...frame } as PeerFrame, nowMs);
     return {
       frames,
@@ -38,6 +38,10 @@ function setUp(budget = new QueueBudget()) {
         send({ kind: 'attach', slots, state: 'active', running: [], isResumed: false, ...options }),
       reply: (requestId: string) => send({ kind: 'reply', id: requestId, body }),
       disconnect: () => router.disconnect(self, nowMs),
+      setBackedUp: (isBackedUp: boolean) => {
+        self.isBackedUp = isBackedUp;
+        if (!isBackedUp) router.drained(self, nowMs);
+      },
       setSilent: (isSilent: boolean) => router.setSilent(self, isSilent, nowMs),
     };
   };
@@ -188,6 +192,48 @@ describe('a router', () => {
       pass(25);
     }
     expect(outcomes).toMatchObject({ inTime: 1_190, late: 0, refusedLate: 0 });
+  });
+
+  it.each([
+    ['one slow run', 1, 0],
+    ['many slow runs and a quiet time', 40, 2_000],
+  ])('admits a burst after %s', (_, count, quietMs) => {
+    const { router, peer, pass, caller } = setUp();
+    const responder = peer('a');
+    responder.attach(64);
+    for (let at = 0; at < count; at++) caller.request(`slow ${at}`);
+    pass(2_000);
+    for (let at = 0; at < count; at++) responder.reply(`slow ${at}`);
+    pass(quietMs);
+    for (let at = 0; at < 500; at++) caller.request(`${at}`);
+    expect(router.stats.unanswered).toBe(500);
+  });
+
+  it('starts a request that has waited for a slow first run', () => {
+    const { peer, pass, caller } = setUp();
+    const responder = peer('a');
+    responder.attach(1);
+    for (const id of ['1', '2']) caller.request(id);
+    pass(4_000);
+    responder.reply('1');
+    expect(responder.take()).toEqual(['deliver 1', 'deliver 2']);
+  });
+
+  it('holds the requests of a caller that does not read, until it reads or reconnects', () => {
+    const { peer, caller } = setUp();
+    const responder = peer('a');
+    responder.attach(1);
+    for (const id of ['1', '2', '3', '4']) caller.request(id);
+    peer('other').request('5');
+    caller.setBackedUp(true);
+    for (const id of ['1', '5']) responder.reply(id);
+    expect(responder.take()).toEqual(['deliver 1', 'deliver 5']);
+    caller.setBackedUp(false);
+    caller.setBackedUp(true);
+    responder.reply('2');
+    const reconnected = peer('caller');
+    reconnected.send({ kind: 'find', id: '3', remainingMs: 1_000 });
+    expect([responder.take(), reconnected.take()]).toEqual([['deliver 2'], ['returned 3']]);
   });
 
   it('bounds the bytes that wait', () => {

@@ -26,6 +26,8 @@ export class CallRouter {
   readonly #runTimes = new RunTimes();
   /** The parents whose slot is lent, each with its further children that wait. */
   readonly #lent = new Map<string, Deque<RoutedRequest>>();
+  /** The callers that do not read their replies. Further ones would cost them their connections, so their requests wait. */
+  readonly #backedUp = new WeakSet<CallPeer>();
   /** Undefined while a responder is present. */
   #absentSinceMs: number | undefined;
   /** Keys have no owners until then, because the responders of an earlier router are still attaching. */
@@ -43,6 +45,11 @@ export class CallRouter {
   get needsTicks(): boolean {
     if (this.#queue.size > 0 || this.#orphans.size > 0 || this.#keysHeldUntilMs !== undefined) return true;
     return this.#responders.all.some(({ goneAtMs }) => goneAtMs !== undefined);
+  }
+
+  /** Whether it has several responders, of which none takes requests yet. */
+  get isHandingOver(): boolean {
+    return this.#absentSinceMs !== undefined && this.#responders.all.length > 1;
   }
 
   get stats(): { readonly responders: number; readonly queued: number; readonly unanswered: number } {
@@ -90,6 +97,7 @@ export class CallRouter {
 
   /** A peer is no longer backed up. */
   drained(peer: CallPeer, nowMs: number): void {
+    if (this.#backedUp.delete(peer)) return this.#reassign(nowMs);
     const responder = this.#responders.of(peer);
     if (responder !== undefined) this.#fill(responder, nowMs);
   }
@@ -124,7 +132,7 @@ export class CallRouter {
       this.#end(known);
     }
     this.#requests.set(frame.id, request);
-    const destination = this.#destinationOf(frame);
+    const destination = this.#destinationOf(request, frame);
     const chosen = destination === 'any' ? this.#responders.leastBusy() : destination;
     if (typeof chosen === 'object' && chosen.hasFreeSlot) return this.#start(request, frame, chosen, undefined, nowMs);
     const siblings = frame.parent === '' ? undefined : this.#lent.get(lenderOf(peer, frame));
@@ -133,6 +141,7 @@ export class CallRouter {
     if (siblings === undefined && this.#absentSinceMs !== undefined) return this.#refuse(request, 'absent');
     const slots = this.#slotsOf(destination);
     const isExempt = frame.isResent || siblings !== undefined || slots === 0;
+    if (this.#queue.size === 0) this.#runTimes.backlogStarted(nowMs);
     const isAdmitted = isExempt || this.#runTimes.admits(frame.remainingMs, this.#queue.lengthFor(destination), slots);
     if (!isAdmitted || this.#isFull || !this.#queue.add(request, frame, destination)) {
       return this.#refuse(request, 'overloaded');
@@ -177,11 +186,18 @@ export class CallRouter {
     const request = this.#heldBy(responder, frame.id);
     if (request !== undefined) {
       this.#end(request);
-      request.caller?.send(frame);
+      if (request.caller !== undefined) this.#forward(request.caller, frame, nowMs);
     }
     const startedMs = responder.held.get(frame.id)?.startedMs;
-    if (startedMs !== undefined) this.#runTimes.add(nowMs - startedMs);
+    if (startedMs !== undefined) this.#runTimes.add(nowMs - startedMs, nowMs);
     this.#release(responder, frame.id, nowMs);
+  }
+
+  #forward(caller: CallPeer, reply: ReplyFrame, nowMs: number): void {
+    caller.send(reply);
+    if (caller.isBackedUp !== true || this.#backedUp.has(caller)) return;
+    this.#backedUp.add(caller);
+    this.#reassign(nowMs);
   }
 
   #release(responder: AttachedResponder, id: string, nowMs: number): void {
@@ -213,7 +229,12 @@ export class CallRouter {
 
   #find(peer: CallPeer, { id, remainingMs }: FindFrame, nowMs: number): void {
     const known = this.#requests.get(id);
-    if (known?.owner === peer.owner) return void (known.caller = peer);
+    if (known?.owner === peer.owner) {
+      const wasHeld = known.state === 'queued' && this.#isHeld(known);
+      known.caller = peer;
+      if (wasHeld) this.#refuse(known, 'returned');
+      return;
+    }
     if (known !== undefined || this.#isFull) return peer.send({ kind: 'refused', call: this.call, id, reason: 'lost' });
     const request = new RoutedRequest(id, peer, remainingMs, nowMs);
     this.#requests.set(id, request);
@@ -279,7 +300,11 @@ export class CallRouter {
       return this.#refuseQueued('absent');
     }
     this.#absentSinceMs = undefined;
-    this.#queue.reassign((frame) => this.#destinationOf(frame));
+    this.#reassign(nowMs);
+  }
+
+  #reassign(nowMs: number): void {
+    this.#queue.reassign((request) => this.#destinationOf(request, request.frame!));
     for (const responder of this.#responders.all) this.#fill(responder, nowMs);
   }
 
@@ -293,7 +318,12 @@ export class CallRouter {
     return this.#queue.size + this.#orphans.size >= CALL_LIMITS.waitingMax;
   }
 
-  #destinationOf({ key }: RequestFrame): Destination {
+  #isHeld({ caller }: RoutedRequest): boolean {
+    return caller !== undefined && this.#backedUp.has(caller);
+  }
+
+  #destinationOf(request: RoutedRequest, { key }: RequestFrame): Destination {
+    if (this.#isHeld(request)) return 'unassigned';
     if (key === null) return 'any';
     return (this.#keysHeldUntilMs === undefined ? this.#responders.ownerOf(key) : undefined) ?? 'unassigned';
   }

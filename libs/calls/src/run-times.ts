@@ -1,3 +1,5 @@
+import { CALL_LIMITS } from './limits.js';
+
 const SAMPLES = 32;
 const MARGIN_MS_MAX = 200;
 
@@ -5,12 +7,21 @@ const MARGIN_MS_MAX = 200;
 export class RunTimes {
   readonly #samples: number[] = [];
   #next = 0;
+  #recentRuns = 0;
+  #sampledAtMs = -Infinity;
   #quantiles: { readonly medianMs: number; readonly highMs: number } | undefined;
 
-  add(runMs: number): void {
+  add(runMs: number, nowMs: number): void {
+    this.#recentRuns += 1;
+    this.#sampledAtMs = nowMs;
     this.#samples[this.#next] = runMs;
     this.#next = (this.#next + 1) % SAMPLES;
     this.#quantiles = undefined;
+  }
+
+  /** Call it before a request joins an empty queue. The runs before a quiet time say little about those after it. */
+  backlogStarted(nowMs: number): void {
+    if (nowMs - this.#sampledAtMs > CALL_LIMITS.recentRunsMs) this.#recentRuns = 0;
   }
 
   /** The time that a request must have left to be started after a wait. */
@@ -25,13 +36,14 @@ export class RunTimes {
    * that a steady overload is rejected here and not at the end of the wait.
    */
   admits(timeoutMs: number, ahead: number, slots: number): boolean {
-    const waitMs = (ahead / slots) * this.#current().medianMs;
+    const waitMs = this.#recentRuns < CALL_LIMITS.recentRunsMin ? 0 : (ahead / slots) * this.#current().medianMs;
     return waitMs + this.neededMs(timeoutMs) + marginMs(timeoutMs) <= timeoutMs;
   }
 
   #current(): { readonly medianMs: number; readonly highMs: number } {
     if (this.#quantiles !== undefined) return this.#quantiles;
-    const sorted = Float64Array.from(this.#samples).sort();
+    // A first run often loads something. From two samples on, neither quantile is the slowest one.
+    const sorted = Float64Array.from(this.#samples.length < 2 ? [] : this.#samples).sort();
     const at = (share: number): number => sorted[Math.floor((sorted.length - 1) * share)] ?? 0;
     return (this.#quantiles = { medianMs: at(0.5), highMs: at(0.9) });
   }

@@ -112,14 +112,14 @@ export class CallSession implements CallTraffic, CallPeer, RoutePeer {
   heard(): void {
     const wasSilent = this.#silentChecks >= SILENT_AFTER_CHECKS;
     this.#silentChecks = 0;
-    if (wasSilent) this.#updateAttached((route, nowMs) => route.router.setSilent(this, false, nowMs));
+    if (wasSilent) this.#updateRoutes((route, nowMs) => route.router.setSilent(this, false, nowMs));
   }
 
   checkSilence(): void {
     if (this.#routes.size === 0 || this.transport.isInProcess) return;
     this.#silentChecks += 1;
     if (this.#silentChecks === SILENT_AFTER_CHECKS) {
-      this.#updateAttached((route, nowMs) => route.router.setSilent(this, true, nowMs));
+      this.#updateRoutes((route, nowMs) => route.router.setSilent(this, true, nowMs));
     } else if (this.#silentChecks > CLOSED_AFTER_CHECKS) {
       this.transport.drop('idle', `the client has sent no heartbeat for its calls for ${CLOSED_AFTER_CHECKS} s`);
     }
@@ -130,7 +130,7 @@ export class CallSession implements CallTraffic, CallPeer, RoutePeer {
     this.#output.flush();
     if (!this.#wasBackedUp) return;
     this.#wasBackedUp = false;
-    this.#updateAttached((route, nowMs) => route.router.drained(this, nowMs));
+    this.#updateRoutes((route, nowMs) => route.router.drained(this, nowMs), this.#routes.values());
   }
 
   reauthorize(route: Route): void {
@@ -240,9 +240,9 @@ export class CallSession implements CallTraffic, CallPeer, RoutePeer {
     this.#routers.watch(route);
   }
 
-  #updateAttached(update: (route: Route, nowMs: number) => void): void {
+  #updateRoutes(update: (route: Route, nowMs: number) => void, routes: Iterable<Route> = this.#attached): void {
     const nowMs = this.dependencies.clock.monotonicMs();
-    for (const route of this.#attached) {
+    for (const route of routes) {
       update(route, nowMs);
       this.#routers.watch(route);
     }

@@ -13,11 +13,11 @@ interface Case {
   readonly delivery?: Partial<Delivery>;
 }
 
-/** The fate of a request with a timeout of 2 s, in a responder that has had one run. */
+/** The fate of a request with a timeout of 2 s, in a responder that has had two runs. */
 async function fateOf({ runMs = 500, idleMs = 0, waitedMs, header, delivery }: Case): Promise<string> {
   let nowMs = 1_000_000;
   const shedder = new LoadShedder({ nowMs: () => nowMs, monotonicMs: () => nowMs });
-  await shedder.measure(async () => (nowMs += runMs));
+  for (let run = 0; run < 2; run++) await shedder.measure(async () => (nowMs += runMs));
   nowMs += idleMs;
   const timestampMs = nowMs - waitedMs;
   const headers = new Map<string, Uint8Array>([[HEADER.deadline, utf8(`${timestampMs + 2_000}`)]]);

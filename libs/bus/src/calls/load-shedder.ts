@@ -18,14 +18,18 @@ export class LoadShedder {
   /** When a run last ended, in milliseconds since the epoch. */
   #lastRunMs = -Infinity;
 
-  constructor(private readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>) {}
+  constructor(
+    private readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>,
+    /** Whether the subscription has `isRequests`. Otherwise any request may have run in a crashed owner. */
+    private readonly knowsInherited = true,
+  ) {}
 
   /** Returns the response for a request that must not start. */
   reject({ message, idBytes, to }: AcceptedRequest): OutgoingMessage | undefined {
     const { delivery } = message;
     if (!this.#isTooLate(delivery)) return undefined;
     const headers = replyHeaders(message, idBytes);
-    if (!mayHaveRun(delivery)) headers.set(HEADER.refused, EMPTY_BYTES);
+    if (this.knowsInherited && !mayHaveRun(delivery)) headers.set(HEADER.refused, EMPTY_BYTES);
     const error = new TrunklineError('OVERLOADED', 'the request waited too long to finish before its deadline');
     return errorFrame(to, headers, error);
   }
@@ -34,7 +38,8 @@ export class LoadShedder {
   async measure<T>(run: () => Promise<T>): Promise<T> {
     const startedMs = this.clock.monotonicMs();
     const result = await run();
-    this.#runTimes.add(this.clock.monotonicMs() - startedMs);
+    const endedMs = this.clock.monotonicMs();
+    this.#runTimes.add(endedMs - startedMs, endedMs);
     this.#lastRunMs = this.clock.nowMs();
     return result;
   }

@@ -16,6 +16,8 @@ const MODULES = {
     REATTACH_MS: CALL_LIMITS.reattachMs,
     FIND_MS: CALL_LIMITS.findMs,
     TICK_MS: CALL_LIMITS.tickMs,
+    RECENT_RUNS_MIN: CALL_LIMITS.recentRunsMin,
+    RECENT_RUNS_MS: CALL_LIMITS.recentRunsMs,
     // The last 32 run times, as doubles.
     SAMPLE_BYTES: 32 * 8,
     // A responder that has work and has run no script for this long is pinged.

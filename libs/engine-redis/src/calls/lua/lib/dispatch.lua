@@ -79,6 +79,7 @@ end
 local function enqueue(request, body, destination, is_resent, lender)
   local queue = require('lib.queue')
   local slots = queue.slots_of(destination)
+  if state.router.queued == 0 then require('lib.run_times').backlog_started() end
   local is_admitted = is_resent
     or lender
     or slots == 0
@@ -116,6 +117,7 @@ function dispatch.reply(responder, id, has_body, body)
   if slot.started_at then
     local router = state.router
     router.samples = string.sub(router.samples .. struct.pack('>d', state.now - slot.started_at), -limits.SAMPLE_BYTES)
+    router.runs, router.ran_at = (router.runs or 0) + 1, state.now
   end
   release_slot(responder, id, slot)
 end

@@ -54,6 +54,7 @@ local function reply(router, now, sender, record)
   if lender or not started_at then return end
   sender.held = sender.held - 1
   router.samples = string.sub(router.samples .. struct.pack('>d', now - started_at), -limits.SAMPLE_BYTES)
+  router.runs, router.ran_at = (router.runs or 0) + 1, now
   redis.call('HDEL', state_key, 'q' .. id, slot_field)
   redis.call('HSET', state_key, 'r', cmsgpack.pack(router))
   return record.caller, struct.pack('>BBdI4c0I4c0', require('kinds').REPLY, flag, 0, #id, id, #body, body)
