@@ -1,6 +1,5 @@
 import {
   BEST_EFFORT_CLOSE_MS,
-  HEADER,
   KeylessRotation,
   type MessageHeaders,
   type OutgoingMessage,
@@ -210,12 +209,12 @@ export class Publisher {
   }
 
   /** Picks a partition round-robin. Returns undefined while the topic is unknown; the producer then chooses. */
-  #nextPartition({ channel, headers }: OutgoingMessage, state: TopicState): number | undefined {
+  #nextPartition({ channel }: OutgoingMessage, state: TopicState): number | undefined {
     const count = this.#partitionCount(channel);
     if (count === 0) return undefined;
     const { clock, random } = this.cluster.ports;
-    // Otherwise the first requests of all callers would go to the same responder.
-    state.keyless ??= new KeylessRotation(clock, headers.has(HEADER.replyTo) ? random.below(count) : 0);
+    // Otherwise the first messages of all senders would go to the same instance.
+    state.keyless ??= new KeylessRotation(clock, random.below(count));
     return reachablePartition(this.cluster, channel, state.keyless.next(count), count);
   }
 

@@ -1,4 +1,5 @@
 import { JOB_STATES } from '@trunkline/jobs';
+import { DROP_COPIES } from './calls/copies.js';
 import { type ChannelConfig, configOf } from './channels.js';
 import type { RedisContext } from './context.js';
 import { isOutOfMemory } from './errors.js';
@@ -50,6 +51,9 @@ export class Evictor {
   /** A partition that fails, for example because the ACL hides it, does not stop the others. */
   async #evict(target: PartitionKeys, bytes: number): Promise<boolean> {
     const partitions = await this.#partitionsBeside(target);
+    const calls = partitions.filter(({ config }) => config.isEphemeral);
+    await Promise.allSettled(calls.map(({ keys }) => this.#dropCopies(keys)));
+    if (calls.length > 0 && (await this.#hasSpace(target, bytes))) return true;
     const queues = partitions.filter(({ config }) => config.isWork);
     await Promise.allSettled(queues.map(({ keys, config }) => this.context.trimmer.dropReplay(keys, config, 0)));
     for (const ageMs of AGES_MS) {
@@ -57,6 +61,10 @@ export class Evictor {
       await Promise.allSettled(partitions.map((partition) => this.#evictOlder(partition, ageMs)));
     }
     return await this.#hasSpace(target, bytes);
+  }
+
+  async #dropCopies({ log }: PartitionKeys): Promise<void> {
+    for (let count = 1; count > 0;) count = Number(await this.context.writes.run(DROP_COPIES, [log], []));
   }
 
   async #evictOlder({ keys, config }: Partition, ageMs: number): Promise<void> {

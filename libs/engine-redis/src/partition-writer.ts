@@ -2,6 +2,7 @@ import { type PublishCall, type StallDetector, TrunklineError, type OutgoingMess
 import type { JobAdmission } from '@trunkline/jobs';
 import { ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { type BatchMessage, encodeBatch } from './batch-codec.js';
+import { APPEND_COPIES } from './calls/copies.js';
 import { RETRY_BACKOFF } from './connection/client.js';
 import { type ChannelConfig, streamTtlMs } from './channels.js';
 import { isOutOfMemory } from './errors.js';
@@ -22,6 +23,8 @@ const MAX_PUSHED_BYTES = 65_536;
 /** A message that Redis has not acknowledged yet. */
 export interface PendingMessage extends BatchMessage, JobMessage {
   readonly bytes: number;
+  /** It only records a routed request or reply. */
+  readonly isCallCopy: boolean;
   /** No attempt starts after this time of `StallDetector.activeMs`. */
   readonly lastTryMs: number;
   readonly call: PublishCall;
@@ -132,7 +135,12 @@ export class PartitionWriter {
       this.#jobs ??= new JobAppender(this.context, this.keys, this.sender, (bytes) => this.onFull(this.keys, bytes));
       admissions = await this.#jobs.append(keys, encoded, batch);
     } else {
-      await writes.run(this.#config.isEssential ? APPEND_WHEN_FULL : APPEND, [...keys, groups], [encoded]);
+      const append = this.#config.isEssential ? APPEND_WHEN_FULL : APPEND;
+      await writes.run(
+        batch.every(({ isCallCopy }) => isCallCopy) ? APPEND_COPIES : append,
+        [...keys, groups],
+        [encoded],
+      );
     }
     this.#backoff.reset();
     if (settings.waitAof > 0) await writes.waitForAof();

@@ -1,5 +1,6 @@
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomInt } from 'node:crypto';
 import {
+  HEADER,
   KeylessRotation,
   type OutgoingMessage,
   PublishCall,
@@ -116,6 +117,7 @@ export class Publisher {
       dedupe: message.dedupe,
       onAdmission: message.onAdmission,
       bytes,
+      isCallCopy: message.isBestEffort === true && message.headers.has(HEADER.recorded),
       lastTryMs: this.#stalls.activeMs() + deliveryTimeoutMs - requestTimeoutMs,
       call,
       index,
@@ -153,14 +155,19 @@ export class Publisher {
     if (partition !== undefined) return writers[partition];
     const { length } = writers;
     return writers[
-      routingKey === undefined ? this.#rotationOf(channel).next(length, group) : partitionOfKey(routingKey, length)
+      routingKey === undefined
+        ? this.#rotationOf(channel, length).next(length, group)
+        : partitionOfKey(routingKey, length)
     ];
   }
 
-  #rotationOf(channel: string): KeylessRotation {
+  #rotationOf(channel: string, partitions: number): KeylessRotation {
     let rotation = this.#rotations.get(channel);
     if (rotation === undefined)
-      this.#rotations.set(channel, (rotation = new KeylessRotation(this.context.settings.clock)));
+      this.#rotations.set(
+        channel,
+        (rotation = new KeylessRotation(this.context.settings.clock, randomInt(partitions))),
+      );
     return rotation;
   }
 

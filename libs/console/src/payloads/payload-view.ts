@@ -39,6 +39,12 @@ export function payloadView(
   if (value === null) return { format: 'tombstone' };
   if (headers.has(HEADER.isUndefined) && utf8Prefix(value, 5) === 'null') return { format: 'undefined' };
   const bytes = value.byteLength;
+  if (headers.has(HEADER.recorded) && headers.has(HEADER.record))
+    return {
+      ...rawContent(value, options),
+      bytes,
+      note: "The payload is not stored, because its call has record: 'headers'.",
+    };
   const originalBytes = headerText(headers, HEADER.truncatedFrom);
   if (originalBytes !== undefined) {
     const note = `This dead letter holds only the beginning of a payload of ${Number(originalBytes)} bytes.`;
