@@ -25,6 +25,8 @@ export class CallRouters {
       },
       send: (frame: PeerFrame) => {
         const router = this.#routerOf(frame.call, clock);
+        // Callers give up immediately here, so they get no answer while a standby is about to take over.
+        if (frame.kind === 'check' && router.isHandingOver) return;
         router.receive(peer, frame, clock.monotonicMs());
         this.#keepTicking(router, clock);
       },

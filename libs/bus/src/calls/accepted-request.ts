@@ -3,6 +3,7 @@ import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { BusContext } from '../core/context.js';
 import type { Delivery } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
+import type { HandlerKind } from '../core/interceptor.js';
 import {
   type ReplyAddress,
   HEADER,
@@ -12,6 +13,7 @@ import {
   parseReplyTo,
 } from '../core/messages/headers.js';
 import { DeliveredMessage } from '../core/messages/message.js';
+import type { RepeatReason } from '../core/monitoring/observer.js';
 import type { CancellationListener } from './cancellation-listener.js';
 import { RoutedRequest } from './routed/routed-delivery.js';
 
@@ -60,6 +62,28 @@ export function acceptRequest(
     return undefined;
   }
   return { id, idBytes, to, message: new DeliveredMessage(delivery) };
+}
+
+/** Logs and counts a request that is about to run, if a responder has had it before. */
+export function reportRepeat(
+  { observer }: Pick<BusContext, 'observer'>,
+  consumer: HandlerConsumer,
+  kind: HandlerKind,
+  message: DeliveredMessage,
+): void {
+  const { delivery } = message;
+  const reason = repeatReasonOf(delivery);
+  if (reason === undefined) return;
+  const { channel, mode } = consumer.spec;
+  consumer.counters.repeated += 1;
+  consumer.failureLog.repeated(message, reason);
+  observer?.repeated?.({ kind, channel, ...(mode.kind === 'group' && { group: mode.group }) }, delivery, reason);
+}
+
+function repeatReasonOf(delivery: Delivery): RepeatReason | undefined {
+  if (delivery instanceof RoutedRequest) return delivery.attempt > 1 ? 'crashed' : undefined;
+  if (delivery.attempt > 1 || delivery.headers.has(HEADER.requeued)) return 'interrupted';
+  return delivery.repeatReason;
 }
 
 /** A routed request carries its remaining time, so the caller's clock does not matter. */

@@ -65,6 +65,8 @@ export interface ConsumerSpec {
   readonly control?: readonly string[];
   /** Further options of its handler, which the process announces. */
   readonly settings?: Readonly<Record<string, number | undefined>>;
+  /** For a responder: only the owner of the call's one partition responds, and keeps it until its runs have ended. */
+  readonly isExclusive?: boolean;
   /** Runs before it subscribes, for example to open the inbox that a stream responder needs. */
   readonly prepare?: () => Promise<void> | void;
 }

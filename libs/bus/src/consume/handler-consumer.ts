@@ -427,7 +427,7 @@ export class HandlerConsumer implements RegisteredHandler {
         ...(leaseMs !== undefined && { leaseMs }),
         ...(tenants !== undefined && { tenants }),
         ...(finishing !== undefined && { finishing }),
-        ...(this.spec.route !== undefined && { isRequests: true }),
+        ...(this.spec.route !== undefined && { isRequests: this.spec.isExclusive !== true }),
         ...(this.spec.recreated !== undefined && { recreated: this.spec.recreated }),
         ...(this.spec.redrives !== undefined && { isEvents: true, assigned: this.spec.redrives.assigned }),
         ...(this.spec.resumed !== undefined && { resumed: this.spec.resumed }),

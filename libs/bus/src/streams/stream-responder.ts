@@ -1,15 +1,17 @@
 import { respondersGroup } from '@trunkline/kernel';
-import { type AcceptedRequest, acceptRequest, watchCancellation } from '../calls/accepted-request.js';
+import { type AcceptedRequest, acceptRequest, reportRepeat, watchCancellation } from '../calls/accepted-request.js';
+import type { AnyCall } from '../calls/record-policy.js';
 import type { ResponderDependencies } from '../calls/responder.js';
 import { UnacknowledgedReplies } from '../calls/unacknowledged-replies.js';
 import { HandlerConsumer } from '../consume/handler-consumer.js';
 import { HandlerTimeout } from '../consume/handler-timeout.js';
 import { type Handle, type Handler, withInterceptors } from '../consume/intercepted-handler.js';
 import { channelsOf } from '../core/channels.js';
-import type { Contract, StreamCall, UploadCall } from '../core/contracts/contract.js';
+import type { StreamCall, UploadCall } from '../core/contracts/contract.js';
 import type { Delivery } from '../core/engine.js';
 import type { RespondOptions, StreamHandler, UploadHandler } from '../core/options/handler-options.js';
 import type { Semaphore } from './semaphore.js';
+import { StreamLimit } from './stream-limit.js';
 import { type OnFirstFrame, type StreamResponseDependencies, StreamResponse } from './stream-response.js';
 import { UploadResponse } from './upload-response.js';
 
@@ -57,20 +59,23 @@ class StreamResponder {
   readonly consumer: HandlerConsumer;
   readonly #handle: Handle;
   readonly #timeout: HandlerTimeout | undefined;
+  readonly #limit: StreamLimit;
   readonly #running = new Set<Promise<void>>();
   readonly #unacknowledged = new UnacknowledgedReplies();
 
   constructor(
     private readonly deps: StreamResponderDependencies,
-    readonly call: Contract,
-    kind: 'respondStream' | 'respondUpload',
+    readonly call: AnyCall,
+    private readonly kind: 'respondStream' | 'respondUpload',
     handler: Handler,
     options: RespondOptions,
     readonly respond: Respond,
   ) {
+    deps.routes.records.check(call);
     const interceptors = [...this.deps.interceptors, ...(options.interceptors ?? [])];
     const group = respondersGroup(call.name);
     this.#handle = withInterceptors({ kind, channel: call.name, group }, interceptors, handler);
+    this.#limit = new StreamLimit(deps.streamSlots, options.concurrency);
     this.consumer = new HandlerConsumer(
       this.deps,
       {
@@ -80,7 +85,8 @@ class StreamResponder {
         order: 'none',
         concurrency: options.concurrency ?? this.deps.limits.concurrency,
         from: 'earliest',
-        route: (subscription, deliver) => deps.routes.subscription(subscription, deliver, deps.streamSlots),
+        route: (subscription, deliver) => deps.routes.subscription(subscription, deliver, this.#limit),
+        isExclusive: call.partitions === 1,
         finishing: this.#unacknowledged,
         channels: channelsOf(call),
         control: [call.name],
@@ -97,7 +103,7 @@ class StreamResponder {
     const request = acceptRequest(this.deps, this.consumer, this.call.name, delivery);
     if (request === undefined) return;
     const watching = watchCancellation(this.deps, this.consumer, request);
-    const release = await this.deps.streamSlots.acquire(request.message.signal);
+    const release = await this.#limit.acquire(request.message);
     if (release === undefined) {
       watching.end();
       if (request.message.aborted?.code === 'CLOSED') throw request.message.aborted; // Another responder can start it.
@@ -125,6 +131,7 @@ class StreamResponder {
   }
 
   async #run(request: AcceptedRequest, onFirstFrame: OnFirstFrame): Promise<void> {
+    reportRepeat(this.deps, this.consumer, this.kind, request.message);
     const endTimeout = this.#timeout?.start(request.message, (error) => request.message.abort(error));
     try {
       const moving = this.deps.inbox.open(); // The caller's frames must reach an inbox partition that is not cut off.

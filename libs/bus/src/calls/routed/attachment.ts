@@ -21,6 +21,7 @@ export class Attachment {
   #reported: Pick<Offer, 'slots' | 'state'> | undefined;
   #denial: TrunklineError | undefined;
   #retry: Timer | undefined;
+  #roundTrip: { pending: number; readonly done: (isAnswered: boolean) => void } | undefined;
   readonly #answered = new IdleWaiter(() => this.#isSettled);
 
   constructor(
@@ -60,6 +61,14 @@ export class Attachment {
     if (!isSettled) throw new TrunklineError('ENGINE_UNAVAILABLE', detail);
   }
 
+  /** Calls `done` once all frames that the router has sent so far have arrived, or the attachment is lost. One at a time. */
+  roundTrip(done: (isAnswered: boolean) => void): void {
+    if (!this.#isOnConnection || this.connection.state !== 'up') return done(false);
+    this.#reported = undefined;
+    this.report();
+    this.#roundTrip = { pending: this.#unanswered, done };
+  }
+
   connectionChanged(): void {
     this.#reset();
     this.report();
@@ -70,6 +79,7 @@ export class Attachment {
     this.#wasAttached = true;
     this.#denial = undefined;
     this.#unanswered = Math.max(0, this.#unanswered - 1);
+    if (this.#roundTrip !== undefined && --this.#roundTrip.pending === 0) this.#endRoundTrip(true);
     this.#answered.changed();
   }
 
@@ -96,7 +106,14 @@ export class Attachment {
     return state === 'down' ? error?.retriable === false : this.#unanswered === 0;
   }
 
+  #endRoundTrip(isAnswered: boolean): void {
+    const roundTrip = this.#roundTrip;
+    this.#roundTrip = undefined;
+    roundTrip?.done(isAnswered);
+  }
+
   #reset(): void {
+    this.#endRoundTrip(false);
     this.#retry?.cancel();
     this.#isOnConnection = false;
     this.#reported = undefined;

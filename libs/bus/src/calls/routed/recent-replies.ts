@@ -1,21 +1,42 @@
-import { type Clock, Deque, InFlightMap, type Timer } from '@trunkline/kernel';
+import { MessageEncoder } from '@trunkline/calls';
+import { type Clock, Deque, InFlightMap, type Timer, utf8 } from '@trunkline/kernel';
+import type { MessageHeaders } from '../../core/engine.js';
+import { HEADER } from '../../core/messages/headers.js';
+import { FRAME } from '../frames.js';
 
 const REPLIES_MAX = 10_000;
 const BYTES_MAX = 64 * 1024 * 1024;
 /** Replies stay for one to two of these periods, which covers a restart of the server. */
 const PERIOD_MS = 30_000;
 
+/** Replaces a reply that no longer fits, so that its request fails instead of running again. */
+const DISCARDED = new MessageEncoder().encode({
+  value: null,
+  headers: new Map([
+    [HEADER.frame, FRAME.error],
+    [HEADER.errorCode, utf8('RESPONDER_LOST')],
+    [HEADER.errorText, utf8('the request has run, but its reply is no longer kept')],
+    [HEADER.discarded, utf8('true')],
+  ]),
+});
+
+export function isDiscardedReply(headers: MessageHeaders): boolean {
+  return headers.has(HEADER.discarded);
+}
+
 export interface RecentReply {
   readonly call: string;
   readonly id: string;
   readonly owner: string;
-  readonly body: Uint8Array | null;
+  body: Uint8Array | null;
 }
 
 /** The latest replies of a process. If one is lost with a connection or a router, its request need not run again. */
 export class RecentReplies {
   readonly #byId = new InFlightMap<string, RecentReply>();
   readonly #oldestFirst = new Deque<RecentReply>();
+  /** Those that still have their bodies, oldest first. */
+  readonly #withBodies = new Deque<RecentReply>();
   #bytes = 0;
   /** How many of the oldest replies the timer drops. */
   #stale = 0;
@@ -26,8 +47,10 @@ export class RecentReplies {
   add(reply: RecentReply): void {
     this.#byId.set(reply.id, reply);
     this.#oldestFirst.push(reply);
+    if (reply.body !== null) this.#withBodies.push(reply);
     this.#bytes += reply.body?.byteLength ?? 0;
-    while (this.#oldestFirst.length > REPLIES_MAX || this.#bytes > BYTES_MAX) this.#dropOldest();
+    while (this.#oldestFirst.length > REPLIES_MAX) this.#dropOldest();
+    while (this.#bytes > BYTES_MAX) this.#discardOldestBody();
     this.#timer ??= this.clock.after(PERIOD_MS, this.#expire);
   }
 
@@ -46,10 +69,16 @@ export class RecentReplies {
     this.#timer = this.#stale === 0 ? undefined : this.clock.after(PERIOD_MS, this.#expire);
   };
 
+  #discardOldestBody(): void {
+    const reply = this.#withBodies.shift()!;
+    this.#bytes -= reply.body!.byteLength;
+    reply.body = DISCARDED;
+  }
+
   #dropOldest(): void {
-    const { id, body } = this.#oldestFirst.shift()!;
-    this.#byId.delete(id);
-    this.#bytes -= body?.byteLength ?? 0;
+    const reply = this.#oldestFirst.shift()!;
+    this.#byId.delete(reply.id);
+    if (this.#withBodies.peek() === reply) this.#discardOldestBody();
     this.#stale = Math.max(0, this.#stale - 1);
   }
 }

@@ -71,9 +71,9 @@ export class ResponderSlots {
     return this.#fromChannel.has(delivery);
   }
 
-  /** Runs a request from the channel once a slot is free. */
-  async run(delivery: Delivery, deliver: Deliver): Promise<void> {
-    if (!this.#waiting.isEmpty || this.areAllTaken) {
+  /** Runs a request from the channel once a slot is free. With `hasSlot`, the engine counts the routed runs too. */
+  async run(delivery: Delivery, deliver: Deliver, hasSlot: boolean): Promise<void> {
+    if (!hasSlot && (!this.#waiting.isEmpty || this.areAllTaken)) {
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
       this.#starting -= 1;
     }

@@ -6,14 +6,15 @@ import {
   decodeMessage,
   withAttempt,
 } from '@trunkline/calls';
-import { InFlightMap, type Timer, soon } from '@trunkline/kernel';
+import { EMPTY_BYTES, InFlightMap, type Timer, soon } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { TrunklineError } from '../../core/errors/error.js';
-import { headerProblem } from '../../core/messages/headers.js';
+import { HEADER, headerProblem } from '../../core/messages/headers.js';
 import { waitAtMost } from '../../core/waiting.js';
 import { noResponder, remoteOverload } from '../refusals.js';
 import type { CallConnection } from './call-connection.js';
 import type { CallRecorder } from './call-recorder.js';
+import { isDiscardedReply } from './recent-replies.js';
 import { RoutedMessage } from './routed-delivery.js';
 import { type ExchangeOwner, type OutgoingRequest, RoutedExchange, responderLost } from './routed-exchange.js';
 import type { UnroutedMembers } from './unrouted-members.js';
@@ -104,6 +105,10 @@ export class RoutedCaller implements ExchangeOwner {
     }
     const frame = new RoutedMessage(this.#call, message, 0, this.deps.clock.nowMs());
     if (exchange === undefined) return this.deps.onLateReply(frame);
+    if (isDiscardedReply(frame.headers)) {
+      const detail = `${this.#call}: the request has run, but its reply was lost with the connection and is no longer kept`;
+      return exchange.request.onFailure(new TrunklineError('RESPONDER_LOST', detail));
+    }
     const problem = headerProblem(frame.headers, this.deps.limits);
     if (problem === undefined) return exchange.request.onReply(frame);
     exchange.request.onFailure(new TrunklineError('DECODE_FAILED', `${this.#call}: the reply has ${problem}`));
@@ -232,6 +237,8 @@ export class RoutedCaller implements ExchangeOwner {
 
   #useChannel(exchange: RoutedExchange): void {
     exchange.end();
+    const headers = exchange.request.message.headers as Map<string, Uint8Array>;
+    if (exchange.losses > 0) headers.set(HEADER.requeued, EMPTY_BYTES);
     exchange.request.onUnrouted();
   }
 

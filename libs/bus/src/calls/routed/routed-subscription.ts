@@ -5,15 +5,18 @@ import {
   type ProbeFrame,
   decodeMessage,
 } from '@trunkline/calls';
-import { sleep, soon } from '@trunkline/kernel';
+import { sleep } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { Deliver, Delivery, Subscription, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';
 import { waitAtMost } from '../../core/waiting.js';
+import type { StallDetector } from '../../engine-kit/stall-detector.js';
+import { ArrivedRequests } from './arrived-requests.js';
 import { Attachment, type Offer } from './attachment.js';
 import { BlockingLimit } from './blocking-limit.js';
 import type { CallConnection } from './call-connection.js';
 import type { CallRecorder } from './call-recorder.js';
+import { PartitionLock } from './partition-lock.js';
 import type { RecentReplies } from './recent-replies.js';
 import { ResponderSlots, type SharedLimit } from './responder-slots.js';
 import { RoutedRequest } from './routed-delivery.js';
@@ -30,6 +33,8 @@ export interface RoutedSubscriptionDependencies extends Pick<BusContext, 'engine
   readonly recorder: CallRecorder;
   readonly replyEncoder: MessageEncoder;
   readonly recentReplies: RecentReplies;
+  /** Absent if the callers are in this process. */
+  readonly stalls?: StallDetector | undefined;
 }
 
 /**
@@ -44,8 +49,9 @@ export class RoutedSubscription implements Subscription {
   readonly #blocking: BlockingLimit;
   readonly #deliver: Deliver;
   readonly #deliverIsolated: Deliver;
-  /** The requests that arrived together, and start together. */
-  #arrived: RoutedRequest[] = [];
+  readonly #arrived: ArrivedRequests;
+  /** Set if the call has one active responder. */
+  readonly #lock: PartitionLock | undefined;
   #isReplaced = false;
   #markEnded = (): void => {};
   #channel: Subscription | undefined;
@@ -62,13 +68,19 @@ export class RoutedSubscription implements Subscription {
     deliver: Deliver,
     shared: SharedLimit | undefined,
   ) {
-    const { runtime, calls } = deps.engine.capabilities;
+    const { runtime, calls, insertsDeliveries } = deps.engine.capabilities;
     const observed = calls?.intercept?.(options, deliver) ?? deliver;
     this.ended = new Promise((resolve) => (this.#markEnded = resolve));
     this.#isPaused = options.paused === true;
     this.#deliver = deliver;
     this.#deliverIsolated = runtime?.isolated?.(observed) ?? observed;
     this.attachment = new Attachment(connection, deps.clock, () => this.#offer());
+    this.#arrived = new ArrivedRequests(deps.stalls, this.attachment, {
+      start: (request) => this.#start(request),
+      giveBack: (request) => this.#giveBack(request),
+    });
+    const isExclusive = options.isRequests === false && insertsDeliveries === true;
+    this.#lock = isExclusive ? new PartitionLock(deps.clock, () => this.#report()) : undefined;
     this.#blocking = new BlockingLimit(deps.clock, {
       concurrency: options.concurrency,
       running: () => this.#slots.routed,
@@ -95,9 +107,12 @@ export class RoutedSubscription implements Subscription {
 
   /** It serves routed requests before this resolves, because joining the group may wait for a dead member. */
   async open(): Promise<void> {
-    const options = { ...this.options, isRouted: true, finishing: this.#slots.finishing };
+    const lock = this.#lock;
+    const options = { ...this.options, isRouted: true, assigned: lock?.assigned, finishing: this.#slots.finishing };
     const joining = this.deps.engine.subscribe(options, (delivery) =>
-      delivery.headers.has(HEADER.recorded) ? DONE : this.#slots.run(delivery, this.#deliver),
+      delivery.headers.has(HEADER.recorded)
+        ? (lock?.deliver(delivery) ?? DONE)
+        : this.#slots.run(delivery, this.#deliver, lock !== undefined),
     );
     this.#report();
     try {
@@ -110,7 +125,8 @@ export class RoutedSubscription implements Subscription {
 
   status(): SubscriptionStatus {
     const channel = this.#channel?.status() ?? { state: 'starting', inFlight: 0, assigned: [] };
-    const inFlight = channel.inFlight + this.#runs.size;
+    const inFlight =
+      this.#lock === undefined ? channel.inFlight + this.#runs.size : Math.max(channel.inFlight, this.#runs.size);
     const status = { ...channel, inFlight, stalledMs: Math.max(channel.stalledMs ?? 0, this.#stalledMs) };
     const reason = status.state === 'failed' || status.state === 'closed' ? undefined : this.attachment.problem;
     return reason === undefined ? status : { ...status, state: 'failed', reason };
@@ -151,7 +167,7 @@ export class RoutedSubscription implements Subscription {
       logger.warn(`${call}: dropped a routed request that is malformed or reuses the id of another login`, { id });
       return this.connection.send({ kind: 'reply', call, id, body: null });
     }
-    const hasSlot = isBorrowing || (!this.#isLeaving && this.#slots.admits(this.#arrived.length));
+    const hasSlot = isBorrowing || (!this.#isLeaving && this.#slots.admits(this.#arrived.count));
     if (!hasSlot || this.#isPaused) {
       this.#report(); // First, so that the router does not send it here again.
       return this.connection.send({ kind: 'decline', call, id, hasStarted: false });
@@ -164,8 +180,7 @@ export class RoutedSubscription implements Subscription {
     this.#runs.add(request);
     this.#blocking.started(arrivedMs);
     if (lender === undefined) this.#slots.assign(request, isBorrowing ? 'uncounted' : 'counted');
-    // After a freeze or a blocked event loop, the request's `abort` may be among the frames that follow.
-    if (this.#arrived.push(request) === 1) soon(this.#startArrived);
+    this.#arrived.add(request);
   }
 
   probe(frame: ProbeFrame): void {
@@ -188,16 +203,32 @@ export class RoutedSubscription implements Subscription {
     return this.#slots.areAllTaken ? this.#runs.longestAbandonedMs(this.deps.clock.monotonicMs()) : 0;
   }
 
-  readonly #startArrived = (): void => {
-    const requests = this.#arrived;
-    this.#arrived = [];
-    for (const request of requests) {
-      this.#deliverIsolated(request).then(
-        () => this.#finish(request, true),
-        () => this.#finish(request, false),
-      );
-    }
-  };
+  #start(request: RoutedRequest): void {
+    if (this.#isDetached) return this.#giveBack(request);
+    // A parent holds the lock for its child.
+    if (this.#lock === undefined || request.slot !== 'counted') return void this.#run(request);
+    this.#lock.enter(
+      request,
+      () => this.#run(request),
+      () => this.#giveBack(request),
+    );
+  }
+
+  #run(request: RoutedRequest): Promise<void> {
+    return this.#deliverIsolated(request).then(
+      () => this.#finish(request, true),
+      () => this.#finish(request, false),
+    );
+  }
+
+  /** Returns a request that has not started to its caller. */
+  #giveBack(request: RoutedRequest): void {
+    this.#runs.delete(request);
+    this.#slots.assign(request, undefined);
+    this.#report();
+    this.connection.send({ kind: 'decline', call: request.channel, id: request.route.id, hasStarted: false });
+    this.#slots.freed();
+  }
 
   #finish(request: RoutedRequest, isDone: boolean): void {
     const { id, arrivedMs } = request.route;
@@ -242,7 +273,9 @@ export class RoutedSubscription implements Subscription {
   }
 
   #offer(): Offer {
-    const state = this.#isLeaving ? 'leaving' : this.#isPaused ? 'paused' : 'active';
+    // A standby is like a leaving responder: it has no keys, and callers wait for another or use the channel.
+    const isStandby = this.#lock?.isHeld === false;
+    const state = this.#isLeaving || isStandby ? 'leaving' : this.#isPaused ? 'paused' : 'active';
     return { slots: this.#slots.forRouter, state, running: () => this.#runs.unansweredIds() };
   }
 
@@ -261,6 +294,7 @@ export class RoutedSubscription implements Subscription {
     const untilMs = clock.monotonicMs() + deadlineMs;
     this.#isLeaving = true;
     this.#report();
+    this.#lock?.close();
     const leave = async (): Promise<void> => {
       const isUp = this.connection.state === 'up';
       const told = isUp ? this.attachment.confirmed(LEAVE_TIMEOUT_MS).catch(() => {}) : DONE;

@@ -1,0 +1,133 @@
+import { describe, expect, it } from '@jest/globals';
+import { type Bus, type BusOptions, call, json } from '@trunkline/bus';
+import { sleep } from '@trunkline/kernel';
+import { nodeClock } from '@trunkline/platform';
+import { CuttableLink, withoutRouters } from '../../fakes/call-links.js';
+import { RecordingLogger } from '../../fakes/recording-logger.js';
+import { until } from '../../until.js';
+import { Gate, type Kit, WAIT_MS, atLeast, rejection, ticks } from '../kit.js';
+
+const NUMBERS = { request: json<number>(), reply: json<number>() };
+
+/** When, where and how often the requests of an engine with `capabilities.calls` run. */
+export function describeRoutedRuns(kit: Kit): void {
+  async function started(service: string, options: Partial<BusOptions> = {}, register?: (bus: Bus) => unknown) {
+    const bus = kit.bus(service, options);
+    register?.(bus);
+    await bus.start();
+    return bus;
+  }
+
+  describe('routed runs', () => {
+    it('never overlap with partitions: 1, whoever calls, while instances are replaced', async () => {
+      const contract = call(kit.name('next'), { ...NUMBERS, partitions: 1 });
+      let last = 0;
+      const next = async (): Promise<number> => {
+        const number = last + 1;
+        await sleep(nodeClock, 10);
+        return (last = number);
+      };
+      const instance = () => started('responder', {}, (bus) => bus.respond(contract, next, { concurrency: 1 }));
+      const fleet = [await instance(), await instance()];
+      const routed = await started('caller');
+      const unrouted = await started('caller', { engine: withoutRouters(kit.world.engine()) });
+      const numbers: number[] = [];
+      const stop = new AbortController();
+      const keepCalling = async (bus: Bus, hasKeys: boolean): Promise<void> => {
+        while (!stop.signal.aborted) numbers.push(await bus.request(contract, 0, hasKeys ? { key: `${last}` } : {}));
+      };
+      const deploy = async (): Promise<void> => {
+        for (const old of fleet) {
+          await instance();
+          await atLeast(numbers.length + 8, numbers);
+          await old.drain(WAIT_MS);
+          await atLeast(numbers.length + 8, numbers);
+        }
+      };
+      const callers = [keepCalling(routed, false), keepCalling(routed, true), keepCalling(unrouted, false)];
+      await Promise.all([...callers, deploy().finally(() => stop.abort())]);
+      expect(numbers.toSorted((a, b) => a - b)).toEqual(numbers.map((_, at) => at + 1));
+    });
+
+    it('can call themselves with partitions: 1', async () => {
+      const contract = call(kit.name('depth'), { ...NUMBERS, partitions: 1 });
+      const bus = await started('tree', {}, (own) =>
+        own.respond(contract, async (left) => left && 1 + (await own.request(contract, left - 1)), { concurrency: 1 }),
+      );
+      expect(await bus.request(contract, 3)).toBe(3);
+    });
+
+    it('are logged, counted and observed when they repeat', async () => {
+      const contract = call(kit.name('repeated'), NUMBERS);
+      const [gate, link, logger] = [new Gate(), new CuttableLink(kit.world.engine()), new RecordingLogger()];
+      const [runs, reasons] = [[] as number[], [] as string[]];
+      await started('responder', { engine: link.engine }, (bus) =>
+        bus.respond(contract, (request) => (runs.push(request), gate.passed.then(() => 0))),
+      );
+      const caller = await started('caller');
+      const reply = caller.request(contract, 1);
+      await atLeast(1, runs);
+      const other = kit.bus('responder', { logger, observer: { repeated: (_by, _, reason) => reasons.push(reason) } });
+      const registered = other.respond(contract, (request) => request);
+      await other.start();
+      await link.cut();
+      expect([await reply, await caller.request(contract, 2)]).toEqual([1, 2]);
+      gate.open();
+      const lines = logger.messages('warn').filter((line) => line.includes('running a message again')).length;
+      expect({ lines, count: registered.health().repeated, reasons }).toEqual({
+        lines: 1,
+        count: 1,
+        reasons: ['crashed'],
+      });
+    });
+
+    it('keep no more streams open than an explicit concurrency', async () => {
+      const contract = call.stream(kit.name('limited'), { request: json<number>(), item: json<number>() });
+      let [open, peak] = [0, 0];
+      const items = async function* (request: number): AsyncGenerator<number> {
+        peak = Math.max(peak, ++open);
+        yield request;
+        await until('two are open', () => peak >= 2, WAIT_MS);
+        await sleep(nodeClock, 50);
+        open -= 1;
+      };
+      await started('responder', {}, (bus) => bus.respondStream(contract, items, { concurrency: 2 }));
+      const callers = [
+        await started('caller'),
+        await started('caller', { engine: withoutRouters(kit.world.engine()) }),
+      ];
+      const requests = [0, 1, 2, 3, 4, 5, 6, 7];
+      const read = await Promise.all(
+        requests.map((at) => Array.fromAsync(callers[at % 2]!.requestStream(contract, at))),
+      );
+      expect({ read: read.flat(), peak }).toEqual({ read: requests, peak: 2 });
+    });
+
+    if (!kit.tested.features.multiProcess) return;
+
+    it.each(['arrives in a later read', 'is lost'])('do not start after a stall if their abort %s', async (fate) => {
+      const contract = call(kit.name('stalled'), NUMBERS);
+      const [link, runs, giveUp] = [new CuttableLink(kit.world.engine()), [] as number[], new AbortController()];
+      let stalledMs = 0;
+      const clock = { ...nodeClock, monotonicMs: () => nodeClock.monotonicMs() + stalledMs };
+      await started('responder', { engine: link.engine, clock }, (bus) => bus.respond(contract, (at) => runs.push(at)));
+      const caller = await started('caller');
+      link.freeze();
+      const failure = rejection(caller.request(contract, 1, { signal: giveUp.signal }));
+      await until('it is delivered', () => link.received('deliver') === 1, WAIT_MS);
+      stalledMs = 40_000;
+      giveUp.abort();
+      link.thaw();
+      link.freeze();
+      await Promise.all([failure, ticks(3)]);
+      if (fate === 'is lost') {
+        await link.cut();
+        await ticks(1);
+        link.restore();
+      }
+      link.thaw();
+      await caller.request(contract, 2);
+      expect(runs).toEqual([2]);
+    });
+  });
+}
