@@ -190,4 +190,5 @@ export {
   kindsOf,
   withoutKind,
 } from './core/contracts/job-kinds.js';
+export { replayWarnings } from './admin/replay-warnings.js';
 export { subscriberGroup } from './admin/subscriber-group.js';
