@@ -296,7 +296,8 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     const publisher = new Publisher(client.cluster, this.#settings, (topic) => channels.restore(topic));
     const jobs = hasJobs ? new KafkaJobStore(client.cluster, this.#settings, channels, publisher) : undefined;
     const calls = new CallLinks(client.cluster);
-    this.#running = { client, publisher, limits: new GlobalLimits(client.cluster), channels, outages, jobs, calls };
+    const limits = new GlobalLimits(client.cluster, this.#settings.sessionTimeoutMs);
+    this.#running = { client, publisher, limits, channels, outages, jobs, calls };
     this.#capabilities = {
       ...this.#capabilities,
       ...(transactions && { transactions }),

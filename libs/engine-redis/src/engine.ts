@@ -26,7 +26,7 @@ import { Channels } from './channels.js';
 import { BatchedScript } from './connection/batched-script.js';
 import { Connection } from './connection/connection.js';
 import { Evictor } from './evictor.js';
-import { acquireRatePermit, updatePermits } from './global-limits.js';
+import { acquireRatePermit } from './global-limits.js';
 import { countLag, countMembers, hasPosition, oldestUnfinished } from './group-stats.js';
 import { Heartbeat } from './group/heartbeat.js';
 import { moveGroup } from './group/move-group.js';
@@ -42,6 +42,7 @@ import { type RedisOptions, type RedisSettings, redisSettings } from './options.
 import { type ChannelOverview, hasChannel, listChannels, overviewOf } from './overview.js';
 import type { RedisContext } from './context.js';
 import { checkPermissions, requireWrite } from './connection/permissions.js';
+import { Permits } from './permits.js';
 import { Publisher } from './publisher.js';
 import { RedisSubscription } from './subscription.js';
 import { ServerCheck } from './connection/server-check.js';
@@ -65,6 +66,7 @@ interface Running {
   /** For telemetry, which has its own buffer. */
   readonly bestEffort: Publisher;
   readonly jobs: RedisJobStore;
+  readonly permits: Permits;
   readonly routers: RouterServers;
   readonly outages: OutageLog;
 }
@@ -108,7 +110,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
         unroutedMembers: (call, group) => this.#withContext((context) => countUnroutedMembers(context, call, group)),
       },
       rates: { acquire: (rate) => this.#withContext((context) => acquireRatePermit(context, rate)) },
-      permits: { update: (update) => this.#withContext((context) => updatePermits(context, update)) },
+      permits: { update: (update) => this.#withContext(() => this.#requireRunning().permits.update(update)) },
       members: {
         count: (channel, group) => this.#withContext((context) => countMembers(context, channel, group)),
         emptyGroupMs: EMPTY_GROUP_MS,
@@ -268,7 +270,15 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     for (const connection of [writes, reads, notifications, presence]) connection.reportOutages(outages);
     const jobs = new RedisJobStore(context);
     const [publisher, bestEffort] = [new Publisher(context, new Evictor(context)), new Publisher(context)];
-    this.#running = { context, outages, jobs, publisher, bestEffort, routers: new RouterServers(context) };
+    this.#running = {
+      permits: new Permits(context),
+      context,
+      outages,
+      jobs,
+      publisher,
+      bestEffort,
+      routers: new RouterServers(context),
+    };
   }
 
   async #withContext<T>(call: (context: RedisContext) => Promise<T>): Promise<T> {

@@ -1,6 +1,5 @@
-import type { GlobalConcurrency, GlobalRate, RatePermit } from '@trunkline/bus/engine';
+import type { GlobalRate, RatePermit } from '@trunkline/bus/engine';
 import type { RedisContext } from './context.js';
-import { UPDATE_PERMITS } from './permit-script.js';
 import { ACQUIRE_PERMIT } from './scripts.js';
 
 export async function acquireRatePermit(
@@ -13,12 +12,4 @@ export async function acquireRatePermit(
     [count, Math.ceil(perMs)],
   )) as [number, number];
   return { isAcquired: isAcquired === 1, nextMs };
-}
-
-export async function updatePermits(
-  { keys, reads }: RedisContext,
-  { group, holderId, sequence, limit, inUse, wanted, leaseMs }: GlobalConcurrency,
-): Promise<number> {
-  const args = [holderId, sequence, limit, inUse, wanted, leaseMs];
-  return (await reads.run(UPDATE_PERMITS, [keys.permits(group)], args)) as number;
 }

@@ -106,6 +106,20 @@ function testWorkers(startServer: typeof brokerServer | typeof redisServer) {
     expect(events()).toEqual(['abort careful', 'start careful 1', 'start careful 2', 'start careless 1']);
   });
 
+  it('keeps the permit of a frozen worker, and returns it after the grace period once the worker is killed', async () => {
+    const options = { leaseMs: 600_000, globalConcurrency: 1, concurrency: 1 };
+    const first = await startWorker(options);
+    await enqueue('import', { waits: true });
+    await seen('start import 1');
+    await startWorker(options);
+    first.child.kill('SIGSTOP');
+    await enqueue('export', {});
+    await new Promise((resolve) => setTimeout(resolve, 2 * GRACE_MS));
+    expect(events()).toEqual(['start import 1']);
+    await first.kill();
+    await seen('start import 2');
+  });
+
   it("restarts a killed worker's job after the grace period, without waiting for leaseMs", async () => {
     const first = await startWorker({ leaseMs: 600_000 });
     await enqueue('import', { waits: true });

@@ -1,6 +1,6 @@
-import type { Clock, Logger, PermitUpdate, Timer } from '@trunkline/kernel';
+import type { Clock, Logger, Timer } from '@trunkline/kernel';
 import { RedeliverAfter } from '../core/errors/engine-errors.js';
-import type { Delivery } from '../core/engine.js';
+import type { Delivery, GlobalConcurrency } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { type DeliveredMessage, historyOf } from '../core/messages/message.js';
 import type { SharedLease } from './shared-lease.js';
@@ -24,7 +24,7 @@ export interface ConcurrencyLimiterOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Resolves with the number of further permits. */
-  readonly update: (update: PermitUpdate) => Promise<number>;
+  readonly update: (update: Omit<GlobalConcurrency, 'group'>) => Promise<number>;
 }
 
 /** The bounds of the time after which permits that are not renewed return. The broker accepts at most an hour. */
@@ -107,9 +107,13 @@ export class ConcurrencyLimiter {
 
   /** Permits outlast a block of `leaseMs` that starts just before a renewal, unless their runs have been given up. */
   #leaseMs(): number {
-    const { lease, running } = this.options;
-    if (this.#isClosed && [...running()].every(({ isAbandoned }) => isAbandoned)) return LEASE_MS.min;
-    return Math.max(LEASE_MS.min, Math.min(LEASE_MS.max, lease.effectiveMs + 2 * RENEW_MS));
+    if (this.#hasGivenUp()) return LEASE_MS.min;
+    return Math.max(LEASE_MS.min, Math.min(LEASE_MS.max, this.options.lease.effectiveMs + 2 * RENEW_MS));
+  }
+
+  /** Such runs may continue after the bus has disconnected. */
+  #hasGivenUp(): boolean {
+    return this.#isClosed && [...this.options.running()].every(({ isAbandoned }) => isAbandoned);
   }
 
   #wanted(): number {
@@ -140,7 +144,12 @@ export class ConcurrencyLimiter {
     this.#spare = 0;
     const leaseMs = this.#leaseMs();
     const sentMs = clock.monotonicMs();
-    const state = { sequence: this.#sequence++, inUse: this.#held(), wanted: this.#wanted() };
+    const state = {
+      sequence: this.#sequence++,
+      inUse: this.#held(),
+      wanted: this.#wanted(),
+      endsWithProcess: !this.#hasGivenUp(),
+    };
     try {
       this.#onGranted(await update({ holderId, limit, leaseMs, ...state }), sentMs + leaseMs);
     } catch (reason) {

@@ -28,8 +28,8 @@ export class PermitClient {
   }
 
   /** Resolves with the number of further permits. */
-  async updatePermits(groupId: string, update: PermitUpdate): Promise<number> {
-    const request = { groupId, ...update };
+  async updatePermits(groupId: string, update: PermitUpdate, graceMs = 0): Promise<number> {
+    const request = { groupId, ...update, graceMs };
     const { granted } = await this.#send(groupId, (to) =>
       this.cluster.request(to, ConcurrencyPermits, request, REQUEST),
     );

@@ -41,6 +41,15 @@ describe('PermitShard', () => {
     }
   });
 
+  it('ends permits with the grace period of their holder, also after a load', () => {
+    const { log, send } = load([], 0);
+    send({ ...hold('killed', 0, 2), grace: { endMs: () => 2_000, storedLeaseMs: 2_000 } } as PermitRequest, 0);
+    for (const update of [send, load(log, 0).send]) {
+      expect(update(hold('next', 0, 1), 1_999)).toMatchObject({ granted: 0 });
+      expect(update(hold('next', 0, 1), 2_000)).toMatchObject({ granted: 1 });
+    }
+  });
+
   it('waits for one window at most after the clock has stepped back', () => {
     const { send } = load([], 0);
     for (let count = 0; count < 3; count++) send(rate(), 3_600_000);

@@ -1,11 +1,15 @@
-import { ApiError, PermitPool, type PermitUpdate } from '@trunkline/kernel';
+import { ApiError, type PermitGrace, PermitPool, type PermitUpdate } from '@trunkline/kernel';
 import type { Now, Reply, StateMachine, Step } from '../state-machine.js';
 import type { PermitHolderRecord, PermitRecord } from './permit-records.js';
 import { type RateRequest, RateWindows } from './rate-windows.js';
 
+interface HolderUpdate extends PermitUpdate {
+  readonly groupId: string;
+  readonly grace?: PermitGrace | undefined;
+}
+
 export type PermitRequest =
-  | ({ readonly kind: 'rate' } & RateRequest)
-  | ({ readonly kind: 'concurrency'; readonly groupId: string } & PermitUpdate);
+  ({ readonly kind: 'rate' } & RateRequest) | ({ readonly kind: 'concurrency' } & HolderUpdate);
 
 export interface PermitGrant {
   readonly granted: number;
@@ -116,7 +120,7 @@ export class PermitShard implements StateMachine<PermitInput, PermitRecord> {
     return { records, result: { granted: 1, nextMs: this.#rates.waitMs(request, wallMs) } };
   }
 
-  #update(update: PermitUpdate & { readonly groupId: string }, { monotonicMs }: Now): Outcome {
+  #update(update: HolderUpdate, { monotonicMs }: Now): Outcome {
     const { groupId, holderId } = update;
     if (!this.#pools.has(groupId) && this.isFull()) return { records: [], result: memoryFull() };
     const pool = this.#poolOf(groupId);
@@ -130,7 +134,7 @@ export class PermitShard implements StateMachine<PermitInput, PermitRecord> {
       }
       this.#holderCount += 1;
     }
-    const granted = pool.update(update, monotonicMs);
+    const granted = pool.update(update, monotonicMs, update.grace);
     const isChanged = pool.holders.get(holderId)?.held !== (before?.held ?? 0);
     if (granted > 0 || isChanged) records.push(holderRecord(groupId, holderId, pool));
     return { records, result: { granted, nextMs: 0 } };
@@ -160,7 +164,9 @@ export class PermitShard implements StateMachine<PermitInput, PermitRecord> {
 
 function holderRecord(groupId: string, holderId: string, pool: PermitPool): PermitHolderRecord {
   const holder = pool.holders.get(holderId);
-  return { kind: 'holder', groupId, holderId, value: holder === undefined || holder.held === 0 ? null : holder };
+  if (holder === undefined || holder.held === 0) return { kind: 'holder', groupId, holderId, value: null };
+  const { held, sequence, leaseMs, grace } = holder;
+  return { kind: 'holder', groupId, holderId, value: { held, sequence, leaseMs: grace?.storedLeaseMs ?? leaseMs } };
 }
 
 function memoryFull(): ApiError {

@@ -1,6 +1,6 @@
 import type { GlobalConcurrency, GlobalRate, RatePermit } from '@trunkline/bus/engine';
 import { type Cluster, PermitClient } from '@trunkline/client';
-import { utf8 } from '@trunkline/kernel';
+import { PERMIT_GRACE_MS_MIN, utf8 } from '@trunkline/kernel';
 import { asTrunklineError } from '../errors.js';
 import { digestOf } from './digest.js';
 
@@ -8,7 +8,10 @@ import { digestOf } from './digest.js';
 export class GlobalLimits {
   readonly #client: PermitClient;
 
-  constructor(cluster: Cluster) {
+  constructor(
+    cluster: Cluster,
+    private readonly graceMs: number,
+  ) {
     this.#client = new PermitClient(cluster);
   }
 
@@ -18,8 +21,9 @@ export class GlobalLimits {
     return { isAcquired: acquired, nextMs };
   }
 
-  update({ group, ...update }: GlobalConcurrency): Promise<number> {
-    return this.#client.updatePermits(group, update).catch(rethrow);
+  update({ group, endsWithProcess, ...update }: GlobalConcurrency): Promise<number> {
+    const graceMs = Math.min(update.leaseMs, Math.max(PERMIT_GRACE_MS_MIN, Math.ceil(this.graceMs)));
+    return this.#client.updatePermits(group, update, endsWithProcess === true ? graceMs : 0).catch(rethrow);
   }
 }
 

@@ -1,5 +1,5 @@
 import { type RequestOf, api } from '../api.js';
-import { int16, int32, int64, nullable, string, struct } from '../schema.js';
+import { int16, int32, int64, nullable, string, struct, tagged } from '../schema.js';
 
 // The fields are those of the kernel's `PermitUpdate`.
 const request = struct({
@@ -10,6 +10,8 @@ const request = struct({
   inUse: int32,
   wanted: int32,
   leaseMs: int32,
+  /** Unless 0, the permits also end this long after the request's connection has closed. */
+  graceMs: tagged(0, int32),
 });
 
 const response = struct({

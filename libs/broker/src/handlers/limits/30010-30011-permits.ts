@@ -1,12 +1,15 @@
 import type { PermitGrant, PermitRequest } from '@trunkline/coordinator';
-import { ApiError } from '@trunkline/kernel';
-import { ConcurrencyPermits, RatePermit, errorCode } from '@trunkline/protocol';
+import { ApiError, type Clock, type PermitGrace } from '@trunkline/kernel';
+import { ConcurrencyPermits, RatePermit, type RequestOf, errorCode } from '@trunkline/protocol';
 import type { GlobalLimits } from '../../limits/global-limits.js';
 import { handler } from '../../server/handler.js';
+import { IN_PROCESS_HOST } from '../../server/in-process-link.js';
+import { type RequestContext, wasClosedForSilence } from '../../server/request-context.js';
 import { requireRange } from '../../core/require-range.js';
 
 interface Dependencies {
   readonly globalLimits: GlobalLimits;
+  readonly clock: Clock;
 }
 
 const DAY_MS = 86_400_000;
@@ -36,7 +39,7 @@ export const ratePermit = handler<typeof RatePermit, Dependencies>({
 export const concurrencyPermits = handler<typeof ConcurrencyPermits, Dependencies>({
   api: ConcurrencyPermits,
   overlaps: true,
-  handle(request, components) {
+  handle(request, components, context) {
     const sequence = Number(request.sequence);
     requireRange('the length of holderId', request.holderId.length, 1, 64);
     requireRange('sequence', sequence, 0, Number.MAX_SAFE_INTEGER);
@@ -44,10 +47,34 @@ export const concurrencyPermits = handler<typeof ConcurrencyPermits, Dependencie
     requireRange('inUse', request.inUse, 0, PERMITS_MAX);
     requireRange('wanted', request.wanted, 0, PERMITS_MAX);
     requireRange('leaseMs', request.leaseMs, 1, 3_600_000);
-    return submit({ ...request, sequence, kind: 'concurrency' }, components);
+    requireRange('graceMs', request.graceMs, 0, 3_600_000);
+    const grace = request.graceMs === 0 ? undefined : graceOf(request, context, components.clock);
+    return submit({ ...request, sequence, grace, kind: 'concurrency' }, components);
   },
   failed: (_request, error) => failure(error),
 });
+
+/** When each connection of a permit holder closed. One listener serves all of its requests. */
+const closings = new WeakMap<AbortSignal, { atMs: number }>();
+
+function graceOf(
+  { graceMs, leaseMs }: RequestOf<typeof ConcurrencyPermits>,
+  { closed, clientHost }: RequestContext,
+  clock: Clock,
+): PermitGrace {
+  const closing = closings.get(closed) ?? { atMs: Infinity };
+  if (!closings.has(closed)) {
+    closings.set(closed, closing);
+    const record = (): void => {
+      if (!wasClosedForSilence({ closed })) closing.atMs = clock.monotonicMs();
+    };
+    if (closed.aborted) record();
+    else closed.addEventListener('abort', record, { once: true });
+  }
+  // A holder in the broker's own process does not survive its restart.
+  const storedLeaseMs = clientHost === `/${IN_PROCESS_HOST}` ? graceMs : leaseMs;
+  return { endMs: () => closing.atMs + graceMs, storedLeaseMs };
+}
 
 async function submit(request: PermitRequest, { globalLimits: { permits } }: Dependencies): Promise<PermitResponse> {
   requireRange('the length of groupId', request.groupId.length, 1, 249);

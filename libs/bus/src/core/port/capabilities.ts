@@ -135,6 +135,8 @@ export interface GlobalRate {
 /** A process's update of its permits under a concurrency limit that all processes of a group share. */
 export interface GlobalConcurrency extends PermitUpdate {
   readonly group: string;
+  /** The permits also return once the process has been disconnected for the engine's grace period. An engine may ignore it. */
+  readonly endsWithProcess?: boolean;
 }
 
 /** The result of requesting a rate-limit permit. */
