@@ -21,11 +21,13 @@ import {
   type CancellationWatch,
   acceptRequest,
   replyHeaders,
+  reportRepeat,
   watchCancellation,
 } from './accepted-request.js';
 import type { CancellationListener } from './cancellation-listener.js';
 import { errorFrame } from './frames.js';
 import { LoadShedder } from './load-shedder.js';
+import { recordOfReply } from './record-policy.js';
 import type { CallRoutes } from './routed/call-routes.js';
 import { RoutedRequest } from './routed/routed-delivery.js';
 import { StreamedReply } from './streamed-reply.js';
@@ -35,7 +37,7 @@ import { UnacknowledgedReplies } from './unacknowledged-replies.js';
 export const REQUEST_CONCURRENCY = 64;
 
 export interface ResponderDependencies
-  extends ConsumerDependencies, Pick<BusContext, 'limits' | 'claims' | 'interceptors'> {
+  extends ConsumerDependencies, Pick<BusContext, 'limits' | 'claims' | 'interceptors' | 'observer'> {
   readonly encoder: PayloadEncoder;
   readonly validator: SendValidator | undefined;
   readonly batcher: SendBatcher;
@@ -76,7 +78,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     const timeout = HandlerTimeout.of(`respond ${call.name}`, options.timeoutMs, deps.clock);
     const timed = timeout?.wrapResponder(handler) ?? handler;
     this.#handle = withInterceptors({ kind: 'respond', channel: call.name, group }, interceptors, timed);
-    this.#shedder = isBroadcastCall(call) ? undefined : new LoadShedder(deps.clock);
+    this.#shedder = isBroadcastCall(call) ? undefined : new LoadShedder(deps.clock, call.partitions !== 1);
     this.consumer = new HandlerConsumer(
       deps,
       {
@@ -87,9 +89,11 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
         concurrency: options.concurrency ?? REQUEST_CONCURRENCY,
         from: 'earliest',
         ...(!isBroadcastCall(call) && { route: deps.routes.subscription }),
+        isExclusive: call.partitions === 1,
         finishing: this.#unacknowledged,
         channels: channelsOf(call),
         control: [call.name],
+        prepare: () => deps.routes.records.check(call),
       },
       skippingOthers(
         call,
@@ -107,12 +111,13 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     if (request === undefined) return;
     const { message, id } = request;
     const shedder = delivery instanceof RoutedRequest ? undefined : this.#shedder; // A router sheds its own requests.
-    const rejection = shedder?.reject(request);
+    const rejection = this.#rejectUnrouted(request) ?? shedder?.reject(request);
     if (rejection !== undefined) {
       this.consumer.journal?.record(this.consumer, delivery, 'expired');
       this.consumer.counters.expired += 1;
       return await this.#publish(delivery, rejection);
     }
+    reportRepeat(this.deps, this.consumer, 'respond', message);
     const reply = await (shedder?.measure(() => this.#reply(request)) ?? this.#reply(request));
     if (reply === undefined) return;
     if (message.aborted?.code === 'CLOSED') {
@@ -124,9 +129,18 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
         { id },
       );
     }
-    if (delivery instanceof RoutedRequest) delivery.reply = reply;
-    else await this.#publish(delivery, reply);
+    if (delivery instanceof RoutedRequest) {
+      delivery.reply = reply;
+      delivery.record = recordOfReply(this.deps.routes.records.of(this.call), delivery.headers);
+    } else await this.#publish(delivery, reply);
     this.consumer.counters.handled += 1;
+  }
+
+  /** Returns the response for a request whose reply would be stored, although `record` forbids that. */
+  #rejectUnrouted({ message, idBytes, to }: AcceptedRequest): OutgoingMessage | undefined {
+    const { records } = this.deps.routes;
+    if (message.delivery instanceof RoutedRequest || records.allowsChannels(this.call)) return undefined;
+    return errorFrame(to, replyHeaders(message, idBytes), records.violation(this.call, 'the caller uses no router'));
   }
 
   async #publish(delivery: Delivery, reply: OutgoingMessage): Promise<void> {
