@@ -18,6 +18,7 @@ import {
 import { type Logger, silentLogger, workersGroup } from '@trunkline/kernel';
 import { nodeRuntime, withIsolatedContext } from '@trunkline/platform';
 import type { Cluster, Redis } from 'ioredis';
+import { COPY_BYTES_PER_SECOND } from './calls/copies.js';
 import { RedisCallLink } from './calls/link.js';
 import { countUnroutedMembers, withRoutedIfPermitted } from './calls/routed-members.js';
 import { RouterServers } from './calls/router-servers.js';
@@ -105,6 +106,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       leases: true,
       jobs: jobStoreCapability(this.#settings, () => this.#requireRunning().jobs),
       calls: {
+        copyBytesPerSecond: COPY_BYTES_PER_SECOND,
         connect: (id, listener) =>
           new RedisCallLink(this.#settings, () => this.#requireRunning().routers, id, listener),
         unroutedMembers: (call, group) => this.#withContext((context) => countUnroutedMembers(context, call, group)),

@@ -1,6 +1,7 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { describeAsyncContext } from './bus/async-context.js';
 import { describeBroadcast } from './port/broadcast.js';
+import { describeRoutedRuns } from './bus/routed-runs.js';
 import { describeRouting } from './bus/routing.js';
 import { describeBusReplies } from './bus/replies.js';
 import { describeBacklog } from './bus/backlog.js';
@@ -94,7 +95,10 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
       describeBusPausing(kit);
       describeBusRequests(kit);
       describeBusReplies(kit);
-      if (tested.routesCalls === true) describeRouting(kit);
+      if (tested.routesCalls === true) {
+        describeRouting(kit);
+        describeRoutedRuns(kit);
+      }
       describeBusStreams(kit);
       describeBusUploads(kit);
     }

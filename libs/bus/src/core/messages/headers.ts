@@ -103,7 +103,7 @@ export const HEADER = {
   forGroup: 'tl-for-group',
   /** How many times the message was redriven. */
   redrives: 'tl-redrives',
-  /** On a marker in `<group>.redriven`: the dead letter was discarded instead of redriven. */
+  /** On a marker in `<group>.redriven`: the dead letter was discarded instead of redriven. On an error frame: the reply is no longer kept. */
   discarded: 'tl-discarded',
 } as const;
 

@@ -43,7 +43,10 @@ export interface BreakerOptions {
 
 /** Options that every handler accepts. */
 export interface HandlerOptions {
-  /** How many messages this handler processes concurrently. Default: `limits.concurrency`; 64 for `respond`, and 1 for batches. */
+  /**
+   * How many messages this handler processes concurrently. If set, it also limits open streams and uploads.
+   * Default: `limits.concurrency`; 64 for `respond`, and 1 for batches.
+   */
   readonly concurrency?: number;
   /**
    * The longest time for one run, batch, stream or upload: 1 ms to one day. Its `signal` is then aborted, and the attempt
