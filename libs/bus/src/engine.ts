@@ -147,6 +147,8 @@ export type {
 } from './core/monitoring/announcement.js';
 export type { JournalEntry } from './core/monitoring/journal-entry.js';
 export { BEST_EFFORT_CLOSE_MS, type SharedChannels, sharedChannels } from './core/shared-channels.js';
+export { ChannelNames } from './core/channel-names.js';
+export { propagatedHeaders } from './send/propagated-headers.js';
 export { FlowIds } from './telemetry/flow-ids.js';
 export type * from './core/port/job-store.js';
 export { MissingJobAdmin, adminOf } from './core/jobs/job-admin.js';

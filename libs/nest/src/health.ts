@@ -43,7 +43,7 @@ export class TrunklineHealthIndicator {
 
   constructor(private readonly discovery: DiscoveryService) {}
 
-  /** Includes another source in the checks. A `TrunklineServer` is not a provider, so it must be added here. */
+  /** Includes another source in the checks. A `TrunklineServer` must be added here, unless it has `replaces`. */
   watch(source: HealthSource): void {
     this.#sources.add(source);
   }
@@ -51,8 +51,12 @@ export class TrunklineHealthIndicator {
   /** The health of every bus of the application, followed by that of the watched sources. */
   all(): readonly BusHealth[] {
     const buses = new Set<HealthSource>();
-    for (const { instance } of this.discovery.getProviders()) if (instance instanceof Bus) buses.add(instance);
-    return [...buses, ...this.#sources].map((bus) => bus.health());
+    const others = new Set(this.#sources);
+    for (const { instance } of this.discovery.getProviders()) {
+      if (instance instanceof Bus) buses.add(instance);
+      if (instance instanceof AppLifecycle) for (const server of instance.checkedServers) others.add(server);
+    }
+    return [...buses, ...others].map((bus) => bus.health());
   }
 
   /** Whether {@link check} is up. For a readiness probe, use {@link checkReadiness}. */

@@ -1,6 +1,6 @@
 import { Inject, Injectable, Logger } from '@nestjs/common';
 import { HttpAdapterHost, LazyModuleLoader, ModulesContainer } from '@nestjs/core';
-import { Bus } from '@trunkline/bus';
+import { Bus, type BusHealth } from '@trunkline/bus';
 import { HandlerBinder, checkBuses } from '../discovery/binder.js';
 import { type DiscoveredHandler, HandlerExplorer } from '../discovery/explorer.js';
 import { sweepIdleConnections } from './http-connections.js';
@@ -13,6 +13,8 @@ const KEEP_ALIVE_MS = 60_000;
 interface TransportServer {
   readonly bus: Bus;
   readonly startupGate: { expectInit(): void; initStarted(): void; open(): Promise<void> };
+  readonly joinsHealth: boolean;
+  health(): BusHealth;
   stopConsuming(): Promise<void>;
 }
 
@@ -47,6 +49,11 @@ export class AppLifecycle {
   /** Whether the shutdown has started. The buses keep running until its last hook. */
   get isStopping(): boolean {
     return this.#isStopping;
+  }
+
+  /** The transport's servers that count towards the application's health. */
+  get checkedServers(): Pick<TransportServer, 'health'>[] {
+    return [...this.#servers].filter(({ joinsHealth }) => joinsHealth);
   }
 
   /** Registers the handlers without letting them consume, and connects. */

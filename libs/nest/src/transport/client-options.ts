@@ -4,6 +4,7 @@ import type { Clock, Random } from '@trunkline/kernel';
 import { misuse } from '../errors.js';
 import type { MetricsRegistry } from '../metrics/prometheus.js';
 import type { TrunklineModuleOptions } from '../module/module-options.js';
+import { checkNeedsReplaces } from './replaces/replaced-transport.js';
 import type { PartitionEncoding } from './reply-to.js';
 import type { PacketOptions } from './server-options.js';
 
@@ -18,7 +19,7 @@ type HandlerOption =
   | 'journal'
   | 'connectInBackground';
 
-/** Options for a `TrunklineClient`. Those of `TrunklineModule.forRoot` apply with `replaces`, and `traces` always does. */
+/** Options for a `TrunklineClient`. Those of `TrunklineModule.forRoot` need `replaces`, except `traces` and `propagateHeaders`. */
 export interface TrunklineClientOptions extends PacketOptions, Omit<TrunklineModuleOptions, HandlerOption> {
   /** The name of the calling service. It names the topics of its responses. */
   readonly service: string;
@@ -49,7 +50,9 @@ export interface TrunklineClientOptions extends PacketOptions, Omit<TrunklineMod
 }
 
 /** Throws `MISUSE`. */
-export function checkClientOptions({ service, timeoutMs, ordered = false }: TrunklineClientOptions): void {
+export function checkClientOptions(options: TrunklineClientOptions): void {
+  const { service, timeoutMs, ordered = false } = options;
+  checkNeedsReplaces(options);
   if (!/^[a-zA-Z0-9._-]{1,100}$/.test(service))
     throw misuse(`service must be 1 to 100 characters from a-z A-Z 0-9 . _ -, got "${service}"`);
   if (timeoutMs !== undefined && !(timeoutMs >= 1)) throw misuse(`timeoutMs must be at least 1, got ${timeoutMs}`);

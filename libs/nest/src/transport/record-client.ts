@@ -10,10 +10,12 @@ import {
 import { type BusLimits, type Delivery, HEADER, type PublishOptions, TrunklineError } from '@trunkline/bus';
 import {
   type AdaptedEngine,
+  ChannelNames,
   FlowIds,
   InboxPartition,
   SendBatcher,
   checkMessage,
+  propagatedHeaders,
   resolveLimits,
 } from '@trunkline/bus/engine';
 import { type Clock, utf8 } from '@trunkline/kernel';
@@ -55,6 +57,7 @@ export class RecordClient {
   readonly #limits: BusLimits;
   readonly #batcher: SendBatcher;
   readonly #flowIds: FlowIds;
+  readonly #names: ChannelNames;
   readonly #replyChannel: string;
   readonly #inbox: InboxPartition;
   readonly #parser: KafkaParser;
@@ -72,8 +75,10 @@ export class RecordClient {
     this.#clock = clock;
     this.#limits = resolveLimits(limits, engine);
     this.#batcher = new SendBatcher(engine, this.#limits);
-    this.#flowIds = new FlowIds(this.engine.capabilities, this.#limits, options.flowIds ?? true);
-    this.#replyChannel = `${service}.replies`;
+    const propagated = propagatedHeaders(options.propagateHeaders);
+    this.#names = new ChannelNames(options.channelNames);
+    this.#flowIds = new FlowIds(this.engine.capabilities, this.#limits, options.flowIds ?? true, propagated);
+    this.#replyChannel = `${this.#names.prefix}${service}.replies`;
     this.#inbox = this.#createInbox(random.below(REPLY_PARTITIONS));
     this.#parser = new KafkaParser({ keepBinary: parser?.keepBinary ?? false });
   }
@@ -98,7 +103,7 @@ export class RecordClient {
 
   /** The key of a Kafka record takes precedence over `key`. */
   async emit(route: string, packet: ReadPacket, key: PublishOptions['key']): Promise<void> {
-    await this.#traced('publish', route, (trace) => this.#send(route, packet, new Map(), trace, key));
+    await this.#traced('publish', route, (inherited) => this.#send(route, packet, new Map(), inherited, key));
   }
 
   /** Returns the function that stops waiting for responses. */
@@ -109,20 +114,22 @@ export class RecordClient {
       callback({ err: new TrunklineError('OVERLOADED', text) });
       return () => {};
     }
-    const exchange = (trace: Headers | undefined): Promise<void> =>
+    const exchange = (inherited: Headers): Promise<void> =>
       new Promise((resolve, reject) => {
         const onEnd = (error: unknown): void => (error === undefined ? resolve() : reject(asError(error)));
         this.#pending.set(id, { callback, onEnd, timer: this.#timer(id, packet.pattern) });
-        this.#request(id, route, packet, trace).catch((err: unknown) => this.#settle(id, { err }));
+        this.#request(id, route, packet, inherited).catch((err: unknown) => this.#settle(id, { err }));
       });
     this.#traced('request', route, exchange).catch(() => {}); // The callback receives the error.
     return () => this.#forget(id);
   }
 
-  /** Runs `send` in a span, with the headers that carry it. */
-  #traced(kind: 'publish' | 'request', route: string, send: (trace?: Headers) => Promise<void>): Promise<unknown> {
-    if (this.#tracer === undefined) return send();
-    const exchange = { kind, channel: topicOf(route), payload: undefined, headers: new Map(), options: {} };
+  /** Runs `send` in a span, with the headers that carry the trace and the context of the running handler. */
+  #traced(kind: 'publish' | 'request', route: string, send: (inherited: Headers) => Promise<void>): Promise<unknown> {
+    const inherited: Headers = new Map();
+    this.#flowIds.propagate({}, inherited);
+    if (this.#tracer === undefined) return send(inherited);
+    const exchange = { kind, channel: topicOf(route), payload: undefined, headers: inherited, options: {} };
     return this.#tracer.sending(({ headers }) => send(headers))(exchange);
   }
 
@@ -143,7 +150,7 @@ export class RecordClient {
     });
   }
 
-  async #request(id: string, route: string, packet: ReadPacket, trace: Headers | undefined): Promise<void> {
+  async #request(id: string, route: string, packet: ReadPacket, inherited: Headers): Promise<void> {
     await this.#inbox.open();
     const { timeoutMs = TIMEOUT_MS, replyPartition = 'text' } = this.#options;
     const headers = new Map([
@@ -152,24 +159,25 @@ export class RecordClient {
       [KafkaHeaders.REPLY_PARTITION, partitionBytes(this.#inbox.index, replyPartition)],
       [HEADER.deadline, utf8(String(this.#clock.nowMs() + timeoutMs))],
     ]);
-    if (this.#pending.has(id)) await this.#send(route, packet, headers, trace);
+    if (this.#pending.has(id)) await this.#send(route, packet, headers, inherited);
   }
 
   async #send(
     route: string,
     { data, metadata }: ReadPacket,
     transportHeaders: Headers,
-    trace: Headers | undefined,
+    inherited: Headers,
     key?: PublishOptions['key'],
   ): Promise<void> {
-    const channel = topicOf(route);
-    StartupGate.beforeSend(channel, transportHeaders.has(KafkaHeaders.REPLY_TOPIC));
+    const name = topicOf(route);
+    const channel = this.#names.channelOf(name);
+    StartupGate.beforeSend(name, transportHeaders.has(KafkaHeaders.REPLY_TOPIC));
     await this.engine.ensure([{ channel }]);
     if (this.#usesJson) markAsJson(transportHeaders);
     const packet = this.#usesJson
       ? jsonPacket(data)
       : ((await this.codec.serialize(data as never, { pattern: route })) as KafkaPacket);
-    const headers = { ...(trace && Object.fromEntries(trace)), ...metadata, ...packet.headers };
+    const headers = { ...Object.fromEntries(inherited), ...metadata, ...packet.headers };
     const message = outgoing(channel, { value: packet.value, key: packet.key ?? key, headers }, transportHeaders);
     checkMessage(message, this.#limits);
     this.#flowIds.addTo(message, this.#flowIds.causeOf({}));

@@ -11,6 +11,7 @@ import { NO_MESSAGE_HANDLER } from '@nestjs/microservices/constants.js';
 import { KafkaRequestDeserializer } from '@nestjs/microservices/deserializers/kafka-request.deserializer.js';
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
 import { type Bus, type BusHealth, HEADER, type Message, type RegisteredHandler } from '@trunkline/bus';
+import { ChannelNames } from '@trunkline/bus/engine';
 import type { Timer } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { types } from 'node:util';
@@ -27,6 +28,7 @@ import { RecordResponder } from './record-responder.js';
 import { type ContextFactory, contextFactory } from './replaces/contexts.js';
 import { envelopeOf } from './replaces/envelope.js';
 import { replyOf } from './replaces/observed-reply.js';
+import { checkNeedsReplaces } from './replaces/replaced-transport.js';
 import { warnOfSharedPatterns } from './replaces/shared-patterns.js';
 import { type ReplyTo, replyToOf } from './reply-to.js';
 import { bindRoute } from './route-binding.js';
@@ -62,6 +64,9 @@ export class TrunklineServer
   readonly bus: Bus;
   /** @internal Lets the application's lifecycle delay the handlers until start-up has finished. */
   readonly startupGate: StartupGate;
+  /** @internal Whether `TrunklineHealthIndicator` includes it without being told to. */
+  readonly joinsHealth: boolean;
+  readonly #names: ChannelNames;
   readonly #options: TrunklineServerOptions;
   readonly #parser: KafkaParser;
   readonly #responder: RecordResponder;
@@ -77,10 +82,13 @@ export class TrunklineServer
   /** @throws {TrunklineError} `MISUSE` for an invalid option. */
   constructor(options: TrunklineServerOptions) {
     super();
+    checkNeedsReplaces(options);
     preserveRpcOutcomes();
     watchHandlerBinding();
     const { parser, replaces, transportId = replaces ?? Transport.KAFKA } = options;
     this.#options = options;
+    this.#names = new ChannelNames(options.channelNames);
+    this.joinsHealth = replaces !== undefined;
     this.transportId = transportId;
     this.bus = createBus(options);
     this.startupGate = new StartupGate(this.bus);
@@ -176,7 +184,7 @@ export class TrunklineServer
 
   async #handleRecord(route: Route, value: Uint8Array | null, message: Message): Promise<void> {
     if (Number(message.header(HEADER.deadline) ?? Infinity) <= (this.#options.clock ?? nodeClock).nowMs()) return;
-    const pattern = typeof route.topics === 'string' ? route.name : sentPattern(message);
+    const pattern = typeof route.topics === 'string' ? route.name : sentPattern(message, this.#names);
     if (!this.#responder.isJson(message)) return await this.#handleKafkaRecord(route, pattern, message);
     const handlers = matchingHandlers(route, pattern, this.#wildcards, this.#options.replaces);
     if (handlers.length === 0) return;
@@ -268,7 +276,8 @@ export class TrunklineServer
 }
 
 /** A sender cannot claim the pattern of a topic that it did not write to. */
-function sentPattern(message: Message): string {
+function sentPattern(message: Message, names: ChannelNames): string {
+  const name = names.contractNameOf(message.channel) ?? message.channel;
   const { pattern } = envelopeOf(message);
-  return pattern !== undefined && topicOf(pattern) === message.channel ? pattern : message.channel;
+  return pattern !== undefined && topicOf(pattern) === name ? pattern : name;
 }

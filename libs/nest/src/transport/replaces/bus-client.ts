@@ -101,7 +101,7 @@ export class BusClient {
     const atMs = this.#clock.monotonicMs();
     if (target.lookup !== undefined && atMs < target.lookup.atMs + RECHECK_MS) return target.lookup.done;
     const isFirst = target.lookup === undefined;
-    const done = this.#isPlainTopic(target.call.name).then((isPlain = !isFirst) => {
+    const done = this.#isPlainTopic(this.bus.channelOf(target.call)).then((isPlain = !isFirst) => {
       target.isCall = !isPlain;
       if (!isPlain || !isFirst) return;
       const advice = 'handle it with @MessagePattern on a server that has replaces';

@@ -1,5 +1,7 @@
 import { Transport } from '@nestjs/microservices';
+import type { BusOptions } from '@trunkline/bus';
 import { misuse } from '../../errors.js';
+import type { PacketOptions } from '../server-options.js';
 
 export type ReplacedTransport = Transport.RMQ | Transport.NATS | Transport.REDIS | Transport.TCP;
 
@@ -10,6 +12,16 @@ export function checkReplaces(replaces: unknown): void {
   if (replaces === undefined || REPLACEABLE.includes(replaces)) return;
   const advice = replaces === Transport.KAFKA ? "; omit it to replace Nest's Kafka transport" : '';
   throw misuse(`replaces must be Transport.RMQ, NATS, REDIS or TCP, got ${transportName(replaces)}${advice}`);
+}
+
+/** Throws `MISUSE` for an option that would be ignored without `replaces`. */
+export function checkNeedsReplaces(options: Pick<BusOptions, 'channelNames' | 'record'> & PacketOptions): void {
+  const { replaces, channelNames, record = 'payloads' } = options;
+  if (replaces !== undefined) return;
+  if (channelNames !== undefined)
+    throw misuse("channelNames needs replaces; without it, a topic has its pattern's name");
+  if (record !== 'payloads')
+    throw misuse(`record: ${record} needs replaces; without it, every request is stored in full`);
 }
 
 export function transportName(id: unknown): string {
