@@ -63,6 +63,7 @@ export {
   queue,
   topic,
 } from './core/contracts/contract.js';
+export type { EventKind, TopicWithKinds } from './core/contracts/event-kinds.js';
 export type {
   JobKind,
   JobKindOptions,
@@ -154,6 +155,7 @@ export {
   errorType,
 } from './core/monitoring/metrics.js';
 export type { JobFailure, JobFailureHandler, JobFailureOptions } from './queues/job-failure.js';
+export { type CloudEvent, cloudEvent } from './core/contracts/cloud-event.js';
 export { allKinds } from './core/contracts/job-kinds.js';
 export type { BusObserver, HandledBy, ObservedRun } from './core/monitoring/observer.js';
 export {

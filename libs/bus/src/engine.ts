@@ -192,5 +192,7 @@ export {
   kindsOf,
   withoutKind,
 } from './core/contracts/job-kinds.js';
+export { definedKinds, messageKind } from './core/contracts/kinds.js';
+export { eventKindIn } from './core/messages/event-kind.js';
 export { replayWarnings } from './admin/replay-warnings.js';
 export { subscriberGroup } from './admin/subscriber-group.js';

@@ -7,11 +7,12 @@ import type { HistoryPoint } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { HEADER } from '../core/messages/headers.js';
 import { typeName } from '../core/options/input-types.js';
-import { isJobKind, kindInHeaders, payloadCodec } from '../core/contracts/job-kinds.js';
+import { kindNameOf, payloadCodec } from '../core/contracts/job-kinds.js';
 import { isInternalRecord } from '../core/jobs/job-names.js';
 import { type Message, DeliveredMessage } from '../core/messages/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import { type StoreSelector, schedulesChannel } from '../queues/store-selector.js';
+import { definedKinds, messageKind } from '../core/contracts/kinds.js';
 
 /** The range of messages to read. */
 export interface HistoryOptions {
@@ -36,7 +37,7 @@ interface HistoryDependencies extends Pick<BusContext, 'engine' | 'clock' | 'lim
 
 /**
  * Reads and decodes the stored messages of a topic or queue. On the log-based store, high-priority jobs follow the
- * normal ones. A kind yields only its own jobs. Throws at a message that the contract cannot decode.
+ * normal ones. A kind yields only its own messages. Throws at a message that the contract cannot decode.
  */
 export async function* decodedHistory<T, In>(
   deps: HistoryDependencies,
@@ -56,7 +57,8 @@ export async function* decodedHistory<T, In>(
     contract.kind === 'queue' ? (await deps.stores.storeOf(contract)).channelsOf(contract) : channelsOf(contract);
   await deps.channels.create(specs);
   // In a service's queue of schedules, the kind names the schedule, and all ticks have one type.
-  const hasKinds = contract.kind === 'queue' && !contract.name.endsWith(schedulesChannel(''));
+  const hasKinds = contract.kind === 'topic' || !contract.name.endsWith(schedulesChannel(''));
+  const ownKind = kindNameOf(contract);
   for (const { channel } of specs) {
     for await (const delivery of readHistory(deps, channel, mode)) {
       if (contract.kind === 'queue' && isInternalRecord(delivery.headers)) continue;
@@ -65,13 +67,22 @@ export async function* decodedHistory<T, In>(
       // A call with `record: 'headers'` leaves no payload to decode.
       if (delivery.headers.has(HEADER.recorded) && delivery.headers.has(HEADER.record)) continue;
       const isTombstone = delivery.value === null && contract.kind === 'topic' && contract.tombstones;
-      const kind = hasKinds ? kindInHeaders(delivery.headers) : '';
-      if (isJobKind(contract) && kind !== contract.kindName) continue;
-      const codec = (contract.kind === 'queue' ? payloadCodec(contract, kind) : contract.codec) as Codec<T, never>;
+      const kind = hasKinds ? messageKind(contract, delivery.headers) : '';
+      if (ownKind !== '' && kind !== ownKind) continue;
+      const codec = codecOf(contract, kind) as Codec<T, never>;
       const payload = isTombstone ? (null as T) : await decodePayload(codec, delivery, deps);
-      yield { payload, message: new DeliveredMessage(delivery) };
+      const message = new DeliveredMessage(delivery);
+      if (contract.kind === 'topic') message.topic = contract;
+      yield { payload, message };
     }
   }
+}
+
+/** A publisher may add kinds of event, so the topic's codec reads those that this process has not defined. */
+function codecOf(contract: Topic<unknown, never> | Queue<unknown, never>, kind: string): Codec<unknown, never> {
+  return contract.kind === 'queue'
+    ? payloadCodec(contract, kind)
+    : (definedKinds(contract).get(kind) ?? contract).codec;
 }
 
 function point(subject: string, at: Date | { readonly offset: number }): HistoryPoint {

@@ -2,6 +2,7 @@ import type { AnnouncedCodec, AnnouncedContract, AnnouncedSettings } from '../co
 import type { Codec } from '../core/contracts/codec.js';
 import { handlerCodecs, senderCodecs } from '../core/contracts/contract-codecs.js';
 import { type Contract, isBroadcastCall, isTracked } from '../core/contracts/contract.js';
+import { eventKindsOf } from '../core/contracts/event-kinds.js';
 
 type AnyCodec = Codec<unknown, never>;
 
@@ -12,11 +13,13 @@ const described = new WeakMap<AnyCodec, AnnouncedCodec>();
 export function announcedContract(contract: Contract, withSchemas: boolean): AnnouncedContract {
   const describe = withSchemas ? describeCodec : ({ contentType }: AnyCodec): AnnouncedCodec => ({ contentType });
   const [reply] = handlerCodecs(contract);
+  const eventKinds = [...eventKindsOf(contract)].map(([name, { codec }]) => ({ name, payload: describe(codec) }));
   return {
     name: contract.name,
     kind: contract.kind,
     payload: describe(senderCodecs(contract)[0]!),
     ...(reply !== undefined && { reply: describe(reply) }),
+    ...(eventKinds.length > 0 && { eventKinds }),
     settings: settingsOf(contract),
   };
 }
@@ -33,7 +36,8 @@ export function definedSettings(
 function settingsOf(contract: Contract): AnnouncedSettings {
   const channel = { partitions: contract.partitions, retentionMs: contract.retentionMs };
   if (contract.kind === 'topic') {
-    return definedSettings({ ...channel, compact: contract.compact, tombstones: contract.tombstones });
+    const { compact, tombstones, external, kindHeader } = contract;
+    return definedSettings({ ...channel, compact, tombstones, external, kindHeader });
   }
   const { timeoutMs } = contract;
   if (contract.kind !== 'queue')

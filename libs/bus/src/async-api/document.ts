@@ -2,7 +2,8 @@ import { JOB_HEADER } from '@trunkline/jobs';
 import type { Codec, JsonSchema } from '../core/contracts/codec.js';
 import { type Contract, type DeclaredError, isCall } from '../core/contracts/contract.js';
 import { HEADER } from '../core/messages/headers.js';
-import { kindsOf, withoutKind } from '../core/contracts/job-kinds.js';
+import { withoutKind } from '../core/contracts/job-kinds.js';
+import { definedKinds } from '../core/contracts/kinds.js';
 
 /** Options of {@link asyncApi}. */
 export interface AsyncApiOptions {
@@ -31,7 +32,7 @@ export interface AsyncApiChannel {
 }
 
 export interface AsyncApiMessage {
-  /** The error code of a call's declared error, or the kind of a job. */
+  /** The error code of a call's declared error, or the kind of an event or job. */
   readonly name?: string;
   readonly headers?: JsonSchema;
   readonly contentType: string;
@@ -121,9 +122,10 @@ function messageOf({ contentType, jsonSchema }: Codec<unknown, never>, isOfCall:
 
 /** A message's id may not contain every character that a kind may, so the others are escaped. */
 function kindMessages(contract: Contract): Readonly<Record<string, AsyncApiMessage>> {
-  const messages = [...kindsOf(contract)].map(([name, { codec }]) => {
+  const header = contract.kind === 'topic' ? (contract.kindHeader ?? HEADER.eventKind) : JOB_HEADER.kind;
+  const messages = [...definedKinds(contract)].map(([name, { codec }]) => {
     const id = name.replace(/[^A-Za-z0-9.-]/gu, (character) => `_${character.codePointAt(0)!.toString(16)}_`);
-    const headers = { type: 'object', properties: { [JOB_HEADER.kind]: { const: name } }, required: [JOB_HEADER.kind] };
+    const headers = { type: 'object', properties: { [header]: { const: name } }, required: [header] };
     return [`kind.${id}`, { name, headers, ...messageOf(codec, false) }] as const;
   });
   return Object.fromEntries(messages);

@@ -25,12 +25,14 @@ import type { HandlerConsumer } from './handler-consumer.js';
 import { type Handle, type Handler, interruptible } from './intercepted-handler.js';
 import type { RateLimiter } from './rate-limiter.js';
 import { RetryRules } from './retry-rules.js';
+import type { Topic } from '../core/contracts/contract.js';
 
 /** The per-handler settings of a pipeline. */
 export interface PipelineOptions {
   readonly by: HandledBy;
   readonly codec: Codec<unknown, never>;
-  readonly tombstones: boolean;
+  /** For a subscriber. */
+  readonly topic: Topic<unknown, never> | undefined;
   readonly retry: HandlerRetryPolicy;
   readonly interceptors: readonly Interceptor[];
   readonly handler: Handler;
@@ -98,6 +100,7 @@ export class DeliveryPipeline {
     const { tracker } = this.#options;
     const message = new DeliveredMessage(delivery);
     message.drainMs = this.#options.drainMs;
+    message.topic = this.#options.topic;
     consumer.track(message);
     try {
       const admitted = tracker === undefined || this.#isForOtherGroup(delivery) || tracker.admit(delivery);
@@ -224,8 +227,8 @@ export class DeliveryPipeline {
   }
 
   #decode(delivery: Delivery): unknown {
-    const { codec, tombstones } = this.#options;
-    if (delivery.value === null && tombstones) return null;
+    const { codec, topic } = this.#options;
+    if (delivery.value === null && topic?.tombstones === true) return null;
     return decodePayload(codec, delivery, this.#deps);
   }
 

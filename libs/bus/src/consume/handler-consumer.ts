@@ -56,6 +56,8 @@ export class HandlerConsumer implements RegisteredHandler {
   recurrence: { readonly text: string; next(afterMs: number): number | undefined } | undefined;
   /** Set if it runs a schedule. */
   skippedRuns: SkippedRuns | undefined;
+  /** Set for a subscriber. */
+  eventKinds: { health(): Pick<HandlerHealth, 'eventKinds' | 'skippedKinds'> } | undefined;
   /** Set if its handler has the option `breaker`. */
   breaker: KindBreakers | undefined;
   /** Deliveries that its handler acknowledges without running application code. They do not count as handled. */
@@ -331,6 +333,7 @@ export class HandlerConsumer implements RegisteredHandler {
       ...(this.breaker !== undefined && { breaker: this.breaker.state }),
       ...this.counters,
       ...this.skippedRuns?.health(),
+      ...this.eventKinds?.health(),
     });
   }
 

@@ -33,7 +33,7 @@ import { MemoryDedupeStore } from './memory-dedupe-store.js';
 import { KindBreakers } from './kind-breakers.js';
 import { SharedLease } from './shared-lease.js';
 
-/** One handler of a consumer. A worker has one for each kind of job. */
+/** One handler of a consumer. There is one for each kind of job or event. */
 export interface HandlerDefinition {
   readonly contract: Contract;
   readonly codec: Codec<unknown, never>;
@@ -45,7 +45,6 @@ export interface HandlerDefinition {
 /** Describes a subscriber or a worker, with its first handler. */
 export interface ConsumerDefinition extends HandlerDefinition {
   readonly kind: HandlerKind;
-  readonly tombstones: boolean;
   readonly mode: SubscriptionMode;
   /** `<name>.<group>`. The dead-letter channel is this name plus `.dead`. */
   readonly group: string;
@@ -69,7 +68,7 @@ export type RetryingConsumerDependencies = ConsumerDependencies & PipelineDepend
 
 /** Creates a consumer whose failed messages are retried and then dead-lettered. */
 export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec: ConsumerDefinition): HandlerConsumer {
-  const { kind, contract, tombstones, mode, group, retry, options, source, redrives } = spec;
+  const { kind, contract, mode, group, retry, options, source, redrives } = spec;
   const name = `${kind} ${contract.name}`;
   const order = checkedOrder(deps, name, spec);
   const by = { kind, channel: contract.name, group: mode.kind === 'group' ? group : undefined };
@@ -81,14 +80,14 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const expiries = kind === 'work' ? new ExpiryNotices(deps, group) : undefined;
   const payloadQueue = kind === 'work' && keepsJobPayloads(deps) ? contract.name : undefined;
   const deadLetters = new DeadLetterWriter(deps, group, deadLetterSpec(group), payloadQueue);
-  const shared = { by, tombstones, limits, expiries, deadLetters };
-  const pipelineOf = (prepared: PreparedHandler, handled = contract): DeliveryPipeline =>
-    createPipeline(deps, shared, prepared, breaker?.ofKind(handledKind(handled)), source);
+  const shared = { by, limits, expiries, deadLetters };
+  const pipelineOf = (prepared: PreparedHandler): DeliveryPipeline =>
+    createPipeline(deps, shared, prepared, breaker?.ofKind(handledKind(prepared.contract)), source);
   const addHandler = (definition: HandlerDefinition): DeliveryPipeline => {
     const further = prepareHandler(deps, name, by, definition, lease);
     lease.include(`${kind} ${labelOf(definition.contract)}`, runTimesOf(kind, definition).leaseMs);
     consumer.blockers.watch(further.timeout?.problem);
-    return pipelineOf(further, definition.contract);
+    return pipelineOf(further);
   };
   const pipeline: DeliveryRouter = spec.route?.(pipelineOf(first), addHandler) ?? pipelineOf(first);
   const commits = (): CommitListener | undefined =>
@@ -165,13 +164,14 @@ function requiredChannels(
 
 function createPipeline(
   deps: PipelineDependencies,
-  shared: Pick<PipelineOptions, 'by' | 'tombstones' | 'limits' | 'deadLetters' | 'expiries'>,
-  { codec, retry, interceptors, handler, drainMs }: PreparedHandler,
+  shared: Pick<PipelineOptions, 'by' | 'limits' | 'deadLetters' | 'expiries'>,
+  { contract, codec, retry, interceptors, handler, drainMs }: PreparedHandler,
   breaker: CircuitBreaker | undefined,
   source: SourceChoice | undefined,
 ): DeliveryPipeline {
   return new DeliveryPipeline(deps, {
     ...shared,
+    topic: contract.kind === 'topic' ? contract : undefined,
     codec,
     retry,
     interceptors,
@@ -202,7 +202,7 @@ function createBreaker(
   return policy && new KindBreakers(policy, { clock, random, logger, handlerName, setPaused });
 }
 
-interface PreparedHandler extends Pick<HandlerDefinition, 'codec' | 'retry' | 'handler'> {
+interface PreparedHandler extends Pick<HandlerDefinition, 'contract' | 'codec' | 'retry' | 'handler'> {
   readonly interceptors: readonly Interceptor[];
   readonly timeoutMs: number | undefined;
   readonly drainMs: number | undefined;
@@ -227,7 +227,16 @@ function prepareHandler(
   const timeoutMs = options.timeoutMs ?? (contract.kind === 'queue' ? contract.timeoutMs : undefined);
   const timeout = HandlerTimeout.of(name, timeoutMs, deps.clock);
   const handler = singleMessageHandler(deps, name, by, definition, timeout);
-  return { codec, retry, interceptors, timeoutMs, timeout, handler, drainMs: runTimesOf(by.kind, definition).drainMs };
+  return {
+    contract,
+    codec,
+    retry,
+    interceptors,
+    timeoutMs,
+    timeout,
+    handler,
+    drainMs: runTimesOf(by.kind, definition).drainMs,
+  };
 }
 
 /** The handler's order. Throws if its options contradict each other or the engine. */

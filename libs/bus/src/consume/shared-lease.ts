@@ -21,7 +21,7 @@ export class SharedLease {
     const [currentMs, wantedMs] = [this.effectiveMs, leaseMs ?? this.defaultMs];
     if (!this.#isFixed) this.leaseMs = Math.max(currentMs, wantedMs);
     else if (wantedMs > currentMs) {
-      const detail = `leaseMs (${wantedMs}) exceeds that of the queue's running worker (${currentMs}); set it on the queue`;
+      const detail = `leaseMs (${wantedMs}) exceeds that of the running subscription (${currentMs}); set it on the queue, or on the first handler`;
       throw new TrunklineError('MISUSE', `${handlerName}: ${detail}`);
     }
   }

@@ -5,6 +5,7 @@ import { TrunklineError } from './errors/error.js';
 import { withoutKind } from './contracts/job-kinds.js';
 import { mixedKindOf } from './contracts/mixed-channels.js';
 import { checkContract } from './options/input-types.js';
+import { requireExternal } from './external-channels.js';
 
 /** Tracks which channels exist, and which contract each name stands for in this process. */
 export class Channels {
@@ -65,7 +66,11 @@ export class Channels {
 
   async #create(specs: readonly ChannelSpec[]): Promise<void> {
     try {
-      await this.engine.ensure(specs);
+      const own = specs.filter(({ isExternal }) => isExternal !== true);
+      // One process may hold the owner's contract too.
+      const external = specs.filter((spec) => spec.isExternal && !own.some(({ channel }) => channel === spec.channel));
+      if (external.length > 0) await requireExternal(this.engine, external);
+      await this.engine.ensure([...own, ...external]);
       for (const { channel } of specs) this.#ready.add(channel);
     } finally {
       for (const { channel } of specs) this.#creating.delete(channel);
@@ -90,6 +95,8 @@ export function channelsOf(contract: Contract): readonly ChannelSpec[] {
     ...(partitions !== undefined && { partitions }),
     ...(effectiveRetentionMs !== undefined && { retentionMs: effectiveRetentionMs }),
     ...(kind === 'topic' && contract.compact && { compact: true }),
+    ...(kind === 'topic' && contract.external === true && { isExternal: true }),
+    ...(kind === 'topic' && (contract.compact || (partitions ?? retentionMs) !== undefined) && { isStated: true }),
     ...(kind === 'queue' && { isWork: true }),
     flush: isCallChannel ? 'os' : 'default',
   };

@@ -25,7 +25,10 @@ export class QueueRouter implements StoredJobRouter {
   async routesOf(messages: readonly OutgoingMessage[]): Promise<readonly (StoredJobRoute | undefined)[]> {
     const names = messages.map(contractNameOf);
     const settings = new Map<string, QueueSettings | undefined>();
-    for (const [at, name] of names.entries()) settings.set(name, settings.get(name) ?? settingsOf(name, messages[at]!));
+    for (const [at, name] of names.entries()) {
+      const message = messages[at]!;
+      if (!message.headers.has(HEADER.external)) settings.set(name, settings.get(name) ?? settingsOf(name, message));
+    }
     const routes = [...settings].map(async ([name, own]) => [name, await this.#route(name, own)] as const);
     const byName = new Map(await Promise.all(routes));
     return names.map((name) => byName.get(name));
@@ -80,7 +83,7 @@ function settingsOf(name: string, message: OutgoingMessage): QueueSettings | und
 
 /** A topic's name may end in `.high` too, so the event type decides. */
 export function contractNameOf({ channel, headers }: OutgoingMessage): string {
-  if (!channel.endsWith(highChannel(''))) return channel;
+  if (!channel.endsWith(highChannel('')) || headers.has(HEADER.eventKind)) return channel;
   const type = headerText(headers, HEADER.ceType);
   return type !== undefined && highChannel(type) === channel ? type : channel;
 }

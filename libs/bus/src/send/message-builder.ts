@@ -11,6 +11,7 @@ import type { EnqueueOptions } from '../core/options/send-options.js';
 import { addJobHeaders, channelFor, dedupeOf, dueAt } from './job-options.js';
 import { type PayloadEncoder, UNDEFINED_PAYLOAD, cachedUtf8, keyBytes } from './payload-encoder.js';
 import { checkHeaders, checkKeySize } from './send-checks.js';
+import { type EventKind, isEventKind } from '../core/contracts/event-kinds.js';
 
 /** A contract whose messages get no reply. */
 export type OneWayContract = Topic<unknown, never> | Queue<unknown, never>;
@@ -62,6 +63,7 @@ export class MessageBuilder {
     const key = keyBytes(options.key);
     const needsCheck = headers.size > 0 || !this.#ownHeadersFit(codec.contentType);
     this.#addCloudEvent(headers, name);
+    if (isEventKind(contract)) this.#addKind(headers, contract);
     const message: Draft = { channel: name, value: null, headers };
     if (key !== undefined) message.key = key;
     let dueAtMs: number | undefined;
@@ -100,6 +102,12 @@ export class MessageBuilder {
   #ownHeadersFit(contentType: string): boolean {
     const { maxHeaders, maxHeaderBytes } = this.deps.limits;
     return maxHeaders >= OWN_HEADERS_MAX && maxHeaderBytes >= OWN_HEADER_BYTES_MAX + 3 * contentType.length;
+  }
+
+  #addKind(headers: Map<string, Uint8Array>, { kindName, kindHeader }: EventKind<unknown, never>): void {
+    const kind = cachedUtf8(this.#eventTypes, kindName);
+    headers.set(HEADER.ceType, kind).set(HEADER.eventKind, kind);
+    if (kindHeader !== undefined) headers.set(kindHeader, kind);
   }
 
   #addCloudEvent(headers: Map<string, Uint8Array>, type: string): void {

@@ -12,7 +12,7 @@ import type { EnqueueOptions, PublishOptions, TrackedEnqueueOptions } from '../c
 import { jobStoreFeature } from './job-options.js';
 import type { PreparedMessage } from './message-builder.js';
 import { PayloadCopies } from './payload-copies.js';
-import { queueSettingsOf, withQueueSettings, withoutQueueSettings } from './queue-settings.js';
+import { queueSettingsOf, withQueueSettings, withoutRelayHeaders } from './queue-settings.js';
 import type { SendBatcher } from './send-batcher.js';
 import { checkPrepared } from './send-checks.js';
 import type { Delays, Sender } from './sender.js';
@@ -74,7 +74,7 @@ export class PreparedMessages {
     let built: PreparedMessage | undefined;
     let copy: PayloadCopy | undefined;
     const output = async (prepared: PreparedMessage): Promise<void> => {
-      built = contract.kind === 'queue' ? forRelay(prepared, contract) : prepared;
+      built = contract.kind === 'queue' ? forRelay(prepared, contract) : eventForRelay(prepared, contract);
       this.#created.add(prepared.message.headers);
       if (copy !== undefined) this.payloadCopies.keep(built, copy);
     };
@@ -109,7 +109,7 @@ export class PreparedMessages {
     const routes = plain.size === 0 ? found : await router.routesOf(messages);
     const sent = prepared.map(async (each, at) => {
       const { dueAtMs } = each;
-      const message = asOrdinaryJob(withoutQueueSettings(each.message));
+      const message = asOrdinaryJob(withoutRelayHeaders(each.message));
       checkPrepared(message, dueAtMs, limits);
       const feature = routes[at] === undefined ? jobStoreFeature(message) : undefined;
       if (feature !== undefined) throw needsJobStore(message.channel, feature);
@@ -135,6 +135,12 @@ function forRelay<T, In>(prepared: PreparedMessage, queue: Queue<T, In>): Prepar
   return needsOnePartition(queue) ? pinned(job) : job;
 }
 
+function eventForRelay<T, In>(prepared: PreparedMessage, { external }: Topic<T, In>): PreparedMessage {
+  if (external !== true) return prepared;
+  const { message } = prepared;
+  return { ...prepared, message: { ...message, headers: new Map(message.headers).set(HEADER.external, utf8('1')) } };
+}
+
 function pinned(prepared: PreparedMessage): PreparedMessage {
   const { message } = prepared;
   if (message.key === undefined || message.headers.has(HEADER.jobId)) return prepared;
@@ -146,6 +152,12 @@ function pinned(prepared: PreparedMessage): PreparedMessage {
 function specsOf(channels: Channels, message: OutgoingMessage): ReturnType<typeof channelsOf> {
   const contract = channels.contractOf(message.channel);
   return contract === undefined
-    ? [{ ...queueSettingsOf(message)?.spec, channel: message.channel }]
+    ? [
+        {
+          ...queueSettingsOf(message)?.spec,
+          channel: message.channel,
+          ...(message.headers.has(HEADER.external) && { isExternal: true }),
+        },
+      ]
     : channelsOf(contract);
 }

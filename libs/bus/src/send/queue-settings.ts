@@ -2,6 +2,7 @@ import { utf8 } from '@trunkline/kernel';
 import type { Queue } from '../core/contracts/contract.js';
 import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
 import { headerText } from '../core/messages/message.js';
+import { HEADER } from '../core/messages/headers.js';
 
 /* A prepared job has the settings of its queue in a header, so that a relay without the contract can create the queue. */
 
@@ -23,10 +24,12 @@ export function withQueueSettings(
   return { ...message, headers: new Map(message.headers).set(SETTINGS_HEADER, utf8(text)) };
 }
 
-export function withoutQueueSettings(message: OutgoingMessage): OutgoingMessage {
-  if (!message.headers.has(SETTINGS_HEADER)) return message;
+/** Removes the headers that only tell a relay how to treat a missing channel. */
+export function withoutRelayHeaders(message: OutgoingMessage): OutgoingMessage {
+  if (!message.headers.has(SETTINGS_HEADER) && !message.headers.has(HEADER.external)) return message;
   const headers = new Map(message.headers);
   headers.delete(SETTINGS_HEADER);
+  headers.delete(HEADER.external);
   return { ...message, headers };
 }
 

@@ -9,7 +9,7 @@ const STATE_PRECEDENCE = ['failed', 'starting', 'waiting', 'running', 'paused'] 
 export class SubscriberSet implements RegisteredHandler {
   readonly name: string;
   /** The open subscribers, by topic. */
-  readonly members = new Map<string, HandlerConsumer>();
+  readonly members = new Map<string, RegisteredHandler>();
   #isPaused = false;
   #isClosed = false;
 
@@ -25,9 +25,10 @@ export class SubscriberSet implements RegisteredHandler {
     return this.#isClosed;
   }
 
-  add(consumer: HandlerConsumer): void {
+  /** `handle` differs from a consumer that also serves other handlers. */
+  add(consumer: HandlerConsumer, handle: RegisteredHandler = consumer): void {
     const { channel } = consumer.spec;
-    this.members.set(channel, consumer);
+    this.members.set(channel, handle);
     consumer.onClose(() => this.members.delete(channel));
     if (this.#isPaused) consumer.pause();
   }

@@ -1,38 +1,159 @@
+import type { DeliveryPipeline } from '../consume/delivery-pipeline.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { SharedLimits } from '../consume/handler-limits.js';
 import type { Handler } from '../consume/intercepted-handler.js';
-import { type RetryingConsumerDependencies, createRetryingConsumer } from '../consume/retrying-consumer.js';
+import {
+  type HandlerDefinition,
+  type RetryingConsumerDependencies,
+  createRetryingConsumer,
+} from '../consume/retrying-consumer.js';
 import type { BusContext } from '../core/context.js';
+import { bytes } from '../core/contracts/codec.js';
 import { type Topic, groupName } from '../core/contracts/contract.js';
-import type { Batched, SubscribeOptions } from '../core/options/handler-options.js';
+import { eventKindsOf } from '../core/contracts/event-kinds.js';
+import { kindNameOf, labelOf } from '../core/contracts/job-kinds.js';
+import { TrunklineError } from '../core/errors/error.js';
+import type { Batched, IdempotentOptions, SubscribeOptions } from '../core/options/handler-options.js';
 import { handlerRetryPolicy } from '../core/options/retry.js';
+import { checkSharedOptions } from '../core/options/shared-options.js';
+import { waitAtMost } from '../core/waiting.js';
 import { GroupRedrives } from '../redrives/group-redrives.js';
+import { EventRouter } from './event-router.js';
 
 export type SubscriberDependencies = RetryingConsumerDependencies & Pick<BusContext, 'service' | 'retry' | 'uniqueId'>;
 
-/** Creates the consumer of a topic. Each group receives every message; with `broadcast`, each process does. */
-export function createSubscriber(
-  deps: SubscriberDependencies,
-  topic: Topic<unknown, never>,
-  handler: Handler,
-  options: SubscribeOptions & Partial<Batched>,
-  limits?: SharedLimits,
-): HandlerConsumer {
-  const broadcast = options.broadcast ?? false;
-  const group = subscriberGroup(deps.service, topic, options);
-  return createRetryingConsumer(deps, {
-    kind: 'subscribe',
-    contract: topic,
-    codec: topic.codec,
-    tombstones: topic.tombstones,
-    mode: broadcast ? { kind: 'broadcast' } : { kind: 'group', group },
-    group,
-    retry: handlerRetryPolicy(options.retry, deps.retry, `subscribe ${topic.name}`),
-    handler,
-    options,
-    limits,
-    redrives: new GroupRedrives(deps, topic.name, group, broadcast),
-  });
+type AnyTopic = Topic<unknown, never>;
+
+/** A handler as it was registered. `limits` are those that it shares among several topics. */
+export interface EventHandler {
+  readonly handler: Handler;
+  readonly options: SubscribeOptions & Partial<Batched>;
+  readonly limits?: SharedLimits | undefined;
+}
+
+/** What to do about a second handler of a topic or kind. */
+export const SECOND_HANDLER_ADVICE = 'set the group option on one of them';
+
+/** This process's member of one group of a topic. The handlers of the topic and of its kinds share its consumer. */
+export class Subscriber {
+  readonly consumer: HandlerConsumer;
+  readonly #router: EventRouter;
+  #pipelineOf!: (definition: HandlerDefinition) => DeliveryPipeline;
+  #rejecting: DeliveryPipeline | undefined;
+  /** A topic without kinds bypasses the router. */
+  #hasKinds: boolean;
+
+  constructor(
+    private readonly deps: SubscriberDependencies,
+    private readonly topic: AnyTopic,
+    private readonly first: EventHandler,
+  ) {
+    const broadcast = first.options.broadcast ?? false;
+    const group = subscriberGroup(deps.service, topic, first.options);
+    const router = new EventRouter(deps, topic, () => (this.#rejecting ??= this.#rejectingPipeline()));
+    this.#router = router;
+    this.#hasKinds = eventKindsOf(topic).size > 0;
+    this.consumer = createRetryingConsumer(deps, {
+      ...this.#definitionOf(topic, first),
+      kind: 'subscribe',
+      mode: broadcast ? { kind: 'broadcast' } : { kind: 'group', group },
+      group,
+      limits: first.limits,
+      redrives: new GroupRedrives(deps, topic.name, group, broadcast),
+      route: (pipeline, pipelineOf) => {
+        this.#pipelineOf = pipelineOf;
+        router.add(kindNameOf(topic), pipeline);
+        return { deliver: (delivery, consumer) => (this.#hasKinds ? router : pipeline).deliver(delivery, consumer) };
+      },
+    });
+    this.consumer.eventKinds = router;
+    this.consumer.blockers.watch(router.problem);
+  }
+
+  get hasKinds(): boolean {
+    return this.#hasKinds;
+  }
+
+  /** Returns the function that adds a further handler. Throws `MISUSE` if it does not fit the others. */
+  prepare(contract: AnyTopic, added: EventHandler): () => void {
+    const subject = `subscribe ${labelOf(contract)}`;
+    const conflict = this.#conflict(contract, added);
+    if (conflict !== undefined) throw new TrunklineError('MISUSE', `${subject}: ${conflict}`);
+    const shared = ({ options }: EventHandler): SubscribeOptions => ({
+      ...options,
+      broadcast: options.broadcast ?? false,
+    });
+    checkSharedOptions(subject, 'group', shared(this.first), shared(added));
+    const pipeline = this.#pipelineOf(this.#definitionOf(contract, added));
+    return () => {
+      this.#hasKinds = true;
+      this.#router.add(kindNameOf(contract), pipeline);
+    };
+  }
+
+  /** Removes the handlers of these kinds. The consumer closes with its last handler. */
+  async remove(kinds: readonly string[], deadlineMs: number): Promise<void> {
+    if (this.#router.kinds.every((kind) => kinds.includes(kind))) return await this.consumer.close(deadlineMs);
+    const removed = kinds.map((kind) => this.#router.remove(kind, this.#isCommitting));
+    await waitAtMost(this.deps.clock, deadlineMs, Promise.all(removed));
+  }
+
+  /** Whether the group may be moving past events, which no later handler would receive. */
+  get #isCommitting(): boolean {
+    if (this.first.options.broadcast === true) return false;
+    return this.#router.hasDelivered || (this.consumer.isSubscribed && this.consumer.health().state !== 'waiting');
+  }
+
+  #conflict(contract: AnyTopic, { options, limits }: EventHandler): string | undefined {
+    const kind = kindNameOf(contract);
+    if (this.#router.kinds.includes(kind))
+      return `registered twice in the service ${this.deps.service}; ${SECOND_HANDLER_ADVICE}`;
+    if (contract.kindHeader !== this.topic.kindHeader)
+      return 'kindHeader differs from another handler of this group; share one definition of the topic';
+    if (limits !== this.first.limits && (options.rate ?? options.globalConcurrency) !== undefined)
+      return `a list of several topics shares its rate and globalConcurrency with no other handler; ${SECOND_HANDLER_ADVICE}`;
+    if (this.#isCommitting && this.#router.skips(kind))
+      return 'its group is already consuming, and has been skipping its events; register all handlers of a group together, or set the group option';
+    return undefined;
+  }
+
+  #definitionOf(contract: AnyTopic, { handler, options }: EventHandler): HandlerDefinition {
+    const retry = handlerRetryPolicy(options.retry, this.deps.retry, `subscribe ${labelOf(contract)}`);
+    const idempotent = options.idempotent && scopedToKind(options.idempotent, kindNameOf(contract));
+    return {
+      contract,
+      codec: contract.codec,
+      retry,
+      handler,
+      options: idempotent ? { ...options, idempotent } : options,
+    };
+  }
+
+  /** It fails while decoding, so that no interceptor sees an event that has no handler. */
+  #rejectingPipeline(): DeliveryPipeline {
+    const { topic, first } = this;
+    const reject = (): never => {
+      const problem = 'the event has no kind that this group handles';
+      const advice = 'subscribe to the topic itself in this group, and redrive the event';
+      throw new TrunklineError('DECODE_FAILED', `${topic.name}: ${problem}; ${advice}`);
+    };
+    const { leaseMs } = first.options;
+    const contract = { ...topic, tombstones: false, codec: { ...bytes(), decode: reject } };
+    return this.#pipelineOf(
+      this.#definitionOf(contract, { handler: reject, options: leaseMs === undefined ? {} : { leaseMs } }),
+    );
+  }
+}
+
+/** The kinds of a group may share a store, in which an order's cancellation must not count as a duplicate of its creation. */
+function scopedToKind(options: IdempotentOptions, kind: string): IdempotentOptions {
+  const { key } = options;
+  if (key === undefined || kind === '') return options;
+  const scoped: typeof key = (message, payload) => {
+    const own = key(message, payload);
+    return own === undefined ? undefined : `${JSON.stringify(kind)} ${own}`;
+  };
+  return { ...options, key: scoped };
 }
 
 /** The full name of a subscriber's group, which also names its dead letters. */

@@ -12,18 +12,24 @@ import type { HandlerRegistry } from '../consume/handler-registry.js';
 import { InitialTopicStore, type InitialTopicStoreDependencies } from './initial-topic-store.js';
 import { InitialTopics } from './initial-topics.js';
 import { PatternSubscriber, type SubscribeTo } from './pattern-subscriber.js';
-import { type SubscriberDependencies, createSubscriber, subscriberGroup } from './subscriber.js';
+import {
+  type EventHandler,
+  SECOND_HANDLER_ADVICE as ADVICE,
+  Subscriber,
+  type SubscriberDependencies,
+  subscriberGroup,
+} from './subscriber.js';
 import { SubscriberSet } from './subscriber-set.js';
 import { TopicDiscovery } from './topic-discovery.js';
 import { type TopicList, type TopicPattern, isRegExp, matchedTopic, matches } from './topic-pattern.js';
+import { handleOf } from '../consume/kind-handle.js';
+import { isEventKind } from '../core/contracts/event-kinds.js';
+import { kindNameOf, labelOf } from '../core/contracts/job-kinds.js';
 
 type Options = SubscribeOptions & Partial<Batched>;
 
 /** What a handler subscribes to. */
 export type TopicSource = Topic<unknown, never> | TopicList | TopicPattern<unknown>;
-
-/** What to do about a second handler of a topic. */
-const ADVICE = 'set the group option on one of them';
 
 /**
  * Registers the handlers of topics. A list or pattern gets an ordinary subscriber for each topic, so a topic keeps its
@@ -31,6 +37,8 @@ const ADVICE = 'set the group option on one of them';
  */
 export class Subscriptions {
   readonly discovery: TopicDiscovery;
+  /** Those that the handler of a kind may join, which excludes the subscribers of patterns. */
+  readonly #subscribers = new WeakMap<HandlerConsumer, Subscriber>();
   #sets: readonly SubscriberSet[] = [];
 
   constructor(
@@ -68,9 +76,28 @@ export class Subscriptions {
     }
     if (isList(source)) return this.#remember(this.#subscribeToList(source, handler, options));
     if (source.kind === 'pattern') return this.#remember(this.#subscribeToPattern(source, handler, options));
-    this.deps.channels.claim(source);
-    const create = (): HandlerConsumer => createSubscriber(this.deps, source, handler, options);
-    return this.registry.register(nameOf(source, options), ADVICE, create);
+    const [, handle] = this.#prepare([source], { handler, options })();
+    return handle;
+  }
+
+  /** Validates a handler of one topic or of some of its kinds, and returns the function that registers it. */
+  #prepare(contracts: TopicList, added: EventHandler): () => readonly [HandlerConsumer, RegisteredHandler] {
+    for (const contract of contracts) this.deps.channels.claim(contract);
+    const name = nameOf(contracts[0]!, added.options);
+    const registered = this.registry.consumers.get(name);
+    const found = registered && this.#subscribers.get(registered);
+    const existing = found?.hasKinds === true || contracts.some(isEventKind) ? found : undefined;
+    if (existing === undefined) this.registry.check(name, ADVICE);
+    const subscriber = existing ?? new Subscriber(this.deps, contracts[0]!, added);
+    const additions = contracts.slice(existing === undefined ? 1 : 0).map((each) => subscriber.prepare(each, added));
+    return () => {
+      const { consumer } = subscriber;
+      for (const add of additions) add();
+      if (existing === undefined) this.registry.register(name, ADVICE, () => consumer);
+      this.#subscribers.set(consumer, subscriber);
+      const close = (deadlineMs: number): Promise<void> => subscriber.remove(contracts.map(kindNameOf), deadlineMs);
+      return [consumer, subscriber.hasKinds ? handleOf(consumer, () => consumer.ready(), close) : consumer];
+    };
   }
 
   #remember(set: SubscriberSet): SubscriberSet {
@@ -81,17 +108,13 @@ export class Subscriptions {
   /** Registers all topics, or none if one is invalid. */
   #subscribeToList(topics: TopicList, handler: Handler, options: Options): SubscriberSet {
     const names = checkedNames(topics);
-    for (const topic of topics) {
-      this.deps.channels.claim(topic);
-      this.registry.check(nameOf(topic, options), ADVICE);
-    }
     // The limits take the name of one of the groups, on which the service already has permissions.
     const first = topics.reduce((left, right) => (left.name < right.name ? left : right));
-    const limits = sharedLimits(subscriberGroup(this.deps.service, first, options));
-    const consumers = topics.map((topic) => createSubscriber(this.deps, topic, handler, options, limits));
+    const limits = names.length > 1 ? sharedLimits(subscriberGroup(this.deps.service, first, options)) : undefined;
+    const byTopic = names.map((name) => topics.filter((each) => each.name === name));
+    const prepared = byTopic.map((contracts) => this.#prepare(contracts, { handler, options, limits }));
     const set = new SubscriberSet(names.join(','), suffixOf(options));
-    for (const [index, topic] of topics.entries())
-      set.add(this.registry.register(nameOf(topic, options), ADVICE, () => consumers[index]!));
+    for (const register of prepared) set.add(...register());
     return set;
   }
 
@@ -107,13 +130,14 @@ export class Subscriptions {
       throw new TrunklineError('MISUSE', `${name}: registered twice in the service ${service}; ${ADVICE}`);
     }
     // This subscriber is never started. It reports invalid options now, even if no topic matches yet.
-    createSubscriber(this.deps, matchedTopic(pattern, pattern.name), handler, options);
+    void new Subscriber(this.deps, matchedTopic(pattern, pattern.name), { handler, options });
     const limits = sharedLimits(`${service}.pattern-${fnv1a(utf8(name)).toString(16)}`);
     const subscribeTo: SubscribeTo = (topic, isNew) => {
       if (this.registry.has(nameOf(topic, options))) return undefined;
       // Every message of a new topic was published after the subscription started, including those before the listing.
       const own: Options = isNew ? { ...options, from: 'earliest' } : options;
-      const create = (): HandlerConsumer => createSubscriber(this.deps, topic, handler, own, limits);
+      const create = (): HandlerConsumer =>
+        new Subscriber(this.deps, topic, { handler, options: own, limits }).consumer;
       return this.registry.register(nameOf(topic, options), ADVICE, create);
     };
     const skipsHistory = options.from === 'latest' && options.broadcast !== true && !lacksFeature(engine, 'replay');
@@ -150,7 +174,7 @@ function suffixOf({ broadcast, group }: Options): string {
   return `${group === undefined ? '' : ` ${group}`}${broadcast === true ? ' broadcast' : ''}`;
 }
 
-/** Throws `MISUSE` unless the list holds one or more different topics. */
+/** The names of its topics. Throws `MISUSE` unless the list holds one or more different topics or kinds. */
 function checkedNames(topics: TopicList): readonly string[] {
   if (topics.length === 0) throw new TrunklineError('MISUSE', 'subscribe: the list of topics is empty');
   const invalid = topics.findIndex((topic: Partial<TopicList[number]> | undefined) => topic?.kind !== 'topic');
@@ -158,7 +182,7 @@ function checkedNames(topics: TopicList): readonly string[] {
     throw new TrunklineError('MISUSE', `subscribe: item ${invalid} of the list is not a contract defined with topic()`);
   }
   const names = topics.map(({ name }) => name);
-  const repeated = names.find((name, index) => names.indexOf(name) !== index);
-  if (repeated === undefined) return names;
+  const repeated = topics.map(labelOf).find((label, index, labels) => labels.indexOf(label) !== index);
+  if (repeated === undefined) return [...new Set(names)];
   throw new TrunklineError('MISUSE', `subscribe ${names.join(',')}: ${repeated} is listed twice`);
 }

@@ -11,6 +11,7 @@ import { HEADER } from '../core/messages/headers.js';
 import { type LogPosition, isNewer, positionOf } from '../core/messages/log-position.js';
 import { errorMessage } from '../core/errors/thrown-value.js';
 import { readHistory } from '../engine-kit/read-history.js';
+import { isEventKind } from '../core/contracts/event-kinds.js';
 
 export interface TableOptions {
   /** With more keys the table fails, instead of silently dropping some. Default: 1,000,000. */
@@ -48,6 +49,11 @@ export class Table<T> {
     options: TableOptions,
   ) {
     const { name } = topic;
+    if (isEventKind(topic))
+      throw new TrunklineError(
+        'MISUSE',
+        `table ${name}: a key's latest event may have any kind; pass the topic itself`,
+      );
     if (lacksFeature(deps.engine, 'replay'))
       throw unsupportedFeature(deps.engine, `table ${name}`, 'a table', 'replay');
     this.#maxKeys = options.maxKeys ?? options.keysMax ?? 1_000_000;

@@ -10,11 +10,11 @@ export function isList(target: HandlerTarget): target is readonly (Contract | st
 
 /** The name in logs and in the `handlers` option: `orders.placed`, `orders.placed,orders.paid` or `/^orders\./`. */
 export function targetName(target: HandlerTarget): string {
-  if (isList(target)) return target.map(targetName).join(',');
+  if (isList(target)) return [...new Set(target.map(targetName))].join(',');
   return typeof target === 'string' || types.isRegExp(target) ? String(target) : target.name;
 }
 
-/** Like {@link targetName}, followed by the kind of job if the target is one: `media resize`. */
+/** Like {@link targetName}, followed by the kind if the target is one: `media resize`. */
 export function handlerName(target: HandlerTarget): string {
   return typeof target === 'object' && 'kindName' in target
     ? `${targetName(target)} ${String(target.kindName)}`

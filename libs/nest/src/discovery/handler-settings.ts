@@ -1,6 +1,6 @@
 import type { BatchOptions, BreakerOptions, DeliveryOrder, RateLimit, RetryPolicy } from '@trunkline/bus';
 import type { HandlerMetadata } from '../decorators/handler-metadata.js';
-import { handlerName, targetName } from '../decorators/handler-target.js';
+import { handlerName, isList, targetName } from '../decorators/handler-target.js';
 import { misuse } from '../errors.js';
 import type { DiscoveredHandler } from './explorer.js';
 
@@ -61,7 +61,7 @@ export function applySettings(
   if (typeof settings !== 'object') {
     throw misuse(`handlers must be true, false or an object of settings by name, got ${JSON.stringify(settings)}`);
   }
-  return handlers.map((handler) => {
+  const all = handlers.map((handler) => {
     let configured: ConfiguredHandler = { ...handler, isEnabled: true };
     for (const name of namesOf(handler.metadata)) {
       const own = Object.hasOwn(settings, name) ? settings[name] : undefined;
@@ -69,6 +69,28 @@ export function applySettings(
     }
     return configured;
   });
+  checkWholeGroups(all);
+  return all;
+}
+
+/** An instance without one of its group's kinds would skip events that the other instances handle. */
+function checkWholeGroups(handlers: readonly ConfiguredHandler[]): void {
+  const members = handlers.flatMap((handler) => subscriptionsOf(handler).map((each) => ({ ...each, ...handler })));
+  for (const { group, label } of members.filter(({ isEnabled }) => !isEnabled)) {
+    const other = members.find((each) => each.isEnabled && each.kind !== '' && each.group === group);
+    if (other !== undefined)
+      throw misuse(`handlers: ${label} is disabled, so its group would skip its events; disable ${other.label} too`);
+  }
+}
+
+/** The topics and kinds of a subscriber, each with the name of its group in the settings. */
+function subscriptionsOf({ metadata }: DiscoveredHandler): { topic: string; kind: string; group: string }[] {
+  if (metadata.kind !== 'subscribe') return [];
+  return (isList(metadata.contract) ? metadata.contract : [metadata.contract]).map((contract) => ({
+    topic: targetName(contract),
+    kind: typeof contract === 'object' && 'kindName' in contract ? String(contract.kindName) : '',
+    group: nameOf({ ...metadata, contract }),
+  }));
 }
 
 function withEntry(handler: ConfiguredHandler, name: string, own: HandlerSettings): ConfiguredHandler {
@@ -91,6 +113,11 @@ export function checkSettingNames(
   const names = [...new Set(handlers.flatMap(({ metadata }) => namesOf(metadata)))];
   const unknown = Object.keys(settings).find((name) => !names.includes(name));
   if (unknown === undefined) return;
+  const ofKind = handlers.flatMap(subscriptionsOf).find(({ topic, kind }) => `${topic} ${kind}` === unknown);
+  if (ofKind !== undefined)
+    throw misuse(
+      `handlers["${unknown}"]: the kinds of a topic are enabled and configured together; use "${ofKind.group}"`,
+    );
   const known = names.length === 0 ? 'the bus has no handlers' : `the handlers are ${names.toSorted().join(', ')}`;
   throw misuse(`handlers["${unknown}"]: no handler has that name; ${known}`);
 }

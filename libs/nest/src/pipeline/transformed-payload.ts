@@ -1,7 +1,7 @@
 import { types as valueTypes } from 'node:util';
 import type { ExternalContextCreator } from '@nestjs/core';
 import type { Message } from '@trunkline/bus';
-import { kindsOf } from '@trunkline/bus/engine';
+import { kindNameOf, kindsOf } from '@trunkline/bus/engine';
 import { decodedClass } from '../codecs/dto.js';
 import { transformerMetadata } from '../codecs/transformer-metadata.js';
 import { type HandlerTarget, isList, targetName } from '../decorators/handler-target.js';
@@ -48,7 +48,9 @@ export function withParameterTypes<T>(contexts: ExternalContextCreator, handler:
 function decodesTo(target: HandlerTarget, type: object, message?: Message): boolean {
   if (isList(target)) {
     const topics = message === undefined ? target : target.filter((each) => targetName(each) === message.channel);
-    return topics.some((each) => decodesTo(each, type));
+    const ofKind = topics.filter((each) => typeof each !== 'string' && kindNameOf(each) === message?.kind);
+    const own = topics.filter((each) => message === undefined || typeof each === 'string' || kindNameOf(each) === '');
+    return (ofKind.length > 0 ? ofKind : own).some((each) => decodesTo(each, type));
   }
   if (typeof target === 'string' || valueTypes.isRegExp(target)) return true;
   const kinds = target.kind === 'queue' ? kindsOf(target) : undefined;

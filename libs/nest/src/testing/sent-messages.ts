@@ -38,9 +38,9 @@ export class SentMessages {
   readonly interceptor: SendInterceptor = (next) => async (exchange) => {
     const { kind, channel, payload, options, headers } = exchange;
     const record = (): void => {
-      const jobKind = kindInHeaders(headers);
+      const kindName = kindInHeaders(headers) || fromUtf8(headers.get(HEADER.eventKind) ?? EMPTY_BYTES);
       this.#add(channel, { kind, payload, options });
-      if (jobKind !== '') this.#add(`${channel} ${jobKind}`, { kind, payload, options });
+      if (kindName !== '') this.#add(`${channel} ${kindName}`, { kind, payload, options });
     };
     if (kind !== 'publish' && kind !== 'enqueue') {
       record();

@@ -9,7 +9,7 @@ import {
   TrunklineError,
   type UploadCall,
 } from '@trunkline/bus';
-import { checkContract, kindInHeaders } from '@trunkline/bus/engine';
+import { checkContract } from '@trunkline/bus/engine';
 import { handlerName, hasSeveralTopics, targetName } from '../decorators/handler-target.js';
 import type { DiscoveredHandler } from '../discovery/explorer.js';
 import type { RunHandler } from '../module/test-hooks.js';
@@ -88,7 +88,7 @@ export class HandlerSpy<T> {
 export class Spies {
   readonly #spies = new Map<string, HandlerSpy<unknown>[]>();
 
-  /** Returns a spy that records the handler runs of a contract from now on. A queue's spy includes its kinds. */
+  /** Returns a spy that records the handler runs of a contract from now on. The spy of a topic or queue includes its kinds. */
   on<T, In>(contract: Topic<T, In> | Queue<T, In>): HandlerSpy<T>;
   on<Req, Rep, ReqIn, RepIn>(
     contract: Call<Req, Rep, ReqIn, RepIn> | StreamCall<Req, Rep, ReqIn, RepIn>,
@@ -106,21 +106,23 @@ export class Spies {
     if (metadata.kind === 'onJobFailed') return run; // A queue's spy records the runs of its jobs.
     const name = metadata.kind === 'schedule' ? metadata.name : targetName(metadata.contract);
     const isByChannel = metadata.kind === 'subscribe' && hasSeveralTopics(metadata.contract);
+    const spiesOf = ({ channel, kind }: Message): HandlerSpy<unknown>[] => {
+      const contract = isByChannel ? channel : name;
+      return [contract, ...(kind === undefined ? [] : [`${contract} ${kind}`])].flatMap(
+        (each) => this.#spies.get(each) ?? [],
+      );
+    };
     return async (payload, message) => {
-      // The messages of a batch come from one topic.
-      const { channel, headers } = [message].flat()[0]!;
-      const jobKind = metadata.kind === 'work' ? kindInHeaders(headers) : '';
-      const names = [isByChannel ? channel : name, ...(jobKind === '' ? [] : [`${name} ${jobKind}`])];
-      const spies = names.flatMap((each) => this.#spies.get(each) ?? []);
-      if (spies.length === 0) return await run(payload, message);
+      const messages = [message].flat();
+      const spies = messages.map(spiesOf);
+      if (spies.every(({ length }) => length === 0)) return await run(payload, message);
       const record = (
         outcomeAt: (index: number) => Pick<HandlerCall<unknown>, 'outcome' | 'result' | 'error'>,
       ): void => {
-        const messages = Array.isArray(message) ? (message as Message[]) : [message];
         for (const [index, each] of messages.entries()) {
           const own: unknown = Array.isArray(message) ? (payload as unknown[])[index] : payload;
           const call = { payload: own, message: each, attempt: each.attempt, handler: label, ...outcomeAt(index) };
-          for (const spy of spies) spy.add(call);
+          for (const spy of spies[index]!) spy.add(call);
         }
       };
       try {

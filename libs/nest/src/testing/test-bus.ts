@@ -17,9 +17,9 @@ import {
   type AnyEngine,
   adaptEngine,
   checkContract,
-  isJobKind,
-  kindInHeaders,
-  kindsOf,
+  definedKinds,
+  kindNameOf,
+  messageKind,
 } from '@trunkline/bus/engine';
 import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
 import { SeededRandom, VirtualClock, nodeClock } from '@trunkline/platform';
@@ -169,7 +169,7 @@ export class TestBus {
     return this.#sent.of(contract) as readonly SentMessage<never>[];
   }
 
-  /** The dead letters of a topic, a queue with all its kinds, or one kind, from all groups that consume it. */
+  /** The dead letters of a topic or queue with all its kinds, or of one kind, from all groups that consume it. */
   async deadLetters<T, In>(contract: Topic<T, In> | Queue<T, In>): Promise<readonly TestDeadLetter<T>[]> {
     checkContract(contract);
     const { name } = contract;
@@ -179,9 +179,9 @@ export class TestBus {
     const letters: TestDeadLetter<T>[] = [];
     for (const group of this.#activity.groupsOf(name)) {
       for await (const letter of bus.deadLetters(group).list()) {
-        const kind = kindInHeaders(letter.headers);
-        if (isJobKind(contract) && kind !== contract.kindName) continue;
-        const codec = (kindsOf(contract).get(kind) ?? contract).codec as Codec<T, never>;
+        const kind = messageKind(contract, letter.headers);
+        if (!['', kind].includes(kindNameOf(contract))) continue;
+        const codec = (definedKinds(contract).get(kind) ?? contract).codec as Codec<T, never>;
         const payload = await undefinedOnError(async () =>
           letter.value === null ? undefined : await codec.decode(letter.value),
         );

@@ -55,6 +55,7 @@ export class TrackedEngine implements BusEngine {
     const { jobs, calls, permits } = capabilities;
     return {
       ...capabilities,
+      createsExternalChannels: true,
       ...(jobs !== undefined && { jobs: this.#trackedStore(jobs) }),
       ...(permits !== undefined && { permits: this.#trackedPermits(permits) }),
       ...(calls !== undefined && { calls: this.#trackedRouting(calls) }),
@@ -75,7 +76,9 @@ export class TrackedEngine implements BusEngine {
   }
 
   async ensure(channels: readonly ChannelSpec[]): Promise<void> {
-    await this.activity.track(this.inner.ensure(channels));
+    await this.activity.track(
+      this.inner.ensure(channels.map((spec) => (spec.isExternal === true ? { ...spec, isExternal: false } : spec))),
+    );
   }
 
   async publish(messages: readonly OutgoingMessage[]): Promise<void> {

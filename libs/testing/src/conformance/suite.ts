@@ -29,6 +29,7 @@ import { describeStoredQueues } from './bus/stored-queues.js';
 import { describeTelemetry } from './bus/telemetry.js';
 import { describeJobRepairs } from './bus/job-repairs.js';
 import { describeTrackedJobs } from './bus/tracked-jobs.js';
+import { describeEventKinds } from './bus/event-kinds.js';
 import { describeRedrivenEvents } from './bus/redriven-events.js';
 import { describeRestarts } from './bus/restarts.js';
 import { describeDiscards } from './bus/discards.js';
@@ -86,6 +87,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     if (tested.features.replay) describeBusHandling(kit);
     if (tested.features.replay) describeBusDeadLetters(kit);
     if (tested.features.replay) describeRedrivenEvents(kit);
+    if (tested.features.replay) describeEventKinds(kit);
     if (tested.features.replay) describeBusTables(kit);
     if (tested.features.replay) describeTrackedJobs(kit);
     if (tested.features.replay) describeJobRepairs(kit);

@@ -27,7 +27,7 @@ export interface Codec<T, In = T> {
   readonly decodeUndefined?: (() => T | Promise<T>) | undefined;
   /** True if `decode` validates. With `validateOnSend`, the bus then decodes each payload before it sends it. */
   readonly validates?: boolean;
-  /** Which content types it can decode. Default: its own, ignoring parameters after `;`. */
+  /** Which content types it can decode. Default: its own, ignoring parameters after `;`. `application/json` includes `+json` types. */
   accepts?(contentType: string): boolean;
   /**
    * A self-contained JSON Schema (draft 7) of its payloads, for AsyncAPI documents. Omit it if the shape is unknown.
@@ -178,12 +178,18 @@ function issueOf(issue: StandardSchemaV1.Issue): PayloadIssue {
 /** Whether `codec` may decode a message with `contentType`. The format is never guessed: a mismatch is an error. */
 export function acceptsContentType(codec: Codec<unknown, never>, contentType: string): boolean {
   if (contentType === codec.contentType) return true;
-  return codec.accepts?.(contentType) ?? mediaType(contentType) === mediaType(codec.contentType);
+  const [own, given] = [mediaType(codec.contentType), mediaType(contentType)];
+  return codec.accepts?.(contentType) ?? (given === own || (own === 'application/json' && isJsonType(given)));
 }
 
 /** Whether a value is a thenable, including promises of another realm. Hot paths use it to avoid needless awaits. */
 export function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
   return typeof value === 'object' && value !== null && 'then' in value && typeof value.then === 'function';
+}
+
+/** Whether it is `application/json` or ends with `+json`. */
+export function isJsonType(contentType: string): boolean {
+  return /^application\/json$|\+json$/.test(mediaType(contentType));
 }
 
 function mediaType(contentType: string): string {

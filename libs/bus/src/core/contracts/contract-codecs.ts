@@ -2,7 +2,7 @@ import { TrunklineError } from '../errors/error.js';
 import { wrongType } from '../options/input-types.js';
 import type { Codec } from './codec.js';
 import { type Contract, isTracked } from './contract.js';
-import { kindsOf } from './job-kinds.js';
+import { definedKinds } from './kinds.js';
 
 type AnyCodec = Codec<unknown, never>;
 
@@ -34,7 +34,7 @@ export function checkCodecs(contract: Contract): void {
 
 /** The first problem that a codec of these contracts reports. */
 export function codecProblem(contracts: readonly Contract[]): string | undefined {
-  for (const contract of contracts.flatMap((each) => [each, ...kindsOf(each).values()])) {
+  for (const contract of contracts.flatMap((each) => [each, ...definedKinds(each).values()])) {
     for (const codec of [...senderCodecs(contract), ...handlerCodecs(contract)]) {
       const problem = codec.problem?.();
       if (problem !== undefined) return problem;

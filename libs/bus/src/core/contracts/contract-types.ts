@@ -23,6 +23,10 @@ export interface Topic<T, In = T> extends ChannelOptions {
   readonly tombstones: boolean;
   /** Whether the latest message of each key is kept indefinitely. */
   readonly compact: boolean;
+  /** See {@link TopicOptions.external}. */
+  readonly external?: boolean;
+  /** See {@link TopicOptions.kindHeader}. */
+  readonly kindHeader?: string;
 }
 
 /** A work queue. Each job is processed by one worker. */
@@ -120,6 +124,13 @@ export interface TopicOptions extends ChannelOptions {
    * overrides `retentionMs`, and applies when the channel is created. Default: false.
    */
   readonly compact?: boolean;
+  /**
+   * Another application owns the topic, so this one never creates or alters it. While it is missing, start-up and sends
+   * fail with `ENGINE_REFUSED`. Default: false.
+   */
+  readonly external?: boolean;
+  /** A header in which other clients name an event's kind, such as `__TypeId__` or `ce_type`. The bus reads and writes it too. */
+  readonly kindHeader?: string;
 }
 
 export interface QueueOptions extends ChannelOptions, RunTimes {

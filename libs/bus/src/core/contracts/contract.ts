@@ -23,6 +23,9 @@ import type {
   UploadCallOptions,
 } from './contract-types.js';
 import { type QueueWithKinds, type TrackedQueueWithKinds, withKinds } from './job-kinds.js';
+import { type TopicWithKinds, withEventKinds } from './event-kinds.js';
+import { HEADER, isUserHeader } from '../messages/headers.js';
+import { wrongType } from '../options/input-types.js';
 
 export type * from './contract-types.js';
 export { checkedTimeout };
@@ -70,15 +73,16 @@ export function topic<T, In = T>(
   name: string,
   codec: Codec<T, In>,
   options: TopicOptions & { readonly tombstones: true },
-): Topic<T | null, In | null>;
-export function topic<T, In = T>(name: string, codec: Codec<T, In>, options?: TopicOptions): Topic<T, In>;
+): TopicWithKinds<T | null, In | null>;
+export function topic<T, In = T>(name: string, codec: Codec<T, In>, options?: TopicOptions): TopicWithKinds<T, In>;
 export function topic<T, In>(name: string, codec: Codec<T, In>, options: TopicOptions = {}): Topic<T, In> {
-  return Object.freeze({
+  return withEventKinds({
     kind: 'topic',
     name: contractName('topic', name),
     codec: bindCodec(codec, name, 'value'),
     tombstones: options.tombstones ?? false,
     compact: options.compact ?? false,
+    ...foreignTopicOptions(name, options),
     ...channelOptions(name, options),
   });
 }
@@ -219,6 +223,19 @@ export function channelName(what: string, name: string): string {
     throw new TrunklineError('MISUSE', `${what}: a name must not consist only of dots or start with __`);
   }
   return name;
+}
+
+function foreignTopicOptions(name: string, { external = false, kindHeader }: TopicOptions): TopicOptions {
+  if (typeof external !== 'boolean') throw wrongType(`topic ${name}: external`, 'true or false', external);
+  const isHeader = typeof kindHeader === 'string' && (isUserHeader(kindHeader) || kindHeader === HEADER.ceType);
+  if (kindHeader !== undefined && !isHeader) {
+    const expected = 'ce_type, or a name that the headers option of a send accepts';
+    throw new TrunklineError(
+      'MISUSE',
+      `topic ${name}: kindHeader must be ${expected}, got ${JSON.stringify(kindHeader)}`,
+    );
+  }
+  return { ...(external && { external }), ...(isHeader && { kindHeader }) };
 }
 
 function priorityOptions(

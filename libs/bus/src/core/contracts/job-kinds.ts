@@ -8,6 +8,7 @@ import { type RetryPolicy, retryPolicy } from '../options/retry.js';
 import { type RunTimes, checkedRunTimes } from '../options/run-times.js';
 import { checkedTimeout } from '../options/timeouts.js';
 import { trackingOptions } from '../options/tracking-options.js';
+import { isEventKind } from './event-kinds.js';
 
 type AnyQueue = Queue<unknown, never>;
 
@@ -156,16 +157,17 @@ export function checkKindName(queue: string, name: unknown): void {
 
 /** Whether a contract was defined with `jobKind`. */
 export function isJobKind(contract: Contract): contract is JobKind<unknown, never> {
-  return 'kindName' in contract;
+  return contract.kind === 'queue' && 'kindName' in contract;
 }
 
-/** The kind of the contract's jobs. It is empty for a queue itself. */
+/** The kind of the contract's jobs or events. It is empty for a queue or topic itself. */
 export function kindNameOf(contract: Contract): string {
-  return isJobKind(contract) ? contract.kindName : '';
+  return isJobKind(contract) || isEventKind(contract) ? contract.kindName : '';
 }
 
-/** The queue of a kind, or else the contract itself. */
+/** The queue or topic of a kind, or else the contract itself. */
 export function withoutKind<C extends Contract>(contract: C): C | AnyQueue {
+  if (isEventKind(contract)) return contract.topic as C;
   return isJobKind(contract) ? contract.queue : (queueOfAllKinds(contract) ?? contract);
 }
 
@@ -197,7 +199,8 @@ export function otherKind(contract: AnyQueue, kindName: string): string {
 
 /** Such as `media` or `media, kind "resize"`. */
 export function labelOf(contract: Contract): string {
-  return isJobKind(contract) ? `${contract.name}, kind ${JSON.stringify(contract.kindName)}` : contract.name;
+  const kind = kindNameOf(contract);
+  return kind === '' ? contract.name : `${contract.name}, kind ${JSON.stringify(kind)}`;
 }
 
 /** The error for a feature that the log-based store lacks. */

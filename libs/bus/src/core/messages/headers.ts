@@ -18,6 +18,10 @@ export const HEADER = {
   ceTime: 'ce_time',
   /** The payload's key in the claim store (the CloudEvents extension `dataref`). */
   ceDataRef: 'ce_dataref',
+  /** The kind of an event. */
+  eventKind: 'tl-event-kind',
+  /** On a prepared event: a relay must not create its topic. */
+  external: 'tl-external',
   claimBytes: 'tl-claim-bytes',
   claimSha256: 'tl-claim-sha256',
   traceParent: 'traceparent',

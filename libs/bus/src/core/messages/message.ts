@@ -7,6 +7,7 @@ import { notTracked } from '../options/tracking-options.js';
 import { HEADER, idHeader } from './headers.js';
 import { rootIdOf } from './message-ids.js';
 import { type RunController, RunSignals } from './run-signals.js';
+import { type KindSource, eventKindIn } from './event-kind.js';
 
 /** The metadata that a handler receives with a payload. */
 export interface Message {
@@ -32,7 +33,7 @@ export interface Message {
    * database, and reject writes with a lower one. Undefined where the engine cannot issue one.
    */
   readonly fencingToken?: number | undefined;
-  /** The name of a job's kind, if it has one. */
+  /** The kind of an event or job, if it has one. */
   readonly kind?: string | undefined;
   /** The `tenant` of a job, if it has one. */
   readonly tenant?: string | undefined;
@@ -119,6 +120,8 @@ export class DeliveredMessage implements Message, Placed {
   place: number | undefined;
   /** The `drainMs` of its handler, if that has one. */
   drainMs: number | undefined;
+  /** Set for an event. */
+  topic: KindSource | undefined;
   /** A shutdown has stopped waiting for it. Its signal may have been aborted earlier, for another reason. */
   isPastDrain = false;
   /** A caller waits for it, so a shutdown does not abort it early. */
@@ -180,7 +183,7 @@ export class DeliveredMessage implements Message, Placed {
   }
 
   get kind(): string | undefined {
-    return nameInHeaders(this.delivery.headers, 'kind');
+    return eventKindIn(this.delivery.headers, this.topic) ?? nameInHeaders(this.delivery.headers, 'kind');
   }
 
   get tenant(): string | undefined {
@@ -323,6 +326,7 @@ export class DeliveredMessage implements Message, Placed {
     copy.#signals = this.signals;
     copy.#original = this.original;
     copy.parts = this.parts;
+    copy.topic = this.topic;
     copy.#job = this.#job;
     return copy;
   }

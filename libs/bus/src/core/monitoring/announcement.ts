@@ -47,6 +47,8 @@ export interface AnnouncedContract {
   readonly payload: AnnouncedCodec;
   /** The reply, the item of a stream, or the result of a tracked job. */
   readonly reply?: AnnouncedCodec;
+  /** The kinds that the process has defined for a topic, if any. */
+  readonly eventKinds?: readonly { readonly name: string; readonly payload: AnnouncedCodec }[];
   /** Such as `tracked`, `priorities`, `broadcast`, `partitions`, `timeoutMs` and `attempts`. */
   readonly settings: AnnouncedSettings;
 }

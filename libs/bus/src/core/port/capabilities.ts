@@ -74,6 +74,8 @@ export interface EngineCapabilities {
   readonly requireWrite?: (channel: string) => Promise<void>;
   /** `ensure` creates missing channels. Otherwise it only checks them, and the bus passes all its channels at start. */
   readonly createsChannels?: true;
+  /** For an engine in a test, where no owner runs: `ensure` also creates the topics that have `external: true`. */
+  readonly createsExternalChannels?: true;
   /** The engine learns further capabilities from its server in `start`, so the bus checks its handlers only then. */
   readonly negotiates?: true;
   /** `start` may be called again after it rejected, and `close` aborts it. `connectInBackground` needs that. */

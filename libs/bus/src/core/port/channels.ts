@@ -34,6 +34,10 @@ export interface ChannelSpec {
   readonly compact?: boolean;
   /** The bus needs it for itself. If it is deleted while a subscription reads it, the engine may create it again. */
   readonly isInternal?: boolean;
+  /** Another application owns it, and the bus has checked that it exists. The engine must not alter or re-create it. */
+  readonly isExternal?: boolean;
+  /** A topic's contract states `partitions`, `retentionMs` or `compact`. The engine warns if the existing channel differs. */
+  readonly isStated?: boolean;
 }
 
 /** A channel that exists. */

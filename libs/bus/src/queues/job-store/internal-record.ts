@@ -5,7 +5,7 @@ import { TrunklineError } from '../../core/errors/error.js';
 import { HEADER } from '../../core/messages/headers.js';
 import type { JobRecord } from '../../core/port/job-store.js';
 import type { RecurrenceDefinition } from '../schedules/recurrence.js';
-import { withoutQueueSettings } from '../../send/queue-settings.js';
+import { withoutRelayHeaders } from '../../send/queue-settings.js';
 import type { SendBatcher } from '../../send/send-batcher.js';
 import { sendAndCheck } from './admission.js';
 
@@ -57,7 +57,7 @@ export function internalRecord(
   const headers = new Map(Object.entries(texts).map(([name, text]) => [name, utf8(text)]));
   headers.set(HEADER.contentType, CONTENT_TYPE);
   if (key !== undefined) headers.set(CARRIED_HEADER.key, key);
-  for (const [name, header] of withoutQueueSettings(message).headers) headers.set(CARRIED_HEADER.prefix + name, header);
+  for (const [name, header] of withoutRelayHeaders(message).headers) headers.set(CARRIED_HEADER.prefix + name, header);
   return { channel: queue, partition: 0, value, headers };
 }
 
@@ -73,7 +73,7 @@ export function carriedJob(record: JobRecord): CarriedJob {
   const key = record.headers.get(CARRIED_HEADER.key);
   return {
     ...settings,
-    message: withoutQueueSettings({
+    message: withoutRelayHeaders({
       channel,
       value: record.value,
       headers,

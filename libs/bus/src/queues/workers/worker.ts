@@ -79,7 +79,6 @@ export function createJobConsumer(
   return createRetryingConsumer(deps, {
     ...jobHandler(queue, handler, options),
     kind: 'work',
-    tombstones: false,
     mode: usesLeases ? { kind: 'group', group, leases: true } : { kind: 'group', group },
     group,
     source,

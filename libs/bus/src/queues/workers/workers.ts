@@ -8,7 +8,8 @@ import type { RegisteredHandler } from '../../core/options/handler-options.js';
 import { checkOptionNames, typeName, wrongType } from '../../core/options/input-types.js';
 import { handledContracts, isJobKind, kindNameOf, labelOf, queueOfAllKinds } from '../../core/contracts/job-kinds.js';
 import type { Message } from '../../core/messages/message.js';
-import { DEFAULT_DRAIN_MS } from '../../core/options/run-times.js';
+import { checkSharedOptions } from '../../core/options/shared-options.js';
+import { handleOf } from '../../consume/kind-handle.js';
 import { waitAtMost } from '../../core/waiting.js';
 import type { CodecPreparer } from '../../send/codec-preparer.js';
 import { FailureHook, type HookDependencies, hookName } from './failure-hook.js';
@@ -26,8 +27,6 @@ import {
 } from './worker.js';
 
 const ADVICE = 'raise its concurrency instead';
-/** The options in which the handlers of one queue may differ. All others belong to the subscription that they share. */
-const OWN_OPTIONS = ['retry', 'timeoutMs', 'leaseMs', 'drainMs', 'interceptors', 'idempotent'];
 
 type Register = (name: string, advice: string, create: () => HandlerConsumer) => HandlerConsumer;
 
@@ -115,18 +114,7 @@ export class Workers {
       const limit = `a process can handle at most ${JOB_LIMITS.claimKindsMax} kinds of one queue`;
       throw new TrunklineError('MISUSE', `${subject}: ${limit}`);
     }
-    const different = differentOption(shared, options);
-    if (different === 'rate' && shared.rate?.by !== options.rate?.by && shared.rate?.by && options.rate?.by) {
-      const advice = 'its kinds share the rate, so define the function once and pass it to each';
-      throw new TrunklineError(
-        'MISUSE',
-        `${subject}: rate.by is not the same function as in another handler of this queue; ${advice}`,
-      );
-    }
-    if (different !== undefined) {
-      const detail = `${different} differs from another handler of this queue; its kinds share it, so give each the same`;
-      throw new TrunklineError('MISUSE', `${subject}: ${detail}`);
-    }
+    checkSharedOptions(subject, 'queue', shared, options);
     const prepared = this.#afterPreparing(contract, withResults(contract, handler, options, this.deps.logger));
     kinds.add(contract, jobHandler(contract, prepared, options));
     covered.delete(kindNameOf(contract));
@@ -162,25 +150,6 @@ export class Workers {
   }
 }
 
-/** `ready` and `close` apply to one handler, and everything else to its worker. */
-function handleOf(
-  consumer: HandlerConsumer,
-  ready: () => Promise<void>,
-  close: (deadlineMs: number) => Promise<void>,
-): RegisteredHandler {
-  let closed: Promise<void> | undefined;
-  return {
-    get name() {
-      return consumer.name;
-    },
-    pause: () => consumer.pause(),
-    resume: () => consumer.resume(),
-    close: (deadlineMs = DEFAULT_DRAIN_MS) => (closed ??= close(deadlineMs)),
-    ready,
-    health: () => (closed === undefined ? consumer.health() : { ...consumer.health(), state: 'closed' }),
-  };
-}
-
 function checkKindOptions(contract: AnyQueue, options: WorkerOptions): void {
   const option =
     partitionOption(contract, options) ??
@@ -188,16 +157,4 @@ function checkKindOptions(contract: AnyQueue, options: WorkerOptions): void {
   if (option === undefined) return;
   const detail = `a kind cannot be combined with ${option}; give these jobs a queue of their own`;
   throw new TrunklineError('UNSUPPORTED', `work ${labelOf(contract)}: ${detail}`);
-}
-
-/** The first shared option in which two handlers differ. */
-function differentOption(first: object, second: object): string | undefined {
-  const names = Object.keys({ ...first, ...second }).filter((name) => !OWN_OPTIONS.includes(name));
-  return names.find((name) => !isSame(Reflect.get(first, name), Reflect.get(second, name)));
-}
-
-function isSame(first: unknown, second: unknown): boolean {
-  if (typeName(first) !== 'Object' || typeName(second) !== 'Object') return first === second;
-  const [left, right] = [first as Record<string, unknown>, second as Record<string, unknown>];
-  return Object.keys({ ...left, ...right }).every((name) => isSame(left[name], right[name]));
 }

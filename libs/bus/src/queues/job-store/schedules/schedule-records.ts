@@ -10,7 +10,7 @@ import type { JobRecord, StoredJob, EngineQueue } from '../../../core/port/job-s
 import type { ManualRun } from '../../feature-types.js';
 import type { FeatureContext } from '../../queue-backend.js';
 import type { Recurrence } from '../../schedules/recurrence.js';
-import { withoutQueueSettings } from '../../../send/queue-settings.js';
+import { withoutRelayHeaders } from '../../../send/queue-settings.js';
 import type { SendBatcher } from '../../../send/send-batcher.js';
 import { type CarriedJob, SCHEDULE_PREFIX, carriedJob, internalRecord, sendInternal } from '../internal-record.js';
 import { jobRecord } from '../job-record.js';
@@ -120,7 +120,7 @@ export class ScheduleRecords {
       (existing?.dueAtMs ?? 0) <= latestMs &&
       current !== undefined &&
       JSON.stringify(current.recurrence) === JSON.stringify(wanted.recurrence);
-    if (hasSameTimes && isSameJob(current.message, withoutQueueSettings(wanted.message))) return true;
+    if (hasSameTimes && isSameJob(current.message, withoutRelayHeaders(wanted.message))) return true;
     // A new payload must not skip a run that is due. With the same message id, that run is not repeated either.
     const keptAtMs = hasSameTimes && existing?.dueAtMs ? this.#timeToKeep(wanted, existing.dueAtMs) : undefined;
     const messageId = current?.message.headers.get(HEADER.ceId);

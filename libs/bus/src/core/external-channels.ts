@@ -1,0 +1,16 @@
+import type { BusEngine, ChannelSpec } from './engine.js';
+import { TrunklineError } from './errors/error.js';
+
+/** Rejects with `ENGINE_REFUSED` unless the owners of these channels have created them. */
+export async function requireExternal({ name, capabilities }: BusEngine, specs: readonly ChannelSpec[]): Promise<void> {
+  if (capabilities.createsExternalChannels) return;
+  for (const { channel } of specs) {
+    if (capabilities.hasChannel === undefined) {
+      const detail = `external: true needs the capability hasChannel, which the ${name} engine lacks`;
+      throw new TrunklineError('UNSUPPORTED', `${channel}: ${detail}`);
+    }
+    if (await capabilities.hasChannel(channel)) continue;
+    const advice = 'its contract has external: true, so its owner must create it first';
+    throw new TrunklineError('ENGINE_REFUSED', `topic ${channel} does not exist, or access to it is denied; ${advice}`);
+  }
+}

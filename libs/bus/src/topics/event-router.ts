@@ -1,0 +1,115 @@
+import { printable } from '@trunkline/kernel';
+import type { DeliveryPipeline } from '../consume/delivery-pipeline.js';
+import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import type { BusContext } from '../core/context.js';
+import type { Delivery } from '../core/engine.js';
+import { RedeliverAfter } from '../core/errors/engine-errors.js';
+import { type KindSource, eventKindIn } from '../core/messages/event-kind.js';
+import { HEADER } from '../core/messages/headers.js';
+import { historyOf } from '../core/messages/message.js';
+import type { HandlerHealth } from '../core/monitoring/health.js';
+import { IdleWaiter } from '../core/waiting.js';
+
+/** A publisher chooses the kinds, so the others are counted together. */
+const COUNTED_KINDS_MAX = 60;
+const OTHER_KINDS = '(other)';
+/** How often an event whose handler has closed checks for a new one. */
+const CLOSED_RETRY_MS = 1_000;
+
+/** The pipeline of one handler, with its running deliveries. */
+class Route {
+  #running = 0;
+  readonly idle = new IdleWaiter(() => this.#running === 0);
+
+  constructor(private readonly pipeline: DeliveryPipeline) {}
+
+  deliver(delivery: Delivery, consumer: HandlerConsumer): Promise<void> {
+    this.#running += 1;
+    const delivering = this.pipeline.deliver(delivery, consumer);
+    delivering.then(this.#ended, this.#ended);
+    return delivering;
+  }
+
+  readonly #ended = (): void => {
+    this.#running -= 1;
+    this.idle.changed();
+  };
+}
+
+/** Passes each event of a group to the handler of its kind, or else to the topic's own, whose kind is `''`. */
+export class EventRouter {
+  hasDelivered = false;
+  readonly #routes = new Map<string, Route>();
+  /** The kinds whose handlers have closed, and whether an event waits for each. */
+  readonly #closed = new Map<string, boolean>();
+  readonly #skipped = new Map<string, number>();
+
+  /** `rejecting` returns the pipeline that dead-letters an event without a handler. */
+  constructor(
+    private readonly deps: Pick<BusContext, 'clock' | 'logger'>,
+    private readonly topic: KindSource,
+    private readonly rejecting: () => DeliveryPipeline,
+  ) {}
+
+  get kinds(): readonly string[] {
+    return [...this.#routes.keys()];
+  }
+
+  skips(kind: string): boolean {
+    return ![kind, ''].some((each) => this.#routes.has(each) || this.#closed.has(each));
+  }
+
+  add(kind: string, pipeline: DeliveryPipeline): void {
+    this.#routes.set(kind, new Route(pipeline));
+    this.#closed.delete(kind);
+  }
+
+  /** Resolves when the handler has nothing running. With `keepsEvents`, its later events wait instead of being skipped. */
+  async remove(kind: string, keepsEvents: boolean): Promise<void> {
+    const route = this.#routes.get(kind);
+    this.#routes.delete(kind);
+    if (keepsEvents) this.#closed.set(kind, false);
+    await route?.idle.wait();
+  }
+
+  deliver(delivery: Delivery, consumer: HandlerConsumer): Promise<void> {
+    this.hasDelivered = true;
+    const kind = eventKindIn(delivery.headers, this.topic) ?? '';
+    const route = this.#routes.get(kind) ?? this.#routes.get('');
+    return route?.deliver(delivery, consumer) ?? this.#unhandled(kind, delivery, consumer);
+  }
+
+  health(): Pick<HandlerHealth, 'eventKinds' | 'skippedKinds'> {
+    return {
+      ...(this.kinds.some((kind) => kind !== '') && { eventKinds: this.kinds }),
+      ...(this.#skipped.size > 0 && { skippedKinds: Object.fromEntries(this.#skipped) }),
+    };
+  }
+
+  readonly problem = (): string | undefined => {
+    const [kind] = [...this.#closed].find(([, isAwaited]) => isAwaited) ?? [];
+    if (kind === undefined || this.#routes.has('')) return undefined;
+    const handler = kind === '' ? 'the topic itself' : `the kind ${JSON.stringify(kind)}`;
+    return `events wait for the handler of ${handler}, which was closed; subscribe again, or close the group's other handlers`;
+  };
+
+  async #unhandled(kind: string, delivery: Delivery, consumer: HandlerConsumer): Promise<void> {
+    if (!this.skips(kind)) {
+      this.#closed.set(this.#closed.has(kind) ? kind : '', true);
+      throw new RedeliverAfter(CLOSED_RETRY_MS, {
+        localState: historyOf(delivery).localState,
+        until: (redeliver) => this.deps.clock.after(CLOSED_RETRY_MS, redeliver),
+      });
+    }
+    // Skipping a redriven event would resolve its dead letter, although nothing has handled it.
+    const isRedriven = delivery.insertion !== undefined || delivery.headers.has(HEADER.forGroup);
+    if (kind === '' || isRedriven) return await this.rejecting().deliver(delivery, consumer);
+    const counted = this.#skipped.has(kind) || this.#skipped.size < COUNTED_KINDS_MAX ? kind : OTHER_KINDS;
+    const count = this.#skipped.get(counted) ?? 0;
+    this.#skipped.set(counted, count + 1);
+    if (count === 0)
+      this.deps.logger.info(`${consumer.name}: skipping a kind of event that has no handler`, {
+        kind: printable(kind),
+      });
+  }
+}

@@ -1,0 +1,90 @@
+import 'reflect-metadata';
+import { afterEach, expect, it } from '@jest/globals';
+import { Injectable, type Provider, UsePipes, ValidationPipe } from '@nestjs/common';
+import { Test, type TestingModule } from '@nestjs/testing';
+import { memory } from '@trunkline/engine-memory';
+import { Transform } from 'class-transformer';
+import { IsInt } from 'class-validator';
+import {
+  Bus,
+  Reject,
+  Subscribe,
+  TrunklineModule,
+  type TrunklineModuleOptions,
+  dto,
+  json,
+  text,
+  topic,
+} from '../index.js';
+import { createTestBus } from './index.js';
+
+class Price {
+  @Transform(({ value }) => value * 100, { toClassOnly: true })
+  @IsInt()
+  amount!: number;
+}
+
+const Orders = topic('orders', json<unknown>(), { external: true });
+const Placed = Orders.eventKind('placed', dto(Price));
+const Paid = Orders.eventKind('paid', dto(Price));
+const Cancelled = Orders.eventKind('cancelled', text());
+
+@Injectable()
+class Shop {
+  readonly cents: number[] = [];
+
+  @Subscribe([Placed, Paid])
+  @UsePipes(new ValidationPipe({ transform: true }))
+  onPrice({ amount }: Price) {
+    this.cents.push(amount);
+  }
+
+  @Subscribe(Cancelled)
+  onCancelled(reason: string) {
+    throw new Reject(reason);
+  }
+}
+
+let app: TestingModule | undefined;
+afterEach(async () => {
+  await app?.close();
+  app = undefined;
+});
+
+async function start(options: Partial<TrunklineModuleOptions> = {}, further: Provider[] = []) {
+  const test = await createTestBus();
+  const imports = [TrunklineModule.forRoot({ service: 'shop', engine: memory(), ...options })];
+  const module = await test.override(Test.createTestingModule({ imports, providers: [Shop, ...further] })).compile();
+  app = await module.init();
+  return { test, bus: app.get(Bus), shop: app.get(Shop) };
+}
+
+it('creates an external topic, and records runs, sends and dead letters by kind', async () => {
+  const { test, bus, shop } = await start({ handlers: { orders: { concurrency: 1 } } });
+  const [all, paid] = [test.spy.on(Orders), test.spy.on(Paid)];
+  await bus.publish(Placed, { amount: 1 }, { key: 'a' });
+  await bus.publish(Paid, { amount: 2 }, { key: 'a' });
+  await bus.publish(Cancelled, 'late', { key: 'a' });
+  await bus.publish(Orders, 3, { key: 'a' });
+  await test.idle();
+  expect(shop.cents).toEqual([100, 200]);
+  expect(all.calls.map(({ message }) => message.kind)).toEqual(['placed', 'paid', 'cancelled']);
+  expect(paid.calls).toMatchObject([{ payload: { amount: 200 } }]);
+  expect(test.sent(Orders)).toHaveLength(4);
+  expect(test.sent(Cancelled)).toMatchObject([{ payload: 'late' }]);
+  expect(await test.deadLetters(Cancelled)).toMatchObject([{ payload: 'late' }]);
+  expect(await test.deadLetters(Orders)).toMatchObject([{ payload: 'late' }, { payload: 3 }]);
+});
+
+it('disables the handlers of a group only together', async () => {
+  @Injectable()
+  class Audit {
+    @Subscribe([Orders, topic('refunds', json())])
+    record() {}
+  }
+  const off = { enabled: false };
+  await expect(start({ handlers: { 'orders cancelled': off } })).rejects.toThrow('together; use "orders"');
+  await expect(start({ handlers: { 'orders,refunds': off } }, [Audit])).rejects.toThrow('Audit.record is disabled');
+  const { bus } = await start({ handlers: { orders: off } });
+  expect(bus.health().lanes).toEqual([]);
+});
