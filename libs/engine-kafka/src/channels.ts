@@ -8,6 +8,7 @@ import { requireTopics } from './missing-topics.js';
 import type { KafkaSettings } from './options.js';
 import { checkTopicConfigs } from './topic-config-check.js';
 import { FLUSH_CONFIG, MIN_JOB_RETENTION_MS, type TopicConfigOptions, topicConfigs } from './topic-configs.js';
+import { checkStatedSettings } from './stated-settings.js';
 
 const INITIAL_BACKOFF_MS = 10;
 const MAX_BACKOFF_MS = 500;
@@ -41,6 +42,7 @@ export class Channels {
   readonly #verified = new Set<string>();
   /** The topics that are created as queues of the job store if they are missing. */
   readonly #queues = new Set<string>();
+  readonly #created = new WeakSet<ChannelSpec>();
   readonly #restoring = new Set<string>();
   #isClosed = false;
 
@@ -66,7 +68,7 @@ export class Channels {
   /** Creates a topic again, in the background, if it was ensured earlier and has been deleted since. */
   restore(channel: string): void {
     const spec = this.#ensured.get(channel);
-    if (spec === undefined || this.#restoring.has(channel)) return;
+    if (spec === undefined || spec.isExternal === true || this.#restoring.has(channel)) return;
     this.#restoring.add(channel);
     void this.#createMissing([spec])
       .catch((reason: unknown) => {
@@ -89,7 +91,10 @@ export class Channels {
    * ENGINE_REFUSED if waiting cannot help.
    */
   async ensure(specs: readonly ChannelSpec[]): Promise<void> {
-    await this.#createMissing(specs);
+    await this.#createMissing(specs.filter(({ isExternal }) => isExternal !== true));
+    const stated = specs.filter(
+      (spec) => spec.isStated && !this.#ensured.has(spec.channel) && !this.#created.has(spec),
+    );
     const first: ChannelSpec[] = [];
     for (const spec of specs) {
       if (this.#ensured.has(spec.channel)) continue;
@@ -103,6 +108,7 @@ export class Channels {
       this.logger,
       this.settings.createTopics,
     );
+    await checkStatedSettings({ admin: this.#admin, cluster: this.cluster, logger: this.logger }, stated);
     await Promise.all(specs.map((spec) => this.#retention.raise(spec)));
   }
 
@@ -191,6 +197,7 @@ export class Channels {
       const name = spec.channel;
       const { topic, error, configs: reported } = created[index]!;
       if (error === undefined) {
+        this.#created.add(spec);
         if (this.#ensured.has(name)) this.logger.warn(`topic ${name} was deleted and has been created again, empty`);
         const configs = { ...topic.configs, ...reported };
         const retentionMs = Number(configs['retention.ms']);

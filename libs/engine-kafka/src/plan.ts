@@ -27,7 +27,7 @@ export function planKafka(
   const groups = new Map<string, PlannedGroup>();
   const acls = new Map<string, PlannedAcl>();
   for (const use of uses) {
-    if ('spec' in use && use.isOnDemand !== true && !topics.has(use.spec.channel)) {
+    if ('spec' in use && use.isOnDemand !== true && use.spec.isExternal !== true && !topics.has(use.spec.channel)) {
       const { spec, isStored = false } = use;
       const topic = isStored
         ? newQueue(spec, settings, supported)

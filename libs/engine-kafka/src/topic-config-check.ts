@@ -80,20 +80,22 @@ export async function checkTopicConfigs(
       bytes: isRemoved ? -1 : Number(limit?.value ?? -1),
     };
     for (const problem of problemsOf(spec, policy, retention)) logger.warn(`topic ${spec.channel} has ${problem}`);
-    if (mayAlter && spec.compact === true && policy === 'compact')
+    if (mayAlter && spec.isExternal !== true && spec.compact === true && policy === 'compact')
       await enablePromptCompaction(admin, spec.channel, outcome.value, logger);
   }
 }
 
 function problemsOf(
-  { compact, isWork }: ChannelSpec,
+  { channel, compact, isWork }: ChannelSpec,
   policy: string,
   { ms, bytes }: { readonly ms: number; readonly bytes: number },
 ): string[] {
   if (compact === true) {
     if (!policy.includes('delete') || (ms < 0 && bytes < 0)) return [];
     const when = ms >= 0 ? `after ${ms} ms` : `beyond ${bytes} bytes`;
-    return [`cleanup.policy=${policy}: keys are lost ${when}; set it to compact`];
+    return [
+      `cleanup.policy=${policy}: keys are lost ${when}; set it to compact: trunkline topics alter ${channel} --set cleanup.policy=compact`,
+    ];
   }
   const noun = isWork === true ? 'job' : 'message';
   if (policy.includes('compact')) {

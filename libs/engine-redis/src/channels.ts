@@ -93,7 +93,13 @@ export class Channels {
   }
 
   async ensure(specs: readonly ChannelSpec[]): Promise<void> {
-    const configs = await Promise.all(specs.map((spec) => this.#create(spec)));
+    const configs = await Promise.all(
+      specs.map((spec) => (spec.isExternal === true ? this.find(spec.channel) : this.#create(spec))),
+    );
+    const warnings = specs.flatMap((spec, at) =>
+      spec.isStated === true ? differences(spec, configs[at]!, this.keys) : [],
+    );
+    for (const warning of new Set(warnings)) this.logger.warn(warning);
     const { connection, keys, settings } = this;
     for (const [at, { channel, outlives }] of specs.entries()) {
       if (outlives === undefined) continue;
@@ -216,6 +222,29 @@ export class Channels {
     this.#known.set(channel, config);
     return config;
   }
+}
+
+/** Describes how a topic differs from what its contract states, and what to do. */
+function differences(
+  { channel, partitions, retentionMs, compact }: ChannelSpec,
+  actual: ChannelConfig,
+  keys: Keys,
+): string[] {
+  const found: string[] = [];
+  const statedMs = compact === true ? FOREVER_MS : retentionMs;
+  if (statedMs !== undefined && statedMs !== actual.retentionMs) {
+    const setting = (ms: number): string => (ms === FOREVER_MS ? 'compact: true' : `retentionMs: ${ms}`);
+    const effect = statedMs < actual.retentionMs ? ', which deletes older events' : '';
+    const fix = `to apply that${effect}, run this and restart its services: redis-cli HSET '${keys.config(channel)}' retentionMs ${statedMs}`;
+    found.push(
+      `topic ${channel} has ${setting(actual.retentionMs)}, but its contract states ${setting(statedMs)}; ${fix}`,
+    );
+  }
+  if (partitions !== undefined && partitions !== actual.partitions) {
+    const fix = `they cannot be changed on Redis, so state partitions: ${actual.partitions}, or use a new topic`;
+    found.push(`topic ${channel} has ${actual.partitions} partition(s), but its contract states ${partitions}; ${fix}`);
+  }
+  return found;
 }
 
 /** Takes the values of {@link CONFIG_FIELDS}. */
