@@ -35,7 +35,7 @@ export function addRecords(program: Command): void {
         .argParser(duration)
         .conflicts('partition'),
     )
-    .option('--kind <name>', 'for queues: the kind of the jobs')
+    .option('--kind <name>', 'the kind of the jobs, or with --contracts of the events')
     .addOption(
       new Option('--priority <level>', 'for queues: 1 is the highest').argParser(integer(1, 16)).conflicts('partition'),
     )

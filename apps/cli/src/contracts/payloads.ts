@@ -3,7 +3,7 @@ import { asError, utf8 } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import { textOf } from '../core/payload.js';
 import { escapeControls, quoted } from '../core/table.js';
-import { kindsOf, topicOfGroup, withoutKind } from '@trunkline/bus/engine';
+import { definedKinds, messageKind, topicOfGroup, withoutKind } from '@trunkline/bus/engine';
 import { loadContracts } from './load.js';
 
 export interface ContractsOption {
@@ -19,6 +19,8 @@ export class PayloadConverter {
   constructor(
     private readonly name: string,
     private readonly codec: Codec<unknown, never>,
+    /** `display` uses the codec of each message's kind in this contract. */
+    readonly contract?: Contract,
   ) {
     if (codec.jsonMapping === undefined && codec.contentType.startsWith('application/protobuf')) {
       throw new CliError(
@@ -52,7 +54,7 @@ export class PayloadConverter {
 
   /** Returns the payload as JSON text. One that cannot be converted is returned unchanged, after a call of `warn`. */
   display(value: Uint8Array | null, headers: HeaderList, warn: (problem: string) => void): Uint8Array | null {
-    const { codec } = this;
+    const codec = this.#codecOf(headers);
     if (value === null || codec.jsonMapping === undefined) return value;
     try {
       if (headers.some(({ key }) => key === 'tl-claim-sha256')) throw new Error('the payload is in a claim store');
@@ -65,6 +67,13 @@ export class PayloadConverter {
       return value;
     }
   }
+
+  #codecOf(headers: HeaderList): Codec<unknown, never> {
+    const { contract, codec } = this;
+    if (contract === undefined || definedKinds(contract).size === 0) return codec;
+    const byName = new Map(headers.flatMap(({ key, value }) => (value === null ? [] : [[key, value] as const])));
+    return definedKinds(contract).get(messageKind(contract, byName))?.codec ?? codec;
+  }
 }
 
 /** The converter for the messages of a topic; for a call, its requests. Undefined without `--contracts`. */
@@ -74,9 +83,9 @@ export async function messageConverter(
 ): Promise<PayloadConverter | undefined> {
   const found = await findContract(topic, options);
   if (found === undefined) return undefined;
-  const contract = options.kind === undefined ? withoutKind(found) : kindsOf(found).get(options.kind);
+  const contract = options.kind === undefined ? withoutKind(found) : definedKinds(found).get(options.kind);
   if (contract === undefined) throw new CliError(`the contract ${found.name} has no kind ${quoted(options.kind!)}`);
-  return new PayloadConverter(contract.name, 'codec' in contract ? contract.codec : contract.request);
+  return new PayloadConverter(contract.name, 'codec' in contract ? contract.codec : contract.request, contract);
 }
 
 /** The contract of a topic, of a queue's high-priority topic, or of a dead-letter topic. Undefined without `--contracts`. */

@@ -1,4 +1,5 @@
 import { stat } from 'node:fs/promises';
+import { HEADER } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
 import { isTextType, messageConverter } from '../contracts/payloads.js';
 import { CliError, UsageError } from '../core/errors.js';
@@ -36,7 +37,12 @@ export async function produce(
   const headers = header.map(([key, value]) => ({ key, value: utf8(value) }));
   if (typeHeader === undefined && contentType !== undefined)
     headers.push({ key: 'content-type', value: utf8(contentType) });
-  const route = await jobRoute(session, topic, options);
+  const { kind, ...withoutKind } = options;
+  const events = converter?.contract?.kind === 'topic' ? converter.contract : undefined;
+  if (events !== undefined && kind !== undefined)
+    for (const key of new Set([HEADER.eventKind, events.kindHeader ?? HEADER.eventKind]))
+      headers.push({ key, value: utf8(kind) });
+  const route = await jobRoute(session, topic, events === undefined ? options : withoutKind);
   const given = new Set(headers.map(({ key }) => key));
   const partitions = await requireTopic(session, route?.queue ?? topic, options.partition);
   const destination = await destinationOf(session, route?.queue ?? topic, { ...options, route }, contentType);

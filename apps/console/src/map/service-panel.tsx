@@ -69,6 +69,7 @@ function Instance({
 
 function Handler({ handler }: { readonly handler: ServiceHandler }): ReactNode {
   const { name, group, state, reason, schedule, rate, inFlight, handled, retried, deadLettered, settings } = handler;
+  const skipped = handler.skippedKinds && Object.entries(handler.skippedKinds);
   return (
     <details className="map-item" open={reason !== undefined}>
       <summary>
@@ -84,11 +85,13 @@ function Handler({ handler }: { readonly handler: ServiceHandler }): ReactNode {
         items={[
           ['Reason', reason],
           ['Group', group],
+          ['Kinds', handler.eventKinds?.map((kind) => kind || '(all others)').join(', ')],
           ['Schedule', schedule],
           ['In flight', formatCount(inFlight)],
           ['Handled', formatCount(handled)],
           ['Retried', formatCount(retried)],
           ['Dead-lettered', formatCount(deadLettered)],
+          ['Skipped', skipped?.map(([kind, count]) => `${kind}: ${formatCount(count)}`).join(', ')],
           ...distinctSettings([settings]),
         ]}
       />

@@ -54,6 +54,7 @@ export function MessageDetails({ message, onLoadAll }: DetailsProps): ReactNode 
         items={[
           ['Kind', <KindBadge key="kind" kind={message.kind} />],
           ['Channel', place],
+          ['Event kind', message.eventKind],
           ['Time', time],
           ['Key', keyFact],
           ['ID', id === undefined ? null : <Copyable text={id} label="Copy ID" />],

@@ -17,7 +17,12 @@ const COLUMNS: readonly Column<MessageSummary>[] = [
     header: 'Channel',
     truncate: true,
     width: '19%',
-    cell: ({ channel }) => <span title={channel}>{channel}</span>,
+    cell: ({ channel, eventKind }) => (
+      <span title={eventKind === undefined ? channel : `${channel} · ${eventKind}`}>
+        {channel}
+        {eventKind !== undefined && <span className="muted"> · {eventKind}</span>}
+      </span>
+    ),
   },
   {
     id: 'key',

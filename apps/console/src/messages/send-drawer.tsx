@@ -65,8 +65,7 @@ export function SendDrawer({
             The list has the contracts that running services announce.
           </EmptyState>
         )}
-        {contract?.unsupported !== undefined && <Notice tone="warning">{contract.unsupported}</Notice>}
-        {contract && contract.unsupported === undefined && <SendForm key={contract.name} contract={contract} />}
+        {contract && <KindChoice key={contract.name} contract={contract} />}
       </>
     );
   };
@@ -77,10 +76,49 @@ export function SendDrawer({
   );
 }
 
-function SendForm({ contract }: { readonly contract: SendableContract }): ReactNode {
+/** The form of a contract, or of the chosen kind of a topic. */
+function KindChoice({ contract }: { readonly contract: SendableContract }): ReactNode {
+  const { eventKinds = [] } = contract;
+  const [name, setName] = useState(eventKinds[0]?.name ?? '');
+  const kind = eventKinds.find((each) => each.name === name);
+  const { unsupported } = kind ?? contract;
+  return (
+    <>
+      {eventKinds.length > 0 && (
+        <Field label="Event kind">
+          <select value={kind?.name ?? ''} onChange={({ target }) => setName(target.value)}>
+            {eventKinds.map((each) => (
+              <option key={each.name} value={each.name}>
+                {each.name}
+              </option>
+            ))}
+            <option value="">(no kind)</option>
+          </select>
+        </Field>
+      )}
+      {unsupported === undefined ? (
+        <SendForm
+          key={kind?.name}
+          contract={{ ...(kind ?? contract), name: contract.name }}
+          eventKind={kind?.name ?? ''}
+        />
+      ) : (
+        <Notice tone="warning">{unsupported}</Notice>
+      )}
+    </>
+  );
+}
+
+interface SendFormProps {
+  readonly contract: SendableContract;
+  /** Empty unless it publishes a kind of event. */
+  readonly eventKind: string;
+}
+
+function SendForm({ contract, eventKind }: SendFormProps): ReactNode {
   const { kind, input, contentType, example } = contract;
   const blank = { key: '', headers: '', isTombstone: false, ...BLANK_JOB };
-  const [draft, setDraft] = useState<Draft>({ ...blank, payload: example });
+  const [draft, setDraft] = useState<Draft>({ ...blank, payload: example, kind: eventKind });
   const send = useAction<SendRequest, SendResponse>('/messages/send', { inlineError: true });
   const edit = (changes: Partial<Draft>): void => setDraft({ ...draft, ...changes });
   const headers = parseHeaders(draft.headers);
@@ -95,7 +133,7 @@ function SendForm({ contract }: { readonly contract: SendableContract }): ReactN
       <Field
         label="Payload"
         hint={
-          draft.kind === ''
+          draft.kind === eventKind
             ? `Written as ${INPUT_NAMES[input]}, sent as ${contentType}`
             : 'Sent as JSON, without validation'
         }

@@ -80,5 +80,8 @@ export interface ServiceHandler {
   readonly handled: number;
   readonly retried: number;
   readonly deadLettered: number;
+  /** The kinds of event that any instance handles. The empty name stands for the topic itself. */
+  readonly eventKinds?: readonly string[];
+  readonly skippedKinds?: Readonly<Record<string, number>>;
   readonly settings: Settings;
 }

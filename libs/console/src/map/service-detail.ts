@@ -35,6 +35,10 @@ function handlerOf(instances: readonly KnownHandler[]): ServiceHandler {
   const { state, handler } = leastHealthy(instances)!;
   const total = (field: 'inFlight' | 'handled' | 'retried' | 'deadLettered'): number =>
     sum(instances.map((each) => each.handler[field]));
+  const eventKinds = [...new Set(instances.flatMap((each) => each.handler.eventKinds ?? []))];
+  const skipped = new Map<string, number>();
+  for (const [kind, count] of instances.flatMap((each) => Object.entries(each.handler.skippedKinds ?? {})))
+    skipped.set(kind, (skipped.get(kind) ?? 0) + count);
   return {
     name: handler.name,
     group: handler.group,
@@ -46,6 +50,8 @@ function handlerOf(instances: readonly KnownHandler[]): ServiceHandler {
     handled: total('handled'),
     retried: total('retried'),
     deadLettered: total('deadLettered'),
+    ...(eventKinds.length > 0 && { eventKinds }),
+    ...(skipped.size > 0 && { skippedKinds: Object.fromEntries(skipped) }),
     settings: handler.settings,
   };
 }

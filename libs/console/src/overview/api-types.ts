@@ -18,6 +18,7 @@ export type ProblemKind =
   | 'handler-not-consuming'
   | 'handler-stalled'
   | 'handler-paused'
+  | 'group-kinds-differ'
   | 'service-down'
   | 'service-silent'
   | 'group-without-members'

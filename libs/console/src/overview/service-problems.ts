@@ -6,6 +6,8 @@ import { type KnownService, recentServices } from '../services/service-status.js
 import type { Problem } from './api-types.js';
 import { counted, duration, href } from './wording.js';
 
+const NAMED_KINDS_MAX = 5;
+
 /** The problems that the announcements reveal. */
 export function serviceProblems({ directory, takenAtMs }: Sample): readonly Problem[] {
   // While the console cannot read announcements, every process looks silent.
@@ -15,6 +17,7 @@ export function serviceProblems({ directory, takenAtMs }: Sample): readonly Prob
   const services = recentServices(directory, takenAtMs);
   return [
     ...handlers.flatMap(handlerProblem),
+    ...[...groupBy(handlers.flat(), ({ handler }) => handler.group).values()].flatMap(kindsProblem),
     ...services.flatMap((each) => serviceProblem(each, explained, takenAtMs)),
   ];
 }
@@ -40,6 +43,25 @@ function handlerProblem(instances: readonly KnownHandler[]): readonly Problem[] 
   const queue = { label: 'Open the queue', href: `/queues/${encodeURIComponent(handler.channel)}` };
   const action = handler.kind === 'work' && handler.schedule === undefined ? queue : common.action;
   return [{ ...common, kind: 'handler-paused', severity: 'warning', title: `${subject} is paused`, detail, action }];
+}
+
+/** An instance skips the kinds that it does not handle, even if the rest of its group handles them. */
+function kindsProblem(members: readonly KnownHandler[]): readonly Problem[] {
+  const {
+    service,
+    handler: { group },
+  } = members[0]!;
+  const handled = members.map(({ handler }) => new Set(handler.eventKinds ?? ['']));
+  const all = [...new Set(handled.flatMap((kinds) => [...kinds]))].toSorted();
+  const different = all.filter((kind) => handled.some((kinds) => !kinds.has(kind)));
+  if (group === undefined || different.length === 0) return [];
+  const names = different.slice(0, NAMED_KINDS_MAX).map((kind) => (kind === '' ? 'the topic itself' : `"${kind}"`));
+  const more = different.length > names.length ? ` and ${different.length - names.length} more` : '';
+  const title = `The instances of ${group} handle different kinds`;
+  const detail = `Only some of its ${members.length} instances have a handler for ${names.join(', ')}${more}. The others skip those events, unless they subscribe to the topic itself.`;
+  return [
+    { id: `kinds ${group}`, kind: 'group-kinds-differ', severity: 'warning', title, detail, action: inspect(service) },
+  ];
 }
 
 /** `explained` holds the instances that are down because of a handler. */

@@ -43,6 +43,8 @@ export interface MessageSummary {
   readonly offset: number;
   readonly timestampMs: number;
   readonly kind: MessageKind;
+  /** The kind of an event within its topic. */
+  readonly eventKind?: string;
   /** `ce_id`, or the correlation id of a request or reply. Messages of other clients may have none. */
   readonly id?: string;
   readonly key: BytesView | null;

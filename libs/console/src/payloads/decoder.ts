@@ -5,6 +5,7 @@ import { bytesView, utf8Prefix } from './bytes-view.js';
 import { messageId, shortHeader } from './message-identity.js';
 import { MAX_DECODED_BYTES, type PayloadSource, payloadView } from './payload-view.js';
 import type { Redaction } from './redaction.js';
+import { codecOfKind, eventKindOf } from './event-kinds.js';
 
 /** The announced contracts. */
 export interface ContractSource {
@@ -44,7 +45,8 @@ export class PayloadDecoder {
 
   /** The codec of a message. The protobuf type in its content type takes precedence over its contract. */
   codecOf(message: ChannelMessage): AnnouncedCodec | undefined {
-    const own = this.contractOf(message)?.payload;
+    const contract = this.contractOf(message);
+    const own = codecOfKind(contract, eventKindOf(message.headers, contract)) ?? contract?.payload;
     const contentType = shortHeader(message.headers, HEADER.contentType);
     if (contentType?.startsWith(PROTOBUF_TYPE_PREFIX) !== true) return own;
     const typeName = contentType.slice(PROTOBUF_TYPE_PREFIX.length);
@@ -74,6 +76,7 @@ export class PayloadDecoder {
   summary(message: StoredMessage): MessageSummary {
     const { channel, partition, offset, timestampMs, key, value, headers } = message;
     const id = messageId(headers);
+    const eventKind = eventKindOf(headers, this.contractOf(message));
     const payload = payloadView(message, this.codecOf(message), {
       maxLength: PREVIEW_LENGTH,
       isCompact: true,
@@ -85,6 +88,7 @@ export class PayloadDecoder {
       offset,
       timestampMs,
       kind: this.kindOf(message),
+      ...(eventKind !== undefined && { eventKind }),
       ...(id !== undefined && { id }),
       key: key === null ? null : bytesView(key, MAX_KEY_BYTES),
       // A substring would keep the whole decoded payload in memory for as long as the summary lives.

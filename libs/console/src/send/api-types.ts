@@ -15,6 +15,8 @@ export interface SendableContract {
   readonly priorityLevels: number;
   readonly hasPriorities: boolean;
   readonly hasTombstones: boolean;
+  /** The announced kinds of a topic, if any. Each has the kind's name. */
+  readonly eventKinds?: readonly SendableContract[];
 }
 
 /** The body of `POST /messages/send`. */
@@ -27,7 +29,7 @@ export interface SendRequest {
   /** For a queue. */
   readonly delayMs?: number;
   readonly priority?: 'high' | 'normal' | number;
-  /** The payload of a kind is sent as JSON, without validation. */
+  /** An announced kind of a topic, or any kind of a queue, whose payload is sent as JSON without validation. */
   readonly kind?: string;
   readonly tenant?: string;
   readonly set?: string;

@@ -8,7 +8,7 @@ import { exampleOf } from './example.js';
 import { checkSchema } from './schema-check.js';
 
 /** What the form needs to know about a contract. */
-export function describeContract({ name, kind, payload, settings }: AnnouncedContract): SendableContract {
+export function describeContract({ name, kind, payload, settings, eventKinds }: AnnouncedContract): SendableContract {
   const input = inputOf(payload);
   const unsupported = whyUnsupported(kind, payload);
   return {
@@ -22,6 +22,7 @@ export function describeContract({ name, kind, payload, settings }: AnnouncedCon
     hasPriorities: settings['priorities'] === true,
     isTracked: settings['tracked'] === true,
     hasTombstones: settings['tombstones'] === true,
+    ...(eventKinds && { eventKinds: eventKinds.map((each) => describeContract({ ...each, kind, settings: {} })) }),
   };
 }
 

@@ -1,3 +1,4 @@
+import type { AnnouncedCodec, AnnouncedContract } from '@trunkline/bus/engine';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError, type Route, type RouteRequest } from '../core/route.js';
 import { isRecord } from '../core/values.js';
@@ -6,9 +7,10 @@ import type { ServiceDirectory } from '../services/directory.js';
 import type { SendRequest, SendResponse, SendableContract } from './api-types.js';
 import { describeContract, encodeInput, whyUnsupported } from './payload-input.js';
 import { sendMessage } from './send-message.js';
+import { codecOfKind } from '../payloads/event-kinds.js';
 
 const MAX_PENDING_SENDS = 8;
-/** Kinds are not announced, and the schema of their queue does not apply to them. */
+/** Kinds of job are not announced, and the schema of their queue does not apply to them. */
 const KIND_CODEC = { contentType: 'application/json' };
 
 export function sendRoutes(context: ConsoleContext, directory: ServiceDirectory, decoder: PayloadDecoder): Route[] {
@@ -25,17 +27,19 @@ export function sendRoutes(context: ConsoleContext, directory: ServiceDirectory,
     await directory.ready();
     const announced = isSchedule(name) ? undefined : directory.contract(name);
     if (announced === undefined) throw new HttpError(404, `No service announces a contract named ${name}.`);
-    const contract = options.kind === undefined ? announced : { ...announced, payload: KIND_CODEC };
+    const contract =
+      options.kind === undefined ? announced : { ...announced, payload: kindCodec(announced, options.kind) };
     const unsupported = whyUnsupported(contract.kind, contract.payload);
     if (unsupported !== undefined) throw new HttpError(400, `${name}: ${unsupported}`);
     if (payload === null && (contract.kind !== 'topic' || contract.settings['tombstones'] !== true)) {
       throw new HttpError(400, `${name} does not allow tombstones.`);
     }
     const { delayMs, priority, kind, tenant, set } = options;
-    if (contract.kind !== 'queue' && (delayMs ?? priority ?? kind ?? tenant ?? set) !== undefined) {
+    if (payload === null && kind !== undefined) throw new HttpError(400, 'A tombstone has no kind.');
+    if (contract.kind !== 'queue' && (delayMs ?? priority ?? tenant ?? set) !== undefined) {
       throw new HttpError(
         400,
-        `delayMs, priority, kind, tenant and set apply only to queues, and ${name} is a ${contract.kind}.`,
+        `delayMs, priority, tenant and set apply only to queues, and ${name} is a ${contract.kind}.`,
       );
     }
     const { bytes: value, notes } =
@@ -44,7 +48,7 @@ export function sendRoutes(context: ConsoleContext, directory: ServiceDirectory,
     pending += 1;
     try {
       const response = await sendMessage(context, decoder, { ...options, contract, value, signal });
-      const unchecked = kind === undefined ? [] : ['The payload of a kind is not validated.'];
+      const unchecked = contract.payload !== KIND_CODEC ? [] : ['The payload of a kind is not validated.'];
       return { ...response, notes: [...notes, ...unchecked, ...response.notes] };
     } finally {
       pending -= 1;
@@ -55,6 +59,12 @@ export function sendRoutes(context: ConsoleContext, directory: ServiceDirectory,
     { kind: 'query', path: '/messages/contracts', handle: listContracts },
     { kind: 'action', path: '/messages/send', isDestructive: false, handle: send },
   ];
+}
+
+function kindCodec(contract: AnnouncedContract, kind: string): AnnouncedCodec {
+  const codec = contract.kind === 'queue' ? KIND_CODEC : codecOfKind(contract, kind);
+  if (codec !== undefined) return codec;
+  throw new HttpError(400, `No service announces the kind ${JSON.stringify(kind)} of ${contract.name}.`);
 }
 
 /** The queue of a schedule carries ticks that only the bus may write. */

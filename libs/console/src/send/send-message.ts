@@ -19,6 +19,7 @@ import { messageId } from '../payloads/message-identity.js';
 import type { SendRequest, SendResponse } from './api-types.js';
 import { priorityLevels } from './payload-input.js';
 import { withSendingBus } from './sending-bus.js';
+import { kindHeaderOf } from '../payloads/event-kinds.js';
 
 const MAX_CALL_MS = 20_000;
 /** A broadcast call has no last reply, so it is given this long. */
@@ -73,8 +74,16 @@ async function sendOneWay(bus: Bus, send: PreparedSend): Promise<Outcome> {
   const { name, settings } = contract;
   const codec = requestCodec(contract);
   if (contract.kind === 'topic' || value === null) {
-    const options = { ...channelOptions(contract), tombstones: true, compact: settings['compact'] === true } as const;
-    await bus.publish(topic(name, codec, options), value, sendOptions(send));
+    const kindHeader = kindHeaderOf(contract);
+    const events = topic(name, codec, {
+      ...channelOptions(contract),
+      tombstones: true,
+      compact: settings['compact'] === true,
+      external: settings['external'] === true,
+      ...(kindHeader !== undefined && { kindHeader }),
+    });
+    if (kind === undefined || value === null) await bus.publish(events, value, sendOptions(send));
+    else await bus.publish(events.eventKind(kind, codec), value, sendOptions(send));
     return {};
   }
   const levels = priorityLevels(settings);

@@ -1,5 +1,5 @@
 import type { AnnouncedContract, AnnouncedHandler, AnnouncedSend, Announcement } from '@trunkline/bus/engine';
-import { asError, sleep } from '@trunkline/kernel';
+import { asError, groupBy, sleep } from '@trunkline/kernel';
 import { DayHistory } from '../history/day-history.js';
 import { AnnouncementReader, type ReaderContext } from './announcement-reader.js';
 import type { DirectoryStatus, HandlerState, Rate } from './api-types.js';
@@ -7,6 +7,7 @@ import { handlerState, uptimeMs } from './handler-state.js';
 import { parseAnnouncement, readCount } from './parse-announcement.js';
 import { ProcessRecord, handlerSeries, sendSeries } from './process-record.js';
 import { HISTORY_MS, RateHistory } from './rate-history.js';
+import { withAllKinds } from '../payloads/event-kinds.js';
 
 const PROCESSES_MAX = 2_000;
 const RETAINED_BYTES_MAX = 32 * 1_048_576;
@@ -96,9 +97,10 @@ export class ServiceDirectory {
   /** The latest definition of each contract, including those of departed processes. */
   contracts(): ReadonlyMap<string, AnnouncedContract> {
     this.#prune();
-    return (this.#contracts ??= new Map(
-      [...this.#records.values()].flatMap(({ contracts }) => contracts.map((each) => [each.name, each] as const)),
-    ));
+    if (this.#contracts !== undefined) return this.#contracts;
+    const all = [...this.#records.values()].flatMap(({ contracts }) => contracts);
+    const byName = [...groupBy(all, ({ name }) => name)];
+    return (this.#contracts = new Map(byName.map(([name, definitions]) => [name, withAllKinds(definitions)])));
   }
 
   contract(name: string): AnnouncedContract | undefined {

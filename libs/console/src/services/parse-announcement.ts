@@ -75,8 +75,14 @@ function contract(value: unknown): AnnouncedContract {
     kind: oneOf(fields['kind'], 'the kind of a contract', CONTRACT_KINDS),
     payload: codec(fields['payload'], 'payload'),
     ...optional(fields, 'reply', codec),
+    ...optional(fields, 'eventKinds', (kinds, field) => list(kinds, field, eventKind)),
     settings: settings(fields['settings']),
   };
+}
+
+function eventKind(value: unknown, field: string): { readonly name: string; readonly payload: AnnouncedCodec } {
+  const fields = object(value, field);
+  return { name: name(fields['name'], 'the name of a kind'), payload: codec(fields['payload'], 'payload') };
 }
 
 function codec(value: unknown, field: string): AnnouncedCodec {
@@ -111,6 +117,8 @@ function handler(value: unknown): AnnouncedHandler {
     ...optional(fields, 'group', name),
     contracts: list(fields['contracts'], 'contracts', name),
     ...optional(fields, 'jobKinds', (kinds, field) => list(kinds, field, text)),
+    ...optional(fields, 'eventKinds', (kinds, field) => list(kinds, field, text)),
+    ...optional(fields, 'skippedKinds', (counts, field) => record(counts, field, number)),
     state: oneOf(fields['state'], 'state', HANDLER_STATES),
     ...optional(fields, 'reason', text),
     ...optional(fields, 'notice', text),

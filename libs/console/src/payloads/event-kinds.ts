@@ -1,0 +1,33 @@
+import { type AnnouncedCodec, type AnnouncedContract, type MessageHeaders, eventKindIn } from '@trunkline/bus/engine';
+
+export function kindHeaderOf({ settings: { kindHeader } }: AnnouncedContract): string | undefined {
+  return typeof kindHeader === 'string' ? kindHeader : undefined;
+}
+
+/** The kind of an event, or of its dead letter. */
+export function eventKindOf(headers: MessageHeaders, contract: AnnouncedContract | undefined): string | undefined {
+  return eventKindIn(headers, contract && { name: contract.name, kindHeader: kindHeaderOf(contract) });
+}
+
+/** Undefined unless a service has announced this kind of event. */
+export function codecOfKind(
+  contract: AnnouncedContract | undefined,
+  kind: string | undefined,
+): AnnouncedCodec | undefined {
+  return contract?.eventKinds?.find(({ name }) => name === kind)?.payload;
+}
+
+/** The last definition of a contract, with the kinds of all: each service may define only those that it uses. */
+export function withAllKinds(definitions: readonly AnnouncedContract[]): AnnouncedContract {
+  const last = definitions.at(-1)!;
+  const kinds = new Map(
+    definitions.flatMap(({ eventKinds = [] }) => eventKinds.map((kind) => [kind.name, kind] as const)),
+  );
+  if (kinds.size === 0 || last.kind !== 'topic') return last;
+  const kindHeader = definitions.map(kindHeaderOf).findLast((header) => header !== undefined);
+  return {
+    ...last,
+    eventKinds: [...kinds.values()],
+    settings: { ...last.settings, ...(kindHeader && { kindHeader }) },
+  };
+}
