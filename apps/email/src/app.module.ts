@@ -17,6 +17,7 @@ import { LiveController } from './http/live.controller.js';
 import { MetricsController } from './http/metrics.controller.js';
 import { NewslettersController } from './http/newsletters.controller.js';
 import { OrdersController } from './http/orders.controller.js';
+import { ShipmentsController } from './http/shipments.controller.js';
 import { TracedRequests } from './http/traced-requests.js';
 import { SuppressionsController } from './http/suppressions.controller.js';
 import { UnsubscribeController } from './http/unsubscribe.controller.js';
@@ -50,6 +51,7 @@ export class AppModule implements NestModule {
       imports: [TrunklineModule.forRoot({ service: 'email', engine, journal: true })],
       controllers: [
         OrdersController,
+        ShipmentsController,
         EmailsController,
         NewslettersController,
         UnsubscribeController,

@@ -8,9 +8,15 @@ import {
 import { QueryFinishedSchema } from './gen/trunkline/query/v1/query_pb.js';
 import type { Newsletter, Reader } from './mail/email-composer.js';
 import { OrderPlacedEvent } from './order.js';
+import { Delivery, Dispatch, Shipment } from './shipment.js';
 
 /** An order was placed. The key is the customer's address. */
 export const OrderPlaced = topic('orders.placed', dto(OrderPlacedEvent));
+
+/** The progress of an order's parcel. The key is the order's id, so a delivery never overtakes its dispatch. */
+export const Shipments = topic('shipments', dto(Shipment));
+export const Dispatched = Shipments.eventKind('dispatched', dto(Dispatch));
+export const Delivered = Shipments.eventKind('delivered', dto(Delivery));
 
 /** The query service has finished a query whose caller gave an address. */
 export const QueryFinished = topic('query.finished', proto(QueryFinishedSchema));

@@ -9,6 +9,7 @@ import type { QueryFinished } from '../gen/trunkline/query/v1/query_pb.js';
 import { personalize } from '../lists/placeholders.js';
 import type { OrderPlacedEvent } from '../order.js';
 import type { UnsubscribeLinks } from '../recipients/unsubscribe-links.js';
+import type { Shipment } from '../shipment.js';
 import type { Templates } from './templates.js';
 
 /** A message to many recipients. Each recipient gets one e-mail per `id`. */
@@ -41,6 +42,14 @@ interface ConfirmationData {
   readonly total: string;
 }
 
+/** The variables of the `shipment` templates. */
+interface ShipmentData {
+  readonly orderId: string;
+  readonly status: 'dispatched' | 'delivered';
+  /** The tracking code, or where the parcel was left. */
+  readonly detail: string;
+}
+
 /** The variables of the `newsletter` templates. */
 interface NewsletterData {
   readonly subject: string;
@@ -68,6 +77,7 @@ export class EmailComposer {
     // A misspelled variable stops the service from starting, instead of failing every e-mail later.
     const lines = [{ product: 'clock', quantity: 1, total: '9.50' }];
     templates.check('order-confirmation', { id: 'o-1', name: 'Ada', lines, total: '9.50' } satisfies ConfirmationData);
+    templates.check('shipment', { orderId: 'o-1', status: 'dispatched', detail: 'TRK-1' } satisfies ShipmentData);
     templates.check('newsletter', {
       subject: 'News',
       text: 'Text',
@@ -92,6 +102,11 @@ export class EmailComposer {
       total,
     } satisfies ConfirmationData);
     return create(SendEmailSchema, { id: `order-confirmation-${order.id}`, to: order.email, ...rendered });
+  }
+
+  shipment({ orderId, email }: Shipment, status: ShipmentData['status'], detail: string): SendEmail {
+    const rendered = this.templates.render('shipment', { orderId, status, detail } satisfies ShipmentData);
+    return create(SendEmailSchema, { id: `order-${status}-${orderId}`, to: email, ...rendered });
   }
 
   newsletter({ id, attachments = [], ...content }: Newsletter, to: string, fields?: Reader['fields']): SendEmail {

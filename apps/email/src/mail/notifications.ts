@@ -1,10 +1,11 @@
 import { Injectable } from '@nestjs/common';
 import { isEmail } from 'class-validator';
 import { Bus, Reject, Subscribe } from 'trunkline';
-import { OrderPlaced, QueryFinished, SendEmail } from '../contracts.js';
+import { Delivered, Dispatched, OrderPlaced, QueryFinished, SendEmail } from '../contracts.js';
 import type { SendEmail as SendEmailJob } from '../gen/trunkline/email/v1/email_pb.js';
 import type { QueryFinished as QueryFinishedEvent } from '../gen/trunkline/query/v1/query_pb.js';
 import { OrderPlacedEvent } from '../order.js';
+import { Delivery, Dispatch } from '../shipment.js';
 import { EmailComposer } from './email-composer.js';
 
 /** Queues the e-mails that a person is waiting for. They overtake newsletters. */
@@ -18,6 +19,16 @@ export class Notifications {
   @Subscribe(OrderPlaced)
   async confirmOrder(order: OrderPlacedEvent): Promise<void> {
     await this.enqueue(this.composer.confirmation(order));
+  }
+
+  @Subscribe(Dispatched)
+  async announceDispatch(event: Dispatch): Promise<void> {
+    await this.enqueue(this.composer.shipment(event, 'dispatched', event.trackingCode));
+  }
+
+  @Subscribe(Delivered)
+  async announceDelivery(event: Delivery): Promise<void> {
+    await this.enqueue(this.composer.shipment(event, 'delivered', event.leftAt));
   }
 
   @Subscribe(QueryFinished)
