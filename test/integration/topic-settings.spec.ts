@@ -45,6 +45,20 @@ it('a topic with a short retention rolls its segments as often', async () => {
   expect([configs.get('retention.ms')?.value, configs.get('segment.ms')?.value]).toEqual(['3600000', '3600000']);
 });
 
+it('an external topic is not altered, and a plan has only its rights', async () => {
+  const resource = { type: 'topic', name: 'prices' } as const;
+  (await fixture.admin.topics.create([{ name: 'prices', configs: { 'cleanup.policy': 'compact' } }])).check();
+  const configs = async () => (await fixture.admin.configs.describe([resource])).value(resource);
+  const before = await configs();
+  const bus = fixture.bus();
+  bus.subscribe(topic('prices', json(), { compact: true, external: true }), () => {});
+  await bus.start();
+  expect(await configs()).toEqual(before);
+  const { topics, acls } = bus.plan();
+  expect(topics.map(({ name }) => name)).not.toContain('prices');
+  expect(acls).toContainEqual(expect.objectContaining({ resourceName: 'prices', operation: 'read' }));
+});
+
 it('compacted topics are configured for prompt compaction, unless an operator has tuned them', async () => {
   const compact = { 'cleanup.policy': 'compact' };
   const existing = [

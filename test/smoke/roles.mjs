@@ -180,6 +180,8 @@ async function transactionsAndTables(fixture) {
   const flow = { port, name: 'flow', workload: 'follow-up', isOn: true, inFlight: 2 };
   const { role } = await fixture.start('telemetry.mjs', flow);
   assert.ok((await role.request({ count: 10 })).perSecond > 0);
+  const kinds = await fixture.start('event-kinds.mjs', { port, kinds: 10, inFlight: 2 });
+  assert.ok((await kinds.role.request({ count: 20 })).perSecond > 0);
   const groups = await fixture.start('many-groups.mjs', { port, name: 'groups', topics: 2, isBackground: false });
   assertPositive(await groups.role.request(LOAD), 'p99');
 }

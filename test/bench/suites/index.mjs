@@ -14,6 +14,7 @@ import { compactionSuite } from './compaction.mjs';
 import { consoleSearchSuite } from './console-search.mjs';
 import { consoleOverviewSuite } from './console-overview.mjs';
 import { developerSuite } from './developer.mjs';
+import { eventKindsSuite } from './event-kinds.mjs';
 import { footprintSuite } from './footprint.mjs';
 import { idleFleetSuite } from './idle-fleet.mjs';
 import { appGrowthSuite, idleAppSuite, jobAppSuite } from './job-app.mjs';
@@ -137,6 +138,7 @@ export const suites = {
   overhead: overheadSuite,
   'service-start': serviceStartSuite,
   telemetry: telemetrySuite,
+  'event-kinds': eventKindsSuite,
   'background-commits': backgroundCommitsSuite,
   'console-search': consoleSearchSuite,
   client: clientSuite,

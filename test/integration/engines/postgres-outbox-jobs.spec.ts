@@ -60,6 +60,20 @@ describeUnless(whyLeftOut('postgresql'), 'the jobs and large payloads of an outb
     await server?.close();
   });
 
+  it('keeps the kinds of events, and their order behind a large one', async () => {
+    const Files = topic('files', json());
+    const [Added, Removed] = [Files.eventKind('added', json<string>()), Files.eventKind('removed', json<number>())];
+    const seen: string[] = [];
+    bus.subscribe(Added, ({ length }) => void seen.push(`added ${length}`));
+    bus.subscribe(Removed, (id) => void seen.push(`removed ${id}`));
+    await outbox.publish(pool, Added, LARGE, { key: 'a' });
+    await outbox.publish(pool, Removed, 1, { key: 'a' });
+    outbox.start();
+    await until('both events', () => seen.length === 2, WAIT_MS);
+    await relayed();
+    expect(seen).toEqual([`added ${LARGE.length}`, 'removed 1']);
+  });
+
   it('returns the id by which a job can be found before it starts', async () => {
     const named = await outbox.publish(pool, Measure, 'a', { id: 'first', set: 'batch' });
     const generated = await outbox.publish(pool, Measure, LARGE, { set: 'batch' });
