@@ -53,7 +53,7 @@ function sharedTopics(startServer: typeof startBroker, isBroker: boolean) {
     expect(warnings).toEqual(expected.map((part) => expect.stringContaining(part)));
     const commands = warnings.flatMap((line) => /: (?:trunkline|redis-cli) (.*)$/.exec(line)?.[1] ?? []);
     for (const command of commands) {
-      if (isBroker) expect(await cli.run(command.split(' '))).toMatchObject({ code: 0 });
+      if (isBroker) expect(await cli.run([...command.split(' '), '--yes'])).toMatchObject({ code: 0 });
       else execSync(`redis-cli -u ${url} ${command}`);
     }
     expect(await deploy(stated)).toEqual(warnings.filter((line) => line.includes('cannot be changed on Redis')));

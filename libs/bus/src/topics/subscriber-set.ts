@@ -9,7 +9,8 @@ const STATE_PRECEDENCE = ['failed', 'starting', 'waiting', 'running', 'paused'] 
 export class SubscriberSet implements RegisteredHandler {
   readonly name: string;
   /** The open subscribers, by topic. */
-  readonly members = new Map<string, RegisteredHandler>();
+  readonly members = new Map<string, HandlerConsumer>();
+  readonly #handles = new WeakMap<HandlerConsumer, RegisteredHandler>();
   #isPaused = false;
   #isClosed = false;
 
@@ -28,7 +29,8 @@ export class SubscriberSet implements RegisteredHandler {
   /** `handle` differs from a consumer that also serves other handlers. */
   add(consumer: HandlerConsumer, handle: RegisteredHandler = consumer): void {
     const { channel } = consumer.spec;
-    this.members.set(channel, handle);
+    this.members.set(channel, consumer);
+    this.#handles.set(consumer, handle);
     consumer.onClose(() => this.members.delete(channel));
     if (this.#isPaused) consumer.pause();
   }
@@ -49,7 +51,7 @@ export class SubscriberSet implements RegisteredHandler {
 
   async close(deadlineMs?: number): Promise<void> {
     this.#isClosed = true;
-    await Promise.all([...this.members.values()].map((member) => member.close(deadlineMs)));
+    await Promise.all([...this.members.values()].map((member) => this.#handles.get(member)!.close(deadlineMs)));
   }
 
   /** Sums up its members. `bus.health()` lists each of them with its topic and group. */
