@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { json, queue, topic } from '@trunkline/bus';
+import { Reject, json, queue, topic } from '@trunkline/bus';
 import { until } from '@trunkline/testing';
 import type { ClusterSummary, GroupView, ResetPreview } from '../src/cluster/api-types.js';
 import { type OperationsFixture, WAIT_MS } from './operations-fixture.js';
@@ -80,6 +80,18 @@ export function resetTests(fixture: OperationsFixture) {
 
 /** The tests for every engine. */
 export function pausedResetTests(fixture: OperationsFixture): void {
+  it('previews the open dead letters of replayed events', async () => {
+    const { app, api } = fixture;
+    const Fees = topic('fees', json<number>(), { partitions: 1 });
+    await app.subscribe(Fees, () => Promise.reject(new Reject('no'))).ready();
+    await app.publish(Fees, 1);
+    const preview = () => api.get<ResetPreview>('/cluster/reset-preview?group=fees.shop&to=earliest');
+    const warnings = await until('it has failed', async () => (await preview()).warnings, WAIT_MS);
+    expect(warnings).toEqual([expect.stringContaining('open dead letters (offsets in fees.shop.dead: 0)')]);
+    await app.deadLetters('fees.shop').discard(0);
+    expect(await preview()).not.toHaveProperty('warnings');
+  });
+
   it('resets running subscribers once they are paused', async () => {
     const { app, api } = fixture;
     const Ledger = topic('ledger', json<number>(), { partitions: 1 });

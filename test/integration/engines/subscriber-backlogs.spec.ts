@@ -51,6 +51,30 @@ function backlogTests(backend: Backend): void {
     expect(handled).toEqual([0, 1, 0, 1, 1]);
   });
 
+  it('a move and the CLI warn if the replay starts after deleted events', async () => {
+    const cli = new TestCli(() => backend.address());
+    const Refunds = topic('refunds', json<number>(), { partitions: 1 });
+    await start();
+    const handler = bus.subscribe(Refunds, () => {});
+    for (const event of [0, 1, 2]) await bus.publish(Refunds, event);
+    await until('all are handled', () => handler.health().handled === 3, WAIT_MS);
+    await handler.close(WAIT_MS);
+    await backend.deleteBefore(bus, 'refunds', 2);
+    const group = bus.group(Refunds);
+    await group.pause();
+    const warnings: string[] = [];
+    for (const target of [
+      new Date(Date.now() + 60_000),
+      'earliest',
+      new Date(1),
+      [{ partition: 0, offset: 1 }],
+    ] as const)
+      await group.moveTo(target, { onWarning: (warning) => warnings.push(warning) });
+    const cause = 'incomplete, because refunds no longer retains the events before offset 2 of partition 0';
+    expect(warnings).toEqual([`${group.name}: the replay may be ${cause}`, `${group.name}: the replay is ${cause}`]);
+    expect((await cli.run(['groups', 'reset', group.name, '--to', '1d', '--dry-run'])).stderr).toContain(cause);
+  });
+
   it('parked events count as lag, and as missed once they are deleted', async () => {
     const Payments = topic('payments', json<number>(), { partitions: 1 });
     let isLocked = true;

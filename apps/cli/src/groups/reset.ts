@@ -1,10 +1,11 @@
 import type { HandlerGroup } from '@trunkline/bus';
-import { subscriberGroup } from '@trunkline/bus/engine';
+import { replayWarnings, subscriberGroup } from '@trunkline/bus/engine';
+import { nodeClock } from '@trunkline/platform';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import type { Position } from '../core/time.js';
 import { checkPrefix, pausedGroups } from '../queues/paused.js';
-import { offsetChangesTable } from './format.js';
+import { type OffsetChange, offsetChangesTable } from './format.js';
 import { type GroupPositions, activeGroup, positionsOf } from './positions.js';
 
 export interface ResetOptions {
@@ -32,11 +33,13 @@ export async function reset(
   const changes = await positions.changesTo(to, topic);
   const paused = await pausedSubscribers(session, name, { ...positions, topics: topic ?? positions.topics });
   const skipUnfinished = paused === undefined || typeof to === 'string' || 'offset' in to;
+  for (const warning of await warningsOf(session, name, changes, to)) session.print.note(`warning: ${warning}`);
   if (!dryRun) {
     if (paused === undefined && positions.hasMembers) throw activeGroup(name);
     await session.confirm(`reset the offsets of group ${name} in ${changes.length} partitions`);
     const offsets = changes.map(({ partition, to: offset }) => ({ partition, offset }));
-    await (paused?.moveTo(offsets, { skipUnfinished, timeoutMs: session.timeoutMs }) ?? positions.write(changes));
+    await (paused?.moveTo(offsets, { skipUnfinished, timeoutMs: session.timeoutMs, onWarning: () => {} }) ??
+      positions.write(changes));
   }
   const moves = skipUnfinished
     ? changes
@@ -44,6 +47,27 @@ export async function reset(
   session.print.result({ group: name, isDryRun: dryRun, moves }, () => offsetChangesTable(moves));
   if (paused !== undefined && !dryRun)
     session.print.note(`${name} stays paused until you run "trunkline groups resume ${name}"`);
+}
+
+/** They are printed before the confirmation, so those of the move itself are not. */
+async function warningsOf(
+  session: Session,
+  group: string,
+  changes: readonly OffsetChange[],
+  to: Position,
+): Promise<string[]> {
+  if (changes.every(({ from }) => from === undefined))
+    return [`group ${group} has no offsets in these partitions yet; check its name`];
+  // Other consumers' groups need no bus.
+  if (!changes.every(({ topic }) => group.startsWith(`${topic}.`))) return [];
+  const requested = typeof to === 'object' && 'offset' in to ? to.offset : undefined;
+  const targets = changes.map((each) => ({
+    channel: each.topic,
+    partition: each.partition,
+    offset: requested ?? each.to,
+  }));
+  const isFromTime = typeof to === 'object' && 'timestampMs' in to;
+  return await replayWarnings({ engine: await session.engine(), clock: nodeClock }, { group, targets, isFromTime });
 }
 
 async function pausedSubscribers(

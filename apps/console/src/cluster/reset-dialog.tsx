@@ -143,7 +143,7 @@ function ResumeDialog({ group, onClose }: Omit<ResetDialogProps, 'topics'>): Rea
   );
 }
 
-function Preview({ moves, replayed, skipped, keepsUnfinished, blocker }: ResetPreview): ReactNode {
+function Preview({ moves, replayed, skipped, keepsUnfinished, blocker, warnings }: ResetPreview): ReactNode {
   const effects = [
     replayed > 0 && `The group reads up to ${plural(replayed, 'message')} again.`,
     keepsUnfinished && 'It skips no unfinished message.',
@@ -156,6 +156,11 @@ function Preview({ moves, replayed, skipped, keepsUnfinished, blocker }: ResetPr
           {blocker}
         </Notice>
       )}
+      {warnings?.map((warning) => (
+        <Notice key={warning} tone="warning" title="Check before you reset">
+          {warning}
+        </Notice>
+      ))}
       {moves.length === 0 ? (
         <Notice title="Nothing would change">The group is already at this position.</Notice>
       ) : (

@@ -118,6 +118,8 @@ export interface ResetPreview {
   readonly keepsUnfinished: boolean;
   /** Undefined unless it is a group of subscribers, which can be paused instead of stopped. */
   readonly isPaused?: boolean | undefined;
+  /** Events that may have been deleted, and open dead letters of the replayed ones. Absent if there are none. */
+  readonly warnings?: readonly string[];
   /** Why the reset would be rejected now. */
   readonly blocker?: string | undefined;
 }

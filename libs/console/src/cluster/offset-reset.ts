@@ -1,5 +1,5 @@
 import { type HandlerGroup, TrunklineError } from '@trunkline/bus';
-import { subscriberGroup } from '@trunkline/bus/engine';
+import { replayWarnings, subscriberGroup } from '@trunkline/bus/engine';
 import { type Admin, KafkaError, type OffsetTarget, offsetsAt } from '@trunkline/client';
 import { queueOfWorkers } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
@@ -43,7 +43,8 @@ export async function previewReset(
   const targets = await (admin === undefined
     ? engineOffsets(deps.context, partitions[0]!.topic, target)
     : offsetsAt(admin, partitions, target));
-  const keepsUnfinished = isPaused && typeof target === 'object' && 'timestampMs' in target;
+  const isFromTime = typeof target === 'object' && 'timestampMs' in target;
+  const keepsUnfinished = isPaused && isFromTime;
   let replayed = 0;
   const moves = partitions.flatMap(({ topic, partition, position: from, end, lag }) => {
     const to = targets.get(`${topic}/${partition}`);
@@ -54,6 +55,13 @@ export async function previewReset(
     replayed += Math.max(0, from - to) + finished;
     return to === from && finished === 0 ? [] : [{ topic, partition, from, to }];
   });
+  const requested = typeof target === 'object' && 'offset' in target ? target.offset : undefined;
+  const starts = partitions.map(({ topic, partition }) => ({
+    channel: topic,
+    partition,
+    offset: requested ?? targets.get(`${topic}/${partition}`)!,
+  }));
+  const warnings = await replayWarnings(deps.context, { group: name, targets: starts, isFromTime });
   return {
     moves,
     replayed,
@@ -61,6 +69,7 @@ export async function previewReset(
     keepsUnfinished,
     isPaused: subscribers && isPaused,
     blocker: blockerOf(current, moves),
+    ...(warnings.length > 0 && { warnings }),
   };
 }
 
