@@ -3,10 +3,13 @@ import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import type { Delivery, OwnedPartition, SubscriptionCapacity } from '../core/engine.js';
 import { IdleWaiter, waitAtMost } from '../core/waiting.js';
 import { AbandonedRuns } from './dispatch/abandoned-runs.js';
+import { KeyParker } from './dispatch/key-parker.js';
 import { LookAhead } from './dispatch/look-ahead.js';
 import { ParkedReader } from './dispatch/parked-reader.js';
+import { PartitionMove } from './dispatch/partition-move.js';
 import { ReadyMessages } from './dispatch/ready-list.js';
 import { backoffMs, redeliveryOf, retryAfter } from './dispatch/redelivery.js';
+import { RunDurations } from './dispatch/run-durations.js';
 import type { AssignedPartition, DispatcherEvents, DispatcherOptions } from './dispatch/types.js';
 import { isInterruption } from './leases/redelivery.js';
 import { type Entry, PartitionQueue } from './partition-queue.js';
@@ -25,22 +28,26 @@ export type { AssignedPartition, DispatcherEvents, DispatcherOptions };
  * - An owner that is assigned a partition with the previous owner's `progress` repeats nothing that was finished,
  *   and continues with the same attempts and delays.
  *
- * A handler is not stopped when its partition is revoked. The `lost` event is emitted, and the handler's result is
- * ignored. If the partition returns, messages with its key wait for it.
+ * {@link handOver} gives up a partition between runs. A handler is not stopped when its partition is revoked under it.
+ * The `lost` event is emitted, and the handler's result is ignored. If the partition returns, messages with its key
+ * wait for it.
  */
 export class PartitionDispatcher {
   readonly #options: DispatcherOptions & Required<Pick<DispatcherOptions, 'events' | 'mayStart'>>;
   readonly #partitions = new Map<PartitionQueue, AssignedPartition>();
   readonly #ready: ReadyMessages;
   readonly #lookAhead: LookAhead;
+  readonly #parker: KeyParker | undefined;
   readonly #parkedReader: ParkedReader | undefined;
   readonly #abandoned = new AbandonedRuns();
   /** The deliveries that still run after their partition was handed over. */
   readonly #detached = new Map<Entry, Delivery>();
+  readonly #moves = new Map<PartitionQueue, PartitionMove>();
+  readonly #durations = new RunDurations(() => this.#concurrency);
   #concurrency: number;
   #running = 0;
-  #paused = false;
-  #stopped = false;
+  /** Only `running` starts deliveries. `stopped` is final, and leaves no partition active. */
+  #state: 'running' | 'paused' | 'stopped' = 'running';
   #pumping = false;
   readonly #idle = new IdleWaiter(() => this.#running === 0);
 
@@ -51,8 +58,10 @@ export class PartitionDispatcher {
     this.#options = { events: {}, mayStart: () => true, ...options };
     this.#ready = new ReadyMessages(options.preferred ?? []);
     this.#lookAhead = new LookAhead(options, this.#partitions);
-    if (options.log !== undefined && options.order !== 'partition')
+    if (options.log !== undefined && options.order !== 'partition') {
+      this.#parker = new KeyParker(options.clock, this.#abandoned, this.#resumeIfDrained.bind(this));
       this.#parkedReader = new ParkedReader(options.log, this.#lookAhead, options.clock, this.#loaded.bind(this));
+    }
     options.finishing?.onIncrease(() => this.#pump());
   }
 
@@ -75,7 +84,7 @@ export class PartitionDispatcher {
 
   /** With `log`: why a partition cannot continue. Its retries have reached a limit, or its log cannot be read again. */
   get failure(): string | undefined {
-    if (this.#paused || this.#stopped) return undefined;
+    if (this.#state !== 'running') return undefined;
     const nowMs = this.#options.clock.monotonicMs();
     const failures = [...this.#partitions.keys()].map(
       (queue) => queue.reread?.error ?? this.#lookAhead.stallOf(queue, nowMs),
@@ -83,10 +92,12 @@ export class PartitionDispatcher {
     return failures.find((failure) => failure !== undefined);
   }
 
-  /** Reports the parked messages, if there are any. */
+  /** Reports the postponed moves and the parked messages, if there are any. */
   get notice(): string | undefined {
     const count = [...this.#partitions.keys()].reduce((sum, { parked }) => sum + parked.count, 0);
-    return count === 0 ? undefined : `${count} messages wait because an earlier one with their key has failed`;
+    const notices = [...this.#moves.values()].flatMap(({ notice }) => notice ?? []);
+    if (count > 0) notices.push(`${count} messages wait because an earlier one with their key has failed or is slow`);
+    return notices.length === 0 ? undefined : notices.join('; ');
   }
 
   /** Whether its messages are requests. See `DispatcherOptions.requeue`. */
@@ -125,25 +136,50 @@ export class PartitionDispatcher {
       replicated: ignore,
       truncate: ignore,
     };
+    if (this.#state === 'stopped') queue.startRelease();
     this.#partitions.set(queue, assigned);
     this.#options.assigned?.(this.#ownedPartition(queue));
     return assigned;
   }
 
+  /**
+   * Revokes a partition as soon as none of its deliveries runs, apart from those that have timed out. Keep offering its
+   * messages and committing its position meanwhile: its keys pause for about one ordinary run at a time. With a
+   * `deadlineMs`, it acts like {@link AssignedPartition.release} instead.
+   *
+   * Resolves with true once the partition is revoked, for whatever reason, or with false after {@link keep}.
+   */
+  handOver(partition: AssignedPartition, deadlineMs = Infinity): Promise<boolean> {
+    const queue = this.#queueOf(partition);
+    if (queue !== undefined && (deadlineMs < Infinity || this.isRequests)) void this.#release(queue, deadlineMs);
+    if (queue === undefined || queue.state === 'revoked') return Promise.resolve(true);
+    return (this.#moves.get(queue) ?? this.#startMove(queue)).ended;
+  }
+
+  /** Cancels a {@link handOver}. Returns false if the partition is already being released, or is revoked. */
+  keep(partition: AssignedPartition): boolean {
+    const queue = this.#queueOf(partition);
+    if (queue?.isActive !== true) return false;
+    queue.state = 'serving';
+    this.#endMove(queue);
+    this.recheck();
+    return true;
+  }
+
   /** Nothing starts until `resume`. Running deliveries continue. */
   pause(): void {
-    this.#paused = true;
+    if (this.#state === 'running') this.#state = 'paused';
   }
 
   resume(): void {
-    this.#paused = false;
+    if (this.#state === 'paused') this.#state = 'running';
     this.#pump();
   }
 
   /** Starts the messages that were held back, if `mayStart` now allows it. */
   recheck(): void {
     for (const queue of this.#partitions.keys()) {
-      if (queue.held === undefined || !this.#options.mayStart(queue.channel, queue.partition)) continue;
+      if (queue.held === undefined || !this.#mayStart(queue)) continue;
       this.#ready.putBack(queue.held.entries);
       queue.held = undefined;
     }
@@ -161,7 +197,7 @@ export class PartitionDispatcher {
    * of them settled. Commit the positions afterwards, then call `close`.
    */
   async drain(deadlineMs: number): Promise<boolean> {
-    this.#stopped = true;
+    this.#state = 'stopped';
     for (const queue of this.#partitions.keys()) queue.startRelease();
     if (this.#running === 0) return true;
     return await waitAtMost(this.#options.clock, deadlineMs, this.#idle.wait());
@@ -169,20 +205,37 @@ export class PartitionDispatcher {
 
   /** Revokes every partition. Later results are ignored. */
   close(): void {
-    this.#stopped = true;
+    this.#state = 'stopped';
     for (const queue of this.#partitions.keys()) this.#revoke(queue);
     for (const entry of this.#detached.keys()) this.#requeue(entry);
   }
 
+  #queueOf(partition: AssignedPartition): PartitionQueue | undefined {
+    return [...this.#partitions].find(([, assigned]) => assigned === partition)?.[0];
+  }
+
+  #startMove(queue: PartitionQueue): PartitionMove {
+    const { clock, hasTimedOut } = this.#options;
+    const actions = { recheck: (): void => this.recheck(), revoke: (): void => this.#revoke(queue) };
+    const move = new PartitionMove(queue, { clock, hasTimedOut, durations: this.#durations, ...actions });
+    this.#moves.set(queue, move);
+    move.start();
+    return move;
+  }
+
+  #endMove(queue: PartitionQueue): void {
+    this.#moves.get(queue)?.end(queue.state === 'revoked');
+    this.#moves.delete(queue);
+  }
+
   #ownedPartition(queue: PartitionQueue): OwnedPartition {
-    const isOwned = (): boolean => queue.state === 'assigned' && !this.#stopped;
     return {
       partition: queue.partition,
       get isOwned() {
-        return isOwned();
+        return queue.isActive;
       },
       insert: (delivery) => {
-        const entry = isOwned() ? queue.insert(delivery) : undefined;
+        const entry = queue.isActive ? queue.insert(delivery) : undefined;
         if (entry !== undefined) this.#admit(entry);
         this.#pump();
       },
@@ -190,7 +243,7 @@ export class PartitionDispatcher {
   }
 
   #offer(queue: PartitionQueue, delivery: Delivery): void {
-    if (queue.state !== 'assigned' || this.#stopped) return;
+    if (!queue.isActive) return;
     const { position: before, isRestoring } = queue;
     if (queue.skipIfFinished(delivery)) {
       if (queue.position !== before) this.#emit(queue, 'moved');
@@ -205,12 +258,12 @@ export class PartitionDispatcher {
       this.#emit(queue, 'full');
     }
     this.#pump();
-    this.#parkIfStarved(queue);
+    this.#parker?.check(queue);
   }
 
   #advance(queue: PartitionQueue, nextOffset: number): void {
     // A released or stopped partition has ignored the offers before this offset, so its position must not pass them.
-    if (queue.state !== 'assigned' || this.#stopped) return;
+    if (!queue.isActive) return;
     const { position: before, isRestoring } = queue;
     queue.advance(nextOffset);
     if (queue.position !== before) this.#emit(queue, 'moved');
@@ -218,7 +271,7 @@ export class PartitionDispatcher {
   }
 
   #reachedEnd(queue: PartitionQueue): void {
-    if (!queue.isRestoring || queue.state !== 'assigned') return;
+    if (!queue.isRestoring || !queue.isActive) return;
     queue.forgetInherited();
     this.#releaseDeferred(queue);
   }
@@ -227,13 +280,6 @@ export class PartitionDispatcher {
     if (queue.isRestoring) return;
     this.#ready.putBack(queue.deferred.splice(0));
     this.#pump();
-  }
-
-  /** Parking costs a second read, so it waits until the partition has nothing else to start. */
-  #parkIfStarved(queue: PartitionQueue): void {
-    if (!queue.full || queue.ready > 0 || !queue.hasRetries || queue.state !== 'assigned') return;
-    queue.parkBlocked();
-    this.#resumeIfDrained(queue);
   }
 
   #loaded(queue: PartitionQueue, startable: readonly Entry[], positionBefore: number): void {
@@ -279,18 +325,23 @@ export class PartitionDispatcher {
   #pump(): void {
     if (this.#pumping) return;
     this.#pumping = true;
-    while (!this.#paused && !this.#stopped && this.#hasFreeSlot()) {
+    while (this.#state === 'running' && this.#hasFreeSlot()) {
       const entry = this.#ready.shift();
       if (entry === undefined) break;
-      if (entry.queue.state === 'assigned' && !this.#abandoned.holdsBack(entry)) this.#startOrHold(entry);
+      if (entry.queue.isActive && !this.#abandoned.holdsBack(entry)) this.#startOrHold(entry);
+      this.#parker?.watchRuns(entry.queue);
     }
     this.#pumping = false;
+  }
+
+  #mayStart({ state, channel, partition }: PartitionQueue): boolean {
+    return state !== 'quiescing' && this.#options.mayStart(channel, partition);
   }
 
   #startOrHold(entry: Entry): void {
     const { queue } = entry;
     if (this.#lookAhead.defers(entry)) return void queue.deferred.push(entry);
-    if (queue.held === undefined && this.#options.mayStart(queue.channel, queue.partition)) return this.#start(entry);
+    if (queue.held === undefined && this.#mayStart(queue)) return this.#start(entry);
     queue.held ??= { sinceMs: this.#options.clock.monotonicMs(), entries: [] };
     queue.held.entries.push(entry);
   }
@@ -302,6 +353,7 @@ export class PartitionDispatcher {
     entry.queue.running += 1;
     entry.startedMs = this.#options.clock.monotonicMs();
     if (entry.retry === undefined) entry.queue.progressedMs = entry.startedMs;
+    if (this.#moves.size > 0) this.#moves.get(entry.queue)?.runStarted(entry);
     if (this.isRequests) this.#resumeIfDrained(entry.queue);
     const delivery = entry.retry === undefined ? first : redeliveryOf(first, entry.retry);
     this.#options.deliver(delivery).then(
@@ -310,9 +362,15 @@ export class PartitionDispatcher {
     );
   }
 
+  #recordEnd(entry: Entry): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#durations.add(nowMs - entry.startedMs!, nowMs);
+    entry.startedMs = undefined;
+  }
+
   #acknowledged(entry: Entry): void {
     const { queue } = entry;
-    entry.startedMs = undefined;
+    this.#recordEnd(entry);
     if (queue.state === 'revoked') this.#detached.delete(entry);
     else {
       const before = queue.position;
@@ -329,11 +387,11 @@ export class PartitionDispatcher {
 
   #rejected(entry: Entry, reason: unknown): void {
     const { queue } = entry;
-    entry.startedMs = undefined;
+    this.#recordEnd(entry);
     this.#requeue(entry);
     if (queue.state !== 'revoked' && isInterruption(reason)) this.#options.events.interrupted?.(entry.delivery!);
     const requested = reason instanceof RedeliverAfter ? reason : undefined;
-    const isActive = queue.state === 'assigned' && !this.#stopped;
+    const { isActive } = queue;
     // A handler failure counts as an attempt even while its partition is being released. An interruption does not.
     if (isActive || (requested !== undefined && queue.state !== 'revoked')) {
       const delayMs = requested?.delayMs ?? backoffMs(entry, this.#options);
@@ -356,11 +414,12 @@ export class PartitionDispatcher {
     if (queue.state === 'revoked') for (const waiting of this.#abandoned.settled(entry)) this.#ready.push(waiting);
     this.#running -= 1;
     queue.running -= 1;
+    if (this.#moves.size > 0) this.#moves.get(queue)?.runEnded(entry);
     queue.idle.changed();
     this.#idle.changed();
     this.#options.events.settled?.();
     this.#pump();
-    this.#parkIfStarved(queue);
+    this.#parker?.check(queue);
   }
 
   #revoke(queue: PartitionQueue): void {
@@ -374,6 +433,7 @@ export class PartitionDispatcher {
     queue.idle.changed();
     queue.drop();
     this.#partitions.delete(queue);
+    this.#endMove(queue);
   }
 
   async #release(queue: PartitionQueue, deadlineMs: number): Promise<number> {

@@ -12,6 +12,19 @@ import { type Progress, ProgressBuilder } from './progress.js';
 export { fnv1a };
 export type Entry = EntryOf<PartitionQueue>;
 
+/** `docs/internals/partition-dispatcher.md` has the transitions and invariants. */
+type PartitionState =
+  /** It reads and starts messages. */
+  | 'serving'
+  /** It is due to move, and serves until its long runs have ended. */
+  | 'postponed'
+  /** It is due to move, and starts nothing for a limited time. */
+  | 'quiescing'
+  /** It will never read or start a message again. The results of its runs still count. */
+  | 'releasing'
+  /** Its position and progress are final. */
+  | 'revoked';
+
 /** Finished ranges are listed around this many parked messages, which bounds the cost of a commit. */
 const MAX_LISTED_PARKED = 4_096;
 /** Every engine can store this many ranges, so they need no summary. */
@@ -37,10 +50,12 @@ export class PartitionQueue {
   readonly deferred: Entry[] = [];
   /** Set while parked messages are being read. */
   reread: { error?: string; timer?: Timer } | undefined;
+  /** Set while it is full and waits to see whether its runs are slow. */
+  parkTimer: Timer | undefined;
   running = 0;
   /** The number of messages that wait only for a concurrency slot. */
   ready = 0;
-  /** The ready messages that `mayStart` holds back, and since when on the monotonic clock. */
+  /** The ready messages that `mayStart` or a move holds back, and since when on the monotonic clock. */
   held: { readonly sinceMs: number; readonly entries: Entry[] } | undefined;
   /** Whether the reader was asked to stop fetching. */
   full = false;
@@ -48,7 +63,7 @@ export class PartitionQueue {
   fullSinceMs = 0;
   /** When a message last started its first attempt or finished, on the monotonic clock. */
   progressedMs = 0;
-  state: 'assigned' | 'releasing' | 'revoked' = 'assigned';
+  state: PartitionState = 'serving';
   /** Idle when nothing is running, or when the results no longer matter. */
   readonly idle = new IdleWaiter(() => this.running === 0 || this.state === 'revoked');
   #next: number;
@@ -82,6 +97,11 @@ export class PartitionQueue {
     const offset = this.entries.first?.offset ?? this.#next;
     const { firstFreeOffset } = this.parked;
     return firstFreeOffset !== undefined && firstFreeOffset < offset ? firstFreeOffset : offset;
+  }
+
+  /** Whether it accepts messages and schedules retries. */
+  get isActive(): boolean {
+    return this.state !== 'releasing' && this.state !== 'revoked';
   }
 
   get nextOffset(): number {
@@ -166,10 +186,10 @@ export class PartitionQueue {
     this.retryingBytes += entry.bytes;
   }
 
-  /** Parks the messages that wait for a failed one. The first of each key stays in memory, and so do inserted ones. */
-  parkBlocked(): void {
-    for (const failed of this.#failed) {
-      let kept = failed.nextWithKey && this.#firstFromLog(failed);
+  /** Parks the messages that wait for the `blockers`. The first of each key stays in memory, and so do inserted ones. */
+  parkBlocked(blockers: Iterable<Entry> = this.#failed): void {
+    for (const blocker of blockers) {
+      let kept = blocker.nextWithKey && this.#firstFromLog(blocker);
       if (kept === undefined) continue;
       const offsets: number[] = [];
       let maxBytes = 0;
@@ -184,8 +204,8 @@ export class PartitionQueue {
         offsets.push(entry.offset);
         maxBytes = Math.max(maxBytes, entry.bytes);
       }
-      this.#lastByKey.set(failed.orderKey, kept);
-      if (offsets.length > 0) this.parked.prepend(failed.orderKey, offsets, maxBytes);
+      this.#lastByKey.set(blocker.orderKey, kept);
+      if (offsets.length > 0) this.parked.prepend(blocker.orderKey, offsets, maxBytes);
     }
   }
 
@@ -270,12 +290,13 @@ export class PartitionQueue {
 
   /** Nothing more starts, and nothing more is read. */
   startRelease(): void {
-    if (this.state === 'assigned') this.state = 'releasing';
+    if (this.isActive) this.state = 'releasing';
     this.#cancelTimers();
   }
 
   #cancelTimers(): void {
     this.reread?.timer?.cancel();
+    this.parkTimer?.cancel();
     for (const entry of this.#entries()) entry.retry?.timer?.cancel();
   }
 

@@ -64,6 +64,8 @@ export interface SubscriptionOptions {
   readonly assigned?: ((partition: OwnedPartition) => void) | undefined;
   /** Called when a partition is revoked while deliveries are running. Its next owner receives those messages again. */
   readonly lost?: (channel: string, partition: number) => void;
+  /** Whether a running delivery has exceeded its handler's timeout. Its partition may then move without waiting for it. */
+  readonly hasTimedOut?: ((delivery: Delivery) => boolean) | undefined;
   /** Called when this member loses the lease of a message that is running, or that waits here for a retry. Its result is
    * ignored, and any member may receive it again. */
   readonly leaseLost?: (channel: string, partition: number, offset: number) => void;
@@ -90,11 +92,11 @@ export interface SubscriptionOptions {
   /** For a group that owns partitions. Only an engine whose server may forget a group's position calls it. */
   readonly positions?: PositionListener;
   /**
-   * Its messages are an application's events. Those that wait for the retry of an earlier one with their key should not
+   * Its messages are an application's events. Those that wait for a failed or slow one with their key should not
    * stop other keys: see `DispatcherOptions.log`. An engine may ignore it.
    */
   readonly isEvents?: boolean;
-  /** Its messages are jobs, which may run long. A rebalance waits longer for running ones. */
+  /** Its messages are jobs, which may run long. */
   readonly isWork?: boolean;
   /** A responder that also attaches to its call's router. `CallRouting.unroutedMembers` does not count it. */
   readonly isRouted?: boolean;
@@ -188,6 +190,11 @@ export interface Subscription {
   resume(): void;
   /** Running deliveries beyond a lower `concurrency` finish. Without it, a group's new concurrency needs a restart. */
   resize?(capacity: SubscriptionCapacity): void;
+  /**
+   * Passes each partition to the other members as soon as its own deliveries have settled. The bus calls it at shutdown,
+   * after `pause` and before `close`, and never resumes afterwards. Without it, all partitions wait for `close`.
+   */
+  handOver?(): void;
   /**
    * Stops fetching, waits at most `deadlineMs` for running deliveries, commits, and leaves the group. Deliveries that
    * did not settle in time stay unacknowledged, and another member receives them.

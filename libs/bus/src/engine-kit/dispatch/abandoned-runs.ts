@@ -1,4 +1,4 @@
-import type { Entry } from '../partition-queue.js';
+import type { Entry, PartitionQueue } from '../partition-queue.js';
 import { UNORDERED } from './entry.js';
 
 /** The deliveries that still run after their partition was revoked, and the later ones that must not overlap them. */
@@ -9,9 +9,14 @@ export class AbandonedRuns {
   get blockingSinceMs(): number {
     let sinceMs = Infinity;
     for (const [{ startedMs = Infinity }, waiting] of this.#waitingByRun) {
-      if (waiting.some(({ queue }) => queue.state === 'assigned')) sinceMs = Math.min(sinceMs, startedMs);
+      if (waiting.some(({ queue }) => queue.isActive)) sinceMs = Math.min(sinceMs, startedMs);
     }
     return sinceMs;
+  }
+
+  /** The messages of a partition that are held back. */
+  waitingIn(partition: PartitionQueue): readonly Entry[] {
+    return [...this.#waitingByRun.values()].flat().filter(({ queue }) => queue === partition);
   }
 
   add(run: Entry): void {

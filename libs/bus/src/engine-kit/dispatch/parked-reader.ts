@@ -19,7 +19,7 @@ export class ParkedReader {
 
   /** Call when a key may have become free. A failed read is retried for as long as the partition is assigned. */
   check(queue: PartitionQueue): void {
-    if (queue.parked.free.size > 0 && queue.reread === undefined && queue.state === 'assigned') this.#read(queue);
+    if (queue.parked.free.size > 0 && queue.reread === undefined && queue.isActive) this.#read(queue);
   }
 
   #read(queue: PartitionQueue): void {
@@ -29,12 +29,12 @@ export class ParkedReader {
     this.log.read(queue.channel, queue.partition, [...wanted.values()].flat().sort(ascending)).then(
       (stored) => {
         queue.reread = undefined;
-        if (queue.state === 'assigned') this.#load(queue, wanted, stored);
+        if (queue.isActive) this.#load(queue, wanted, stored);
         this.check(queue);
       },
       (reason: unknown) => {
         reread.error = `cannot read the waiting messages of ${queue.channel}/${queue.partition}: ${asError(reason).message}`;
-        if (queue.state === 'assigned') reread.timer = this.clock.after(RETRY_MS, () => this.#read(queue));
+        if (queue.isActive) reread.timer = this.clock.after(RETRY_MS, () => this.#read(queue));
       },
     );
   }

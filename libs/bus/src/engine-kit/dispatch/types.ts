@@ -41,6 +41,8 @@ export interface DispatcherOptions {
   readonly assigned?: ((partition: OwnedPartition) => void) | undefined;
   /** Called before each start. After false, the partition starts nothing until `recheck`. Default: always true. */
   readonly mayStart?: (channel: string, partition: number) => boolean;
+  /** See `SubscriptionOptions`. */
+  readonly hasTimedOut?: SubscriptionOptions['hasTimedOut'];
   /** These deliveries do not count against `concurrency`. */
   readonly finishing?: FinishingDeliveries | undefined;
   /**
@@ -50,7 +52,7 @@ export interface DispatcherOptions {
    */
   readonly requeue?: ((delivery: Delivery) => void) | undefined;
   /**
-   * With it, the messages that wait for the retry of an earlier one with their key are parked: only their offsets are held,
+   * With it, the messages that wait for a failed or slow one with their key are parked: only their offsets are held,
    * until the key is free. The engine must then store `Progress.summary`. Ignored in the order `partition`.
    */
   readonly log?: PartitionLog | undefined;
