@@ -53,6 +53,11 @@ export class FailureLog {
     this.logger.warn(line, { ...this.#fields(message), reason });
   }
 
+  /** `after` names the limit that the run has passed, and the remedy. */
+  hung(message: DeliveredMessage, after: string): void {
+    this.logger.warn(`${this.handler}: a ${this.#noun} is still running after ${after}`, this.#fields(message));
+  }
+
   repeated(message: DeliveredMessage, reason: RepeatReason): void {
     const doubt = reason === 'lease-expired' && this.queue === undefined ? '; it may not have started there' : '';
     const line = `${this.handler}: running a ${this.#noun} again, because ${REPEAT_CAUSES[reason]}${doubt}`;

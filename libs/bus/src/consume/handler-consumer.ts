@@ -23,6 +23,7 @@ import type { ConsumerSpec } from './consumer-spec.js';
 import { FailureLog } from './failure-log.js';
 import { HandlerLosses } from './handler-losses.js';
 import { HeldRequests } from './held-requests.js';
+import { HungRuns } from './hung-runs.js';
 import type { KindBreakers } from './kind-breakers.js';
 import { RejoiningSubscription, subscribe } from './rejoining-subscription.js';
 import type { SkippedRuns } from './skipped-runs.js';
@@ -76,6 +77,7 @@ export class HandlerConsumer implements RegisteredHandler {
   });
   /** Set for a responder. */
   readonly #requests: HeldRequests | undefined;
+  readonly #hung: HungRuns;
   readonly #closeListeners: (() => void)[] = [];
   readonly #subscribedListeners: ((subscription: Subscription) => void)[] = [];
   #subscription: Subscription | undefined;
@@ -115,6 +117,7 @@ export class HandlerConsumer implements RegisteredHandler {
     this.#concurrency = concurrency;
     const queue = spec.isWork === true ? spec.channel : undefined;
     this.failureLog = new FailureLog(deps.logger, name, mode.kind === 'group' ? mode.group : undefined, queue);
+    this.#hung = new HungRuns(deps.clock, spec, this.#running, this.failureLog);
     if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > CONCURRENCY_MAX) {
       throw new TrunklineError('MISUSE', `${name}: concurrency must be an integer from 1 to 10000, got ${concurrency}`);
     }
@@ -247,6 +250,7 @@ export class HandlerConsumer implements RegisteredHandler {
   /** Tracks a running message, so that it can be aborted when a drain reaches its deadline. */
   track(message: DeliveredMessage): void {
     this.#running.add(message);
+    this.#hung.watch();
     this.#stopping?.drain.add(message);
   }
 
@@ -265,6 +269,7 @@ export class HandlerConsumer implements RegisteredHandler {
     if (this.#closed) return;
     if (this.#requests === undefined) this.#subscription?.pause();
     if (this.#running.size === 0) return await this.close(defaultMs ?? SHUTDOWN_WAIT_MS);
+    if (this.#requests === undefined) this.#subscription?.handOver?.();
     this.#requests?.leave(this.#starting, () => this.#subscription);
     const drain = new ConsumerDrain(this.deps.clock, this.#running, defaultMs);
     // After the last run, its transaction may have yet to commit.
@@ -302,6 +307,7 @@ export class HandlerConsumer implements RegisteredHandler {
       await Promise.all([this.#requests?.closed ?? this.#subscription?.close(deadlineMs), settled]);
     } finally {
       abort.cancel();
+      this.#hung.close();
     }
   }
 
@@ -423,7 +429,7 @@ export class HandlerConsumer implements RegisteredHandler {
         from,
         paused,
         ...redelivery,
-        ...(isRedelivered && { missed: this.losses.deleted }),
+        ...(isRedelivered && { missed: this.losses.deleted, hasTimedOut: this.#hung.hasTimedOut }),
         ...(this.positions !== undefined && { positions: this.positions }),
         ...(isWork && { leaseLost: this.#onLeaseLost }),
         ...('leases' in mode && waitingMax !== undefined && { waitingMax }),

@@ -13,6 +13,13 @@ import type { Handle, Handler } from './intercepted-handler.js';
 /** How long a handler may take to react to its aborted signal before health reports it. */
 const REACTION_MS = 1_000;
 
+const overdueTimes = new WeakMap<Delivery, number>();
+
+/** For a running handler with a timeout: when it will have had the time to react to it, on the monotonic clock. */
+export function overdueAtMs(delivery: Delivery): number | undefined {
+  return overdueTimes.get(delivery);
+}
+
 /** Enforces the `timeoutMs` of one handler. A handler without the option is not wrapped. */
 export class HandlerTimeout {
   /** The runs that are past their timeout, oldest first. */
@@ -92,6 +99,8 @@ export class HandlerTimeout {
     onTimeout?: (error: TrunklineError) => void,
   ): Promise<unknown> {
     const links = messages.map(linkedCopy);
+    const overdueMs = this.clock.monotonicMs() + this.timeoutMs + REACTION_MS;
+    for (const { delivery } of messages) overdueTimes.set(delivery, overdueMs);
     let timedOut: TrunklineError | undefined;
     const end = this.start(messages[0]!, (error) => {
       timedOut = error;
@@ -105,6 +114,7 @@ export class HandlerTimeout {
       if (timedOut === undefined) throw reason;
     } finally {
       end();
+      for (const { delivery } of messages) overdueTimes.delete(delivery);
       for (const { unlink } of links) unlink();
     }
     throw timedOut;

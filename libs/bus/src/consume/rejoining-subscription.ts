@@ -99,6 +99,10 @@ export class RejoiningSubscription implements Subscription {
     this.#current?.resize?.(capacity);
   }
 
+  handOver(): void {
+    this.#current?.handOver?.();
+  }
+
   async close(deadlineMs: number): Promise<void> {
     this.#closed.abort();
     this.rejoin();

@@ -73,6 +73,10 @@ export class MovingSubscription implements Subscription {
     this.inner?.resize?.(capacity);
   }
 
+  handOver(): void {
+    this.inner?.handOver?.();
+  }
+
   close(deadlineMs: number): Promise<void> {
     this.#closing.abort();
     this.#closed ??= (this.inner?.close(deadlineMs) ?? Promise.resolve()).finally(this.#end);

@@ -1,0 +1,82 @@
+import type { Clock, Timer } from '@trunkline/kernel';
+import type { Delivery } from '../core/engine.js';
+import type { DeliveredMessage } from '../core/messages/message.js';
+import type { ConsumerSpec } from './consumer-spec.js';
+import type { FailureLog } from './failure-log.js';
+import { overdueAtMs } from './handler-timeout.js';
+
+const CHECK_MS = 1_000;
+/** How long a run without `timeoutMs` may take before it is logged. A request's time counts from its abort. */
+const LIMITS_MS = { event: 60_000, job: 600_000, request: 5_000 };
+
+/** Finds the runs of one handler that seem never to end, and logs each once. One timer serves them all. */
+export class HungRuns {
+  readonly #kind: keyof typeof LIMITS_MS;
+  readonly #firstSeenMs = new WeakMap<DeliveredMessage, number>();
+  readonly #logged = new WeakSet<DeliveredMessage>();
+  #timer: Timer | undefined;
+  #delayMs = Infinity;
+
+  constructor(
+    private readonly clock: Clock,
+    { isWork, isRedelivered }: Pick<ConsumerSpec, 'isWork' | 'isRedelivered'>,
+    private readonly running: Iterable<DeliveredMessage>,
+    private readonly log: Pick<FailureLog, 'hung'>,
+  ) {
+    this.#kind = isWork === true ? 'job' : isRedelivered === true ? 'event' : 'request';
+  }
+
+  /** Call when a run starts. */
+  watch(): void {
+    if (this.#delayMs > CHECK_MS) this.#schedule(CHECK_MS);
+  }
+
+  /** See `SubscriptionOptions`. An engine may have delivered a copy of what it passes here. */
+  readonly hasTimedOut = ({ channel, partition, offset, insertion }: Delivery): boolean => {
+    const nowMs = this.clock.monotonicMs();
+    const runs = [...this.running].filter(
+      ({ delivery: run }) =>
+        run.offset === offset && run.partition === partition && run.channel === channel && run.insertion === insertion,
+    );
+    // An abandoned run of the same message may still be there.
+    return runs.length > 0 && runs.every(({ delivery }) => nowMs >= (overdueAtMs(delivery) ?? Infinity));
+  };
+
+  close(): void {
+    this.#timer?.cancel();
+  }
+
+  #schedule(delayMs: number): void {
+    this.#timer?.cancel();
+    this.#delayMs = delayMs;
+    if (delayMs < Infinity) this.#timer = this.clock.after(delayMs, () => this.#check());
+  }
+
+  #check(): void {
+    const nowMs = this.clock.monotonicMs();
+    let delayMs = Infinity;
+    for (const message of this.running) {
+      if (this.#logged.has(message)) continue;
+      const remainingMs = this.#hungAtMs(message, nowMs) - nowMs;
+      // A run may yet be aborted, or start its timeout. The backoff keeps a stream that is open for days cheap.
+      if (remainingMs > 0) delayMs = Math.min(delayMs, remainingMs, 2 * this.#delayMs);
+      else this.#report(message);
+    }
+    this.#schedule(Math.max(CHECK_MS, delayMs));
+  }
+
+  #hungAtMs(message: DeliveredMessage, nowMs: number): number {
+    if (this.#kind === 'request' && !message.isAborted) return Infinity;
+    if (!this.#firstSeenMs.has(message)) this.#firstSeenMs.set(message, nowMs);
+    return overdueAtMs(message.delivery) ?? this.#firstSeenMs.get(message)! + LIMITS_MS[this.#kind];
+  }
+
+  #report(message: DeliveredMessage): void {
+    this.#logged.add(message);
+    const remedy = 'the handler must observe message.signal';
+    if (this.#kind === 'request') this.log.hung(message, `its caller stopped waiting; ${remedy}`);
+    else if (overdueAtMs(message.delivery) !== undefined) this.log.hung(message, `its timeoutMs; ${remedy}`);
+    else
+      this.log.hung(message, `${LIMITS_MS[this.#kind] / 1_000} s; set timeoutMs to the longest time that it may take`);
+  }
+}
