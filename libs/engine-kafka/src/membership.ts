@@ -3,10 +3,10 @@ import {
   type CrashRecord,
   type CrashTracker,
   NO_CRASH_RECORD,
+  type PartitionDispatcher,
   type PendingRetry,
   type Progress,
   revokedError,
-  waitAtMost,
 } from '@trunkline/bus/engine';
 import {
   type Cluster,
@@ -26,6 +26,7 @@ import { GroupSession, type GroupSessionOptions } from './group-session.js';
 import type { KafkaSettings } from './options.js';
 import { NO_PROGRESS, decodeProgress, ownMetadata, withProgress } from './progress-codec.js';
 import type { PartitionReader } from './reader.js';
+import { Revocations } from './revocations.js';
 import { type StartPolicy, startOffsets } from './start-offsets.js';
 import { isRecreated } from './topic-watch.js';
 import type { TransactionalMember } from './transactions/context.js';
@@ -34,8 +35,7 @@ import { reachableFirst } from './unreachable-leaders.js';
 
 export interface MembershipOptions extends StartPolicy, GroupSessionOptions {
   readonly topics: readonly string[];
-  /** How long a revoked partition waits for its running handlers. */
-  readonly revokeDeadlineMs: number;
+  readonly dispatcher: PartitionDispatcher;
   /** See `SubscriptionOptions`. */
   readonly isRequests?: boolean | undefined;
   /** How long finished messages wait for their commit. */
@@ -60,11 +60,6 @@ interface PartitionState {
   readonly text: string;
 }
 
-/** Time to commit and to notify the coordinator, in addition to the handlers' deadline. */
-const REVOKE_MARGIN_MS = 5_000;
-/** Partitions that are released within this interval cause one rebalance. */
-const REVOKE_BATCH_MS = 1_000;
-
 /**
  * A group member: it starts assigned partitions at their committed offsets, commits finished messages, and releases
  * revoked partitions. Background commits never reject: a failed one is retried, unless the partition has a new owner.
@@ -74,6 +69,8 @@ export class Membership implements TransactionalMember {
   readonly ready: Promise<void>;
   readonly session: GroupSession;
   readonly #member: GroupMember;
+  readonly #revocations: Revocations;
+  #revokeDeadlineMs: number;
   readonly #committed = new Map<string, PartitionState>();
   /** By partition, the ID of the topic that its offsets belong to. */
   readonly #topicIds = new Map<string, Uuid>();
@@ -100,6 +97,14 @@ export class Membership implements TransactionalMember {
     });
     this.ready.catch(() => {}); // Callers that await it still get the rejection.
     const { sessionTimeoutMs, heartbeatMs, rebalanceTimeoutMs, metadataMaxAgeMs } = settings;
+    this.#revokeDeadlineMs = settings.revokeDeadlineMs;
+    this.#revocations = new Revocations({
+      clock: cluster.ports.clock,
+      dispatcher: options.dispatcher,
+      reader,
+      isServing: (partition) => reader.has(partition) && !this.session.isRetained(partition),
+      release: (partition) => this.#release(partition),
+    });
     const group = {
       groupId: options.group,
       topics: options.topics,
@@ -107,7 +112,7 @@ export class Membership implements TransactionalMember {
       leaseMs: options.leaseMs,
       heartbeatMs,
       rebalanceTimeoutMs,
-      revokeTimeoutMs: options.revokeDeadlineMs + REVOKE_MARGIN_MS,
+      revokeTimeoutMs: Infinity,
       patternRefreshMs: metadataMaxAgeMs,
       ...(options.isRouted === true && { assignors: [routedMemberAssignor] }),
       ...(options.transactions !== undefined && { isolationLevel: 'read_committed' as const }),
@@ -119,6 +124,7 @@ export class Membership implements TransactionalMember {
       // Others may have joined during the offset lookup. The next round then makes it ready, even if it assigns
       // nothing.
       onRound: () => {
+        this.#revocations.cancelReturned((partition) => this.#member.isTarget(partition));
         this.#dropUngranted();
         this.#settle();
       },
@@ -188,8 +194,9 @@ export class Membership implements TransactionalMember {
     this.moved();
   }
 
-  /** Passes its partitions to the other members. It remains a member, so that callers still find a responder. */
+  /** Passes each partition to the other members when its runs have ended. It remains a member meanwhile. */
   unsubscribe(): void {
+    this.#revokeDeadlineMs = Infinity; // A shutdown has its own deadline.
     this.#member.unsubscribe();
   }
 
@@ -278,27 +285,22 @@ export class Membership implements TransactionalMember {
     return isRecreated(topicId, topic) || partition.partition >= topic.partitions.length;
   }
 
-  /** Partitions that drain quickly are released together, and none waits for another partition's long job. */
-  async #revoked(partitions: readonly TopicPartition[], releasePartitions: ReleasePartitions): Promise<void> {
-    for (const partition of partitions) this.#granted.delete(nameOfPartition(partition));
-    this.#dropUngranted();
-    const done: TopicPartition[] = [];
-    const release = async (partition: TopicPartition): Promise<void> => {
-      await this.#release(partition);
-      done.push(partition);
-    };
-    const all = Promise.all(partitions.map(release));
-    while (!(await waitAtMost(this.cluster.ports.clock, REVOKE_BATCH_MS, all))) releasePartitions(done.splice(0));
-    await all;
+  #revoked(partitions: readonly TopicPartition[], releasePartitions: ReleasePartitions): Promise<void> {
+    if (this.#revokeDeadlineMs < Infinity) this.options.crashTracker?.revoke(partitions.map(nameOfPartition));
+    return this.#revocations.run(partitions, releasePartitions, this.#revokeDeadlineMs);
   }
 
   async #release(partition: TopicPartition): Promise<void> {
     const { transactions, crashTracker } = this.options;
     crashTracker?.revoke([nameOfPartition(partition)]);
-    const assigned = await this.reader.release(partition, this.options.revokeDeadlineMs);
-    const isInterrupted = assigned?.busy === true && this.options.isRequests !== true;
+    this.#granted.delete(nameOfPartition(partition));
+    this.#dropUngranted();
+    const assigned = this.reader.assignedOf(partition);
+    this.reader.revoke([partition]);
+    const isInterrupted =
+      assigned?.busy === true && this.options.isRequests !== true && this.#revokeDeadlineMs < Infinity;
     if (isInterrupted && this.#committed.has(nameOfPartition(partition)) && !this.#isClosing) {
-      const cause = `handlers were still running after revokeDeadlineMs (${this.options.revokeDeadlineMs})`;
+      const cause = `handlers were still running after revokeDeadlineMs (${this.#revokeDeadlineMs}) or their timeoutMs`;
       const text = `${nameOfPartition(partition)} revoked: ${cause}; uncommitted messages will be redelivered`;
       this.cluster.ports.logger.warn(text, { group: this.options.group });
     }
@@ -363,6 +365,7 @@ export class Membership implements TransactionalMember {
       if (canRetain && wasGranted && interrupted.includes(partition)) this.session.retain(partition);
     }
     this.#drop(partitions.filter((partition) => !this.session.isRetained(partition)));
+    this.#drop(this.#revocations.cancelAll());
   }
 
   #drop(partitions: readonly TopicPartition[]): void {

@@ -6,14 +6,14 @@ describe('options of kafka()', () => {
   it('have defaults', () => {
     expect(kafkaSettings({ brokers: ['a:1', 'b', '[::1]:9093', 'unix:/tmp/x'] })).toMatchObject({
       ...KAFKA_DEFAULTS,
+      revokeDeadlineMs: Infinity,
       bootstrap: ['a:1', 'b:9092', '[::1]:9093', 'unix:/tmp/x'],
     });
   });
 
-  it('give jobs a longer revoke deadline than events, unless revokeDeadlineMs is set', () => {
-    expect(kafkaSettings({ brokers: ['a'] })).toMatchObject({ revokeDeadlineMs: 30_000, jobDeadlineMs: 300_000 });
-    const both = { revokeDeadlineMs: 500, jobDeadlineMs: 500 };
-    expect(kafkaSettings({ brokers: ['a'], revokeDeadlineMs: 500 })).toMatchObject(both);
+  it('set no deadline for a moving partition, unless revokeDeadlineMs is given', () => {
+    expect(kafkaSettings({ brokers: ['a'] }).revokeDeadlineMs).toBe(Infinity);
+    expect(kafkaSettings({ brokers: ['a'], revokeDeadlineMs: 500 }).revokeDeadlineMs).toBe(500);
   });
 
   it('that are undefined use their default', () => {

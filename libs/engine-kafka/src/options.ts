@@ -91,8 +91,9 @@ export interface KafkaOptions extends DeprecatedKafkaOptions {
   /** How long a rebalance waits for a member [max.poll.interval.ms]. Default: 60,000. */
   readonly rebalanceTimeoutMs?: number;
   /**
-   * How long a revoked partition of a topic or queue waits for its running handlers, up to a day. Default: 30,000, or
-   * 300,000 for queues.
+   * How long a partition that moves to another instance waits for its running handlers, up to a day. It starts nothing
+   * meanwhile, and the handlers that still run then are aborted and repeated. Default: no limit, and its other keys
+   * continue.
    */
   readonly revokeDeadlineMs?: number;
   /** Positions are committed at most this often [auto.commit.interval.ms]. Default: 250. */
@@ -140,8 +141,6 @@ export type KafkaSettings = Readonly<
     readonly replicationFactor: number;
     readonly topicConfigs: Readonly<Record<string, string>>;
     readonly keepAliveMs?: number | undefined;
-    /** The `revokeDeadlineMs` for queues. */
-    readonly jobDeadlineMs: number;
     /** The default `leaseMs` of handlers: `sessionTimeoutMs` if that was given. */
     readonly leaseMs?: number | undefined;
   }
@@ -160,8 +159,6 @@ export const KAFKA_DEFAULTS = Object.freeze({
   sessionTimeoutMs: 10_000,
   heartbeatMs: 1_000,
   rebalanceTimeoutMs: 60_000,
-  revokeDeadlineMs: 30_000,
-  jobDeadlineMs: 300_000,
   commitMs: 250,
   metadataMaxAgeMs: 30_000,
   fetchWaitMs: 500,
@@ -216,7 +213,7 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
   const settings = {
     ...KAFKA_DEFAULTS,
     ...withoutUndefined(given),
-    jobDeadlineMs: given.revokeDeadlineMs ?? KAFKA_DEFAULTS.jobDeadlineMs,
+    revokeDeadlineMs: given.revokeDeadlineMs ?? Infinity,
     leaseMs: given.sessionTimeoutMs ?? DEFAULT_LEASE_MS,
     tls: tls === true ? {} : tls,
     sasl,

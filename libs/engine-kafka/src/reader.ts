@@ -162,16 +162,6 @@ export class PartitionReader {
     return this.#states.get(nameOfPartition(partition))?.assigned;
   }
 
-  /** Stops fetching a partition and waits up to `deadlineMs` for its handlers. Resolves with its final state. */
-  async release(partition: TopicPartition, deadlineMs: number): Promise<AssignedPartition | undefined> {
-    const state = this.#states.get(nameOfPartition(partition));
-    if (state === undefined) return undefined;
-    this.#stop(state);
-    await state.assigned.release(deadlineMs);
-    if (this.#states.get(nameOfPartition(partition)) === state) this.#states.delete(nameOfPartition(partition));
-    return state.assigned;
-  }
-
   /**
    * Waits up to `deadlineMs` for the handlers of a partition, and then reads it again from the message to retry.
    * Resolves with false if the partition was released meanwhile.

@@ -3,8 +3,6 @@ import type { ClientPorts } from '@trunkline/client';
 import { EMPTY_BYTES, asError } from '@trunkline/kernel';
 import type { Publisher } from './publisher.js';
 
-/** Most requests finish within this time. Their responder then just leaves, which takes one rebalance instead of three. */
-const CLOSE_GRACE_MS = 250;
 const FLUSH_TIMEOUT_MS = 5_000;
 
 /** Lets a responder give up its partitions while requests are running. See `SubscriptionOptions.isRequests`. */
@@ -29,11 +27,6 @@ export class RequestHandover {
       .finally(() => this.#writes.delete(write));
     this.#writes.add(write);
   };
-
-  /** Calls `unsubscribe` if the drain takes long, since the requests in this member's partitions wait meanwhile. */
-  async whileDraining(drained: Promise<unknown>, unsubscribe: () => void): Promise<void> {
-    if (!(await waitAtMost(this.ports.clock, CLOSE_GRACE_MS, drained))) unsubscribe();
-  }
 
   /** Waits for the requeued requests to be written. */
   async flush(): Promise<void> {

@@ -24,6 +24,7 @@ import {
   offsetsFor,
 } from '@trunkline/client';
 import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
+import type { Timer } from '@trunkline/kernel';
 import { existingTopic } from './channels.js';
 import { asTrunklineError } from './errors.js';
 import { joinClassicGroup } from './leases/group-type.js';
@@ -41,6 +42,8 @@ import { TransactionalDeliveries } from './transactions/transactional-deliveries
 
 /** The time for the final commit and for leaving the group, after the handlers' deadline. */
 const LEAVE_TIMEOUT_MS = 5_000;
+/** Most runs end within this time of a shutdown. Their member then just leaves, which takes one rebalance, not three. */
+const HAND_OVER_AFTER_MS = 250;
 /** Empty fetches of a quiet subscription are most of the cost of an idle process. */
 const QUIET_WAIT_FACTOR = 4;
 
@@ -65,6 +68,7 @@ export class KafkaSubscription implements Subscription {
   #member: Membership | undefined;
   #topics: TopicWatch | undefined;
   #state: 'starting' | 'running' | 'paused' | 'closed' = 'starting';
+  #handOverTimer: Timer | undefined;
   #closing: Promise<void> | undefined;
   #end: () => void = () => {};
   readonly ended = new Promise<void>((resolve) => (this.#end = resolve));
@@ -96,6 +100,7 @@ export class KafkaSubscription implements Subscription {
       requeue: this.#handover?.requeue,
       preferred: options.preferred ?? [],
       assigned: options.assigned,
+      hasTimedOut: options.hasTimedOut,
       skipsInheritedDelays: options.skipsInheritedDelays,
       log: partitionLog(cluster, options),
       clock: cluster.ports.clock,
@@ -208,13 +213,17 @@ export class KafkaSubscription implements Subscription {
     this.#dispatcher.resize(capacity);
   }
 
+  handOver(): void {
+    this.#handOverTimer ??= this.cluster.ports.clock.after(HAND_OVER_AFTER_MS, () => this.#member?.unsubscribe());
+  }
+
   close(deadlineMs: number): Promise<void> {
     this.#closing ??= this.#close(deadlineMs);
     return this.#closing;
   }
 
   async #start(): Promise<void> {
-    const { channels, mode, from, isWork } = this.options;
+    const { channels, mode, from } = this.options;
     await this.cluster.refresh(channels, true); // With a cached count, old partitions would later look new.
     const topics = await Promise.all(channels.map((channel) => existingTopic(this.cluster, channel)));
     if (mode.kind === 'history') return await this.#readHistory(partitionsOf(topics, mode.partition), mode);
@@ -226,7 +235,7 @@ export class KafkaSubscription implements Subscription {
       from === 'latest' ? await coveredPartitions(this.cluster, mode.group, topics, READY_TIMEOUT_MS) : undefined;
     if (this.#state === 'closed') return;
     this.#watchTopics(topics);
-    const { revokeDeadlineMs, jobDeadlineMs, sessionTimeoutMs } = this.settings;
+    const { sessionTimeoutMs } = this.settings;
     const leaseMs = partitionLeaseMs(this.options, this.settings.leaseMs ?? DEFAULT_LEASE_MS, sessionTimeoutMs);
     const member = new Membership(this.cluster, this.settings, this.#reader, {
       group: mode.group,
@@ -234,7 +243,7 @@ export class KafkaSubscription implements Subscription {
       from,
       isNew: (partition) =>
         this.#topics!.isNew(partition) || partition.partition >= (covered?.get(partition.topic) ?? Infinity),
-      revokeDeadlineMs: isWork === true ? jobDeadlineMs : revokeDeadlineMs,
+      dispatcher: this.#dispatcher,
       isRequests: this.options.isRequests,
       commitMs: this.options.commitsImmediately === true ? 0 : this.settings.commitMs,
       transactions: this.#transactions,
@@ -287,14 +296,13 @@ export class KafkaSubscription implements Subscription {
 
   #createTransactions(group: string, deliver: Deliver): TransactionalDeliveries {
     const { cluster, settings } = this;
-    const deadlineMs = this.options.isWork === true ? settings.jobDeadlineMs : settings.revokeDeadlineMs;
     const context: TransactionContext = {
       cluster,
       settings,
       group,
       member: () => this.#member!,
       leaderEpochOf: (partition) => this.#reader.leaderEpochOf(partition),
-      reread: (partition, retry) => this.#reader.reread(partition, retry, deadlineMs),
+      reread: (partition, retry) => this.#reader.reread(partition, retry, settings.revokeDeadlineMs),
     };
     return new TransactionalDeliveries(context, deliver);
   }
@@ -369,9 +377,9 @@ export class KafkaSubscription implements Subscription {
     this.#topics?.close();
     this.#crashTracker?.revoke();
     try {
-      const drained = this.#dispatcher.drain(deadlineMs);
-      await this.#handover?.whileDraining(drained, () => this.#member?.unsubscribe());
-      await drained;
+      this.handOver();
+      await this.#dispatcher.drain(deadlineMs);
+      this.#handOverTimer?.cancel();
       this.#dispatcher.close(); // Handlers that still run are abandoned; finished messages are committed.
       await this.#handover?.flush();
       await this.#transactions?.close();

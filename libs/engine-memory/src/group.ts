@@ -13,8 +13,9 @@ export interface Member {
   readonly options: Pick<SubscriptionOptions, 'isRouted'>;
   /** Reads a partition from an offset. */
   take(partition: MemoryPartition, offset: number): void;
-  /** Stops reading and waits for running handlers. Acknowledged messages are committed when it resolves. */
-  give(partition: MemoryPartition): Promise<void>;
+  /** Resolves with true once the partition's runs have ended and are committed, or with false after `keep`. */
+  give(partition: MemoryPartition): Promise<boolean>;
+  keep(partition: MemoryPartition): void;
 }
 
 /** The members and positions of a group that leases jobs instead of owning partitions. */
@@ -41,7 +42,8 @@ export class MemoryGroup {
   constructor(readonly store: PartitionSource) {}
 
   get size(): number {
-    return this.#members.length + (this.leases?.size ?? 0);
+    // A member that has left counts until it has given up its last partition.
+    return new Set([...this.#members, ...this.#owners.values()]).size + (this.leases?.size ?? 0);
   }
 
   /** See `CallRouting.unroutedMembers`. */
@@ -100,7 +102,7 @@ export class MemoryGroup {
     this.#rebalance();
   }
 
-  /** Removes a member that has stopped reading, and reassigns its partitions. */
+  /** Removes a member, and reassigns each of its partitions once its handlers have finished. */
   leave(member: Member): void {
     const at = this.#members.indexOf(member);
     if (at !== -1) this.#members.splice(at, 1);
@@ -109,7 +111,7 @@ export class MemoryGroup {
 
   /** See `EngineAdmin.moveGroup`. */
   movePositions({ targets, skipsUnfinished, onNoPosition }: GroupMove): boolean {
-    if (this.size > 0 || this.#owners.size > 0) return false;
+    if (this.size > 0) return false;
     for (const { channel, partition: index, offset } of targets) {
       const partition = this.store.partitionsOf(channel)[index];
       if (partition === undefined) continue;
@@ -160,6 +162,7 @@ export class MemoryGroup {
     const wanted = this.#assignment();
     for (const [partition, owner] of this.#owners) {
       if (wanted.get(partition) !== owner && !this.#moving.has(partition)) void this.#move(partition, owner);
+      else if (wanted.get(partition) === owner && this.#moving.has(partition)) owner.keep(partition);
     }
     for (const [partition, member] of wanted) {
       if (this.#owners.has(partition)) continue;
@@ -172,9 +175,9 @@ export class MemoryGroup {
   /** The new owner is chosen after the release, because members may change meanwhile. */
   async #move(partition: MemoryPartition, owner: Member): Promise<void> {
     this.#moving.add(partition);
-    await owner.give(partition);
+    const isGiven = await owner.give(partition);
     this.#moving.delete(partition);
-    this.#owners.delete(partition);
+    if (isGiven) this.#owners.delete(partition);
     this.#rebalance();
   }
 

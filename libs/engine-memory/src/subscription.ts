@@ -22,10 +22,6 @@ interface ReadState {
   next: number;
 }
 
-/** How long a revoked partition waits for its running handlers. Jobs get longer than events. */
-const REVOKE_DEADLINE_MS = 30_000;
-const JOB_DEADLINE_MS = 300_000;
-
 /** A group, broadcast or history subscription. */
 export class MemorySubscription implements Subscription, Member {
   readonly #states = new Map<MemoryPartition, ReadState>();
@@ -49,6 +45,7 @@ export class MemorySubscription implements Subscription, Member {
       concurrency,
       preferred: options.preferred ?? [],
       assigned: options.assigned,
+      hasTimedOut: options.hasTimedOut,
       skipsInheritedDelays: options.skipsInheritedDelays,
       log: options.isEvents === true ? { read: this.#reread.bind(this), missed: options.missed } : undefined,
       clock: settings.clock,
@@ -87,11 +84,18 @@ export class MemorySubscription implements Subscription, Member {
     this.#dispatcher.resize(capacity);
   }
 
+  handOver(): void {
+    this.group?.leave(this);
+  }
+
   async close(deadlineMs: number): Promise<void> {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
     for (const { stop } of this.#states.values()) stop();
-    await this.#dispatcher.drain(deadlineMs);
+    const drained = this.#dispatcher.drain(deadlineMs);
+    // Callers must still find a responder.
+    if (this.options.isRequests !== true && this.#dispatcher.inFlight > 0) this.handOver();
+    await drained;
     for (const [partition, { assigned }] of this.#states) this.group?.progress.set(partition, assigned.progress);
     this.#dispatcher.close();
     this.group?.leave(this);
@@ -100,7 +104,7 @@ export class MemorySubscription implements Subscription, Member {
   }
 
   take(partition: MemoryPartition, offset: number): void {
-    const known = this.options.isEvents === true ? this.group?.progress.get(partition) : undefined;
+    const known = this.group?.progress.get(partition);
     const assigned = this.#dispatcher.assign(partition.channel, partition.index, offset, known);
     let isQueued = false;
     const wake = (): void => {
@@ -134,15 +138,20 @@ export class MemorySubscription implements Subscription, Member {
     history.begin();
   }
 
-  async give(partition: MemoryPartition): Promise<void> {
+  async give(partition: MemoryPartition): Promise<boolean> {
     const state = this.#states.get(partition);
-    if (state === undefined) return;
+    if (state === undefined) return true;
+    if (!(await this.#dispatcher.handOver(state.assigned))) return false;
     state.stop();
-    const deadlineMs = this.options.isWork === true ? JOB_DEADLINE_MS : REVOKE_DEADLINE_MS;
-    if (this.#state !== 'closed') await state.assigned.release(deadlineMs);
     this.group?.progress.set(partition, state.assigned.progress);
     this.#states.delete(partition);
     this.#byAssigned.delete(state.assigned);
+    return true;
+  }
+
+  keep(partition: MemoryPartition): void {
+    const state = this.#states.get(partition);
+    if (state !== undefined) this.#dispatcher.keep(state.assigned);
   }
 
   /** Offers messages until the partition is exhausted or the dispatcher is full. */

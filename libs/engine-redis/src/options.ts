@@ -79,8 +79,9 @@ export interface RedisOptions extends DeprecatedRedisOptions {
    */
   readonly leaseMs?: number;
   /**
-   * How long a revoked partition of a topic or queue waits for its running handlers. Default: 30,000, or 300,000 for
-   * queues.
+   * How long a partition that moves to another instance waits for its running handlers, up to a day. It starts nothing
+   * meanwhile, and the handlers that still run then are aborted and repeated. Default: no limit, and its other keys
+   * continue.
    */
   readonly revokeDeadlineMs?: number;
   /**
@@ -128,8 +129,6 @@ export type RedisSettings = Readonly<
     readonly username: string | undefined;
     readonly password: string | undefined;
     readonly tls: ConnectionOptions | undefined;
-    /** The `revokeDeadlineMs` for queues. */
-    readonly jobDeadlineMs: number;
     /** The `leaseMs` for leased jobs. */
     readonly jobLeaseMs: number;
     /** The default `leaseMs` of handlers: how long a connected process may be silent. */
@@ -154,8 +153,6 @@ export const REDIS_DEFAULTS = Object.freeze({
   deliveryTimeoutMs: 30_000,
   maxBufferBytes: 67_108_864,
   leaseMs: 10_000,
-  revokeDeadlineMs: 30_000,
-  jobDeadlineMs: 300_000,
   jobLeaseMs: 30_000,
   commitMs: 10,
   waitAof: 0,
@@ -205,10 +202,9 @@ export function redisSettings(options: RedisOptions): RedisSettings {
     url === undefined
       ? listed + (sentinel === undefined ? '' : ` (sentinels of ${sentinel.name})`)
       : hostAndPortOf(url);
-  const jobDeadlineMs = given.revokeDeadlineMs ?? REDIS_DEFAULTS.jobDeadlineMs;
   const jobLeaseMs = given.leaseMs ?? REDIS_DEFAULTS.jobLeaseMs;
   const blockMs = given.leaseMs ?? DEFAULT_LEASE_MS;
-  const all = { ...REDIS_DEFAULTS, clock: nodeClock, ...defined, blockMs, jobDeadlineMs, jobLeaseMs };
+  const all = { ...REDIS_DEFAULTS, clock: nodeClock, ...defined, blockMs, jobLeaseMs };
   const settings = { ...all, url, nodes: servers, sentinel, username, password, where };
   for (const [name, [min, max]] of Object.entries(RANGES)) {
     const value: unknown = Reflect.get(settings, name);
@@ -231,7 +227,13 @@ export function redisSettings(options: RedisOptions): RedisSettings {
     );
   }
   if (settings.waitAof > 0 && nodes.length > 0) throw misuse('waitAof is not supported with nodes (a Redis Cluster)');
-  return Object.freeze({ ...settings, ...withoutKeyPrefix(url, settings.prefix), tls: tls === true ? {} : tls });
+  const revokeDeadlineMs = given.revokeDeadlineMs ?? Infinity;
+  return Object.freeze({
+    ...settings,
+    revokeDeadlineMs,
+    ...withoutKeyPrefix(url, settings.prefix),
+    tls: tls === true ? {} : tls,
+  });
 }
 
 /**

@@ -18,6 +18,8 @@ const INITIAL_READ_MESSAGES = 16;
 const TARGET_READ_BYTES = 4_194_304;
 /** The limit on buffered pushed batches. Further ones are read from the stream. */
 const MAX_PUSHED_BATCHES = 100;
+/** After a loss of data, a broadcast reads nothing while it waits this long for its running handlers. */
+const REWIND_WAIT_MS = 30_000;
 const DELAYED = Buffer.from('delayed');
 
 export interface ReaderOptions {
@@ -292,7 +294,7 @@ export class PartitionReader {
       return onTruncation.stopped();
     }
     this.#isRewinding = true;
-    const position = await this.#assigned.release(context.settings.revokeDeadlineMs);
+    const position = await this.#assigned.release(Math.min(REWIND_WAIT_MS, context.settings.revokeDeadlineMs));
     const reply = await context.reads.run(REWIND, [this.#keys.log, this.#keys.end], [position, this.#cursor.timeMs]);
     if (this.#isStopped) return;
     reportTruncation(context, this.#assigned, this.#cursor);

@@ -52,6 +52,7 @@ export class RedisSubscription implements Subscription {
       concurrency,
       preferred: options.preferred ?? [],
       assigned: options.assigned,
+      hasTimedOut: options.hasTimedOut,
       log: options.isEvents === true ? { read: this.#reread.bind(this), missed: options.missed } : undefined,
       clock: context.settings.clock,
       deliver: (delivery) => this.#group?.crashTracker?.deliver(delivery) ?? deliver(delivery),
@@ -118,6 +119,10 @@ export class RedisSubscription implements Subscription {
     this.#dispatcher.resize(capacity);
   }
 
+  handOver(): void {
+    void this.#group?.handOver();
+  }
+
   close(deadlineMs: number): Promise<void> {
     this.#closing ??= this.#close(deadlineMs);
     return this.#closing;
@@ -137,7 +142,7 @@ export class RedisSubscription implements Subscription {
   }
 
   async #start(): Promise<void> {
-    const { channels, mode, from, isWork } = this.options;
+    const { channels, mode, from } = this.options;
     const configs = this.#configs;
     for (const channel of channels) configs.set(channel, await this.context.channels.find(channel));
     if (mode.kind !== 'history' && this.#state !== 'closed') {
@@ -146,8 +151,7 @@ export class RedisSubscription implements Subscription {
       );
     }
     if (mode.kind === 'group') {
-      const { jobDeadlineMs, revokeDeadlineMs: eventDeadlineMs, blockMs, leaseMs } = this.context.settings;
-      const revokeDeadlineMs = isWork === true ? jobDeadlineMs : eventDeadlineMs;
+      const { revokeDeadlineMs, blockMs, leaseMs } = this.context.settings;
       const group = {
         group: mode.group,
         from,
@@ -270,7 +274,10 @@ export class RedisSubscription implements Subscription {
     this.#removeGrowthListener?.();
     await this.#group?.stop();
     this.#group?.crashTracker?.revoke();
-    await this.#dispatcher.drain(deadlineMs);
+    const drained = this.#dispatcher.drain(deadlineMs);
+    // Callers must still find a responder.
+    if (this.options.isRequests !== true && this.#dispatcher.inFlight > 0) this.handOver();
+    await drained;
     for (const reader of this.#readers.values()) reader.stop();
     this.#dispatcher.close();
     await this.#group?.leave();

@@ -37,7 +37,8 @@ export class GroupReaders implements PartitionOwner {
   readonly #membership: Membership;
   readonly #stalls: StallDetector;
   readonly #leases = new Map<string, Lease>();
-  readonly #releasing = new Set<Lease>();
+  /** Each promise resolves when the partition is released or kept. */
+  readonly #releasing = new Map<Lease, Promise<void>>();
 
   constructor(
     private readonly context: RedisContext,
@@ -77,16 +78,16 @@ export class GroupReaders implements PartitionOwner {
     await this.#membership.stop();
   }
 
+  /** Releases each partition when its own runs have ended. The dispatcher must start nothing more. */
+  async handOver(): Promise<void> {
+    await this.stop();
+    await Promise.all([this.#membership.deregister(), this.#releaseAll()]);
+  }
+
   /** Commits and releases all partitions. The caller must have closed the dispatcher. */
   async leave(): Promise<void> {
-    const { keys, trimmer } = this.context;
     this.context.exclusiveRun.delete(this.dispatcher);
-    await Promise.all([...this.#leases].map(([name, lease]) => lease.release(this.#untrack(name, lease))));
-    for (const { assigned } of this.#leases.values()) {
-      const { channel, partition } = assigned;
-      trimmer.used(keys.partition(channel, partition), this.options.channels.get(channel)!, 0, 0);
-    }
-    this.#leases.clear();
+    await this.#releaseAll();
     await this.#membership.leave();
   }
 
@@ -159,21 +160,47 @@ export class GroupReaders implements PartitionOwner {
     }
   }
 
-  async revoke(channel: string, partition: number): Promise<void> {
+  async revoke(channel: string, partition: number, deadlineMs = this.options.revokeDeadlineMs): Promise<void> {
     const name = partitionName(channel, partition);
     const lease = this.#leases.get(name);
     if (lease === undefined || this.#releasing.has(lease)) return;
-    this.#releasing.add(lease);
-    this.readers.get(name)?.stop();
-    this.crashTracker?.revoke([name]);
-    await lease.assigned.release(this.options.revokeDeadlineMs);
-    await lease.release(this.#untrack(name, lease));
-    this.#releasing.delete(lease);
-    this.#forget(name, lease);
+    const released = this.#release(name, lease, deadlineMs);
+    this.#releasing.set(lease, released);
+    await released;
+  }
+
+  keep(channel: string, partition: number): void {
+    const lease = this.#leases.get(partitionName(channel, partition));
+    if (lease !== undefined && this.#releasing.has(lease) && this.dispatcher.keep(lease.assigned))
+      this.#releasing.delete(lease);
   }
 
   renew(nowMs: number): void {
     for (const lease of this.#leases.values()) lease.renew(nowMs);
+  }
+
+  async #releaseAll(): Promise<void> {
+    // A shutdown has its own deadline.
+    for (const { assigned } of this.#leases.values()) void this.revoke(assigned.channel, assigned.partition, Infinity);
+    await Promise.all(this.#releasing.values());
+  }
+
+  async #release(name: string, lease: Lease, deadlineMs: number): Promise<void> {
+    const { keys, trimmer } = this.context;
+    const { channel, partition } = lease.assigned;
+    if (deadlineMs < Infinity) this.#stopReading(name, lease);
+    if (!(await this.dispatcher.handOver(lease.assigned, deadlineMs))) return;
+    this.#stopReading(name, lease);
+    await lease.release(this.#untrack(name, lease));
+    trimmer.used(keys.partition(channel, partition), this.options.channels.get(channel)!, 0, 0);
+    this.#releasing.delete(lease);
+    this.#forget(name, lease);
+  }
+
+  #stopReading(name: string, lease: Lease): void {
+    if (this.#leases.get(name) !== lease) return;
+    this.readers.get(name)?.stop();
+    this.crashTracker?.revoke([name]);
   }
 
   #interrupted({ channel, partition, position }: AssignedPartition, cause: LeaseLoss): void {

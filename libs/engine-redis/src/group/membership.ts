@@ -31,6 +31,8 @@ export interface PartitionOwner {
   assign(channel: string, partition: number, acquired: Acquired): Promise<void>;
   /** Waits for the partition's running handlers, then releases it. */
   revoke(channel: string, partition: number): Promise<void>;
+  /** Cancels a `revoke`, if that is still possible. */
+  keep(channel: string, partition: number): void;
   /** Renews all leases. */
   renew(nowMs: number): void;
 }
@@ -124,6 +126,11 @@ export class Membership {
   async leave(): Promise<void> {
     this.#endHeartbeat?.();
     this.#endPresence?.();
+    await this.deregister();
+  }
+
+  /** Leaves its share to the other members. It must have been stopped. Its leases are still renewed. */
+  async deregister(): Promise<void> {
     // If this fails, the membership expires by itself.
     await Promise.all([...this.options.channels.keys()].map((channel) => this.#register(channel, 0).catch(() => {})));
   }
@@ -209,6 +216,7 @@ export class Membership {
     const share = shareOf(memberIndex, members.length, partitions, fnv1a(Buffer.from(channel)));
     this.#assignments.set(channel, { members: new Set(members), partitions, share });
     const held = this.owner.held(channel);
+    for (const partition of held.slice(0, share)) this.owner.keep(channel, partition);
     // Not awaited: handlers may take long, and heartbeats must continue meanwhile.
     for (const partition of held.slice(share)) void this.owner.revoke(channel, partition);
     // Each member starts at a different partition, to avoid contention.

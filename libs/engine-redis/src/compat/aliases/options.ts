@@ -9,6 +9,10 @@ export interface DeprecatedRedisOptions {
 }
 
 export const DEPRECATED_DEFAULTS = {
+  /** @deprecated A moving partition has no deadline by default. */
+  revokeDeadlineMs: 30_000,
+  /** @deprecated A moving partition has no deadline by default. */
+  jobDeadlineMs: 300_000,
   /** @deprecated Use `maxMessageBytes`. */
   messageBytesMax: 1_048_576,
   /** @deprecated Use `maxBufferBytes`. */
