@@ -93,8 +93,8 @@ export class MemorySubscription implements Subscription, Member {
     this.#state = 'closed';
     for (const { stop } of this.#states.values()) stop();
     const drained = this.#dispatcher.drain(deadlineMs);
-    // Callers must still find a responder.
-    if (this.options.isRequests !== true && this.#dispatcher.inFlight > 0) this.handOver();
+    // A responder, exclusive or not, remains a member, so that callers still find one.
+    if (this.options.isRequests === undefined && this.#dispatcher.inFlight > 0) this.handOver();
     await drained;
     for (const [partition, { assigned }] of this.#states) this.group?.progress.set(partition, assigned.progress);
     this.#dispatcher.close();

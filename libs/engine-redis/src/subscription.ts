@@ -275,8 +275,8 @@ export class RedisSubscription implements Subscription {
     await this.#group?.stop();
     this.#group?.crashTracker?.revoke();
     const drained = this.#dispatcher.drain(deadlineMs);
-    // Callers must still find a responder.
-    if (this.options.isRequests !== true && this.#dispatcher.inFlight > 0) this.handOver();
+    // A responder, exclusive or not, remains a member, so that callers still find one.
+    if (this.options.isRequests === undefined && this.#dispatcher.inFlight > 0) this.handOver();
     await drained;
     for (const reader of this.#readers.values()) reader.stop();
     this.#dispatcher.close();
