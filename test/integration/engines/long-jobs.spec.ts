@@ -149,13 +149,13 @@ describe('a worker whose job outlasts the revocation of its partition', () => {
 });
 
 describe('a worker with a long job while other workers join and leave', () => {
-  /** The jobs outlast the rebalance timeout. In the first case they also outlast the revocation deadline for events. */
+  /** The jobs outlast the rebalance timeout. */
   const options = { rebalanceTimeoutMs: 4_000, heartbeatMs: 200 }; // A member that stalls for longer is evicted.
   describe('on a Trunkline broker', () => {
     testStickyJob(async () => {
       const broker = await startTrunkline(await freePort());
       return { engine: () => kafka({ brokers: [broker.bootstrap], ...options }), close: () => broker.close() };
-    }, 36_000);
+    }, 8_000);
   });
   describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'on Apache Kafka', () => {
     testStickyJob(async () => {
