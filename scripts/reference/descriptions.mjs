@@ -101,7 +101,7 @@ export const DESCRIPTIONS = {
     contentType: "The codec's media type.",
     ceSpecVersion: '`1.0`.',
     ceId: 'The unique id of an event or job.',
-    ceType: "The contract's name.",
+    ceType: "The kind of an event, or else the contract's name.",
     ceSource: '`/<service>` of the sender.',
     ceTime: 'When it was sent, in ISO 8601.',
     claimBytes: 'The size of that payload.',

@@ -10,6 +10,7 @@ import { createTestBus } from 'trunkline/testing';
 import { until } from '@trunkline/testing';
 import * as calls from './calls.js';
 import { startWithoutNest } from './concepts.js';
+import * as kinds from './event-kinds.js';
 import { RetryingWorker, redriveRejected } from './failures.js';
 import { AppModule } from './getting-started/app.module.js';
 import { Mailer } from './mailer.js';
@@ -63,6 +64,15 @@ describe('topics', () => {
     expect(test.sent(topics.StockReserved)).toMatchObject([{ payload: { id: '1' } }]);
     expect([warehouse.counted, warehouse.cache.size]).toEqual([['1'], 0]);
     expect(await topics.readHistory(bus, new Date(0))).toEqual([[0, '1']]);
+  });
+
+  it('handles kinds in order, and reads a structured CloudEvent', async () => {
+    const { app, test, bus } = await start(kinds.Stock);
+    await kinds.placeAndCancel(bus, '1');
+    await bus.publish(kinds.Placed, { id: '2', sku: 'bell' });
+    await bus.publish(kinds.Payments, { id: 'a', source: '/bank', type: 'payment.settled', data: { cents: 5 } });
+    await test.idle();
+    expect(app.get(kinds.Stock)).toMatchObject({ reserved: new Map([['2', 'bell']]), cents: 5 });
   });
 
   it('loads a table without its deleted keys', async () => {

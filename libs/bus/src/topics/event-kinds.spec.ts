@@ -116,6 +116,17 @@ it('does not take the CloudEvents type of a plain event for a kind', async () =>
   expect(handle.health().deadLettered).toBe(1);
 });
 
+it('follows channelNames', async () => {
+  const bus = harness.bus('shop', { channelNames: { prefix: 'test.' } });
+  const seen: string[] = [];
+  for (const each of [Placed, Cancelled])
+    bus.subscribe(each, (_, { channel, kind }) => void seen.push(`${channel} ${kind}`));
+  await bus.start();
+  for (const kind of [Cancelled, Placed]) await bus.publish(kind, 'a', { key: 'a' });
+  await harness.pass(1_000);
+  expect(seen).toEqual(['test.orders cancelled', 'test.orders placed']);
+});
+
 it('documents each kind in AsyncAPI, where only removing one is a breaking change', () => {
   const documentOf = (contract: Contract) => asyncApi({ title: 'Shop', version: '1', contracts: [contract] });
   const [all, fewer] = [documentOf(Placed), documentOf(topic('orders', text()).eventKind('placed', text()))];
