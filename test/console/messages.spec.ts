@@ -62,6 +62,24 @@ it('follows an order to its e-mail', async () => {
   expect(await drawer.getByRole('region', { name: 'Payload' }).innerText()).toContain(`"to": "busy-${id}@example.com"`);
 });
 
+it('publishes a kind of event with its own schema, and names the kind in the list', async () => {
+  const orderId = unique('parcel');
+  const page = await openConsole(`/messages?view=tail&channel=shipments&text=${orderId}`);
+  await page.getByText('Live', { exact: true }).waitFor();
+  await page.getByRole('button', { name: 'Send a message' }).click();
+  const drawer = page.getByRole('dialog');
+  const payload = drawer.getByLabel('Payload');
+  expect(await payload.inputValue()).toContain('trackingCode');
+  await drawer.getByLabel('Event kind').selectOption('delivered');
+  expect(await payload.inputValue()).toContain('leftAt');
+  await payload.fill(JSON.stringify({ orderId, email: 'ada@example.com', leftAt: 'the door' }));
+  await drawer.getByRole('button', { name: 'Publish' }).click();
+  await drawer.getByText('Published to shipments').waitFor();
+  await screenshot(page, 'messages-send-kind');
+  await page.keyboard.press('Escape');
+  await page.getByRole('row').filter({ hasText: 'shipments · delivered' }).waitFor();
+});
+
 it('publishes through the form, and shows markup as text in the tail, the details and the flow', async () => {
   const id = unique('form');
   const page = await openConsole(`/messages?view=tail&channel=orders.placed&text=${id}`);

@@ -163,7 +163,8 @@ export class HandlerBinder {
 
   #run(handler: DiscoveredHandler, isCall: boolean): RunHandler {
     let run: RunHandler | undefined;
-    const build = (): RunHandler => (run = withHandlerLabel(handler, () => this.runner.runner(handler, isCall)));
+    const build = (): RunHandler =>
+      (run = withHandlerLabel(handler, () => this.runner.runner(handler, isCall, this.bus)));
     this.#pending.push(build);
     // A responder that a start-up hook calls runs before `finish`.
     return this.hooks.wrapHandler((payload, message) => (run ?? build())(payload, message), handler);

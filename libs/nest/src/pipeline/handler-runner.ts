@@ -1,5 +1,5 @@
 import { ContextIdFactory, type ExternalContextCreator, ModuleRef, type ModulesContainer } from '@nestjs/core';
-import type { Message } from '@trunkline/bus';
+import type { Bus, Message } from '@trunkline/bus';
 import { handledContracts } from '@trunkline/bus/engine';
 import { ChangedResultLog } from './changed-result-log.js';
 import { checkDeclaredEnhancers } from './declared-enhancers.js';
@@ -31,7 +31,7 @@ export class HandlerRunner {
   }
 
   /** Returns the handler as a function of payload and message. `isCall` decides how Nest's HTTP errors are reported. */
-  runner(handler: DiscoveredHandler, isCall: boolean): RunHandler {
+  runner(handler: DiscoveredHandler, isCall: boolean, bus: Pick<Bus, 'channelOf'>): RunHandler {
     const failed = (reason: unknown): never => {
       throw toBusError(reason, isCall);
     };
@@ -40,7 +40,7 @@ export class HandlerRunner {
     checkDeclaredEnhancers(handler, host);
     const scopedGlobals = unresolvedGlobals(handler, this.#globals);
     const results = resultLogOf(handler);
-    return withoutSecondTransform(handler, (piped) => {
+    return withoutSecondTransform(handler, bus, (piped) => {
       const pipeline = handlerPipeline(this.#contexts, piped, moduleKey);
       if (isSingleton(wrapper) && scopedGlobals.length === 0)
         return this.#globals.apply(() => pipeline.singleton(wrapper.instance, failed), results);

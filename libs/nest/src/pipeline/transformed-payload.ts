@@ -1,10 +1,10 @@
 import { types as valueTypes } from 'node:util';
 import type { ExternalContextCreator } from '@nestjs/core';
-import type { Message } from '@trunkline/bus';
+import type { Bus, Message } from '@trunkline/bus';
 import { kindNameOf, kindsOf } from '@trunkline/bus/engine';
 import { decodedClass } from '../codecs/dto.js';
 import { transformerMetadata } from '../codecs/transformer-metadata.js';
-import { type HandlerTarget, isList, targetName } from '../decorators/handler-target.js';
+import { type HandlerTarget, isList } from '../decorators/handler-target.js';
 import { payloadIndex } from '../decorators/parameter-decorators.js';
 import type { DiscoveredHandler } from '../discovery/explorer.js';
 import type { RunHandler } from '../module/test-hooks.js';
@@ -22,6 +22,7 @@ export interface PipedHandler extends DiscoveredHandler {
  */
 export function withoutSecondTransform(
   handler: DiscoveredHandler,
+  bus: Pick<Bus, 'channelOf'>,
   build: (handler: PipedHandler) => RunHandler,
 ): RunHandler {
   const { metadata, methodName, prototype } = handler;
@@ -32,7 +33,8 @@ export function withoutSecondTransform(
   if (metadata.kind === 'schedule' || typeof type !== 'function') return typed;
   if (!decodesTo(metadata.contract, type) || !transformerMetadata().rewritesValues(type)) return typed;
   const untyped = build({ ...handler, parameterTypes: types.with(index, Object) });
-  return (payload, message) => (decodesTo(metadata.contract, type, message) ? untyped : typed)(payload, message);
+  return (payload, message) =>
+    (decodesTo(receiverOf(metadata.contract, message, bus), type, message) ? untyped : typed)(payload, message);
 }
 
 /** Runs `create`, which must be synchronous. The method's own metadata is unchanged: it may also be an HTTP route. */
@@ -44,14 +46,17 @@ export function withParameterTypes<T>(contexts: ExternalContextCreator, handler:
   return whileOverridden(contexts, { getMetadata }, create);
 }
 
+/** The member of a list whose codec has decoded the message. All members that are names have the same codec. */
+function receiverOf(target: HandlerTarget, { channel, kind }: Message, bus: Pick<Bus, 'channelOf'>): HandlerTarget {
+  if (!isList(target)) return target;
+  const ofKind = (name: string): HandlerTarget | undefined =>
+    target.find((each) => typeof each !== 'string' && bus.channelOf(each) === channel && kindNameOf(each) === name);
+  return ofKind(kind ?? '') ?? ofKind('') ?? target.filter((each) => typeof each === 'string');
+}
+
 /** Whether the payload of `message` is a validated instance of `type`. Without a message: whether any can be. */
 function decodesTo(target: HandlerTarget, type: object, message?: Message): boolean {
-  if (isList(target)) {
-    const topics = message === undefined ? target : target.filter((each) => targetName(each) === message.channel);
-    const ofKind = topics.filter((each) => typeof each !== 'string' && kindNameOf(each) === message?.kind);
-    const own = topics.filter((each) => message === undefined || typeof each === 'string' || kindNameOf(each) === '');
-    return (ofKind.length > 0 ? ofKind : own).some((each) => decodesTo(each, type));
-  }
+  if (isList(target)) return target.some((each) => decodesTo(each, type));
   if (typeof target === 'string' || valueTypes.isRegExp(target)) return true;
   const kinds = target.kind === 'queue' ? kindsOf(target) : undefined;
   const contracts =

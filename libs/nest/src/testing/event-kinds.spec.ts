@@ -3,6 +3,8 @@ import { afterEach, expect, it } from '@jest/globals';
 import { Injectable, type Provider, UsePipes, ValidationPipe } from '@nestjs/common';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { memory } from '@trunkline/engine-memory';
+import { silentLogger } from '@trunkline/kernel';
+import { until } from '@trunkline/testing';
 import { Transform } from 'class-transformer';
 import { IsInt } from 'class-validator';
 import {
@@ -74,6 +76,19 @@ it('creates an external topic, and records runs, sends and dead letters by kind'
   expect(test.sent(Cancelled)).toMatchObject([{ payload: 'late' }]);
   expect(await test.deadLetters(Cancelled)).toMatchObject([{ payload: 'late' }]);
   expect(await test.deadLetters(Orders)).toMatchObject([{ payload: 'late' }, { payload: 3 }]);
+});
+
+it("transforms the payload of a list's kind once when its topic is renamed", async () => {
+  const engine = memory();
+  await engine.start();
+  await engine.ensure([{ channel: 'eu.orders' }]);
+  const options = { service: 'shop', engine, logger: silentLogger, channelNames: { prefix: 'eu.' } };
+  app = await Test.createTestingModule({ imports: [TrunklineModule.forRoot(options)], providers: [Shop] }).compile();
+  await app.init();
+  await app.get(Bus).publish(Paid, { amount: 2 });
+  const { cents } = app.get(Shop);
+  await until('the event', () => cents.length > 0);
+  expect(cents).toEqual([200]);
 });
 
 it('disables the handlers of a group only together', async () => {
