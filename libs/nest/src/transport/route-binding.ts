@@ -38,6 +38,10 @@ export function bindRoute(
   const options = subscribeOptions(route, server);
   if (typeof topics !== 'string') {
     const pattern = topicPattern(topics, codec, { ...patterns, tombstones: true });
+    if (route.isBroadcast && route.wildcard !== undefined) {
+      const missed = `a wildcard with broadcast misses the events of a new pattern for up to ${pattern.refreshMs} ms`;
+      bus.logger.warn(`${route.name}: ${missed}; list its patterns, or set broadcast: false on its handler`);
+    }
     return [bus.subscribe({ ...pattern, ...mark }, receiver.record, options)];
   }
   const responders =

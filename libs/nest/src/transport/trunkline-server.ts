@@ -20,6 +20,7 @@ import { misuse } from '../errors.js';
 import { createBus } from '../module/create-bus.js';
 import { drainMsOf } from '../module/drain-option.js';
 import { ConnectionStatus } from './connection-status.js';
+import { checkContextUse, unboundHandlerWarnings, watchHandlerBinding } from './controller-checks.js';
 import { EventRunner } from './event-runner.js';
 import type { HandlerContext } from './handler-context.js';
 import { parseJson } from './json-values.js';
@@ -38,7 +39,6 @@ import type { TrunklineServerOptions } from './server-options.js';
 import { StartupGate } from './startup-gate.js';
 import { topicOf } from './topic-name.js';
 import { TrunklineContext } from './trunkline-context.js';
-import { unboundHandlerWarnings, watchHandlerBinding } from './unbound-handlers.js';
 
 /**
  * Runs `@MessagePattern` and `@EventPattern` controllers on any engine of the bus.
@@ -118,6 +118,7 @@ export class TrunklineServer
   async listen(callback: (error?: unknown) => void): Promise<void> {
     const { replaces, clock = nodeClock } = this.#options;
     try {
+      if (replaces !== undefined) checkContextUse(this);
       for (const text of unboundHandlerWarnings(this)) this.bus.logger.warn(text);
       await this.startupGate.start(new Map([...this.messageHandlers].map(([name, first]) => this.#bind(name, first))));
     } catch (reason) {

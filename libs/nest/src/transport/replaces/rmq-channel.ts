@@ -4,7 +4,7 @@ import { Reject } from '@trunkline/bus';
 export type Verdict = 'ack' | Error;
 
 /** The methods of an amqplib channel that need RabbitMQ itself. */
-const UNSUPPORTED_METHODS = [
+export const UNSUPPORTED_METHODS = [
   'publish',
   'sendToQueue',
   'consume',
