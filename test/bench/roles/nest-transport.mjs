@@ -1,4 +1,4 @@
-// One of Nest's built-in transports, with its default settings, as a baseline: an echo handler, or a client that calls
+// One of Nest's built-in transports or Trunkline's, with its default settings: an echo handler, or a client that calls
 // it. Without a `count`, the client runs the loads that its parent requests.
 import 'reflect-metadata';
 import { Controller, Logger, Module } from '@nestjs/common';
@@ -9,12 +9,22 @@ import { args, timeOnRequest, timeOperations, sendToParent } from '../lib/measur
 
 const { transport, role, port, count, warm, inFlight } = args();
 const host = '127.0.0.1';
-const options = {
+const builtIn = {
   tcp: { transport: Transport.TCP, options: { host, port } },
   redis: { transport: Transport.REDIS, options: { host, port } },
   nats: { transport: Transport.NATS, options: { servers: [`nats://${host}:${port}`] } },
   kafka: { transport: Transport.KAFKA, options: { client: { brokers: [`${host}:${port}`] } } },
-}[transport];
+};
+
+/** The baselines do not load Trunkline. */
+async function trunklineOptions() {
+  const { TrunklineClient, TrunklineServer } = await import('@trunkline/nest/transport');
+  const { createEngine } = await import('../lib/create-bus.mjs');
+  const own = { service: role, engine: createEngine({ port }), replaces: Transport.REDIS };
+  return role === 'server' ? { strategy: new TrunklineServer(own) } : { customClass: TrunklineClient, options: own };
+}
+
+const options = transport === 'trunkline' ? await trunklineOptions() : builtIn[transport];
 Logger.overrideLogger(false);
 
 if (role === 'server') {

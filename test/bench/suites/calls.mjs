@@ -161,3 +161,16 @@ export async function callsSuite(report, runs, options) {
     addRows(report, results, [comparisonWith(peer)]);
   }
 }
+
+/** The same controller and `ClientProxy.send`, on Nest's Redis transport and on the broker with `replaces`. */
+export async function transportSuite(report, runs, options) {
+  const peer = REDIS_TRANSPORT;
+  if (!isAvailable(peer.name, whyNoRedis())) return;
+  const ours = nestTransport('Trunkline', {
+    name: 'trunkline/transport',
+    mode: 'ClientProxy.send',
+    startServer: ONE_NODE.startServer,
+  });
+  const goals = { p50: { atMost: 1, aim: 0.75 }, perSecond: { atLeast: 1.2, aim: 2 } };
+  addRows(report, await measure([ours, peer], runs, options), [{ ours, peer, goals }]);
+}

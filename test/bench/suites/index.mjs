@@ -1,7 +1,7 @@
 import { backgroundCommitsSuite } from './background-commits.mjs';
 import { brokerSuite } from './broker.mjs';
 import { callOverloadSuite } from './call-overload.mjs';
-import { callsSuite } from './calls.mjs';
+import { callsSuite, transportSuite } from './calls.mjs';
 import { clientSuite } from './client.mjs';
 import { clusterBackupSuite } from './cluster-backup.mjs';
 import { clusterBootSuite } from './cluster-boot.mjs';
@@ -105,6 +105,7 @@ export const suites = {
   broker: brokerSuite,
   rolls: rollsSuite,
   calls: callsSuite,
+  transport: transportSuite,
   'call-overload': callOverloadSuite,
   'idle-fleet': idleFleetSuite,
   'idle-workers': redisCommandsSuite,
