@@ -1,5 +1,5 @@
 import type { INestApplication } from '@nestjs/common';
-import { ClientsModule } from '@nestjs/microservices';
+import { ClientsModule, Transport } from '@nestjs/microservices';
 import { kafka } from 'trunkline/kafka';
 import { redis } from 'trunkline/redis';
 import { TrunklineClient, TrunklineServer } from 'trunkline/transport';
@@ -10,8 +10,14 @@ export function fromKafka(app: INestApplication, brokers: string[]) {
   ClientsModule.register([{ name: 'PRICES', customClass: TrunklineClient, options: { service: 'shop', engine } }]);
 }
 
+export function fromRabbitMq(app: INestApplication, brokers: string[]) {
+  const options = { engine: kafka({ brokers }), replaces: Transport.RMQ } as const;
+  app.connectMicroservice({ strategy: new TrunklineServer({ ...options, service: 'prices', noAck: false }) });
+  ClientsModule.register([{ name: 'PRICES', customClass: TrunklineClient, options: { ...options, service: 'shop' } }]);
+}
+
 export function fromRedis(app: INestApplication, host: string, port: number) {
-  const options = { engine: redis({ url: `redis://${host}:${port}` }), values: 'json' } as const;
+  const options = { engine: redis({ url: `redis://${host}:${port}` }), replaces: Transport.REDIS } as const;
   app.connectMicroservice({ strategy: new TrunklineServer({ ...options, service: 'prices', broadcast: true }) });
   ClientsModule.register([{ name: 'PRICES', customClass: TrunklineClient, options: { ...options, service: 'shop' } }]);
 }
