@@ -37,6 +37,7 @@ const engines = {
   ...base,
   reporters: [...base.reporters, '<rootDir>/test/conformance/proof-reporter.mjs'],
   maxWorkers: 5,
+  modulePaths: ['<rootDir>/test/node_modules'], // Nest's RabbitMQ transport loads its client packages by name.
   testSequencer: '<rootDir>/test/jest/longest-first.mjs',
   testTimeout: 120_000,
   testPathIgnorePatterns: ['/three-nodes', '/cluster-nemesis'],

@@ -5,7 +5,16 @@ import { BullModule, InjectQueue, Processor, WorkerHost, getQueueToken } from '@
 import { Controller, type DynamicModule, Injectable, Module, type ModuleMetadata } from '@nestjs/common';
 import { ConfigModule, ConfigService } from '@nestjs/config';
 import { NestFactory } from '@nestjs/core';
-import { type ClientKafka, ClientsModule, EventPattern, MessagePattern, Transport } from '@nestjs/microservices';
+import {
+  type ClientKafka,
+  ClientsModule,
+  EventPattern,
+  Ctx,
+  MessagePattern,
+  Payload,
+  RmqContext,
+  Transport,
+} from '@nestjs/microservices';
 import { itUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
 import { Queue, UnrecoverableError, Worker } from 'bullmq';
 import { lastValueFrom } from 'rxjs';
@@ -45,8 +54,9 @@ async function runTransport(sample: string, scope: object, copies: number) {
   @Controller()
   class Prices {
     @EventPattern('price.changed')
-    changed({ id }: { id: number }) {
+    changed(@Payload() { id }: { id: number }, @Ctx() context: unknown) {
       events.push(id);
+      if (context instanceof RmqContext) context.getChannelRef().ack(context.getMessage());
     }
 
     @MessagePattern('price.of')
@@ -85,6 +95,12 @@ async function runTransport(sample: string, scope: object, copies: number) {
 it("from Nest's Kafka transport", async () => {
   const [before, after] = halves("From Nest's Kafka transport");
   const expected = await runTransport(before, { brokers: await startBroker() }, 1);
+  expect(await runTransport(after, { brokers: await startBroker() }, 1)).toEqual(expected);
+});
+
+itUnless(whyNoProgram('rabbitmq-server'), "from Nest's RabbitMQ transport", async () => {
+  const [before, after] = halves("From Nest's RabbitMQ transport");
+  const expected = await runTransport(before, { urls: [opened(await startRabbitMq()).url] }, 1);
   expect(await runTransport(after, { brokers: await startBroker() }, 1)).toEqual(expected);
 });
 
