@@ -1,5 +1,5 @@
 // Judges the calls of a day. README.md has the rules. Times are in microseconds.
-import { ACKNOWLEDGEMENT_US, describeRuns, runsOf } from './runs.mjs';
+import { ACKNOWLEDGEMENT_US, describeRuns, isSilentRepeat, runsOf } from './runs.mjs';
 
 const NOT_RUN = new Set(['NO_RESPONDER', 'OVERLOADED']);
 const UNANSWERED = new Set(['TIMED_OUT', 'RESPONDER_LOST']);
@@ -17,7 +17,7 @@ const untilNoticed = (period) => ({ ...period, to: period.to + NOTICE_US });
 const overlap = (one, other) => one.from <= other.to && other.from <= one.to;
 
 /** Returns `counts` and `problems`. `all` returns the events of a type. */
-export function checkCalls(all) {
+export function checkCalls(all, { isPeer }) {
   const runs = runsOf(all);
   const calls = callsOf(all, runs);
   const periods = periodsOf(all, runs);
@@ -32,6 +32,11 @@ export function checkCalls(all) {
     'refused but run': failed
       .filter((call) => NOT_RUN.has(call.failure.code) && call.runs.length > 0)
       .map(describeFailure),
+    ...(!isPeer && {
+      'silent repeated calls': repeated
+        .filter((call) => isSilentRepeat(all('warning'), call.runs.at(-1)))
+        .map((call) => describeRuns(call.runs)),
+    }),
   };
   const counts = {
     calls: calls.length,

@@ -12,9 +12,16 @@ const down = (from, to, fields) => [event(from, 'down', fields), event(to, 'up')
 
 function run(source, from, to, fields) {
   const common = { source, id: 'a', run: `${source}/${from}`, ...fields };
-  return [event(from, 'start', { pattern: 'call', ...common }), to === undefined ? [] : event(to, 'end', common)];
+  return [
+    event(from, 'start', { pattern: 'call', messageId: 'm', ...common }),
+    to === undefined ? [] : event(to, 'end', common),
+  ];
 }
 
+const repeat = (source, from, to) => [
+  event(from, 'warning', { source, text: 'respond quote: running a message again (messageId=m)' }),
+  run(source, from, to),
+];
 const blocked = (blocksMs) => run('shop-1', 9, 9 + blocksMs / 1e3, { id: 'b', blocksMs });
 const checked = (events) =>
   check(
@@ -40,11 +47,11 @@ it.each([
   ['a lost responder without redelivery', [failed('RESPONDER_LOST', ONCE), run('shop-1', 10), killed('shop-1', 11)]],
   [
     'a repeat after its responder was killed',
-    [answered(), run('shop-1', 10), killed('shop-1', 11), run('shop-2', 12, 13)],
+    [answered(), run('shop-1', 10), killed('shop-1', 11), repeat('shop-2', 12, 13)],
   ],
   [
     'a repeat after a broker was killed',
-    [answered(), run('shop-1', 10, 11), down(11, 15, { isKill: true }), run('shop-2', 12, 13)],
+    [answered(), run('shop-1', 10, 11), down(11, 15, { isKill: true }), repeat('shop-2', 12, 13)],
   ],
 ])('accepts %s', (_, events) => {
   expect(brokenRules(events)).toEqual([]);
@@ -77,7 +84,12 @@ it.each([
   ['a kill, without redelivery', [answered(ONCE), run('shop-1', 10), killed('shop-1', 11)]],
   ['two kills', [answered(), run('shop-1', 10), killed('shop-1', 11), run('shop-3', 12), killed('shop-3', 13)]],
 ])('does not explain a repeated call by %s', (_, events) => {
-  expect(brokenRules([events, run('shop-2', 15, 16)])).toEqual(['unexplained repeated calls']);
+  expect(brokenRules([events, repeat('shop-2', 15, 16)])).toEqual(['unexplained repeated calls']);
+});
+
+it('reports a call that repeats without a warning', () => {
+  const events = [answered(), run('shop-1', 10), killed('shop-1', 11), run('shop-2', 12, 13)];
+  expect(brokenRules(events)).toEqual(['silent repeated calls']);
 });
 
 it.each(['NO_RESPONDER', 'OVERLOADED'])('counts a request that runs after %s, even in an outage', (code) => {

@@ -1,6 +1,6 @@
 // Judges the events of a day. Their time, `at`, is in microseconds.
 import { checkCalls } from './call-checker.mjs';
-import { ACKNOWLEDGEMENT_US, describeRuns, runsOf } from './runs.mjs';
+import { ACKNOWLEDGEMENT_US, describeRuns, isLogged, isSilentRepeat, runsOf } from './runs.mjs';
 
 const groupsOf = (items, keyOf) => [...Map.groupBy(items, keyOf).values()];
 const pairsOf = (items) => items.flatMap((later, index) => items.slice(0, index).map((earlier) => [earlier, later]));
@@ -13,9 +13,19 @@ const hasKey = ({ key }) => key !== undefined;
 export function check(events, options) {
   const callIds = new Set(events.filter(({ pattern }) => pattern === 'call').map(({ id }) => id));
   const items = checkItems((type) => events.filter((event) => event.type === type && !callIds.has(event.id)), options);
-  if (callIds.size === 0) return items;
-  const calls = checkCalls((type) => events.filter((event) => event.type === type));
-  return { counts: { ...items.counts, ...calls.counts }, problems: { ...items.problems, ...calls.problems } };
+  const all = (type) => events.filter((event) => event.type === type);
+  const calls = callIds.size === 0 ? {} : checkCalls(all, options);
+  const cutOff = runsOnClosedPool(all).map((run) => describeRuns([run]));
+  return {
+    counts: { ...items.counts, ...calls.counts, 'runs on a closed pool': cutOff.length },
+    problems: { ...items.problems, ...calls.problems, 'runs on a closed pool': cutOff },
+  };
+}
+
+/** No run that meets a shutdown is longer than the 25 s for which Nest's hooks wait. */
+function runsOnClosedPool(all) {
+  const closedAt = new Map(all('pool-closed').map(({ source, at }) => [source, at]));
+  return runsOf(all).filter(({ source, endedAt }) => endedAt > closedAt.get(source));
 }
 
 /** Judges jobs, events and schedules. `all` returns the events of a type. */
@@ -30,7 +40,7 @@ function checkItems(all, { hasKills, isPeer = false }) {
   const successesById = Map.groupBy(successes, ({ id }) => id);
   const twice = [...successesById.values()].filter(({ length }) => length > 1);
   const warnings = all('warning');
-  const isSilent = ([, run]) => run.pattern !== 'topic' && !isLogged(warnings, run, /running .* again/);
+  const isSilent = ([, run]) => isSilentRepeat(warnings, run);
   const owed = new Set([...all('sent'), ...runs.filter(({ pattern }) => pattern !== 'schedule')].map(({ id }) => id));
   const problems = {
     errors: [...all('error').map(({ text }) => text), ...unexpectedExits(all)],
@@ -79,12 +89,6 @@ function isExplained([earlier, repeat], warnings) {
   if (endedAt > repeat.at) return false;
   const sinceStart = warnings.filter(({ at }) => at >= earlier.at);
   return outcome === 'unfinished' || isLogged(sinceStart, earlier, /abort/);
-}
-
-/** Whether the run's own process logged such a warning about its message. */
-function isLogged(warnings, run, pattern) {
-  const namesMessage = (text) => /messageId=([^,)]+)/.exec(text)?.[1] === run.messageId;
-  return warnings.some(({ source, text }) => source === run.source && pattern.test(text) && namesMessage(text));
 }
 
 function overlaps(runs) {

@@ -97,8 +97,14 @@ it('reports a second success in a day without kills', () => {
   ]);
 });
 
-it('reports a job that repeats without a warning, except on a peer', () => {
-  const events = [run('p', 1), exit(2, 'p', 'SIGKILL'), run('q', 3, 4)];
+it.each(['queue', 'topic', 'call'])('reports a run of a %s that outlasts the pool of its process', (pattern) => {
+  const closed = (at, source) => brokenRules([run('p', 1, 3, { pattern }), event(at, 'pool-closed', { source })]);
+  expect(closed(2, 'p')).toEqual(['runs on a closed pool']);
+  expect([...closed(4, 'p'), ...closed(2, 'q')]).toEqual([]);
+});
+
+it.each(['queue', 'topic'])('reports a repeat in a %s without a warning, except on a peer', (pattern) => {
+  const events = [run('p', 1), exit(2, 'p', 'SIGKILL'), run('q', 3, 4, { pattern })];
   expect(brokenRules(events)).toEqual(['silent repeats']);
   expect(brokenRules(events, { isPeer: true })).toEqual([]);
 });

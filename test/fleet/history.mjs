@@ -20,6 +20,12 @@ export class History {
     return this.#events;
   }
 
+  /** Those of `ids` that have no event of this type yet. */
+  without(type, ids) {
+    const events = this.read().filter((event) => event.type === type);
+    return ids.filter((id) => !events.some((event) => event.id === id));
+  }
+
   close() {
     closeSync(this.#file);
   }

@@ -20,3 +20,11 @@ export function runsOf(all) {
     };
   });
 }
+
+/** Whether the run's own process logged such a warning about its message. */
+export function isLogged(warnings, run, pattern) {
+  const namesMessage = (text) => /messageId=([^,)]+)/.exec(text)?.[1] === run.messageId;
+  return warnings.some(({ source, text }) => source === run.source && pattern.test(text) && namesMessage(text));
+}
+
+export const isSilentRepeat = (warnings, run) => !isLogged(warnings, run, /running .* again/);

@@ -20,5 +20,5 @@ export function scriptOf({ seed, hasKills, isShort }) {
       steps.push({ ...step, durationMs, afterMs: between(3_000, 6_000), instance: between(0, INSTANCES - 1) });
     }
   }
-  return steps.filter(({ isKill }) => hasKills || !isKill);
+  return steps.filter(({ isKill, isLong }) => (hasKills || !isKill) && !(isShort && isLong));
 }

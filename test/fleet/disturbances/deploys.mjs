@@ -1,6 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { waitForNone } from '../wait.mjs';
 
 const SCALED_OUT_MS = 4_000;
+/** Shorter than a lease, after which the work of a frozen instance would rightly repeat. */
+const MAX_FROZEN_MS = 45_000;
+/** Enough to reach most partitions, and fewer than the slots of an instance. */
+const LONG_EVENTS = 8;
 
 /** Replaces every instance, one at a time. Its successor is ready before it receives SIGTERM. */
 export function deploy({ fleet }) {
@@ -19,4 +24,38 @@ export function scale({ fleet }, { instance }) {
     await sleep(SCALED_OUT_MS);
     await instances[instance].stop();
   });
+}
+
+/** Replaces one instance while the other is frozen. The successor must start, and handle events, before that ends. */
+export function deployBesideFrozen({ fleet, history, log }, { durationMs, instance }) {
+  return fleet.forEachService(async (service, instances) => {
+    const frozen = instances[instance];
+    frozen.signal('SIGSTOP');
+    const started = fleet.start(service);
+    const replaced = started.then(() => instances.find((other) => other !== frozen).stop());
+    const serving = started.then(({ name }) => waitForEventIn(name, history));
+    async function thaw() {
+      const isInTime = Promise.race([serving.then(() => true), sleep(MAX_FROZEN_MS, false)]);
+      await Promise.all([isInTime, sleep(durationMs)]).finally(() => frozen.signal('SIGCONT'));
+      if (!(await isInTime))
+        log.write('error', { text: `a new instance got no event while ${frozen.name} was frozen` });
+    }
+    await Promise.all([replaced, serving, thaw()]);
+  });
+}
+
+function waitForEventIn(name, history) {
+  const isEvent = ({ type, source, pattern }) => type === 'start' && source === name && pattern === 'topic';
+  return waitForNone('an event in a new instance', () => (history.read().some(isEvent) ? [] : [name]));
+}
+
+/** Adds an instance while events run for longer than any timeout of a rebalance. Each has a quick successor of its key. */
+export async function scaleDuringLongEvents({ fleet, load, history }, { durationMs }) {
+  const keys = Array.from({ length: LONG_EVENTS }, (_, index) => `bulk-${index}`);
+  const send = (ms) => keys.map((key) => load.send('orders', { habit: 'ignores', durationMs: ms, key }));
+  const [long, quick] = [send(durationMs), send(0)];
+  await waitForNone('the long events to start', () => history.without('start', long));
+  const added = await fleet.start('shop');
+  await waitForNone('the long events to end', () => history.without('end', [...long, ...quick]));
+  await added.stop();
 }

@@ -4,10 +4,7 @@ import { waitForNone } from '../wait.mjs';
 /** Sends each service an item whose handler blocks the event loop. */
 export async function block({ load, blocking, history }, { durationMs }) {
   const ids = blocking.map((workload) => load.send(workload, { habit: 'blocks', durationMs }));
-  await waitForNone('the blocking handlers to return', () => {
-    const ends = history.read().filter(({ type }) => type === 'end');
-    return ids.filter((id) => !ends.some((end) => end.id === id));
-  });
+  await waitForNone('the blocking handlers to return', () => history.without('end', ids));
 }
 
 /** Stops an instance of each service, as a debugger or a suspended virtual machine does. */

@@ -12,7 +12,7 @@ const HABITS = {
 
 /** Runs the items of every workload. It is not idempotent: each `end` that it records is an effect. */
 export class Handler {
-  #running = new Set();
+  #isPoolClosed = false;
   #count = 0;
   #log;
 
@@ -20,18 +20,13 @@ export class Handler {
     this.#log = log;
   }
 
-  run(workload, item, message) {
-    const run = this.#run(workload, item, message).finally(() => this.#running.delete(run));
-    this.#running.add(run);
-    return run;
+  /** Closes like a database pool, which does not wait for the handlers that use it. */
+  onModuleDestroy() {
+    this.#isPoolClosed = true;
+    this.#log.write('pool-closed');
   }
 
-  /** Waits like a database pool, which closes after its open transactions. */
-  async onModuleDestroy() {
-    await Promise.allSettled(this.#running);
-  }
-
-  async #run({ name, pattern }, { id, key, habit, durationMs }, message) {
+  async run({ name, pattern }, { id, key, habit, durationMs }, message) {
     const run = `${this.#log.source}/${++this.#count}`;
     const blocksMs = habit === 'blocks' ? durationMs : undefined;
     this.#log.write('start', { run, id, workload: name, pattern, key, blocksMs, messageId: message.id });
@@ -40,6 +35,10 @@ export class Handler {
     } catch (error) {
       if (error.name === 'AbortError') this.#log.write('abort', { run, id, reason: String(error.cause) });
       throw error;
+    }
+    if (this.#isPoolClosed) {
+      this.#log.write('abort', { run, id, reason: 'the pool is closed' });
+      throw new Error('cannot query a closed pool');
     }
     this.#log.write('end', { run, id });
   }

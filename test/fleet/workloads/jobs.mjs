@@ -25,7 +25,7 @@ export const JOBS = [
     everyMs: 700,
     item: (between) => ({ habit: 'reads', durationMs: between(100, 1_500), key: `customer-${between(1, 6)}` }),
   },
-  // Imports and exports can outlast the default `drainMs`, so a deploy aborts their signals.
+  // Imports and exports can outlast the 10 s after which a shutdown aborts their signals.
   {
     name: 'import',
     service: 'documents',

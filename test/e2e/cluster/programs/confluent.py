@@ -3,7 +3,6 @@ import json
 import signal
 import sys
 import threading
-import time
 
 from confluent_kafka import Consumer, KafkaException, Producer
 
