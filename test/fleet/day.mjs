@@ -6,17 +6,19 @@ import { History } from './history.mjs';
 import { Load } from './load.mjs';
 import { scriptOf } from './script.mjs';
 import { waitForNone, withDeadline } from './wait.mjs';
-import { LIBRARIES } from './workloads/index.mjs';
+import { LIBRARIES, workloadsOf } from './workloads/index.mjs';
 
 /** Runs one day in `directory`, and returns its events. An error ends the day early, as an event of the type `error`. */
-export async function runDay({ system, programs, directory, seed, hasKills, isShort }) {
+export async function runDay({ system, programs, directory, seed, hasKills, isShort, hasTransport }) {
   const logPath = join(directory, 'events.jsonl');
   const log = new EventLog(logPath, 'day');
   const history = new History(logPath);
   const server = await system.startServer(programs.broker, directory);
   const { library } = system;
-  const { workloads, blocking } = LIBRARIES[library];
-  const fleet = new Fleet(programs[library], { library, address: server.address, logPath }, log);
+  const { blocking } = LIBRARIES[library];
+  const settings = { library, hasTransport, address: server.address, logPath };
+  const workloads = workloadsOf(settings);
+  const fleet = new Fleet(programs[library], settings, log);
   let load;
   try {
     for (let count = 0; count < INSTANCES; count++) await fleet.forEachService((service) => fleet.start(service));

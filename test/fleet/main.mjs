@@ -60,7 +60,8 @@ async function judgeDay({ name, hasKills }, programs) {
   const system = SYSTEMS[name];
   const directory = join(scratch, title);
   mkdirSync(directory);
-  const events = await runDay({ system, programs, directory, seed, hasKills, isShort });
+  const hasTransport = commit === undefined; // The releases up to 0.3.0 lack `replaces`.
+  const events = await runDay({ system, programs, directory, seed, hasKills, isShort, hasTransport });
   if (logs !== undefined) cpSync(join(directory, 'events.jsonl'), join(logs, `${title}-${seed}.jsonl`));
 
   const { counts, problems } = check(events, { hasKills, isPeer: system.isPeer });

@@ -4,13 +4,13 @@ import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { EventLog } from '../../soak/bus/event-log.mjs';
 import { serveCommands } from '../../upgrade/rolling/serve-commands.mjs';
-import { LIBRARIES } from '../workloads/index.mjs';
+import { workloadsOf } from '../workloads/index.mjs';
 import { Handler } from './handler.mjs';
 
 export const settings = JSON.parse(process.argv[2]);
 export const log = new EventLog(settings.logPath, settings.name);
 export const handler = new Handler(log);
-export const { workloads } = LIBRARIES[settings.library];
+export const workloads = workloadsOf(settings);
 export const handledWorkloads = workloads.filter(({ service }) => service === settings.service);
 
 export const warn = (text) => log.write('warning', { text: String(text) });
@@ -41,7 +41,7 @@ export function serve({ send, ...commands }) {
       if (pattern === 'call' && result !== id) throw new Error(`received the reply to ${result}`);
       log.write('sent', { id });
     } catch (error) {
-      log.write('rejected', { id, code: error.code, text: String(error) });
+      log.write('rejected', { id, code: error.code, text: error.message });
     }
   }
   serveCommands({ send: sendAndRecord, ...commands });

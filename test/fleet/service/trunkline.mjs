@@ -5,6 +5,7 @@ import { redis } from 'trunkline/redis';
 import { decorateMethod, handledWorkloads, handler, serve, settings, startApp, workloads } from './app.mjs';
 import { overflow } from './overflow.mjs';
 import { Operator, recordCopies, rejectIfBroken } from './repairs.mjs';
+import { controllerOf, createClient, createServer, sendThrough } from './transport.mjs';
 
 const PATTERNS = {
   queue({ name, options }) {
@@ -41,7 +42,13 @@ const PATTERNS = {
     itemOf: ({ atMs }) => ({ id: `${name}-${atMs}`, ...item() }),
   }),
 };
-const bindings = new Map(workloads.map((workload) => [workload.name, PATTERNS[workload.pattern](workload)]));
+const bindings = new Map(workloads.map((workload) => [workload.name, bindingOf(workload)]));
+
+function bindingOf(workload) {
+  const binding = PATTERNS[workload.pattern](workload);
+  if (!workload.isTransport) return binding;
+  return { group: binding.group, backlog: binding.backlog, send: (item) => sendThrough(client, workload, item) };
+}
 
 function providerOf(workload) {
   const { decorator, itemOf = (payload) => payload, replyTo } = bindings.get(workload.name);
@@ -61,10 +68,17 @@ const createEngine = () => (address.brokers === undefined ? redis(address) : kaf
 const engine = createEngine();
 // The sender declares its calls, so that creating its inbox does not count against the timeout of the first ones.
 const calls = handledWorkloads.length > 0 ? [] : [...bindings.values()].flatMap(({ contract }) => contract ?? []);
+const controllers = handledWorkloads.filter(({ isTransport }) => isTransport).map(controllerOf);
+const server = controllers.length > 0 ? createServer(createEngine()) : undefined;
+const client = settings.hasTransport && handledWorkloads.length === 0 ? createClient(createEngine()) : undefined;
 const app = await startApp({
   imports: [TrunklineModule.forRoot({ service, engine }), TrunklineModule.forFeature(calls)],
-  providers: handledWorkloads.map(providerOf),
+  providers: handledWorkloads.filter(({ isTransport }) => !isTransport).map(providerOf),
+  controllers,
+  transport: server && { strategy: server },
 });
+if (server !== undefined) await app.listen();
+await client?.connect();
 const bus = app.get(Bus);
 
 const operators = new Map();
@@ -77,7 +91,10 @@ for (const { name, brokenEvery } of handledWorkloads.length > 0 ? [] : workloads
 serve({
   send: (name, item) => bindings.get(name).send(item),
   overflow: () => overflow(createEngine),
-  health: () => bus.health(),
+  health() {
+    const reports = [bus, server, client].flatMap((one) => one?.health() ?? []);
+    return reports.find(({ status }) => status !== 'up') ?? reports[0];
+  },
   backlog: (name) => bindings.get(name).backlog(),
   async failures(name) {
     await bindings.get(name).audit?.();

@@ -1,7 +1,7 @@
 /** Shorter than the 10 s after which a silent member loses its partitions, so a call cannot wait for that. */
 const TIMEOUT_MS = 8_000;
 /** Enough for a long run, the kill of its process just before the end, and a second run. */
-const LONG_TIMEOUT_MS = 45_000;
+export const LONG_TIMEOUT_MS = 45_000;
 
 export const CALLS = [
   {

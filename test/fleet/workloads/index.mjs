@@ -2,6 +2,7 @@
 //   name, service   the channel, and the service that handles it
 //   pattern         `queue`, `topic`, `schedule` or `call`; the programs in service/ implement them
 //   options         the options of its contract
+//   isTransport     whether it uses `trunkline/transport` instead of the bus
 //   everyMs         the time between two items
 //   brokenEvery     every such item is dead-lettered and redriven; peers run it like any other
 //   item(between)   the next item, as `{ habit, durationMs, key?, priority? }`; service/handler.mjs has the habits
@@ -9,9 +10,10 @@ import { CALLS } from './calls.mjs';
 import { EVENTS } from './events.mjs';
 import { JOBS } from './jobs.mjs';
 import { SCHEDULES } from './schedules.mjs';
+import { TRANSPORT } from './transport.mjs';
 
 const STORED = [...JOBS, ...EVENTS, ...SCHEDULES];
-const WORKLOADS = [...STORED, ...CALLS];
+const WORKLOADS = [...STORED, ...CALLS, ...TRANSPORT];
 
 /** What each library runs, and the workloads through which a disturbance blocks an instance of each service. */
 export const LIBRARIES = {
@@ -19,5 +21,7 @@ export const LIBRARIES = {
   bullmq: { workloads: STORED, blocking: ['render', 'orders'] },
   nats: { workloads: CALLS, blocking: ['preview', 'quote'] },
 };
+export const workloadsOf = ({ library, hasTransport }) =>
+  LIBRARIES[library].workloads.filter(({ isTransport }) => hasTransport || !isTransport);
 export const isSent = ({ pattern }) => pattern !== 'schedule';
 export const SERVICES = [...new Set(WORKLOADS.map(({ service }) => service))];
