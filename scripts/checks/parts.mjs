@@ -87,6 +87,7 @@ export const NIGHTLY = [
   { name: 'engines-redis', ...engines, specs: ['**/redis-*'] },
   { name: 'engines', ...engines, specs: REST },
   { name: 'upgrade', ...upgrade, specs: REST },
+  { name: 'released', command: 'npm run test:released', programs: ['redis-server'] },
   { name: 'e2e', project: 'e2e', command: 'npm run test:e2e', programs: [...STORES, 'curl', 'weed'] },
   { name: 'console', project: 'console', command: 'npm run test:console', programs: ['chromium', 'redis-server'] },
   { name: 'package', ...installed, specs: REST },

@@ -8,11 +8,11 @@ from confluent_kafka.schema_registry.avro import AvroDeserializer, AvroSerialize
 from confluent_kafka.schema_registry.json_schema import JSONDeserializer, JSONSerializer
 from confluent_kafka.schema_registry.protobuf import ProtobufDeserializer, ProtobufSerializer
 from confluent_kafka.serialization import MessageField, SerializationContext
-from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory, timestamp_pb2  # noqa: F401
+from google.protobuf import descriptor_pb2, json_format, message_factory, timestamp_pb2
 
 request = json.load(sys.stdin)
 client = SchemaRegistryClient({"url": request["url"]})
-pool = descriptor_pool.Default()
+pool = timestamp_pb2.DESCRIPTOR.pool  # The default pool, to which that import has added Timestamp.
 for file in request["files"]:
     pool.Add(descriptor_pb2.FileDescriptorProto.FromString(base64.b64decode(file)))
 message = message_factory.GetMessageClass(pool.FindMessageTypeByName(request["message"]))
