@@ -33,15 +33,18 @@ async function oneBroker(program, directory) {
 }
 
 async function threeBrokers(program) {
-  const ports = await Promise.all([freePort(), freePort(), freePort()]);
-  const cluster = await trunklineNodes(Object.fromEntries([BROKER_LIMIT]), program, ports);
+  const cluster = await trunklineNodes(Object.fromEntries([BROKER_LIMIT]), program);
   await cluster.start();
   const nodes = cluster.ids.map((id) => ({
     start: () => cluster.start([id]).then(() => waitUntilInSync(cluster)),
     stop: () => cluster.stop(id),
     kill: () => cluster.kill(id),
   }));
-  return { address: { brokers: ports.map((port) => `127.0.0.1:${port}`) }, nodes, close: () => cluster.close() };
+  return {
+    address: { brokers: cluster.ids.map((id) => `127.0.0.1:${cluster.port(id)}`) },
+    nodes,
+    close: () => cluster.close(),
+  };
 }
 
 /** An operator restarts the next node only after the previous one has caught up. */

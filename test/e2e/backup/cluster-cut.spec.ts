@@ -170,7 +170,7 @@ it('continues on the new leaders when a node is killed, and works while it is do
 
   const { copiedBytes } = await backups.create(
     afterCut(target, async () => {
-      await nodes.process(1).kill();
+      await nodes.kill(1);
       await live.put('prices', 'kept', 'new');
       await live.client.producer({ acks: 1, idempotent: false }).send({ topic: 'pair', value: 'not replicated' });
     }),
@@ -187,7 +187,7 @@ it('fails, and stores no backup, while a partition has no leader', async () => {
   if (!nodes.bootstrap.includes(nodes.address(1))) await nodes.start(1);
   const { backups, live, cluster } = await setUp();
   await live.create('lonely');
-  await nodes.process(1).stop();
+  await nodes.stop(1);
 
   const creating = backups.create({ backupSource: () => remoteSource(cluster, { timeoutMs: 2_000 }) });
   await expect(creating).rejects.toThrow('partition lonely-0 is offline; start or repair node 1');

@@ -1,10 +1,10 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Uuid, nodeId } from '@trunkline/kernel';
 import { firstDirectoryId, formatDirectory } from '@trunkline/metadata';
 import { NodeDisk, nodeRandom } from '@trunkline/platform';
-import { type TestProcess, startApacheKafkaCluster, startProcess } from '@trunkline/testing';
+import { startApacheKafkaCluster } from '@trunkline/testing';
+import { NodeProcesses, THREE_REPLICAS, votersOf } from '../node-processes.js';
 import { Proxy } from './proxy.js';
 import { Volume } from './volume.js';
 
@@ -56,30 +56,23 @@ export async function startTrunklineNodes(options: TrunklineNodesOptions): Promi
   return nodes;
 }
 
-class TrunklineNodes implements Nodes {
+class TrunklineNodes extends NodeProcesses implements Nodes {
   readonly name = 'Trunkline';
   readonly ids: readonly number[];
-  readonly running = new Set<number>();
   readonly proxy: ((id: number) => Proxy) | undefined;
   readonly volume: ((id: number) => Volume) | undefined;
-  readonly #dir = mkdtempSync(join(tmpdir(), 'trunkline-cluster-'));
-  readonly #processes = new Map<number, TestProcess>();
   readonly #proxies = new Map<number, Proxy>();
   readonly #volumes = new Map<number, Volume>();
-  readonly #remove = (): void => {
-    for (const volume of this.#volumes.values()) volume.remove();
-    rmSync(this.#dir, { recursive: true, force: true });
-  };
 
   constructor(private readonly options: TrunklineNodesOptions) {
+    super();
     this.ids = Array.from({ length: options.count ?? 3 }, (_, index) => index + 1);
     if (options.proxied === true) {
       for (const id of this.ids) this.#proxies.set(id, new Proxy(this.#port(id), this.#listenPort(id)));
       this.proxy = (id) => this.#proxies.get(id)!;
     }
-    process.once('exit', this.#remove); // Clean up even if the run exits on an error or a signal.
     if (options.volumes !== true) return;
-    for (const id of this.ids) this.#volumes.set(id, new Volume(this.#nodeDir(id), join(this.#dir, `image-${id}`)));
+    for (const id of this.ids) this.#volumes.set(id, new Volume(super.dataDir(id), join(this.dir, `image-${id}`)));
     this.volume = (id) => this.#volumes.get(id)!;
   }
 
@@ -94,61 +87,37 @@ class TrunklineNodes implements Nodes {
   }
 
   async start(id: number): Promise<void> {
-    const voters = this.ids.map((voter) => `${voter}@127.0.0.1:${this.#port(voter)}`).join(',');
-    const settings = {
-      'node.id': String(id),
-      'controller.quorum.voters': voters,
-      'default.replication.factor': '3',
-      'min.insync.replicas': '2',
-      'offsets.topic.replication.factor': '3',
+    await this.startBroker(id, this.#listenPort(id), {
+      'node.id': id,
+      'controller.quorum.voters': votersOf(this.ids, (voter) => `127.0.0.1:${this.#port(voter)}`),
+      ...THREE_REPLICAS,
       'offsets.topic.num.partitions': '6',
       'advertised.listeners': `PLAINTEXT://127.0.0.1:${this.#port(id)}`,
-      'http.listener': 'off',
       ...this.options.settings,
-    };
-    const set = Object.entries(settings).flatMap(([key, value]) => ['--set', `${key}=${value}`]);
-    const location = ['--listeners', `PLAINTEXT://127.0.0.1:${this.#listenPort(id)}`, '--data-dir', this.#dataDir(id)];
-    this.#processes.set(id, await startProcess('apps/broker/bin/trunkline-broker.js', ['start', ...location, ...set]));
-    this.running.add(id);
-  }
-
-  async kill(id: number): Promise<void> {
-    this.running.delete(id);
-    await this.#processes.get(id)?.kill();
-  }
-
-  async stop(id: number): Promise<void> {
-    this.running.delete(id);
-    await this.#processes.get(id)?.stop();
-  }
-
-  pause(id: number): void {
-    this.running.delete(id);
-    this.#processes.get(id)?.child.kill('SIGSTOP');
-  }
-
-  resume(id: number): void {
-    this.#processes.get(id)?.child.kill('SIGCONT');
-    this.running.add(id);
+    });
   }
 
   readonly wipe = async (id: number): Promise<Uuid> => {
     await this.kill(id);
-    rmSync(this.#dataDir(id), { recursive: true, force: true });
+    rmSync(this.dataDir(id), { recursive: true, force: true });
     const directoryId = nodeRandom.uuid(); // A new disk is a new replica (KIP-853).
     await this.#format(id, directoryId);
     return directoryId;
   };
 
-  log(id: number): string {
-    return (this.#processes.get(id)?.lines ?? []).slice(-40).join('\n');
+  /** A folder inside the node's volume, so that `wipe` can remove it. */
+  override dataDir(id: number): string {
+    return join(super.dataDir(id), 'data');
   }
 
-  async close(): Promise<void> {
-    await Promise.all([...this.#processes.values()].map((one) => one.kill()));
+  override async close(): Promise<void> {
+    await super.close();
     await Promise.all([...this.#proxies.values()].map((proxy) => proxy.close()));
-    process.off('exit', this.#remove);
-    this.#remove();
+  }
+
+  protected override removeData(): void {
+    for (const volume of this.#volumes.values()) volume.remove();
+    super.removeData();
   }
 
   /** The port on which clients and other nodes reach the node. */
@@ -161,19 +130,11 @@ class TrunklineNodes implements Nodes {
   }
 
   #format(id: number, directoryId: Uuid): Promise<void> {
-    return formatDirectory(new NodeDisk(), this.#dataDir(id), {
+    return formatDirectory(new NodeDisk(), this.dataDir(id), {
       clusterId: CLUSTER_ID,
       nodeId: nodeId(id),
       directoryId,
     });
-  }
-
-  #dataDir(id: number): string {
-    return join(this.#nodeDir(id), 'data');
-  }
-
-  #nodeDir(id: number): string {
-    return join(this.#dir, `node-${id}`);
   }
 }
 

@@ -90,7 +90,7 @@ it('backs up a broker that grows and loses a node under load, and restores it to
   await until('the load is running', () => loops.every(({ count }) => count > 30), WAIT_MS);
   await backUpIncrement(original);
   const acknowledged = orders.count;
-  await Promise.all([original.process(1).kill(), backUpIncrement(original)]);
+  await Promise.all([original.kill(1), backUpIncrement(original)]);
   await Promise.all(loops.map((loop) => loop.stop()));
   await Promise.all([first.close(), second.close()]);
   await original.close();
@@ -105,7 +105,7 @@ it('backs up a broker that grows and loses a node under load, and restores it to
   await alone.stop();
   await grow(successor);
   await backUpIncrement(successor);
-  await successor.process(1).kill();
+  await successor.kill(1);
 
   expect(await securityOf(successor)).toEqual(security);
   const runs: string[] = [];

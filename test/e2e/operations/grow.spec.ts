@@ -17,7 +17,7 @@ async function withAdmin<T>(id: number, use: (admin: Admin) => Promise<T>): Prom
 const topicsOf = (id: number) => withAdmin(id, async ({ topics }) => (await topics.list()).map(({ name }) => name));
 const logOf = (id: number) => nodes.process(id).lines.join('\n');
 const startNewNodes = () => Promise.all([nodes.start(2), nodes.start(3)]);
-const killNewNodes = () => Promise.all([nodes.process(2).kill(), nodes.process(3).kill()]);
+const killNewNodes = () => Promise.all([nodes.kill(2), nodes.kill(3)]);
 
 beforeAll(async () => {
   nodes = await Nodes.create(3);
@@ -56,7 +56,7 @@ describe('a grown node', () => {
   });
 
   it('does not start beside that cluster', async () => {
-    await nodes.process(1).stop();
+    await nodes.stop(1);
     await expect(nodes.start(1)).rejects.toThrow('leads a separate quorum');
   });
 

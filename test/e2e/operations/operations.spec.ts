@@ -199,7 +199,7 @@ describe('a cluster under load', () => {
 
   it('decommissions a dead broker, but not while it has the only replica of a partition', async () => {
     (await admin.topics.create([{ name: 'only', assignments: [[5]] }])).check();
-    await nodes.process(5).kill();
+    await nodes.kill(5);
     await until('it is fenced', async () => (await partitions('only'))[0]!.leader === undefined, LIMIT_MS);
     expect(await run('balance')).toMatchObject({ code: 1, stderr: expect.stringContaining('node 5 is down') });
     expect(await run('decommission 5')).toMatchObject({
@@ -228,12 +228,12 @@ describe('a cluster under load', () => {
 
   it('keeps its quorum: no voter may stop or leave while another is dead, and nothing is safe without a leader', async () => {
     const [last, second, first] = survivors as [number, number, number];
-    await nodes.process(first).kill();
+    await nodes.kill(first);
     expect(await run(`decommission ${last}`)).toMatchObject({
       code: 1,
       stderr: expect.stringContaining(`first start node ${first}`),
     });
-    await nodes.process(second).kill();
+    await nodes.kill(second);
     expect(await run(`safe-to-stop ${last} --timeout 3s`)).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('cannot confirm the current state'),

@@ -43,7 +43,7 @@ async function expectNoFailure() {
 async function restartAll(settings: Record<string, string>) {
   for (const id of [1, 2, 3]) {
     await admin(`cluster safe-to-stop ${id} --wait 1m`);
-    await nodes.process(id).stop();
+    await nodes.stop(id);
     await nodes.start(id, settings);
     await expectNoFailure();
   }
@@ -123,7 +123,7 @@ describe('a secured cluster', () => {
   step('replaces a dead voter, with the documented rights', async () => {
     await admin('acls add --principal operator --operation describe --operation alter_configs --topic *');
     await operator('cluster safe-to-stop 3 --wait 1m');
-    await nodes.process(3).kill();
+    await nodes.kill(3);
     nodes.format(4, clusterId, '--join');
     await nodes.start(4, { ...ACLS, 'process.roles': 'broker,controller' });
     await operator(`quorum add 4 --listener PLAINTEXT://${nodes.address(4)}`);

@@ -160,7 +160,7 @@ async function growAndKillOriginal(writer, end) {
     return partitions.every(({ isr }) => isr.length === 3);
   });
 
-  await nodes.process(1).kill();
+  await nodes.kill(1);
   await Promise.all([app.run('subscribe'), app.run('work', QUEUES), app.run('schedule')]);
   await app.run('publish', 'after');
   const jobs = (...suffixes) => QUEUES.flatMap((name) => suffixes.map((suffix) => `${name}-${suffix}`));

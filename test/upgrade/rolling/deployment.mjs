@@ -1,8 +1,6 @@
-import { execFileSync, spawn } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { NodeProcesses } from '../../e2e/node-processes.ts';
 import { FIRST_RELEASE, SourceTree } from '../release.mjs';
 import { waitFor } from '../wait.mjs';
 
@@ -24,7 +22,7 @@ export async function buildVersions(commit = FIRST_RELEASE, service = SERVICE) {
 /** The processes of one test, and the handler calls that they reported. */
 export class Deployment {
   records = [];
-  #directory = mkdtempSync(join(tmpdir(), 'trunkline-rolling-'));
+  #nodes = new NodeProcesses();
   #processes = [];
   #log = '';
   #versions;
@@ -71,27 +69,14 @@ export class Deployment {
   }
 
   formatNode(version, nodeId) {
-    const args = ['format', '--data-dir', `node-${nodeId}`, '--cluster-id', 'upgrade', '--node-id', String(nodeId)];
-    execFileSync(process.execPath, [this.#versions[version].broker, ...args], { cwd: this.#directory });
+    this.#nodes.formatBroker(nodeId, 'upgrade', this.#versions[version].broker);
   }
 
   /** Starts a broker on the directory of `nodeId`. Its `stop()` sends SIGTERM by default, and returns the exit code. */
   async startBroker(version, nodeId, port, settings = {}) {
-    const name = `${version} broker ${nodeId}`;
-    const all = { 'http.listener': 'off', 'offsets.topic.num.partitions': 4, 'group.initial.rebalance.delay.ms': 0 };
-    const { child, exited } = this.#spawn(name, [
-      this.#versions[version].broker,
-      'start',
-      `--listeners=PLAINTEXT://127.0.0.1:${port}`,
-      `--data-dir=node-${nodeId}`,
-      ...Object.entries({ ...all, ...settings }).flatMap(([key, value]) => ['--set', `${key}=${value}`]),
-    ]);
-    let output = '';
-    child.stdout.on('data', (text) => (output += text));
-    await this.waitFor(`${name} to start`, () => {
-      if (child.exitCode !== null) throw new Error(`${name} exited with code ${child.exitCode}\n${this.#log}`);
-      return /^ready /m.test(output);
-    });
+    const all = { 'offsets.topic.num.partitions': 4, 'group.initial.rebalance.delay.ms': 0, ...settings };
+    const { child, ended: exited } = await this.#nodes.startBroker(nodeId, port, all, this.#versions[version].broker);
+    this.#collectLog(`${version} broker ${nodeId}`, child);
     const stop = (signal = 'SIGTERM') => {
       child.kill(signal);
       return exited;
@@ -118,17 +103,16 @@ export class Deployment {
   async close() {
     for (const { child } of this.#processes) child.kill('SIGKILL');
     await Promise.all(this.#processes.map(({ exited }) => exited));
-    rmSync(this.#directory, { recursive: true, force: true });
+    await this.#nodes.close();
+  }
+
+  #collectLog(name, child) {
+    child.stderr.on('data', (text) => (this.#log = `${this.#log}${name}: ${text}`.slice(-LOG_TAIL_LENGTH)));
   }
 
   #spawn(name, args) {
-    const env = { ...process.env, TRUNKLINE_ENDS_WITH_PARENT: 'true' };
-    const child = spawn(process.execPath, args, {
-      cwd: this.#directory,
-      env,
-      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-    });
-    child.stderr.on('data', (text) => (this.#log = `${this.#log}${name}: ${text}`.slice(-LOG_TAIL_LENGTH)));
+    const child = spawn(process.execPath, args, { cwd: this.#nodes.dir, stdio: ['ignore', 'pipe', 'pipe', 'ipc'] });
+    this.#collectLog(name, child);
     const started = { child, exited: new Promise((resolve) => child.once('exit', resolve)) };
     this.#processes.push(started);
     return started;

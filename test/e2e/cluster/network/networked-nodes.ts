@@ -1,8 +1,8 @@
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { execFile } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { BROKER_BIN, NodeProcesses, THREE_REPLICAS, votersOf } from '../../node-processes.js';
 import type { Nodes } from '../nodes.js';
 import { Network } from './network.js';
 import { until } from './support.js';
@@ -12,10 +12,7 @@ import { ApiVersions } from '@trunkline/protocol';
 export const CLIENT_PORT = 9092;
 const CONTROLLER_PORT = 9093;
 const CLUSTER_ID = 'RealNodesRealNodesReaA';
-/** Relative to the repository, which is the working directory of tests and benchmarks. */
-const BROKER = 'apps/broker/bin/trunkline-broker.js';
 const START_TIMEOUT_MS = 180_000;
-const MAX_LOG_LENGTH = 200_000;
 
 export interface NetworkedNodesOptions {
   /** The folder of Apache Kafka's jars, to run it instead of Trunkline. */
@@ -26,17 +23,14 @@ export interface NetworkedNodesOptions {
 }
 
 /** Three combined brokers and controllers, each in its own network namespace. All timeouts have their defaults. */
-export class NetworkedNodes implements Nodes {
+export class NetworkedNodes extends NodeProcesses implements Nodes {
   readonly name: string;
   readonly ids = [1, 2, 3];
-  readonly running = new Set<number>();
   readonly network = new Network(this.ids);
   readonly controllerPort: number;
-  readonly #dir = mkdtempSync(join(process.env['TRUNKLINE_ISOLATED_DIR']!, 'nodes-'));
-  readonly #processes = new Map<number, ChildProcess>();
-  readonly #logs = new Map<number, string>();
 
   private constructor(private readonly options: NetworkedNodesOptions) {
+    super(process.env['TRUNKLINE_ISOLATED_DIR']);
     this.name = options.kafkaJars === undefined ? 'Trunkline' : 'Apache Kafka';
     this.controllerPort = options.sharedPort === true ? CLIENT_PORT : CONTROLLER_PORT;
   }
@@ -57,20 +51,10 @@ export class NetworkedNodes implements Nodes {
     return this.ids.map((id) => `${this.network.address(id)}:${CLIENT_PORT}`).join(',');
   }
 
-  dataDir(id: number): string {
-    return join(this.#dir, `data-${id}`);
-  }
-
   /** Resolves when the node responds to clients. */
   async start(id: number): Promise<void> {
-    const [file, ...args] = this.network.commandOn(id, [...this.#program('kafka.Kafka', 'start'), this.#config(id)]);
-    const { NODE_OPTIONS: _ours, ...env } = process.env;
-    const child = spawn(file!, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
-    this.#processes.set(id, child);
-    const append = (text: Buffer): void =>
-      void this.#logs.set(id, ((this.#logs.get(id) ?? '') + text.toString()).slice(-MAX_LOG_LENGTH));
-    child.stdout.on('data', append);
-    child.stderr.on('data', append);
+    const command = [...this.#program('kafka.Kafka', 'start'), this.#config(id)];
+    const { child } = this.spawn(id, this.network.commandOn(id, command));
     const address = { host: this.network.address(id), port: CLIENT_PORT };
     const hasSettled = async (): Promise<unknown> => child.exitCode ?? requestFrom(address, ApiVersions, 0, {});
     await until(`node ${id} has started`, hasSettled, START_TIMEOUT_MS);
@@ -78,40 +62,9 @@ export class NetworkedNodes implements Nodes {
     this.running.add(id);
   }
 
-  kill(id: number): Promise<void> {
-    return this.#terminate(id, 'SIGKILL');
-  }
-
-  stop(id: number): Promise<void> {
-    return this.#terminate(id, 'SIGTERM');
-  }
-
-  pause(id: number): void {
-    this.running.delete(id);
-    this.#processes.get(id)?.kill('SIGSTOP');
-  }
-
-  resume(id: number): void {
-    this.#processes.get(id)?.kill('SIGCONT');
-    this.running.add(id);
-  }
-
-  log(id: number, lines = 40): string {
-    return (this.#logs.get(id) ?? '').split('\n').slice(-lines).join('\n');
-  }
-
-  async close(): Promise<void> {
-    await Promise.all(this.ids.map((id) => this.kill(id)));
+  override async close(): Promise<void> {
+    await super.close();
     this.network.close();
-    rmSync(this.#dir, { recursive: true, force: true });
-  }
-
-  async #terminate(id: number, signal: NodeJS.Signals): Promise<void> {
-    this.running.delete(id);
-    const child = this.#processes.get(id);
-    if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
-    child.kill(signal);
-    await once(child, 'exit');
   }
 
   async #format(id: number): Promise<void> {
@@ -127,14 +80,14 @@ export class NetworkedNodes implements Nodes {
 
   #program(kafkaClass: string, trunklineCommand: string): string[] {
     const { kafkaJars } = this.options;
-    if (kafkaJars === undefined) return [process.execPath, BROKER, trunklineCommand];
+    if (kafkaJars === undefined) return [process.execPath, BROKER_BIN, trunklineCommand];
     // Three optimising compilers would occupy a small machine for minutes, and so lengthen Kafka's stalls.
     const java = ['java', '-Xmx512M', '-XX:TieredStopAtLevel=1', '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn'];
     return [...java, '-cp', join(kafkaJars, '*'), kafkaClass];
   }
 
   #config(id: number): string {
-    return join(this.#dir, `${id}.properties`);
+    return join(this.dir, `${id}.properties`);
   }
 
   #settings(id: number): Record<string, string> {
@@ -147,11 +100,9 @@ export class NetworkedNodes implements Nodes {
       listeners: isShared ? clients : `${clients},CONTROLLER://${network.address(id)}:${controllerPort}`,
       'controller.listener.names': isShared ? 'PLAINTEXT' : 'CONTROLLER',
       'listener.security.protocol.map': 'CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT',
-      'controller.quorum.voters': this.ids.map((one) => `${one}@${network.address(one)}:${controllerPort}`).join(','),
+      'controller.quorum.voters': votersOf(this.ids, (one) => `${network.address(one)}:${controllerPort}`),
       'log.dirs': this.dataDir(id),
-      'default.replication.factor': '3',
-      'min.insync.replicas': '2',
-      'offsets.topic.replication.factor': '3',
+      ...THREE_REPLICAS,
       ...(options.kafkaJars === undefined && { 'http.listener': 'off' }),
       ...options.settings,
     };
