@@ -2,8 +2,8 @@
 // baselines alternately in one run: by default the headline set, with `--documented` the suites of docs/performance.md,
 // with `--jobs` the job suites, with `--all` every suite. README.md describes the suites and their options.
 // Each value is the median of the runs. Goals are ratios, because absolute numbers depend on the machine.
-// For the suites on three nodes, `--peer-only` measures only Apache Kafka, and `--trace` prints the logs of the nodes and the
-// client from a kill until the next acknowledged record.
+// For the suites on three nodes, `--peer-only` measures only Apache Kafka, and `--trace` prints
+// librdkafka's log from a kill until the next acknowledged record.
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';

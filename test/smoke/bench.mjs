@@ -71,8 +71,8 @@ export const benchChecks = [
   ['a result is judged against its required goal and its aim', checkVerdicts],
   ['every benchmark suite loads and is registered', checkSuitesLoad],
   ['every role that a suite starts exists', checkRoleNames],
-  ['the start benchmark reports results', () => checkSuiteRuns('start')],
-  ['the developer benchmark reports results', () => checkSuiteRuns('developer')],
+  ['the service-start benchmark reports results', () => checkSuiteRuns('service-start')],
+  ['the release benchmark reports results', () => checkSuiteRuns('release', '--load', 'calls', '--scale', '0.05')],
   ['the cluster-boot benchmark reports results', () => checkSuiteRuns('cluster-boot')],
   ['the empty-jobs benchmark reports results', () => checkSuiteRuns('empty-jobs', ...TINY_JOB_LOAD)],
 ];

@@ -1,19 +1,18 @@
 // Runs every benchmark role with a tiny load against real servers. A role starts working when it is loaded, and several
 // import packages dynamically, so running it is the only way to prove that its imports exist.
 import assert from 'node:assert/strict';
-import { readdirSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { readdirSync } from 'node:fs';
 import { countConnections } from '../bench/lib/connections.mjs';
 import { createTopic } from '../bench/lib/kafka-wire.mjs';
 import { Role } from '../bench/lib/measure.mjs';
-import { hasRedis, startBroker, startRedis, tempDirectory } from '../bench/lib/servers.mjs';
+import { hasRedis, startBroker, startRedis } from '../bench/lib/servers.mjs';
 
 const LOAD = { count: 20, warm: 5, inFlight: 2 };
 const JOBS = { jobs: 20, warm: 5, concurrency: 2 };
 const ONE_JOB = { count: 10, warm: 2, extraWarm: 2 };
 
-/** The roles that have been started. The `start` and `developer` suites run these two; see bench.mjs. */
-const covered = new Set(['bare-server.mjs', 'test-start.mjs']);
+/** The roles that have been started. */
+const covered = new Set();
 
 /** The servers, roles and files of one check, which are all removed when it ends. */
 class Fixture {
@@ -30,12 +29,6 @@ class Fixture {
     const redis = await startRedis();
     this.#cleanups.push(() => redis.stop());
     return redis;
-  }
-
-  directory() {
-    const dir = tempDirectory('smoke');
-    this.#cleanups.push(() => rmSync(dir, { recursive: true, force: true }));
-    return dir;
   }
 
   /** Starts a role and waits for its first message. */
@@ -62,38 +55,14 @@ function assertPositive(message, field) {
   assert.ok(Number.isFinite(message[field]) && message[field] > 0, `no ${field} in ${JSON.stringify(message)}`);
 }
 
-async function baselines(fixture) {
-  const dir = fixture.directory();
-  const echo = await fixture.start('relay.mjs');
-  const relay = await fixture.start('relay.mjs', { upstreamPort: echo.message.port });
-  await fixture.measure('relay-client.mjs', { ...relay.message, ...LOAD }, 'p50');
-  const sink = await fixture.start('sink.mjs', { file: join(dir, 'sink'), sync: false });
-  await fixture.measure('sink-source.mjs', { ...sink.message, size: 1_024, window: 2, ms: 20 }, 'mbPerSecond');
-  const { port } = (await fixture.start('bare-call.mjs', { role: 'broker', file: join(dir, 'log') })).message;
-  await fixture.start('bare-call.mjs', { role: 'responder', port });
-  await fixture.measure('bare-call.mjs', { role: 'caller', port, ...LOAD }, 'p50');
-  await fixture.measure('disk-writer.mjs', { ms: 20, bytes: 4_096 }, 'mbPerSecond');
-  assert.deepEqual((await fixture.start('memory-toucher.mjs', { bytes: 0 })).message, { bytes: 0 });
-}
-
 async function rawProtocol(fixture) {
-  const { port } = await fixture.broker('ingest', 'request', 'reply');
+  const { port } = await fixture.broker('ingest', 'batches');
   const ingest = { topic: 'ingest', window: 1, ms: 20, size: 1_024 };
   await fixture.measure('raw-ingest.mjs', { ...ingest, port, partitions: 1 }, 'mbPerSecond');
   await fixture.measure('raw-fetch.mjs', { ...ingest, port }, 'mbPerSecond');
   const cluster = { ...ingest, leaders: [port], connections: 1, records: 1 };
   await fixture.measure('cluster-ingest.mjs', cluster, 'mbPerSecond');
-  await fixture.start('raw-responder.mjs', { port, read: 'request', publish: 'reply', ...LOAD });
-  await fixture.measure('raw-deliver.mjs', { port, publish: 'request', read: 'reply', ...LOAD }, 'p50');
-}
-
-async function clients(fixture) {
-  const { port } = await fixture.broker('probe', 'deliver', 'batches');
-  for (const file of readdirSync(new URL('../bench/clients/', import.meta.url))) {
-    const args = { client: file.replace('.mjs', ''), port, workload: 'send', topic: 'probe', ...LOAD };
-    await fixture.measure('client-probe.mjs', args, 'p50');
-  }
-  await fixture.measure('client-deliver.mjs', { port, topic: 'deliver', ...LOAD }, 'p50');
+  assert.deepEqual((await fixture.start('memory-toucher.mjs', { bytes: 0 })).message, { bytes: 0 });
   await fixture.measure('kafka-client.mjs', { port, topic: 'batches', batches: 2, inFlight: 2 }, 'consumeMbPerSecond');
 }
 
@@ -102,9 +71,7 @@ async function library(fixture) {
   const server = await fixture.start('library-server.mjs', { port, ...JOBS });
   await fixture.measure('library-client.mjs', { port, workload: 'jobs', ...LOAD }, 'perSecond');
   assertPositive(await server.role.next(), 'perSecond');
-  await fixture.measure('library-embedded.mjs', { flush: 'os', ...LOAD }, 'p50');
   await fixture.measure('one-job.mjs', { port, system: 'trunkline', ...ONE_JOB }, 'later');
-  await fixture.measure('one-job.mjs', { dataDir: fixture.directory(), system: 'embedded', ...ONE_JOB }, 'later');
   const delayed = await fixture.start('delayed-jobs.mjs', { port, brokerPid: pid, count: 5, delayMs: 50, windowMs: 5 });
   assert.ok(Number.isFinite(delayed.message.lateMs.p99));
   const timed = { port, system: 'broker', durationsMs: [1, 1], workers: 1, settleMs: 0 };
@@ -113,6 +80,10 @@ async function library(fixture) {
   await fixture.measure('job-queue.mjs', { ...tracked, role: 'producer' }, 'perSecond');
   await fixture.measure('job-queue.mjs', { ...tracked, role: 'reader' }, 'p50');
   assert.equal((await fixture.start('stuck-worker.mjs', { port, system: 'broker' })).message, 'up');
+  for (const pattern of ['topic', 'queue', 'call']) {
+    const { role } = await fixture.start('round-trips.mjs', { port: (await fixture.broker()).port, pattern });
+    assertPositive(await role.request({ sendMs: 20 }), 'perSecond');
+  }
   for (const workload of ['tcp', 'kafka', 'embedded'])
     assert.equal((await fixture.start('nest-start.mjs', { workload, port })).message, 'up');
 }
@@ -188,12 +159,10 @@ async function transactionsAndTables(fixture) {
 
 async function redisPeers(fixture) {
   if (!hasRedis()) {
-    for (const file of ['redis-streams.mjs', 'redis-flow.mjs', 'nest-transport.mjs', 'bullmq.mjs']) covered.add(file);
+    for (const file of ['nest-transport.mjs', 'bullmq.mjs']) covered.add(file);
     return { skipped: 'redis-server is not installed' };
   }
   const { port } = await fixture.redis();
-  await fixture.measure('redis-streams.mjs', { port, ...LOAD }, 'p50');
-  await fixture.measure('redis-flow.mjs', { port, engine: true, ...LOAD }, 'perSecond');
   await fixture.start('nest-transport.mjs', { transport: 'redis', role: 'server', port });
   const caller = await fixture.start('nest-transport.mjs', { transport: 'redis', role: 'client', port });
   assert.equal((await caller.role.request(LOAD)).count, LOAD.count);
@@ -222,9 +191,7 @@ function checkCoverage() {
 }
 
 export const roleChecks = [
-  ['the baseline roles report results', withFixture(baselines)],
-  ['the raw protocol roles report results', withFixture(rawProtocol)],
-  ['the client roles report results', withFixture(clients)],
+  ['the protocol roles report results', withFixture(rawProtocol)],
   ['the library roles report results', withFixture(library)],
   ['the call roles report results', withFixture(calls)],
   ['the job roles report results', withFixture(jobs)],

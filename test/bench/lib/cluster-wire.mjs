@@ -1,14 +1,6 @@
 // A minimal cluster client with one connection per node. It retries every few milliseconds without backoff, so a
 // measurement shows the cluster's recovery time and not a client's.
-import {
-  CreateTopics,
-  DescribeQuorum,
-  ElectLeaders,
-  IncrementalAlterConfigs,
-  Metadata,
-  Produce,
-  decodeResponse,
-} from '@trunkline/protocol';
+import { CreateTopics, DescribeQuorum, Metadata, Produce, decodeResponse } from '@trunkline/protocol';
 import { RawConnection, batchOf, frameOf, produceFrame } from './kafka-wire.mjs';
 import { nowMs } from './measure.mjs';
 
@@ -158,22 +150,6 @@ export class ClusterClient {
     const body = { topics: [{ name, ...counts, assignments: replicas, configs }], timeoutMs: 10_000 };
     const isCreated = ({ topics }) => [NONE, TOPIC_ALREADY_EXISTS].includes(topics[0].errorCode) || undefined;
     await this.request(CreateTopics, 5, body, isCreated, { ms: 12_000, ...options });
-  }
-
-  /** Requests a preferred leader election. Use `topic()` to see the result. */
-  electPreferred(topic, partitions) {
-    const topicPartitions = [{ topic, partitions }];
-    return this.request(ElectLeaders, 2, { electionType: 0, topicPartitions, timeoutMs: 10_000 }, () => true, {
-      ms: 12_000,
-    });
-  }
-
-  /** Changes a topic's retention. This metadata change does not depend on which brokers are alive. */
-  changeRetention(topic, retentionMs, options) {
-    const configs = [{ name: 'retention.ms', configOperation: 0, value: `${retentionMs}` }];
-    const body = { resources: [{ resourceType: 2, resourceName: topic, configs }], validateOnly: false };
-    const isDone = ({ responses }) => responses[0]?.errorCode === NONE || undefined;
-    return this.request(IncrementalAlterConfigs, 1, body, isDone, options);
   }
 
   close() {

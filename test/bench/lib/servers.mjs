@@ -94,11 +94,6 @@ export async function startBroker(
   return serve(process.execPath, argv, port, dir);
 }
 
-export async function startBareServer() {
-  const port = await freePort();
-  return serve(process.execPath, ['test/bench/roles/bare-server.mjs', String(port)], port, tempDirectory('bare'));
-}
-
 /** Returns why a server program cannot run, or undefined if it can. */
 const whyNoProgram = (name) =>
   spawnSync(name, ['--version'], { stdio: 'ignore' }).status === 0

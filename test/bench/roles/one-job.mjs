@@ -1,9 +1,8 @@
-// Enqueues jobs one at a time and processes them itself, measuring the µs from enqueue to handler. It uses BullMQ, a
-// broker at `port`, or an embedded broker in `dataDir`. Reports the median of `count` jobs twice: `early` after `warm`
-// warm-up jobs, and `later` after `extraWarm` more.
+// Enqueues jobs one at a time and processes them itself, measuring the µs from enqueue to handler. It uses BullMQ or a
+// broker. Reports the median of `count` jobs twice: `early` after `warm` warm-up jobs, and `later` after `extraWarm` more.
 import { args, latencies, nowMs, sendToParent } from '../lib/measure.mjs';
 
-const { port, system, dataDir, count, warm, extraWarm } = args();
+const { port, system, count, warm, extraWarm } = args();
 let arrived;
 const enqueue = system === 'bullmq' ? await startBullMq() : await startTrunkline();
 sendToParent({ early: await medianLatency(warm), later: await medianLatency(extraWarm) });
@@ -35,7 +34,7 @@ async function startBullMq() {
 async function startTrunkline() {
   const { Bus, json, queue } = await import('@trunkline/bus');
   const { nodeClock, nodeRandom } = await import('@trunkline/platform');
-  const engine = system === 'embedded' ? await embeddedEngine() : await kafkaEngine();
+  const engine = await kafkaEngine();
   const bus = new Bus({ service: 'one', engine, clock: nodeClock, random: nodeRandom });
   const jobs = queue('one', json());
   bus.work(jobs, () => arrived(nowMs()), { concurrency: 1 });
@@ -46,9 +45,4 @@ async function startTrunkline() {
 async function kafkaEngine() {
   const { kafka } = await import('@trunkline/engine-kafka');
   return kafka({ brokers: [`127.0.0.1:${port}`] });
-}
-
-async function embeddedEngine() {
-  const { embedded } = await import('@trunkline/engine-embedded');
-  return embedded({ dataDir, set: { flush: 'os' } });
 }

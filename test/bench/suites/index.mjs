@@ -1,19 +1,12 @@
 import { backgroundCommitsSuite } from './background-commits.mjs';
-import { brokerSuite } from './broker.mjs';
 import { callOverloadSuite } from './call-overload.mjs';
 import { callsSuite, transportSuite } from './calls.mjs';
-import { clientSuite } from './client.mjs';
 import { clusterBackupSuite } from './cluster-backup.mjs';
 import { clusterBootSuite } from './cluster-boot.mjs';
-import { clusterCatchUpSuite } from './cluster-catch-up.mjs';
-import { clusterFailoverSuite } from './cluster-failover.mjs';
-import { clusterFlowSuite, clusterSharingSuite } from './cluster-flow.mjs';
-import { clusterGrowthSuite } from './cluster-growth.mjs';
 import { clusterEnqueueSuite, clusterJobFailoverSuite } from './cluster-jobs.mjs';
 import { compactionSuite } from './compaction.mjs';
 import { consoleSearchSuite } from './console-search.mjs';
 import { consoleOverviewSuite } from './console-overview.mjs';
-import { developerSuite } from './developer.mjs';
 import { eventKindsSuite } from './event-kinds.mjs';
 import { footprintSuite } from './footprint.mjs';
 import { idleFleetSuite } from './idle-fleet.mjs';
@@ -29,22 +22,17 @@ import {
 import { jobSetSuite } from './job-set.mjs';
 import { jobWatchersSuite } from './job-watchers.mjs';
 import { storeListSuite, storeOutputSuite, storeStallsSuite } from './store-limits.mjs';
-import { kafkaSuite } from './kafka.mjs';
-import { librarySteadySuite, librarySuite } from './library.mjs';
 import { librdkafkaFailoverSuite } from './librdkafka-failover.mjs';
 import { logThroughputSuite } from './log-throughput.mjs';
 import { manyPartitionsSuite } from './many-partitions.mjs';
 import { networkSuite } from './network.mjs';
-import { overheadSuite, serviceStartSuite } from './overhead.mjs';
+import { serviceStartSuite } from './service-start.mjs';
 import { produceFetchSuite } from './produce-fetch.mjs';
-import { jobLatencySuite, queueSuite } from './queue.mjs';
+import { jobLatencySuite } from './job-latency.mjs';
 import { redisCommandsSuite } from './redis-commands.mjs';
-import { redisSuite } from './redis.mjs';
 import { releaseSuite } from './release.mjs';
-import { rollsSuite } from './rolls.mjs';
 import { emailSampleSuite, querySampleSuite } from './samples.mjs';
 import { aclsSuite, tlsSuite } from './security.mjs';
-import { startSuite } from './start.mjs';
 import { storedSchedulesSuite } from './stored-schedules.mjs';
 import { tablesSuite } from './tables.mjs';
 import { telemetrySuite } from './telemetry.mjs';
@@ -102,18 +90,13 @@ export const DOCUMENTED = {
 
 /** The suites by name. `--only` selects every suite whose name contains one of its values. */
 export const suites = {
-  broker: brokerSuite,
-  rolls: rollsSuite,
   calls: callsSuite,
   transport: transportSuite,
   'call-overload': callOverloadSuite,
   'idle-fleet': idleFleetSuite,
   'idle-workers': redisCommandsSuite,
-  library: librarySuite,
-  'library-steady': librarySteadySuite,
   release: releaseSuite,
   'produce-fetch': produceFetchSuite,
-  queue: queueSuite,
   'job-latency': jobLatencySuite,
   'timed-jobs': timedJobsSuite,
   'empty-jobs': emptyJobsSuite,
@@ -136,32 +119,21 @@ export const suites = {
   'job-regression': jobRegressionSuite,
   'sample-query': querySampleSuite,
   'sample-email': emailSampleSuite,
-  overhead: overheadSuite,
   'service-start': serviceStartSuite,
   telemetry: telemetrySuite,
   'event-kinds': eventKindsSuite,
   'background-commits': backgroundCommitsSuite,
   'console-search': consoleSearchSuite,
-  client: clientSuite,
-  kafka: kafkaSuite,
   'log-throughput': logThroughputSuite,
-  redis: redisSuite,
   transactions: transactionsSuite,
   compaction: compactionSuite,
   tables: tablesSuite,
   tls: tlsSuite,
   acls: aclsSuite,
-  start: startSuite,
   footprint: footprintSuite,
   'many-partitions': manyPartitionsSuite,
   'console-overview': consoleOverviewSuite,
-  developer: developerSuite,
   'cluster-boot': clusterBootSuite,
-  'cluster-flow': clusterFlowSuite,
-  'cluster-sharing': clusterSharingSuite,
-  'cluster-catch-up': clusterCatchUpSuite,
-  'cluster-failover': clusterFailoverSuite,
-  'cluster-growth': clusterGrowthSuite,
   'cluster-backup': clusterBackupSuite,
   'cluster-enqueue': clusterEnqueueSuite,
   'cluster-job-failover': clusterJobFailoverSuite,
