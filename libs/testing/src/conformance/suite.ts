@@ -34,6 +34,7 @@ import { describeRedrivenEvents } from './bus/redriven-events.js';
 import { describeRestarts } from './bus/restarts.js';
 import { describeDiscards } from './bus/discards.js';
 import { describeDuplicates } from './bus/duplicates.js';
+import { describeEnvironments } from './bus/environments.js';
 import { describeGroups } from './port/groups.js';
 import { type EngineUnderTest, Kit } from './kit.js';
 import { describeHistory } from './port/history.js';
@@ -106,6 +107,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     }
     if (tested.features.transactions) describeBusTransactions(kit);
     if (tested.features.replay && tested.features.partitionedBroadcast) describeTelemetry(kit);
+    if (tested.features.replay && tested.features.partitionedBroadcast) describeEnvironments(kit);
     describeBusOptions(kit);
     describeDuplicates(kit);
     describeSlowHandlers(kit);
