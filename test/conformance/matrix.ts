@@ -1,6 +1,14 @@
 // Generates the capability table in docs/engines.md from the results of the conformance suite. The test reporter imports
 // this source file before anything is built, so it must not import workspace code.
 import { readFileSync, writeFileSync } from 'node:fs';
+import {
+  EXCEPTIONS,
+  type EngineName,
+  GUARANTEES,
+  type Guarantee,
+  PATTERNS,
+  exceptionOf,
+} from './guarantees/declared.ts';
 
 /** The result of a complete run of the suite on one engine. */
 export interface Proof {
@@ -17,6 +25,7 @@ const BEGIN = '<!-- Generated from test/conformance/proved.json by npm test and 
 const END = '\n<!-- End of the generated table. -->';
 
 interface Column {
+  readonly name: EngineName;
   readonly title: string;
   readonly needs: string;
   /** The suite names of the column's engines. All of them must have passed. */
@@ -26,16 +35,23 @@ interface Column {
 }
 
 const COLUMNS: readonly Column[] = [
-  { title: '`memory()`', needs: 'nothing', engines: ['memory'] },
+  { name: 'memory', title: '`memory()`', needs: 'nothing', engines: ['memory'] },
   {
+    name: 'embedded',
     title: '`embedded()`',
     needs: 'nothing',
     engines: ['embedded, on disk'],
     notes: { multiProcess: 'through its port' },
   },
-  { title: '`kafka()` on a Trunkline broker', needs: 'a broker', engines: ['kafka, on a Trunkline broker'] },
-  { title: '`kafka()` on Apache Kafka 4', needs: 'a broker', engines: ['kafka, on Apache Kafka'] },
   {
+    name: 'broker',
+    title: '`kafka()` on a Trunkline broker',
+    needs: 'a broker',
+    engines: ['kafka, on a Trunkline broker'],
+  },
+  { name: 'apache', title: '`kafka()` on Apache Kafka 4', needs: 'a broker', engines: ['kafka, on Apache Kafka'] },
+  {
+    name: 'redis',
     title: '`redis()`',
     needs: 'Redis 7',
     engines: ['redis, on one server', 'redis, on a cluster of three masters'],
@@ -87,16 +103,35 @@ export function writeProofs(proofs: Proofs): void {
   const [begin, end] = [page.indexOf(BEGIN), page.indexOf(END)];
   if (begin < 0 || end < begin)
     throw new Error(`${PAGE}: the markers around the capability table are missing: ${BEGIN}`);
-  writeFileSync(PAGE, page.slice(0, begin) + BEGIN + tableOf(proofs) + page.slice(end));
+  writeFileSync(PAGE, page.slice(0, begin) + BEGIN + sectionOf(proofs) + page.slice(end));
+}
+
+const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |\n`;
+const HEAD = line(['', ...COLUMNS.map(({ title }) => title)]) + `|${'---|'.repeat(COLUMNS.length + 1)}\n`;
+
+/** The generated part of the page: the capabilities, and the guarantees with their exceptions. */
+export function sectionOf(proofs: Proofs): string {
+  const scope =
+    'With default settings, these hold for events, jobs, calls, and `trunkline/transport` with `replaces`:\n';
+  const rows = Object.entries(GUARANTEES).map(([guarantee, text]) =>
+    line([text, ...COLUMNS.map(({ name }) => guaranteeCell(guarantee as Guarantee, name))]),
+  );
+  const notes = EXCEPTIONS.map(({ reason }, index) => `${index + 1}. ${reason}\n`);
+  return [tableOf(proofs), scope, HEAD + rows.join(''), notes.join('')].join('\n');
+}
+
+function guaranteeCell(guarantee: Guarantee, engine: EngineName): string {
+  const exceptions = PATTERNS.flatMap((pattern) => exceptionOf(guarantee, engine, pattern) ?? []);
+  const notes = [...new Set(exceptions)].map((exception) => EXCEPTIONS.indexOf(exception) + 1).join(', ');
+  if (exceptions.length === 0) return 'yes';
+  return exceptions.length === PATTERNS.length ? `no (${notes})` : `except (${notes})`;
 }
 
 /** Renders the table. A cell is "yes" if every engine of its column claims the feature and passed its sections. */
 export function tableOf(proofs: Proofs): string {
-  const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |\n`;
-  const head = line(['', ...COLUMNS.map(({ title }) => title)]) + `|${'---|'.repeat(COLUMNS.length + 1)}\n`;
   const needs = line(['Needs', ...COLUMNS.map((column) => column.needs)]);
   const rows = ROWS.map((row) => line([row.text, ...COLUMNS.map((column) => cell(proofs, row, column))]));
-  return head + needs + rows.join('');
+  return HEAD + needs + rows.join('');
 }
 
 function cell(proofs: Proofs, { claim, sections }: Row, { engines, notes = {} }: Column): string {

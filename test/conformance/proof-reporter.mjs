@@ -1,4 +1,5 @@
-import { readProofs, writeProofs } from './matrix.ts';
+import { readFileSync } from 'node:fs';
+import { PAGE, readProofs, sectionOf, writeProofs } from './matrix.ts';
 
 const ENGINE = 'the engine ';
 const CLAIMS = 'claims ';
@@ -14,7 +15,7 @@ export default class ProofReporter {
     const known = readProofs();
     const found = Object.fromEntries(testResults.flatMap(({ testResults: tests }) => proofOf(tests)));
     const changed = Object.keys(found).filter((engine) => !isSame(found[engine], known[engine]));
-    if (changed.length === 0) return;
+    if (changed.length === 0 && readFileSync(PAGE, 'utf8').includes(sectionOf(known))) return;
     if (process.env.CI) {
       const lost = changed.filter((engine) => isLess(found[engine], known[engine]));
       if (lost.length === 0) return;
@@ -24,7 +25,9 @@ export default class ProofReporter {
       return;
     }
     writeProofs({ ...known, ...found });
-    process.stdout.write(`${changed.join('; ')}: updated test/conformance/proved.json and docs/engines.md\n`);
+    process.stdout.write(
+      `${changed.join('; ') || 'guarantees'}: updated test/conformance/proved.json and docs/engines.md\n`,
+    );
   }
 
   /** Jest fails the run for this error, but does not print it. */

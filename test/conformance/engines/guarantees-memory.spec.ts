@@ -1,0 +1,7 @@
+import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
+import { describeGuarantees } from '../guarantees/suite.mjs';
+
+describeGuarantees('memory', () => {
+  const store = new MemoryStore();
+  return { createEngine: () => new MemoryEngine({ store }), close: () => {} };
+});

@@ -1,0 +1,49 @@
+// The guarantees, and where they do not hold. The suite runs every other combination, and docs/engines.md shows these.
+// The test reporter imports this source file before anything is built, so it must not import workspace code.
+
+export const PATTERNS = ['events', 'jobs', 'calls', 'transport events', 'transport requests'] as const;
+export type Pattern = (typeof PATTERNS)[number];
+export type EngineName = 'memory' | 'embedded' | 'broker' | 'apache' | 'redis';
+
+export const GUARANTEES = {
+  scaleOut: 'A long run stays with its instance when another starts',
+  blocking: 'A handler that blocks the event loop for 20 s runs once',
+  shutdown: "A run of 16 s finishes once, before Nest's shutdown hooks",
+  unnoticedAbort: 'A run that cannot have noticed an abort succeeds',
+  hung: 'A hung handler stops only its own key and slot',
+  filter: 'A filter that returns an `Error` has not handled the failure',
+  silent: 'A frozen instance does not hold up a new one',
+  repeat: 'A run that a crash interrupts is repeated, logged and counted',
+  idleCrashes: 'Crashes of an idle instance count against no message',
+  poison: 'Only the message that causes crashes is dead-lettered',
+} as const;
+export type Guarantee = keyof typeof GUARANTEES;
+
+export interface Exception {
+  readonly guarantees: readonly Guarantee[];
+  /** Default: all. */
+  readonly engines?: readonly EngineName[];
+  /** Default: all. */
+  readonly patterns?: readonly Pattern[];
+  readonly reason: string;
+}
+
+export const EXCEPTIONS: readonly Exception[] = [
+  {
+    guarantees: ['blocking', 'silent', 'repeat', 'idleCrashes', 'poison'],
+    engines: ['memory'],
+    reason: 'The store of `memory()` blocks, freezes and crashes together with its only process.',
+  },
+  {
+    guarantees: ['poison'],
+    patterns: ['calls', 'transport requests'],
+    reason: 'A request has no dead letter. If its responders keep crashing, its caller gets an error.',
+  },
+];
+
+export function exceptionOf(guarantee: Guarantee, engine: EngineName, pattern: Pattern): Exception | undefined {
+  return EXCEPTIONS.find(
+    ({ guarantees, engines = [engine], patterns = PATTERNS }) =>
+      guarantees.includes(guarantee) && engines.includes(engine) && patterns.includes(pattern),
+  );
+}
