@@ -22,6 +22,7 @@ export const SLOW_SPECS = [
   'libs/nest/src/traces/bus-tracer',
   'libs/protocol/src/codec/{fuzz,hot}',
   'libs/schema-registry/src/schema-registry',
+  'test/examples/teams',
   'test/conformance/embedded',
   'test/integration/!(nest-embedded)',
   'test/simulation/{calls-cut,client-cut,client-cut-recovery,corpus,elections-after-crashes,idle-process}',
