@@ -1,10 +1,12 @@
-import { TrunklineError } from '@trunkline/bus/engine';
+import { TrunklineError, waitAtMost } from '@trunkline/bus/engine';
 import type { Cluster } from '@trunkline/client';
 
 /** How long a subscription may take to start consuming. */
 export const READY_TIMEOUT_MS = 60_000;
 /** How often a subscription that is not ready is checked for a rejection. */
 const CHECK_MS = 500;
+/** A rebalance of responsive members takes a heartbeat interval and at most this much longer. */
+const REBALANCE_MARGIN_MS = 2_000;
 /** The errors that only an operator can fix. */
 const REJECTED = /AUTHORIZATION_FAILED|AUTHENTICATION_FAILED|GROUP_MAX_SIZE_REACHED|UNRELEASED_INSTANCE_ID/;
 
@@ -39,4 +41,25 @@ export async function awaitReady(
     timer.cancel();
     checkTimer.cancel();
   }
+}
+
+/**
+ * Settles like `assigned`, unless the rebalance is slow, as when it waits for a silent member. It then resolves if the
+ * coordinator has accepted the member and no message can be missed, so that one instance cannot delay another's start-up.
+ */
+export async function awaitAssignment(
+  cluster: Cluster,
+  member: JoiningMember,
+  assigned: Promise<void>,
+  heartbeatMs: number,
+  isStartFixed: () => Promise<boolean>,
+): Promise<void> {
+  const isSettled = await waitAtMost(cluster.ports.clock, heartbeatMs + REBALANCE_MARGIN_MS, assigned);
+  const isAccepted = member.lastError === undefined && member.generation.memberId !== '';
+  if (isSettled || !isAccepted || !(await isStartFixed().catch(() => false))) await assigned;
+}
+
+interface JoiningMember {
+  readonly lastError: string | undefined;
+  readonly generation: { readonly memberId: string };
 }

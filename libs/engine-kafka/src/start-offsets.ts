@@ -51,14 +51,34 @@ export async function coveredPartitions(
   topics: readonly TopicImage[],
   timeoutMs: number,
 ): Promise<ReadonlyMap<string, number>> {
+  const covered = await committedPartitions(cluster, groupId, topics, timeoutMs);
+  return new Map(covered.map(({ topic, partition }) => [topic, partition + 1]));
+}
+
+/** Whether a group will receive every message that is written from now on, however late its partitions are assigned. */
+export async function isStartFixed(
+  cluster: Cluster,
+  { group, from }: Pick<StartPolicy, 'group' | 'from'>,
+  topics: readonly TopicImage[],
+): Promise<boolean> {
+  if (from === 'earliest') return true;
+  const committed = await committedPartitions(cluster, group, topics, LOOKUP_TIMEOUT_MS);
+  return committed.length === topics.reduce((sum, { partitions }) => sum + partitions.length, 0);
+}
+
+async function committedPartitions(
+  cluster: Cluster,
+  groupId: string,
+  topics: readonly TopicImage[],
+  timeoutMs: number,
+): Promise<readonly TopicPartition[]> {
   const partitions = topics.flatMap(({ name, partitions: all }) =>
     all.map(({ partition }) => ({ topic: name, partition })),
   );
   const admin = new Admin(cluster);
   try {
     const committed = (await admin.groups.listOffsets([{ groupId, partitions }], { timeoutMs })).value(groupId);
-    const covered = partitions.filter((partition) => committed.get(partition)?.value !== undefined);
-    return new Map(covered.map(({ topic, partition }) => [topic, partition + 1]));
+    return partitions.filter((partition) => committed.get(partition)?.value !== undefined);
   } finally {
     await admin.close();
   }

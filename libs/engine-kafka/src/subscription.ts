@@ -33,9 +33,9 @@ import type { KafkaSettings } from './options.js';
 import type { Publisher } from './publisher.js';
 import { partitionLog } from './read-offsets.js';
 import { PartitionReader } from './reader.js';
-import { READY_TIMEOUT_MS, awaitReady } from './readiness.js';
+import { READY_TIMEOUT_MS, awaitAssignment, awaitReady } from './readiness.js';
 import { RequestHandover } from './request-handover.js';
-import { coveredPartitions } from './start-offsets.js';
+import { coveredPartitions, isStartFixed } from './start-offsets.js';
 import { TopicWatch, missingTopicError, reportRecreated } from './topic-watch.js';
 import type { TransactionContext } from './transactions/context.js';
 import { TransactionalDeliveries } from './transactions/transactional-deliveries.js';
@@ -177,6 +177,8 @@ export class KafkaSubscription implements Subscription {
   /** A worker without a partition gets no jobs. That is not a failure, because it takes over when another one stops. */
   #idleNotice(assigned: readonly string[]): string | undefined {
     const { isWork, channels } = this.options;
+    if (this.#state === 'running' && this.#member?.generation.generation === -1)
+      return 'waiting for its group to rebalance';
     if (isWork !== true || this.#state !== 'running' || assigned.length > 0 || this.#member?.isIdle !== true) {
       return undefined;
     }
@@ -260,9 +262,11 @@ export class KafkaSubscription implements Subscription {
     this.#member = member;
     const cause = (): string => member.lastError ?? 'its group did not finish rebalancing';
     const joined = joinClassicGroup(this.cluster, mode.group, member, () => this.#state === 'closed');
-    // The rebalance may wait for a blocked member.
+    const isFixed = (): Promise<boolean> => isStartFixed(this.cluster, { group: mode.group, from }, topics);
+    const ready = awaitAssignment(this.cluster, member, joined, this.settings.heartbeatMs, isFixed);
+    // On a broker of an earlier release, the rebalance waits for the lease of a blocked member.
     const timeoutMs = Math.max(READY_TIMEOUT_MS, leaseMs === undefined ? 0 : leaseMs + sessionTimeoutMs);
-    await awaitReady(this.cluster, channels, joined, cause, timeoutMs);
+    await awaitReady(this.cluster, channels, ready, cause, timeoutMs);
   }
 
   #rewound(partition: TopicPartition, isRecreated: boolean, resetTo: number | undefined): void {
