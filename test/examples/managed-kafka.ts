@@ -19,7 +19,7 @@ export function onConfluentCloud(brokers: string[], apiKey: string, apiSecret: s
     brokers, // the cluster's bootstrap server, on port 9092
     tls: true,
     sasl: { mechanism: 'PLAIN', username: apiKey, password: apiSecret },
-    sessionTimeoutMs: 45_000,
+    graceMs: 45_000,
   });
 }
 
@@ -33,7 +33,7 @@ export function onEventHubs(namespace: string, connectionString: string) {
     keepAliveMs: 60_000,
     requestTimeoutMs: 60_000,
     deliveryTimeoutMs: 120_000,
-    sessionTimeoutMs: 30_000,
+    graceMs: 30_000,
     heartbeatMs: 3_000,
   });
 }

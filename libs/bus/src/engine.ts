@@ -34,6 +34,7 @@ export { isPromise } from './core/contracts/codec.js';
 export { type RedeliverOptions, PublishFailed, RedeliverAfter } from './core/errors/engine-errors.js';
 export { adaptEngine, wrapEngine } from './compat/aliases/engine-adapter.js';
 export { EngineWithAliases } from './compat/aliases/engine-members.js';
+export { warnAboutShortLeases } from './compat/aliases/engine-timeouts.js';
 export { lacksFeature } from './compat/aliases/missing-features.js';
 export { countsCrashes, crashFields, crashesOf } from './compat/aliases/renamed-fields.js';
 export type {

@@ -11,6 +11,7 @@ import {
   type Subscription,
   type SubscriptionOptions,
   TrunklineError,
+  warnAboutShortLeases,
 } from '@trunkline/bus/engine';
 import {
   type Admin,
@@ -297,6 +298,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     const jobs = hasJobs ? new KafkaJobStore(client.cluster, this.#settings, channels, publisher) : undefined;
     const calls = new CallLinks(client.cluster);
     const limits = new GlobalLimits(client.cluster, this.#settings.sessionTimeoutMs);
+    warnAboutShortLeases(logger, 'sessionTimeoutMs', this.#settings.leaseMs);
     this.#running = { client, publisher, limits, channels, outages, jobs, calls };
     this.#capabilities = {
       ...this.#capabilities,

@@ -16,6 +16,23 @@ describe('options of kafka()', () => {
     expect(kafkaSettings({ brokers: ['a'], revokeDeadlineMs: 500 }).revokeDeadlineMs).toBe(500);
   });
 
+  it.each([
+    [{ graceMs: 1_500 }, { sessionTimeoutMs: 1_500, heartbeatMs: 500, leaseMs: 60_000 }],
+    [{ graceMs: 90_000 }, { sessionTimeoutMs: 90_000, heartbeatMs: 1_000, leaseMs: 90_000 }],
+    [
+      { graceMs: 8_000, sessionTimeoutMs: 10_000 },
+      { sessionTimeoutMs: 8_000, leaseMs: 60_000 },
+    ],
+    [{ sessionTimeoutMs: 10_000 }, { sessionTimeoutMs: 10_000, leaseMs: 10_000 }],
+  ])('shorten leases only with sessionTimeoutMs: %j', (options, expected) => {
+    expect(kafkaSettings({ brokers: ['a'], ...options })).toMatchObject(expected);
+  });
+
+  it('name graceMs in its errors', () => {
+    expect(() => kafkaSettings({ brokers: ['a'], graceMs: 5 })).toThrow('graceMs must be an integer from 1000');
+    expect(() => kafkaSettings({ brokers: ['a'], graceMs: 6_000, heartbeatMs: 3_000 })).toThrow('third of graceMs');
+  });
+
   it('that are undefined use their default', () => {
     expect(kafkaSettings({ brokers: ['a'], clientId: undefined as unknown as string }).clientId).toBe('trunkline');
   });

@@ -79,13 +79,18 @@ export interface KafkaOptions extends DeprecatedKafkaOptions {
   /** The limit on unacknowledged bytes. Further sends fail with `OVERLOADED` [buffer.memory]. Default: 256 MiB. */
   readonly maxBufferBytes?: number;
   /**
-   * A member that is disconnected for this long loses its partitions or jobs [session.timeout.ms]. If it is set, it is
-   * also the default `leaseMs` of handlers. Default: 10,000.
+   * A process that is disconnected for this long loses its partitions or jobs [session.timeout.ms]. Brokers accept 6,000
+   * or more by default. The default `leaseMs` of handlers is at least this long. Default: 10,000.
+   */
+  readonly graceMs?: number;
+  /**
+   * Use `graceMs`, which overrides it. This earlier name also lowers the default `leaseMs` of handlers to its value, which
+   * is deprecated and logs a warning.
    */
   readonly sessionTimeoutMs?: number;
   /**
    * The heartbeat interval, which also bounds how soon a rebalance is noticed [heartbeat.interval.ms]. At most a third
-   * of `sessionTimeoutMs`. Default: 1,000.
+   * of `graceMs`. Default: 1,000, or that third if it is less.
    */
   readonly heartbeatMs?: number;
   /** How long a rebalance waits for a member [max.poll.interval.ms]. Default: 60,000. */
@@ -131,6 +136,7 @@ export type KafkaSettings = Readonly<
       | 'replicationFactor'
       | 'topicConfigs'
       | 'keepAliveMs'
+      | 'graceMs'
     >
   > & {
     readonly bootstrap: readonly string[];
@@ -141,7 +147,7 @@ export type KafkaSettings = Readonly<
     readonly replicationFactor: number;
     readonly topicConfigs: Readonly<Record<string, string>>;
     readonly keepAliveMs?: number | undefined;
-    /** The default `leaseMs` of handlers: `sessionTimeoutMs` if that was given. */
+    /** The default `leaseMs` of handlers. */
     readonly leaseMs?: number | undefined;
   }
 >;
@@ -185,6 +191,7 @@ const RANGES = {
   requestTimeoutMs: [1_000, 600_000],
   deliveryTimeoutMs: [1, 600_000],
   maxBufferBytes: [65_536, 17_179_869_184],
+  graceMs: [1_000, 1_800_000],
   sessionTimeoutMs: [1_000, 1_800_000],
   heartbeatMs: [100, 600_000],
   rebalanceTimeoutMs: [1_000, 1_800_000],
@@ -214,7 +221,7 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
     ...KAFKA_DEFAULTS,
     ...withoutUndefined(given),
     revokeDeadlineMs: given.revokeDeadlineMs ?? Infinity,
-    leaseMs: given.sessionTimeoutMs ?? DEFAULT_LEASE_MS,
+    ...memberTimes(given),
     tls: tls === true ? {} : tls,
     sasl,
     bootstrap: brokers.map(addressOf),
@@ -236,9 +243,10 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
   if (brokers.length === 0) throw new TrunklineError('MISUSE', 'kafka: brokers must list at least one "host:port"');
   if (settings.heartbeatMs * 3 > settings.sessionTimeoutMs) {
     const { heartbeatMs, sessionTimeoutMs } = settings;
+    const option = given.graceMs === undefined ? 'sessionTimeoutMs' : 'graceMs';
     throw new TrunklineError(
       'MISUSE',
-      `kafka: heartbeatMs must be at most a third of sessionTimeoutMs (${sessionTimeoutMs}), got ${heartbeatMs}`,
+      `kafka: heartbeatMs must be at most a third of ${option} (${sessionTimeoutMs}), got ${heartbeatMs}`,
     );
   }
   if (!Object.hasOwn(COMPRESSION_TYPES, settings.compression)) {
@@ -250,6 +258,20 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
   }
   const topicConfigs = checkedTopicConfigs(given.topicConfigs ?? {}, settings.replicationFactor);
   return Object.freeze({ ...settings, ...sizeLimits(given), topicConfigs });
+}
+
+function memberTimes({
+  graceMs,
+  sessionTimeoutMs,
+  heartbeatMs,
+}: Partial<KafkaOptions>): Partial<Record<'sessionTimeoutMs' | 'heartbeatMs' | 'leaseMs', number>> {
+  if (graceMs === undefined) return { leaseMs: sessionTimeoutMs ?? DEFAULT_LEASE_MS };
+  return {
+    sessionTimeoutMs: graceMs,
+    heartbeatMs: heartbeatMs ?? Math.min(KAFKA_DEFAULTS.heartbeatMs, Math.floor(graceMs / 3)),
+    // A shorter lease would shorten the grace period too.
+    leaseMs: Math.max(DEFAULT_LEASE_MS, graceMs),
+  };
 }
 
 type SizeLimits = Pick<KafkaSettings, 'maxMessageBytes' | 'maxRequestBytes'>;

@@ -14,6 +14,7 @@ import {
   type SubscriptionOptions,
   TrunklineError,
   waitAtMost,
+  warnAboutShortLeases,
 } from '@trunkline/bus/engine';
 import { type Logger, silentLogger, workersGroup } from '@trunkline/kernel';
 import { nodeRuntime, withIsolatedContext } from '@trunkline/platform';
@@ -270,6 +271,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     channels.start();
     const outages = new OutageLog(logger, settings.clock);
     for (const connection of [writes, reads, notifications, presence]) connection.reportOutages(outages);
+    warnAboutShortLeases(logger, 'leaseMs', settings.blockMs);
     const jobs = new RedisJobStore(context);
     const [publisher, bestEffort] = [new Publisher(context, new Evictor(context)), new Publisher(context)];
     this.#running = {

@@ -15,6 +15,22 @@ function errorOf(options: RedisOptions): string {
 }
 
 describe('the options of redis()', () => {
+  it.each([
+    [{ graceMs: 1_500 }, { leaseMs: 1_500, jobLeaseMs: 30_000, blockMs: 60_000 }],
+    [{ graceMs: 90_000 }, { leaseMs: 90_000, jobLeaseMs: 90_000, blockMs: 90_000 }],
+    [
+      { graceMs: 8_000, leaseMs: 10_000 },
+      { leaseMs: 8_000, blockMs: 60_000 },
+    ],
+    [{ leaseMs: 10_000 }, { leaseMs: 10_000, jobLeaseMs: 10_000, blockMs: 10_000 }],
+  ])('shorten leases only with leaseMs: %j', (options, expected) => {
+    expect(redisSettings({ url: URL, ...options })).toMatchObject(expected);
+  });
+
+  it.each(['graceMs', 'leaseMs'])('name %s in its error', (name) => {
+    expect(errorOf({ url: URL, [name]: 5 })).toContain(`${name} must be an integer from 500`);
+  });
+
   it('describe the server without its credentials', () => {
     expect(redisSettings({ url: URL }).where).toBe('cache.example:6380');
     expect(redisSettings({ nodes: ['a', '[::1]:7000'] }).where).toBe('a:6379, ::1:7000');

@@ -74,8 +74,13 @@ export interface RedisOptions extends DeprecatedRedisOptions {
   /** The limit on unacknowledged bytes. Further sends fail with `OVERLOADED`. Default: 64 MiB. */
   readonly maxBufferBytes?: number;
   /**
-   * A member that is disconnected for this long loses its partitions or jobs. If it is set, it is also the default
-   * `leaseMs` of handlers. Default: 10,000, or 30,000 for the leased jobs of a log-based queue.
+   * A process that is disconnected for this long loses its partitions or jobs. The default `leaseMs` of handlers is at
+   * least this long. Default: 10,000.
+   */
+  readonly graceMs?: number;
+  /**
+   * Use `graceMs`, which overrides it. This earlier name also lowers the default `leaseMs` of handlers to its value, which
+   * is deprecated and logs a warning.
    */
   readonly leaseMs?: number;
   /**
@@ -120,6 +125,7 @@ export type RedisSettings = Readonly<
       | 'tls'
       | 'logger'
       | 'jobTimeMs'
+      | 'graceMs'
     >
   > & {
     readonly jobTimeMs?: () => number;
@@ -176,6 +182,7 @@ const RANGES = {
   requestTimeoutMs: [100, 300_000],
   deliveryTimeoutMs: [200, 600_000],
   maxBufferBytes: [65_536, 17_179_869_184],
+  graceMs: [500, 1_800_000],
   leaseMs: [500, 1_800_000],
   revokeDeadlineMs: [0, 86_400_000],
   commitMs: [0, 60_000],
@@ -202,12 +209,11 @@ export function redisSettings(options: RedisOptions): RedisSettings {
     url === undefined
       ? listed + (sentinel === undefined ? '' : ` (sentinels of ${sentinel.name})`)
       : hostAndPortOf(url);
-  const jobLeaseMs = given.leaseMs ?? REDIS_DEFAULTS.jobLeaseMs;
-  const blockMs = given.leaseMs ?? DEFAULT_LEASE_MS;
-  const all = { ...REDIS_DEFAULTS, clock: nodeClock, ...defined, blockMs, jobLeaseMs };
+  const all = { ...REDIS_DEFAULTS, clock: nodeClock, ...defined, ...memberTimes(given) };
   const settings = { ...all, url, nodes: servers, sentinel, username, password, where };
   for (const [name, [min, max]] of Object.entries(RANGES)) {
     const value: unknown = Reflect.get(settings, name);
+    if (value === undefined) continue;
     if (typeof value === 'number' && Number.isSafeInteger(value) && value >= min && value <= max) continue;
     throw misuse(`${name} must be an integer from ${min} to ${max}, got ${JSON.stringify(value)}`);
   }
@@ -234,6 +240,17 @@ export function redisSettings(options: RedisOptions): RedisSettings {
     ...withoutKeyPrefix(url, settings.prefix),
     tls: tls === true ? {} : tls,
   });
+}
+
+/** The setting `leaseMs` is the grace period, under either of its names. A shorter lease would shorten that too. */
+function memberTimes({ graceMs, leaseMs }: RedisOptions): Pick<RedisSettings, 'leaseMs' | 'jobLeaseMs' | 'blockMs'> {
+  if (graceMs === undefined && leaseMs !== undefined) return { leaseMs, jobLeaseMs: leaseMs, blockMs: leaseMs };
+  const periodMs = graceMs ?? REDIS_DEFAULTS.leaseMs;
+  return {
+    leaseMs: periodMs,
+    jobLeaseMs: Math.max(REDIS_DEFAULTS.jobLeaseMs, periodMs),
+    blockMs: Math.max(DEFAULT_LEASE_MS, periodMs),
+  };
 }
 
 /**
