@@ -117,7 +117,7 @@ describe('the memory engine', () => {
     const first: string[] = [];
     await read(async (delivery) => {
       first.push(text(delivery));
-      await new Promise<void>((resolve) => (finish = resolve));
+      if (text(delivery) === 'one') await new Promise<void>((resolve) => (finish = resolve));
     });
     await engine.publish([{ ...message('c', 'one'), partition: 1 }]);
     await tick();
@@ -125,9 +125,11 @@ describe('the memory engine', () => {
     await read(async (delivery) => void second.push(text(delivery)));
     await engine.publish([{ ...message('c', 'two'), partition: 1 }]);
     await tick();
-    expect([first, second]).toEqual([['one'], []]);
+    expect([first, second]).toEqual([['one', 'two'], []]);
     finish();
     await tick();
-    expect([first, second]).toEqual([['one'], ['two']]);
+    await engine.publish([{ ...message('c', 'three'), partition: 1 }]);
+    await tick();
+    expect([first, second]).toEqual([['one', 'two'], ['three']]);
   });
 });

@@ -96,6 +96,7 @@ export class BusProcess {
 
 export function createEngine(host: SimHost, options: { readonly jobStore?: boolean } = {}): KafkaEngine {
   const { ports, sim, name, bootstrap, usesPush } = host;
+  const commitMs = 1 + sim.random.below(300);
   return new KafkaEngine(
     {
       brokers: bootstrap.split(','),
@@ -108,8 +109,9 @@ export function createEngine(host: SimHost, options: { readonly jobStore?: boole
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
       heartbeatMs: 300,
       rebalanceTimeoutMs: 4_000,
-      revokeDeadlineMs: 2_000,
-      commitMs: 1 + sim.random.below(300),
+      // Most processes have the default, with which a moving partition waits for its runs.
+      ...(commitMs % 3 === 0 && { revokeDeadlineMs: 2_000 }),
+      commitMs,
       metadataMaxAgeMs: 5_000,
       fetchWaitMs: 1 + sim.random.below(500),
       ...options,
