@@ -80,12 +80,14 @@ describe('a run that outlasts drainMs', () => {
           .catch(() => {}),
     ],
     ['EventTarget', (signal) => EventTarget.prototype.addEventListener.call(signal, 'abort', () => {})],
-    ['a Request', (signal) => Promise.all([new Request('data:,', { signal }), wait(3_000)])],
+    ['a Request', (signal) => Promise.all([Promise.resolve(new Request('data:,', { signal })), wait(3_000)])],
     ['a derived signal with a listener', (signal) => sleep(world.clock, 3_000, AbortSignal.any([signal]))],
     [
       'a derived signal that it polls',
       (signal) =>
-        Promise.all([AbortSignal.any([AbortSignal.any([signal])]), wait(3_000)]).then(([derived]) => derived.aborted),
+        Promise.all([Promise.resolve(AbortSignal.any([AbortSignal.any([signal])])), wait(3_000)]).then(
+          ([derived]) => derived.aborted,
+        ),
     ],
   ])('is repeated if an interceptor used the signal through %s', async (_name, use) => {
     const using: Interceptor = (next) => (exchange) => (use(exchange.signal), next(exchange));
