@@ -89,6 +89,7 @@ it('has all capabilities of its engine', () => {
   const permits = { update: expect.any(Function) };
   expect(apps[0]!.get(Bus).connection.engine.capabilities).toEqual({
     ...bus.engine.capabilities,
+    createsExternalChannels: true,
     jobs,
     calls,
     permits,

@@ -1,6 +1,6 @@
 import { JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
 import { bytesEqual, fromUtf8, utf8 } from '@trunkline/kernel';
-import type { MessageHeaders } from '../engine.js';
+import type { MessageHeaders } from '../port/messages.js';
 import { TrunklineError } from '../errors/error.js';
 import { isBytes, typeName, wrongType } from '../options/input-types.js';
 import type { BusLimits } from '../options/limits.js';
