@@ -3,7 +3,6 @@ import { bytesEqual, fromUtf8, utf8 } from '@trunkline/kernel';
 import type { MessageHeaders } from '../port/messages.js';
 import { TrunklineError } from '../errors/error.js';
 import { isBytes, typeName, wrongType } from '../options/input-types.js';
-import type { BusLimits } from '../options/limits.js';
 
 /**
  * The headers that the bus writes: CloudEvents in Kafka's binary binding (`ce_`), W3C trace context, and `tl-` for the
@@ -184,7 +183,10 @@ const UNCOUNTED_HEADERS = [
 ];
 
 /** Describes how the headers of a received message exceed the limits. Undefined if they do not. */
-export function headerProblem(headers: MessageHeaders, limits: BusLimits): string | undefined {
+export function headerProblem(
+  headers: MessageHeaders,
+  limits: Readonly<Record<'maxHeaders' | 'maxHeaderBytes', number>>,
+): string | undefined {
   if (headers.areWithin?.(limits.maxHeaders, limits.maxHeaderBytes) === true) return undefined;
   let total = 0;
   headers.forEach((value, name) => (total += name.length + value.byteLength)); // forEach allocates no entries.
