@@ -49,6 +49,8 @@ export class PartitionDispatcher {
   /** Only `running` starts deliveries. `stopped` is final, and leaves no partition active. */
   #state: 'running' | 'paused' | 'stopped' = 'running';
   #pumping = false;
+  /** Set while a run settles. The run that takes its slot starts at this time, which saves a reading of the clock. */
+  #settlingMs: number | undefined;
   readonly #idle = new IdleWaiter(() => this.#running === 0);
 
   constructor(options: DispatcherOptions) {
@@ -351,7 +353,8 @@ export class PartitionDispatcher {
     invariant(first !== undefined, 'a message that was not finished has its payload');
     this.#running += 1;
     entry.queue.running += 1;
-    entry.startedMs = this.#options.clock.monotonicMs();
+    entry.startedMs = this.#settlingMs ?? this.#options.clock.monotonicMs();
+    this.#settlingMs = undefined;
     if (entry.retry === undefined) entry.queue.progressedMs = entry.startedMs;
     if (this.#moves.size > 0) this.#moves.get(entry.queue)?.runStarted(entry);
     if (this.isRequests) this.#resumeIfDrained(entry.queue);
@@ -363,8 +366,8 @@ export class PartitionDispatcher {
   }
 
   #recordEnd(entry: Entry): void {
-    const nowMs = this.#options.clock.monotonicMs();
-    this.#durations.add(nowMs - entry.startedMs!, nowMs);
+    this.#settlingMs = this.#options.clock.monotonicMs();
+    this.#durations.add(this.#settlingMs - entry.startedMs!, this.#settlingMs);
     entry.startedMs = undefined;
   }
 
@@ -419,6 +422,7 @@ export class PartitionDispatcher {
     this.#idle.changed();
     this.#options.events.settled?.();
     this.#pump();
+    this.#settlingMs = undefined;
     this.#parker?.check(queue);
   }
 
