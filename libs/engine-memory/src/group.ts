@@ -31,6 +31,8 @@ interface PartitionSource {
 /** A consumer group. Either each partition of its channels is assigned to one member, or its members lease jobs. */
 export class MemoryGroup {
   readonly #members: Member[] = [];
+  /** Members that get no partitions, and have yet to close. */
+  readonly #leaving = new Set<Member>();
   readonly #committed = new Map<MemoryPartition, number>();
   readonly #owners = new Map<MemoryPartition, Member>();
   /** Revoked partitions whose handlers are still running. */
@@ -42,8 +44,7 @@ export class MemoryGroup {
   constructor(readonly store: PartitionSource) {}
 
   get size(): number {
-    // A member that has left counts until it has given up its last partition.
-    return new Set([...this.#members, ...this.#owners.values()]).size + (this.leases?.size ?? 0);
+    return this.#members.length + this.#leaving.size + (this.leases?.size ?? 0);
   }
 
   /** See `CallRouting.unroutedMembers`. */
@@ -102,16 +103,24 @@ export class MemoryGroup {
     this.#rebalance();
   }
 
-  /** Removes a member, and reassigns each of its partitions once its handlers have finished. */
+  /** Removes a member that has stopped reading, and reassigns its partitions. */
   leave(member: Member): void {
+    this.handOver(member);
+    this.#leaving.delete(member);
+  }
+
+  /** Reassigns each partition of a member once its handlers have finished. */
+  handOver(member: Member): void {
     const at = this.#members.indexOf(member);
-    if (at !== -1) this.#members.splice(at, 1);
+    if (at === -1) return;
+    this.#members.splice(at, 1);
+    this.#leaving.add(member);
     this.#rebalance();
   }
 
   /** See `EngineAdmin.moveGroup`. */
   movePositions({ targets, skipsUnfinished, onNoPosition }: GroupMove): boolean {
-    if (this.size > 0) return false;
+    if (this.size > 0 || this.#owners.size > 0) return false;
     for (const { channel, partition: index, offset } of targets) {
       const partition = this.store.partitionsOf(channel)[index];
       if (partition === undefined) continue;

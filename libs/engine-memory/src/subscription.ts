@@ -85,7 +85,7 @@ export class MemorySubscription implements Subscription, Member {
   }
 
   handOver(): void {
-    this.group?.leave(this);
+    this.group?.handOver(this);
   }
 
   async close(deadlineMs: number): Promise<void> {
@@ -98,6 +98,7 @@ export class MemorySubscription implements Subscription, Member {
     await drained;
     for (const [partition, { assigned }] of this.#states) this.group?.progress.set(partition, assigned.progress);
     this.#dispatcher.close();
+    this.#states.clear();
     this.group?.leave(this);
     this.closed(this);
     this.#end();
