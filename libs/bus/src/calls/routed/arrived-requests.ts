@@ -1,7 +1,10 @@
 import { soon } from '@trunkline/kernel';
-import type { Stall, StallDetector } from '../../engine-kit/stall-detector.js';
+import { HEADER, headerNumber } from '../../core/messages/headers.js';
 import type { Attachment } from './attachment.js';
 import type { RoutedRequest } from './routed-delivery.js';
+
+/** A shorter stall is ignored. */
+const STALL_MS = 250;
 
 interface RequestStarter {
   start(request: RoutedRequest): void;
@@ -14,15 +17,13 @@ interface RequestStarter {
  */
 export class ArrivedRequests {
   #requests: RoutedRequest[] = [];
-  #knownStall: Stall | undefined;
 
   constructor(
-    private readonly stalls: StallDetector | undefined,
+    /** When the previous requests arrived, on the monotonic clock. */
+    private lastArrivedMs: number,
     private readonly attachment: Attachment,
     private readonly starter: RequestStarter,
-  ) {
-    this.#knownStall = stalls?.latest();
-  }
+  ) {}
 
   get count(): number {
     return this.#requests.length;
@@ -33,11 +34,12 @@ export class ArrivedRequests {
   }
 
   readonly #check = (): void => {
-    const stall = this.stalls?.latest();
-    if (stall === undefined || stall === this.#knownStall) return this.#start(0);
-    this.#knownStall = stall;
-    // If the connection is lost instead, so are the aborts, and a request may have waited for the whole stall.
-    this.attachment.roundTrip((isAnswered) => soon(() => this.#start(isAnswered ? 0 : stall.durationMs)));
+    const oldest = this.#requests[0]!;
+    const gapMs = oldest.route.arrivedMs - this.lastArrivedMs;
+    this.lastArrivedMs = oldest.route.arrivedMs;
+    if (gapMs < STALL_MS || !mayBeDelayed(oldest)) return this.#start(0);
+    // If the connection is lost instead, so are the aborts, and a request may have waited for the whole gap.
+    this.attachment.roundTrip((isAnswered) => soon(() => this.#start(isAnswered ? 0 : gapMs)));
   };
 
   #start(uncertainMs: number): void {
@@ -48,4 +50,13 @@ export class ArrivedRequests {
       else this.starter.start(request);
     }
   }
+}
+
+/**
+ * Tells a stall from an idle time without a timer: after a stall, the remaining time that the router sent disagrees with
+ * the caller's wall-clock deadline. Clocks that differ look the same, which only costs a round trip.
+ */
+function mayBeDelayed({ headers, timestampMs, route }: RoutedRequest): boolean {
+  const remainingByCallerMs = (headerNumber(headers, HEADER.deadline) ?? Infinity) - timestampMs;
+  return Math.abs(route.deadlineMs - route.arrivedMs - remainingByCallerMs) >= STALL_MS;
 }

@@ -11,7 +11,6 @@ import type {
 import type { TrunklineError } from '../../core/errors/error.js';
 import { HEADER } from '../../core/messages/headers.js';
 import { headerText } from '../../core/messages/message.js';
-import { StallDetector } from '../../engine-kit/stall-detector.js';
 import { RecordPolicy } from '../record-policy.js';
 import { CallConnection } from './call-connection.js';
 import { CallRecorder } from './call-recorder.js';
@@ -21,9 +20,6 @@ import { RoutedCaller, type RoutedCallerDependencies } from './routed-caller.js'
 import type { OutgoingRequest, ParentRequest, RequestRoute } from './routed-exchange.js';
 import { RoutedSubscription, type RoutedSubscriptionDependencies } from './routed-subscription.js';
 import { UnroutedMembers } from './unrouted-members.js';
-
-/** An event loop that is blocked for a quarter of this time counts as stalled. */
-const STALL_TIMEOUT_MS = 2_000;
 
 interface RoutesDependencies extends Pick<
   BusContext,
@@ -45,7 +41,6 @@ export class CallRoutes {
   readonly #deps: RoutesDependencies & RoutedCallerDependencies & RoutedSubscriptionDependencies;
   readonly #calls = new Map<string, RoutedCall>();
   #link: CallLink | undefined;
-  #stalls: StallDetector | undefined;
   #isClosed = false;
 
   constructor(deps: RoutesDependencies) {
@@ -87,10 +82,7 @@ export class CallRoutes {
   ): RoutedSubscription | undefined => {
     const call = this.#open(options.channels[0]!);
     if (call === undefined) return undefined;
-    const { engine, clock } = this.#deps;
-    if (engine.capabilities.multiProcess === true) this.#stalls ??= new StallDetector(clock, STALL_TIMEOUT_MS);
-    const deps = { ...this.#deps, stalls: this.#stalls };
-    const responder = new RoutedSubscription(deps, call.connection, options, deliver, shared);
+    const responder = new RoutedSubscription(this.#deps, call.connection, options, deliver, shared);
     if (call.responder?.isClosed === false) responder.replace(call.responder);
     return (call.responder = responder);
   };
@@ -110,7 +102,6 @@ export class CallRoutes {
       caller.close();
       connection.change('unrouted');
     }
-    this.#stalls?.close();
     this.#deps.recentReplies.close();
     this.#deps.recorder.flush();
     await this.#link?.close();

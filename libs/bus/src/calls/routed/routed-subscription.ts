@@ -10,7 +10,6 @@ import type { BusContext } from '../../core/context.js';
 import type { Deliver, Delivery, Subscription, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';
 import { waitAtMost } from '../../core/waiting.js';
-import type { StallDetector } from '../../engine-kit/stall-detector.js';
 import { ArrivedRequests } from './arrived-requests.js';
 import { Attachment, type Offer } from './attachment.js';
 import { BlockingLimit } from './blocking-limit.js';
@@ -33,8 +32,6 @@ export interface RoutedSubscriptionDependencies extends Pick<BusContext, 'engine
   readonly recorder: CallRecorder;
   readonly replyEncoder: MessageEncoder;
   readonly recentReplies: RecentReplies;
-  /** Absent if the callers are in this process. */
-  readonly stalls?: StallDetector | undefined;
 }
 
 /**
@@ -75,7 +72,7 @@ export class RoutedSubscription implements Subscription {
     this.#deliver = deliver;
     this.#deliverIsolated = runtime?.isolated?.(observed) ?? observed;
     this.attachment = new Attachment(connection, deps.clock, () => this.#offer());
-    this.#arrived = new ArrivedRequests(deps.stalls, this.attachment, {
+    this.#arrived = new ArrivedRequests(deps.clock.monotonicMs(), this.attachment, {
       start: (request) => this.#start(request),
       giveBack: (request) => this.#giveBack(request),
     });

@@ -103,13 +103,15 @@ export function describeRoutedRuns(kit: Kit): void {
       expect({ read: read.flat(), peak }).toEqual({ read: requests, peak: 2 });
     });
 
-    if (!kit.tested.features.multiProcess) return;
-
     it.each(['arrives in a later read', 'is lost'])('do not start after a stall if their abort %s', async (fate) => {
       const contract = call(kit.name('stalled'), NUMBERS);
       const [link, runs, giveUp] = [new CuttableLink(kit.world.engine()), [] as number[], new AbortController()];
       let stalledMs = 0;
-      const clock = { ...nodeClock, monotonicMs: () => nodeClock.monotonicMs() + stalledMs };
+      const clock = {
+        ...nodeClock,
+        nowMs: () => nodeClock.nowMs() + stalledMs,
+        monotonicMs: () => nodeClock.monotonicMs() + stalledMs,
+      };
       await started('responder', { engine: link.engine, clock }, (bus) => bus.respond(contract, (at) => runs.push(at)));
       const caller = await started('caller');
       link.freeze();
