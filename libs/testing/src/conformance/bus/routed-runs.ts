@@ -9,6 +9,12 @@ import { Gate, type Kit, WAIT_MS, atLeast, rejection, ticks } from '../kit.js';
 
 const NUMBERS = { request: json<number>(), reply: json<number>() };
 
+async function itemsOf<T>(stream: AsyncIterable<T>): Promise<T[]> {
+  const items: T[] = [];
+  for await (const item of stream) items.push(item);
+  return items;
+}
+
 /** When, where and how often the requests of an engine with `capabilities.calls` run. */
 export function describeRoutedRuns(kit: Kit): void {
   async function started(service: string, options: Partial<BusOptions> = {}, register?: (bus: Bus) => unknown) {
@@ -97,9 +103,7 @@ export function describeRoutedRuns(kit: Kit): void {
         await started('caller', { engine: withoutRouters(kit.world.engine()) }),
       ];
       const requests = [0, 1, 2, 3, 4, 5, 6, 7];
-      const read = await Promise.all(
-        requests.map((at) => Array.fromAsync(callers[at % 2]!.requestStream(contract, at))),
-      );
+      const read = await Promise.all(requests.map((at) => itemsOf(callers[at % 2]!.requestStream(contract, at))));
       expect({ read: read.flat(), peak }).toEqual({ read: requests, peak: 2 });
     });
 
