@@ -33,7 +33,10 @@ export class StreamLimit implements SharedLimit {
     const releaseOwn = await own.acquire(signal);
     if (releaseOwn === undefined) return undefined;
     const releaseShared = await this.process.acquire(signal);
-    if (releaseShared === undefined) return void releaseOwn();
+    if (releaseShared === undefined) {
+      releaseOwn();
+      return undefined;
+    }
     return () => {
       releaseOwn();
       releaseShared();
