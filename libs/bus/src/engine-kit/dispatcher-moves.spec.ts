@@ -202,7 +202,10 @@ describe('a partition that is handed over', () => {
   });
 
   it('never repeats, reorders or overlaps messages, whatever happens meanwhile', async () => {
-    const publish = fc.record({ key: fc.constantFrom(...'aaabcd'), ms: fc.constantFrom(0, 0, 100, 300, 1_500, 6_000) });
+    const publish = fc.record({
+      key: fc.constantFrom('a', 'a', 'a', 'b', 'c', 'd'),
+      ms: fc.constantFrom(0, 0, 100, 300, 1_500, 6_000),
+    });
     const action = fc.constantFrom('move', 'move', 'keep', 'pause', 'resume', 100, 1_000, 3_000);
     const steps = fc.array(fc.oneof(publish, publish, action), { minLength: 20, maxLength: 60 });
     const orders = fc.constantFrom('key', 'key', 'partition');
