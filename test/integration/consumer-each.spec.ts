@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { KafkaClient } from '@trunkline/client';
-import { silentLogger } from '@trunkline/kernel';
+import { silentLogger, sleep } from '@trunkline/kernel';
 import { crc32c, nodeClock, nodeRandom } from '@trunkline/platform';
 import { InProcessNetwork, startTestBroker, until } from '@trunkline/testing';
 
@@ -53,7 +53,7 @@ it.each([
   const running = consumer.each(async ({ offset }) => {
     if (offset === 0) return;
     void consumer.close();
-    await committed();
+    await sleep(nodeClock, 200);
     if (outcome === 'throws') throw new Error('the database is down');
   });
   await Promise.allSettled([running]);

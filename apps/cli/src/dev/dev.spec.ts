@@ -52,6 +52,7 @@ describe('trunkline dev', () => {
     const shownOffset = async () => /^\d+/.exec(await shown())?.[0];
     const first = (await shownOffset())!;
     expect(await cli.json('dead', 'retry', 'sample.jobs', first)).toMatchObject([{ outcome: 'redriven' }]);
+    expect(await cli.output('dead', 'discard', 'sample.jobs', first, '--yes')).toContain('already redriven');
     const second = await until('it has failed again', shownOffset);
     expect((await cli.run(['dead', 'discard', 'sample.jobs', second])).code).not.toBe(0); // It needs a confirmation.
     await cli.output('dead', 'discard', 'sample.jobs', second, '--yes');
