@@ -92,7 +92,14 @@ describeUnless(whyLeftOut('redis-server'), 'Redis engine failures', () => {
     deliver: (delivery: Delivery) => Promise<void>,
   ): Promise<Subscription> =>
     engine.subscribe(
-      { channels: [channel], mode: { kind: 'group', group: 'g' }, order: 'key', concurrency: 8, from: 'earliest' },
+      {
+        channels: [channel],
+        mode: { kind: 'group', group: 'g' },
+        order: 'key',
+        concurrency: 8,
+        from: 'earliest',
+        countsCrashes: true,
+      },
       deliver,
     );
   /** Waits for the condition, and pings the server on a separate connection meanwhile to detect stalls. */
@@ -180,7 +187,8 @@ describeUnless(whyLeftOut('redis-server'), 'Redis engine failures', () => {
     expect(first.status()).toMatchObject({ state: 'running' });
     await until('the survivor has all partitions', () => first.status().assigned.length === 4, WAIT_MS);
     expect(new Set(seen.map(valueOf)).size).toBe(seen.length);
-    expect(seen.some(({ attempt }) => attempt === 2)).toBe(true);
+    const repeated = seen.filter(({ repeatReason }) => repeatReason === 'lease-expired').map(valueOf);
+    expect(new Set(repeated)).toEqual(new Set(printed('started').filter((value) => value.startsWith('slow'))));
   }, 120_000);
 
   it('consumes a partition that it took over before it could subscribe to its notifications', async () => {
