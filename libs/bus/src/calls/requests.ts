@@ -71,6 +71,7 @@ export class Requests {
   readonly #monitor: ResponderMonitor<PendingRequest>;
   /** The last encoded deadline, which requests of the same millisecond share. */
   #deadline = { atMs: -1, bytes: EMPTY_BYTES };
+  #timeout = { timeoutMs: -1, bytes: EMPTY_BYTES };
 
   constructor(
     private readonly deps: CallerDependencies,
@@ -192,7 +193,7 @@ export class Requests {
       this.#address(headers, id, deadline);
       const record = deps.routes.records.of(call);
       if (record !== 'payloads') headers.set(HEADER.record, RECORD_HEADER[`${record}`]);
-      if (mayStream(call)) headers.set(HEADER.silenceMs, utf8(String(Math.ceil(deadline.timeoutMs))));
+      if (mayStream(call)) headers.set(HEADER.silenceMs, this.#encodedTimeout(deadline));
       const key = keyBytes(options.key);
       const { name: channel } = call;
       const message = key === undefined ? { channel, value, headers } : { channel, key, value, headers };
@@ -241,6 +242,11 @@ export class Requests {
       pending.onReply(frame);
     });
     headers.set(HEADER.replyTo, inbox.address); // Opening may have changed it.
+  }
+
+  #encodedTimeout({ timeoutMs }: CallDeadline): Uint8Array {
+    if (timeoutMs !== this.#timeout.timeoutMs) this.#timeout = { timeoutMs, bytes: utf8(String(Math.ceil(timeoutMs))) };
+    return this.#timeout.bytes;
   }
 
   /** Adds the correlation id, the reply address and the deadline. */

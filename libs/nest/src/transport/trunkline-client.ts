@@ -3,14 +3,14 @@ import { KafkaResponseDeserializer } from '@nestjs/microservices/deserializers/k
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
 import type { BusHealth, PublishOptions } from '@trunkline/bus';
 import { type AdaptedEngine, IdleWaiter, checkKey } from '@trunkline/bus/engine';
-import { type Observable, from } from 'rxjs';
+import { Observable, from } from 'rxjs';
 import { type TrunklineClientOptions, checkClientOptions } from './client-options.js';
 import { ConnectionStatus } from './connection-status.js';
 import { RecordClient } from './record-client.js';
 import { BusClient } from './replaces/bus-client.js';
 
-/** Nest leaves the result of `emit` untyped. */
-type EmitResult = ReadPacket['data'];
+/** Nest leaves the results of `send` and `emit` untyped. */
+type Untyped = ReadPacket['data'];
 type KeyedPacket = ReadPacket & Pick<PublishOptions, 'key'>;
 
 /**
@@ -78,13 +78,23 @@ export class TrunklineClient extends ClientProxy {
   /** Does nothing. It exists for code that was written for Nest's Kafka client. */
   subscribeToResponseOf(_pattern: unknown): void {}
 
+  override send<Result = Untyped, Input = unknown>(pattern: unknown, data: Input): Observable<Result> {
+    if (this.#calls === undefined || isIncomplete(pattern, data)) return super.send(pattern, data);
+    // Nest waits for `connect` through three more observables, even when the client is connected.
+    return new Observable((observer) =>
+      this.#calls === undefined
+        ? super.send<Result>(pattern, data).subscribe(observer)
+        : this.publish(this.#packetOf(pattern, data), this.createObserver(observer)),
+    );
+  }
+
   /** Events of a pattern that have the same `key` are handled in order, one at a time. */
-  override emit<Result = EmitResult, Input = unknown>(
+  override emit<Result = Untyped, Input = unknown>(
     pattern: unknown,
     data: Input,
     options?: Pick<PublishOptions, 'key'>,
   ): Observable<Result> {
-    if ((pattern ?? null) === null || (data ?? null) === null) return super.emit(pattern, data); // Nest's error.
+    if (isIncomplete(pattern, data)) return super.emit(pattern, data);
     return this.#emit(() => this.dispatchEvent({ ...this.#packetOf(pattern, data), ...options }));
   }
 
@@ -143,10 +153,13 @@ export class TrunklineClient extends ClientProxy {
   }
 
   async #startBus(): Promise<void> {
+    let calls: BusClient | undefined;
     try {
-      this.#calls = new BusClient(this.#options, this.#sendAsRecord.bind(this));
-      await this.#calls.bus.start();
+      calls = new BusClient(this.#options, this.#sendAsRecord.bind(this));
+      await calls.bus.start();
+      this.#calls = calls;
     } catch (reason) {
+      await calls?.bus.close();
       await this.#disconnect();
       throw reason;
     }
@@ -180,4 +193,9 @@ export class TrunklineClient extends ClientProxy {
       deserialize: (value) => this.deserializer.deserialize(value),
     });
   }
+}
+
+/** Nest rejects such a message with an exception of its own. */
+function isIncomplete(pattern: unknown, data: unknown): boolean {
+  return (pattern ?? null) === null || (data ?? null) === null;
 }

@@ -78,6 +78,7 @@ function isPlain(entry: [string, unknown]): entry is [string, string] {
 
 /** The `kafka_` headers hold the reply address of a caller without `replaces`. */
 function isPlainName(name: string): boolean {
+  if (name.startsWith('tl-')) return false; // Most headers are the bus's, and need no regular expression.
   return isUserHeader(name) && name !== ENVELOPE_HEADER && !name.startsWith('kafka_');
 }
 
