@@ -83,6 +83,7 @@ export class Registrar {
     handler: RespondHandler<Req, RepIn>,
     options: RespondOptions,
   ): RegisteredHandler {
+    checkContract(call);
     const streams = mayStream(call) ? new ReplyStreams(this.components, call) : undefined;
     return this.#responder(
       call,
