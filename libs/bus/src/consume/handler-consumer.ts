@@ -322,7 +322,7 @@ export class HandlerConsumer implements RegisteredHandler {
     const state = this.#closed ? 'closed' : failure !== undefined ? 'failed' : current;
     const pausedBy = state === 'paused' && this.#isGroupPaused ? 'its group is paused in all processes' : undefined;
     const reason = failure ?? status?.reason ?? pausedBy;
-    const notice = this.#limitsNotice() ?? status?.notice;
+    const notice = this.#limitsNotice() ?? status?.notice ?? this.#hung.notice;
     const limits = this.spec.limits?.stored ?? {};
     return this.losses.addTo({
       name: this.name,

@@ -4,6 +4,7 @@ import { BusWorld } from '@trunkline/testing';
 import type { Bus } from '../bus.js';
 import { text } from '../core/contracts/codec.js';
 import { call, queue, topic } from '../core/contracts/contract.js';
+import { topicPattern } from '../index.js';
 
 const Usage = topic('usage', text());
 const Reports = queue('reports', text());
@@ -68,4 +69,22 @@ it('does not log a handler that returns soon after its timeout', async () => {
   await bus.publish(Usage, 'a');
   await world.pass(120_000);
   expect({ warnings, deadLettered: handler.health().deadLettered }).toEqual({ warnings: [], deadLettered: 1 });
+});
+
+it('names a hung event in health until it ends, although nothing waits for it', async () => {
+  const handlers = [
+    bus.subscribe(Usage, takes(90_000)),
+    bus.subscribe(topicPattern(/^usage$/, text(), { refreshMs: 1_000 }), takes(90_000), { group: 'audit' }),
+  ];
+  const notices = () => handlers.map((handler) => handler.health().notice);
+  await bus.start();
+  await world.pass(2_000);
+  await bus.publish(Usage, 'a');
+  await world.pass(59_000);
+  expect(notices()).toEqual([undefined, undefined]);
+  await world.pass(11_000);
+  const notice = expect.stringMatching(/the handler of usage\/\d\/0 is still running after 60 s; set timeoutMs/);
+  expect(notices()).toEqual([notice, notice]);
+  await world.pass(21_000);
+  expect(notices()).toEqual([undefined, undefined]);
 });

@@ -1,5 +1,6 @@
 import type { Clock, Timer } from '@trunkline/kernel';
 import type { Delivery } from '../core/engine.js';
+import { positionOf } from '../core/messages/log-position.js';
 import type { DeliveredMessage } from '../core/messages/message.js';
 import type { ConsumerSpec } from './consumer-spec.js';
 import type { FailureLog } from './failure-log.js';
@@ -24,6 +25,15 @@ export class HungRuns {
     private readonly log: Pick<FailureLog, 'hung'>,
   ) {
     this.#kind = isWork === true ? 'job' : isRedelivered === true ? 'event' : 'request';
+  }
+
+  /** For health: names a logged run that has still not ended. */
+  get notice(): string | undefined {
+    for (const message of this.running) {
+      if (!this.#logged.has(message)) continue;
+      return `the handler of ${positionOf(message.delivery)} is still running after ${this.#limitOf(message)}`;
+    }
+    return undefined;
   }
 
   /** Call when a run starts. */
@@ -73,10 +83,14 @@ export class HungRuns {
 
   #report(message: DeliveredMessage): void {
     this.#logged.add(message);
+    this.log.hung(message, this.#limitOf(message));
+  }
+
+  /** The limit that a hung run has passed, and the remedy. */
+  #limitOf({ delivery }: DeliveredMessage): string {
     const remedy = 'the handler must observe message.signal';
-    if (this.#kind === 'request') this.log.hung(message, `its caller stopped waiting; ${remedy}`);
-    else if (overdueAtMs(message.delivery) !== undefined) this.log.hung(message, `its timeoutMs; ${remedy}`);
-    else
-      this.log.hung(message, `${LIMITS_MS[this.#kind] / 1_000} s; set timeoutMs to the longest time that it may take`);
+    if (this.#kind === 'request') return `its caller stopped waiting; ${remedy}`;
+    if (overdueAtMs(delivery) !== undefined) return `its timeoutMs; ${remedy}`;
+    return `${LIMITS_MS[this.#kind] / 1_000} s; set timeoutMs to the longest time that it may take`;
   }
 }

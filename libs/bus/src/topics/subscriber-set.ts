@@ -58,6 +58,7 @@ export class SubscriberSet implements RegisteredHandler {
   health(): HandlerHealth {
     const all = [...this.members.values()].map((member) => member.health());
     const worst = STATE_PRECEDENCE.map((state) => all.find((each) => each.state === state)).find(Boolean);
+    const noticed = all.find(({ notice }) => notice !== undefined);
     const sum = (
       count:
         'inFlight' | 'handled' | 'retried' | 'repeated' | 'deadLettered' | 'expired' | 'missed' | 'expiredDeadLetters',
@@ -67,6 +68,7 @@ export class SubscriberSet implements RegisteredHandler {
       channel: this.topics,
       state: this.#isClosed ? 'closed' : (worst?.state ?? this.stateWithoutMembers()),
       ...(worst?.reason !== undefined && { reason: `${worst.channel}: ${worst.reason}` }),
+      ...(noticed?.notice !== undefined && { notice: `${noticed.channel}: ${noticed.notice}` }),
       ...(worst?.breaker !== undefined && { breaker: worst.breaker }),
       inFlight: sum('inFlight'),
       stalledMs: Math.max(0, ...all.map(({ stalledMs }) => stalledMs)),
