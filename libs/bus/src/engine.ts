@@ -94,6 +94,7 @@ export {
   PartitionDispatcher,
 } from './engine-kit/dispatcher.js';
 export { OwnershipGuard, partitionLeaseMs } from './engine-kit/ownership-guard.js';
+export { retryAfterStall } from './engine-kit/retry-after-stall.js';
 export { StallDetector } from './engine-kit/stall-detector.js';
 export { engineLogger } from './engine-kit/engine-logger.js';
 export { HistoryWatch, historyOffset, rangeBetween } from './engine-kit/history.js';

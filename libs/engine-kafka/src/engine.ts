@@ -11,6 +11,7 @@ import {
   type Subscription,
   type SubscriptionOptions,
   TrunklineError,
+  retryAfterStall,
   warnAboutShortLeases,
 } from '@trunkline/bus/engine';
 import {
@@ -134,7 +135,9 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     }
     if (this.#isClosed) throw new TrunklineError('CLOSED', 'the engine is closed');
     this.#willRetry ||= willRetry;
-    this.#starting ??= this.#start(this.#ownLogger ?? logger).catch((reason: unknown) => {
+    const { clock = nodeClock } = this.ports;
+    const connect = (): Promise<void> => this.#start(this.#ownLogger ?? logger);
+    this.#starting ??= retryAfterStall(clock, this.#settings.connectTimeoutMs, connect).catch((reason: unknown) => {
       this.#starting = undefined;
       if (!this.#willRetry) this.#allowExit();
       throw reason;
@@ -260,6 +263,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
   }
 
   async #start(logger: Logger): Promise<void> {
+    if (this.#isClosed) throw this.#notRunning();
     // Only open connections keep the process alive, so without this timer a worker would exit silently during an
     // outage.
     if (this.ports.network === undefined) this.#keepAlive ??= setInterval(() => {}, KEEP_ALIVE_MS);

@@ -13,6 +13,7 @@ import {
   type Subscription,
   type SubscriptionOptions,
   TrunklineError,
+  retryAfterStall,
   waitAtMost,
   warnAboutShortLeases,
 } from '@trunkline/bus/engine';
@@ -150,7 +151,12 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     }
     if (this.#isClosed) throw new TrunklineError('CLOSED', 'the engine is closed');
     if (willRetry) this.#keepAlive ??= setInterval(() => {}, KEEP_ALIVE_MS);
-    this.#starting ??= this.#start(this.#ownLogger ?? logger);
+    const { clock, connectTimeoutMs } = this.#settings;
+    const connect = (): Promise<void> => this.#start(this.#ownLogger ?? logger);
+    this.#starting ??= retryAfterStall(clock, connectTimeoutMs, connect).catch((reason: unknown) => {
+      this.#starting = undefined; // Allows a retry.
+      throw reason;
+    });
     await this.#starting;
   }
 
@@ -225,6 +231,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
   }
 
   async #start(logger: Logger): Promise<void> {
+    if (this.#isClosed) throw this.#notRunning();
     const settings = this.#settings;
     const keys = new Keys(settings.prefix);
     const writes = new Connection(settings, 'writes');
@@ -258,7 +265,6 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       await Promise.race([checkPermissions(reads, settings, logger), aborted]);
     } catch (reason) {
       closeAll(context);
-      this.#starting = undefined; // Allows a retry.
       throw reason;
     } finally {
       this.#abortStart = undefined;

@@ -136,3 +136,15 @@ describe.each(hasRedis ? [kafkaCase, redisCase] : [kafkaCase])(
     });
   },
 );
+
+describe.each(hasRedis ? [kafkaCase, redisCase] : [kafkaCase])('the start of $name', ({ engine, stoppedServer }) => {
+  it('succeeds although the event loop is blocked for longer than connectTimeoutMs', async () => {
+    const server = await stoppedServer();
+    await server.start();
+    const blocked = engine(server.port, 2_000);
+    cleanups.push(() => blocked.close());
+    const started = blocked.start();
+    setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_100));
+    await expect(started).resolves.toBeUndefined();
+  });
+});
