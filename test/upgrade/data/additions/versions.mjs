@@ -10,10 +10,13 @@ import * as consumerGroups from './scenarios/consumer-groups.mjs';
 import * as cordon from './scenarios/cordon.mjs';
 import * as decommission from './scenarios/decommission.mjs';
 import * as earlyOutput from './scenarios/early-output.mjs';
+import * as eventKinds from './scenarios/event-kinds.mjs';
 import * as expiredJobs from './scenarios/expired-jobs.mjs';
 import * as flows from './scenarios/flows.mjs';
+import * as headerCopies from './scenarios/header-copies.mjs';
 import * as inbox from './scenarios/inbox.mjs';
 import * as initialCopy from './scenarios/initial-copy.mjs';
+import * as interruptedRun from './scenarios/interrupted-run.mjs';
 import * as jobFeatures from './scenarios/job-features.mjs';
 import * as jobPayloads from './scenarios/job-payloads.mjs';
 import * as jobRepairs from './scenarios/job-repairs.mjs';
@@ -25,6 +28,7 @@ import * as movedQueue from './scenarios/moved-queue.mjs';
 import * as namedBroadcast from './scenarios/named-broadcast.mjs';
 import * as offloadedValues from './scenarios/offloaded-values.mjs';
 import * as outboxDelay from './scenarios/outbox-delay.mjs';
+import * as outboxExternal from './scenarios/outbox-external.mjs';
 import * as outboxPayload from './scenarios/outbox-payload.mjs';
 import * as paddedIndex from './scenarios/padded-index.mjs';
 import * as partitionedQueue from './scenarios/partitioned-queue.mjs';
@@ -33,6 +37,7 @@ import * as patternNote from './scenarios/pattern-note.mjs';
 import * as recordedCalls from './scenarios/recorded-calls.mjs';
 import * as redrivenEvents from './scenarios/redriven-events.mjs';
 import * as repairs from './scenarios/repairs.mjs';
+import * as restorableDiscard from './scenarios/restorable-discard.mjs';
 import * as schedule from './scenarios/schedule.mjs';
 import * as security from './scenarios/security.mjs';
 import * as segmentMarkers from './scenarios/segment-markers.mjs';
@@ -42,6 +47,7 @@ import * as storedJobs from './scenarios/stored-jobs.mjs';
 import * as tenantWaits from './scenarios/tenant-waits.mjs';
 import * as trackedJobs from './scenarios/tracked-jobs.mjs';
 import * as transactions from './scenarios/transactions.mjs';
+import * as transportEnvelope from './scenarios/transport-envelope.mjs';
 import * as unsyncedTopic from './scenarios/unsynced-topic.mjs';
 
 const onBrokers = (value) => ({ 'single-node': value, cluster: value });
@@ -98,4 +104,11 @@ export const VERSIONS = {
     },
   },
   v12: { stores: { 'single-node': { decommission, blockedKey }, cluster: { logLoss }, postgres: { outboxDelay } } },
+  v13: {
+    stores: {
+      'single-node': { eventKinds, headerCopies, interruptedRun, restorableDiscard, transportEnvelope },
+      redis: { eventKinds, headerCopies, interruptedRun, restorableDiscard, transportEnvelope },
+      postgres: { outboxExternal },
+    },
+  },
 };
