@@ -1,5 +1,5 @@
 // engines/transport-replaces.spec.ts runs the shared cases on servers.
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { Controller } from '@nestjs/common';
 import { EventPattern, MessagePattern, type RmqContext, RmqRecordBuilder, Transport } from '@nestjs/microservices';
 import { memory } from '@trunkline/engine-memory';
@@ -17,6 +17,17 @@ describe('the transport', () => {
   requestCases(system);
   recordCases(system);
   eventCases(system);
+
+  it('creates the topic of a @MessagePattern with the retention and flushing of events, on both sides', async () => {
+    const engine = memory();
+    const ensure = jest.spyOn(engine, 'ensure');
+    const options = { engine, replaces: Transport.TCP } as const;
+    await system.serve([[MessagePattern('mail'), () => 1]], options);
+    await lastValueFrom(system.client(options).send('mail', {}));
+    const specs = ensure.mock.calls.flatMap(([each]) => each).filter(({ channel }) => channel === 'mail');
+    // The responder, the subscriber and the caller.
+    expect(specs).toEqual(Array.from({ length: 3 }, () => ({ channel: 'mail', flush: 'default' })));
+  });
 
   it('keeps environments apart with channelNames, and shows handlers their own patterns', async () => {
     const seen: string[] = [];
@@ -158,6 +169,18 @@ describe('what cannot work', () => {
         // channel.publish()
         this.channel.publish('channel.publish()');
         channel.ack(context.getMessage());
+      }
+
+      shadowsInLoop(context: RmqContext) {
+        for (const channel of [this.channel]) channel.publish('mail');
+        const channel = context.getChannelRef();
+        channel.ack(context.getMessage());
+      }
+
+      shadowsInCallback(context: RmqContext) {
+        const channel = context.getChannelRef();
+        channel.ack(context.getMessage());
+        return [this.channel].map((channel, at) => channel.publish(`mail ${at}`));
       }
     }
     @Controller()

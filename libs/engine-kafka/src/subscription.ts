@@ -230,7 +230,7 @@ export class KafkaSubscription implements Subscription {
     const topics = await Promise.all(channels.map((channel) => existingTopic(this.cluster, channel)));
     if (mode.kind === 'history') return await this.#readHistory(partitionsOf(topics, mode.partition), mode);
     if (mode.kind === 'broadcast') {
-      await this.#readFromEnd(partitionsOf(topics, mode.partition));
+      await this.#readFrom(mode.fromStart === true ? 'earliest' : 'latest', partitionsOf(topics, mode.partition));
       return this.#watchTopics(topics);
     }
     const covered =
@@ -327,8 +327,8 @@ export class KafkaSubscription implements Subscription {
   }
 
   /** Reads from the current end of each partition. */
-  async #readFromEnd(partitions: readonly TopicPartition[]): Promise<void> {
-    const ends = await this.#lookUp(partitions, 'latest');
+  async #readFrom(which: 'earliest' | 'latest', partitions: readonly TopicPartition[]): Promise<void> {
+    const ends = await this.#lookUp(partitions, which);
     if (this.#state === 'closed') return;
     for (const end of ends) this.#reader.add(end, end.offset, end.leaderEpoch);
   }

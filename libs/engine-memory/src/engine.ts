@@ -112,7 +112,8 @@ export class MemoryEngine extends EngineWithAliases implements BusEngine {
       throw new TrunklineError('ENGINE_REFUSED', `${channels.join(', ')}: there is no partition ${mode.partition}`);
     }
     if (mode.kind === 'history') subscription.takeHistory(selected, mode);
-    else for (const partition of selected) subscription.take(partition, partition.endOffset);
+    else
+      for (const each of selected) subscription.take(each, mode.fromStart === true ? each.startOffset : each.endOffset);
     return subscription;
   }
 

@@ -171,6 +171,7 @@ export class RedisSubscription implements Subscription {
       partitionsOf(channel, config, mode.partition).map((partition) => ({ channel, partition, config })),
     );
     if (mode.kind === 'history') await this.#readHistory(partitions, mode);
+    else if (mode.fromStart === true) await Promise.all(partitions.map((target) => this.#readFromStart(target)));
     else await Promise.all(partitions.map((target) => this.#readFromEnd(target)));
   }
 

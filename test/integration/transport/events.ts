@@ -64,6 +64,34 @@ export function eventCases(system: System): void {
     expect(seen).toEqual([['orders.é', 2]]);
   });
 
+  it("gives each instance's broadcast wildcard all events of a new pattern, and none from before its start", async () => {
+    const client = system.client({ replaces: Transport.REDIS, ordered: true });
+    await lastValueFrom(client.emit('cache.users', 0));
+    const seen: number[][] = [[], []];
+    const options = { replaces: Transport.REDIS, broadcast: true, patterns: { refreshMs: 200 } } as const;
+    for (const own of seen) await system.serve([[EventPattern('cache.*'), (id) => own.push(id)]], options);
+    for (const id of [1, 2, 3]) await lastValueFrom(client.emit('cache.orders', id));
+    await until('all have arrived', () => seen.every((own) => own.includes(3)));
+    for (const own of seen) expect(own).toEqual([1, 2, 3]);
+  });
+
+  it.each([true, false])(
+    "gives a wildcard with broadcast: %s the events of its server's @MessagePattern",
+    async (broadcast) => {
+      const seen: string[] = [];
+      await system.serve(
+        [
+          [EventPattern('orders.*'), () => seen.push('wildcard')],
+          [MessagePattern('orders.add'), () => seen.push('exact')],
+        ],
+        { replaces: Transport.NATS, broadcast },
+      );
+      await lastValueFrom(system.client({ replaces: Transport.NATS }).emit('orders.add', 1));
+      await until('both have run', () => seen.length >= 2);
+      expect(seen.toSorted()).toEqual(['exact', 'wildcard']);
+    },
+  );
+
   it('drops an event whose expiration has passed', async () => {
     const client = system.client();
     for (const expiration of ['1', 600_000])

@@ -3,7 +3,7 @@ import { checkCodecs } from './contracts/contract-codecs.js';
 import type { BusEngine, ChannelSpec } from './engine.js';
 import { TrunklineError } from './errors/error.js';
 import { withoutKind } from './contracts/job-kinds.js';
-import { mixedKindOf } from './contracts/mixed-channels.js';
+import { isMixed } from './contracts/mixed-channels.js';
 import { checkContract } from './options/input-types.js';
 import { requireExternal } from './external-channels.js';
 
@@ -87,8 +87,7 @@ const REQUEST_RETENTION_MS = 3_600_000;
  */
 export function channelsOf(contract: Contract): readonly ChannelSpec[] {
   const { name, partitions, retentionMs, kind } = contract;
-  const mixed = mixedKindOf(contract);
-  const isCallChannel = mixed === undefined ? isCall(contract) : mixed === 'call';
+  const isCallChannel = isCall(contract) && !isMixed(contract);
   const effectiveRetentionMs = retentionMs ?? (isCallChannel ? REQUEST_RETENTION_MS : undefined);
   const primary: ChannelSpec = {
     channel: name,
@@ -133,7 +132,7 @@ const KIND_NAMES = {
 } as const;
 
 function differenceBetween(known: Contract, other: Contract): string | undefined {
-  if (mixedKindOf(known) !== undefined && mixedKindOf(other) !== undefined) return undefined;
+  if (isMixed(known) && isMixed(other)) return undefined;
   if (known.kind !== other.kind) {
     return `is ${KIND_NAMES[known.kind]} in one place and ${KIND_NAMES[other.kind]} in another`;
   }

@@ -1,7 +1,7 @@
 import { type Logger, asError } from '@trunkline/kernel';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { Topic } from '../core/contracts/contract.js';
-import { mixedKindOf } from '../core/contracts/mixed-channels.js';
+import { isMixed } from '../core/contracts/mixed-channels.js';
 import type { HandlerHealth } from '../core/monitoring/health.js';
 import type { InitialTopics } from './initial-topics.js';
 import { SubscriberSet } from './subscriber-set.js';
@@ -12,8 +12,14 @@ const LISTINGS_UNTIL_DELETED = 2;
 /** How long the running handlers of a deleted topic may take to finish. */
 const DELETED_TOPIC_DEADLINE_MS = 10_000;
 
+/** Whether a topic was created after the first start of the service, and after the start of this process. */
+interface TopicAge {
+  readonly isNewToService: boolean;
+  readonly isNewToProcess: boolean;
+}
+
 /** Registers a subscriber. Returns undefined if another handler already consumes the topic in the same group. */
-export type SubscribeTo = (topic: Topic<unknown, never>, isNew: boolean) => HandlerConsumer | undefined;
+export type SubscribeTo = (topic: Topic<unknown, never>, age: TopicAge) => HandlerConsumer | undefined;
 
 /** Keeps one subscriber for each topic that matches a pattern. */
 export class PatternSubscriber extends SubscriberSet {
@@ -22,6 +28,8 @@ export class PatternSubscriber extends SubscriberSet {
   #hasListing = false;
   /** Topics that have another handler. They are not taken over when it closes. */
   readonly #yielded = new Set<string>();
+  /** The topics of the first listing, until they are deleted. */
+  #preexisting = new Set<string>();
   readonly #absences = new WeakMap<HandlerConsumer, number>();
   readonly #listed: Promise<void>;
   readonly #settle: (error?: Error) => void;
@@ -58,6 +66,7 @@ export class PatternSubscriber extends SubscriberSet {
   /** Applies a listing of the application's topics. */
   update(topics: readonly string[]): void {
     const matching = new Set(topics.filter((name) => matches(this.pattern, name)));
+    if (!this.#hasListing) this.#preexisting = new Set(matching);
     this.#hasListing = true;
     this.#closeObsolete(matching);
     for (const name of this.#yielded) if (!matching.has(name)) this.#yielded.delete(name);
@@ -106,6 +115,7 @@ export class PatternSubscriber extends SubscriberSet {
       this.#absences.set(member, absences);
       const isDeleted = absences >= LISTINGS_UNTIL_DELETED;
       if (isDeleted) {
+        this.#preexisting.delete(name);
         this.logger.info(`${this.name}: unsubscribing from ${name}, which is no longer listed as a topic`);
       }
       if (isDeleted || member.hasFailedToStart) member.close(DELETED_TOPIC_DEADLINE_MS).catch(() => {});
@@ -119,9 +129,11 @@ export class PatternSubscriber extends SubscriberSet {
       return `${name} is not consumed, because more than ${maxTopics} topics match; narrow the pattern or raise maxTopics`;
     }
     try {
-      const mixed = mixedKindOf(this.pattern);
-      const topic = { ...matchedTopic(this.pattern, name), ...(mixed !== undefined && { mixed }) };
-      const consumer = this.subscribeTo(topic, this.initial?.has(name) === false);
+      const topic = { ...matchedTopic(this.pattern, name), ...(isMixed(this.pattern) && { mixed: true }) };
+      const consumer = this.subscribeTo(topic, {
+        isNewToService: this.initial?.has(name) === false,
+        isNewToProcess: !this.#preexisting.has(name),
+      });
       if (consumer === undefined) {
         this.#yielded.add(name);
         this.logger.info(`${this.name}: skipping ${name}, which another handler consumes in the same group`);

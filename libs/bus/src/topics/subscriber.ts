@@ -29,6 +29,8 @@ export interface EventHandler {
   readonly handler: Handler;
   readonly options: SubscribeOptions & Partial<Batched>;
   readonly limits?: SharedLimits | undefined;
+  /** With `broadcast`: the topic is newer than the handler, so its stored events are delivered too. */
+  readonly fromStart?: boolean;
 }
 
 /** What to do about a second handler of a topic or kind. */
@@ -56,7 +58,9 @@ export class Subscriber {
     this.consumer = createRetryingConsumer(deps, {
       ...this.#definitionOf(topic, first),
       kind: 'subscribe',
-      mode: broadcast ? { kind: 'broadcast' } : { kind: 'group', group },
+      mode: broadcast
+        ? { kind: 'broadcast', ...(first.fromStart === true && { fromStart: true }) }
+        : { kind: 'group', group },
       group,
       limits: first.limits,
       redrives: new GroupRedrives(deps, topic.name, group, broadcast),

@@ -132,12 +132,12 @@ export class Subscriptions {
     // This subscriber is never started. It reports invalid options now, even if no topic matches yet.
     void new Subscriber(this.deps, matchedTopic(pattern, pattern.name), { handler, options });
     const limits = sharedLimits(`${service}.pattern-${fnv1a(utf8(name)).toString(16)}`);
-    const subscribeTo: SubscribeTo = (topic, isNew) => {
+    const subscribeTo: SubscribeTo = (topic, { isNewToService, isNewToProcess }) => {
       if (this.registry.has(nameOf(topic, options))) return undefined;
       // Every message of a new topic was published after the subscription started, including those before the listing.
-      const own: Options = isNew ? { ...options, from: 'earliest' } : options;
+      const own: Options = isNewToService ? { ...options, from: 'earliest' } : options;
       const create = (): HandlerConsumer =>
-        new Subscriber(this.deps, topic, { handler, options: own, limits }).consumer;
+        new Subscriber(this.deps, topic, { handler, options: own, limits, fromStart: isNewToProcess }).consumer;
       return this.registry.register(nameOf(topic, options), ADVICE, create);
     };
     const skipsHistory = options.from === 'latest' && options.broadcast !== true && !lacksFeature(engine, 'replay');

@@ -1,7 +1,7 @@
 import { type Timer, asError } from '@trunkline/kernel';
 import { type Channels, controlChannel, highChannel } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import { mixedKindOf } from '../core/contracts/mixed-channels.js';
+import { isMixed } from '../core/contracts/mixed-channels.js';
 import type { ListedChannel, SubscriptionStatus } from '../core/engine.js';
 import type { PatternSubscriber } from './pattern-subscriber.js';
 import { applicationTopics } from './topic-pattern.js';
@@ -65,8 +65,7 @@ export class TopicDiscovery {
     const waiting = this.subscribers;
     try {
       const listed = await this.deps.engine.capabilities.listChannels!();
-      const topicsOf = ({ pattern }: PatternSubscriber): string[] =>
-        this.#topics(listed, mixedKindOf(pattern) !== undefined);
+      const topicsOf = ({ pattern }: PatternSubscriber): string[] => this.#topics(listed, isMixed(pattern));
       if (this.#state === 'running')
         await Promise.all(waiting.map((subscriber) => subscriber.prepare(topicsOf(subscriber))));
       if (this.#state !== 'running') return;
@@ -88,14 +87,14 @@ export class TopicDiscovery {
   /** The channel of another service's call may carry events too. Only its control channel shows that it is one. */
   #topics(listed: readonly ListedChannel[], includesCalls: boolean): string[] {
     const considered = includesCalls ? listed.filter(({ channel }) => !channel.endsWith(controlChannel(''))) : listed;
-    return applicationTopics(considered).filter((name) => this.#isTopic(name));
+    return applicationTopics(considered).filter((name) => this.#isTopic(name, includesCalls));
   }
 
-  /** False if this process knows the name as a queue or a call. */
-  #isTopic(name: string): boolean {
+  /** False if this process knows the name as a queue, or as a call without events. */
+  #isTopic(name: string, includesCalls: boolean): boolean {
     const { channels } = this.deps;
     const own = channels.contractOf(name);
-    if (own !== undefined) return own.kind === 'topic';
+    if (own !== undefined) return own.kind === 'topic' || (includesCalls && isMixed(own));
     const base = channels.contractOf(name.slice(0, name.lastIndexOf('.')));
     return !(base?.kind === 'queue' && highChannel(base.name) === name);
   }

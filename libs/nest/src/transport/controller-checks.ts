@@ -88,9 +88,18 @@ function unsupportedCallIn(source: string, transport: unknown): string | undefin
   const code = source.replace(STRINGS_AND_COMMENTS, '');
   if (transport === Transport.TCP) return /\.(getSocketRef)\(\)/.exec(code)?.[1];
   if (transport !== Transport.RMQ) return undefined;
-  const variables = [...code.matchAll(/\b(?:const|let) (\w+) = [\w.()]+\.getChannelRef\(\);/g)];
+  const variables = [...code.matchAll(/\b(?:const|let) (\w+) = [\w.()]+\.getChannelRef\(\);/g)].filter(
+    ([, name]) => !isShadowed(name!, code),
+  );
   const channels = ['\\.getChannelRef\\(\\)', ...variables.map(([, name]) => `(?<![\\w.#$])${name}`)];
   return new RegExp(`(?:${channels.join('|')})\\s*\\.(${UNSUPPORTED_METHODS.join('|')})\\(`).exec(code)?.[1];
+}
+
+/** Whether a variable may also stand for something else: it is declared or assigned again, or is a function's parameter. */
+function isShadowed(name: string, code: string): boolean {
+  const declared = `\\b(?:const|let|var) (?:[{[][^=;]*?)?\\b${name}\\b`;
+  const assignedOrParameter = `(?<![\\w.#$])${name}(?:\\s*=(?!=)|\\b[\\w\\s,}\\]]*\\)\\s*(?:=>|\\{))`;
+  return [...code.matchAll(new RegExp(`${declared}|${assignedOrParameter}`, 'g'))].length > 1;
 }
 
 function controllersOf(modules: ModulesContainer): Controller[] {

@@ -1,4 +1,3 @@
-import { Transport } from '@nestjs/microservices';
 import {
   type Bus,
   type Message,
@@ -32,22 +31,16 @@ export function bindRoute(
   const { topics, isEvent } = route;
   const { replaces, concurrency, patterns } = server;
   const codec = replaces === undefined ? bytes() : UNPARSED_JSON;
-  // RabbitMQ keeps the events that are emitted to a `@MessagePattern`, whereas a call's channel lasts for an hour.
-  const mixed = isEvent || replaces === Transport.RMQ ? 'topic' : 'call';
-  const mark = replaces !== undefined && { mixed };
+  const mark = replaces !== undefined && { mixed: true };
   const options = subscribeOptions(route, server);
   if (typeof topics !== 'string') {
     const pattern = topicPattern(topics, codec, { ...patterns, tombstones: true });
-    if (route.isBroadcast && route.wildcard !== undefined) {
-      const missed = `a wildcard with broadcast misses the events of a new pattern for up to ${pattern.refreshMs} ms`;
-      bus.logger.warn(`${route.name}: ${missed}; list its patterns, or set broadcast: false on its handler`);
-    }
     return [bus.subscribe({ ...pattern, ...mark }, receiver.record, options)];
   }
   const responders =
     replaces === undefined || isEvent
       ? []
-      : [bus.respond(patternCall(topics, mixed), receiver.call, concurrency === undefined ? {} : { concurrency })];
+      : [bus.respond(patternCall(topics), receiver.call, concurrency === undefined ? {} : { concurrency })];
   const contract = { ...topic(topics, codec, { tombstones: true }), ...mark };
   return [...responders, bus.subscribe(contract, receiver.record, options)];
 }

@@ -3,20 +3,19 @@ import { HEADER } from '../messages/headers.js';
 
 /**
  * Marks the topic or call of a channel that carries both events and requests, as a pattern of a Nest transport does. Its
- * subscribers then skip the requests, and its responders skip the events.
+ * subscribers then skip the requests, and its responders skip the events. It has the retention and flushing of a topic.
  */
 export interface Mixed {
-  /** A missing channel is created with the retention and flushing of this kind. */
-  readonly mixed: 'topic' | 'call';
+  readonly mixed: true;
 }
 
-export function mixedKindOf(contract: object): Mixed['mixed'] | undefined {
-  return (contract as Partial<Mixed>).mixed;
+export function isMixed(contract: object): boolean {
+  return (contract as Partial<Mixed>).mixed === true;
 }
 
 /** For a mixed contract, acknowledges the messages of the other kind without delivering them. */
 export function skippingOthers(contract: { readonly kind: string }, deliver: Deliver): Deliver {
-  if (mixedKindOf(contract) === undefined) return deliver;
+  if (!isMixed(contract)) return deliver;
   const wantsRequests = contract.kind === 'call';
   return (delivery) => (isRequest(delivery) === wantsRequests ? deliver(delivery) : DONE);
 }

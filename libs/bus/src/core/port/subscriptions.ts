@@ -4,7 +4,8 @@ import type { Delivery, OwnedPartition } from './messages.js';
 export type SubscriptionMode =
   | { readonly kind: 'group'; readonly group: string } // Each message goes to one member.
   | LeaseMode
-  | { readonly kind: 'broadcast'; readonly partition?: number } // Each new message goes to every subscriber.
+  // Each new message goes to every subscriber. `fromStart` adds the stored ones, if the engine can replay them.
+  | { readonly kind: 'broadcast'; readonly partition?: number; readonly fromStart?: boolean }
   | HistoryMode;
 
 /**

@@ -136,7 +136,7 @@ export class BusClient {
       target = {
         route,
         topic: patternTopic(name),
-        call: patternCall(name, 'call', timeoutMs),
+        call: patternCall(name, timeoutMs),
         isCall: record !== 'payloads',
       };
       this.#targets.set(route, target);

@@ -2,13 +2,13 @@ import { type Call, type Topic, call, json, topic } from '@trunkline/bus';
 import type { MayStream, Mixed } from '@trunkline/bus/engine';
 
 /** The call of a pattern. Its copies omit payloads, because the replaced transports keep no requests. */
-export function patternCall(channel: string, mixed: Mixed['mixed'], timeoutMs?: number): Call<unknown, unknown> {
+export function patternCall(channel: string, timeoutMs?: number): Call<unknown, unknown> {
   const plain = call(channel, { request: json(), reply: json(), ...(timeoutMs !== undefined && { timeoutMs }) });
-  const marks = { mixed, mayStream: true } satisfies Mixed & MayStream;
+  const marks = { mixed: true, mayStream: true } satisfies Mixed & MayStream;
   return { ...plain, ...marks, defaultRecord: 'headers' };
 }
 
 /** The topic of a pattern, as its senders see it. */
 export function patternTopic(channel: string): Topic<unknown> & Mixed {
-  return { ...topic(channel, json()), mixed: 'topic' };
+  return { ...topic(channel, json()), mixed: true };
 }
