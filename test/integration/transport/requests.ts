@@ -62,6 +62,16 @@ export function requestCases(system: System): void {
     expect(signal?.reason).toMatchObject({ code: 'ABORTED' });
   });
 
+  it('cancels no other request when a caller unsubscribes during or after its own', async () => {
+    await system.serve([[MessagePattern('get'), (id) => id]]);
+    const client = system.client();
+    const get = (id: number) => lastValueFrom(client.send('get', id));
+    // The second request starts before the first one's subscription ends.
+    expect(await new Promise((resolve) => client.send('get', 1).subscribe(() => resolve(get(2))))).toBe(2);
+    client.send('get', 3).subscribe().unsubscribe();
+    expect(await Promise.all([4, 5].map(get))).toEqual([4, 5]);
+  });
+
   it('meets @Respond and bus.request, with the errors that each side expects', async () => {
     const body = { statusCode: 404, message: 'no user' };
     await system.serve([

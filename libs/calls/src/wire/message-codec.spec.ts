@@ -3,7 +3,19 @@ import fc from 'fast-check';
 import { MessageEncoder, decodeMessage, withAttempt } from './message-codec.js';
 
 const OPTIONS = { seed: 1, numRuns: 500 };
-const name = fc.oneof(fc.constantFrom('content-type', 'tl-frame', '__proto__', ''), fc.string({ unit: 'grapheme' }));
+const name = fc.oneof(
+  fc.constantFrom(
+    'content-type',
+    'tl-frame',
+    'tl-record',
+    'tl-recorD',
+    'tl-recorded',
+    'tl-silence-ms',
+    '__proto__',
+    '',
+  ),
+  fc.string({ unit: 'grapheme' }),
+);
 const message = fc.record({
   key: fc.option(fc.uint8Array()),
   value: fc.uint8Array({ maxLength: 10_000, size: 'medium' }),

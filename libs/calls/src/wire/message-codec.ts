@@ -19,6 +19,8 @@ const NAMES: readonly string[] = [
   'tl-frame',
 ];
 const CODES = new Map(NAMES.map((name, index) => [name, index + 1]));
+/** Frequent names without an index. Comparing their bytes is faster than converting them for each message. */
+const SPELLED = ['tl-record', 'tl-silence-ms'].map((name) => ({ name, bytes: utf8(name).slice() }));
 const SLAB_BYTES = 32 * 1024;
 
 interface EncodableMessage {
@@ -43,7 +45,7 @@ export class MessageEncoder {
   encode({ key, value, headers }: EncodableMessage): Uint8Array {
     let size = 7 + (key?.byteLength ?? 0) + (value?.byteLength ?? 0);
     headers.forEach((header, name) => {
-      size += 5 + header.byteLength + (CODES.has(name) ? 0 : 2 + utf8(name).byteLength);
+      size += 5 + header.byteLength + (CODES.has(name) ? 0 : 2 + nameBytes(name).byteLength);
     });
     const body = this.#allocate(size);
     body[0] = 1;
@@ -53,7 +55,7 @@ export class MessageEncoder {
       const code = CODES.get(name);
       body[at++] = code ?? 0;
       if (code === undefined) {
-        const bytes = utf8(name);
+        const bytes = nameBytes(name);
         at = writeBytes(body, writeUint(body, at, bytes.byteLength, 2), bytes);
       }
       at = writeBytes(body, writeUint(body, at, header.byteLength, 4), header);
@@ -77,8 +79,8 @@ export function withAttempt(body: Uint8Array, attempt: number): Uint8Array {
   return new Uint8Array(body).fill(attempt, 0, 1);
 }
 
-/** The result holds views of the body. Returns undefined if the body is malformed. */
-export function decodeMessage(body: Uint8Array): DecodedMessage | undefined {
+/** The result holds views of the body, and `only` selects its headers. Returns undefined if the body is malformed. */
+export function decodeMessage(body: Uint8Array, only?: ReadonlySet<string>): DecodedMessage | undefined {
   const { buffer, byteOffset, byteLength: end } = body;
   const keyBytes = readUint(body, 1, 4) - 1;
   let at = 5 + Math.max(0, keyBytes);
@@ -92,16 +94,31 @@ export function decodeMessage(body: Uint8Array): DecodedMessage | undefined {
     let name = NAMES[code - 1];
     if (code === 0) {
       const nameEnd = at + 2 + readUint(body, at, 2);
-      name = fromUtf8(body.subarray(at + 2, nameEnd));
+      name = readName(body, at + 2, nameEnd);
       at = nameEnd;
     }
     const length = readUint(body, at, 4);
     at += 4;
     if (name === undefined || at + length > end) return undefined;
-    headers.set(name, new Uint8Array(buffer, byteOffset + at, length));
+    if (only === undefined || only.has(name)) headers.set(name, new Uint8Array(buffer, byteOffset + at, length));
     at += length;
   }
   return { attempt: body[0]!, key, value: new Uint8Array(buffer, byteOffset + at, end - at), headers };
+}
+
+function nameBytes(name: string): Uint8Array {
+  for (const known of SPELLED) if (known.name === name) return known.bytes;
+  return utf8(name);
+}
+
+function readName(body: Uint8Array, from: number, end: number): string {
+  for (const { name, bytes } of SPELLED) {
+    if (bytes.length !== end - from) continue;
+    let same = 0;
+    while (same < bytes.length && bytes[same] === body[from + same]) same++;
+    if (same === bytes.length) return name;
+  }
+  return fromUtf8(body.subarray(from, end));
 }
 
 function writeUint(to: Uint8Array, at: number, value: number, bytes: number): number {

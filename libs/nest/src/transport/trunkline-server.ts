@@ -77,6 +77,8 @@ export class TrunklineServer
   readonly #expressions = new Map<string, RegExp>();
   readonly #routes = new Map<string, Route>();
   readonly #wildcards: Route[] = [];
+  /** Nest's own hook only calls its callback. */
+  readonly #defaultStartHook: unknown = this.onProcessingStartHook;
   #sharedPatternCheck: Timer | undefined;
 
   /** @throws {TrunklineError} `MISUSE` for an invalid option. */
@@ -256,7 +258,8 @@ export class TrunklineServer
 
   /** Runs a handler inside Nest's start hook, which Nest 11.0 does not have. */
   #startProcessing<T>(context: HandlerContext, run: () => Promise<T>): Promise<T> {
-    if (typeof this.onProcessingStartHook !== 'function') return run();
+    if (typeof this.onProcessingStartHook !== 'function' || this.onProcessingStartHook === this.#defaultStartHook)
+      return run();
     // The hook need not return the result of its callback.
     return new Promise((resolve, reject) => {
       const started: unknown = this.onProcessingStartHook(this.transportId!, context, () =>

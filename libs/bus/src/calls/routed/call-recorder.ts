@@ -150,9 +150,7 @@ function recordsOf(waiting: readonly PendingCopy[]): OutgoingMessage[] {
 }
 
 function contentOf({ body, hasPayload }: PendingCopy): Omit<DecodedMessage, 'attempt'> {
-  const message = decodeMessage(body)!;
-  if (hasPayload) return message;
-  const { headers } = message;
-  for (const name of headers.keys()) if (!METADATA.has(name)) headers.delete(name);
+  if (hasPayload) return decodeMessage(body)!;
+  const { headers } = decodeMessage(body, METADATA)!;
   return { key: null, value: EMPTY_BYTES, headers: headers.set(HEADER.record, RECORD_HEADER.headers) };
 }

@@ -16,6 +16,7 @@ import { patternCall, patternTopic } from './pattern-contracts.js';
 const RECHECK_MS = 5_000;
 /** After this, the request is sent as a call, whose deadline reports the outage. */
 const LOOKUP_TIMEOUT_MS = 2_000;
+const SPARE_CONTROLLERS_MAX = 256;
 const EXPIRES_AT = Symbol('trunkline:expires-at');
 
 type Callback = (packet: WritePacket) => void;
@@ -37,6 +38,8 @@ export class BusClient {
   readonly bus: Bus;
   readonly #clock: Clock;
   readonly #targets = new Map<string, Target>();
+  /** Those of requests that have had their only reply. Creating a signal is a large part of a request's cost. */
+  readonly #spareControllers: AbortController[] = [];
 
   constructor(
     private readonly options: TrunklineClientOptions,
@@ -61,20 +64,21 @@ export class BusClient {
 
   /** Returns the function that cancels the request. */
   send(route: string, packet: ReadPacket, callback: Callback): () => void {
-    const cancellation = new AbortController();
+    const cancellation = this.#spareControllers.pop() ?? new AbortController();
     let hasEnded = false;
     const respond: Callback = (response) => {
       hasEnded = response.isDisposed === true;
       callback(response);
     };
-    this.#request(route, packet, cancellation.signal, respond).catch((reason: unknown) =>
+    this.#request(route, packet, cancellation, respond).catch((reason: unknown) =>
       respond({ err: toRpcError(reason), isDisposed: true }),
     );
     // An abort builds an exception, which is too slow for the end of every request.
     return () => void (hasEnded || cancellation.abort());
   }
 
-  async #request(route: string, packet: ReadPacket, signal: AbortSignal, respond: Callback): Promise<void> {
+  async #request(route: string, packet: ReadPacket, cancellation: AbortController, respond: Callback): Promise<void> {
+    const { signal } = cancellation;
     const target = this.#targetOf(route);
     const { payload, headers } = this.#unwrap(target, packet);
     StartupGate.beforeSend(target.call.name, true);
@@ -88,9 +92,18 @@ export class BusClient {
       payload,
       headers === undefined ? { signal } : { signal, headers },
     );
-    if (!(reply instanceof StreamedReply)) return respond({ response: reply, isDisposed: true });
+    if (!(reply instanceof StreamedReply)) {
+      this.#recycle(cancellation);
+      return respond({ response: reply, isDisposed: true });
+    }
     for await (const response of reply.items) respond({ response });
     respond({ isDisposed: true });
+  }
+
+  /** An application's interceptor may still hold the signal. */
+  #recycle(controller: AbortController): void {
+    const isUnused = !controller.signal.aborted && this.options.sendInterceptors === undefined;
+    if (isUnused && this.#spareControllers.length < SPARE_CONTROLLERS_MAX) this.#spareControllers.push(controller);
   }
 
   /**

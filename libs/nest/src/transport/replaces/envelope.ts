@@ -67,8 +67,9 @@ export function envelopeOf(message: Message): Envelope {
 
 /** The metadata and headers that the sending application has set, or undefined if there are none. */
 export function applicationHeaders(message: Message): Fields | undefined {
-  const entries = Object.entries(envelopeOf(message).headers ?? {});
-  for (const [name, value] of message.headers) if (isPlainName(name)) entries.push([name, fromUtf8(value)]);
+  const { headers } = message;
+  const entries = headers.has(ENVELOPE_HEADER) ? Object.entries(envelopeOf(message).headers ?? {}) : [];
+  for (const name of headers.keys()) if (isPlainName(name)) entries.push([name, fromUtf8(headers.get(name)!)]);
   return entries.length === 0 ? undefined : Object.fromEntries(entries);
 }
 
