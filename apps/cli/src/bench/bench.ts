@@ -69,7 +69,7 @@ async function measureRequests(
   size: number,
 ): Promise<BenchResult['request']> {
   const bus = await session.bus();
-  const echo = call(name, { request: bytes(), reply: bytes(), partitions: 1 });
+  const echo = call(name, { request: bytes(), reply: bytes() });
   bus.respond(echo, (payload) => payload);
   const payload = randomBytes(size);
   const requestOptions = { timeoutMs: session.timeoutMs, signal: session.signal };
