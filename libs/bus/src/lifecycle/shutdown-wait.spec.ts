@@ -10,12 +10,17 @@ import type { Message } from '../core/messages/message.js';
 const [Print, Signed] = [queue('print', text(), { retry: { attempts: 1 } }), topic('signed', text())];
 const Quote = call('quote', { request: text(), reply: text(), timeoutMs: 60_000 });
 const Ticks = call.stream('ticks', { request: text(), item: text() });
+const Import = call.upload('import', { request: text(), part: text(), reply: text(), timeoutMs: 60_000 });
 
 type Run = (value: string, message: Message) => Promise<string>;
 const PATTERNS = {
   job: { handle: (bus: Bus, run: Run) => bus.work(Print, run), send: (bus: Bus) => bus.enqueue(Print, 'a') },
   event: { handle: (bus: Bus, run: Run) => bus.subscribe(Signed, run), send: (bus: Bus) => bus.publish(Signed, 'a') },
   call: { handle: (bus: Bus, run: Run) => bus.respond(Quote, run), send: (bus: Bus) => bus.request(Quote, 'a') },
+  upload: {
+    handle: (bus: Bus, run: Run) => bus.respondUpload(Import, run),
+    send: (bus: Bus) => bus.upload(Import, 'a', Array.from({ length: 1_000 }, String)),
+  },
 };
 
 let world: BusWorld;
@@ -101,5 +106,37 @@ describe('a shutdown', () => {
     await world.pass(500);
     await Promise.all([old.drain(), world.pass(30_000)]);
     expect({ items: items.length, error: await failure }).toMatchObject({ items: 25, error: { retriable: true } });
+  });
+});
+
+describe('a shutdown during an upload', () => {
+  const read = async (message: Message) => {
+    const parts: unknown[] = [];
+    for await (const part of Reflect.get(message, 'parts')) parts.push(part);
+    return parts.join('');
+  };
+  const afterReading =
+    (run: Run): Run =>
+    (value, message) =>
+      read(message).then(() => run(value, message));
+
+  it.each([18_000, 27_000])('sends the reply of a handler that has read every part and takes %i ms', async (ms) => {
+    expect(await deploy('upload', afterReading(lasting(ms)))).toMatchObject({ repeats: 0, result: 'old' });
+  });
+
+  it.each<[string, Run]>([
+    ['outlasts the bus', afterReading(lasting(600_000))],
+    ['fails during the hooks', afterReading(failingAfter(27_000, new Error('the pool is closed')))],
+    [
+      'returns at the abort',
+      afterReading((_value, { signal }) => sleep(world.clock, 60_000, signal).then(() => 'half')),
+    ],
+    [
+      'ignores the loss of its parts',
+      (_value, message) => lasting(26_000)().then(() => read(message).catch(() => 'half')),
+    ],
+  ])('ends with a retriable error if the handler %s', async (_name, run) => {
+    const { result } = await deploy('upload', run);
+    expect(result).toMatchObject({ remoteCode: 'CLOSED', retriable: true });
   });
 });

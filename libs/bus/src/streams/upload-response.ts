@@ -45,10 +45,7 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   async run(): Promise<void> {
     const { message } = this.request;
     message.parts = this.#parts;
-    const onAbort = (): void => {
-      if (message.aborted !== undefined) this.#parts.fail(message.aborted);
-    };
-    message.signal.addEventListener('abort', onAbort, { once: true });
+    const abandoned = this.#watchAborts();
     this.deps.inbox.receive(this.#id, (frame) => this.#receive(frame));
     // The request stays unfinished, and its deadline applies, until the first frame is acknowledged.
     const opening = this.#sendCredit();
@@ -56,14 +53,34 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     opening.catch((reason: unknown) => message.abort(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE')));
     this.#scheduleHeartbeat();
     try {
-      const reply = await this.#reply();
+      const reply = await Promise.race([this.#reply(), abandoned]);
       await opening;
       if (message.aborted?.code !== 'ABORTED' && !this.#hasSourceFailed) await this.#sendReply(reply);
     } finally {
       this.#heartbeatTimer?.cancel();
       this.deps.inbox.forget(this.#id);
-      message.signal.removeEventListener('abort', onAbort);
+      message.signals.onAbort = undefined;
     }
+  }
+
+  /** Fails the parts at an abort. Resolves with an error frame if a shutdown gives the handler up. */
+  #watchAborts(): Promise<OutgoingMessage> {
+    const { message, to } = this.request;
+    return new Promise((resolve) => {
+      message.signals.onAbort = () => {
+        const failure = this.#failure();
+        if (failure === undefined) return;
+        this.#parts.fail(failure);
+        if (message.isAbandoned && failure.code === 'CLOSED') resolve(errorFrame(to, this.#headers(), failure));
+      };
+    });
+  }
+
+  /** Why the handler's result does not count. With all its parts, it can finish during a shutdown, like any request. */
+  #failure(): TrunklineError | undefined {
+    const { aborted, isCutShort, isAbandoned } = this.request.message;
+    const canFinish = aborted?.code === 'CLOSED' && this.#parts.isComplete && !isCutShort && !isAbandoned;
+    return canFinish ? undefined : aborted;
   }
 
   /** The reply, or an error frame. Never rejects. */
@@ -75,7 +92,8 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     try {
       const payload = await decodePayload(call.request, message.delivery, this.deps);
       const result = await this.handle(payload, message);
-      if (message.aborted !== undefined) throw message.aborted; // The result covers only some of the parts.
+      const failure = this.#failure();
+      if (failure !== undefined) throw failure;
       const checked = this.deps.validator && (await this.deps.validator.check(call.reply, call.name, result));
       const value = await this.deps.encoder.pack(call.reply, call.name, checked ?? (result as RepIn), headers);
       consumer.responded(message, startedMs);

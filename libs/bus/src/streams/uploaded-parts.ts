@@ -27,6 +27,11 @@ export class UploadedParts<Part> implements AsyncIterableIterator<Part> {
     this.window = new CreditWindow(deps.limits.streamCreditItems);
   }
 
+  /** Whether every part that the handler wants has arrived. */
+  get isComplete(): boolean {
+    return this.#isFinished && this.#failure === undefined;
+  }
+
   [Symbol.asyncIterator](): this {
     return this;
   }
