@@ -69,6 +69,24 @@ it('commits the finished records although a handler outlasts the close', async (
   expect(await committed()).toBe(2);
 });
 
+it.each([
+  ['returns', 2],
+  ['throws', 1],
+])('commits a running record on request only if it succeeds: its handler %s', async (outcome, after) => {
+  const consumer = await member({ autoCommitIntervalMs: 0 });
+  let during: number | undefined;
+  const running = consumer.each(async ({ offset }) => {
+    if (offset === 0) return;
+    await consumer.commit();
+    during = await committed();
+    void consumer.close();
+    if (outcome === 'throws') throw new Error('the database is down');
+  });
+  await Promise.allSettled([running]);
+  await consumer.close();
+  expect({ during, after: await committed() }).toEqual({ during: 1, after });
+});
+
 it('commits while no records arrive', async () => {
   const consumer = await member({ autoCommitIntervalMs: 200 });
   const running = consumer.each(() => {});

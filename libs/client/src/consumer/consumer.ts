@@ -36,6 +36,8 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
   #wake: (() => void) | undefined;
   #isClosed = false;
   #isHandling = false;
+  /** `commit()` was called while the current handler of `each` ran. */
+  #isCommitDue = false;
   #closing: Promise<void> | undefined;
   /** The queues of the records returned last. Those records count as processed at the next read. */
   readonly #delivered = new Set<PartitionQueue>();
@@ -218,11 +220,13 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
 
   /**
    * Commits the offsets. By default it commits the positions, treating every returned record as processed. Rejects like
-   * `GroupMember.commit`, or with MISUSE without a group.
+   * `GroupMember.commit`, or with MISUSE without a group. A record that `each` is handling is committed once its handler
+   * has returned.
    */
   async commit(offsets?: readonly GroupOffset[]): Promise<void> {
     if (this.#membership === undefined) throw misuse('commit() requires a group; call subscribe() first');
-    if (offsets === undefined) this.#markProcessed();
+    if (offsets === undefined && this.#isHandling) this.#isCommitDue = true;
+    else if (offsets === undefined) this.#markProcessed();
     await this.#membership.commit(offsets);
   }
 
@@ -249,10 +253,15 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
     let finish!: () => void;
     queue.handling = new Promise((resolve) => (finish = resolve));
     this.#isHandling = true;
+    this.#isCommitDue = false;
+    let isHandled = false;
     try {
       await handler(record);
       this.#markProcessed();
+      isHandled = true;
+      if (this.#isCommitDue && this.#partitions.find(record) === queue) await this.#membership?.commit();
     } catch (reason) {
+      if (isHandled) throw reason;
       this.#delivered.clear();
       // The partition may have been lost, or the handler may have chosen another position.
       const isUnmoved = !this.#isClosed && this.#partitions.find(record) === queue && queue.position === position;
