@@ -1,4 +1,4 @@
-import { RemoteError, type RequestOptions, TrunklineError, bytes, call } from '@trunkline/bus';
+import { type Call, RemoteError, type RequestOptions, TrunklineError, bytes, call } from '@trunkline/bus';
 import { utf8, respondersGroup } from '@trunkline/kernel';
 import { type ContractsOption, PayloadConverter, findContract } from '../contracts/payloads.js';
 import { CliError, UsageError } from '../core/errors.js';
@@ -20,6 +20,7 @@ interface CallPayloads {
   readonly request: PayloadConverter;
   readonly response: PayloadConverter;
   readonly isStream: boolean;
+  readonly delivery: Pick<Call<unknown, unknown>, 'record' | 'redeliver'>;
 }
 
 export async function request(
@@ -49,10 +50,15 @@ export async function request(
   };
   try {
     if (payloads?.isStream ?? options.stream === true) {
-      const contract = call.stream(name, { request: codec, item: bytes() });
+      const contract = call.stream(name, {
+        request: codec,
+        item: bytes(),
+        redeliver: payloads?.delivery.redeliver ?? true,
+      });
       for await (const item of bus.requestStream(contract, payload, requestOptions)) await show(item);
     } else {
-      await show(await bus.request(call(name, { request: codec, reply: bytes() }), payload, requestOptions));
+      const contract = call(name, { request: codec, reply: bytes(), ...payloads?.delivery });
+      await show(await bus.request(contract, payload, requestOptions));
     }
   } catch (reason) {
     throw await explainError(session, name, reason);
@@ -67,7 +73,8 @@ async function callPayloads(name: string, options: RequestFlags): Promise<CallPa
   const isStream = contract.kind === 'stream';
   if (options.stream === true && !isStream) throw new UsageError(`${name} has a single response; remove --stream`);
   const response = new PayloadConverter(name, isStream ? contract.item : contract.reply);
-  return { request: new PayloadConverter(name, contract.request), response, isStream };
+  const delivery = { record: contract.record ?? 'payloads', redeliver: contract.redeliver ?? true };
+  return { request: new PayloadConverter(name, contract.request), response, isStream, delivery };
 }
 
 async function explainError(session: Session, name: string, reason: unknown): Promise<unknown> {

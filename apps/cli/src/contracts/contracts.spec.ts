@@ -4,7 +4,7 @@ import { Bus, Reject } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
-import { Durations, Measure, Repeat, Users } from '../../../../test/cli/contracts.js';
+import { Durations, Login, Measure, Repeat, Users } from '../../../../test/cli/contracts.js';
 import { TestCli } from '../in-process.js';
 
 const CONTRACTS = ['--contracts', fileURLToPath(new URL('../../../../test/cli/contracts.ts', import.meta.url))];
@@ -22,6 +22,7 @@ beforeAll(async () => {
     if (seconds < 0n) throw new Reject('negative');
   });
   bus.respond(Measure, ({ seconds }) => ({ $typeName: 'google.protobuf.Int64Value' as const, value: seconds }));
+  bus.respond(Login, () => 'token');
   bus.respondStream(Repeat, async function* (request) {
     yield* [request, request];
   });
@@ -58,10 +59,16 @@ describe('--contracts', () => {
     expect(await cli.output('request', 'repeat', '"/wA="', ...CONTRACTS)).toBe('"/wA="\n"/wA="\n');
   });
 
+  it('stores no request of a call with record: false', async () => {
+    expect(await cli.output('request', 'login', '"secret"', ...CONTRACTS)).toBe('"token"\n');
+    await cli.output('request', 'login', '"without its contract"');
+    expect(await cli.output('tail', 'login', '--value-only')).toBe('"without its contract"\n');
+  });
+
   it.each([
     [['produce', 'durations', '"1s"', '"soon"'], 1, /value 2: invalid payload for durations.*\nNo messages were sent/],
     [['produce', 'users', '{"name":7}'], 1, /invalid payload for users: .*name/],
-    [['consume', 'other'], 1, /exports no contract for other; it exports durations, measure, repeat, users/],
+    [['consume', 'other'], 1, /exports no contract for other; it exports durations, login, measure, repeat, users/],
     [['request', 'users', '{}'], 2, /users is a topic, not a call/],
   ])('rejects %j', async (args, code, message) => {
     const result = await cli.run([...args, ...CONTRACTS]);

@@ -40,8 +40,10 @@ function settingsOf(contract: Contract): AnnouncedSettings {
     return definedSettings({ ...channel, compact, tombstones, external, kindHeader });
   }
   const { timeoutMs } = contract;
-  if (contract.kind !== 'queue')
-    return definedSettings({ ...channel, timeoutMs, broadcast: isBroadcastCall(contract) });
+  if (contract.kind !== 'queue') {
+    const { redeliver, record = contract.defaultRecord } = contract;
+    return definedSettings({ ...channel, timeoutMs, broadcast: isBroadcastCall(contract), redeliver, record });
+  }
   const { priorities, priorityLevels, sharing, retry, maxWaiting } = contract;
   const kept = isTracked(contract) && {
     keepFinishedMs: contract.keepFinishedMs,

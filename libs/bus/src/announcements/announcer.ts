@@ -86,7 +86,11 @@ export class Announcer {
       const names = contracts.map(({ name }) => name).join();
       const isDue = names !== stored.names || nowMs >= stored.repeatAtMs;
       if (isDue) stored = { names, repeatAtMs: nowMs + CONTRACTS_INTERVAL_MS };
-      return [encodeAnnouncement(this.#describe(), isDue ? contracts : undefined, this.#writer.maxRecordBytes)];
+      const { record } = this.deps;
+      const withRecord = (contract: Contract): Contract =>
+        contract.kind === 'call' && record !== undefined ? { record, ...contract } : contract;
+      const announced = isDue ? contracts.map(withRecord) : undefined;
+      return [encodeAnnouncement(this.#describe(), announced, this.#writer.maxRecordBytes)];
     });
     // After a failure, the channel may have lost the earlier announcements too.
     this.#stored = isStored ? stored : { ...stored, repeatAtMs: -Infinity };

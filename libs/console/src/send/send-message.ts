@@ -115,7 +115,8 @@ async function sendCall(bus: Bus, decoder: PayloadDecoder, send: PreparedSend): 
     decode: (encoded) => decoder.payload({ value: encoded, headers: new Map() }, contract.reply),
     decodeUndefined: () => ({ format: 'undefined' }),
   };
-  const definition = { ...channelOptions(contract), request: requestCodec(contract) };
+  const { record, redeliver } = settings;
+  const definition = { ...channelOptions(contract), request: requestCodec(contract), redeliver: redeliver !== false };
   const timeoutMs = Math.min(Number(settings['timeoutMs']) || MAX_CALL_MS, MAX_CALL_MS);
   const options = { ...sendOptions(send), timeoutMs, signal };
   const replies: PayloadView[] = [];
@@ -131,7 +132,10 @@ async function sendCall(bus: Bus, decoder: PayloadDecoder, send: PreparedSend): 
       return { replies };
     }
     if (settings['broadcast'] !== true) {
-      return { replies: [await bus.request(call(name, { ...definition, reply }), value, options)] };
+      // Not `record`, because the announced value may be a default that holds only with a router.
+      const defaultRecord = record === false || record === 'headers' ? record : 'payloads';
+      const plain = call(name, { ...definition, reply });
+      return { replies: [await bus.request({ ...plain, defaultRecord }, value, options)] };
     }
     const limits = { timeoutMs: Math.min(timeoutMs, GATHER_MS), replies: MAX_REPLIES };
     const broadcast = call(name, { ...definition, reply, broadcast: true });
