@@ -28,6 +28,7 @@ it.each(['password', ['a,b'], [''], [/a/]].map((names) => [names]))('rejects %j'
 describe('a console that redacts', () => {
   const value = { user: 'visible', login: { password: 'hidden' } };
   const Logins = queue('logins', json(), { tracked: true, result: json(), output: json(), retry: { attempts: 1 } });
+  const headers = { Authorization: 'hidden', 'nest-envelope': '{"headers":{"authorization":["hidden"]}}' };
   let api: TestConsole;
   const read = async (path: string) => await (await api.request(path)).text();
 
@@ -41,7 +42,7 @@ describe('a console that redacts', () => {
       return value;
     });
     for (const id of ['failed', 'completed']) {
-      await bus.enqueue(Logins, value, { id, headers: { Authorization: 'hidden' } });
+      await bus.enqueue(Logins, value, { id, headers });
       await until(id, async () => (await bus.job(Logins, id).status())?.state === id);
     }
     await bus.publish(topic('raw', bytes()), Buffer.from('password=hidden'));

@@ -1,6 +1,6 @@
 import { TrunklineError } from '@trunkline/bus';
 import type { MessageHeaders } from '@trunkline/bus/engine';
-import { utf8 } from '@trunkline/kernel';
+import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { maskFields, normalName } from './mask-fields.js';
 
 const REDACTED = '[redacted]';
@@ -31,6 +31,14 @@ export class Redaction {
   }
 
   headers(headers: MessageHeaders): MessageHeaders {
-    return new Map([...headers].map(([name, value]) => [name, this.#isSecret(name) ? utf8(REDACTED) : value]));
+    return new Map([...headers].map(([name, value]) => [name, this.#header(name, value)]));
+  }
+
+  /** A header may hold JSON, such as the body of an error or the transport's envelope. */
+  #header(name: string, value: Uint8Array): Uint8Array {
+    if (this.#isSecret(name)) return utf8(REDACTED);
+    const text = fromUtf8(value);
+    const redacted = this.json(text);
+    return redacted === text ? value : utf8(redacted);
   }
 }
