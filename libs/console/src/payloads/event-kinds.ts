@@ -16,18 +16,3 @@ export function codecOfKind(
 ): AnnouncedCodec | undefined {
   return contract?.eventKinds?.find(({ name }) => name === kind)?.payload;
 }
-
-/** The last definition of a contract, with the kinds of all: each service may define only those that it uses. */
-export function withAllKinds(definitions: readonly AnnouncedContract[]): AnnouncedContract {
-  const last = definitions.at(-1)!;
-  const kinds = new Map(
-    definitions.flatMap(({ eventKinds = [] }) => eventKinds.map((kind) => [kind.name, kind] as const)),
-  );
-  if (kinds.size === 0 || last.kind !== 'topic') return last;
-  const kindHeader = definitions.map(kindHeaderOf).findLast((header) => header !== undefined);
-  return {
-    ...last,
-    eventKinds: [...kinds.values()],
-    settings: { ...last.settings, ...(kindHeader && { kindHeader }) },
-  };
-}

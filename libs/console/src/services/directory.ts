@@ -7,7 +7,7 @@ import { handlerState, uptimeMs } from './handler-state.js';
 import { parseAnnouncement, readCount } from './parse-announcement.js';
 import { ProcessRecord, handlerSeries, sendSeries } from './process-record.js';
 import { HISTORY_MS, RateHistory } from './rate-history.js';
-import { withAllKinds } from '../payloads/event-kinds.js';
+import { mergedContract } from './merged-contract.js';
 
 const PROCESSES_MAX = 2_000;
 const RETAINED_BYTES_MAX = 32 * 1_048_576;
@@ -100,7 +100,7 @@ export class ServiceDirectory {
     if (this.#contracts !== undefined) return this.#contracts;
     const all = [...this.#records.values()].flatMap(({ contracts }) => contracts);
     const byName = [...groupBy(all, ({ name }) => name)];
-    return (this.#contracts = new Map(byName.map(([name, definitions]) => [name, withAllKinds(definitions)])));
+    return (this.#contracts = new Map(byName.map(([name, definitions]) => [name, mergedContract(definitions)])));
   }
 
   contract(name: string): AnnouncedContract | undefined {
