@@ -7,3 +7,4 @@ import { z } from 'zod';
 export const Orders = topic('orders', json(), { partitions: 1, kindHeader: 'type' });
 export const Placed = Orders.eventKind('placed', schema(z.object({ id: z.number() })));
 export const Delayed = Orders.eventKind('delayed', proto(DurationSchema));
+export const channelNames = { prefix: 'dev.' };

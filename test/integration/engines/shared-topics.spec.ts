@@ -13,7 +13,7 @@ import type { ServiceDetail } from '../../../libs/console/src/map/api-types.js';
 import type { Overview } from '../../../libs/console/src/overview/api-types.js';
 import { startBus } from '../../../libs/console/test/console-client.js';
 import { Resources, WAIT_MS, eventually } from '../../../libs/console/test/overview-scenario.js';
-import { Delayed, Placed } from '../../cli/event-kinds.js';
+import { Delayed, Placed, channelNames } from '../../cli/event-kinds.js';
 
 const CONTRACTS = ['--contracts', fileURLToPath(new URL('../../cli/event-kinds.ts', import.meta.url))];
 const YEAR_MS = 365 * 86_400_000;
@@ -67,6 +67,16 @@ function sharedTopics(startServer: typeof startBroker, isBroker: boolean) {
     expect(reports.health().status).toBe('down');
     expect(await deploy({ partitions: 12, retentionMs: YEAR_MS })).toEqual([]);
     await until('the event', () => seen.length === 1 && reports.health().status === 'up', WAIT_MS);
+  });
+
+  it('applies the channelNames that a module of contracts exports', async () => {
+    const dev = resources.add(await startBus(connect(), { channelNames }));
+    await dev.publish(Placed, { id: 1 });
+    await cli.json('produce', 'dev.orders', '"4s"', '--kind', 'delayed', ...CONTRACTS);
+    expect(await Array.fromAsync(dev.history(Delayed))).toHaveLength(1);
+    const consume = (name: string) => cli.run(['consume', name, '--from', 'earliest', '--limit', '2', ...CONTRACTS]);
+    expect((await consume('dev.orders')).stdout).toMatch(/id.*4s/s);
+    expect((await consume('prod.orders')).stderr).toContain('exports no contract for prod.orders');
   });
 
   it(

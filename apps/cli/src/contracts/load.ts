@@ -1,7 +1,8 @@
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { Contract } from '@trunkline/bus';
+import type { BusOptions, Contract } from '@trunkline/bus';
+import { ChannelNames } from '@trunkline/bus/engine';
 import { CliError, UsageError } from '../core/errors.js';
 
 const KINDS: readonly unknown[] = ['topic', 'queue', 'call', 'stream', 'upload'];
@@ -12,11 +13,21 @@ const MAX_DEPTH = 3;
 export async function loadContracts(paths: readonly string[]): Promise<ReadonlyMap<string, Contract>> {
   const contracts = new Map<string, Contract>();
   for (const path of paths) {
-    const found = contractsIn(await loadModule(path, 'contracts'), MAX_DEPTH);
+    const exported = exportsOf(await loadModule(path, 'contracts'), MAX_DEPTH);
+    const found = exported.map(([, value]) => value).filter(isContract);
     if (found.length === 0) throw new CliError(`${path} exports no contract: no topic(...), queue(...) or call(...)`);
     for (const contract of found) contracts.set(contract.name, contract);
   }
   return contracts;
+}
+
+/** The bus option `channelNames`, from the first of these modules that exports it. Throws `MISUSE` if it is invalid. */
+export async function loadChannelNames(paths: readonly string[]): Promise<ChannelNames> {
+  for (const path of paths) {
+    const found = exportsOf(await loadModule(path, 'contracts'), MAX_DEPTH).find(([name]) => name === 'channelNames');
+    if (found !== undefined) return new ChannelNames(found[1] as BusOptions['channelNames']);
+  }
+  return new ChannelNames();
 }
 
 /** Imports an ESM or CommonJS module. `expected` says what it should export. */
@@ -35,10 +46,10 @@ export async function loadModule(path: string, expected: string): Promise<unknow
 }
 
 /** Node does not detect every named export of a CommonJS module, so `default` is searched too. */
-function contractsIn(exported: unknown, depth: number): readonly Contract[] {
+function exportsOf(exported: unknown, depth: number): readonly (readonly [name: string, value: unknown])[] {
   if (depth === 0 || typeof exported !== 'object' || exported === null) return [];
-  const nested = 'default' in exported ? contractsIn(exported.default, depth - 1) : [];
-  return [...Object.values(exported).filter(isContract), ...nested];
+  const nested = 'default' in exported ? exportsOf(exported.default, depth - 1) : [];
+  return [...Object.entries(exported), ...nested];
 }
 
 /** Checks the shape, because the module may use its own copy of the library. */

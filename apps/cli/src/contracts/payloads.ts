@@ -4,7 +4,7 @@ import { CliError } from '../core/errors.js';
 import { textOf } from '../core/payload.js';
 import { escapeControls, quoted } from '../core/table.js';
 import { definedKinds, messageKind, topicOfGroup, withoutKind } from '@trunkline/bus/engine';
-import { loadContracts } from './load.js';
+import { loadChannelNames, loadContracts } from './load.js';
 
 export interface ContractsOption {
   /** Paths of modules that export contracts. */
@@ -92,12 +92,18 @@ export async function messageConverter(
 export async function findContract(topic: string, options: ContractsOption): Promise<Contract | undefined> {
   if (options.contracts === undefined) return undefined;
   const contracts = await loadContracts(options.contracts);
-  const [, base = '', suffix] = /^(.+)\.(high|dead)$/.exec(topic) ?? [];
-  const contract =
-    contracts.get(topic) ?? contracts.get(suffix === 'dead' ? (topicOfGroup(base, contracts) ?? '') : base);
+  const contract = contractOf(topic, contracts);
   if (contract !== undefined) return contract;
+  const names = await loadChannelNames(options.contracts);
+  const renamed = contractOf(topic, new Map(names.of([...contracts.values()]).map((each) => [each.name, each])));
+  if (renamed !== undefined) return renamed;
   const known = [...contracts.keys()].toSorted().join(', ');
   throw new CliError(`${options.contracts.join(', ')} exports no contract for ${topic}; it exports ${known}`);
+}
+
+function contractOf(topic: string, contracts: ReadonlyMap<string, Contract>): Contract | undefined {
+  const [, base = '', suffix] = /^(.+)\.(high|dead)$/.exec(topic) ?? [];
+  return contracts.get(topic) ?? contracts.get(suffix === 'dead' ? (topicOfGroup(base, contracts) ?? '') : base);
 }
 
 export function isTextType(contentType: string): boolean {
