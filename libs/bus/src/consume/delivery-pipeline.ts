@@ -16,6 +16,7 @@ import type { HandledBy, BusObserver, ObservedRun } from '../core/monitoring/obs
 import { type HandlerRetryPolicy, exponential, retryDelayMs } from '../core/options/retry.js';
 import { caught } from '../core/errors/thrown-value.js';
 import { isHandlerTimeout } from '../core/options/timeouts.js';
+import { IdleWaiter } from '../core/waiting.js';
 import { RedrivenEvent } from '../redrives/redriven-event.js';
 import { highChannel } from '../core/channels.js';
 import type { DeadLetterWriter, FinalFailure } from './dead-letter-writer.js';
@@ -81,6 +82,8 @@ export type PipelineDependencies = Pick<
  * written.
  */
 export class DeliveryPipeline {
+  readonly idle = new IdleWaiter(() => this.#running === 0);
+  #running = 0;
   readonly #deps: PipelineDependencies;
   readonly #options: PipelineOptions;
   readonly #handle: Handle;
@@ -102,6 +105,7 @@ export class DeliveryPipeline {
     message.drainMs = this.#options.drainMs;
     message.topic = this.#options.topic;
     consumer.track(message);
+    this.#running += 1;
     try {
       const admitted = tracker === undefined || this.#isForOtherGroup(delivery) || tracker.admit(delivery);
       if (admitted === true) return await this.#deliver(message, consumer);
@@ -112,6 +116,8 @@ export class DeliveryPipeline {
     } finally {
       consumer.untrack(message);
       consumer.breaker?.end(delivery);
+      this.#running -= 1;
+      this.idle.changed();
     }
   }
 

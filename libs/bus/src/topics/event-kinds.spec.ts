@@ -47,6 +47,25 @@ it('accepts handlers after the start only until their group would skip their eve
   expect(bus.health().lanes).toEqual([]);
 });
 
+it('tells apart kinds with the same hash, and closes a handler once its own runs have ended', async () => {
+  const Letters = topic('letters', text());
+  const kinds = ['Aa', 'BB'].map((name) => Letters.eventKind(name, text()));
+  const bus = harness.bus('shop');
+  const seen: string[] = [];
+  const [first] = kinds.map((kind, at) =>
+    bus.subscribe(kind, async (sent) => {
+      await new Promise<void>((resolve) => harness.clock.after(2_000 * (at + 1), resolve));
+      seen.push(`${kind.kindName} got ${sent}`);
+    }),
+  );
+  await bus.start();
+  for (const kind of kinds) await bus.publish(kind, kind.kindName);
+  await harness.pass(1_000);
+  void first!.close(10_000).then(() => seen.push('closed'));
+  await harness.pass(5_000);
+  expect(seen).toEqual(['Aa got Aa', 'closed', 'BB got BB']);
+});
+
 it('shares concurrency and pauses among the kinds of a group', async () => {
   const bus = harness.bus('shop');
   let started = 0;

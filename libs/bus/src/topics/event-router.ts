@@ -8,7 +8,6 @@ import { type KindSource, eventKindIn } from '../core/messages/event-kind.js';
 import { HEADER } from '../core/messages/headers.js';
 import { historyOf } from '../core/messages/message.js';
 import type { HandlerHealth } from '../core/monitoring/health.js';
-import { IdleWaiter } from '../core/waiting.js';
 
 /** A publisher chooses the kinds, so the others are counted together. */
 const COUNTED_KINDS_MAX = 60;
@@ -16,30 +15,10 @@ const OTHER_KINDS = '(other)';
 /** How often an event whose handler has closed checks for a new one. */
 const CLOSED_RETRY_MS = 1_000;
 
-/** The pipeline of one handler, with its running deliveries. */
-class Route {
-  #running = 0;
-  readonly idle = new IdleWaiter(() => this.#running === 0);
-
-  constructor(private readonly pipeline: DeliveryPipeline) {}
-
-  deliver(delivery: Delivery, consumer: HandlerConsumer): Promise<void> {
-    this.#running += 1;
-    const delivering = this.pipeline.deliver(delivery, consumer);
-    delivering.then(this.#ended, this.#ended);
-    return delivering;
-  }
-
-  readonly #ended = (): void => {
-    this.#running -= 1;
-    this.idle.changed();
-  };
-}
-
 /** Passes each event of a group to the handler of its kind, or else to the topic's own, whose kind is `''`. */
 export class EventRouter {
   hasDelivered = false;
-  readonly #routes = new Map<string, Route>();
+  readonly #routes = new Map<string, DeliveryPipeline>();
   /** The kinds whose handlers have closed, and whether an event waits for each. */
   readonly #closed = new Map<string, boolean>();
   readonly #skipped = new Map<string, number>();
@@ -60,7 +39,7 @@ export class EventRouter {
   }
 
   add(kind: string, pipeline: DeliveryPipeline): void {
-    this.#routes.set(kind, new Route(pipeline));
+    this.#routes.set(kind, pipeline);
     this.#closed.delete(kind);
   }
 
