@@ -60,6 +60,29 @@ describeUnless(whyLeftOut('postgresql'), 'the jobs and large payloads of an outb
     await server?.close();
   });
 
+  it('holds only the rows of a missing external topic, under the names of their writer', async () => {
+    const channelNames = { prefix: 'dev.', rename: { ledger: 'finance.ledger' } };
+    const Booked = topic('ledger', json(), { external: true }).eventKind('booked', json<string>());
+    const dev = await startBus(engine, { service: 'shop', channelNames });
+    try {
+      const writer = new PostgresOutbox({ bus: dev, transaction: pgTransactions(pool) });
+      const seen: string[] = [];
+      dev.subscribe(Uploaded, (name) => void seen.push(name));
+      for (const entry of ['first', 'second']) await writer.publish(pool, Booked, entry, { key: 'a' });
+      await writer.publish(pool, Uploaded, 'other');
+      outbox.start();
+      await until('the other event', () => seen.length === 1 && bus.health().status === 'down', WAIT_MS);
+      expect(outbox.lastError).toContain('topic finance.ledger does not exist');
+      await engine.ensure([{ channel: 'finance.ledger' }]);
+      await relayed();
+      dev.subscribe(Booked, (entry) => void seen.push(entry));
+      await until('the held events', () => seen.length === 3 && bus.health().status === 'up', WAIT_MS);
+      expect(seen).toEqual(['other', 'first', 'second']);
+    } finally {
+      await dev.close();
+    }
+  });
+
   it('keeps the kinds of events, and their order behind a large one', async () => {
     const Files = topic('files', json());
     const [Added, Removed] = [Files.eventKind('added', json<string>()), Files.eventKind('removed', json<number>())];
