@@ -1,5 +1,11 @@
 import { beforeEach, expect, it } from '@jest/globals';
-import { type AssignedPartition, CrashTracker, type Delivery, ExclusiveRun } from '@trunkline/bus/engine';
+import {
+  type AssignedPartition,
+  CrashTracker,
+  type Delivery,
+  ExclusiveRun,
+  RedeliverAfter,
+} from '@trunkline/bus/engine';
 import { type TopicPartition, nameOfPartition } from '@trunkline/client';
 import { silentLogger } from '@trunkline/kernel';
 import { ManualClock } from '@trunkline/testing';
@@ -16,7 +22,10 @@ function inherited(metadata = '') {
 /** A process with two subscriptions. The committed metadata outlives it. */
 class Process {
   readonly clock = new ManualClock();
-  readonly running = new Map<string, { readonly delivery: Delivery; readonly finish: () => void }>();
+  readonly running = new Map<
+    string,
+    { readonly delivery: Delivery; readonly finish: (result?: Promise<void>) => void }
+  >();
   readonly #exclusiveRun = new ExclusiveRun(this.clock);
   readonly #trackers = new Map<string, CrashTracker>();
   readonly #inFlight = new Map<string, number>();
@@ -299,3 +308,20 @@ it('records a message that follows thousands of parked ones after a crash', asyn
   await next.settle();
   expect(metadata.get('mail/0')).toBe('trunkline holder=next begun=50000');
 });
+
+it.each([false, true])(
+  'does not blame a message that waits for a limit (transactional: %s)',
+  async (isTransactional) => {
+    const crashes: number[] = [];
+    for (const id of ['a', 'b', 'c', 'd']) {
+      const process = new Process(id, committed, isTransactional);
+      process.start(MAIL, 0);
+      await process.settle();
+      const { delivery, finish } = process.running.get('mail 0')!;
+      crashes.push(delivery.crashes ?? 0);
+      finish(Promise.reject(new RedeliverAfter(0, { until: (redeliver) => process.clock.after(60_000, redeliver) })));
+      await process.settle();
+    }
+    expect(crashes).toEqual([0, 0, 0, 0]);
+  },
+);

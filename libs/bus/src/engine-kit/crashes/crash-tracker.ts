@@ -1,6 +1,7 @@
 import type { Logger } from '@trunkline/kernel';
 import { crashFields } from '../../compat/aliases/renamed-fields.js';
 import type { Deliver, Delivery } from '../../core/engine.js';
+import { isPostponement } from '../dispatch/redelivery.js';
 import type { AssignedPartition } from '../dispatch/types.js';
 import type { Progress } from '../progress.js';
 import { type CrashRecord, MAX_RECORDED_OFFSETS, NO_CRASH_RECORD, countCrashes } from './crash-record.js';
@@ -202,7 +203,8 @@ export class CrashTracker {
   async #deliverRecorded(tracked: TrackedPartition, delivery: Delivery): Promise<void> {
     const { isTransactional, deliver } = this.options;
     const { channel, partition, offset, crashes = 0 } = delivery;
-    if (!tracked.started.has(offset)) {
+    const isNewStart = !tracked.started.has(offset);
+    if (isNewStart) {
       tracked.started.add(offset);
       try {
         await this.options.commit(channel, partition);
@@ -214,15 +216,23 @@ export class CrashTracker {
     if (tracked.isRevoking) throw revokedError();
     tracked.running += 1;
     let isFinished = false;
+    let isPostponed = false;
     try {
       await tracked.repeats.deliver(delivery, deliver);
       isFinished = true;
       if (isTransactional) this.#transactionCommitted(tracked);
+    } catch (reason) {
+      // After an earlier run, a transaction may have advanced the offset, and a commit would take it back.
+      isPostponed = isNewStart && isPostponement(reason) && !tracked.isRevoking;
+      throw reason;
     } finally {
       tracked.running -= 1;
-      if (!isTransactional) {
-        if (crashes >= EXCLUSIVE_FROM_CRASHES) await this.#commitCleared(tracked, delivery);
-        else this.#clearStarted(tracked, offset); // The next commit records this.
+      if (crashes >= EXCLUSIVE_FROM_CRASHES && (isPostponed || !isTransactional)) {
+        await this.#commitCleared(tracked, delivery);
+      } else if (isPostponed) {
+        void this.#commitCleared(tracked, delivery); // The progress is unchanged, so no other commit is due.
+      } else if (!isTransactional) {
+        this.#clearStarted(tracked, offset); // The next commit records this.
       }
       // The commit above does not show the message as finished yet, so it must still have the count. A dead-lettered
       // message keeps it longer: while an earlier one is unfinished, the next owner may receive it again.

@@ -1,5 +1,5 @@
 import type { Deliver, Delivery } from '../../core/engine.js';
-import { RedeliverAfter } from '../../core/errors/engine-errors.js';
+import { isPostponement } from '../dispatch/redelivery.js';
 import type { PendingRetry } from '../progress.js';
 
 /** The most messages of a partition that are reported as possible repeats after one crash. */
@@ -35,8 +35,8 @@ export class RepeatMarks {
     const repeatReason = this.#take(delivery);
     if (repeatReason === undefined) return deliver(delivery);
     return deliver({ ...delivery, repeatReason }).catch((reason: unknown) => {
-      // A limit or a circuit breaker has postponed it, so the repeat is still to come.
-      if (reason instanceof RedeliverAfter && reason.until !== undefined) {
+      // The repeat is still to come.
+      if (isPostponement(reason)) {
         if (repeatReason === 'interrupted') this.interrupted.add(delivery.offset);
         else this.#crash?.cleared.delete(delivery.offset);
       }

@@ -1,6 +1,6 @@
 import { backoffDelayMs } from '@trunkline/kernel';
 import { localStateFields } from '../../compat/aliases/renamed-fields.js';
-import type { RedeliverAfter } from '../../core/errors/engine-errors.js';
+import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Delivery } from '../../core/engine.js';
 import type { Entry } from '../partition-queue.js';
 import type { Retry } from './entry.js';
@@ -36,4 +36,9 @@ export function backoffMs({ retry, delivery }: Entry, options: DispatcherOptions
 
 export function redeliveryOf(first: Delivery, { attempt, failures, localState }: Retry): Delivery {
   return { ...first, attempt, ...localStateFields(localState), ...(failures !== undefined && { failures }) };
+}
+
+/** Whether a limit or a circuit breaker has rejected a delivery before its handler ran. */
+export function isPostponement(reason: unknown): boolean {
+  return reason instanceof RedeliverAfter && reason.until !== undefined;
 }
