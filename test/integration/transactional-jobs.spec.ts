@@ -1,11 +1,12 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { Bus, Reject, json, queue, topic } from '@trunkline/bus';
+import { Bus, Reject, RetryLater, json, queue, topic } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { fromUtf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { EndTxn } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
+import { decodeCrashRecord } from '../../libs/engine-kafka/src/crash-record.js';
 import { HoldingNetwork } from './holding-network.js';
 
 const Charges = queue('charges', json<string>(), {
@@ -133,4 +134,22 @@ it('a transactional worker takes over a queue that a sender has created in the j
   network.release(EndTxn);
   expect(before?.state).toBe('running');
   expect(await sender.job(Refunds, 'a').result()).toBe('refund a');
+});
+
+it('a transactional message that waits for its retry is not recorded as running', async () => {
+  const engine = new KafkaEngine({ brokers: [broker.bootstrap] });
+  const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom });
+  buses.push(bus);
+  const handler = bus.subscribe(Charged, () => Promise.reject(new RetryLater(600_000)), { transactional: true });
+  await bus.start();
+  await bus.publish(Charged, 'a');
+  await until('the retry is committed', () => handler.health().retried === 1 && handler.health().inFlight === 0);
+  const groupId = handler.health().group!;
+  const partition = { topic: 'charged', partition: 0 };
+  const offsets = await engine
+    .native()
+    .admin()
+    .groups.listOffsets([{ groupId, partitions: [partition] }]);
+  const record = decodeCrashRecord(offsets.value(groupId).get(partition)!.value!.metadata);
+  expect(record).toMatchObject({ holder: expect.any(String), begun: [] });
 });

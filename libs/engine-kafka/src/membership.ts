@@ -156,7 +156,9 @@ export class Membership implements TransactionalMember {
   }
 
   metadataOf(partition: TopicPartition, retry: PendingRetry | undefined): string {
-    const owner = encodeCrashRecord(this.options.crashTracker?.recordOf(nameOfPartition(partition)));
+    const record = this.options.crashTracker?.recordOf(nameOfPartition(partition));
+    // A message that waits for its retry is not running, so a crash must not be charged to it.
+    const owner = encodeCrashRecord(record !== undefined && retry !== undefined ? { ...record, begun: [] } : record);
     return retry === undefined ? owner : withProgress(owner, retry.offset, { finished: [], retries: [retry] });
   }
 
