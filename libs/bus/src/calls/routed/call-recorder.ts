@@ -19,6 +19,8 @@ const MESSAGE_OVERHEAD_BYTES = 256;
 const WARNING_INTERVAL_MS = 300_000;
 const EXPIRED = utf8('0');
 const DEFAULT_BYTES_PER_SECOND = 1024 * 1024;
+/** A limit in bytes would admit thousands of these a second, and the topic of a Nest pattern keeps them for a week. */
+const HEADER_COPIES_PER_SECOND = 250;
 /** What `record: 'headers'` keeps. An error's text and body, baggage and a claim's ticket can reveal application data. */
 const METADATA: ReadonlySet<string> = new Set([
   HEADER.correlationId,
@@ -55,12 +57,14 @@ export class CallRecorder {
   #warnedAtMs = -Infinity;
   #hasReportedBudget = false;
   readonly #budget: CopyBudget;
+  readonly #headersBudget: CopyBudget;
   /** A write to the memory engine costs nothing, and its tests may never advance the clock. */
   readonly #isImmediate: boolean;
 
   constructor(private readonly deps: Pick<BusContext, 'engine' | 'clock' | 'logger'>) {
     const { durable, multiProcess } = deps.engine.capabilities;
     this.#budget = new CopyBudget(deps.clock);
+    this.#headersBudget = new CopyBudget(deps.clock, 1_000);
     this.#isImmediate = durable !== true && multiProcess !== true;
   }
 
@@ -99,14 +103,18 @@ export class CallRecorder {
     const { engine, logger } = this.deps;
     const bytesPerSecond = engine.capabilities.calls?.copyBytesPerSecond ?? DEFAULT_BYTES_PER_SECOND;
     this.#budget.refill(bytesPerSecond);
+    this.#headersBudget.refill(HEADER_COPIES_PER_SECOND * MESSAGE_OVERHEAD_BYTES);
     const due = waiting.filter(({ isDue }) => isDue);
     const kept = due.filter(({ hasPayload, body }) =>
-      this.#budget.take(hasPayload ? body.byteLength : MESSAGE_OVERHEAD_BYTES),
+      hasPayload
+        ? this.#budget.take(body.byteLength)
+        : this.#headersBudget.take(MESSAGE_OVERHEAD_BYTES) && this.#budget.take(MESSAGE_OVERHEAD_BYTES),
     );
     if (kept.length < due.length && !this.#hasReportedBudget) {
       this.#hasReportedBudget = true;
       logger.info('history omits the requests and replies that exceed its budget; the calls are not affected', {
         bytesPerSecond,
+        headerCopiesPerSecond: HEADER_COPIES_PER_SECOND,
       });
     }
     return kept;

@@ -8,10 +8,15 @@ export class CopyBudget {
   #availableBytes = 0;
   #refilledAtMs = -Infinity;
 
-  constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
+  /** With `stepMs`, an exhausted budget admits one batch in that time, instead of many tiny ones. */
+  constructor(
+    private readonly clock: Pick<Clock, 'monotonicMs'>,
+    private readonly stepMs = 0,
+  ) {}
 
   refill(bytesPerSecond: number): void {
     const nowMs = this.clock.monotonicMs();
+    if (nowMs < this.#refilledAtMs + this.stepMs) return;
     const earnedBytes = ((nowMs - this.#refilledAtMs) / 1_000) * bytesPerSecond;
     this.#availableBytes = Math.min(BURST_SECONDS * bytesPerSecond, this.#availableBytes + earnedBytes);
     this.#refilledAtMs = nowMs;

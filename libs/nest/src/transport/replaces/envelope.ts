@@ -1,5 +1,5 @@
 import { NatsRecord, type ReadPacket, RmqRecord } from '@nestjs/microservices';
-import { type Message, TrunklineError } from '@trunkline/bus';
+import { HEADER, type Message, TrunklineError } from '@trunkline/bus';
 import { isUserHeader } from '@trunkline/bus/engine';
 import { fromUtf8 } from '@trunkline/kernel';
 import { misuse } from '../../errors.js';
@@ -79,7 +79,8 @@ function isPlain(entry: [string, unknown]): entry is [string, string] {
 
 /** The `kafka_` headers hold the reply address of a caller without `replaces`. */
 function isPlainName(name: string): boolean {
-  if (name.startsWith('tl-')) return false; // Most headers are the bus's, and need no regular expression.
+  // Most headers are the bus's, and need no regular expression.
+  if (name === HEADER.contentType || name.startsWith('tl-')) return false;
   return isUserHeader(name) && name !== ENVELOPE_HEADER && !name.startsWith('kafka_');
 }
 
