@@ -39,6 +39,23 @@ export const EXCEPTIONS: readonly Exception[] = [
     patterns: ['calls', 'transport requests'],
     reason: 'A request has no dead letter. If its responders keep crashing, its caller gets an error.',
   },
+  {
+    guarantees: ['blocking'],
+    engines: ['apache'],
+    reason: 'Apache Kafka removes a member that misses its session timeout, even if its connection is open.',
+  },
+  {
+    guarantees: ['hung'],
+    engines: ['apache'],
+    patterns: ['jobs'],
+    reason: 'A worker that owns partitions stops reading one when 1,000 of its jobs wait behind a hung one.',
+  },
+  {
+    guarantees: ['repeat'],
+    engines: ['apache'],
+    patterns: ['calls', 'transport requests'],
+    reason: 'Without a router, a repeated request is not logged or counted.',
+  },
 ];
 
 export function exceptionOf(guarantee: Guarantee, engine: EngineName, pattern: Pattern): Exception | undefined {
