@@ -1,29 +1,23 @@
 import { describe, expect, it } from '@jest/globals';
-import { isBounded, retainedMiB } from './memory.js';
+import { execFileSync } from 'node:child_process';
+import { isBounded } from './memory.js';
 
-const MIB = 1024 * 1024;
-
-/** Allocates about 32 MiB of objects. */
-const fill = (): object[] => Array.from({ length: MIB }, (_, at) => ({ at }));
-
-/** Waits until the garbage of earlier tests in this process is freed, which takes a few event-loop ticks. */
-async function settled(): Promise<number> {
-  let [before, now] = [Infinity, retainedMiB()];
-  while (before - now > 0.5) {
-    await new Promise((resolve) => setImmediate(resolve));
-    [before, now] = [now, retainedMiB()];
-  }
-  return now;
-}
+/** Measures before, with and after about 32 MiB of objects. */
+const PROGRAM = `
+  import { retainedMiB } from ${JSON.stringify(new URL('memory.ts', import.meta.url).href)};
+  const objects = [];
+  const before = retainedMiB();
+  for (let at = 0; at < 2 ** 20; at++) objects.push({ at });
+  const full = retainedMiB();
+  objects.length = 0;
+  console.log(JSON.stringify({ before, full, empty: retainedMiB() }));
+`;
 
 describe('the memory check of a soak', () => {
-  it('counts retained memory, not garbage', async () => {
-    const before = await settled();
-    let objects = fill();
-    const [full, count] = [retainedMiB(), objects.length];
-    objects = [];
-    const empty = retainedMiB();
-    expect(count + objects.length).toBe(MIB);
+  // It has its own process, because a Jest worker can free the modules of earlier specs at any time.
+  it('counts retained memory, not garbage', () => {
+    const output = execFileSync(process.execPath, ['--input-type=module', '--eval', PROGRAM], { encoding: 'utf8' });
+    const { before, full, empty } = JSON.parse(output);
     expect(full - before).toBeGreaterThan(16);
     expect(empty - before).toBeLessThan(8);
   });
