@@ -61,6 +61,7 @@ import { outageObserver } from './outage-observer.js';
 import { planKafka } from './plan.js';
 import { checkCompression } from './producer-options.js';
 import { Publisher } from './publisher.js';
+import { thirdPartyBroker } from './third-party-broker.js';
 import { isCutOff } from './unreachable-leaders.js';
 
 /** How long `close` waits for running handlers. Subscriptions that were closed earlier had their own deadline. */
@@ -164,7 +165,9 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
   async subscribe(options: SubscriptionOptions, deliver: Deliver): Promise<Subscription> {
     const { client, channels, publisher } = this.#requireRunning();
     const { cluster } = client;
-    const [settings, shared, isolated] = [this.#settings, this.#shared, withIsolatedContext(deliver)];
+    const isThirdParty = this.#capabilities.thirdPartyBroker !== undefined;
+    const settings = isThirdParty ? this.#settings : { ...this.#settings, thirdPartySessionMs: undefined };
+    const [shared, isolated] = [this.#shared, withIsolatedContext(deliver)];
     if (options.mode.kind !== 'group')
       return await KafkaSubscription.open(cluster, settings, options, isolated, shared);
     const deps = { cluster, admin: channels.admin, publisher, settings, shared };
@@ -309,6 +312,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
       ...(transactions && { transactions }),
       ...(leases && { leases }),
       ...(jobs && { jobs }),
+      ...(!hasLimits && !leases && !hasJobs && { thirdPartyBroker: thirdPartyBroker(channels.admin, this.#settings) }),
       ...(hasCalls && {
         calls: {
           connect: (id, listener) => calls.connect(id, listener),

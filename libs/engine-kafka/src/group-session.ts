@@ -7,6 +7,8 @@ export interface GroupSessionOptions {
   readonly group: string;
   /** See `partitionLeaseMs`. Without it, the member drops its partitions when its session is overdue. */
   readonly leaseMs: number | undefined;
+  /** See `GroupOptions`. */
+  readonly preferredSessionMs?: number | undefined;
   /** Aborts the signals of a partition's running handlers. */
   readonly abort: (channel: string, partition: number) => void;
   /** The result of `mayStart` may have changed. */
@@ -25,7 +27,7 @@ export class GroupSession {
   constructor(
     private readonly cluster: Cluster,
     timeoutMs: number,
-    private readonly member: Pick<GroupMember, 'extendLease' | 'isLeaseSupported'>,
+    private readonly member: Pick<GroupMember, 'extendLease' | 'isLeaseSupported' | 'graceMs'>,
     private readonly reader: PartitionReader,
     private readonly options: GroupSessionOptions,
   ) {
@@ -44,7 +46,7 @@ export class GroupSession {
    * session for it, unless the coordinator restarted with this process. Half of that allows for heartbeats and clock skew.
    */
   get previousOwnerAliveUntilMs(): number {
-    return Math.max(this.#startedMs, this.cluster.ports.clock.nowMs() - this.#stalls.timeoutMs / 2);
+    return Math.max(this.#startedMs, this.cluster.ports.clock.nowMs() - this.member.graceMs / 2);
   }
 
   isRetained(partition: TopicPartition): boolean {

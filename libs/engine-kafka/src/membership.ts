@@ -110,6 +110,7 @@ export class Membership implements TransactionalMember {
       topics: options.topics,
       sessionTimeoutMs,
       leaseMs: options.leaseMs,
+      preferredSessionMs: options.preferredSessionMs,
       heartbeatMs,
       rebalanceTimeoutMs,
       revokeTimeoutMs: Infinity,

@@ -80,7 +80,8 @@ export interface KafkaOptions extends DeprecatedKafkaOptions {
   readonly maxBufferBytes?: number;
   /**
    * A process that is disconnected for this long loses its partitions or jobs [session.timeout.ms]. Brokers accept 6,000
-   * or more by default. The default `leaseMs` of handlers is at least this long. Default: 10,000.
+   * or more by default. The default `leaseMs` of handlers is at least this long. Default: 10,000; for subscribers and
+   * workers on Apache Kafka, 45,000 if the brokers allow it.
    */
   readonly graceMs?: number;
   /**
@@ -149,6 +150,8 @@ export type KafkaSettings = Readonly<
     readonly keepAliveMs?: number | undefined;
     /** The default `leaseMs` of handlers. */
     readonly leaseMs?: number | undefined;
+    /** The session of subscribers and workers on brokers other than Trunkline's, unless the options set one. */
+    readonly thirdPartySessionMs?: number | undefined;
   }
 >;
 
@@ -175,6 +178,8 @@ export const KAFKA_DEFAULTS = Object.freeze({
   jobStore: true as boolean,
 });
 
+/** The default of Kafka's own clients. Its brokers cannot tell a blocked process from a dead one. */
+const THIRD_PARTY_SESSION_MS = 45_000;
 /** The largest request size that the client accepts. */
 const MAX_REQUEST_BYTES = 268_435_456;
 
@@ -264,8 +269,13 @@ function memberTimes({
   graceMs,
   sessionTimeoutMs,
   heartbeatMs,
-}: Partial<KafkaOptions>): Partial<Record<'sessionTimeoutMs' | 'heartbeatMs' | 'leaseMs', number>> {
-  if (graceMs === undefined) return { leaseMs: sessionTimeoutMs ?? DEFAULT_LEASE_MS };
+}: Partial<KafkaOptions>): Partial<
+  Record<'sessionTimeoutMs' | 'heartbeatMs' | 'leaseMs' | 'thirdPartySessionMs', number>
+> {
+  if (graceMs === undefined) {
+    if (sessionTimeoutMs !== undefined) return { leaseMs: sessionTimeoutMs };
+    return { leaseMs: DEFAULT_LEASE_MS, thirdPartySessionMs: THIRD_PARTY_SESSION_MS };
+  }
   return {
     sessionTimeoutMs: graceMs,
     heartbeatMs: heartbeatMs ?? Math.min(KAFKA_DEFAULTS.heartbeatMs, Math.floor(graceMs / 3)),

@@ -256,6 +256,7 @@ export class KafkaSubscription implements Subscription {
       isRouted: this.options.isRouted,
       crashTracker: this.#crashTracker,
       leaseMs,
+      preferredSessionMs: preferredSessionMs(this.settings, this.options),
       abort: (channel, partition) => this.options.lost?.(channel, partition),
       recheck: () => this.#dispatcher.recheck(),
     });
@@ -395,6 +396,15 @@ export class KafkaSubscription implements Subscription {
       this.#end();
     }
   }
+}
+
+/** The callers of a responder cannot wait for a long session to expire. */
+function preferredSessionMs(
+  { thirdPartySessionMs }: KafkaSettings,
+  { isRequests, leaseMs = Infinity }: SubscriptionOptions,
+): number | undefined {
+  const isResponder = isRequests !== undefined;
+  return isResponder || thirdPartySessionMs === undefined ? undefined : Math.min(thirdPartySessionMs, leaseMs);
 }
 
 /** The most offsets that a history read covers in a partition. */

@@ -189,7 +189,7 @@ export const poison = {
       letters = await deployment.deadLetters(pattern);
       return letters.includes('poison');
     };
-    await until('the poison message is dead-lettered', isOver, 400_000);
+    await until('the poison message is dead-lettered', isOver, 540_000);
     await deployment.finished(BYSTANDERS);
     return await deployment.deadLetters(pattern);
   },

@@ -42,7 +42,14 @@ export const EXCEPTIONS: readonly Exception[] = [
   {
     guarantees: ['blocking'],
     engines: ['apache'],
-    reason: 'Apache Kafka removes a member that misses its session timeout, even if its connection is open.',
+    patterns: ['calls', 'transport requests'],
+    reason: 'Apache Kafka removes a responder that misses its session of 10 s, even if its connection is open.',
+  },
+  {
+    guarantees: ['silent'],
+    engines: ['apache'],
+    patterns: ['events', 'jobs', 'transport events'],
+    reason: 'A new subscriber or worker starts, but Apache Kafka first waits for the session of the frozen one, 45 s.',
   },
   {
     guarantees: ['hung'],

@@ -1,16 +1,19 @@
 // A service with default settings whose subscriber ignores its signal. The event `block MS` blocks the event loop, and
 // `wait` runs until SIGUSR2. SIGHUP publishes the event, and then one with the same key.
-// Usage: slow-subscriber.mjs ADDRESS TOPIC EVENT, where ADDRESS is a Redis URL, a broker or `embedded`
+// Usage: slow-subscriber.mjs ADDRESS TOPIC EVENT [GRACE_MS], where ADDRESS is a Redis URL, a broker or `embedded`
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Bus, text, topic } from '@trunkline/bus';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 
-const [address, name, firstEvent] = process.argv.slice(2);
+const [address, name, firstEvent, graceMs] = process.argv.slice(2);
 
 async function createEngine() {
   if (address === 'embedded') return (await import('@trunkline/engine-embedded')).embedded({ memory: true });
   if (address.startsWith('redis:')) return (await import('@trunkline/engine-redis')).redis({ url: address });
-  return (await import('@trunkline/engine-kafka')).kafka({ brokers: [address] });
+  return (await import('@trunkline/engine-kafka')).kafka({
+    brokers: [address],
+    ...(graceMs && { graceMs: Number(graceMs) }),
+  });
 }
 
 const Events = topic(name, text(), { partitions: 1 });

@@ -26,6 +26,7 @@ const SETTLE_MS = 4_000;
 
 interface Server {
   readonly address: string;
+  readonly graceMs?: number;
   readonly process?: { kill(): Promise<void>; start(): Promise<unknown>; close(): Promise<void> };
 }
 
@@ -40,6 +41,8 @@ async function apacheKafka(): Promise<Server> {
   const server = await startApacheKafka({ port: KAFKA_PORT });
   return { address: server.bootstrap, process: server };
 }
+
+const withShortSessions = async (): Promise<Server> => ({ ...(await apacheKafka()), graceMs: 10_000 });
 
 async function broker(): Promise<Server> {
   const [port, dir] = [await freePort(), mkdtempSync(join(tmpdir(), 'trunkline-subscribers-'))];
@@ -66,7 +69,7 @@ async function runsOf(
 ): Promise<number> {
   const server = await startServer();
   const instances: TestProcess[] = [];
-  const args = [server.address, 'orders', event];
+  const args = [server.address, 'orders', event, String(server.graceMs ?? '')];
   const addInstance = () =>
     startProcess('test/integration/engines/slow-subscriber.mjs', args, {}, (spawned) => instances.push(spawned));
   const starts = (name: string) => instances.flatMap(({ lines }) => lines.filter((line) => line === `started ${name}`));
@@ -138,12 +141,16 @@ describe('a subscriber with default settings on the embedded engine', () => {
 });
 
 describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'a subscriber on Apache Kafka', () => {
-  it('handles an event once if its only instance blocks for 14 s', async () => {
-    expect(await runsOf(apacheKafka, 1, 'block 14000')).toBe(1);
+  it('handles an event once if one of two instances blocks for 30 s', async () => {
+    expect(await runsOf(apacheKafka, 2, 'block 30000')).toBe(1);
   });
 
-  it('finishes an event that blocks for 14 s after each instance has lost it at most once', async () => {
-    expect(await runsOf(apacheKafka, 2, 'block 14000')).toBeLessThanOrEqual(3);
+  it('handles an event once if its only instance blocks for longer than its session', async () => {
+    expect(await runsOf(withShortSessions, 1, 'block 14000')).toBe(1);
+  });
+
+  it('finishes an event that outlasts the session after each instance has lost it at most once', async () => {
+    expect(await runsOf(withShortSessions, 2, 'block 14000')).toBeLessThanOrEqual(3);
   });
 
   it('handles an event once if the server restarts', async () => {

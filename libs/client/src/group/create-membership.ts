@@ -33,8 +33,8 @@ export function createClassicMembership(
 ): MembershipRuntime {
   const connectionName = connectionOf(cluster, settings);
   const isCooperative = settings.assignors.every(({ protocol }) => protocol === 'cooperative');
-  const machine = new ClassicMembership({ ...settings, isCooperative });
   const lease = settings.leaseMs === undefined ? undefined : new SessionLease(settings, settings.leaseMs);
+  const machine = new ClassicMembership({ ...settings, isCooperative }, lease);
   const offerBatch = (): void => {
     const { nowMs } = driver;
     if (machine.mayHeartbeatEarly(nowMs)) driver.step({ kind: 'wake', nowMs, isEarly: true });

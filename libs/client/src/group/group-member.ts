@@ -177,6 +177,14 @@ export class GroupMember {
   }
 
   /**
+   * How long the coordinator waits for this member while it is disconnected.
+   * @internal
+   */
+  get graceMs(): number {
+    return this.#lease?.graceMs ?? this.#settings.sessionTimeoutMs;
+  }
+
+  /**
    * Raises `leaseMs`, if it is set. On a broker without leases, this raises the session timeout instead.
    * @internal
    */

@@ -33,6 +33,12 @@ export interface GroupOptions {
    * @internal
    */
   readonly leaseMs?: number | undefined;
+  /**
+   * With `leaseMs`, on a broker without leases: the session timeout to join with. If the broker rejects it, the member
+   * tries shorter ones, down to `sessionTimeoutMs`.
+   * @internal
+   */
+  readonly preferredSessionMs?: number | undefined;
   /** [max.poll.interval.ms] How long the member may take to revoke partitions in a rebalance. Default: 300,000 ms. */
   readonly rebalanceTimeoutMs?: number;
   /** [heartbeat.interval.ms] Classic protocol only. Default: 3,000 ms or a third of the session, whichever is less. */
@@ -72,6 +78,7 @@ export interface GroupSettings {
   readonly rack: string | undefined;
   readonly sessionTimeoutMs: number;
   readonly leaseMs?: number | undefined;
+  readonly preferredSessionMs?: number | undefined;
   readonly rebalanceTimeoutMs: number;
   readonly heartbeatMs: number;
   readonly revokeTimeoutMs: number;

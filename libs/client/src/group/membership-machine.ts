@@ -101,6 +101,10 @@ export abstract class MembershipMachine<Request, Response> implements Membership
 
   /** When the session expires and the partitions may be reassigned. Infinity if the member owns none. */
   protected get sessionExpiresAtMs(): number {
-    return this.ownership.isEmpty ? Infinity : this.lastContactMs + this.membershipOptions.sessionTimeoutMs;
+    return this.ownership.isEmpty ? Infinity : this.lastContactMs + this.sessionMs;
+  }
+
+  protected get sessionMs(): number {
+    return this.membershipOptions.sessionTimeoutMs;
   }
 }

@@ -33,6 +33,13 @@ export interface EngineCapabilities {
   readonly jobs?: JobStore;
   /** The server routes requests. Without it, a request belongs to the responder that owns its partition. */
   readonly calls?: CallRouting;
+  /** The server is Apache Kafka or a compatible service, so no upgrade adds the capabilities that are absent. */
+  readonly thirdPartyBroker?: {
+    /** How long a subscriber or worker may block before it loses its partitions, whatever its `leaseMs`. */
+    readonly sessionMs: number;
+    /** The age at which a channel deletes even unfinished jobs, or `Infinity`. It queries the server. */
+    readonly retentionMs: (channel: string) => Promise<number>;
+  };
   /** Rate limits across all processes. */
   readonly rates?: GlobalRates;
   /** Concurrency limits across all processes. */

@@ -71,7 +71,10 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
   #retryAtMs = Infinity;
   #reportedOverdueMs = -Infinity;
 
-  constructor(private readonly options: ClassicMembershipOptions) {
+  constructor(
+    private readonly options: ClassicMembershipOptions,
+    private readonly lease?: { readonly graceMs: number },
+  ) {
     super(options);
   }
 
@@ -112,6 +115,10 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
   /** Of any two members, one is due within half an interval when the other is due, so their heartbeats align. */
   mayHeartbeatEarly(nowMs: number): boolean {
     return this.#isMember && !this.hasRequestInFlight && this.heartbeatAtMs - nowMs <= this.options.heartbeatMs / 2;
+  }
+
+  protected override get sessionMs(): number {
+    return this.lease?.graceMs ?? super.sessionMs;
   }
 
   protected override get sessionExpiresAtMs(): number {

@@ -16,3 +16,10 @@ it('extends the session on other brokers only on request, and not again beyond w
   expect([lease.extend(40_000), lease.shorten(), lease.extend(40_000)]).toEqual([true, true, false]);
   expect(lease.timeouts).toEqual({ ...CONFIGURED, sessionTimeoutMs: 30_000 });
 });
+
+it('starts with the preferred session, and falls back as far as the configured one', () => {
+  const lease = new SessionLease({ ...CONFIGURED, preferredSessionMs: 45_000 }, 65_000);
+  const tried = [lease.graceMs];
+  while (lease.shorten()) tried.push(lease.graceMs);
+  expect(tried).toEqual([45_000, 33_750, 25_312, 18_984, 14_238, 10_678, 10_000]);
+});

@@ -6,20 +6,27 @@ const EXTENDED_SESSION_MS_MAX = 300_000;
 
 type Timeouts = Pick<GroupSettings, 'sessionTimeoutMs' | 'rebalanceTimeoutMs'>;
 
-/** How long a classic member may be silent. A broker without leases offers only a longer session, which is a last resort. */
+/** How long a classic member may be silent. A broker without leases offers only a longer session. */
 export class SessionLease {
   /** Whether the coordinator served GroupHeartbeat at the last request. */
   isSupported = false;
+  readonly #preferredMs: number;
   #leaseMs: number;
   #sessionMs: number;
   #sessionMsMax = EXTENDED_SESSION_MS_MAX;
 
   constructor(
-    private readonly configured: Timeouts,
+    private readonly configured: Timeouts & Pick<GroupSettings, 'preferredSessionMs'>,
     leaseMs: number,
   ) {
     this.#leaseMs = leaseMs;
-    this.#sessionMs = configured.sessionTimeoutMs;
+    this.#preferredMs = Math.max(configured.sessionTimeoutMs, configured.preferredSessionMs ?? 0);
+    this.#sessionMs = this.#preferredMs;
+  }
+
+  /** How long the member may be disconnected. An extension does not count, because it applies only after a rejoin. */
+  get graceMs(): number {
+    return Math.min(this.#preferredMs, this.timeouts.sessionTimeoutMs);
   }
 
   get leaseMs(): number {

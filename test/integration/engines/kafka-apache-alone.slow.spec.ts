@@ -1,0 +1,49 @@
+import { afterAll, afterEach, beforeAll, expect, it, jest } from '@jest/globals';
+import { Bus, call, json, queue, topic } from '@trunkline/bus';
+import { KafkaClient } from '@trunkline/client';
+import { type KafkaOptions, kafka } from '@trunkline/engine-kafka';
+import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { JoinGroup } from '@trunkline/protocol';
+import { type ApacheKafka, apacheKafkaVersion, describeUnless, startApacheKafka, whyLeftOut } from '@trunkline/testing';
+import { freePortPair } from '../../conformance/client/brokers.js';
+
+describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'Apache Kafka alone', () => {
+  let server: ApacheKafka;
+  const buses: Bus[] = [];
+  beforeAll(async () => {
+    const properties = { 'group.max.session.timeout.ms': '40000' };
+    server = await startApacheKafka({ port: await freePortPair(), properties });
+  }, 180_000);
+  afterEach(() => Promise.all(buses.splice(0).map((bus) => bus.close())));
+  afterAll(() => server.close());
+
+  async function start(options: Partial<KafkaOptions> = {}) {
+    const engine = kafka({ brokers: [server.bootstrap], ...options });
+    const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom });
+    buses.push(bus);
+    await bus.start();
+    return bus;
+  }
+
+  it.each([
+    [{}, { orders: [45_000, 33_750], mail: [45_000, 33_750], brief: [15_000], quote: [10_000] }],
+    [{ graceMs: 8_000 }, { orders: [8_000], mail: [8_000], brief: [8_000], quote: [8_000] }],
+  ])('joins with the longest session that the handler and the broker allow: %j', async (options, expected) => {
+    const bus = await start(options);
+    const request = jest.spyOn(bus.native(KafkaClient).cluster, 'request');
+    const handlers = [
+      bus.subscribe(topic('orders', json()), () => {}),
+      bus.work(queue('mail', json()), () => {}),
+      bus.work(queue('brief', json(), { leaseMs: 15_000 }), () => {}),
+      bus.respond(call('quote', { request: json(), reply: json() }), () => 1),
+    ];
+    await Promise.all(handlers.map((handler) => handler.ready()));
+    const joins = request.mock.calls
+      .filter(([, api]) => api === JoinGroup)
+      .map(([, , body]) => body as { groupId: string; sessionTimeoutMs: number });
+    const sessionsOf = (name: string) =>
+      joins.filter(({ groupId }) => new RegExp(`^${name}\\.\\w+$`).test(groupId)).map((join) => join.sessionTimeoutMs);
+    const sessions = Object.keys(expected).map((name) => [name, [...new Set(sessionsOf(name))]]);
+    expect(Object.fromEntries(sessions)).toEqual(expected);
+  });
+});
