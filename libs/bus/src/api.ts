@@ -234,3 +234,4 @@ export {
   type TopicPatternOptions,
   topicPattern,
 } from './topics/topic-pattern.js';
+export { type CombinedOptions, combined } from './combined/combined.js';

@@ -58,6 +58,8 @@ export type {
   DeliveryTransaction,
   EngineAdmin,
   EngineCapabilities,
+  EngineCombination,
+  EngineRole,
   EngineStartOptions,
   Failures,
   FinishingDeliveries,
@@ -198,3 +200,5 @@ export { definedKinds, messageKind } from './core/contracts/kinds.js';
 export { eventKindIn } from './core/messages/event-kind.js';
 export { replayWarnings } from './admin/replay-warnings.js';
 export { subscriberGroup } from './admin/subscriber-group.js';
+export type { ChannelPattern } from './core/engine.js';
+export { ENGINE_ROLES, describeRole, engineFor, engineOf } from './core/engine-roles.js';

@@ -46,6 +46,8 @@ export {
   type Codec,
   type CodecContext,
   CodecUnavailable,
+  combined,
+  type CombinedOptions,
   compose,
   type Contract,
   type ContractUsage,

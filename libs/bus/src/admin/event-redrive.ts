@@ -7,6 +7,7 @@ import { sharedChannels } from '../core/shared-channels.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { barrierRecord, eventRecord, noticeRecord, redriveSpec } from '../redrives/records.js';
 import type { DeadLetter } from './dead-letter.js';
+import { engineFor } from '../core/engine-roles.js';
 
 export interface EventRedriveDependencies extends Pick<BusContext, 'engine' | 'shared'> {
   readonly channels: Channels;
@@ -55,7 +56,8 @@ export class EventRedrive {
     await this.#write(shared.pauses, noticeRecord(shared.pauses.channel, this.group));
     // The group's service may have another `sharedTopicPrefix` than the tool that redrives.
     const suffix = sharedChannels().pauses.channel;
-    for (const { channel } of (await engine.capabilities.listChannels?.().catch(ignoreRefusal)) ?? []) {
+    const { listChannels } = engineFor(engine, 'topics').capabilities;
+    for (const { channel } of (await listChannels?.().catch(ignoreRefusal)) ?? []) {
       if (channel.endsWith(suffix) && channel !== shared.pauses.channel)
         await engine.publish([noticeRecord(channel, this.group)]).catch(ignoreRefusal);
     }

@@ -55,6 +55,7 @@ export class HandlerGroup {
     group: string | undefined,
   ) {
     checkContract(contract);
+    deps.channels.declare(contract);
     this.name = handlerGroupName(deps.service, contract, group);
   }
 

@@ -27,6 +27,7 @@ import { HungRuns } from './hung-runs.js';
 import type { KindBreakers } from './kind-breakers.js';
 import { RejoiningSubscription, subscribe } from './rejoining-subscription.js';
 import type { SkippedRuns } from './skipped-runs.js';
+import { engineOf } from '../core/engine-roles.js';
 
 /** A handler's counts since the process started. */
 export interface HandlerCounters {
@@ -143,7 +144,7 @@ export class HandlerConsumer implements RegisteredHandler {
 
   /** Throws `UNSUPPORTED` if the handler needs transactions and the engine has none. */
   checkTransactions(): void {
-    const { capabilities, name } = this.deps.engine;
+    const { capabilities, name } = engineOf(this.deps.engine, this.spec.channel);
     if (this.spec.transactional === true && !capabilities.transactions) throw withoutTransactions(this.name, name);
   }
 

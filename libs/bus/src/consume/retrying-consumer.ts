@@ -32,6 +32,7 @@ import type { Handler } from './intercepted-handler.js';
 import { MemoryDedupeStore } from './memory-dedupe-store.js';
 import { KindBreakers } from './kind-breakers.js';
 import { SharedLease } from './shared-lease.js';
+import { engineOf } from '../core/engine-roles.js';
 
 /** One handler of a consumer. There is one for each kind of job or event. */
 export interface HandlerDefinition {
@@ -72,7 +73,9 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const name = `${kind} ${contract.name}`;
   const order = checkedOrder(deps, name, spec);
   const by = { kind, channel: contract.name, group: mode.kind === 'group' ? group : undefined };
-  const lease = new SharedLease(runTimesOf(kind, spec).leaseMs, deps.engine.capabilities.defaultLeaseMs);
+  deps.engine.capabilities.combination?.declareGroup(group, contract.name);
+  const { defaultLeaseMs } = engineOf(deps.engine, contract.name).capabilities;
+  const lease = new SharedLease(runTimesOf(kind, spec).leaseMs, defaultLeaseMs);
   const first = prepareHandler(deps, name, by, spec, lease);
   const running = (): RunningMessages => consumer.running;
   const limits = new HandlerLimits(deps, { name, group, options, shared: spec.limits, running, lease });

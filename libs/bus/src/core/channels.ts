@@ -1,6 +1,6 @@
 import { type Contract, isCall } from './contracts/contract.js';
 import { checkCodecs } from './contracts/contract-codecs.js';
-import type { BusEngine, ChannelSpec } from './engine.js';
+import type { BusEngine, ChannelSpec, EngineCombination } from './engine.js';
 import { TrunklineError } from './errors/error.js';
 import { withoutKind } from './contracts/job-kinds.js';
 import { isMixed } from './contracts/mixed-channels.js';
@@ -12,8 +12,11 @@ export class Channels {
   readonly #contracts = new Map<string, Contract>();
   readonly #ready = new Set<string>();
   readonly #creating = new Map<string, Promise<void>>();
+  readonly #combination: EngineCombination | undefined;
 
-  constructor(readonly engine: BusEngine) {}
+  constructor(readonly engine: BusEngine) {
+    this.#combination = engine.capabilities.combination;
+  }
 
   /** Registers a contract's name. Throws `MISUSE` if a codec is missing, or an incompatible contract already uses the name. */
   claim(given: Contract): void {
@@ -23,16 +26,18 @@ export class Channels {
     const contract = withoutKind(given);
     if (known === contract) return;
     checkCodecs(contract);
-    if (known === undefined) {
-      this.#contracts.set(contract.name, contract);
-      return;
+    const difference = known && differenceBetween(known, contract);
+    if (difference !== undefined) {
+      const advice = 'share one contract definition, or rename one of them';
+      throw new TrunklineError('MISUSE', `${contract.name}: ${difference}; ${advice}`);
     }
-    const difference = differenceBetween(known, contract);
-    if (difference === undefined) return;
-    throw new TrunklineError(
-      'MISUSE',
-      `${contract.name}: ${difference}; share one contract definition, or rename one of them`,
-    );
+    this.declare(contract);
+    if (known === undefined) this.#contracts.set(contract.name, contract);
+  }
+
+  /** Tells a combined engine the pattern of a contract's channel. `claim` includes this. */
+  declare(contract: Contract): void {
+    this.#combination?.declare(contract.name, isCall(contract) ? 'call' : contract.kind);
   }
 
   contractOf(name: string): Contract | undefined {
@@ -51,17 +56,28 @@ export class Channels {
 
   /** Creates the missing channels of a contract. Returns undefined if they are known to exist. */
   ready(contract: Contract): Promise<void> | undefined {
-    return this.#ready.has(contract.name) ? undefined : this.create(channelsOf(contract));
+    const key = this.#keyOf(contract.name, isMixed(contract) && isCall(contract));
+    return this.#ready.has(key) ? undefined : this.create(channelsOf(contract));
   }
 
   /** Creates the missing channels. The engine is not called again for a channel that is known to exist. */
   async create(specs: readonly ChannelSpec[]): Promise<void> {
-    const missing = specs.filter(({ channel }) => !this.#ready.has(channel) && !this.#creating.has(channel));
+    const keys = this.#keysOf(specs);
+    const missing = specs.filter((_, at) => !this.#ready.has(keys[at]!) && !this.#creating.has(keys[at]!));
     if (missing.length > 0) {
       const creating = this.#create(missing);
-      for (const { channel } of missing) this.#creating.set(channel, creating);
+      for (const key of this.#keysOf(missing)) this.#creating.set(key, creating);
     }
-    await Promise.all(specs.flatMap(({ channel }) => this.#creating.get(channel) ?? []));
+    await Promise.all(keys.flatMap((key) => this.#creating.get(key) ?? []));
+  }
+
+  #keysOf(specs: readonly ChannelSpec[]): string[] {
+    return specs.map(({ channel, isRequests = false }) => this.#keyOf(channel, isRequests));
+  }
+
+  /** A combined engine has a mixed channel twice: once for its events, and once for its requests. */
+  #keyOf(channel: string, isRequests: boolean): string {
+    return isRequests && this.#combination !== undefined ? `${channel} requests` : channel;
   }
 
   async #create(specs: readonly ChannelSpec[]): Promise<void> {
@@ -71,9 +87,9 @@ export class Channels {
       const external = specs.filter((spec) => spec.isExternal && !own.some(({ channel }) => channel === spec.channel));
       if (external.length > 0) await requireExternal(this.engine, external);
       await this.engine.ensure([...own, ...external]);
-      for (const { channel } of specs) this.#ready.add(channel);
+      for (const key of this.#keysOf(specs)) this.#ready.add(key);
     } finally {
-      for (const { channel } of specs) this.#creating.delete(channel);
+      for (const key of this.#keysOf(specs)) this.#creating.delete(key);
     }
   }
 }
@@ -97,6 +113,7 @@ export function channelsOf(contract: Contract): readonly ChannelSpec[] {
     ...(kind === 'topic' && contract.external === true && { isExternal: true }),
     ...(kind === 'topic' && (contract.compact || (partitions ?? retentionMs) !== undefined) && { isStated: true }),
     ...(kind === 'queue' && { isWork: true }),
+    ...(isCall(contract) && isMixed(contract) && { isRequests: true }),
     flush: isCallChannel ? 'os' : 'default',
   };
   if (kind === 'queue' && contract.priorities) return [primary, { ...primary, channel: highChannel(name) }];

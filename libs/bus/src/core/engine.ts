@@ -8,6 +8,7 @@ export type * from './port/admin.js';
 export type * from './port/calls.js';
 export type * from './port/capabilities.js';
 export type * from './port/channels.js';
+export type * from './port/combination.js';
 export type * from './port/messages.js';
 export type * from './port/subscriptions.js';
 

@@ -1,6 +1,6 @@
 import { type Channels, highChannel } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import type { OutgoingMessage } from '../core/engine.js';
+import type { EngineCombination, EngineRole, OutgoingMessage } from '../core/engine.js';
 import { HEADER } from '../core/messages/headers.js';
 import { headerText } from '../core/messages/message.js';
 import { jobStoreFeature } from '../send/job-options.js';
@@ -15,23 +15,41 @@ export class QueueRouter implements StoredJobRouter {
   readonly #plain = new Set<string>();
   /** One check for each channel of a message without settings. Concurrent sends share it, and so keep their order. */
   readonly #checks = new Map<string, Promise<void>>();
+  readonly #combination: EngineCombination | undefined;
 
   constructor(
     private readonly deps: Pick<BusContext, 'engine' | 'logger'>,
     private readonly channels: Channels,
     private readonly stores: StoreSelector,
-  ) {}
+  ) {
+    this.#combination = deps.engine.capabilities.combination;
+  }
+
+  async roleOf(message: OutgoingMessage): Promise<EngineRole | undefined> {
+    this.#declare(message);
+    return await this.#combination?.locate(message.channel);
+  }
 
   async routesOf(messages: readonly OutgoingMessage[]): Promise<readonly (StoredJobRoute | undefined)[]> {
     const names = messages.map(contractNameOf);
     const settings = new Map<string, QueueSettings | undefined>();
     for (const [at, name] of names.entries()) {
       const message = messages[at]!;
+      this.#declare(message);
       if (!message.headers.has(HEADER.external)) settings.set(name, settings.get(name) ?? settingsOf(name, message));
     }
     const routes = [...settings].map(async ([name, own]) => [name, await this.#route(name, own)] as const);
     const byName = new Map(await Promise.all(routes));
     return names.map((name) => byName.get(name));
+  }
+
+  /** Tells a combined engine what a message shows about its channel. */
+  #declare(message: OutgoingMessage): void {
+    if (this.#combination === undefined) return;
+    const name = contractNameOf(message);
+    const isEvent = message.headers.has(HEADER.external) || message.headers.has(HEADER.eventKind);
+    if (isEvent) this.#combination.declare(name, 'topic');
+    else if (settingsOf(name, message) !== undefined) this.#combination.declare(name, 'queue');
   }
 
   async #route(name: string, settings: QueueSettings | undefined): Promise<StoredJobRoute | undefined> {
@@ -46,6 +64,7 @@ export class QueueRouter implements StoredJobRouter {
   }
 
   async #unknown(name: string, settings: QueueSettings | undefined): Promise<JobStoreBackend | undefined> {
+    if (this.#combination !== undefined && (await this.#combination.locate(name)) === 'topics') return undefined;
     if (this.#plain.has(name)) {
       if (!(await this.stores.hasMoved(name))) return undefined;
       this.#plain.delete(name);

@@ -3,6 +3,7 @@ import type { BusContext } from '../core/context.js';
 import type { ChannelSpec } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { HEADER } from '../core/messages/headers.js';
+import { engineFor } from '../core/engine-roles.js';
 
 /** Missing rights or topics need an operator, and every attempt adds a line to the broker's audit log. */
 const REJECTED_RETRY_MS = 300_000;
@@ -31,7 +32,7 @@ export class TelemetryWriter {
     private readonly spec: ChannelSpec,
     private readonly option: string,
   ) {
-    this.maxRecordBytes = Math.min(MAX_RECORD_BYTES, deps.engine.capabilities.maxMessageBytes);
+    this.maxRecordBytes = Math.min(MAX_RECORD_BYTES, engineFor(deps.engine, 'topics').capabilities.maxMessageBytes);
   }
 
   /** False while a write is pending, and for some minutes after the engine has rejected one. */

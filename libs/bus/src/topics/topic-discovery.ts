@@ -5,6 +5,7 @@ import { isMixed } from '../core/contracts/mixed-channels.js';
 import type { ListedChannel, SubscriptionStatus } from '../core/engine.js';
 import type { PatternSubscriber } from './pattern-subscriber.js';
 import { applicationTopics } from './topic-pattern.js';
+import { engineFor } from '../core/engine-roles.js';
 
 interface DiscoveryDependencies extends Pick<BusContext, 'engine' | 'clock'> {
   readonly channels: Channels;
@@ -64,7 +65,7 @@ export class TopicDiscovery {
     const isCurrent = (): boolean => listing === this.#latestListing && this.#state === 'running';
     const waiting = this.subscribers;
     try {
-      const listed = await this.deps.engine.capabilities.listChannels!();
+      const listed = await engineFor(this.deps.engine, 'topics').capabilities.listChannels!();
       const topicsOf = ({ pattern }: PatternSubscriber): string[] => this.#topics(listed, isMixed(pattern));
       if (this.#state === 'running')
         await Promise.all(waiting.map((subscriber) => subscriber.prepare(topicsOf(subscriber))));

@@ -11,6 +11,7 @@ import { type BusLimits, type Delivery, HEADER, type PublishOptions, TrunklineEr
 import {
   type AdaptedEngine,
   ChannelNames,
+  type EngineCombination,
   FlowIds,
   InboxPartition,
   SendBatcher,
@@ -58,6 +59,7 @@ export class RecordClient {
   readonly #batcher: SendBatcher;
   readonly #flowIds: FlowIds;
   readonly #names: ChannelNames;
+  readonly #combination: EngineCombination | undefined;
   readonly #replyChannel: string;
   readonly #inbox: InboxPartition;
   readonly #parser: KafkaParser;
@@ -79,6 +81,8 @@ export class RecordClient {
     this.#names = new ChannelNames(options.channelNames);
     this.#flowIds = new FlowIds(this.engine.capabilities, this.#limits, options.flowIds ?? true, propagated);
     this.#replyChannel = `${this.#names.prefix}${service}.replies`;
+    this.#combination = this.engine.capabilities.combination;
+    this.#combination?.declare(this.#replyChannel, 'topic');
     this.#inbox = this.#createInbox(random.below(REPLY_PARTITIONS));
     this.#parser = new KafkaParser({ keepBinary: parser?.keepBinary ?? false });
   }
@@ -172,6 +176,7 @@ export class RecordClient {
     const name = topicOf(route);
     const channel = this.#names.channelOf(name);
     StartupGate.beforeSend(name, transportHeaders.has(KafkaHeaders.REPLY_TOPIC));
+    this.#combination?.declare(channel, 'topic');
     await this.engine.ensure([{ channel }]);
     if (this.#usesJson) markAsJson(transportHeaders);
     const packet = this.#usesJson

@@ -15,6 +15,7 @@ import type { AnyQueue, MovingBackend, JobStoreBackend } from '../../queues/queu
 import { DUE_SOON_MS, dueAtMsOf, readDueJobs } from './due-jobs.js';
 import { withHistory } from './job-import.js';
 import { sendIfDeduplicated, sendOnce } from './send-once.js';
+import { engineFor } from '../../core/engine-roles.js';
 
 /** How often a worker looks for what a process of an earlier release has sent after the move. */
 const CHECK_MS = 30_000;
@@ -97,7 +98,7 @@ export class Leftovers {
   /** Resolves with false if something is left to do. It stops waiting for the copies when `wake` is aborted. */
   async #check(wake: AbortSignal): Promise<boolean> {
     const { engine, shared, delays, clock } = this.deps;
-    const { nativeDelay, listChannels, lag } = engine.capabilities;
+    const { nativeDelay, listChannels, lag } = engineFor(engine, 'rest').capabilities;
     let existing: ReadonlySet<string> | undefined;
     try {
       if (!(await this.#mayExist())) return true;

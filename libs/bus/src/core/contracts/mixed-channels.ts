@@ -23,6 +23,6 @@ export function skippingOthers(contract: { readonly kind: string }, deliver: Del
 const DONE = Promise.resolve();
 
 /** Whether a message is the request of a call, or its recorded copy. */
-function isRequest({ headers }: Delivery): boolean {
+export function isRequest({ headers }: Pick<Delivery, 'headers'>): boolean {
   return headers.has(HEADER.replyTo) || headers.has(HEADER.recorded);
 }

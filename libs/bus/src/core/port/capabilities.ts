@@ -3,6 +3,7 @@ import type { JobStore } from './job-store.js';
 import type { EngineAdmin } from './admin.js';
 import type { CallRouting } from './calls.js';
 import type { ListedChannel } from './channels.js';
+import type { EngineCombination } from './combination.js';
 
 /**
  * Everything that differs between engines. A capability is present or absent. The conformance suite tests each one, and
@@ -99,6 +100,8 @@ export interface EngineCapabilities {
    * error must be `ENGINE_UNAVAILABLE` with the details `{ isServerFull: true }`.
    */
   readonly whyFull?: () => string | undefined;
+  /** Only `combined` has it. It stays the same object. */
+  readonly combination?: EngineCombination;
   readonly admin?: EngineAdmin;
 }
 

@@ -27,6 +27,8 @@ export interface ChannelSpec {
    * or for at least a week on a log that cannot distinguish the two.
    */
   readonly isWork?: boolean;
+  /** It is needed for the requests of a call whose name is also a topic's. Only `combined` keeps the two apart. */
+  readonly isRequests?: boolean;
   /**
    * A new channel keeps the latest message of each key indefinitely and may remove older ones. It overrides
    * `retentionMs`.

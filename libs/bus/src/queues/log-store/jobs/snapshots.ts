@@ -5,6 +5,7 @@ import { KEY_PREFIX } from './operations.js';
 import { Replica } from './replica.js';
 import type { Reservation } from './reservations.js';
 import { NO_HEADERS, type StateDependencies, type StateWriter, snapshotChannel, stateChannel } from './state-writer.js';
+import { engineFor } from '../../../core/engine-roles.js';
 
 export const CHUNK_CHARACTERS_MAX = 65_536;
 const TOMBSTONES_PER_WRITE = 500;
@@ -92,7 +93,7 @@ export class Snapshots extends SnapshotReader {
     // A character takes up to three bytes.
     for (const chunk of chunksOf(
       rowsOf(replica),
-      Math.min(CHUNK_CHARACTERS_MAX, engine.capabilities.maxMessageBytes / 4),
+      Math.min(CHUNK_CHARACTERS_MAX, engineFor(engine, 'rest').capabilities.maxMessageBytes / 4),
     )) {
       signal.throwIfAborted();
       await this.writer.put(chunkKey(token, chunks++), utf8(chunk), NO_HEADERS);

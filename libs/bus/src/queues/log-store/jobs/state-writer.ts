@@ -5,6 +5,7 @@ import type { ChannelSpec, MessageHeaders } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
 import { IdleWaiter } from '../../../core/waiting.js';
 import { KEY_PREFIX, type Operation, type OperationBatch } from './operations.js';
+import { engineFor } from '../../../core/engine-roles.js';
 
 /** Bounds the size of a record, together with the limits on ids, errors, progress and inline results. */
 const BATCH_OPERATIONS_MAX = 500;
@@ -146,7 +147,7 @@ export class StateWriter {
   async #store(key: string, operations: readonly Operation[]): Promise<void> {
     const { clock, engine } = this.deps;
     const value = utf8(JSON.stringify([clock.nowMs(), operations] satisfies OperationBatch));
-    if (value.byteLength > Math.min(RECORD_BYTES_MAX, engine.capabilities.maxMessageBytes) && operations.length > 1) {
+    if (value.byteLength > Math.min(RECORD_BYTES_MAX, engineFor(engine, 'rest').capabilities.maxMessageBytes) && operations.length > 1) {
       const half = operations.length >> 1;
       await this.#store(`${key} ${this.token()}`, operations.slice(0, half));
       return await this.#store(key, operations.slice(half));
