@@ -129,6 +129,7 @@ export const BUS_FOLDERS = [
   'admin',
   'async-api',
   'losses',
+  'combined',
   'announcements',
   'plan',
   'lifecycle',

@@ -15,6 +15,7 @@ import { Declarations } from './plan/declarations.js';
 import { planResources } from './plan/plan.js';
 import { type UseSources, channelsAtStart, queuesAtStart, useSources } from './plan/uses.js';
 import { Registrar } from './registrar.js';
+import { MisplacedChannels } from './combined/misplaced-channels.js';
 
 /** The objects that the methods of `Bus` delegate to. */
 export interface Assembly {
@@ -61,6 +62,8 @@ export function assemble(
     pauses,
     losses,
     inbox: components.inbox,
+    drainInbox: components.drainInbox,
+    misplaced: new MisplacedChannels(components),
     routes: components.routes,
     callers: [requests, streams],
     jobs,

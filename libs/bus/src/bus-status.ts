@@ -12,7 +12,8 @@ import type { Streams } from './streams/streams.js';
 import type { Subscriptions } from './topics/subscriptions.js';
 import type { Inbox } from './calls/inbox.js';
 import { codecProblem } from './core/contracts/contract-codecs.js';
-import type { SubscriptionStatus } from './core/engine.js';
+import type { EngineRole, SubscriptionStatus } from './core/engine.js';
+import { ENGINE_ROLES, describeRole } from './core/engine-roles.js';
 
 type Counts = Pick<BusHealth, 'pendingRequests' | 'openStreams' | 'lateReplies'>;
 
@@ -24,6 +25,7 @@ interface StatusSources {
   readonly jobs: JobAccess;
   readonly subscriptions: Subscriptions;
   readonly declarations: Declarations;
+  readonly misplaced: { readonly notices: readonly string[] };
 }
 
 /** Collects the health, metrics and contracts of a bus. */
@@ -39,6 +41,11 @@ export class BusStatus {
   }
 
   health(): BusHealth {
+    const { notices } = this.sources.misplaced;
+    return { ...this.#health(), ...(notices.length > 0 && { notices }) };
+  }
+
+  #health(): BusHealth {
     const { cancellations, delays, logStore, leftovers, inbox, routes, streamSlots, prepared } = this.components;
     const { consumers, requests, streams, pauses, subscriptions } = this.sources;
     const { state, reason } = this.lifecycle;
@@ -50,7 +57,32 @@ export class BusStatus {
     const { engine, fullChannels } = this.components;
     const whyFull = state === 'running' ? (fullChannels.problem ?? engine.capabilities.whyFull?.()) : undefined;
     if (whyFull !== undefined) return { ...health, status: 'down', reason: whyFull, isServerFull: true };
-    return withCodecProblem(health, this.contracts);
+    return withCodecProblem(this.#withFailedServers(health), this.contracts);
+  }
+
+  /** Names each server of a combined engine on which something has failed. */
+  #withFailedServers(health: BusHealth): BusHealth {
+    const { engine, cancellations, routes } = this.components;
+    const { combination } = engine.capabilities;
+    if (combination === undefined || health.status === 'up') return health;
+    const internal = {
+      topics: [this.sources.pauses.status()],
+      rest: [cancellations.status(), routes.status(), health.inbox],
+    };
+    const roleOf = ({ name, channel }: HandlerHealth): EngineRole =>
+      name.startsWith('respond ') ? 'rest' : (combination.roleOf(channel) ?? 'topics');
+    const on = (role: EngineRole, reason = 'no reason known'): string =>
+      `on ${describeRole(combination.engines, role)}: ${reason}`;
+    const lanes = health.lanes.map((each) =>
+      isFailed(each) ? { ...each, reason: on(roleOf(each), each.reason) } : each,
+    );
+    const reasons = ENGINE_ROLES.flatMap((role) => {
+      const handler = health.lanes.find((each) => isFailed(each) && roleOf(each) === role);
+      const failed = handler ?? internal[role].find(isFailed);
+      return failed ? `${handler?.name ?? 'an internal subscription'} has failed ${on(role, failed.reason)}` : [];
+    });
+    if (reasons.length === 0) return health;
+    return { ...health, lanes, reason: [...reasons, ...this.components.prepared.stalled.values()].join('; ') };
   }
 
   metrics(): BusMetrics {
@@ -86,6 +118,10 @@ function healthOf(
   const isStuck = reason !== undefined || lanes.some(isInactive) || (inbox !== undefined && isInactive(inbox));
   const details = { ...(inbox !== undefined && { inbox }), ...(reason !== undefined && { reason }) };
   return { status: state === 'running' && !isStuck ? 'up' : 'down', state, lanes, ...details, ...counts };
+}
+
+function isFailed(status: Pick<HandlerHealth, 'state'> | undefined): boolean {
+  return status?.state === 'failed';
 }
 
 function isInactive({ state }: Pick<HandlerHealth, 'state'>): boolean {

@@ -65,6 +65,7 @@ import type { PreparedMessages } from './send/prepared.js';
 import type { TopicSource } from './topics/subscriptions.js';
 import type { TableOptions, Table } from './topics/table.js';
 import type { PayloadOf, TopicList, TopicPattern } from './topics/topic-pattern.js';
+import { checkTransactionServer } from './send/transaction-check.js';
 
 /** By its options, the bus whose components a view shares. */
 const VIEWED = new WeakMap<BusOptions, Bus>();
@@ -108,6 +109,7 @@ export class Bus implements BusApi {
     const mapped = this.#names.of(topic);
     const connecting = this.#assembly.lifecycle.beforeSend(mapped);
     if (connecting !== undefined) await connecting;
+    checkTransactionServer(this.#components.engine, mapped.name, options);
     await this.#components.sender.send(mapped, value, options);
   }
 
@@ -131,7 +133,8 @@ export class Bus implements BusApi {
     const queue = this.#names.of(given);
     const connecting = this.#assembly.lifecycle.beforeSend(queue);
     if (connecting !== undefined) await connecting;
-    const { stores } = this.#components;
+    const { engine, stores } = this.#components;
+    checkTransactionServer(engine, queue.name, options);
     if (isTracked(queue)) return await stores.use(queue, (store) => store.enqueueTracked(queue, job, options));
     await stores.use(queue, (store) => store.enqueue(queue, job, options));
   }
@@ -428,7 +431,12 @@ export class Bus implements BusApi {
    */
   group(contract: Contract, name?: string): HandlerGroup {
     const names = this.#names;
-    return new HandlerGroup(this.#components, this.#components.inbox, names.of(contract), name && names.prefix + name);
+    return new HandlerGroup(
+      this.#components,
+      this.#components.drainInbox,
+      names.of(contract),
+      name && names.prefix + name,
+    );
   }
 
   /** The name of a contract's channel, as in `message.channel`. It differs from the contract's only with `channelNames`. */

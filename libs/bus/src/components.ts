@@ -28,6 +28,7 @@ import { FlowIds } from './telemetry/flow-ids.js';
 import { Journal } from './telemetry/journal.js';
 import { type TelemetrySettings, telemetrySettings } from './telemetry/telemetry-options.js';
 import { type Compat, createCompat } from './compat/index.js';
+import { engineFor } from './core/engine-roles.js';
 
 /** The long-lived components of one bus, together with its context. */
 export interface Components extends BusContext, Compat {
@@ -49,6 +50,8 @@ export interface Components extends BusContext, Compat {
   readonly router: QueueRouter;
   readonly prepared: PreparedMessages;
   readonly inbox: Inbox;
+  /** Receives the reports of draining groups. It is beside the pauses, where every member can write. */
+  readonly drainInbox: Inbox;
   readonly routes: CallRoutes;
   readonly cancellations: CancellationListener;
   /** Limits the streams and uploads that this process responds to. */
@@ -95,6 +98,7 @@ export function createComponents(options: BusOptions): Components {
   const router = new QueueRouter(context, channels, stores);
   const prepared = new PreparedMessages({ ...sending, delays, router });
   const inbox = new Inbox({ ...context, channels });
+  const home = engineFor(engine, 'topics');
   return {
     ...context,
     ...compat,
@@ -117,6 +121,7 @@ export function createComponents(options: BusOptions): Components {
     router,
     prepared,
     inbox,
+    drainInbox: home === engine ? inbox : new Inbox({ ...context, engine: home, channels: new Channels(home) }),
     routes: new CallRoutes({ ...context, onLateReply: (frame) => inbox.countLate(frame) }),
     cancellations: new CancellationListener(context),
     streamSlots: new Semaphore(limits.maxOpenStreams),

@@ -1,13 +1,16 @@
-import { Bus } from '@trunkline/bus';
+// Earlier releases run this file too, and have no `combined`.
+import * as library from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 
 /**
  * An engine with default settings on the local `broker` or `redis`. `port` may list the ports of several brokers.
- * `jobStore` is passed to the engine if it is given.
+ * `jobStore` is passed to the engine if it is given. The system `combined` takes two such addresses.
  */
-export function createEngine({ system = 'broker', port, jobStore }) {
+export function createEngine({ system = 'broker', port, jobStore, topics, rest }) {
+  if (system === 'combined')
+    return Reflect.get(library, system)({ topics: createEngine(topics), rest: createEngine(rest) });
   const brokers = [port].flat().map((one) => `127.0.0.1:${one}`);
   const options = jobStore === undefined ? {} : { jobStore };
   return system === 'redis' ? redis({ url: `redis://${brokers[0]}`, ...options }) : kafka({ brokers, ...options });
@@ -15,5 +18,5 @@ export function createEngine({ system = 'broker', port, jobStore }) {
 
 /** A bus with default settings on such an engine. */
 export function createBus({ service = 'bench', ...address }) {
-  return new Bus({ service, engine: createEngine(address), clock: nodeClock, random: nodeRandom });
+  return new library.Bus({ service, engine: createEngine(address), clock: nodeClock, random: nodeRandom });
 }

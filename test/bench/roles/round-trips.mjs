@@ -7,7 +7,7 @@ const IN_FLIGHT = 64;
 /** More than any round sends. */
 const MAX_SENDS = 1_000_000;
 
-const { pattern, keys = 0, tracked = false, ...address } = args();
+const { pattern, keys = 0, tracked = false, prefix = 'bench', ...address } = args();
 const payload = { id: 1, p: 'x'.repeat(80) };
 const bus = createBus(address);
 let unhandled = 0;
@@ -21,17 +21,17 @@ function handle() {
 /** Each registers the handler, and returns a function that sends one message. */
 const PATTERNS = {
   topic() {
-    const contract = topic('bench.event', json());
+    const contract = topic(`${prefix}.event`, json());
     bus.subscribe(contract, handle);
     return (options) => bus.publish(contract, payload, options);
   },
   queue() {
-    const contract = queue('bench.job', json(), tracked ? { tracked, result: json() } : {});
+    const contract = queue(`${prefix}.job`, json(), tracked ? { tracked, result: json() } : {});
     bus.work(contract, handle, { concurrency: 50 });
     return (options) => bus.enqueue(contract, payload, options);
   },
   call() {
-    const contract = call('bench.echo', { request: json(), reply: json() });
+    const contract = call(`${prefix}.echo`, { request: json(), reply: json() });
     bus.respond(contract, handle);
     return () => bus.request(contract, payload);
   },

@@ -6,6 +6,7 @@ import { clusterBootSuite } from './cluster-boot.mjs';
 import { clusterEnqueueSuite, clusterJobFailoverSuite } from './cluster-jobs.mjs';
 import { compactionSuite } from './compaction.mjs';
 import { consoleSearchSuite } from './console-search.mjs';
+import { combinedSuite } from './combined.mjs';
 import { consoleOverviewSuite } from './console-overview.mjs';
 import { eventKindsSuite } from './event-kinds.mjs';
 import { footprintSuite } from './footprint.mjs';
@@ -121,6 +122,7 @@ export const suites = {
   'sample-email': emailSampleSuite,
   'service-start': serviceStartSuite,
   telemetry: telemetrySuite,
+  combined: combinedSuite,
   'event-kinds': eventKindsSuite,
   'background-commits': backgroundCommitsSuite,
   'console-search': consoleSearchSuite,

@@ -1,7 +1,14 @@
 import { combined } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
-import { apacheKafkaVersion, describeEngine, describeUnless, startApacheKafka, startRedis, whyLeftOut } from '@trunkline/testing';
+import {
+  apacheKafkaVersion,
+  describeEngine,
+  describeUnless,
+  startApacheKafka,
+  startRedis,
+  whyLeftOut,
+} from '@trunkline/testing';
 import { REDIS_FEATURES } from './redis-features.js';
 
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 180;
@@ -10,6 +17,7 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()) ?? whyLeftOut('r
   describeEngine('combined, on Apache Kafka and Redis', {
     features: { ...REDIS_FEATURES, transactions: true },
     routesCalls: true,
+    transactsOnlyTopics: true,
     open: async () => {
       const [topics, rest] = await Promise.all([startApacheKafka({ port: PORT }), startRedis()]);
       return {

@@ -1,8 +1,14 @@
 // Runs the service in a process that a test can kill or freeze. Usage: process.mjs SETTINGS_AS_JSON
 import { writeSync } from 'node:fs';
+import { combined } from 'trunkline';
 import { kafka } from 'trunkline/kafka';
 import { redis } from 'trunkline/redis';
 import { startService } from './service.mjs';
+
+function engineAt(server) {
+  if ('topics' in server) return combined({ topics: engineAt(server.topics), rest: engineAt(server.rest) });
+  return 'url' in server ? redis(server) : kafka(server);
+}
 
 const { address, ...settings } = JSON.parse(process.argv[2]);
 // Written synchronously, because the process may block or crash next.
@@ -12,6 +18,6 @@ await startService({
   ...settings,
   record,
   released: new Promise(() => {}),
-  createEngine: () => ('url' in address ? redis(address) : kafka(address)),
+  createEngine: () => engineAt(address),
 });
 record({ type: 'ready' });

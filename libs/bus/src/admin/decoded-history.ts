@@ -1,4 +1,4 @@
-import { type Channels, channelsOf } from '../core/channels.js';
+import { type Channels, channelsOf, controlChannel } from '../core/channels.js';
 import type { Codec } from '../core/contracts/codec.js';
 import type { BusContext } from '../core/context.js';
 import type { Queue, Topic } from '../core/contracts/contract.js';
@@ -55,12 +55,13 @@ export async function* decodedHistory<T, In>(
   };
   const specs =
     contract.kind === 'queue' ? (await deps.stores.storeOf(contract)).channelsOf(contract) : channelsOf(contract);
-  await deps.channels.create(specs);
+  const other = contract.kind === 'topic' ? await engineOfRecords(deps, contract.name) : undefined;
+  if (other === undefined) await deps.channels.create(specs);
   // In a service's queue of schedules, the kind names the schedule, and all ticks have one type.
   const hasKinds = contract.kind === 'topic' || !contract.name.endsWith(schedulesChannel(''));
   const ownKind = kindNameOf(contract);
   for (const { channel } of specs) {
-    for await (const delivery of readHistory(deps, channel, mode)) {
+    for await (const delivery of readHistory({ clock: deps.clock, engine: other ?? deps.engine }, channel, mode)) {
       if (contract.kind === 'queue' && isInternalRecord(delivery.headers)) continue;
       // Earlier releases wrote a redriven event to its topic again.
       if (contract.kind === 'topic' && delivery.headers.has(HEADER.forGroup)) continue;
@@ -76,6 +77,17 @@ export async function* decodedHistory<T, In>(
       yield { payload, message };
     }
   }
+}
+
+/** A topic's contract also reads the records of a call or queue, which a combined engine keeps apart from its topics. */
+async function engineOfRecords(
+  { engine }: HistoryDependencies,
+  name: string,
+): Promise<HistoryDependencies['engine'] | undefined> {
+  const engines = engine.capabilities.combination?.engines;
+  if (engines === undefined || (await engines.topics.capabilities.hasChannel!(name))) return undefined;
+  const { hasChannel, jobs } = engines.rest.capabilities;
+  return (await hasChannel!(controlChannel(name))) || (await jobs?.find(name)) ? engines.rest : undefined;
 }
 
 /** A publisher may add kinds of event, so the topic's codec reads those that this process has not defined. */

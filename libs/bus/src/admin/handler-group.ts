@@ -57,6 +57,7 @@ export class HandlerGroup {
     checkContract(contract);
     deps.channels.declare(contract);
     this.name = handlerGroupName(deps.service, contract, group);
+    if (contract.kind === 'topic') deps.engine.capabilities.combination?.declareGroup(this.name, contract.name);
   }
 
   /** @deprecated Internal to the bus. */

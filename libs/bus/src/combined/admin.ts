@@ -19,7 +19,9 @@ export function combinedAdmin(combination: EngineCombination): EngineAdmin {
     }),
     ...(both('moveGroup') && {
       moveGroup: async (move) =>
-        await (await of(move.targets[0]?.channel ?? deadLetterSpec(move.group).channel)).moveGroup!(move),
+        await (
+          await of(move.targets[0]?.channel ?? deadLetterSpec(move.group).channel)
+        ).moveGroup!(move),
     }),
   };
 }

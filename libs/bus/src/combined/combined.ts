@@ -39,7 +39,8 @@ export interface CombinedOptions {
  * TrunklineModule.forRoot({ service: 'shop', engine: combined({ topics: kafka({ brokers }), rest: redis({ url }) }) });
  */
 export function combined(options: CombinedOptions): AdaptedEngine {
-  if (typeName(options) !== 'Object') throw wrongType('combined: the options', 'an object with topics and rest', options);
+  if (typeName(options) !== 'Object')
+    throw wrongType('combined: the options', 'an object with topics and rest', options);
   checkOptionNames('combined', options, ENGINE_ROLES);
   const engines = { topics: checkedEngine(options, 'topics'), rest: checkedEngine(options, 'rest') };
   if (options.topics === options.rest)

@@ -18,8 +18,8 @@ import { equalsAscii } from '../core/messages/message.js';
 import { errorMessage } from '../core/errors/thrown-value.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import { groupOfNotice } from '../redrives/records.js';
-import type { SendBatcher } from '../send/send-batcher.js';
 import type { HandlerConsumer } from './handler-consumer.js';
+import { engineFor } from '../core/engine-roles.js';
 
 /** The number of records remembered. The oldest is dropped first. */
 const LIMIT_RECORDS_MAX = 30_000;
@@ -41,7 +41,6 @@ interface PauseState extends LogPosition {
 
 interface PauseDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger' | 'shared'> {
   readonly channels: Channels;
-  readonly batcher: SendBatcher;
 }
 
 /**
@@ -211,7 +210,8 @@ export class GroupPauses {
       [HEADER.correlationId, id],
       [HEADER.sequence, sequence],
     ]);
-    this.deps.batcher.send({ ...to, value: NOTHING, headers: replyHeaders }).catch((reason: unknown) => {
+    const home = engineFor(this.deps.engine, 'topics');
+    home.publish([{ ...to, value: NOTHING, headers: replyHeaders }]).catch((reason: unknown) => {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
       this.deps.logger.debug('failed to report to the process that is draining a group', { error });
     });

@@ -67,15 +67,17 @@ interface DeliveryRouter extends Pick<DeliveryPipeline, 'deliver'> {
 
 export type RetryingConsumerDependencies = ConsumerDependencies & PipelineDependencies & DeadLetterDependencies;
 
+function defaultLeaseOf(engine: ConsumerDependencies['engine'], channel: string): number | undefined {
+  return engineOf(engine, channel).capabilities.defaultLeaseMs;
+}
+
 /** Creates a consumer whose failed messages are retried and then dead-lettered. */
 export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec: ConsumerDefinition): HandlerConsumer {
   const { kind, contract, mode, group, retry, options, source, redrives } = spec;
   const name = `${kind} ${contract.name}`;
   const order = checkedOrder(deps, name, spec);
   const by = { kind, channel: contract.name, group: mode.kind === 'group' ? group : undefined };
-  deps.engine.capabilities.combination?.declareGroup(group, contract.name);
-  const { defaultLeaseMs } = engineOf(deps.engine, contract.name).capabilities;
-  const lease = new SharedLease(runTimesOf(kind, spec).leaseMs, defaultLeaseMs);
+  const lease = new SharedLease(runTimesOf(kind, spec).leaseMs, defaultLeaseOf(deps.engine, contract.name));
   const first = prepareHandler(deps, name, by, spec, lease);
   const running = (): RunningMessages => consumer.running;
   const limits = new HandlerLimits(deps, { name, group, options, shared: spec.limits, running, lease });

@@ -1,5 +1,6 @@
 import type { Logger } from '@trunkline/kernel';
-import type { EngineCapabilities } from './port/capabilities.js';
+import type { ServerCapabilities } from './port/capabilities.js';
+import type { ChannelPlacement, EngineRole } from './port/combination.js';
 import type { ChannelSpec } from './port/channels.js';
 import type { OutgoingMessage } from './port/messages.js';
 import type { Deliver, Subscription, SubscriptionOptions } from './port/subscriptions.js';
@@ -43,6 +44,20 @@ export interface BusEngine {
   native?(): object;
   /** Flushes pending sends, waits for those in flight, and closes every subscription. */
   close(): Promise<void>;
+}
+
+/** Everything that differs between engines. A capability is present or absent. */
+export interface EngineCapabilities extends ServerCapabilities {
+  /** Only `combined` has it. It stays the same object. */
+  readonly combination?: EngineCombination;
+}
+
+/** The parts of a `combined` engine, and which of them holds each channel. */
+export interface EngineCombination extends ChannelPlacement {
+  /** The combined engine starts and closes them. */
+  readonly engines: Readonly<Record<EngineRole, BusEngine>>;
+  /** Resolves once that engine has started, whether or not the other one has. */
+  readonly connected: (role: EngineRole) => Promise<void>;
 }
 
 /** What the bus passes to `BusEngine.start`. An engine that is already running ignores it. */

@@ -1,11 +1,13 @@
 import type { BusContext } from '../core/context.js';
+import type { EngineRole } from '../core/engine.js';
 import { TrunklineError, abortedError } from '../core/errors/error.js';
 import { type RetrierDependencies, StartRetrier } from '../core/start-retrier.js';
 
 /** The start of a bus with `connectInBackground`: its retries, the sends that wait for it, and its health meanwhile. */
 export class BackgroundStart {
   readonly retrier: StartRetrier;
-  readonly sends: SendGate;
+  /** Both are the same gate, unless the engine is combined. */
+  readonly sends: Readonly<Record<EngineRole, SendGate>>;
   /** Resolves when the start has succeeded, failed or been stopped. */
   settled: Promise<void> = Promise.resolve();
   #failure: TrunklineError | undefined;
@@ -13,7 +15,9 @@ export class BackgroundStart {
 
   constructor(private readonly deps: RetrierDependencies & Pick<BusContext, 'limits'>) {
     this.retrier = new StartRetrier(deps);
-    this.sends = new SendGate(deps, () => this.reason);
+    const createGate = (): SendGate => new SendGate(deps, () => this.reason);
+    const topics = createGate();
+    this.sends = { topics, rest: deps.engine.capabilities.combination === undefined ? topics : createGate() };
   }
 
   /** Why the bus is not running. */
@@ -33,7 +37,7 @@ export class BackgroundStart {
         if (this.#isStopped) return;
         this.#failure = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
         this.retrier.stop();
-        this.sends.fail(this.#failure);
+        this.#failSends(this.#failure);
         logger.error(`Start-up failed and will not be retried: ${this.#failure.message}`);
       },
     );
@@ -42,7 +46,11 @@ export class BackgroundStart {
   stop(): void {
     this.#isStopped = true;
     this.retrier.stop();
-    this.sends.fail(new TrunklineError('CLOSED', 'not sent: the bus was closed before its engine connected'));
+    this.#failSends(new TrunklineError('CLOSED', 'not sent: the bus was closed before its engine connected'));
+  }
+
+  #failSends(error: TrunklineError): void {
+    for (const gate of Object.values(this.sends)) gate.fail(error);
   }
 }
 

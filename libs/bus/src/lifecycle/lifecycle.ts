@@ -26,6 +26,7 @@ import type { Sender } from '../send/sender.js';
 import type { Journal } from '../telemetry/journal.js';
 import type { TopicDiscovery } from '../topics/topic-discovery.js';
 import { BackgroundStart } from './background-start.js';
+import { ENGINE_ROLES, roleOfContract } from '../core/engine-roles.js';
 
 /** Sends that are in flight get at least this long to be acknowledged, even after the deadline has passed. */
 const SENDS_SETTLE_MS = 5_000;
@@ -59,6 +60,8 @@ export interface ManagedComponents {
   readonly cancellations: CancellationListener;
   readonly pauses: GroupPauses;
   readonly inbox: Inbox;
+  readonly drainInbox: Inbox;
+  readonly misplaced: { start(): void; close(): void };
   readonly routes: { close(): Promise<void> };
   readonly discovery: TopicDiscovery;
   readonly announcer: Announcer;
@@ -179,6 +182,7 @@ export class Lifecycle implements HandlerControl {
   add(consumer: HandlerConsumer): void {
     if (this.#held !== undefined) consumer.hold();
     if (this.#state === 'new') return;
+    this.#startEarly([consumer]);
     this.#startConsumers([consumer], NOTHING_FURTHER).catch((reason: unknown) => {
       consumer.fail(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
       if (this.#closed !== undefined) return;
@@ -221,7 +225,8 @@ export class Lifecycle implements HandlerControl {
     if (this.#state === 'running' || this.#state === 'draining') return undefined;
     if (this.#state !== 'starting') throw this.notRunning(contract.name);
     const timeoutMs = deadline?.timeoutMs ?? Infinity;
-    if (this.#background !== undefined) return this.#background.sends.wait(contract.name, timeoutMs, deadline?.signal);
+    if (this.#background !== undefined)
+      return this.#background.sends[roleOfContract(contract)].wait(contract.name, timeoutMs, deadline?.signal);
     return deadline === undefined ? this.#connected : this.#connected && deadline.watch(this.#connected);
   }
 
@@ -250,10 +255,11 @@ export class Lifecycle implements HandlerControl {
     const wasHeld = this.#held !== undefined;
     try {
       this.#connected = this.#step(() => engine.start(options));
+      this.#startEachServer();
       await this.#connected;
       this.#components.announcer.connected();
       if (this.#background !== undefined) this.#checkTransactions();
-      this.#background?.sends.open();
+      for (const role of ENGINE_ROLES) this.#background?.sends[role].open();
       await this.#startConsumers([...this.#components.consumers.values()], this.#components);
       await this.#startPatterns();
       if (this.#background !== undefined && wasHeld) {
@@ -264,6 +270,7 @@ export class Lifecycle implements HandlerControl {
       if (this.#state !== 'starting') return;
       this.#state = 'running';
       this.#components.announcer.started();
+      this.#components.misplaced.start();
       this.#deps.journal?.start();
     } catch (reason) {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
@@ -272,6 +279,28 @@ export class Lifecycle implements HandlerControl {
       if (this.#background !== undefined) this.#abandonHandlers(error);
       throw error;
     }
+  }
+
+  /**
+   * A background start uses each server of a combined engine as soon as it has connected. Workers and responders wait for
+   * both, because their groups may be paused. The rest of the start reports any error.
+   */
+  #startEachServer(): void {
+    const [background, { combination }] = [this.#background, this.#deps.engine.capabilities];
+    if (background === undefined || combination === undefined) return;
+    for (const role of ENGINE_ROLES) void combination.connected(role).then(() => background.sends[role].open());
+    this.#startEarly([...this.#components.consumers.values()]);
+  }
+
+  #startEarly(consumers: readonly HandlerConsumer[]): void {
+    const { combination } = this.#deps.engine.capabilities;
+    if (this.#background === undefined || this.#state !== 'starting' || combination === undefined) return;
+    // Until such an engine has connected, it is unknown whether it can apply a subscriber's global limits.
+    if (combination.engines.rest.capabilities.negotiates) return;
+    const subscribers = consumers.filter(
+      ({ spec }) => spec.control === undefined && combination.roleOf(spec.channel) === 'topics',
+    );
+    this.#startConsumers(subscribers, NOTHING_FURTHER, combination.connected('topics')).catch(() => {});
   }
 
   /**
@@ -314,8 +343,12 @@ export class Lifecycle implements HandlerControl {
     return this.#background === undefined ? step() : this.#background.retrier.run(step);
   }
 
-  async #startConsumers(consumers: readonly HandlerConsumer[], further: FurtherUses): Promise<void> {
-    await this.#connected;
+  async #startConsumers(
+    consumers: readonly HandlerConsumer[],
+    further: FurtherUses,
+    connected = this.#connected,
+  ): Promise<void> {
+    await connected;
     const { cancellations, pauses } = this.#components;
     const { declared, channelsAtStart } = further;
     // Before any channel is ensured, because the engine's job store owns only the channels that it has created.
@@ -373,12 +406,13 @@ export class Lifecycle implements HandlerControl {
   /** Waits at most `deadlineMs` for handlers and callers, and then for the messages that they sent. */
   async #drain(deadlineMs: number, stopped?: Promise<unknown>): Promise<void> {
     const { clock, delays, batcher, stores, logStore } = this.#deps;
-    const { cancellations, pauses, inbox, routes, callers, jobs, losses } = this.#components;
+    const { cancellations, pauses, inbox, drainInbox, routes, callers, jobs, losses } = this.#components;
     const consumers = [...this.#components.consumers.values()];
     const untilMs = clock.monotonicMs() + deadlineMs;
     const remainingMs = (): number => Math.max(0, untilMs - clock.monotonicMs());
     const patterns = this.#components.discovery.subscribers;
     this.#deps.leftovers.close();
+    this.#components.misplaced.close();
     await Promise.allSettled([...consumers, ...patterns, delays].map((each) => each.close(deadlineMs)));
     await stopped;
     const wereBuilt = await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), this.#sendsBuilt());
@@ -395,7 +429,9 @@ export class Lifecycle implements HandlerControl {
     await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), this.#deps.failures.drain());
     jobs.close();
     await Promise.allSettled(
-      [cancellations, pauses, inbox, routes, logStore.tracked, losses].map((each) => each.close()),
+      [cancellations, pauses, ...new Set([inbox, drainInbox]), routes, logStore.tracked, losses].map((each) =>
+        each.close(),
+      ),
     );
     await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), batcher.idle());
   }

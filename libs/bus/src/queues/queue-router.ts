@@ -1,6 +1,6 @@
 import { type Channels, highChannel } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import type { EngineCombination, EngineRole, OutgoingMessage } from '../core/engine.js';
+import type { EngineCombination, OutgoingMessage } from '../core/engine.js';
 import { HEADER } from '../core/messages/headers.js';
 import { headerText } from '../core/messages/message.js';
 import { jobStoreFeature } from '../send/job-options.js';
@@ -23,11 +23,6 @@ export class QueueRouter implements StoredJobRouter {
     private readonly stores: StoreSelector,
   ) {
     this.#combination = deps.engine.capabilities.combination;
-  }
-
-  async roleOf(message: OutgoingMessage): Promise<EngineRole | undefined> {
-    this.#declare(message);
-    return await this.#combination?.locate(message.channel);
   }
 
   async routesOf(messages: readonly OutgoingMessage[]): Promise<readonly (StoredJobRoute | undefined)[]> {

@@ -2,6 +2,7 @@ import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
 import { type PayloadCopy, addTicket, storePayload } from '../core/messages/claims.js';
 import type { Codec } from '../core/contracts/codec.js';
 import type { BusContext } from '../core/context.js';
+import type { EngineCombination } from '../core/engine.js';
 import { tooLarge, TrunklineError } from '../core/errors/error.js';
 import { HEADER } from '../core/messages/headers.js';
 import { isBytes, typeName } from '../core/options/input-types.js';
@@ -20,8 +21,11 @@ export const UNDEFINED_PAYLOAD = utf8('null');
 /** Encodes payloads and sets the headers that describe them. */
 export class PayloadEncoder {
   readonly #contentTypes = new Map<string, Uint8Array>();
+  readonly #combination: EngineCombination | undefined;
 
-  constructor(private readonly settings: Pick<BusContext, 'claims' | 'limits'>) {}
+  constructor(private readonly settings: Pick<BusContext, 'claims' | 'limits' | 'engine'>) {
+    this.#combination = settings.engine.capabilities.combination;
+  }
 
   /**
    * Returns the message value for a payload. A large payload goes to the claim store first, if the bus has one: the value is
@@ -37,10 +41,10 @@ export class PayloadEncoder {
     queue?: string,
     onClaimed?: (copy: PayloadCopy) => void,
   ): Uint8Array | Promise<Uint8Array> {
-    const { claims, limits } = this.settings;
+    const { claims } = this.settings;
     if (claims === undefined) return this.encode(codec, channel, payload, headers);
     const value = this.#encode(codec, channel, payload, headers);
-    const isSmall = value.byteLength <= Math.min(claims.overBytes, limits.maxMessageBytes);
+    const isSmall = value.byteLength <= Math.min(claims.overBytes, this.#maxBytes(channel));
     if (isSmall || value === UNDEFINED_PAYLOAD) return value;
     onClaimed?.({ bytes: value, queue });
     return storePayload(claims, value, { dueAtMs, queue }).then((ticket) => {
@@ -57,9 +61,17 @@ export class PayloadEncoder {
     headers: Map<string, Uint8Array>,
   ): Uint8Array {
     const value = this.#encode(codec, channel, payload, headers);
-    const { maxMessageBytes } = this.settings.limits;
+    const maxMessageBytes = this.#maxBytes(channel);
     if (value.byteLength > maxMessageBytes) throw tooLarge(channel, value.byteLength, maxMessageBytes);
     return value;
+  }
+
+  /** One part of a combined engine may accept less than the bus's limit. */
+  #maxBytes(channel: string): number {
+    const { maxMessageBytes } = this.settings.limits;
+    const role = this.#combination?.roleOf(channel);
+    if (role === undefined) return maxMessageBytes;
+    return Math.min(maxMessageBytes, this.#combination!.engines[role].capabilities.maxMessageBytes);
   }
 
   #encode<In>(

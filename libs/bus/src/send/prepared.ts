@@ -3,7 +3,7 @@ import { type Channels, channelsOf } from '../core/channels.js';
 import type { PayloadCopy } from '../core/messages/claims.js';
 import type { BusContext } from '../core/context.js';
 import { type Queue, type Topic, needsOnePartition } from '../core/contracts/contract.js';
-import type { EngineRole, MessageHeaders, OutgoingMessage } from '../core/engine.js';
+import type { EngineCapabilities, MessageHeaders, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { needsJobStore } from '../core/contracts/job-kinds.js';
 import { HEADER } from '../core/messages/headers.js';
@@ -21,7 +21,6 @@ import type { Delays, Sender } from './sender.js';
 export type StoredJobRoute = (prepared: PreparedMessage) => Promise<void>;
 
 export interface StoredJobRouter {
-  roleOf(message: OutgoingMessage): Promise<EngineRole | undefined>;
   /** The route of each message. It is undefined for an event, and for a job of the log-based store. */
   routesOf(messages: readonly OutgoingMessage[]): Promise<readonly (StoredJobRoute | undefined)[]>;
 }
@@ -96,12 +95,9 @@ export class PreparedMessages {
     return this.create(contract, value, options);
   }
 
-  /**
-   * The part of a `combined` engine that a message goes to, or undefined on another engine. `send` waits for all its
-   * messages, so a relay calls it for each part separately. It queries the servers for an event without a known contract.
-   */
-  roleOf({ message }: PreparedMessage): Promise<EngineRole | undefined> {
-    return this.deps.router.roleOf(message);
+  /** Those of the bus's engine. `send` waits for all its messages, so a relay sends to each server of `combined` apart. */
+  get capabilities(): EngineCapabilities {
+    return this.deps.channels.engine.capabilities;
   }
 
   /**

@@ -1,6 +1,6 @@
 import { soon, type Clock } from '@trunkline/kernel';
 import { PublishFailed } from '../core/errors/engine-errors.js';
-import type { BusEngine, OutgoingMessage } from '../core/engine.js';
+import type { BusEngine, EngineCombination, EngineRole, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError, dropStackFrames, tooLarge } from '../core/errors/error.js';
 import type { BusLimits } from '../core/options/limits.js';
 import { IdleWaiter } from '../core/waiting.js';
@@ -16,7 +16,14 @@ type SendListener = (channel: string, error: TrunklineError | undefined) => void
 
 type BatcherLimits = Pick<BusLimits, 'maxMessageBytes' | 'maxPendingSends' | 'maxPendingSendBytes'>;
 
+/** The sends that one server has not yet acknowledged. */
+interface Pending {
+  count: number;
+  bytes: number;
+}
+
 interface QueuedSend {
+  readonly pending: Pending;
   readonly message: OutgoingMessage;
   readonly callback: SendCallback;
   isSettled: boolean;
@@ -28,23 +35,29 @@ interface QueuedSend {
  */
 export class SendBatcher {
   #waiting: QueuedSend[] = [];
-  #pending = 0;
-  #pendingBytes = 0;
-  readonly #empty = new IdleWaiter(() => this.#pending === 0);
+  /** The limits apply to each server of a combined engine, so that an outage of one leaves capacity for the other. */
+  readonly #pending: Record<EngineRole, Pending> = { topics: { count: 0, bytes: 0 }, rest: { count: 0, bytes: 0 } };
+  readonly #empty = new IdleWaiter(() => this.pending === 0);
 
   readonly #engine: Pick<BusEngine, 'publish'>;
+  readonly #combination: EngineCombination | undefined;
   readonly #limits: BatcherLimits;
   readonly #onSettled: SendListener | undefined;
 
-  constructor(engine: Pick<BusEngine, 'publish'>, limits: BatcherLimits, onSettled?: SendListener) {
+  constructor(
+    engine: Pick<BusEngine, 'publish'> & Partial<Pick<BusEngine, 'capabilities'>>,
+    limits: BatcherLimits,
+    onSettled?: SendListener,
+  ) {
     this.#engine = engine;
+    this.#combination = engine.capabilities?.combination;
     this.#limits = limits;
     this.#onSettled = onSettled;
   }
 
   /** The number of messages that the engine has not yet acknowledged. */
   get pending(): number {
-    return this.#pending;
+    return this.#pending.topics.count + this.#pending.rest.count;
   }
 
   /**
@@ -60,14 +73,15 @@ export class SendBatcher {
   /** Like `send`, without a promise. If the message is rejected immediately, `callback` is called synchronously. */
   post(message: OutgoingMessage, callback: SendCallback): void {
     const bytes = message.value?.byteLength ?? 0;
-    const rejection = this.#rejection(message, bytes);
+    const pending = this.#combination?.roleOf(message.channel) === 'rest' ? this.#pending.rest : this.#pending.topics;
+    const rejection = this.#rejection(message, bytes, pending);
     if (rejection !== undefined) {
       dropStackFrames(rejection);
       return callback(rejection);
     }
-    this.#pending += 1;
-    this.#pendingBytes += bytes;
-    this.#waiting.push({ message, callback, isSettled: false });
+    pending.count += 1;
+    pending.bytes += bytes;
+    this.#waiting.push({ pending, message, callback, isSettled: false });
     if (this.#waiting.length === 1) soon(() => void this.#flush());
   }
 
@@ -76,15 +90,15 @@ export class SendBatcher {
     return this.#empty.wait();
   }
 
-  #rejection(message: OutgoingMessage, bytes: number): TrunklineError | undefined {
+  #rejection(message: OutgoingMessage, bytes: number, pending: Pending): TrunklineError | undefined {
     const { maxMessageBytes, maxPendingSends, maxPendingSendBytes } = this.#limits;
     if (bytes > maxMessageBytes && message.isCopy !== true) return tooLarge(message.channel, bytes, maxMessageBytes);
     // A copy may be larger than the whole buffer, so it only needs the buffer not to be full.
     const neededBytes = message.isCopy === true ? 1 : bytes;
     const full =
-      this.#pending >= maxPendingSends
+      pending.count >= maxPendingSends
         ? `${maxPendingSends} sends are already pending (limits.maxPendingSends)`
-        : this.#pendingBytes + neededBytes > maxPendingSendBytes
+        : pending.bytes + neededBytes > maxPendingSendBytes
           ? `${maxPendingSendBytes} bytes of sends are already pending (limits.maxPendingSendBytes)`
           : undefined;
     if (full === undefined) return undefined;
@@ -116,8 +130,8 @@ export class SendBatcher {
       const send = sends[index]!;
       if (send.isSettled) continue;
       send.isSettled = true;
-      this.#pendingBytes -= send.message.value?.byteLength ?? 0;
-      this.#pending -= 1;
+      send.pending.bytes -= send.message.value?.byteLength ?? 0;
+      send.pending.count -= 1;
       const error = errorOf?.(index);
       this.#onSettled?.(send.message.channel, error);
       send.callback(error);

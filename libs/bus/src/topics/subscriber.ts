@@ -53,6 +53,7 @@ export class Subscriber {
     const broadcast = first.options.broadcast ?? false;
     const group = subscriberGroup(deps.service, topic, first.options);
     deps.channels.declare(topic); // A topic that a pattern has matched is not claimed.
+    deps.engine.capabilities.combination?.declareGroup(group, topic.name);
     const router = new EventRouter(deps, topic, () => (this.#rejecting ??= this.#rejectingPipeline()));
     this.#router = router;
     this.#hasKinds = eventKindsOf(topic).size > 0;

@@ -1,6 +1,6 @@
 import { Transport } from '@nestjs/microservices';
 import { TrunklineError } from '@trunkline/bus';
-import { type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
+import { type AnyEngine, ENGINE_ROLES, adaptEngine, engineFor } from '@trunkline/bus/engine';
 import type { Clock, Timer } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { misuse } from '../errors.js';
@@ -88,7 +88,8 @@ export class ConnectionStatus {
     const probe = (this.#probe = { intervals: 0 });
     let error: TrunklineError | undefined;
     try {
-      await adaptEngine(engine).capabilities.hasChannel?.(`${service}.tl-probe`);
+      const servers = new Set(ENGINE_ROLES.map(engineFor.bind(undefined, adaptEngine(engine))));
+      for (const { capabilities } of servers) await capabilities.hasChannel?.(`${service}.tl-probe`);
     } catch (reason) {
       error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
     }

@@ -34,6 +34,8 @@ export interface EngineUnderTest {
   readonly hasJobStore?: boolean;
   /** It has `capabilities.calls`, so `describeEngine` tests that too. */
   readonly routesCalls?: boolean;
+  /** Its workers cannot be transactional, so the tests of transactions use subscribers. */
+  readonly transactsOnlyTopics?: boolean;
   open(): Promise<EngineWorld>;
 }
 

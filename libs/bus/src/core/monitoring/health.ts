@@ -54,10 +54,15 @@ export interface BusHealth {
   readonly lanes: readonly HandlerHealth[];
   /** The reply inbox of this process. Absent until it is first needed. */
   readonly inbox?: { readonly state: HandlerHealth['state']; readonly reason?: string; readonly partition: number };
-  /** Why a background start has not finished, or why an internal channel or an outbox relay is stalled. */
+  /**
+   * Why a background start has not finished, or why an internal channel or an outbox relay is stalled. With `combined`,
+   * it also names each server on which a subscription has failed.
+   */
   readonly reason?: string;
   /** Present while a full server rejects the sends of this process. The status is then `down`, with a `reason`. */
   readonly isServerFull?: true;
+  /** Problems that are not failures, and that concern no single handler. Absent if there are none. */
+  readonly notices?: readonly string[];
   readonly pendingRequests: number;
   readonly openStreams: number;
   /** Replies that arrived after their request had ended. */

@@ -3,7 +3,6 @@ import type { JobStore } from './job-store.js';
 import type { EngineAdmin } from './admin.js';
 import type { CallRouting } from './calls.js';
 import type { ListedChannel } from './channels.js';
-import type { EngineCombination } from './combination.js';
 
 /**
  * Everything that differs between engines. A capability is present or absent. The conformance suite tests each one, and
@@ -11,7 +10,7 @@ import type { EngineCombination } from './combination.js';
  *
  * Its functions do not depend on `this`, so the object can be copied with a spread.
  */
-export interface EngineCapabilities {
+export interface ServerCapabilities {
   /** The maximum size of a message value. */
   readonly maxMessageBytes: number;
   /** Acknowledged messages survive a restart of this process. */
@@ -100,8 +99,6 @@ export interface EngineCapabilities {
    * error must be `ENGINE_UNAVAILABLE` with the details `{ isServerFull: true }`.
    */
   readonly whyFull?: () => string | undefined;
-  /** Only `combined` has it. It stays the same object. */
-  readonly combination?: EngineCombination;
   readonly admin?: EngineAdmin;
 }
 

@@ -1,14 +1,10 @@
-import type { BusEngine } from '../engine.js';
-
 /** The option of `combined` that an engine was given as. */
 export type EngineRole = 'topics' | 'rest';
 
 export type ChannelPattern = 'topic' | 'queue' | 'call';
 
-/** The parts of a `combined` engine, and which of them holds each channel. */
-export interface EngineCombination {
-  /** The combined engine starts and closes them. */
-  readonly engines: Readonly<Record<EngineRole, BusEngine>>;
+/** Tells which part of a `combined` engine holds each channel. */
+export interface ChannelPlacement {
   /**
    * States a channel's pattern, so that it needs no lookup. A channel that is both a topic and a call exists on both
    * engines. Throws `MISUSE` for a queue that was declared as a topic.
@@ -20,6 +16,4 @@ export interface EngineCombination {
   readonly roleOf: (channel: string) => EngineRole | undefined;
   /** Queries the servers if necessary. A name that neither of them knows is a topic's. */
   readonly locate: (channel: string) => Promise<EngineRole>;
-  /** Resolves once that engine has started, whether or not the other one has. */
-  readonly connected: (role: EngineRole) => Promise<void>;
 }

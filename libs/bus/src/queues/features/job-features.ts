@@ -42,9 +42,9 @@ export class JobFeatures implements StoredJobAccess {
     checkContract(queue);
     if (!isTracked(queue)) throw notTracked(queue.name, 'bus.jobSet');
     checkJobName(queue.name, 'set', name);
-    const { batcher } = this.deps;
+    const { engine, batcher } = this.deps;
     const use = this.#use(queue, 'a set');
-    return new StoredJobSet({ queue: queue.name, use, batcher, prepare: this.#prepareFinalJob }, name);
+    return new StoredJobSet({ queue: queue.name, engine, use, batcher, prepare: this.#prepareFinalJob }, name);
   }
 
   tenant(contract: Contract, name: string): TenantHandle {

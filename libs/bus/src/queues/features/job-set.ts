@@ -1,4 +1,5 @@
 import { JOB_HEADER, JOB_STATES, type JobState, SEAL_PREFIX } from '@trunkline/jobs';
+import type { BusEngine } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { typeName, wrongType } from '../../core/options/input-types.js';
 import type { FinalJob, JobSet, JobSetStatus } from '../feature-types.js';
@@ -8,9 +9,11 @@ import type { SendBatcher } from '../../send/send-batcher.js';
 import { transactionOf } from '../../send/sender.js';
 import type { UseQueue } from './feature-access.js';
 import { internalRecord, sendInternal } from '../job-store/internal-record.js';
+import { checkTransactionServer } from '../../send/transaction-check.js';
 
 export interface JobSetDependencies {
   readonly queue: string;
+  readonly engine: BusEngine;
   readonly use: UseQueue;
   readonly batcher: SendBatcher;
   /** Builds a job, and creates its queue, whose contract the set's workers may not know. */
@@ -35,6 +38,7 @@ export class StoredJobSet implements JobSet {
     if (Reflect.get(Object(queue), 'kind') !== 'queue')
       throw new TrunklineError('MISUSE', `${own}: seal needs the queue of the final job, as in { queue, payload }`);
     return await use(async ({ members }) => {
+      checkTransactionServer(this.#deps.engine, own, options);
       const earlier = members.sent(this.name);
       const { message, dueAtMs } = await prepare(queue, payload, options);
       const { delayMs } = options;

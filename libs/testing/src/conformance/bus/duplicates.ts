@@ -1,5 +1,15 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Delivery, type Message, MemoryDedupeStore, call, fixed, json, queue, topic } from '@trunkline/bus';
+import {
+  type Contract,
+  type Delivery,
+  type Message,
+  MemoryDedupeStore,
+  call,
+  fixed,
+  json,
+  queue,
+  topic,
+} from '@trunkline/bus';
 import { fromUtf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { Gate, type Kit, WAIT_MS, atLeast } from '../kit.js';
@@ -12,8 +22,10 @@ export function describeDuplicates(kit: Kit): void {
     queue(kit.name('jobs'), json<number>(), { partitions: 1, retry: { attempts: 3, backoff: fixed(1) } });
 
   /** Writes each message of a channel a second time, like a sender whose acknowledgement was lost. */
-  async function doubled(channel: string, partitions = 1): Promise<void> {
+  async function doubled(contract: Contract, partitions = 1): Promise<void> {
     const engine = await kit.engine();
+    const { name: channel, kind } = contract;
+    engine.capabilities.combination?.declare(channel, kind === 'topic' || kind === 'queue' ? kind : 'call');
     await engine.ensure([{ channel, partitions }]);
     const known = new Set<string>();
     const again = async ({ key, value, headers }: Delivery): Promise<void> => {
@@ -31,7 +43,7 @@ export function describeDuplicates(kit: Kit): void {
   describe('duplicates', () => {
     it('of a job are skipped while the first still runs, and after it is done', async () => {
       const jobs = jobsOf();
-      await doubled(jobs.name);
+      await doubled(jobs);
       const bus = kit.bus('shop');
       const gate = new Gate();
       const seen: number[] = [];
@@ -99,7 +111,7 @@ export function describeDuplicates(kit: Kit): void {
 
     it('of a request give its caller one reply', async () => {
       const twice = call(kit.name('twice'), { request: json<number>(), reply: json<number>(), partitions: 1 });
-      await doubled(twice.name);
+      await doubled(twice);
       const [client, server] = [kit.bus('front', { engine: withoutRouters(kit.world.engine()) }), kit.bus('back')];
       const seen: number[] = [];
       server.respond(twice, (number) => {
@@ -115,7 +127,7 @@ export function describeDuplicates(kit: Kit): void {
 
     it('of a stream request deliver each item once', async () => {
       const count = call.stream(kit.name('count'), { request: json<number>(), item: json<number>(), partitions: 1 });
-      await doubled(count.name);
+      await doubled(count);
       const [client, server] = [kit.bus('front', { engine: withoutRouters(kit.world.engine()) }), kit.bus('back')];
       let started = 0;
       let ended = 0;

@@ -259,7 +259,7 @@ function describeOtherSenders(kit: Kit): void {
     expect(await worker.jobs(reports).counts()).toMatchObject({ completed: 3 });
   });
 
-  if (!kit.tested.features.transactions) return;
+  if (!kit.tested.features.transactions || kit.tested.transactsOnlyTopics === true) return;
   it('skip or replace the job that their transaction has enqueued with their id', async () => {
     const [orders, reports] = [trackedQueue(kit), trackedQueue(kit)];
     const bus = await started(kit, 'worker');

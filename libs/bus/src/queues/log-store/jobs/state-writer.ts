@@ -147,7 +147,10 @@ export class StateWriter {
   async #store(key: string, operations: readonly Operation[]): Promise<void> {
     const { clock, engine } = this.deps;
     const value = utf8(JSON.stringify([clock.nowMs(), operations] satisfies OperationBatch));
-    if (value.byteLength > Math.min(RECORD_BYTES_MAX, engineFor(engine, 'rest').capabilities.maxMessageBytes) && operations.length > 1) {
+    if (
+      value.byteLength > Math.min(RECORD_BYTES_MAX, engineFor(engine, 'rest').capabilities.maxMessageBytes) &&
+      operations.length > 1
+    ) {
       const half = operations.length >> 1;
       await this.#store(`${key} ${this.token()}`, operations.slice(0, half));
       return await this.#store(key, operations.slice(half));

@@ -1,0 +1,22 @@
+import type { BusEngine } from '../core/engine.js';
+import { describeRole, engineOf } from '../core/engine-roles.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { DeliveredMessage } from '../core/messages/message.js';
+import type { SendOptions } from '../core/options/send-options.js';
+
+/** Throws `UNSUPPORTED` if a send would join the transaction of its cause, but its channel is on another server. */
+export function checkTransactionServer(engine: BusEngine, channel: string, options: SendOptions | undefined): void {
+  const cause = options?.cause;
+  if (!(cause instanceof DeliveredMessage) || cause.delivery.transaction === undefined) return;
+  const { combination } = engine.capabilities;
+  const role = combination?.roleOf(channel);
+  // The cause may come from another bus. That works if both use the same server, which then has transactions.
+  const causeRole = combination?.roleOf(cause.delivery.channel) ?? role;
+  if (role === causeRole && engineOf(engine, channel).capabilities.transactions) return;
+  const server = combination && role ? describeRole(combination.engines, role) : `the ${engine.name} engine`;
+  throw new TrunklineError(
+    'UNSUPPORTED',
+    `${channel}: is on ${server}, so a send cannot be part of the transaction of ${cause.delivery.channel}; ` +
+      'omit cause to send it outside the transaction',
+  );
+}
