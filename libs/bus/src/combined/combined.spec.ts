@@ -189,7 +189,7 @@ it("reports a queue and a call that another service has created on the topics' e
   other.respond(Price, (sku) => sku);
   await other.start();
   for (const job of ['a', 'b']) await other.enqueue(Export, job);
-  await world.clock.pass(90_000, () => new Promise((resolve) => setImmediate(resolve)));
+  for (let check = 0; check < 3; check++) await world.pass(30_000).then(() => world.store.calm());
   expect(bus.health().notices).toEqual([
     expect.stringContaining('queue orders.export also exists on the memory engine (topics), with 2 unfinished job(s)'),
     expect.stringMatching(/^call price also exists .* 1 responder/),
