@@ -4,6 +4,7 @@ export { busTopics, topicOfGroup } from './admin/bus-topics.js';
 export { DEFAULT_MAX_REDRIVES, failedJobsOf } from './admin/dead-letter-box.js';
 export { deadLetterChannels, markedOffset } from './core/dead-letter-channels.js';
 export { type MayStream, StreamedReply } from './calls/streamed-reply.js';
+export { isInternalName } from './topics/topic-pattern.js';
 export type { Mixed } from './core/contracts/mixed-channels.js';
 export { controlChannel, highChannel } from './core/channels.js';
 export { HIGH_DEDUPE_PREFIX } from './core/port/queue-moves.js';

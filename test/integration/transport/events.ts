@@ -92,6 +92,13 @@ export function eventCases(system: System): void {
     },
   );
 
+  it('warns once about an emit that wildcards skip', async () => {
+    const client = system.client();
+    for (const pattern of ['visit.book', 'visit.schedule', 'visit.schedule'])
+      await lastValueFrom(client.emit(pattern, 1));
+    expect(system.logs).toEqual([expect.stringContaining('visit.schedule: wildcards skip this pattern')]);
+  });
+
   it('drops an event whose expiration has passed', async () => {
     const client = system.client();
     for (const expiration of ['1', 600_000])

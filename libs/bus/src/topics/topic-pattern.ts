@@ -104,6 +104,11 @@ export function matchedTopic({ codec, tombstones }: TopicPattern<unknown>, name:
 const INTERNAL =
   /^_|trunkline\.(?:pauses|delays|announcements|journal)$|\.(?:dead|redriven|inbox|control|replies|schedule|workers\.expired|tl-[a-z]+)$/;
 
+/** Whether a name is like those of internal channels, which no pattern matches. */
+export function isInternalName(channel: string): boolean {
+  return INTERNAL.test(channel);
+}
+
 /** The channels that may be an application's topics, sorted by name. */
 export function applicationTopics(listed: readonly ListedChannel[]): string[] {
   const names = new Set(listed.map(({ channel }) => channel));
@@ -112,7 +117,7 @@ export function applicationTopics(listed: readonly ListedChannel[]): string[] {
   const isQueue = (name: string): boolean => names.has(`${workersGroup(name.replace(/\.high$/, ''))}.dead`);
   return listed
     .filter(
-      ({ channel, isWork }) => isWork !== true && !INTERNAL.test(channel) && !isCall(channel) && !isQueue(channel),
+      ({ channel, isWork }) => isWork !== true && !isInternalName(channel) && !isCall(channel) && !isQueue(channel),
     )
     .map(({ channel }) => channel)
     .toSorted();

@@ -1,6 +1,6 @@
 import type { ReadPacket, WritePacket } from '@nestjs/microservices';
 import { type Bus, type Call, HEADER, type PublishOptions, type SendInterceptor, type Topic } from '@trunkline/bus';
-import { StreamedReply, controlChannel, waitAtMost } from '@trunkline/bus/engine';
+import { StreamedReply, controlChannel, isInternalName, waitAtMost } from '@trunkline/bus/engine';
 import { type Clock, utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { createBus } from '../../module/create-bus.js';
@@ -30,6 +30,7 @@ interface Target {
   readonly topic: Topic<unknown>;
   readonly call: Call<unknown, unknown>;
   isCall: boolean;
+  hasEmitted: boolean;
   lookup?: { readonly atMs: number; readonly done: Promise<void> };
 }
 
@@ -55,6 +56,11 @@ export class BusClient {
     const target = this.#targetOf(route);
     const { payload, headers, expirationMs } = this.#unwrap(target, packet);
     StartupGate.beforeSend(target.topic.name, false);
+    if (!target.hasEmitted && isInternalName(target.topic.name)) {
+      const advice = 'handle it by its exact name';
+      this.bus.logger.warn(`${route}: wildcards skip this pattern, which is named like an internal channel; ${advice}`);
+    }
+    target.hasEmitted = true;
     await this.bus.publish(target.topic, payload, {
       ...(key !== undefined && { key }),
       ...(headers !== undefined && { headers }),
@@ -151,6 +157,7 @@ export class BusClient {
         topic: patternTopic(name),
         call: patternCall(name, timeoutMs),
         isCall: record !== 'payloads',
+        hasEmitted: false,
       };
       this.#targets.set(route, target);
     }
