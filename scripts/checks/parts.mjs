@@ -93,6 +93,11 @@ export const NIGHTLY = [
   { name: 'package', ...installed, specs: REST },
   { name: 'fleet', command: 'npm run test:fleet -- --systems broker,redis', programs: ['redis-server'] },
   { name: 'fleet-cluster', command: 'npm run test:fleet -- --systems cluster' },
+  {
+    name: 'fleet-redis-failover',
+    command: 'npm run test:fleet -- --kills no --systems redis-cluster,redis-sentinel',
+    programs: ['redis-server'],
+  },
   { name: 'simulation', command: 'npm run test:sim' },
   { name: 'fuzz', command: 'npm run test:fuzz' },
   { name: 'smoke', command: withKafka('npm run test:smoke'), programs: ['redis-server', 'nats-server', ...KAFKA] },

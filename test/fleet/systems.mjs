@@ -8,6 +8,7 @@ import { startRedis } from '../../libs/testing/dist/redis-server.js';
 import { ClusterClient } from '../bench/lib/cluster-wire.mjs';
 import { startNats } from '../bench/lib/servers.mjs';
 import { trunklineNodes } from '../bench/lib/three-nodes.mjs';
+import { redisCluster, redisSentinel } from './replicated-redis.mjs';
 import { TIMEOUT_MS } from './wait.mjs';
 
 /** Limits that the disturbance `full` reaches within seconds, and the ordinary load never does. */
@@ -90,6 +91,8 @@ export const SYSTEMS = {
   broker: { library: 'trunkline', startServer: oneBroker },
   cluster: { library: 'trunkline', startServer: threeBrokers },
   redis: { library: 'trunkline', startServer: redisServer },
+  'redis-cluster': { library: 'trunkline', startServer: () => redisCluster(REDIS_LIMIT) },
+  'redis-sentinel': { library: 'trunkline', startServer: () => redisSentinel(REDIS_LIMIT) },
   bullmq: { library: 'bullmq', startServer: redisServer, isPeer: true },
   nats: { library: 'nats', startServer: natsServer, isPeer: true },
 };

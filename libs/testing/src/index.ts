@@ -18,6 +18,7 @@ export * from './fakes/manual-link.js';
 export * from './fakes/recording-logger.js';
 export * from './ports.js';
 export * from './process-fixture.js';
+export * from './redis-sentinel.js';
 export * from './redis-server.js';
 export * from './servers/apache-kafka-cluster.js';
 export * from './servers/local-certificate.js';

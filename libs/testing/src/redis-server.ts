@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { freePort } from './ports.js';
@@ -45,14 +45,23 @@ export async function startValkey(...settings: readonly string[]): Promise<Redis
   return server;
 }
 
+/** Starts one sentinel with the text of its configuration file. */
+export async function startSentinelProcess(config: string): Promise<RedisServer> {
+  const server = new Server(await freePort(), ['--sentinel'], 'redis', config);
+  await server.start();
+  return server;
+}
+
 /** Starts a Redis Cluster. Returns its three primaries, followed by their replicas. */
-export async function startRedisCluster(replicasEach = 0): Promise<readonly RedisServer[]> {
+export async function startRedisCluster(
+  replicasEach = 0,
+  ...settings: readonly string[]
+): Promise<readonly RedisServer[]> {
   const nodes: RedisServer[] = [];
   for (let count = 0; count < 3 * (1 + replicasEach); count++) {
     const busPort = String(await freePort());
-    nodes.push(
-      await startRedis('--cluster-enabled', 'yes', '--cluster-port', busPort, '--cluster-node-timeout', '2000'),
-    );
+    const cluster = ['--cluster-enabled', 'yes', '--cluster-port', busPort, '--cluster-node-timeout', '2000'];
+    nodes.push(await startRedis(...cluster, ...settings));
   }
   const [first] = nodes;
   const addresses = nodes.map(({ port }) => `127.0.0.1:${port}`);
@@ -66,6 +75,7 @@ export async function startRedisCluster(replicasEach = 0): Promise<readonly Redi
 
 class Server implements RedisServer {
   readonly #dir = mkdtempSync(join(tmpdir(), 'trunkline-redis-'));
+  readonly #configFiles: string[] = [];
   #process: ChildProcess | undefined;
   #log = '';
   /** Cleans up if the test process exits through an error or a signal, even during `kill`. */
@@ -78,8 +88,13 @@ class Server implements RedisServer {
     readonly port: number,
     private readonly settings: readonly string[],
     private readonly program: 'redis' | 'valkey' = 'redis',
+    config?: string,
   ) {
     process.once('exit', this.#killOnExit);
+    if (config === undefined) return;
+    const file = join(this.#dir, 'redis.conf');
+    writeFileSync(file, config);
+    this.#configFiles.push(file);
   }
 
   get url(): string {
@@ -94,7 +109,8 @@ class Server implements RedisServer {
     const own = ['--port', String(this.port), '--bind', '127.0.0.1', '--dir', this.#dir, '--save', ''];
     const durable = ['--appendonly', 'yes', '--appendfsync', 'always'];
     const name = this.program === 'redis' ? REDIS_PROGRAM : 'valkey-server';
-    const child = spawn(name, [...own, ...durable, ...this.settings], { stdio: ['ignore', 'pipe', 'pipe'] });
+    const args = [...this.#configFiles, ...own, ...durable, ...this.settings];
+    const child = spawn(name, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     this.#process = child;
     const note = (text: Buffer): void => void (this.#log = (this.#log + text.toString()).slice(-MAX_LOG_LENGTH));
     child.stdout.on('data', note);

@@ -8,7 +8,7 @@ import { settings } from './app.mjs';
 const Archive = queue('archive', json(), { tracked: true });
 const BATCH_JOBS = 200;
 /** Payloads fill Redis, and ids fill a broker's job store. */
-const PADDING = settings.address.url === undefined ? '' : 'x'.repeat(4_000);
+const PADDING = settings.address.brokers === undefined ? 'x'.repeat(4_000) : '';
 const ID_LENGTH = 200;
 /** The other workloads meet the full server for this long. */
 const FULL_MS = 2_000;
