@@ -12,6 +12,9 @@ export const LEASED = 'leases';
 /** The owner of every partition of the job store. It never expires, so workers of every release wait for it. */
 export const STORE_OWNER = 'job-store';
 
+/** The field of `jobs:records` that holds a copy of `jobs:state`. */
+export const STATE_COPY = 'C';
+
 /** The part of {@link PRELUDE} that an append needs. */
 export const APPEND_PRELUDE = `
 local function text(number) return string.format('%.0f', number) end
@@ -19,7 +22,29 @@ local function corrupt(key, field)
   local place = field and 'the field ' .. string.gsub(field, '[^ -~]', '?') .. ' of ' .. key or key
   error(redis.error_reply('ERR ' .. place .. ' is corrupt'))
 end
-local function end_of(key) return tonumber(redis.call('GET', key) or 0) or corrupt(key) end
+-- A cache that shares the database deletes every string key when it is cleared. The stream knows its last seq, unless it
+-- has expired since its last entry. The groups then know how far they have read.
+local function restore_end(key, seq)
+  local base = string.sub(key, 1, -4)
+  local function raise(position) seq = math.max(seq, tonumber(string.match(position or '', '%d+') or 0)) end
+  local function raise_to_field(about, name)
+    for at = 1, #about, 2 do
+      if about[at] == name then raise(about[at + 1]) end
+    end
+  end
+  local has_log = redis.call('EXISTS', base .. 'log') == 1
+  if has_log then raise_to_field(redis.call('XINFO', 'STREAM', base .. 'log'), 'last-generated-id') end
+  if seq == 0 and has_log then
+    for _, group in ipairs(redis.call('XINFO', 'GROUPS', base .. 'log')) do raise_to_field(group, 'last-delivered-id') end
+  elseif seq == 0 then
+    for _, name in ipairs(redis.call('SMEMBERS', base .. 'groups')) do
+      for _, position in ipairs(redis.call('HMGET', base .. 'lease:' .. name, 'progress', 'cursor')) do raise(position) end
+    end
+  end
+  if seq > 0 then redis.pcall('SET', key, text(seq)) end -- The user may only be allowed to read.
+  return seq
+end
+local function end_of(key) return tonumber(redis.call('GET', key) or restore_end(key, 0)) or corrupt(key) end
 local function up_to(seq) return text(seq) .. '-18446744073709551615' end
 local function set_position(log, group, seq)
   local set = redis.pcall('XGROUP', 'SETID', log, group, up_to(seq), 'ENTRIESREAD', text(seq))
@@ -63,6 +88,11 @@ local function now_ms()
 end
 local function seq_of(id) return tonumber(string.match(id, '^%d+')) end
 local function time_of(id) return tonumber(string.match(id, '%d+$')) end
+-- The state of the job store in the partition of a log or an end, if it has one.
+local function store_state(key)
+  local base = string.sub(key, 1, -4) .. 'jobs:'
+  return redis.call('GET', base .. 'state') or redis.call('HGET', base .. 'records', '${STATE_COPY}')
+end
 local function first_from(log, seq)
   local found = redis.call('XRANGE', log, text(seq), '+', 'COUNT', '1')[1]
   return found and found[1]
@@ -150,6 +180,11 @@ export function workerScript(body: string, prelude = PRELUDE): Script {
 /** Builds a script that Redis rejects at `maxmemory`. Without the shebang, Redis would check only its first write. */
 export function senderScript(body: string, prelude = PRELUDE): Script {
   return withHash(`#!lua\n${prelude}${body}`);
+}
+
+/** Whether it is a worker's or a sender's script. The others only read, or route calls, which a failover resets. */
+export function isStoring({ lua }: Script): boolean {
+  return lua.startsWith('#!');
 }
 
 /** The variant of a script that takes one more key after its own, and ignores it. */

@@ -71,3 +71,12 @@ export function crashOwner(server: RedisServer, leaseKey: string): void {
     redis.call('HSET', KEYS[1], 'member', 'other', 'fence', '1', 'untilMs', '1', 'crashes', record)`;
   server.cli('eval', script, '1', leaseKey);
 }
+
+/** Deletes every string key, as Nest's `cache.clear()` does through Keyv. */
+export function clearCache(server: RedisServer): void {
+  const script = `
+    for _, key in ipairs(redis.call('KEYS', '*')) do
+      if redis.call('TYPE', key).ok == 'string' then redis.call('DEL', key) end
+    end`;
+  server.cli('eval', script, '0');
+}

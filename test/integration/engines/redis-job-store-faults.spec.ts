@@ -198,7 +198,7 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
     timeMs += 5_000;
     await queue.stats();
     await worker.close();
-    expect(server.cli('hlen', keyOf('jobs:records')).trim()).toBe('0');
+    expect(server.cli('hkeys', keyOf('jobs:records')).trim()).toBe('C'); // The copy of the state.
   });
 
   it('counts all jobs that became due while no process ran', async () => {

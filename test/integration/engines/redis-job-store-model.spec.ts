@@ -13,6 +13,7 @@ import {
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { SeededRandom } from '@trunkline/platform';
 import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { clearCache } from './redis-fixture.js';
 import { SETS, TENANTS, featureOperations, removeSettings } from './redis-job-model-features.js';
 import { repairOperations } from './redis-job-model-repairs.js';
 import { ignoreOutages, seedsToRun } from './redis-job-model-setup.js';
@@ -339,6 +340,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       names.push(...weighted(features));
       Object.assign(operations, features);
     }
+    if (seed % 4 >= 2 && step % 23 === 0) clearCache(server);
     // A step may leave work that is due immediately, and the store's own timer may notice that at any moment.
     const chosen = oneOf(names);
     for (const name of hasFeatures || hasRepairs || chosen === 'settle' ? [chosen, 'stats'] : [chosen]) {
@@ -358,7 +360,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   const left = (command: string, key: string) => Number(server.cli(command, `tl:{${channel}/0}:jobs:${key}`));
   // It lists the workers that left during a lease, until another one finds them absent.
   if (hasFeatures || hasRepairs) server.cli('hdel', `tl:{${channel}/0}:jobs:records`, 'L');
-  expect({ records: left('hlen', 'records'), index: left('zcard', 'index') }).toEqual({ records: 0, index: 1 });
+  expect({ records: left('hlen', 'records'), index: left('zcard', 'index') }).toEqual({ records: 1, index: 1 });
   expect(server.cli('keys', `tl:{${channel}/0}:jobs:output:*`).trim()).toBe('');
   expect(revoked.store).toEqual(revoked.model);
 }

@@ -1,5 +1,5 @@
 import { DEFAULT_JOB_RETENTION, INTERNAL_ID_PREFIX, JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
-import { PRELUDE, STORE_OWNER } from '../script.js';
+import { PRELUDE, STATE_COPY, STORE_OWNER } from '../script.js';
 import { type LuaFiles, luaConstants } from './lua-bundle.js';
 import { FEATURES, LIB } from './lua.generated.js';
 
@@ -8,6 +8,7 @@ export const LUA_MODULES: LuaFiles = {
   ...inFolder('lib', LIB),
   constants: luaConstants({
     STORE_OWNER,
+    STATE_COPY,
     INTERNAL_PREFIX: INTERNAL_ID_PREFIX,
     INTERNAL_FIRST_BYTE: Buffer.from(INTERNAL_ID_PREFIX)[0]!,
     PRIORITY_LEVELS: JOB_LIMITS.priorityLevels,
@@ -62,7 +63,10 @@ export const LUA_MODULES: LuaFiles = {
   }),
   ...inFolder('features', FEATURES),
   stream: `${PRELUDE}
-return { seq_of = seq_of, time_of = time_of, first_from = first_from, find = find, groups_of = groups_of }`,
+return {
+  seq_of = seq_of, time_of = time_of, first_from = first_from, find = find, groups_of = groups_of,
+  restore_end = restore_end,
+}`,
 };
 
 function inFolder(folder: string, files: LuaFiles): LuaFiles {

@@ -144,7 +144,7 @@ async function disownPartitions({ all, context }: QueuePartitions, condition: Co
   }
   if (plain.length === all.length) return true;
   // Without their state, these partitions are indexed again from their group's position.
-  for (const { jobKeys } of plain) await context.reads.command('del', [jobKeys.state]);
+  for (const { jobKeys } of plain) await context.reads.command('del', [jobKeys.state, jobKeys.records]);
   return false;
 }
 

@@ -1,5 +1,5 @@
 import { FIRST_UNFINISHED_LUA } from '../../group/first-unfinished.js';
-import { LEASED, STORE_OWNER, script, workerScript } from '../../script.js';
+import { LEASED, STATE_COPY, STORE_OWNER, script, workerScript } from '../../script.js';
 
 const STAGE_LUA = `
 local function stage_of(about, hold)
@@ -46,7 +46,7 @@ export const TAKE_PARTITION = workerScript(`${FIRST_UNFINISHED_LUA}
 local log, lock, group = KEYS[1], KEYS[4], ARGV[1]
 local member, cursor = unpack(redis.call('HMGET', lock, 'member', 'cursor'))
 if member == '${STORE_OWNER}' then return 0 end
-if ARGV[2] ~= '1' and redis.call('GET', string.sub(log, 1, -4) .. 'jobs:state') == 'disowned' then return 0 end
+if ARGV[2] ~= '1' and store_state(log) == 'disowned' then return 0 end
 local last, position = end_of(KEYS[2]), 0
 restore_groups(log, KEYS[3], last)
 for _, each in ipairs(groups_of(log)) do
@@ -58,6 +58,7 @@ elseif unfinished(lock, position, first_from(log, 0), last) == 0 then position =
 elseif is_leased then position = first_unfinished(string.sub(log, 1, -4), group) or position end
 set_position(log, group, position)
 redis.call('UNLINK', unpack(KEYS, 4))
+redis.call('HDEL', string.sub(log, 1, -4) .. 'jobs:records', '${STATE_COPY}')
 redis.call('HSET', lock, 'member', '${STORE_OWNER}')
 return 1`);
 
@@ -110,6 +111,6 @@ return 1`);
  * it, or `new`.
  */
 export const PARTITION_USE = script(`
-local state = redis.call('GET', KEYS[3])
+local state = store_state(KEYS[1])
 if state and state ~= 'disowned' then return 'stored' end
-return redis.call('EXISTS', unpack(KEYS)) > 0 and 'plain' or 'new'`);
+return (state or end_of(KEYS[1]) > 0 or redis.call('EXISTS', unpack(KEYS)) > 0) and 'plain' or 'new'`);

@@ -1,4 +1,7 @@
 -- The counters of a partition, which `state` holds as a MessagePack array. New fields go to the end.
+-- A cache that shares the database deletes every string key when it is cleared, so `records` has a copy.
+local constants = require('constants')
+local pending = require('lib.pending')
 local storage = require('lib.storage')
 
 -- The value of `state` after the queue has become a plain channel.
@@ -30,17 +33,26 @@ local function decode_state(stored)
 end
 
 local stored_state, stored_end = unpack(redis.call('MGET', storage.state_key, storage.end_key))
-local last_seq = tonumber(stored_end) or 0
-local state = stored_state and stored_state ~= DISOWNED and decode_state(stored_state)
+local stored_copy = redis.call('HGET', storage.records_key, constants.STATE_COPY)
+local found = stored_state or stored_copy
+local state = found and found ~= DISOWNED and decode_state(found)
+if state and not stored_state then
+  -- An earlier release may have added timers since the copy was written.
+  state.wake_at, state.forget_at = math.min(state.wake_at, storage.now), math.min(state.forget_at, storage.now)
+  if not require('lib.recovery').is_current(state) then state = nil end
+end
+local last_seq = tonumber(stored_end or require('stream').restore_end(storage.end_key, state and state.cursor or 0)) or 0
 -- Without a state of this log, `open` fills the table.
 if not state or state.cursor > last_seq then state = {} end
+
+local function report_lost(key)
+  error(redis.error_reply('NOINDEX the key ' .. key .. ' was deleted or evicted, so no job can start'))
+end
 
 -- Without the index no job would start, and the sweep would delete the records of unfinished ones.
 local function require_index()
   if storage.first_members('~', 1)[1] then return end
-  if state.extension or math.max(unpack(state.counts)) > 0 then
-    error(redis.error_reply('NOINDEX the key ' .. storage.index_key .. ' was deleted or evicted, so no job can start'))
-  end
+  if state.extension or math.max(unpack(state.counts)) > 0 then report_lost(storage.index_key) end
   storage.write('ZADD', storage.index_key, '0', INDEX_MARK)
 end
 
@@ -48,10 +60,12 @@ end
 local function open()
   if state.cursor then
     require_index()
+    if not (stored_copy or require('lib.recovery').has_records()) then report_lost(storage.records_key) end
     return true
   end
-  local created = stored_state ~= DISOWNED and require('lib.ownership').take(last_seq, INDEX_MARK)
+  local created = found ~= DISOWNED and require('lib.ownership').take(last_seq, INDEX_MARK)
   if not created then return false end
+  stored_copy = nil
   for name, value in pairs(created) do
     state[name] = value
   end
@@ -82,7 +96,8 @@ local function write_state()
     state.extension,
   })
   if packed ~= stored_state then storage.write('SET', storage.state_key, packed) end
-  stored_state = packed
+  if packed ~= stored_copy then pending.fields[constants.STATE_COPY] = packed end
+  stored_state, stored_copy = packed, packed
 end
 
 -- Reserves consecutive turns, and returns the first.

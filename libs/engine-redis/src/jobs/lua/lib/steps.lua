@@ -14,9 +14,9 @@ local function commit()
   for _, writer in ipairs(pending.writers) do
     writer()
   end
+  partition.write_state()
   storage.write_changes()
   storage.write_all('XDEL', storage.log_key, pending.freed_entries)
-  partition.write_state()
   events.write_events()
   storage.flush()
   pending.freed_entries = {}

@@ -16,7 +16,8 @@
 --   b state block  the jobs in that state        b state block     a block that has jobs in that state
 --   w worker       the worker's latest claim
 --
--- presence.lua adds the type L, expired_leases.lua x, and the features F, I, K, S, T, W, p, q, s, u and z.
+-- partition.lua adds the type C, presence.lua L, expired_leases.lua x, and the features F, I, K, S, T, W, p, q, s, u
+-- and z.
 local pending = require('lib.pending')
 
 local records_key, index_key = KEYS[#KEYS - 3], KEYS[#KEYS - 2]

@@ -2,6 +2,7 @@
 -- Arguments: 1 to only check; 1 to require a drained partition without workers instead, whose group then continues at
 -- the end of the log.
 -- Result: 1 if that is possible, else 0.
+local constants = require('constants')
 local ownership = require('lib.ownership')
 local partition = require('lib.partition')
 local request = require('lib.request')
@@ -33,6 +34,7 @@ end, true)
 if is_possible and args[1] ~= 1 then
   storage.write('SET', storage.state_key, partition.DISOWNED)
   storage.write('UNLINK', storage.lock_key, storage.records_key, storage.index_key, storage.workers_key)
+  storage.write('HSET', storage.records_key, constants.STATE_COPY, partition.DISOWNED)
   local group, seq = ownership.workers_group(), storage.text(state.cursor)
   if not keeps_group then storage.write('SREM', storage.groups_key, group) end
   if redis.call('EXISTS', storage.log_key) == 1 then
