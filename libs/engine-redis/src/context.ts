@@ -3,8 +3,10 @@ import type { Logger } from '@trunkline/kernel';
 import type { Channels } from './channels.js';
 import type { BatchedScript } from './connection/batched-script.js';
 import type { Connection } from './connection/connection.js';
+import type { ReplicaWait } from './connection/replica-wait.js';
 import type { Heartbeat } from './group/heartbeat.js';
 import type { Keys } from './keys.js';
+import type { LostStreams } from './lost-streams.js';
 import type { RedisSettings } from './options.js';
 import type { SharedInterval } from './shared-interval.js';
 import type { Trimmer } from './trimmer.js';
@@ -20,6 +22,9 @@ export interface RedisContext {
   readonly writes: Connection;
   /** Used for everything else. */
   readonly reads: Connection;
+  /** With Sentinel, both connections wait through it. */
+  readonly replicas: ReplicaWait | undefined;
+  readonly lostStreams: LostStreams;
   /** Polls the partitions of all readers together. */
   readonly polls: { readonly interval: SharedInterval; readonly batch: BatchedScript };
   /** Checks the idle queues of the job store together. */

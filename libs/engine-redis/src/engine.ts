@@ -28,6 +28,7 @@ import { POLL_PARTITIONS, READER_POLL_MS } from './batched-scripts.js';
 import { Channels } from './channels.js';
 import { BatchedScript } from './connection/batched-script.js';
 import { Connection } from './connection/connection.js';
+import { ReplicaWait } from './connection/replica-wait.js';
 import { Evictor } from './evictor.js';
 import { acquireRatePermit } from './global-limits.js';
 import { countLag, countMembers, hasPosition, oldestUnfinished } from './group-stats.js';
@@ -38,6 +39,7 @@ import { jobStoreCapability } from './jobs/capability.js';
 import { CHECK_QUEUES } from './jobs/idle-check.js';
 import { RedisJobStore } from './jobs/store.js';
 import { Keys } from './keys.js';
+import { LostStreams } from './lost-streams.js';
 import { LeasingSubscription, GroupSharing } from './compat/index.js';
 import { offsetRanges } from './offset-ranges.js';
 import { ioredis } from './connection/ioredis.js';
@@ -77,8 +79,9 @@ interface Running {
 /**
  * The engine for Redis Streams, on one server, Sentinel or a Redis Cluster.
  *
- * A message is acknowledged once the primary has it (with `waitAof`, once enough copies have it on disk). A failover
- * may lose messages that were not replicated yet. A rejected delivery is redelivered after a backoff.
+ * A message is acknowledged once the primary has it: with Sentinel, also its healthy replicas, and with `waitAof`, enough
+ * copies on disk. A failover may lose messages that were not replicated yet. A rejected delivery is redelivered after a
+ * backoff.
  */
 export class RedisEngine extends EngineWithAliases implements BusEngine {
   readonly name = 'redis';
@@ -234,8 +237,11 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     if (this.#isClosed) throw this.#notRunning();
     const settings = this.#settings;
     const keys = new Keys(settings.prefix);
-    const writes = new Connection(settings, 'writes');
-    const reads = new Connection(settings, 'reads');
+    const reconnect = (): void => [writes, reads, notifications, presence].forEach((each) => each.reconnect());
+    const waits = settings.sentinel !== undefined && settings.sentinel.waitForReplicas !== false;
+    const replicas = waits ? new ReplicaWait(settings, logger, reconnect) : undefined;
+    const writes = new Connection(settings, 'writes', replicas);
+    const reads = new Connection(settings, 'reads', replicas);
     const channels = new Channels(reads, keys, settings, logger);
     const notifications = new Notifications(settings, 'wakes');
     const presence = new Notifications(settings, 'presence');
@@ -246,6 +252,8 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       channels,
       writes,
       reads,
+      replicas,
+      lostStreams: new LostStreams(settings.clock, logger),
       polls: {
         interval: new SharedInterval(settings.clock, READER_POLL_MS),
         batch: new BatchedScript(reads, POLL_PARTITIONS),
@@ -260,7 +268,8 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     const serverCheck = new ServerCheck(settings, logger);
     const aborted = new Promise<never>((_, reject) => (this.#abortStart = () => reject(this.#notRunning())));
     try {
-      await Promise.race([Promise.all([writes.open(), reads.open(), notifications.open(), presence.open()]), aborted]);
+      const opening = [writes.open(), reads.open(), notifications.open(), presence.open(), replicas?.open()];
+      await Promise.race([Promise.all(opening), aborted]);
       await Promise.race([serverCheck.run(reads), aborted]);
       await Promise.race([checkPermissions(reads, settings, logger), aborted]);
     } catch (reason) {
@@ -321,11 +330,12 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
   }
 }
 
-function closeAll({ channels, heartbeat, writes, reads, notifications, presence }: RedisContext): void {
+function closeAll({ channels, heartbeat, writes, reads, replicas, notifications, presence }: RedisContext): void {
   channels.close();
   heartbeat.close();
   writes.close();
   reads.close();
+  replicas?.close();
   notifications.close();
   presence.close();
 }

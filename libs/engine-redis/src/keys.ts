@@ -38,9 +38,8 @@ const MAX_NAME_LENGTH = 100;
  * tl:{orders/3}:jobs:recent          hash    the job store: the latest batches, kept for a second
  * tl:{orders/3}:jobs:updates         list    the job store: the latest updates, while somebody follows the queue
  * tl:{orders/3}:jobs:output:<seq>    list    the job store: a job's output
- * tl:{orders/3}:jobs:outcome:<id>    string  the job store: the admissions of a sender's last batch, kept for ten minutes
  * tl:{orders/3}:absent               never exists; see `withSlotGuard`
- * tl:{orders/3}:sender:<id>          string  a sender's last batch number, kept for ten minutes
+ * tl:{orders/3}:sender:<id>          hash    the number and the admissions of a sender's last batch, kept for ten minutes
  * ```
  */
 export class Keys {

@@ -42,6 +42,7 @@ describe('the options of redis()', () => {
     [{ url: URL, sentinel: { name: 'bus', nodes: ['a'] } }, 'set exactly one of url, nodes and sentinel'],
     [{ sentinel: { name: '', nodes: ['a'], password: 'hunter2' } }, 'sentinel.name must be'],
     [{ sentinel: { name: 'bus', nodes: [] } }, 'sentinel.nodes must list'],
+    [{ sentinel: { name: 'bus', nodes: ['a'], waitForReplicas: 1 as never } }, 'must be true or false, got 1'],
     [{ url: 'http://user:hunter2@a' }, 'url is invalid'],
     [{ url: 'user:hunter2@a' }, 'url is invalid'],
     [{ nodes: ['redis://user:hunter2@a'] }, 'nodes contains an invalid address'],

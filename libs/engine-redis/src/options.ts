@@ -15,6 +15,8 @@ export interface SentinelOptions {
   readonly username?: string;
   /** The password for the sentinels. */
   readonly password?: string;
+  /** Waits until the healthy replicas have each write, so that a failover loses nothing. Default: true. */
+  readonly waitForReplicas?: boolean;
 }
 
 interface Address {
@@ -282,9 +284,11 @@ const PORT = 6_379;
 const SENTINEL_PORT = 26_379;
 
 function sentinelOf(options: SentinelOptions): NonNullable<RedisSettings['sentinel']> {
-  const { name, nodes } = options;
+  const { name, nodes, waitForReplicas = true } = options;
   if (typeof name !== 'string' || name === '') throw misuse('sentinel.name must be the name of the monitored primary');
   if (!Array.isArray(nodes) || nodes.length === 0) throw misuse('sentinel.nodes must list at least one "host:port"');
+  if (typeof waitForReplicas !== 'boolean')
+    throw misuse(`sentinel.waitForReplicas must be true or false, got ${JSON.stringify(waitForReplicas)}`);
   return { ...options, nodes: options.nodes.map((node) => addressOf(node, SENTINEL_PORT)) };
 }
 

@@ -116,10 +116,12 @@ export class PartitionWriter {
   }
 
   async #append(batch: readonly PendingMessage[]): Promise<void> {
-    const { writes, settings } = this.context;
+    const { writes, replicas, settings } = this.context;
     const { log, end, due, ids, groups, base } = this.keys;
-    // In a cluster, every node receives every notification, so batches are not pushed. Nor are stored jobs.
-    const isPushed = bytesOf(batch) <= MAX_PUSHED_BYTES && settings.nodes.length === 0 && !this.#config.isStored;
+    // In a cluster, every node receives every notification, so batches are not pushed. Nor are stored jobs, or
+    // batches that readers must not see before the replicas.
+    const mayPush = settings.nodes.length === 0 && !this.#config.isStored && replicas === undefined;
+    const isPushed = mayPush && bytesOf(batch) <= MAX_PUSHED_BYTES;
     const { database } = writes;
     const head = {
       number: this.#batchNumber,
@@ -132,7 +134,7 @@ export class PartitionWriter {
     const encoded = encodeBatch(head, batch);
     let admissions: readonly JobAdmission[] | undefined;
     if (this.#config.isStored) {
-      this.#jobs ??= new JobAppender(this.context, this.keys, this.sender, (bytes) => this.onFull(this.keys, bytes));
+      this.#jobs ??= new JobAppender(this.context, this.keys, (bytes) => this.onFull(this.keys, bytes));
       admissions = await this.#jobs.append(keys, encoded, batch);
     } else {
       const append = this.#config.isEssential ? APPEND_WHEN_FULL : APPEND;
@@ -183,7 +185,6 @@ class JobAppender {
   constructor(
     private readonly context: RedisContext,
     keys: PartitionKeys,
-    private readonly sender: string,
     private readonly onFull: (bytes: number) => void,
   ) {
     this.#jobKeys = jobKeys(keys).all;
@@ -199,7 +200,7 @@ class JobAppender {
     const needsOutcome = batch.some(({ onAdmission }) => onAdmission !== undefined);
     const allKeys = [...keys, ...this.#jobKeys];
     for (;;) {
-      const args = [encoded, settings.jobTimeMs?.() ?? '', batch.length, this.sender, needsOutcome ? 1 : 0];
+      const args = [encoded, settings.jobTimeMs?.() ?? '', batch.length, needsOutcome ? 1 : 0];
       const reply = await writes.run(APPEND_JOBS, allKeys, args).catch((reason: unknown) => {
         if (!isOutOfMemory(reason)) throw reason;
         this.onFull(encoded.length);

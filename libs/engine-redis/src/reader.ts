@@ -10,7 +10,7 @@ import type { PartitionKeys } from './keys.js';
 import type { RedisContext } from './context.js';
 import { type PushedBatch, pushedBatch } from './batch-codec.js';
 import { readOffsets } from './read-offsets.js';
-import { PROMOTE_DELAYED, REWIND } from './scripts.js';
+import { PROMOTE_DELAYED, REWIND, STREAM_ORIGIN } from './scripts.js';
 
 /** The size of a read. It adapts to the size of the previous messages. */
 const MAX_READ_MESSAGES = 250;
@@ -251,7 +251,9 @@ export class PartitionReader {
     // The range starts right after the id of the last entry read, so it includes a newer entry at the same offset.
     const last = until === Infinity ? '+' : String(until);
     const range = [this.#keys.log, `${cursor.offset}-${cursor.timeMs + 1}`, last, 'COUNT', count];
-    const entries = (await this.context.reads.command('xrange', range, true)) as readonly unknown[];
+    const { reads } = this.context;
+    // The sender repeats what a failover discards, so a message that no replica has would be delivered twice.
+    const entries = (await reads.replicated(reads.command('xrange', range, true))) as readonly unknown[];
     let bytes = 0;
     let isExhausted = entries.length < count;
     for (const entry of entries) {
@@ -283,6 +285,14 @@ export class PartitionReader {
     if (missed === undefined || config.isCompact || config.isWork || this.#isStopped) return;
     const { channel, partition, progress } = this.#assigned;
     missed({ channel, partition, from: this.#cursor.offset, until, finished: progress.finished });
+    this.#checkForLostStream(this.#cursor.offset).catch(() => {}); // Health counts the missed messages in any case.
+  }
+
+  /** Tells a stream that was deleted, or has expired, from one that was trimmed. */
+  async #checkForLostStream(missedOffset: number): Promise<void> {
+    const { reads, lostStreams } = this.context;
+    const origin = await reads.run(STREAM_ORIGIN, [this.#keys.log, this.#keys.end], []);
+    if (Number(origin) > missedOffset) lostStreams.add(this.#keys);
   }
 
   async #recover(): Promise<void> {

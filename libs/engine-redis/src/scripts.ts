@@ -42,7 +42,7 @@ export interface AppendHooks {
  */
 export const appendBody = (hooks: AppendHooks = {}): string => `
 local args = cmsgpack.unpack(ARGV[1])
-if tonumber(args[1]) <= tonumber(redis.call('GET', KEYS[4]) or 0) then
+if tonumber(args[1]) <= tonumber(redis.call('HGET', KEYS[4], 'batch') or 0) then
   redis.call('PEXPIRE', KEYS[4], '600000') -- A write, so that WAITAOF also waits for the earlier attempt.
   return ${hooks.repeatedResult ?? '0'}
 end
@@ -78,7 +78,8 @@ while at <= size do
     ${hooks.afterEntry ?? ''}
   end
 end
-redis.call('SET', KEYS[4], args[1], 'PX', '600000')
+redis.call('HSET', KEYS[4], 'batch', args[1])
+redis.call('PEXPIRE', KEYS[4], '600000')
 if seq > before then
   redis.call('SET', KEYS[2], text(seq))
   expire(KEYS[1], KEYS[3], args[3])
@@ -108,7 +109,7 @@ export const DELAYED_PREFIX_BYTES = 24;
 export const PROMOTE_DELAYED = workerScript(`
 local now, seq = now_ms(), end_of(KEYS[2])
 local due = redis.call('ZRANGEBYSCORE', KEYS[3], '-inf', text(now), 'LIMIT', '0', '100')
-local is_stored = #due > 0 and (redis.call('GET', string.sub(KEYS[1], 1, -4) .. 'jobs:state') or 'disowned') ~= 'disowned'
+local is_stored = #due > 0 and (store_state(KEYS[1]) or 'disowned') ~= 'disowned'
 if is_stored then due = {} end
 if #due > 0 then restore_groups(KEYS[1], KEYS[4], seq) end
 for _, message in ipairs(due) do
@@ -208,6 +209,11 @@ local function start_position(log, last, stored, committed)
   -- The group is new, or an operator has moved it.
   return math.max(stored, start)
 end`;
+
+/** Keys: log, end. Returns the offset at which the stream was created, or the end if it does not exist. */
+export const STREAM_ORIGIN = script(`${START_POSITION}
+local last = end_of(KEYS[2])
+return created_at(KEYS[1], last) or last`);
 
 /**
  * Acquires a partition's lease unless another member has it. Keys: log, lease, end, groups. Arguments: group, member,

@@ -96,11 +96,13 @@ export class RedisSubscription implements Subscription {
   }
 
   status(): SubscriptionStatus {
-    const { inFlight, stalledMs, failure, notice } = this.#dispatcher;
+    const { inFlight, stalledMs, failure } = this.#dispatcher;
+    const loss = this.context.lostStreams.noticeFor(this.options.channels);
+    const notice = [this.#dispatcher.notice ?? [], loss ?? []].flat().join('; ');
     const assigned = [...this.#readers.keys()];
     const reason = this.#state === 'closed' ? undefined : (this.#lastError() ?? failure);
     if (reason !== undefined) return { state: 'failed', reason, inFlight, stalledMs, assigned };
-    return { state: this.#state, ...(notice !== undefined && { notice }), inFlight, stalledMs, assigned };
+    return { state: this.#state, ...(notice !== '' && { notice }), inFlight, stalledMs, assigned };
   }
 
   pause(): void {

@@ -1,12 +1,14 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { call, json } from '@trunkline/bus';
 import type { RedisOptions } from '@trunkline/engine-redis';
-import { type RedisServer, describeUnless, freePort, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import {
+  type RedisServer,
+  describeUnless,
+  startRedisCluster,
+  startRedisSentinel,
+  until,
+  whyLeftOut,
+} from '@trunkline/testing';
 import { RedisFixture } from './redis-fixture.js';
 
 const WAIT_MS = 60_000;
@@ -72,20 +74,11 @@ describeUnless(whyLeftOut('redis-server'), 'calls on Redis', () => {
   it(
     'run once each across a Sentinel failover',
     async () => {
-      const primary = await fixture.server();
-      const replica = await fixture.server('--replicaof', '127.0.0.1', String(primary.port));
-      await until('the replica is in sync', () => replica.cli('info', 'replication').includes('master_link_status:up'));
-      const [port, dir] = [await freePort(), mkdtempSync(join(tmpdir(), 'trunkline-redis-'))];
-      fixture.defer(() => rmSync(dir, { recursive: true, force: true }));
-      const config = join(dir, 'sentinel.conf');
-      writeFileSync(config, `port ${port}\nbind 127.0.0.1\nsentinel monitor bus 127.0.0.1 ${primary.port} 1\n`);
-      const sentinel = spawn('redis-server', [config, '--sentinel'], { stdio: 'ignore' });
-      const exited = once(sentinel, 'exit');
-      fixture.defer(() => (sentinel.kill('SIGKILL'), exited));
-      const command = (...args: string[]) => primary.cli('-p', String(port), 'sentinel', ...args);
-      await until('the sentinel knows the replica', () => command('replicas', 'bus').includes(String(replica.port)));
-      await expectEachRunsOnce({ sentinel: { name: 'bus', nodes: [`127.0.0.1:${port}`] } }, primary, async () => {
-        await until('the failover starts', () => command('failover', 'bus').startsWith('OK'), WAIT_MS);
+      const group = await startRedisSentinel({}, '--appendonly', 'no');
+      fixture.defer(() => group.close());
+      await expectEachRunsOnce({ sentinel: group.address }, group.primary(), async () => {
+        await group.failOver();
+        const replica = group.servers[1]!;
         await until('a process has moved', () => replica.cli('pubsub', 'channels').includes(':router:'), WAIT_MS);
       });
     },

@@ -1,4 +1,3 @@
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
@@ -60,25 +59,6 @@ describeUnless(whyLeftOut('redis-server'), 'connecting to Redis', () => {
     await until('the message arrives', () => values.includes('after'));
     expect(replica.cli('xrange', 'tl:{orders/0}:log', '-', '+')).toContain('after');
     await until('notifications come from the new primary', () => replica.cli('pubsub', 'channels').includes('orders'));
-  });
-
-  it('follows a Sentinel failover', async () => {
-    const { primary, replica, caughtUp } = await replicated();
-    const port = await freePort();
-    const config = tempFile(`port ${port}\nbind 127.0.0.1\nsentinel monitor bus 127.0.0.1 ${primary.port} 1\n`);
-    const sentinel = spawn('redis-server', [config, '--sentinel'], { stdio: 'ignore' });
-    const exited = once(sentinel, 'exit');
-    fixture.defer(() => (sentinel.kill('SIGKILL'), exited));
-    const command = (...args: string[]): string => primary.cli('-p', String(port), 'sentinel', ...args);
-    await until('the sentinel knows the replica', () => command('replicas', 'bus').includes(String(replica.port)));
-    const engine = await fixture.engine({ sentinel: { name: 'bus', nodes: [`127.0.0.1:${port}`] } });
-    const values = await roundTrip(engine);
-    await caughtUp();
-    await until('the failover starts', () => command('failover', 'bus').startsWith('OK'));
-    await until('the engine is on the new primary', () => replica.cli('client', 'list').includes('trunkline-writes'));
-    await publish(engine, 'orders', ['after']);
-    await until('the message arrives', () => values.includes('after'));
-    expect(replica.cli('xrange', 'tl:{orders/0}:log', '-', '+')).toContain('after');
   });
 
   it('works for an ACL user without dangerous commands', async () => {

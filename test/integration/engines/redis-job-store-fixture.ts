@@ -54,7 +54,7 @@ export async function startRelay(server: RedisServer) {
     listener.close();
   };
   const open = () => new Promise<void>((resolve) => listener.listen(port, '127.0.0.1', resolve));
-  const relay = { url: `redis://127.0.0.1:${port}`, lose: undefined as string | undefined, open, close };
+  const relay = { url: `redis://127.0.0.1:${port}`, lose: undefined as string | undefined, onLoss() {}, open, close };
   const sockets = new Set<Socket>();
   const listener = createServer((client) => {
     const upstream = connect(server.port, '127.0.0.1');
@@ -67,6 +67,7 @@ export async function startRelay(server: RedisServer) {
     client.pipe(upstream).on('data', (data: Buffer) => {
       if (relay.lose === undefined || !data.includes(relay.lose)) return void client.write(data);
       relay.lose = undefined;
+      relay.onLoss();
       client.destroy();
     });
   });

@@ -7,7 +7,12 @@ import { withSlotGuard } from './slot-guard.js';
 import { Watchdog } from './watchdog.js';
 import { asTrunklineError } from '../errors.js';
 import type { RedisSettings } from '../options.js';
-import type { Script } from '../script.js';
+import { type Script, isStoring } from '../script.js';
+
+export interface Replication {
+  /** Resolves once a failover would keep all that the server at this `ip:port` has done so far. */
+  confirm(server: string | undefined): Promise<void>;
+}
 
 /**
  * A connection that reconnects by itself (in a cluster, one per node). Commands are never resent: those in flight
@@ -25,6 +30,7 @@ export class Connection {
   constructor(
     private readonly settings: RedisSettings,
     name: string,
+    private readonly replication?: Replication,
   ) {
     this.client = createClient(settings, `trunkline-${name}${CONNECTION_MARK}`);
     this.client.on('ready', () => {
@@ -39,6 +45,13 @@ export class Connection {
   /** The number of the selected database. A cluster has only one. */
   get database(): number {
     return 'nodes' in this.client ? 0 : (this.client.options.db ?? 0);
+  }
+
+  /** The `ip:port` of a single server, while the connection is ready. */
+  get server(): string | undefined {
+    const { client } = this;
+    if (!('stream' in client) || !isReady(client)) return undefined;
+    return `${client.stream.remoteAddress}:${client.stream.remotePort}`;
   }
 
   /** Why the connection is unusable, if it is. */
@@ -110,7 +123,23 @@ export class Connection {
   }
 
   /** Runs a script. With `asBytes`, strings in the reply are Buffers. Rejects with a `TrunklineError`. */
-  async run(script: Script, keys: readonly string[], args: readonly Argument[], asBytes = false): Promise<unknown> {
+  run(script: Script, keys: readonly string[], args: readonly Argument[], asBytes = false): Promise<unknown> {
+    const reply = this.#run(script, keys, args, asBytes);
+    return isStoring(script) ? this.replicated(reply) : reply;
+  }
+
+  /**
+   * Holds back the reply to a command that was just sent until the replicas, if it waits for any, have what the command
+   * wrote or read. In a failover it rejects, as if the reply was lost.
+   */
+  replicated(reply: Promise<unknown>): Promise<unknown> {
+    const { replication } = this;
+    if (replication === undefined) return reply;
+    const { server } = this;
+    return reply.then((value) => replication.confirm(server).then(() => value));
+  }
+
+  async #run(script: Script, keys: readonly string[], args: readonly Argument[], asBytes: boolean): Promise<unknown> {
     if (this.client.isCluster) [script, keys] = withSlotGuard(script, keys);
     const all = [keys.length, ...keys, ...args];
     try {

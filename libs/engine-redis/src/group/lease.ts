@@ -271,6 +271,7 @@ export class Lease {
   #lose(cause: LeaseLoss): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
+    if (cause === 'truncated') this.context.lostStreams.add(this.keys);
     const { busy, position, progress } = this.assigned;
     this.events.lost(cause, busy || encodeProgress(position, progress) !== this.#committedProgress);
   }

@@ -8,24 +8,24 @@ const MAX_SKIPPED_POLLS = 24;
 
 /**
  * Renews the memberships of workers. Keys: each partition's state. Arguments: for each, the ms for which its workers
- * count as members and then their names, one to a line. Returns a hash of its state and end, or 0 if something is due
- * or missing. lua/lib/partition.lua describes the state.
+ * count as members and then their names, one to a line. Returns a hash of its state, its end and the number of missing
+ * keys, or 0 if something is due. lua/lib/partition.lua describes the state.
  */
 export const CHECK_QUEUES = workerScript(`
-local now, strings, indexes, results = now_ms(), {}, {}, {}
+local now, strings, others, results = now_ms(), {}, {}, {}
 for at, key in ipairs(KEYS) do
   strings[2 * at - 1], strings[2 * at] = key, string.sub(key, 1, -11) .. 'end'
-  indexes[at] = string.sub(key, 1, -6) .. 'index'
+  for _, name in ipairs({ 'log', 'jobs:records', 'jobs:index' }) do others[#others + 1] = string.sub(key, 1, -11) .. name end
 end
-local values, has_indexes = redis.call('MGET', unpack(strings)), redis.call('EXISTS', unpack(indexes)) == #KEYS
+local values, missing = redis.call('MGET', unpack(strings)), #others - redis.call('EXISTS', unpack(others))
 for at, key in ipairs(KEYS) do
   local stored, lines, members = values[2 * at - 1], string.gmatch(ARGV[at], '[^\\n]+'), {}
   local until_ms = text(now + lines())
   for worker in lines do members[#members + 1], members[#members + 2] = until_ms, worker end
-  local state = has_indexes and stored and cmsgpack.unpack(stored)
+  local state = stored and cmsgpack.unpack(stored)
   local is_idle = type(state) == 'table' and math.min(state[8], state[9]) > now
     and redis.call('ZADD', string.sub(key, 1, -6) .. 'workers', 'XX', 'CH', unpack(members)) == #members / 2
-  results[at] = is_idle and redis.sha1hex(stored .. (values[2 * at] or '')) or 0
+  results[at] = is_idle and redis.sha1hex(stored .. (values[2 * at] or '') .. ' ' .. missing) or 0
 end
 return results`);
 

@@ -115,6 +115,7 @@ export class QueueMonitor {
     this.#wake(reader.integer() === 1 ? undefined : kinds);
     if (reader.integer() === 1) this.queue.freed(partition, 0);
     const others = new Set(readList(reader, () => reader.text()));
+    if (reader.integer() === 1) this.queue.context.lostStreams.addJobs(partition.keys);
     for (const { channel } of this.#workers) others.delete(channel);
     const { detector, idleCheck } = this.#monitorOf(partition);
     idleCheck.isIdle = kinds.length === 0 && others.size === 0;

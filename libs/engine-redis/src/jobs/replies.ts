@@ -41,7 +41,12 @@ export function readCounts(reader: ValueReader): Record<JobState, number> {
 }
 
 /** Reads the result of claim.lua. */
-export function readClaimedJobs(reader: ValueReader, channel: string, partition: number): ClaimedJob[] {
+export function readClaimedJobs(
+  reader: ValueReader,
+  channel: string,
+  partition: number,
+  onDeleted: () => void,
+): ClaimedJob[] {
   reader.count();
   const batches = readList(reader, () => readBatch(reader, channel, partition));
   const jobs: ClaimedJob[] = [];
@@ -59,7 +64,10 @@ export function readClaimedJobs(reader: ValueReader, channel: string, partition:
     const records = reader.isAtInteger ? recordsAt(batches, reader.integer(), size) : readList(reader, readEntry);
     for (let at = 0; at < size; at++) {
       const record = records[at];
-      if (record === undefined) continue;
+      if (record === undefined) {
+        onDeleted();
+        continue;
+      }
       const job = { token: token + at, id: ids[at], kind, starts, attempt, crashes, isRestarted, failures, record };
       jobs.push(history === FIRST_DELIVERY ? job : { ...job, ...history });
     }

@@ -62,6 +62,10 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
     this.channel = `${this.name}~`;
   }
 
+  get notice(): string | undefined {
+    return this.queue.context.lostStreams.noticeFor([this.queue.channel]);
+  }
+
   /** Call `close` if it rejects. */
   async start(): Promise<void> {
     const { presence } = this.queue.context;
@@ -199,7 +203,8 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
       const partition = partitions[index]!;
       const args = [this.name, number, this.leaseMs, this.graceMs, ...demandArguments(demand)];
       try {
-        const jobs = readClaimedJobs(await partition.request('claim', args), this.queue.channel, index);
+        const onDeleted = (): void => this.queue.context.lostStreams.addJobs(partition.keys);
+        const jobs = readClaimedJobs(await partition.request('claim', args), this.queue.channel, index, onDeleted);
         if (jobs.length > 0) return jobs;
       } catch (reason) {
         this.#lostClaim = { partition, number };

@@ -248,6 +248,8 @@ export interface JobWorker {
   readonly keyedLeaseMs?: number;
   /** Its calls need no I/O, so the caller neither prefetches jobs nor batches calls. Default: false. */
   readonly isLocal?: boolean;
+  /** For health: a problem that does not stop the worker, such as jobs that the server has lost. */
+  readonly notice?: string | undefined;
   /**
    * Waits, without polling, until it has leased at least one job or the signal is aborted; the result may then be empty.
    * A key's jobs are adjacent and in order. `sinceMs` is a time on the engine's monotonic clock, shortly before the leases

@@ -164,8 +164,8 @@ class JobSubscription implements Subscription {
     if (reason !== undefined && status.state === 'running') return { ...status, state: 'failed', reason };
     const { notice, problem } = (this.#closed === undefined && this.#unhandled?.read(status.state)) || {};
     if (problem !== undefined && status.state === 'running') return { ...status, state: 'failed', reason: problem };
-    if (notice === undefined) return status;
-    return { ...status, notice: status.notice === undefined ? notice : `${status.notice}; ${notice}` };
+    const notices = [status.notice, notice, this.worker.notice].filter((each) => each !== undefined);
+    return notices.length === 0 ? status : { ...status, notice: notices.join('; ') };
   }
 
   pause(): void {

@@ -1,13 +1,13 @@
 -- The parts of the append that index its entries.
--- KEYS[4] and KEYS[5] are its sender and ids. ARGV[1] is its batch, ARGV[3] the number of its messages, ARGV[4] its
--- sender's id, and ARGV[5] is '1' if the sender needs the admissions.
+-- KEYS[4] and KEYS[5] are its sender and ids. ARGV[1] is its batch, ARGV[3] the number of its messages, and ARGV[4]
+-- is '1' if the sender needs the admissions.
 -- Result: 1 if nothing was appended and the call must be repeated. Otherwise a letter for each message (added, taken, full
 -- or unknown), or '' if all were added.
 local storage = require('lib.storage')
 
 local now = storage.now
 
-local outcome_key, needs_outcome = string.sub(storage.state_key, 1, -6) .. 'outcome:' .. ARGV[4], ARGV[5] == '1'
+local sender_key, needs_outcome = KEYS[4], ARGV[4] == '1'
 local is_indexing, outcome = false, ''
 -- Loading a module reads the state, which may fail, so `prepare_append` sets these.
 local indexing, discards
@@ -27,7 +27,7 @@ local function append_result() return outcome end
 
 -- The result for a batch that was appended before.
 local function repeated_result(number)
-  local stored = needs_outcome and redis.call('GET', outcome_key) or ''
+  local stored = needs_outcome and redis.call('HGET', sender_key, 'outcome') or ''
   if string.sub(stored, 1, #number + 1) == number .. ' ' then outcome = string.sub(stored, #number + 2) end
   return append_result()
 end
@@ -78,7 +78,7 @@ local function index_appended(number, before, last)
       require('lib.steps').commit()
     end)
   if not is_indexing or skipped[1] or next(discards) then outcome = describe_outcome(before, last) end
-  if needs_outcome and outcome ~= '' then redis.call('SET', outcome_key, number .. ' ' .. outcome, 'PX', '600000') end
+  if needs_outcome and outcome ~= '' then redis.call('HSET', sender_key, 'outcome', number .. ' ' .. outcome) end
   -- Idle workers respond to any other notification with a request, which continues the work.
   if not is_indexing then return '' end
   local events = require('lib.events')

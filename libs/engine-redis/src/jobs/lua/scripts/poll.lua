@@ -1,7 +1,7 @@
 -- Registers the workers of a process, and finds out what they have to do.
 -- Arguments: for how many ms they count as members, then the workers.
 -- Result: { the ms until the next poll, the kinds with ready jobs, 1 if that list is incomplete, 1 if the log has entries
--- that no job needs, the channels of the workers whose subscriptions to check }.
+-- that no job needs, the channels of the workers whose subscriptions to check, 1 if it lacks entries that jobs need }.
 local events = require('lib.events')
 local idle_workers = require('lib.idle_workers')
 local pending = require('lib.pending')
@@ -44,6 +44,6 @@ return request.respond(function()
     is_spare = is_spare and absent_since == 0
   end
   local poll_ms = math.min(events.wake_in_ms(), has_leases and not is_spare and presence.poll_ms or storage.NEVER)
-  local has_unused = redis.call('XLEN', storage.log_key) > needed
-  return { poll_ms, kinds, #kinds >= storage.STEP_JOBS and 1 or 0, has_unused and 1 or 0, channels }
+  local unused, is_incomplete = redis.call('XLEN', storage.log_key) - needed, #kinds >= storage.STEP_JOBS
+  return { poll_ms, kinds, is_incomplete and 1 or 0, unused > 0 and 1 or 0, channels, unused < 0 and 1 or 0 }
 end)

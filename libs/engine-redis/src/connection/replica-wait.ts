@@ -1,0 +1,145 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { TrunklineError } from '@trunkline/bus/engine';
+import { type Logger, asError } from '@trunkline/kernel';
+import type { RedisSettings } from '../options.js';
+import { Connection, type Replication } from './connection.js';
+import { standingOf } from './sentinels.js';
+
+/** A replica that takes longer to acknowledge a write counts as missing. */
+const REPLICA_TIMEOUT_MS = 1_000;
+/** One that acknowledges within this time counts again. It is shorter, so that a slow replica does not alternate. */
+const PROBE_MS = 500;
+/** A new connection counts the replicas that acknowledge within this time. The probe finds slower ones. */
+const COUNT_MS = 50;
+const CONNECT_POLL_MS = 10;
+/** More replicas than any primary has. */
+const UNCOUNTED = 1_000_000;
+
+/**
+ * Waits until the healthy replicas of Sentinel's primary have all that it has done so far. Sentinel may promote any of
+ * them. `WAIT` blocks its connection, so it has its own, and concurrent callers share one.
+ *
+ * In a planned failover the old primary loses a replica, and accepts writes for seconds that are then discarded. So a
+ * replica is given up only after a query of the sentinels.
+ */
+export class ReplicaWait implements Replication {
+  readonly #waits: Connection;
+  readonly #probes: Connection;
+  #replicas = UNCOUNTED;
+  #running: Promise<unknown> = Promise.resolve();
+  /** The wait that has not been sent yet. It resolves with the server that it covers. */
+  #next: Promise<string | undefined> | undefined;
+  #isOff = false;
+
+  constructor(
+    private readonly settings: RedisSettings,
+    private readonly logger: Logger,
+    /** Called when the engine's connections must look for the primary again. */
+    private readonly onReplaced: () => void,
+  ) {
+    // The time for which Redis blocks a command does not count against its timeout.
+    const blocking = { ...settings, requestTimeoutMs: settings.requestTimeoutMs + REPLICA_TIMEOUT_MS };
+    this.#waits = new Connection(blocking, 'replica-waits');
+    this.#probes = new Connection(blocking, 'replica-probes');
+    this.#waits.client.on('close', () => (this.#replicas = UNCOUNTED));
+  }
+
+  async open(): Promise<void> {
+    await Promise.all([this.#waits.open(), this.#probes.open()]);
+    void this.#probe();
+  }
+
+  close(): void {
+    this.#isOff = true;
+    this.#waits.close();
+    this.#probes.close();
+  }
+
+  async confirm(server: string | undefined): Promise<void> {
+    if (this.#isOff) return;
+    const covered = await this.#nextWait();
+    if (covered !== server && !this.#isOff) throw this.#leave();
+  }
+
+  #nextWait(): Promise<string | undefined> {
+    if (this.#next === undefined) {
+      this.#next = this.#running.then(() => this.#waitForAll());
+      this.#running = this.#next.catch(() => {});
+    }
+    return this.#next;
+  }
+
+  async #waitForAll(): Promise<string | undefined> {
+    // After a failover, the other connections may be back first.
+    for (let ms = 0; this.#waits.server === undefined && !this.#isOff && ms < REPLICA_TIMEOUT_MS; ms += CONNECT_POLL_MS)
+      await delay(CONNECT_POLL_MS);
+    this.#next = undefined;
+    const { server } = this.#waits;
+    const wanted = this.#replicas;
+    if (wanted === 0 || this.#isOff) return server;
+    try {
+      const count = await this.#acknowledged(this.#waits, wanted, wanted === UNCOUNTED ? COUNT_MS : REPLICA_TIMEOUT_MS);
+      if (count < wanted) await this.#continueWith(count, server!);
+    } catch (reason) {
+      const { message } = asError(reason);
+      if (message.includes('WAIT cannot be used with replica')) throw this.#leave();
+      if (!/: (NOPERM|ERR unknown command) /.test(message)) throw reason;
+      const rules = `+wait +publish &${this.settings.prefix}:replicas`;
+      this.logger.warn(`cannot wait for replicas (ACL rules: ${rules}), so a failover may lose messages: ${message}`);
+      this.close();
+    }
+    return server;
+  }
+
+  async #continueWith(count: number, server: string): Promise<void> {
+    const standing = await standingOf(this.settings, server);
+    if (standing === 'failing-over' || server !== this.#waits.server) throw this.#failoverError();
+    if (standing === 'replaced') throw this.#leave();
+    const problems = [
+      ...(this.#replicas === UNCOUNTED ? [] : [`only ${count} of ${this.#replicas} replicas respond`]),
+      ...(standing === 'unknown' ? ['no sentinel responds to SENTINEL MASTER'] : []),
+    ];
+    if (problems.length > 0)
+      this.logger.warn(`Redis at ${this.settings.where}: ${problems.join(', and ')}; a failover may lose messages`);
+    this.#replicas = count;
+  }
+
+  /** Keeps waiting for one more replica, so that a new or recovered one counts immediately. */
+  async #probe(): Promise<void> {
+    while (!this.#isOff) {
+      try {
+        if (this.#replicas === UNCOUNTED) await this.#nextWait();
+        const known = this.#replicas;
+        const count = await this.#acknowledged(this.#probes, known + 1, PROBE_MS);
+        if (this.#probes.server !== this.#waits.server) await delay(PROBE_MS, undefined, { ref: false });
+        else if (count > known) this.#replicas = Math.max(this.#replicas, count);
+      } catch {
+        await delay(PROBE_MS, undefined, { ref: false }); // The waits report errors.
+      }
+    }
+  }
+
+  /** `WAIT` covers all up to its connection's last write. `PUBLISH` counts as one, and needs neither memory nor disk. */
+  async #acknowledged(connection: Connection, replicas: number, timeoutMs: number): Promise<number> {
+    connection.combineWrites();
+    const [, count] = await Promise.all([
+      connection.command('publish', [`${this.settings.prefix}:replicas`, '']),
+      connection.command('wait', [replicas, timeoutMs]),
+    ]);
+    return Number(count);
+  }
+
+  #leave(): TrunklineError {
+    this.#waits.reconnect();
+    this.#probes.reconnect();
+    this.onReplaced();
+    return this.#failoverError();
+  }
+
+  #failoverError(): TrunklineError {
+    return new TrunklineError(
+      'ENGINE_UNAVAILABLE',
+      `Redis at ${this.settings.where}: a failover is in progress; try again`,
+    );
+  }
+}

@@ -1,0 +1,120 @@
+import { expect, it } from '@jest/globals';
+import { queue, text, topic } from '@trunkline/bus';
+import type { RedisOptions } from '@trunkline/engine-redis';
+import { type RedisServer, describeUnless, startRedisSentinel, until, whyLeftOut } from '@trunkline/testing';
+import { RedisFixture, numbered, publish } from './redis-fixture.js';
+
+const WAIT_MS = 45_000;
+const Mail = queue('mail', text());
+const Orders = topic('orders', text());
+const lengthOn = (server: RedisServer) => Number(server.cli('xlen', 'tl:{orders/0}:log'));
+
+describeUnless(whyLeftOut('redis-server'), 'Redis with Sentinel', () => {
+  const fixture = new RedisFixture();
+
+  async function start(counts?: Parameters<typeof startRedisSentinel>[0]) {
+    const group = await startRedisSentinel(counts, '--appendonly', 'no');
+    fixture.defer(() => group.close());
+    return group;
+  }
+
+  async function senderOn(options: RedisOptions) {
+    const engine = await fixture.engine(options);
+    await engine.ensure([{ channel: 'orders' }]);
+    return () => publish(engine, 'orders', ['order']);
+  }
+
+  it.each([
+    { replicas: 1, sentinels: 1 },
+    { replicas: 2, sentinels: 3 },
+  ])('neither loses nor repeats work in a planned failover with %j', async (counts) => {
+    const group = await start(counts);
+    // With several, this is not the sentinel that runs the failover.
+    const sentinel = { ...group.address, nodes: group.address.nodes.slice(-1) };
+    const seen = { jobs: [] as string[], events: [] as string[] };
+    const buses = numbered('instance', 2).map(() => fixture.bus({ sentinel }));
+    for (const bus of buses) {
+      bus.work(Mail, (mail) => void seen.jobs.push(mail));
+      bus.subscribe(Orders, (order) => void seen.events.push(order));
+      await bus.start();
+    }
+    const sender = buses[0]!;
+    const sent: string[] = [];
+    const sends: Promise<unknown>[] = [];
+    const timer = setInterval(() => {
+      const value = `item ${sent.length}`;
+      sent.push(value);
+      sends.push(sender.enqueue(Mail, value, { key: 'ada' }), sender.publish(Orders, value, { key: 'ada' }));
+    }, 10);
+    fixture.defer(() => clearInterval(timer));
+    await until('work is running', () => seen.jobs.length > 50 && seen.events.length > 50, WAIT_MS);
+    await group.failOver();
+    const [primary, sentBefore] = [group.primary(), sent.length];
+    await until('sends reach the new primary', () => lengthOn(primary) > sentBefore, WAIT_MS);
+    clearInterval(timer);
+    await Promise.all(sends);
+
+    expect(lengthOn(primary)).toBe(sent.length);
+    await until('all work is done', () => Object.values(seen).every((all) => all.includes(sent.at(-1)!)), WAIT_MS);
+    expect(seen).toEqual({ jobs: sent, events: sent });
+  });
+
+  it('continues without a frozen replica, and waits for it again once it is back', async () => {
+    const group = await start();
+    const replica = group.servers[1]!;
+    const send = await senderOn({ sentinel: group.address });
+    const losses = () => fixture.warnings.split('only 0 of 1 replicas respond').length - 1;
+    for (const round of [1, 2]) {
+      await until('a send has waited for the replica', async () => {
+        process.kill(replica.pid, 'SIGSTOP');
+        for (let count = 0; count < 20; count++) await send();
+        process.kill(replica.pid, 'SIGCONT');
+        await group.inSync();
+        return losses() === round;
+      });
+    }
+    expect(lengthOn(replica)).toBe(lengthOn(group.primary()));
+  });
+
+  it('starts and sends without a replica', async () => {
+    const group = await start();
+    await group.servers[1]!.kill();
+    await (
+      await senderOn({ sentinel: group.address })
+    )();
+    expect(lengthOn(group.primary())).toBe(1);
+  });
+
+  it('sends after the replica and the sentinels have died together', async () => {
+    const group = await start();
+    const send = await senderOn({ sentinel: group.address });
+    await Promise.all([group.servers[1]!, ...group.sentinels].map((server) => server.kill()));
+    await send();
+    expect(lengthOn(group.servers[0]!)).toBe(1);
+  });
+
+  it('waits with the documented ACL rules, and warns a user who may not', async () => {
+    const group = await start();
+    const rules = ['on', '>secret', '~tl:*', '&tl:*', '+@all', '-@dangerous', '+info'];
+    group.primary().cli('acl', 'setuser', 'app', ...rules);
+    group.primary().cli('acl', 'setuser', 'limited', ...rules, '-wait');
+    group.sentinels[0]!.cli('acl', 'setuser', 'default', '>watch');
+    const login = { sentinel: { ...group.address, password: 'watch' }, password: 'secret' };
+    await (
+      await senderOn({ ...login, username: 'app' })
+    )();
+    expect(fixture.warnings).toBe('');
+    await (
+      await senderOn({ ...login, username: 'limited' })
+    )();
+    expect(fixture.logger.messages('warn')).toEqual([expect.stringContaining('cannot wait for replicas')]);
+  });
+
+  it('does not wait with waitForReplicas: false', async () => {
+    const group = await start();
+    await (
+      await senderOn({ sentinel: { ...group.address, waitForReplicas: false } })
+    )();
+    expect(group.primary().cli('info', 'commandstats')).not.toContain('cmdstat_wait');
+  });
+});
