@@ -1,5 +1,5 @@
 import { type ChannelSpec, type PlannedTopic, TrunklineError } from '@trunkline/bus/engine';
-import { Admin, type Cluster, JOB_STORE_CONFIG, type KafkaError, type TopicImage } from '@trunkline/client';
+import { Admin, type Cluster, JOB_STORE_CONFIG, KafkaError, type TopicImage } from '@trunkline/client';
 import { type Logger, asError, backoffDelayMs, sleep } from '@trunkline/kernel';
 import { BrokerShortage } from './broker-shortage.js';
 import { createPlannedTopics, isOptionalConfig } from './create-topics.js';
@@ -150,7 +150,7 @@ export class Channels {
     for (let attempt = 0; pending.length > 0; attempt++) {
       // After the first attempt this loop has its own backoff, so the client's minimum refresh interval is bypassed.
       const names = pending.map(({ channel }) => channel);
-      if (attempt > 0 || !isRefreshed) await this.cluster.refresh(names, attempt > 0);
+      if (attempt > 0 || !isRefreshed) await this.#refreshUntil(deadlineMs, names, attempt > 0);
       const missing = pending.filter(({ channel }) => !this.#exists(channel));
       const { createTopics, requestTimeoutMs } = this.settings;
       if (!createTopics && missing.length > 0)
@@ -171,6 +171,19 @@ export class Channels {
         throw new TrunklineError('ENGINE_UNAVAILABLE', `topic ${pending[0]!.channel} is not usable yet: ${cause}`);
       }
       await sleep(this.cluster, backoffDelayMs({ initialMs: INITIAL_BACKOFF_MS, maxMs: MAX_BACKOFF_MS }, attempt + 1));
+    }
+  }
+
+  /** One refresh gives up after `requestTimeoutMs`, but a send may wait longer for its topic. */
+  async #refreshUntil(deadlineMs: number, names: readonly string[], haveChanged: boolean): Promise<void> {
+    for (;;) {
+      try {
+        return await this.cluster.refresh(names, haveChanged);
+      } catch (reason) {
+        const { deliveryTimeoutMs, requestTimeoutMs } = this.settings;
+        const hasTime = deliveryTimeoutMs > requestTimeoutMs && this.cluster.ports.clock.monotonicMs() < deadlineMs;
+        if (!hasTime || !(reason instanceof KafkaError) || !reason.retriable) throw reason;
+      }
     }
   }
 

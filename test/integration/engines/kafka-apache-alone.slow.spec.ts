@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, expect, it, jest } from '@jest/globals';
 import { Bus, call, json, queue, topic } from '@trunkline/bus';
 import { KafkaClient } from '@trunkline/client';
@@ -45,5 +46,22 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'Apache Kafka a
       joins.filter(({ groupId }) => new RegExp(`^${name}\\.\\w+$`).test(groupId)).map((join) => join.sessionTimeoutMs);
     const sessions = Object.keys(expected).map((name) => [name, [...new Set(sessionsOf(name))]]);
     expect(Object.fromEntries(sessions)).toEqual(expected);
+  });
+
+  // It comes last, because it leaves the server down.
+  it('gives each send its whole deliveryTimeoutMs in an outage, also on a topic that is new to the process', async () => {
+    const bus = await start({ deliveryTimeoutMs: 5_000, requestTimeoutMs: 3_000 });
+    const [Used, New] = [topic('used', json()), topic('new', json())];
+    await bus.publish(Used, 0, { key: 'k' });
+    await server.kill();
+    const sends = [Used, New].flatMap((contract) =>
+      [0, 1_000, 2_000, 3_000].map(async (afterMs) => {
+        await sleep(afterMs);
+        const sinceMs = performance.now();
+        await expect(bus.publish(contract, 1, { key: 'k' })).rejects.toMatchObject({ code: 'ENGINE_UNAVAILABLE' });
+        return { name: contract.name, afterMs, waitedMs: performance.now() - sinceMs };
+      }),
+    );
+    expect((await Promise.all(sends)).filter(({ waitedMs }) => waitedMs < 4_990)).toEqual([]);
   });
 });

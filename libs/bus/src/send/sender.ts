@@ -1,3 +1,4 @@
+import type { Clock } from '@trunkline/kernel';
 import type { Channels } from '../core/channels.js';
 import type { PayloadCopy } from '../core/messages/claims.js';
 import { isPromise } from '../core/contracts/codec.js';
@@ -6,6 +7,7 @@ import { TrunklineError } from '../core/errors/error.js';
 import { DeliveredMessage } from '../core/messages/message.js';
 import type { EnqueueOptions, SendOptions } from '../core/options/send-options.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
+import { ChannelWaits } from './channel-waits.js';
 import { checkJobOptions } from './job-options.js';
 import type { MessageBuilder, OneWayContract, PreparedMessage } from './message-builder.js';
 import type { SendBatcher } from './send-batcher.js';
@@ -19,6 +21,7 @@ export interface Delays {
 
 interface SenderDependencies {
   readonly channels: Channels;
+  readonly clock: Clock;
   readonly sendPipeline: SendPipeline;
   readonly builder: MessageBuilder;
   readonly claimOrder: SendOrder;
@@ -33,10 +36,11 @@ interface SenderDependencies {
  * The methods throw or reject. They are not `async`, because each `async` layer would cost a promise per message.
  */
 export class Sender {
-  /** The channel creations that sends are waiting for. */
-  readonly #creations = new Set<Promise<void>>();
+  readonly #waits: ChannelWaits;
 
-  constructor(private readonly deps: SenderDependencies) {}
+  constructor(private readonly deps: SenderDependencies) {
+    this.#waits = new ChannelWaits(deps);
+  }
 
   /** Resolves once the engine has stored the message. A tracked queue passes its own `route`. */
   send(
@@ -47,15 +51,12 @@ export class Sender {
   ): Promise<unknown> {
     const creating = this.deps.channels.ready(contract);
     if (creating === undefined) return this.build(contract, payload, options, route);
-    this.#creations.add(creating);
-    const forget = (): void => void this.#creations.delete(creating);
-    creating.then(forget, forget);
-    return creating.then(() => this.build(contract, payload, options, route));
+    return this.#waits.after(contract, creating, () => this.build(contract, payload, options, route));
   }
 
   /** Resolves when the sends that now wait for their channel have continued or failed. */
-  async channelsCreated(): Promise<void> {
-    await Promise.allSettled(this.#creations);
+  channelsCreated(): Promise<void> {
+    return this.#waits.settled();
   }
 
   /** Builds the message inside the send interceptors and passes it to `output`. Does not use the engine. */

@@ -66,7 +66,8 @@ export class ProducerBatch {
   constructor(
     private readonly batchOptions: BatchOptions,
     readonly createdMs: number,
-    readonly deadlineMs: number,
+    /** That of its latest record. */
+    public deadlineMs: number,
   ) {
     this.#builder = new BatchBuilder(batchOptions);
   }

@@ -8,7 +8,7 @@ import type { BatchResponse } from './produce-response.js';
 export class IncompleteBatches {
   /** The estimated size of all incomplete records. */
   bufferedBytes = 0;
-  /** Ordered by age, and therefore by deadline. A split batch stays until its parts are complete. */
+  /** Ordered by age, and therefore roughly by deadline. A split batch stays until its parts are complete. */
   #oldest: BatchNode | undefined;
   #newest: BatchNode | undefined;
 

@@ -155,6 +155,12 @@ describe('retries', () => {
     expect(script.machine.bufferedBytes).toBe(0);
   });
 
+  it('gives each waiting record its own whole deliveryTimeoutMs', () => {
+    const script = known({ deliveryTimeoutMs: 3_000 }).send('a').send('b').wait(50).send('c').wait(2_000).send('d');
+    const failedAfter = (ms: number) => script.wait(ms).text.match(/\w(?= failed:)/g)?.join('');
+    expect([999, 1, 1_999, 1].map(failedAfter)).toEqual(['a', 'abc', 'abc', 'abcd']);
+  });
+
   it('times out an in-flight batch and uses its late response only for sequencing', () => {
     const script = warm({ deliveryTimeoutMs: 1_000 }).send('a').wait(1_000).respond(2).send('b');
     expect(script.text).toMatchInlineSnapshot(`

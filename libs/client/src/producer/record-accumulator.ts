@@ -11,6 +11,12 @@ import type { ProducerSettings } from './producer-options.js';
 import type { ReadyWriters } from './ready-writers.js';
 import { type EncodedRecord, type ParkedRecord, TopicWriters, copyRecord } from './topic-writers.js';
 
+/**
+ * A batch expires with its latest record, so that each gets its whole delivery timeout. It accepts records only for this
+ * share of that timeout after lingering, which bounds the extra wait of its first one.
+ */
+const OPEN_SHARE = 1 / 30;
+
 /** Appends records to batches, and holds records whose topic or partition is not known yet. */
 export class RecordAccumulator {
   parkedCount = 0;
@@ -134,7 +140,8 @@ export class RecordAccumulator {
     const { bytesMax } = record;
     const limit = Math.min(this.settings.maxBatchBytes, writer.maxBatchBytes);
     let batch = writer.waiting.at(-1);
-    if (batch === undefined || !batch.isOpen || batch.sizeBytes + bytesMax > limit) {
+    const openMs = this.settings.lingerMs + this.settings.deliveryTimeoutMs * OPEN_SHARE;
+    if (batch?.isOpen !== true || batch.sizeBytes + bytesMax > limit || nowMs - batch.createdMs > openMs) {
       batch = new ProducerBatch(this.batchOptions, nowMs, deadlineMs);
       writer.waiting.push(batch);
       this.pending.begin(batch, writer);
@@ -143,6 +150,7 @@ export class RecordAccumulator {
     this.ready.add(writer);
     batch.add(record.key, record.value, record.headers, record.timestampMs, record.settled);
     batch.bufferBytes += bytesMax;
+    batch.deadlineMs = Math.max(batch.deadlineMs, deadlineMs);
     if (latches === undefined) return;
     (batch.latches ??= []).push(...latches);
     batch.isUrgent = true;
