@@ -10,6 +10,8 @@ import type { PlanOptions, ResourcePlan } from './core/port/resources.js';
 import { JobFeatures } from './queues/features/job-features.js';
 import { JobAccess } from './queues/job-access.js';
 import { Lifecycle } from './lifecycle/lifecycle.js';
+import { UnmetOptions } from './lifecycle/unmet-options.js';
+import { RetentionWatch } from './losses/retention-watch.js';
 import { LossMonitor } from './losses/loss-monitor.js';
 import { Declarations } from './plan/declarations.js';
 import { planResources } from './plan/plan.js';
@@ -39,12 +41,16 @@ export function assemble(
   const registry: HandlerRegistry = new HandlerRegistry(
     components.service,
     () => lifecycle,
-    (consumer) => losses.watch(consumer),
+    (consumer) => {
+      losses.watch(consumer);
+      unmet.watch(consumer);
+    },
   );
   const { consumers } = registry;
   const beforeSend: Lifecycle['beforeSend'] = (contract, deadline) => lifecycle.beforeSend(contract, deadline);
   const pauses = new GroupPauses(components, () => consumers.values());
   const declarations = new Declarations(components);
+  const unmet = new UnmetOptions(components, declarations);
   const caller = new Caller(components, beforeSend);
   const features = new JobFeatures(components, beforeSend);
   const jobs = new JobAccess(components, beforeSend, features);
@@ -63,7 +69,7 @@ export function assemble(
     losses,
     inbox: components.inbox,
     drainInbox: components.drainInbox,
-    misplaced: new MisplacedChannels(components),
+    checks: [new RetentionWatch(components), new MisplacedChannels(components), unmet],
     routes: components.routes,
     callers: [requests, streams],
     jobs,

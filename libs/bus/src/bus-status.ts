@@ -25,7 +25,7 @@ interface StatusSources {
   readonly jobs: JobAccess;
   readonly subscriptions: Subscriptions;
   readonly declarations: Declarations;
-  readonly misplaced: { readonly notices: readonly string[] };
+  readonly checks: readonly { readonly notices: readonly string[] }[];
 }
 
 /** Collects the health, metrics and contracts of a bus. */
@@ -41,7 +41,7 @@ export class BusStatus {
   }
 
   health(): BusHealth {
-    const { notices } = this.sources.misplaced;
+    const notices = this.sources.checks.flatMap((check) => check.notices);
     return { ...this.#health(), ...(notices.length > 0 && { notices }) };
   }
 

@@ -1,18 +1,25 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, expect, it, jest } from '@jest/globals';
 import { Bus, call, json, queue, topic } from '@trunkline/bus';
-import { KafkaClient } from '@trunkline/client';
+import { Admin, KafkaClient } from '@trunkline/client';
 import { type KafkaOptions, kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { JoinGroup } from '@trunkline/protocol';
-import { type ApacheKafka, apacheKafkaVersion, describeUnless, startApacheKafka, whyLeftOut } from '@trunkline/testing';
+import {
+  type ApacheKafka,
+  apacheKafkaVersion,
+  describeUnless,
+  startApacheKafka,
+  until,
+  whyLeftOut,
+} from '@trunkline/testing';
 import { freePortPair } from '../../conformance/client/brokers.js';
 
 describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'Apache Kafka alone', () => {
   let server: ApacheKafka;
   const buses: Bus[] = [];
   beforeAll(async () => {
-    const properties = { 'group.max.session.timeout.ms': '40000' };
+    const properties = { 'group.max.session.timeout.ms': '40000', 'log.initial.task.delay.ms': '3600000' };
     server = await startApacheKafka({ port: await freePortPair(), properties });
   }, 180_000);
   afterEach(() => Promise.all(buses.splice(0).map((bus) => bus.close())));
@@ -46,6 +53,29 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'Apache Kafka a
       joins.filter(({ groupId }) => new RegExp(`^${name}\\.\\w+$`).test(groupId)).map((join) => join.sessionTimeoutMs);
     const sessions = Object.keys(expected).map((name) => [name, [...new Set(sessionsOf(name))]]);
     expect(Object.fromEntries(sessions)).toEqual(expected);
+  });
+
+  it('reports what it cannot honour, and does not retry a missing feature', async () => {
+    const bus = await start();
+    const Payouts = queue('payouts', json(), { tracked: true, priorities: 3 });
+    let effects = 0;
+    await bus.work(Payouts, (_, message) => message.saveCheckpoint(++effects)).ready();
+    const { id } = await bus.enqueue(Payouts, 1);
+    await expect(bus.job(Payouts, id).result()).rejects.toThrow(/saveCheckpoint.*combined/);
+    const notices = [/priorities between.*combined/, /same key.*combined/].map((text) => expect.stringMatching(text));
+    expect({ effects, notices: bus.health().notices }).toEqual({ effects: 1, notices });
+  });
+
+  it("warns of a job that has used half of its topic's own retention", async () => {
+    const [Old, Recent] = [queue('old', json()), queue('recent', json())];
+    const sender = await start();
+    await Promise.all([sender.enqueue(Old, 1), sender.enqueue(Recent, 1)]);
+    const bus = await start();
+    await Promise.all([bus.enqueue(Old, 2), bus.enqueue(Recent, 2)]);
+    const admin = new Admin(bus.native(KafkaClient).cluster);
+    (await admin.configs.alter([{ type: 'topic', name: 'old', set: { 'retention.ms': '8000' } }])).check();
+    const notices = await until('health has a notice', () => bus.health().notices, 30_000);
+    expect(notices).toEqual([expect.stringMatching(/^queue old: a waiting job has used \d+% of the retention/)]);
   });
 
   // It comes last, because it leaves the server down.

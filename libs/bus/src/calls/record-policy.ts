@@ -2,7 +2,7 @@ import { utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
 import { type Contract, isBroadcastCall } from '../core/contracts/contract.js';
 import type { MessageHeaders } from '../core/engine.js';
-import { TrunklineError } from '../core/errors/error.js';
+import { TrunklineError, USE_COMBINED } from '../core/errors/error.js';
 import { HEADER } from '../core/messages/headers.js';
 import { equalsAscii } from '../core/messages/message.js';
 import type { CallRecord } from '../core/options/call-record.js';
@@ -31,13 +31,17 @@ export class RecordPolicy {
     const { engine } = this.deps;
     if (call.kind !== 'call') throw this.violation(call, `the frames of its ${call.kind}s bypass the router`);
     if (isBroadcastCall(call)) throw this.violation(call, 'a broadcast call has no router');
-    if (engine.capabilities.calls === undefined) throw this.violation(call, `this ${engine.name} engine has no router`);
+    if (engine.capabilities.calls === undefined)
+      throw this.violation(call, `this ${engine.name} engine has no router`, `, or ${USE_COMBINED}`);
   }
 
-  violation(call: AnyCall, cause: string): TrunklineError {
+  violation(call: AnyCall, cause: string, alternative = ''): TrunklineError {
     const setting = this.of(call) === false ? 'false' : "'headers'";
     const detail = `${call.name}: record: ${setting} cannot hold, because ${cause}, so a channel would store its payloads`;
-    return new TrunklineError('UNSUPPORTED', `${detail}; set record: 'payloads' on this call to allow that`);
+    return new TrunklineError(
+      'UNSUPPORTED',
+      `${detail}; set record: 'payloads' on this call to allow that${alternative}`,
+    );
   }
 }
 

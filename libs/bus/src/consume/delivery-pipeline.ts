@@ -4,6 +4,7 @@ import type { BusContext } from '../core/context.js';
 import { decodePayload } from '../core/contracts/decoding.js';
 import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import type { Delivery, Failures } from '../core/engine.js';
+import { engineFor } from '../core/engine-roles.js';
 import { errorSummary } from '../core/errors/error-text.js';
 import { type ErrorCode, Reject, RetryLater, TrunklineError, isStoreUnavailable } from '../core/errors/error.js';
 import { serverFullError } from '../core/errors/server-full.js';
@@ -73,7 +74,7 @@ interface RedeliveryState {
 
 export type PipelineDependencies = Pick<
   BusContext,
-  'clock' | 'random' | 'logger' | 'limits' | 'claims' | 'interceptors' | 'observer'
+  'engine' | 'clock' | 'random' | 'logger' | 'limits' | 'claims' | 'interceptors' | 'observer'
 >;
 
 /**
@@ -262,7 +263,9 @@ export class DeliveryPipeline {
   ): Promise<void> {
     const retry = this.#retries.policyOf(delivery);
     const isFinal =
-      reason instanceof Reject || isPermanent(reason) || retry.never?.some((type) => reason instanceof type);
+      reason instanceof Reject ||
+      isPermanent(reason, this.#deps) ||
+      retry.never?.some((type) => reason instanceof type);
     if (message.aborted !== undefined) {
       const isDeliberate = isFinal === true || reason instanceof RetryLater || isHandlerTimeout(reason);
       const rejection = await interruptionOf(message, isDeliberate, this.#options.tracker);
@@ -349,8 +352,11 @@ function redeliveryStateOf(delivery: Delivery): RedeliveryState | undefined {
 /** Errors that a retry with the same payload cannot fix. */
 const PERMANENT_CODES: readonly ErrorCode[] = ['INVALID_PAYLOAD', 'DECODE_FAILED', 'PAYLOAD_LOST', 'PAYLOAD_REMOVED'];
 
-function isPermanent(reason: unknown): boolean {
-  return reason instanceof TrunklineError && PERMANENT_CODES.includes(reason.code);
+function isPermanent(reason: unknown, { engine }: PipelineDependencies): boolean {
+  if (!(reason instanceof TrunklineError)) return false;
+  // On other servers, an upgrade or the move of a queue may add the feature before the next attempt.
+  if (reason.code === 'UNSUPPORTED') return engineFor(engine, 'rest').capabilities.thirdPartyBroker !== undefined;
+  return PERMANENT_CODES.includes(reason.code);
 }
 
 /** The outage that made a handler fail, unless the handler has chosen its outcome. */

@@ -13,6 +13,7 @@ export class Channels {
   readonly #ready = new Set<string>();
   readonly #creating = new Map<string, Promise<void>>();
   readonly #combination: EngineCombination | undefined;
+  #onContract: ((contract: Contract) => void) | undefined;
 
   constructor(readonly engine: BusEngine) {
     this.#combination = engine.capabilities.combination;
@@ -32,7 +33,15 @@ export class Channels {
       throw new TrunklineError('MISUSE', `${contract.name}: ${difference}; ${advice}`);
     }
     this.declare(contract);
-    if (known === undefined) this.#contracts.set(contract.name, contract);
+    if (known !== undefined) return;
+    this.#contracts.set(contract.name, contract);
+    this.#onContract?.(contract);
+  }
+
+  /** Calls `listener` for each contract that is registered, now or later. It replaces the previous listener. */
+  watchContracts(listener: (contract: Contract) => void): void {
+    this.#onContract = listener;
+    for (const contract of this.#contracts.values()) listener(contract);
   }
 
   /** Tells a combined engine the pattern of a contract's channel. `claim` includes this. */

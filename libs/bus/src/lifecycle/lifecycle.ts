@@ -61,7 +61,8 @@ export interface ManagedComponents {
   readonly pauses: GroupPauses;
   readonly inbox: Inbox;
   readonly drainInbox: Inbox;
-  readonly misplaced: { start(): void; close(): void };
+  /** The sources of the notices in health. */
+  readonly checks: readonly { start(): void; close?(): void }[];
   readonly routes: { close(): Promise<void> };
   readonly discovery: TopicDiscovery;
   readonly announcer: Announcer;
@@ -270,7 +271,7 @@ export class Lifecycle implements HandlerControl {
       if (this.#state !== 'starting') return;
       this.#state = 'running';
       this.#components.announcer.started();
-      this.#components.misplaced.start();
+      for (const check of this.#components.checks) check.start();
       this.#deps.journal?.start();
     } catch (reason) {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
@@ -412,7 +413,7 @@ export class Lifecycle implements HandlerControl {
     const remainingMs = (): number => Math.max(0, untilMs - clock.monotonicMs());
     const patterns = this.#components.discovery.subscribers;
     this.#deps.leftovers.close();
-    this.#components.misplaced.close();
+    for (const check of this.#components.checks) check.close?.();
     await Promise.allSettled([...consumers, ...patterns, delays].map((each) => each.close(deadlineMs)));
     await stopped;
     const wereBuilt = await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), this.#sendsBuilt());

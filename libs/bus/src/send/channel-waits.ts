@@ -21,7 +21,8 @@ export class ChannelWaits {
   after(contract: Contract, creating: Promise<void>, send: () => Promise<unknown>): Promise<unknown> {
     const lateMs = this.#join(contract, creating);
     return creating.then(send, (reason: unknown) => {
-      if (lateMs < MIN_RETRY_MS || !(reason instanceof TrunklineError) || reason.code !== 'ENGINE_UNAVAILABLE') throw reason;
+      if (lateMs < MIN_RETRY_MS || !(reason instanceof TrunklineError) || reason.code !== 'ENGINE_UNAVAILABLE')
+        throw reason;
       return this.#retry(contract, lateMs, reason, send);
     });
   }

@@ -3,7 +3,7 @@ import { type Clock, utf8 } from '@trunkline/kernel';
 import { highChannel } from '../core/channels.js';
 import { type Queue, isTracked } from '../core/contracts/contract.js';
 import type { BusEngine, Dedupe, OutgoingMessage } from '../core/engine.js';
-import { TrunklineError } from '../core/errors/error.js';
+import { TrunklineError, USE_COMBINED } from '../core/errors/error.js';
 import { HEADER } from '../core/messages/headers.js';
 import { typeName, wrongType } from '../core/options/input-types.js';
 import { isJobKind } from '../core/contracts/job-kinds.js';
@@ -147,7 +147,7 @@ export function dedupeOf(name: string, { dedupeId, dedupeMs }: EnqueueOptions, e
     throw new TrunklineError('MISUSE', detail);
   }
   if (!engine.capabilities.dedupes) {
-    const detail = `${name}: dedupeMs needs the dedupes feature, which the ${engine.name} engine lacks; use the worker option idempotent instead`;
+    const detail = `${name}: dedupeMs needs the dedupes feature, which the ${engine.name} engine lacks; use the worker option idempotent instead, or ${USE_COMBINED}`;
     throw new TrunklineError('UNSUPPORTED', detail);
   }
   return { id: `${name} ${dedupeId}`, windowMs: dedupeMs };

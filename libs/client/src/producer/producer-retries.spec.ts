@@ -157,7 +157,11 @@ describe('retries', () => {
 
   it('gives each waiting record its own whole deliveryTimeoutMs', () => {
     const script = known({ deliveryTimeoutMs: 3_000 }).send('a').send('b').wait(50).send('c').wait(2_000).send('d');
-    const failedAfter = (ms: number) => script.wait(ms).text.match(/\w(?= failed:)/g)?.join('');
+    const failedAfter = (ms: number) =>
+      script
+        .wait(ms)
+        .text.match(/\w(?= failed:)/g)
+        ?.join('');
     expect([999, 1, 1_999, 1].map(failedAfter)).toEqual(['a', 'abc', 'abc', 'abcd']);
   });
 

@@ -29,6 +29,7 @@ import { TEST_HOOKS, type TestHooks } from '../module/test-hooks.js';
 import { Chaos } from './chaos.js';
 import { ActivityTracker } from './activity-tracker.js';
 import { AwaitedRetries } from './awaited-retries.js';
+import { type ProductionServers, withCapabilitiesOf } from './production-capabilities.js';
 import { type SentMessage, SentMessages } from './sent-messages.js';
 import { Spies } from './spies.js';
 import { TestClock } from './test-clock.js';
@@ -47,6 +48,11 @@ export interface TestBusOptions {
    * test's process. Default: the memory engine with virtual time.
    */
   readonly engine?: AnyEngine;
+  /**
+   * Removes the features that production lacks: `'apache-kafka'`, `'redis'`, `'trunkline'`, or `{ topics, rest }` for
+   * `combined`. Default: all features of the test's engine.
+   */
+  readonly capabilities?: ProductionServers;
   /** Seeds the random source of ids, retry backoff and chaos. Default: 1. */
   readonly seed?: number;
   /** The initial virtual time. It cannot be combined with `engine`. Default: now. */
@@ -267,20 +273,23 @@ async function undefinedOnError<T>(read: () => Promise<T>): Promise<T | undefine
  * const app = await bus.override(Test.createTestingModule({ imports: [AppModule] })).compile();
  * await app.init();
  */
-export async function createTestBus({ engine, seed = 1, startAt, logger }: TestBusOptions = {}): Promise<TestBus> {
+export async function createTestBus(options: TestBusOptions = {}): Promise<TestBus> {
+  const { engine, capabilities, seed = 1, startAt, logger } = options;
   if (engine !== undefined) {
     // Jest and Vitest mark their fake timer functions with this property.
     if ('clock' in setTimeout) {
       const remedy = 'turn fake timers off, or omit the engine and use bus.time.advance()';
       throw new TrunklineError('MISUSE', `createTestBus: the ${engine.name} engine needs real timers; ${remedy}`);
     }
-    if (startAt === undefined) return new TestBus(engine, nodeClock, seed, logger);
-    throw new TrunklineError(
-      'MISUSE',
-      `createTestBus: startAt cannot be combined with the ${engine.name} engine, which uses real time`,
-    );
+    if (startAt !== undefined)
+      throw new TrunklineError(
+        'MISUSE',
+        `createTestBus: startAt cannot be combined with the ${engine.name} engine, which uses real time`,
+      );
   }
-  const clock = new TestClock(startAt?.getTime() ?? nodeClock.nowMs());
+  const clock = engine === undefined ? new TestClock(startAt?.getTime() ?? nodeClock.nowMs()) : nodeClock;
   const { memory } = await import('@trunkline/engine-memory');
-  return new TestBus(memory({ clock }), clock, seed, logger);
+  const full = engine ?? memory({ clock });
+  const limited = capabilities === undefined ? full : withCapabilitiesOf(capabilities, full, () => memory({ clock }));
+  return new TestBus(limited, clock, seed, logger);
 }

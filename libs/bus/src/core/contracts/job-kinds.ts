@@ -1,7 +1,7 @@
 import { type Codec, bindCodec } from './codec.js';
 import type { Contract, Queue, TrackedQueue } from './contract-types.js';
 import type { MessageHeaders } from '../port/messages.js';
-import { TrunklineError } from '../errors/error.js';
+import { TrunklineError, USE_COMBINED } from '../errors/error.js';
 import { checkContract, checkOptionNames, typeName, wrongType } from '../options/input-types.js';
 import { checkJobName, nameInHeaders } from '../jobs/job-names.js';
 import { type RetryPolicy, retryPolicy } from '../options/retry.js';
@@ -208,6 +208,6 @@ export function needsJobStore(queue: string, feature: string): TrunklineError {
   const cases = 'it is on Apache Kafka or an older broker, its workers own partitions, or it has not moved yet';
   const advice =
     'a running worker moves its queue once no earlier release is connected; see its notice in bus.health()';
-  const detail = `${feature} needs the job store, but this queue is log-based: ${cases} (${advice})`;
+  const detail = `${feature} needs the job store, but this queue is log-based: ${cases} (${advice}); on Apache Kafka, ${USE_COMBINED}`;
   return new TrunklineError('UNSUPPORTED', `${queue}: ${detail}`);
 }

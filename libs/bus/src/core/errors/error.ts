@@ -210,6 +210,9 @@ export class SlowTenant extends RetryLater {
 for (const [name, type] of Object.entries({ TrunklineError, RemoteError, CallFailed, Reject, RetryLater, SlowTenant }))
   shareAcrossCopies(type, name);
 
+/** The advice for a feature of queues or calls that Apache Kafka lacks. */
+export const USE_COMBINED = 'use combined() to keep queues and calls on Redis or a current Trunkline broker';
+
 /** The error for an option that needs a feature which the engine lacks. */
 export function unsupportedFeature(
   engine: { readonly name: string },
@@ -217,7 +220,7 @@ export function unsupportedFeature(
   option: string,
   feature: string,
 ): TrunklineError {
-  const detail = `${name}: ${option} needs the ${feature} feature, which the ${engine.name} engine lacks; use another engine or omit it`;
+  const detail = `${name}: ${option} needs the ${feature} feature, which the ${engine.name} engine lacks; use another engine or omit it; combined() adds a second engine`;
   return new TrunklineError('UNSUPPORTED', detail);
 }
 

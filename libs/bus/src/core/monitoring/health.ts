@@ -61,7 +61,7 @@ export interface BusHealth {
   readonly reason?: string;
   /** Present while a full server rejects the sends of this process. The status is then `down`, with a `reason`. */
   readonly isServerFull?: true;
-  /** Problems that are not failures, and that concern no single handler. Absent if there are none. */
+  /** Problems that are not failures, such as an option that the engine cannot honour. Absent if there are none. */
   readonly notices?: readonly string[];
   readonly pendingRequests: number;
   readonly openStreams: number;

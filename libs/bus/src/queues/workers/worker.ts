@@ -101,7 +101,12 @@ export async function requireJobStore(stores: StoreSelector, queue: AnyQueue, fe
 function jobStoreFeatures(queue: AnyQueue, options: WorkerOptions, kinds: KindRouter): readonly string[] {
   const features: string[] = kinds.names.some((name) => name !== '') ? [KIND_HANDLER] : [];
   features.push(...TENANT_LIMIT_NAMES.filter((name) => options[name] !== undefined));
-  if (queue.maxWaiting !== undefined) features.push('maxWaiting');
+  return [...features, ...jobStoreOptions(queue)];
+}
+
+/** The options of a contract with which a worker cannot start on the log-based store. */
+export function jobStoreOptions(queue: AnyQueue): readonly string[] {
+  const features: string[] = queue.maxWaiting === undefined ? [] : ['maxWaiting'];
   if (!isTracked(queue)) return features;
   if (queue.output !== undefined) features.push('output');
   if (queue.keepFailedMs !== undefined) features.push('a separate retention for failed jobs');

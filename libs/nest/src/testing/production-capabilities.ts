@@ -1,0 +1,54 @@
+import { type BusEngine, TrunklineError, combined } from '@trunkline/bus';
+import { type AnyEngine, type EngineCapabilities, adaptEngine, wrapEngine } from '@trunkline/bus/engine';
+
+type Server = 'trunkline' | 'apache-kafka' | 'redis';
+
+/** One server, or the two of `combined`. */
+export type ProductionServers = Server | { readonly topics: Server; readonly rest: Server };
+
+/** The default of `kafka()` and `redis()`. */
+const MAX_MESSAGE_BYTES = 1_048_576;
+const KAFKA_RETENTION_MS = 604_800_000;
+const APACHE_KAFKA = { sessionMs: 45_000, retentionMs: () => Promise.resolve(KAFKA_RETENTION_MS) };
+
+const MISSING: Readonly<Record<Server, readonly (keyof EngineCapabilities)[]>> = {
+  trunkline: [],
+  'apache-kafka': ['jobs', 'calls', 'leases', 'dedupes', 'rates', 'permits'],
+  redis: ['transactions'],
+};
+
+/** Removes what the servers lack from a test's engine. With two servers, it keeps the topics, and `createRest` the rest. */
+export function withCapabilitiesOf(
+  servers: ProductionServers,
+  engine: AnyEngine,
+  createRest: () => BusEngine,
+): BusEngine {
+  if (typeof servers !== 'object' || servers === null) return restricted(engine, servers);
+  return combined({ topics: restricted(engine, servers.topics), rest: restricted(createRest(), servers.rest) });
+}
+
+function restricted(given: AnyEngine, server: Server): BusEngine {
+  if (!Object.hasOwn(MISSING, server)) {
+    const expected = `one of ${Object.keys(MISSING).join(', ')}, or { topics, rest } with one each`;
+    throw new TrunklineError(
+      'MISUSE',
+      `createTestBus: capabilities must be ${expected}, got ${JSON.stringify(server)}`,
+    );
+  }
+  const engine = adaptEngine(given);
+  const isApache = server === 'apache-kafka';
+  return wrapEngine(engine, {
+    name: `${engine.name} (as ${server})`,
+    get capabilities(): EngineCapabilities {
+      const maxMessageBytes = Math.min(engine.capabilities.maxMessageBytes, MAX_MESSAGE_BYTES);
+      const own = { ...engine.capabilities, maxMessageBytes, ...(isApache && { thirdPartyBroker: APACHE_KAFKA }) };
+      for (const name of MISSING[server]) Reflect.deleteProperty(own, name);
+      return own;
+    },
+    subscribe(options, deliver) {
+      const { mode } = options;
+      if (!isApache || !('leases' in mode)) return engine.subscribe(options, deliver);
+      return engine.subscribe({ ...options, mode: { kind: 'group', group: mode.group } }, deliver);
+    },
+  });
+}
