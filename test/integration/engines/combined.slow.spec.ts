@@ -9,7 +9,14 @@ import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { TrunklineClient, TrunklineServer } from '@trunkline/nest/transport';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { apacheKafkaVersion, describeUnless, startApacheKafka, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import {
+  apacheKafkaVersion,
+  describeUnless,
+  startApacheKafka,
+  startRedis,
+  until,
+  whyLeftOut,
+} from '@trunkline/testing';
 import { Redis } from 'ioredis';
 import { lastValueFrom } from 'rxjs';
 
@@ -50,7 +57,10 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()) ?? whyLeftOut('r
     await Promise.all([bus.start(), sender.start()]);
     await bus.publish(Paid, 'a');
     await until('the handler has failed', () => handler.health().deadLettered === 1, WAIT_MS);
-    const first = async () => (await bus.deadLetters(`${Paid.name}.shop`).list().next()).value;
+    const first = async () => {
+      for await (const { error } of bus.deadLetters(`${Paid.name}.shop`).list()) return error;
+      return undefined;
+    };
     expect(JSON.stringify(await until('the letter is committed', first, WAIT_MS))).toContain('omit cause');
     expect(await sender.backlog(Ship)).toMatchObject({ jobs: 0 });
   });
@@ -72,7 +82,8 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()) ?? whyLeftOut('r
     const Mail = queue('mail', text(), { priorities: true });
     const [other, bus] = [createBus({ engine: onKafka() }), createBus()];
     await other.start();
-    for (const options of [{}, { priority: 'high' }, { delayMs: 3_600_000 }] as const) await other.enqueue(Mail, 'a', options);
+    for (const options of [{}, { priority: 'high' }, { delayMs: 3_600_000 }] as const)
+      await other.enqueue(Mail, 'a', options);
     bus.work(Mail, () => {});
     await bus.start();
     expect(await until('it is reported', () => bus.health().notices, WAIT_MS)).toEqual([
@@ -89,14 +100,14 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()) ?? whyLeftOut('r
     @Controller()
     class Handlers {
       @MessagePattern(`${name}.double`)
-      double({ value }: { value: number }) {
-        seen.push(value);
-        return { value: value * 2 };
+      double({ amount }: { amount: number }) {
+        seen.push(amount);
+        return { amount: amount * 2 };
       }
 
       @EventPattern(`${name}.note`)
-      note({ value }: { value: number }) {
-        seen.push(value);
+      note({ amount }: { amount: number }) {
+        seen.push(amount);
       }
     }
     @Module({ controllers: [Handlers] })
@@ -106,13 +117,16 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()) ?? whyLeftOut('r
     const client = new TrunklineClient({ service: `${name}-client`, engine: onBoth(), ...ofClient });
     opened.push(app, client);
     await app.listen();
-    await lastValueFrom(client.emit(`${name}.note`, { value: 1 }));
-    await lastValueFrom(client.emit(`${name}.double`, { value: 2 }));
-    expect(await lastValueFrom(client.send(`${name}.double`, { value: 3 }))).toEqual({ value: 6 });
+    await lastValueFrom(client.emit(`${name}.note`, { amount: 1 }));
+    await lastValueFrom(client.emit(`${name}.double`, { amount: 2 }));
+    expect(await lastValueFrom(client.send(`${name}.double`, { amount: 3 }))).toEqual({ amount: 6 });
     await until('all are handled', () => seen.length >= 3, WAIT_MS);
     expect(seen).toHaveLength(3);
     const onRest = servers.rest.cli('keys', `*${name}.*`);
-    expect({ events: onRest.includes('.note'), requests: onRest.includes('.double') }).toEqual({ events: false, requests: name !== 'records' });
+    expect({ events: onRest.includes('.note'), requests: onRest.includes('.double') }).toEqual({
+      events: false,
+      requests: name !== 'records',
+    });
   });
 
   it.each([

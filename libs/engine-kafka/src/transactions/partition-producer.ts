@@ -1,4 +1,4 @@
-import { type OutgoingMessage, type PendingRetry, revokedError } from '@trunkline/bus/engine';
+import { type OutgoingMessage, type PendingRetry, TrunklineError, revokedError } from '@trunkline/bus/engine';
 import {
   KafkaError,
   PRODUCER_DEFAULTS,
@@ -12,6 +12,9 @@ import { asTrunklineError } from '../errors.js';
 import { producerOptions } from '../producer-options.js';
 import { headersOf } from '../publisher.js';
 import type { TransactionContext } from './context.js';
+
+/** How long the brokers may take to learn of a topic that was just created. */
+const NEW_TOPIC_MS = 2_000;
 
 /** The time to abort an open transaction. Otherwise the next producer with the same transactional ID aborts it. */
 const CLOSE_TIMEOUT_MS = 1_000;
@@ -66,7 +69,24 @@ export class PartitionProducer {
 
   /** Sends messages in the producer's open transaction. Those without a key or a partition are spread round-robin. */
   async send(producer: Producer, messages: readonly OutgoingMessage[]): Promise<void> {
-    await producer.sendAll(messages.map((message) => this.#recordOf(message)));
+    const { topics } = this.context.cluster.image;
+    const unknown = new Set(messages.filter(({ channel }) => !topics.has(channel)).map(({ channel }) => channel));
+    const sent = producer.sendAll(messages.map((message) => this.#recordOf(message)));
+    await Promise.race([sent, ...[...unknown].map((topic) => this.#requireTopic(topic).then(() => sent))]);
+  }
+
+  /** Another bus may send with this transaction's message as its cause. The producer would wait for a topic of that bus. */
+  async #requireTopic(topic: string): Promise<void> {
+    const { cluster } = this.context;
+    const mayExist = (): Promise<boolean> => cluster.topic(topic).then(Boolean, () => true);
+    if (await mayExist()) return;
+    await sleep(cluster, NEW_TOPIC_MS, this.#closed.signal);
+    if (await mayExist()) return;
+    const advice = 'if it is on another server, omit cause to send it outside the transaction';
+    throw new TrunklineError(
+      'ENGINE_UNAVAILABLE',
+      `${topic}: does not exist on the brokers of the transaction; ${advice}`,
+    );
   }
 
   /** Commits the producer's open transaction together with the group's offset. Call `recover` if it rejects. */
