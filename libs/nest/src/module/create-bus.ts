@@ -21,7 +21,7 @@ export function createBus(options: TrunklineModuleOptions): Bus {
   const { globalEnhancers: _globals, logger = nestLogger(), clock = nodeClock, random = nodeRandom, ...rest } = given;
   const all: BusOptions = { ...rest, engine: sharedEngine(rest.engine), clock, random, logger };
   const api = openTelemetry(traces);
-  const tracer = api && new BusTracer(api, all.engine.name);
+  const tracer = api && new BusTracer(api, all.engine);
   const observer = combineObservers([ISOLATED_BATCHES, tracer ?? {}, all.observer ?? {}], logger);
   const bus = new Bus({ ...(tracer === undefined ? all : withTracing(all, tracer)), observer });
   const registry = registryFor(metrics);

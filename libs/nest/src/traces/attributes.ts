@@ -1,5 +1,5 @@
 import type { Attributes } from '@opentelemetry/api';
-import type { Delivery, HandlerKind, Message, SendKind } from '@trunkline/bus';
+import type { BusEngine, Delivery, HandlerKind, Message, SendKind } from '@trunkline/bus';
 
 /**
  * Attribute names from OpenTelemetry's semantic conventions for messaging (1.45). Those that start with `trunkline.`
@@ -39,9 +39,13 @@ export const OPERATIONS: Readonly<Record<SendKind | HandlerKind, string>> = {
   respondUpload: 'respond',
 };
 
-/** The `messaging.system.name` of an engine. The embedded engine uses the Kafka protocol. */
-export function systemOf(engine: string): string {
-  return engine === 'embedded' ? 'kafka' : engine;
+/** The `messaging.system.name` of each channel of an engine. The embedded engine uses the Kafka protocol. */
+export function systemOf(engine: BusEngine): (channel: string) => string {
+  const { combination } = engine.capabilities;
+  return (channel) => {
+    const { name } = combination?.engines[combination.roleOf(channel) ?? 'topics'] ?? engine;
+    return name === 'embedded' ? 'kafka' : name;
+  };
 }
 
 /** The attributes for a message's partition, offset and attempt. */

@@ -10,6 +10,7 @@ import {
   SimpleSpanProcessor,
   conventions,
 } from '../../../../test/peers/opentelemetry.js';
+import { wrapEngine } from '@trunkline/bus/engine';
 import { memory } from '@trunkline/engine-memory';
 import { utf8 } from '@trunkline/kernel';
 import { until } from '@trunkline/testing';
@@ -21,6 +22,7 @@ import {
   TrunklineModule,
   Work,
   call,
+  combined,
   fixed,
   json,
   queue,
@@ -72,8 +74,8 @@ let app: TestingModule;
 let bus: Bus;
 let engine: BusEngine;
 
-async function start(traces?: boolean): Promise<void> {
-  engine = memory();
+async function start(traces?: boolean, given: BusEngine = memory()): Promise<void> {
+  engine = given;
   app = await Test.createTestingModule({
     imports: [TrunklineModule.forRoot({ service: 'shop', engine, ...(traces !== undefined && { traces }) })],
     providers: [Shop],
@@ -115,6 +117,15 @@ describe('with an SDK', () => {
   afterAll(async () => {
     await provider.shutdown();
     trace.disable();
+  });
+
+  it('a span names the part of a combined engine that holds its channel', async () => {
+    const named = (name: string) => wrapEngine(memory(), { name });
+    await start(undefined, combined({ topics: named('kafka'), rest: named('redis') }));
+    await bus.publish(Placed, 'ada');
+    const names = ['process orders.placed', 'process email.send'];
+    const all = await ended(...names);
+    expect(names.map((name) => all[name]!.attributes[ATTRIBUTE.system])).toEqual(['kafka', 'redis']);
   });
 
   it('one trace covers the first message and the last handler', async () => {

@@ -13,6 +13,7 @@ import {
   errorType,
   headerText,
 } from '@trunkline/bus';
+import { type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
 import { ATTRIBUTE, OPERATIONS, positionAttributes, systemOf } from './attributes.js';
 import { type OpenTelemetry, TRACER } from './open-telemetry.js';
@@ -32,14 +33,14 @@ const WRITE: TextMapSetter<Map<string, Uint8Array>> = {
  */
 export class BusTracer implements BusObserver {
   readonly #tracer: Tracer;
-  readonly #system: string;
+  readonly #systemOf: (channel: string) => string;
 
   constructor(
     readonly api: OpenTelemetry,
-    engine: string,
+    engine: AnyEngine,
   ) {
     this.#tracer = api.trace.getTracer(TRACER);
-    this.#system = systemOf(engine);
+    this.#systemOf = systemOf(adaptEngine(engine));
   }
 
   /** Wraps every send. The span of a request lasts until its response arrives. */
@@ -75,7 +76,10 @@ export class BusTracer implements BusObserver {
     const isCall = OPERATIONS[kind] === 'respond';
     const parent = this.#contextOf(message.headers);
     const spanKind = isCall ? SpanKind.SERVER : SpanKind.CONSUMER;
-    const attributes = { [ATTRIBUTE.messageId]: message.id, ...positionAttributes(this.#system, message) };
+    const attributes = {
+      [ATTRIBUTE.messageId]: message.id,
+      ...positionAttributes(this.#systemOf(message.channel), message),
+    };
     const span = this.#start(OPERATIONS[kind], 'process', exchange, spanKind, parent, attributes);
     const spanContext = trace.setSpan(parent, span);
     const endSpan = (reason?: unknown): void => {
@@ -115,7 +119,10 @@ export class BusTracer implements BusObserver {
   }
 
   repeated(by: HandledBy, delivery: Delivery, reason: string): void {
-    const attributes = { ...positionAttributes(this.#system, delivery), [ATTRIBUTE.repeatReason]: reason };
+    const attributes = {
+      ...positionAttributes(this.#systemOf(delivery.channel), delivery),
+      [ATTRIBUTE.repeatReason]: reason,
+    };
     this.#start(
       'repeat',
       'receive',
@@ -140,14 +147,14 @@ export class BusTracer implements BusObserver {
       { channel },
       SpanKind.CONSUMER,
       parent,
-      positionAttributes(this.#system, frame),
+      positionAttributes(this.#systemOf(frame.channel), frame),
     ).end();
   }
 
   /** Records a retry or a dead letter as an instantaneous span in the message's trace. */
   #settled(operation: string, by: HandledBy, delivery: Delivery, reason: unknown, extra: Attributes): void {
     const attributes = {
-      ...positionAttributes(this.#system, delivery),
+      ...positionAttributes(this.#systemOf(delivery.channel), delivery),
       [ATTRIBUTE.errorType]: errorType(reason),
       ...extra,
     };
@@ -165,7 +172,7 @@ export class BusTracer implements BusObserver {
     links: Link[] = [],
   ): Span {
     const attributes: Attributes = {
-      [ATTRIBUTE.system]: this.#system,
+      [ATTRIBUTE.system]: this.#systemOf(channel),
       [ATTRIBUTE.destination]: channel,
       [ATTRIBUTE.operation]: operation,
       [ATTRIBUTE.operationType]: operationType,

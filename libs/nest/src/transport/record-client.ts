@@ -89,7 +89,7 @@ export class RecordClient {
 
   async start(): Promise<void> {
     const api = openTelemetry(this.#options.traces);
-    this.#tracer = api && new BusTracer(api, this.engine.name);
+    this.#tracer = api && new BusTracer(api, this.engine);
     await this.engine.start();
   }
 
