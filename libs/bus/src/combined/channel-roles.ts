@@ -1,3 +1,4 @@
+import { queueOfWorkers } from '@trunkline/kernel';
 import type { ChannelPattern, EngineRole } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { type Engines, lookUpContract, lookUpGroup } from './channel-lookup.js';
@@ -6,8 +7,6 @@ const OF_TOPICS = /trunkline\.(?:pauses|announcements|journal|tl-checkpoints)$|\
 const OF_REST = /trunkline\.delays$|\.(?:inbox|control|tl-[a-z]+)$/;
 /** Captures the group. */
 const OF_GROUP = /^(.+)\.(?:dead|redriven|(?<=\.workers\.)expired)$/;
-/** The groups of workers and of failure hooks. Captures the queue. */
-const QUEUE_GROUP = /^(.+)\.(?:workers$|failures\.)/;
 /** Names may come from headers and from a console's requests, so the number that are remembered is limited. */
 const FOUND_MAX = 10_000;
 
@@ -89,5 +88,5 @@ export class ChannelRoles {
 /** The group that a channel belongs to, and the queue that the group is named after. */
 function ownersOf(channel: string): Record<'group' | 'queue', string | undefined> {
   const group = OF_GROUP.exec(channel)?.[1];
-  return { group, queue: group === undefined ? undefined : QUEUE_GROUP.exec(group)?.[1] };
+  return { group, queue: group === undefined ? undefined : queueOfWorkers(group) };
 }

@@ -42,6 +42,7 @@ export class QueueRouter implements StoredJobRouter {
   #declare(message: OutgoingMessage): void {
     if (this.#combination === undefined) return;
     const name = contractNameOf(message);
+    if (this.channels.contractOf(name) !== undefined) return;
     const isEvent = message.headers.has(HEADER.external) || message.headers.has(HEADER.eventKind);
     if (isEvent) this.#combination.declare(name, 'topic');
     else if (settingsOf(name, message) !== undefined) this.#combination.declare(name, 'queue');
