@@ -39,13 +39,15 @@ export const OPERATIONS: Readonly<Record<SendKind | HandlerKind, string>> = {
   respondUpload: 'respond',
 };
 
-/** The `messaging.system.name` of each channel of an engine. The embedded engine uses the Kafka protocol. */
-export function systemOf(engine: BusEngine): (channel: string) => string {
+/** The `messaging.system.name` of an engine. The embedded engine uses the Kafka protocol. */
+export function systemOf(engine: string): string {
+  return engine === 'embedded' ? 'kafka' : engine;
+}
+
+/** The system of each channel, which differs on a combined engine. */
+export function systemByChannel(engine: BusEngine): (channel: string) => string {
   const { combination } = engine.capabilities;
-  return (channel) => {
-    const { name } = combination?.engines[combination.roleOf(channel) ?? 'topics'] ?? engine;
-    return name === 'embedded' ? 'kafka' : name;
-  };
+  return (channel) => systemOf((combination?.engines[combination.roleOf(channel) ?? 'topics'] ?? engine).name);
 }
 
 /** The attributes for a message's partition, offset and attempt. */

@@ -15,7 +15,7 @@ import {
 } from '@trunkline/bus';
 import { type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
-import { ATTRIBUTE, OPERATIONS, positionAttributes, systemOf } from './attributes.js';
+import { ATTRIBUTE, OPERATIONS, positionAttributes, systemByChannel } from './attributes.js';
 import { type OpenTelemetry, TRACER } from './open-telemetry.js';
 import { TracedStream, isIterable } from './traced-stream.js';
 
@@ -40,7 +40,7 @@ export class BusTracer implements BusObserver {
     engine: AnyEngine,
   ) {
     this.#tracer = api.trace.getTracer(TRACER);
-    this.#systemOf = systemOf(adaptEngine(engine));
+    this.#systemOf = systemByChannel(adaptEngine(engine));
   }
 
   /** Wraps every send. The span of a request lasts until its response arrives. */
