@@ -98,6 +98,11 @@ export const NIGHTLY = [
     command: 'npm run test:fleet -- --kills no --systems redis-cluster,redis-sentinel',
     programs: ['redis-server'],
   },
+  {
+    name: 'fleet-kafka',
+    command: withKafka('npm run test:fleet -- --systems apache,combined --kills no'),
+    programs: ['redis-server', ...KAFKA],
+  },
   { name: 'simulation', command: 'npm run test:sim' },
   { name: 'fuzz', command: 'npm run test:fuzz' },
   { name: 'smoke', command: withKafka('npm run test:smoke'), programs: ['redis-server', 'nats-server', ...KAFKA] },

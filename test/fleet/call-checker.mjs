@@ -11,32 +11,38 @@ const PROMPT_US = 1_000_000;
 const FROZEN_MS = 5_000;
 /** A failover that delays jobs and events this long, as on a starved machine, leaves a call too little of its timeout. */
 const SLOW_SEND_US = 3_000_000;
+/** Without a router: the session of a responder, after which its partitions move. */
+const SESSION_US = 10_000_000;
 
 const serviceOf = (instance) => instance.replace(/-\d+$/, '');
 const untilNoticed = (period) => ({ ...period, to: period.to + NOTICE_US });
 const overlap = (one, other) => one.from <= other.to && other.from <= one.to;
 
 /** Returns `counts` and `problems`. `all` returns the events of a type. */
-export function checkCalls(all, { isPeer }) {
+export function checkCalls(all, { isPeer, lacksRouter = false }) {
   const runs = runsOf(all);
   const calls = callsOf(all, runs);
   const periods = periodsOf(all, runs);
   const failed = calls.filter(({ failure }) => failure !== undefined);
   const repeated = calls.filter((call) => call.runs.length > 1);
   const describeFailure = ({ id, failure }) => `${id}: ${failure.text}`;
+  const isJudged = (call) => !(lacksRouter && metSilentOwner(call, periods));
   const problems = {
-    'unexplained failed calls': failed.filter((call) => !isFailureExplained(call, periods)).map(describeFailure),
+    'unexplained failed calls': failed
+      .filter((call) => isJudged(call) && !isFailureExplained(call, periods))
+      .map(describeFailure),
     'unexplained repeated calls': repeated
-      .filter((call) => !isRepeatExplained(call, periods))
+      .filter((call) => isJudged(call) && !isRepeatExplained(call, periods))
       .map((call) => describeRuns(call.runs)),
     'refused but run': failed
       .filter((call) => NOT_RUN.has(call.failure.code) && call.runs.length > 0)
       .map(describeFailure),
-    ...(!isPeer && {
-      'silent repeated calls': repeated
-        .filter((call) => isSilentRepeat(all('warning'), call.runs.at(-1)))
-        .map((call) => describeRuns(call.runs)),
-    }),
+    ...(!isPeer &&
+      !lacksRouter && {
+        'silent repeated calls': repeated
+          .filter((call) => isSilentRepeat(all('warning'), call.runs.at(-1)))
+          .map((call) => describeRuns(call.runs)),
+      }),
   };
   const counts = {
     calls: calls.length,
@@ -79,8 +85,18 @@ function periodsOf(all, runs) {
     freezes: [...untilNext(signals('SIGSTOP'), signals('SIGCONT')), ...blocks],
     kills: untilNext(signals('SIGKILL'), all('exit')).map(untilNoticed),
     fulls: untilNext(all('full'), all('drained')).filter(({ rejectsAllWrites }) => rejectsAllWrites),
-    outages: untilNext(all('down'), all('up')).map(untilNoticed),
+    outages: untilNext(all('down'), all('up'))
+      .filter(({ hasCalls = true }) => hasCalls)
+      .map(untilNoticed),
   };
+}
+
+/** Without a router, a request waits for the owner of its partition, and the next owner repeats what was not committed. */
+function metSilentOwner({ service, from, to, runs }, { freezes, kills, outages }) {
+  const atRisk = { from, to: Math.max(to ?? from, ...runs.map(({ at }) => at)) };
+  return [...[...freezes, ...kills].filter(({ instance }) => serviceOf(instance) === service), ...outages].some(
+    (period) => overlap({ from: period.from, to: period.to + SESSION_US }, atRisk),
+  );
 }
 
 function isFailureExplained(call, periods) {

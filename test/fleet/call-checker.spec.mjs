@@ -97,3 +97,12 @@ it.each(['NO_RESPONDER', 'OVERLOADED'])('counts a request that runs after %s, ev
   expect(brokenRules(events)).toEqual(['refused but run']);
   expect(checked(events).counts).toMatchObject({ items: 0, calls: 1, 'failed calls': 1, 'repeated calls': 0 });
 });
+
+it.each([
+  ['a recent stall without a router', stopped('shop-1', 1, 5), true, 0],
+  ['a recent stall with a router', stopped('shop-1', 1, 5), false, 1],
+  ["another service's stall", stopped('documents-1', 1, 15), true, 1],
+  ['an outage of the topics alone', down(9, 20, { isOnlyNode: true, hasCalls: false }), false, 1],
+])('judges a timeout after %s', (_, events, lacksRouter, count) => {
+  expect(check([...events, ...failed('TIMED_OUT')], { lacksRouter }).counts['unexplained failed calls']).toBe(count);
+});

@@ -2,6 +2,9 @@
 import { checkCalls } from './call-checker.mjs';
 import { ACKNOWLEDGEMENT_US, describeRuns, isLogged, isSilentRepeat, runsOf } from './runs.mjs';
 
+/** The default `deliveryTimeoutMs`, less a tolerance for timers. */
+const DELIVERY_US = 29_900_000;
+
 const groupsOf = (items, keyOf) => [...Map.groupBy(items, keyOf).values()];
 const pairsOf = (items) => items.flatMap((later, index) => items.slice(0, index).map((earlier) => [earlier, later]));
 const hasKey = ({ key }) => key !== undefined;
@@ -29,7 +32,7 @@ function runsOnClosedPool(all) {
 }
 
 /** Judges jobs, events and schedules. `all` returns the events of a type. */
-function checkItems(all, { hasKills, isPeer = false }) {
+function checkItems(all, { hasKills, isPeer = false, lacksJobStore = false, startsSlowly = false }) {
   const runs = runsOf(all);
   const runsByItem = groupsOf(runs, ({ id }) => id);
   const repeats = runsByItem.flatMap((ofItem) => ofItem.slice(1).map((run, index) => [ofItem[index], run]));
@@ -42,9 +45,13 @@ function checkItems(all, { hasKills, isPeer = false }) {
   const warnings = all('warning');
   const isSilent = ([, run]) => isSilentRepeat(warnings, run);
   const owed = new Set([...all('sent'), ...runs.filter(({ pattern }) => pattern !== 'schedule')].map(({ id }) => id));
+  const priorities = new Map(all('send').map(({ id, priority }) => [id, priority]));
+  const mustWait = ([earlier, later]) => !lacksJobStore || priorities.get(earlier.id) === priorities.get(later.id);
   const problems = {
     errors: [...all('error').map(({ text }) => text), ...unexpectedExits(all)],
-    'rejected sends': all('rejected').map(({ id, text }) => `${id}: ${text}`),
+    'rejected sends': all('rejected')
+      .filter((rejection) => !(startsSlowly && waitedThroughOutage(all, rejection)))
+      .map(({ id, text }) => `${id}: ${text}`),
     lost: [...owed].filter((id) => !successesById.has(id)),
     failed: all('failed').flatMap(({ workload, count }) => Array(count).fill(`an item of ${workload}`)),
     'unexplained repeats': judgedRepeats.filter((pair) => !isExplained(pair, warnings)).map(describeRuns),
@@ -55,7 +62,7 @@ function checkItems(all, { hasKills, isPeer = false }) {
     ...(!hasKills && { 'succeeded twice': twice.map(describeRuns) }),
     ...(!isPeer && {
       'silent repeats': judgedRepeats.filter(isSilent).map(describeRuns),
-      'overlapping keys': overlappingKeys(runs).map(describeRuns),
+      'overlapping keys': overlappingKeys(runs).filter(mustWait).map(describeRuns),
       'redrives in the topic': all('copy').map(({ id }) => id),
       'out of order': outOfOrder(all, successesById).map(describeRuns),
     }),
@@ -64,10 +71,18 @@ function checkItems(all, { hasKills, isPeer = false }) {
     items: new Set([...owed, ...runs.map(({ id }) => id)]).size,
     ...(all('dead-letter').length > 0 && { redriven: new Set(all('dead-letter').map(({ id }) => id)).size }),
     repeats: repeats.length,
+    ...(lacksJobStore && { 'overlapping priorities': overlappingKeys(runs).filter((pair) => !mustWait(pair)).length }),
     'succeeded twice': twice.length,
     ...Object.fromEntries(Object.entries(problems).map(([rule, { length }]) => [rule, length])),
   };
   return { counts, problems };
+}
+
+/** Whether a send began while a server was down, and got its whole delivery timeout. */
+function waitedThroughOutage(all, { id, at }) {
+  const sentAt = all('send').find((send) => send.id === id).at;
+  const countBefore = (type) => all(type).filter((event) => event.at <= sentAt).length;
+  return countBefore('down') > countBefore('up') && at - sentAt >= DELIVERY_US;
 }
 
 /** The items whose process may have been killed between their dead letter and its acknowledgement, so that both return. */

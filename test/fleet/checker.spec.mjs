@@ -137,3 +137,27 @@ it.each([
 ])('reports under "%s" the event %j', (rule, one) => {
   expect(brokenRules([one])).toEqual([rule]);
 });
+
+it.each([
+  [true, 2, 0],
+  [true, 1, 1],
+  [false, 2, 1],
+])('with lacksJobStore: %s, judges the overlap of priorities 1 and %i', (lacksJobStore, priority, count) => {
+  const sends = [...sent('a', { key: 'k', priority: 1 }), ...sent('b', { key: 'k', priority })];
+  const runs = [...run('p', 1, 3, { key: 'k' }), ...run('q', 2, 4, { id: 'b', key: 'k' })];
+  expect(check([...sends, ...runs], { lacksJobStore }).counts['overlapping keys']).toBe(count);
+});
+
+it.each([
+  [2, 32, 0],
+  [20, 32, 1],
+  [41, 71, 1],
+])('with startsSlowly, judges a send at %i s that is rejected at %i s', (from, to, count) => {
+  const events = [
+    event(1, 'down'),
+    event(40, 'up'),
+    event(from, 'send', { id: 'a' }),
+    event(to, 'rejected', { id: 'a' }),
+  ];
+  expect(check(events, { startsSlowly: true }).counts['rejected sends']).toBe(count);
+});

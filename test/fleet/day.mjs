@@ -14,9 +14,9 @@ export async function runDay({ system, programs, directory, seed, hasKills, isSh
   const log = new EventLog(logPath, 'day');
   const history = new History(logPath);
   const server = await system.startServer(programs.broker, directory);
-  const { library } = system;
+  const { library, exceptions = {} } = system;
   const { blocking } = LIBRARIES[library];
-  const settings = { library, hasTransport, address: server.address, logPath };
+  const settings = { library, hasTransport, exceptions, address: server.address, logPath };
   const workloads = workloadsOf(settings);
   const fleet = new Fleet(programs[library], settings, log);
   let load;
@@ -25,11 +25,11 @@ export async function runDay({ system, programs, directory, seed, hasKills, isSh
     const sender = await fleet.start('web');
     load = new Load(sender, workloads, seed);
     await waitForEveryWorkload(fleet, history, workloads);
-    for (const { run, afterMs, skipsPeers, ...step } of scriptOf({ seed, hasKills, isShort })) {
+    for (const { run, afterMs, skipsPeers, ...step } of scriptOf({ seed, hasKills, isShort, exceptions })) {
       if (skipsPeers && system.isPeer) continue;
       await sleep(afterMs);
       log.write('step', { name: run.name, ...step });
-      await run({ fleet, sender, server, load, blocking, history, log, hasKills }, step);
+      await run({ fleet, sender, server, load, blocking, history, log, hasKills, exceptions }, step);
       await waitForEveryWorkload(fleet, history, workloads);
     }
     load.stop();

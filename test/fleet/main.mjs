@@ -64,7 +64,7 @@ async function judgeDay({ name, hasKills }, programs) {
   const events = await runDay({ system, programs, directory, seed, hasKills, isShort, hasTransport });
   if (logs !== undefined) cpSync(join(directory, 'events.jsonl'), join(logs, `${title}-${seed}.jsonl`));
 
-  const { counts, problems } = check(events, { hasKills, isPeer: system.isPeer });
+  const { counts, problems } = check(events, { hasKills, isPeer: system.isPeer, ...system.exceptions });
   const seconds = Math.round((events.at(-1).at - events[0].at) / 1e6);
   const figures = Object.entries(counts).map(([what, count]) => `${count} ${what}`);
   console.log(`${title}, ${seconds} s: ${figures.join(', ')}`);

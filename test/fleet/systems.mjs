@@ -8,6 +8,7 @@ import { startRedis } from '../../libs/testing/dist/redis-server.js';
 import { ClusterClient } from '../bench/lib/cluster-wire.mjs';
 import { startNats } from '../bench/lib/servers.mjs';
 import { trunklineNodes } from '../bench/lib/three-nodes.mjs';
+import { ALL_EXCEPTIONS, TOPIC_EXCEPTIONS, apacheKafka, besideApacheKafka } from './apache-kafka.mjs';
 import { redisCluster, redisSentinel } from './replicated-redis.mjs';
 import { TIMEOUT_MS } from './wait.mjs';
 
@@ -93,6 +94,8 @@ export const SYSTEMS = {
   redis: { library: 'trunkline', startServer: redisServer },
   'redis-cluster': { library: 'trunkline', startServer: () => redisCluster(REDIS_LIMIT) },
   'redis-sentinel': { library: 'trunkline', startServer: () => redisSentinel(REDIS_LIMIT) },
+  apache: { library: 'trunkline', startServer: apacheKafka, exceptions: ALL_EXCEPTIONS },
+  combined: { library: 'trunkline', startServer: () => besideApacheKafka(redisServer), exceptions: TOPIC_EXCEPTIONS },
   bullmq: { library: 'bullmq', startServer: redisServer, isPeer: true },
   nats: { library: 'nats', startServer: natsServer, isPeer: true },
 };

@@ -27,7 +27,7 @@ export function scale({ fleet }, { instance }) {
 }
 
 /** Replaces one instance while the other is frozen. The successor must start, and handle events, before that ends. */
-export function deployBesideFrozen({ fleet, history, log }, { durationMs, instance }) {
+export function deployBesideFrozen({ fleet, history, log, exceptions }, { durationMs, instance }) {
   return fleet.forEachService(async (service, instances) => {
     const frozen = instances[instance];
     frozen.signal('SIGSTOP');
@@ -35,10 +35,10 @@ export function deployBesideFrozen({ fleet, history, log }, { durationMs, instan
     const replaced = started.then(() => instances.find((other) => other !== frozen).stop());
     const serving = started.then(({ name }) => waitForEventIn(name, history));
     async function thaw() {
-      const isInTime = Promise.race([serving.then(() => true), sleep(MAX_FROZEN_MS, false)]);
+      const [goal, failure] = exceptions.waitsForFrozen ? [started, 'did not start'] : [serving, 'got no event'];
+      const isInTime = Promise.race([goal.then(() => true), sleep(exceptions.maxStallMs ?? MAX_FROZEN_MS, false)]);
       await Promise.all([isInTime, sleep(durationMs)]).finally(() => frozen.signal('SIGCONT'));
-      if (!(await isInTime))
-        log.write('error', { text: `a new instance got no event while ${frozen.name} was frozen` });
+      if (!(await isInTime)) log.write('error', { text: `a new instance ${failure} while ${frozen.name} was frozen` });
     }
     await Promise.all([replaced, serving, thaw()]);
   });

@@ -1,5 +1,5 @@
-// A disturbance is a function of the day, `{ fleet, sender, server, load, blocking, history, log, hasKills }`, and of its step
-// in the script, `{ durationMs, instance }`. It resolves when it is over.
+// A disturbance is a function of the day, `{ fleet, sender, server, load, blocking, history, log, hasKills, exceptions }`,
+// and of its step in the script, `{ durationMs, instance }`. It resolves when it is over.
 import { deploy, deployBesideFrozen, scale, scaleDuringLongEvents } from './deploys.mjs';
 import { full } from './full.mjs';
 import { kill } from './kill.mjs';
@@ -10,11 +10,11 @@ import { block, pause } from './stalls.mjs';
 export const DISTURBANCES = [
   { run: deploy },
   { run: scale },
-  { run: deployBesideFrozen, durationMs: [14_000, 40_000], skipsPeers: true },
+  { run: deployBesideFrozen, durationMs: [14_000, 40_000], skipsPeers: true, isStall: true },
   { run: scaleDuringLongEvents, durationMs: [50_000, 70_000], skipsPeers: true, isLong: true },
-  { run: block, durationMs: [14_000, 55_000] },
-  { run: pause, durationMs: [14_000, 55_000] },
+  { run: block, durationMs: [14_000, 55_000], isStall: true },
+  { run: pause, durationMs: [14_000, 55_000], isStall: true },
   { run: restart, durationMs: [12_000, 20_000] },
-  { run: full, skipsPeers: true },
+  { run: full, skipsPeers: true, needsJobStore: true },
   { run: kill, isKill: true },
 ];

@@ -1,4 +1,5 @@
 // One process of a service on Trunkline, with default settings.
+import * as trunkline from 'trunkline';
 import { Bus, Respond, Schedule, Subscribe, TrunklineModule, Work, call, every, json, queue, topic } from 'trunkline';
 import { kafka } from 'trunkline/kafka';
 import { redis } from 'trunkline/redis';
@@ -64,7 +65,12 @@ function providerOf(workload) {
 }
 
 const { service, address } = settings;
-const createEngine = () => (address.brokers === undefined ? redis(address) : kafka(address));
+const engineAt = (server) => (server.brokers === undefined ? redis(server) : kafka(server));
+const { combined } = trunkline; // A named import would fail to bundle against the releases that lack it.
+const createEngine = () =>
+  address.topics === undefined
+    ? engineAt(address)
+    : combined({ topics: engineAt(address.topics), rest: engineAt(address.rest) });
 const engine = createEngine();
 // The sender declares its calls, so that creating its inbox does not count against the timeout of the first ones.
 const calls = handledWorkloads.length > 0 ? [] : [...bindings.values()].flatMap(({ contract }) => contract ?? []);

@@ -21,7 +21,14 @@ export const LIBRARIES = {
   bullmq: { workloads: STORED, blocking: ['render', 'orders'] },
   nats: { workloads: CALLS, blocking: ['preview', 'quote'] },
 };
-export const workloadsOf = ({ library, hasTransport }) =>
-  LIBRARIES[library].workloads.filter(({ isTransport }) => hasTransport || !isTransport);
+export const workloadsOf = ({ library, hasTransport, exceptions }) =>
+  LIBRARIES[library].workloads
+    .filter(({ isTransport }) => hasTransport || !isTransport)
+    .map((workload) => (exceptions.lacksJobStore ? withOuterPriorities(workload) : workload));
 export const isSent = ({ pattern }) => pattern !== 'schedule';
 export const SERVICES = [...new Set(WORKLOADS.map(({ service }) => service))];
+
+function withOuterPriorities(workload) {
+  const outer = (item) => (item.priority > 1 ? { ...item, priority: workload.options.priorities } : item);
+  return { ...workload, item: (between) => outer(workload.item(between)) };
+}
