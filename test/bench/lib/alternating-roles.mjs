@@ -6,11 +6,13 @@ const WARM = 100_000;
 const ROUNDS = 12;
 const PER_ROUND = 25_000;
 
+const startQuickBroker = () => startBroker('os', { 'group.initial.rebalance.delay.ms': 0 });
+
 /** Resolves with the mean rate and CPU time per event of each variant. */
-async function measureOnce(file, variants, scale) {
-  const broker = await startBroker('os', { 'group.initial.rebalance.delay.ms': 0 });
+async function measureOnce({ file, variants, scale = 1, startServer = startQuickBroker }) {
+  const server = await startServer();
   const sides = variants.map((options) => ({
-    role: new Role(file, { port: broker.port, ...options }),
+    role: new Role(file, { port: server.port, address: server.address, ...options }),
     seconds: 0,
     cpuUs: 0,
   }));
@@ -27,14 +29,14 @@ async function measureOnce(file, variants, scale) {
     return sides.map(({ seconds, cpuUs }) => ({ perSecond: 1 / seconds, cpuUs }));
   } finally {
     await Promise.all(sides.map(({ role }) => role.stop()));
-    await broker.stop();
+    await server.stop();
   }
 }
 
 /** Reports the event rate and CPU time of a role with the first of two `variants` of its options, against the second. */
-export async function compareVariants(report, { name, yardstickName, goal, file, variants, runs, scale = 1 }) {
+export async function compareVariants(report, { name, yardstickName, goal, runs, ...setup }) {
   const all = [];
-  for (let run = 0; run < runs; run++) all.push(await measureOnce(file, variants, scale));
+  for (let run = 0; run < runs; run++) all.push(await measureOnce(setup));
   const compare = (field) => ({
     ours: median(all.map(([ours]) => ours[field])),
     yardstickName,

@@ -32,6 +32,7 @@ import { produceFetchSuite } from './produce-fetch.mjs';
 import { jobLatencySuite } from './job-latency.mjs';
 import { redisCommandsSuite } from './redis-commands.mjs';
 import { releaseSuite } from './release.mjs';
+import { replicaWaitSuite } from './replica-wait.mjs';
 import { emailSampleSuite, querySampleSuite } from './samples.mjs';
 import { aclsSuite, tlsSuite } from './security.mjs';
 import { storedSchedulesSuite } from './stored-schedules.mjs';
@@ -124,6 +125,7 @@ export const suites = {
   telemetry: telemetrySuite,
   combined: combinedSuite,
   'event-kinds': eventKindsSuite,
+  'replica-wait': replicaWaitSuite,
   'background-commits': backgroundCommitsSuite,
   'console-search': consoleSearchSuite,
   'log-throughput': logThroughputSuite,
