@@ -1,4 +1,5 @@
 import { lookup } from 'node:dns/promises';
+import { retryAfterStall } from '@trunkline/bus/engine';
 import type { RedisSettings } from '../options.js';
 import { Connection } from './connection.js';
 
@@ -21,12 +22,13 @@ interface View {
 
 /** Queries every sentinel about an `ip:port`, because only the one that runs a planned failover knows about it. */
 export async function standingOf(settings: RedisSettings, server: string): Promise<Standing> {
-  const query = async (nodes: readonly string[]): Promise<View[]> =>
-    (await Promise.all(nodes.map((node) => viewOf(settings, node).catch(() => [])))).flat();
+  const views: View[] = [];
+  const query = (node: string): Promise<void> =>
+    retryAfterStall(settings.clock, TIMEOUT_MS, async () => void views.push(await viewOf(settings, node)));
   const configured = settings.sentinel!.nodes.map(({ host, port }) => hostAndPort(host, port));
-  const views = await query(configured);
+  await Promise.allSettled(configured.map(query));
   const discovered = new Set(views.flatMap(({ peers }) => peers));
-  views.push(...(await query([...discovered].filter((node) => !configured.includes(node)))));
+  await Promise.allSettled([...discovered].filter((node) => !configured.includes(node)).map(query));
   if (views.length === 0) return 'unknown';
   const latest = Math.max(...views.map(({ epoch }) => epoch));
   const current = views.filter(({ epoch }) => epoch === latest);
