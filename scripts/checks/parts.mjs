@@ -44,7 +44,6 @@ const upgrade = { project: 'upgrade', command: 'npm run build && npm run test:up
 export const GATE = [
   // First, so that it runs without the packages of test/package.json, as it does for a user.
   { name: 'unit', project: 'unit', command: 'npm test' },
-  { name: 'format', command: 'npm run format' },
   { name: 'lint', command: 'npm run lint' },
   {
     name: 'lint-scripts',
@@ -72,6 +71,7 @@ export const GATE = [
 
 /** @type {Part[]} */
 export const NIGHTLY = [
+  { name: 'format', command: 'npm run format' },
   { name: 'workflows', command: 'actionlint', programs: ['actionlint', 'shellcheck'] },
   { name: 'example-types', project: 'types', command: 'npm run test:types' },
   {
