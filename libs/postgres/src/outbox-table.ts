@@ -1,8 +1,8 @@
 import { type PreparedMessage, TrunklineError } from '@trunkline/bus';
-import type { Dedupe, PayloadCopy } from '@trunkline/bus/engine';
+import type { Dedupe, EngineRole } from '@trunkline/bus/engine';
 import { DATABASE_NOW_MS } from './database-clock.js';
-import { type RowExtras, checkCopy, decodeHeaders, encodeHeaders } from './outbox-headers.js';
-import { type Sql, rowsOf, tryLock } from './sql.js';
+import { type RowExtras, SERVER_MARK, checkCopy, decodeHeaders, encodeHeaders } from './outbox-headers.js';
+import { type Sql, rowsOf, tryLock, tryLockPart } from './sql.js';
 
 /** An unsent message with its position in the table. */
 export interface OutboxRow extends PreparedMessage, RowExtras {
@@ -11,11 +11,13 @@ export interface OutboxRow extends PreparedMessage, RowExtras {
 
 /** The total size of the values and headers in one batch. The row that crosses the limit is still included. */
 const BATCH_BYTES_MAX = 16_777_216;
+/** The part of the headers that has the server's label. PostgreSQL reads it without loading a payload's copy. */
+const LABEL = 'substr(headers, 1, 64)';
 
 /**
  * The SQL statements of an outbox.
  *
- * One lock covers the whole relay: with `SKIP LOCKED`, two relays could send a key's later message before its earlier
+ * One lock covers a server's rows: with `SKIP LOCKED`, two relays could send a key's later message before its earlier
  * one. Sent rows are deleted, and no position is stored: a sequence assigns numbers before the commit, so a reader that
  * stored the highest one would skip transactions that commit late.
  */
@@ -41,8 +43,7 @@ export class OutboxTable {
   async add(
     sql: Sql,
     { message, dueAtMs }: PreparedMessage,
-    copy: PayloadCopy | undefined,
-    delayMs: number | undefined,
+    { copy, server, delayMs }: Omit<RowExtras, 'isDatabaseTime'> & { readonly delayMs: number | undefined },
   ): Promise<void> {
     const { channel, key, value, headers, dedupe } = message;
     checkCopy(channel, copy);
@@ -54,7 +55,7 @@ export class OutboxTable {
         channel,
         bytea(key),
         bytea(value),
-        encodeHeaders(headers, { copy, isDatabaseTime }),
+        encodeHeaders(headers, { copy, isDatabaseTime, server }),
         isDatabaseTime ? Math.ceil(delayMs) : (dueAtMs ?? null),
         dedupe === undefined ? null : JSON.stringify(dedupe),
       ],
@@ -69,30 +70,58 @@ export class OutboxTable {
   }
 
   /** Takes the relay lock until the transaction ends. Only its holder sends, which preserves the order. */
-  lock(sql: Sql): Promise<boolean> {
-    return tryLock(sql, this.name);
+  lock(sql: Sql, role: EngineRole | undefined): Promise<boolean> {
+    return role === undefined ? tryLock(sql, this.name) : tryLockPart(sql, this.name, role);
   }
 
-  /** The oldest waiting messages, in order, except those of the `skipped` channels. */
-  oldest(sql: Sql, limit: number, skipped: readonly string[]): Promise<readonly OutboxRow[]> {
-    return this.#select(sql, `channel <> ALL(string_to_array($1, ','))`, skipped.join(','), limit);
+  /** The oldest waiting messages, in order, except those of the `skipped` channels and the `foreign` labels. */
+  oldest(
+    sql: Sql,
+    limit: number,
+    skipped: readonly string[],
+    foreign: readonly string[],
+  ): Promise<readonly OutboxRow[]> {
+    return this.#select(sql, `channel <> ALL(string_to_array($1, ','))`, skipped.join(','), foreign, limit);
   }
 
   /** The oldest waiting message of one channel. */
-  async oldestOf(sql: Sql, channel: string): Promise<OutboxRow | undefined> {
-    return (await this.#select(sql, 'channel = $1', channel, 1))[0];
+  oldestOf(sql: Sql, channel: string, foreign: readonly string[]): Promise<readonly OutboxRow[]> {
+    return this.#select(sql, 'channel = $1', channel, foreign, 1);
+  }
+
+  /** The channel of the oldest waiting message, if that has a `foreign` label and is older than `ageMs`. */
+  async strandedChannel(sql: Sql, foreign: readonly string[], ageMs: number): Promise<string | undefined> {
+    const [row] = await rowsOf(
+      sql,
+      `SELECT channel FROM (SELECT * FROM ${this.name} WHERE refused IS NULL ORDER BY position LIMIT 1) AS oldest
+WHERE ${LABEL} LIKE ANY(string_to_array($1, ' ')) AND written_at < now() - interval '${ageMs} milliseconds'`,
+      [labelPatterns(foreign)],
+    );
+    return row?.['channel'] as string | undefined;
+  }
+
+  /** The statement with which an operator lets any relay send the existing rows. */
+  get unlabelStatement(): string {
+    return `UPDATE ${this.name} SET headers = replace(headers, '${SERVER_MARK}', '","')`;
   }
 
   /** Every result column is one word, so that a library that converts names to camel case cannot hide one. */
-  async #select(sql: Sql, condition: string, parameter: string, limit: number): Promise<readonly OutboxRow[]> {
+  async #select(
+    sql: Sql,
+    condition: string,
+    parameter: string,
+    foreign: readonly string[],
+    limit: number,
+  ): Promise<readonly OutboxRow[]> {
     const rows = await rowsOf(
       sql,
       `SELECT position::text AS position, channel, key, value, headers, due_at_ms::text AS due, dedupe FROM (
   SELECT *, sum(bytes) OVER (ORDER BY position) - bytes AS before
   FROM (SELECT *, coalesce(octet_length(value), 0) + octet_length(headers) AS bytes
-    FROM ${this.name} WHERE refused IS NULL AND ${condition} ORDER BY position LIMIT $2) AS next
-) AS sized WHERE before < $3 ORDER BY sized.position`,
-      [parameter, limit, BATCH_BYTES_MAX],
+    FROM ${this.name} WHERE refused IS NULL AND ${condition} AND ${LABEL} NOT LIKE ALL(string_to_array($2, ' '))
+    ORDER BY position LIMIT $3) AS next
+) AS sized WHERE before < $4 ORDER BY sized.position`,
+      [parameter, labelPatterns(foreign), limit, BATCH_BYTES_MAX],
     );
     return rows.map(toOutboxRow);
   }
@@ -111,6 +140,10 @@ export class OutboxTable {
   async clearRejected(sql: Sql): Promise<void> {
     await sql.query(`UPDATE ${this.name} SET refused = NULL WHERE refused IS NOT NULL`, []);
   }
+}
+
+function labelPatterns(prefixes: readonly string[]): string {
+  return prefixes.map((prefix) => `%${SERVER_MARK}${prefix}%`).join(' ');
 }
 
 function bytea(bytes: Uint8Array | null | undefined): Buffer | null {

@@ -36,6 +36,13 @@ export async function tryLock(sql: Sql, table: string): Promise<boolean> {
   return row?.['taken'] === true;
 }
 
+/** Like {@link tryLock} for one part of a table. It excludes the lock of the whole table, but not that of another part. */
+export async function tryLockPart(sql: Sql, table: string, part: string): Promise<boolean> {
+  const text = `SELECT pg_try_advisory_xact_lock_shared(${LOCK_CLASS}, hashtext($1)) AS taken`;
+  const [row] = await rowsOf(sql, text, [table]);
+  return row?.['taken'] === true && (await tryLock(sql, `${table} ${part}`));
+}
+
 /** Explains the usual cause of a transaction that was rolled back although its callback resolved. */
 export const SWALLOWED_ERROR_ADVICE =
   'PostgreSQL aborts a transaction when a statement fails; rethrow the error, or use a SAVEPOINT or ON CONFLICT';

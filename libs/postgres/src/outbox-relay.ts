@@ -1,0 +1,196 @@
+import type { Bus } from '@trunkline/bus';
+import type { EngineRole } from '@trunkline/bus/engine';
+import { type Clock, ExponentialBackoff, type Logger, sleep } from '@trunkline/kernel';
+import { DatabaseClock } from './database-clock.js';
+import { driverError } from './database-errors.js';
+import { HeldChannels } from './held-channels.js';
+import { type SendResult, sendRows } from './outbox-send.js';
+import type { OutboxServers } from './outbox-servers.js';
+import type { OutboxRow, OutboxTable } from './outbox-table.js';
+import { RoleFilter } from './role-filter.js';
+import type { Sql, Transaction } from './sql.js';
+
+export interface RelayDependencies {
+  readonly bus: Pick<Bus, 'prepared' | 'health'>;
+  readonly transaction: Transaction;
+  readonly table: OutboxTable;
+  readonly servers: OutboxServers;
+  readonly batchSize: number;
+  readonly pollMs: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** The longest poll interval while a channel is held. */
+const HELD_POLL_MAX_MS = 1_000;
+/** A row of another bus is reported once it is this old, because that bus may have no relay. */
+const STRANDED_MS = 60_000;
+const STRANDED_CHECK_MS = 5_000;
+
+/** Sends the rows of one server, from its construction until it is closed. Only a combined engine has a `role`. */
+export class OutboxRelay {
+  readonly #backoff = new ExponentialBackoff({ initialMs: 20, maxMs: 1_000 });
+  readonly #databaseClock = new DatabaseClock();
+  readonly #held: HeldChannels;
+  readonly #filter: RoleFilter | undefined;
+  readonly #relaying: Promise<void>;
+  #sleeping: AbortController | undefined;
+  #isClosed = false;
+  #databaseError: string | undefined;
+  #stranded: string | undefined;
+  #strandedCheckedAtMs = -Infinity;
+
+  constructor(
+    private readonly deps: RelayDependencies,
+    private readonly role: EngineRole | undefined,
+  ) {
+    this.#held = new HeldChannels(deps.clock, deps.logger);
+    this.#filter = role && new RoleFilter(role, deps.clock);
+    this.#relaying = this.#relay();
+  }
+
+  get lastError(): string | undefined {
+    return this.#databaseError ?? this.#held.firstError ?? this.#stranded;
+  }
+
+  wake(): void {
+    this.#sleeping?.abort();
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.wake();
+    await this.#relaying;
+  }
+
+  async #relay(): Promise<void> {
+    const { bus } = this.deps;
+    const describeUnsent = (): Promise<string | undefined> => this.#describeUnsent();
+    bus.prepared.relays.add(describeUnsent);
+    while (!this.#isClosed) {
+      try {
+        const hasMore = bus.health().state === 'running' && (await this.#sendBatch());
+        this.#backoff.reset();
+        this.#databaseError = undefined;
+        this.#reportHealth();
+        const pollMs = this.#held.names.length === 0 ? this.deps.pollMs : Math.min(this.deps.pollMs, HELD_POLL_MAX_MS);
+        if (!hasMore && !this.#isClosed) await this.#sleep(pollMs);
+      } catch (reason) {
+        const error = driverError(reason).message;
+        if (this.#databaseError === undefined)
+          this.deps.logger.error('the outbox cannot use its table; retrying', { error });
+        this.#databaseError = error;
+        this.#reportHealth();
+        if (!this.#isClosed) await this.#sleep(this.#backoff.next());
+      }
+    }
+    bus.prepared.relays.delete(describeUnsent);
+    bus.prepared.stalled.delete(this);
+  }
+
+  /** Also wakes the relay if there are committed rows, because the caller is waiting for them. */
+  async #describeUnsent(): Promise<string | undefined> {
+    const outbox = `outbox ${this.deps.table.name}`;
+    try {
+      const [oldest] = await this.deps.transaction((sql) =>
+        this.deps.table.oldest(sql, 1, [], this.deps.servers.foreignLabels()),
+      );
+      if (oldest === undefined) return undefined;
+      this.wake();
+      const cause = this.lastError === undefined ? '' : ` (${this.lastError})`;
+      return `${outbox}: a message for ${oldest.message.channel} has not been relayed${cause}`;
+    } catch (reason) {
+      return `${outbox} cannot be read: ${driverError(reason).message}`;
+    }
+  }
+
+  /** Waits `delayMs`, or until `wake` is called. */
+  #sleep(delayMs: number): Promise<void> {
+    this.#sleeping = new AbortController();
+    return sleep(this.deps.clock, delayMs, this.#sleeping.signal);
+  }
+
+  #reportHealth(): void {
+    const { stalled } = this.deps.bus.prepared;
+    const outbox = `outbox ${this.deps.table.name}`;
+    const { names, firstError } = this.#held;
+    if (this.#databaseError !== undefined) stalled.set(this, `${outbox} cannot be relayed: ${this.#databaseError}`);
+    else if (firstError !== undefined) stalled.set(this, `${outbox} cannot send to ${names.join(', ')}: ${firstError}`);
+    else if (this.#stranded !== undefined) stalled.set(this, `${outbox}: ${this.#stranded}`);
+    else stalled.delete(this);
+  }
+
+  /** Sends the next batch, and the oldest row of each held channel that is due. Resolves with whether there may be more. */
+  #sendBatch(): Promise<boolean> {
+    const { bus, transaction, table, servers, batchSize } = this.deps;
+    return transaction(async (sql) => {
+      const foreign = servers.foreignLabels();
+      await this.#checkStranded(sql, foreign);
+      if (!(await table.lock(sql, this.role))) return false;
+      const read = await table.oldest(sql, batchSize, [...this.#held.names, ...(this.#filter?.skipped ?? [])], foreign);
+      const batch = this.#own(read);
+      const batches = batch.length === 0 ? [] : [await this.#inLocalTime(sql, batch)];
+      for (const channel of this.#held.due(batch.length > 0)) {
+        const [oldest] = this.#own(await table.oldestOf(sql, channel, foreign));
+        if (oldest === undefined) this.#held.release(channel);
+        else batches.push(await this.#inLocalTime(sql, [oldest]));
+      }
+      const startedMs = this.deps.clock.monotonicMs();
+      const results = await Promise.all(
+        batches.map((rows) => sendRows(bus.prepared, rows, (row) => this.deps.table.updateHeaders(sql, row))),
+      );
+      await this.#settle(sql, results.flat(), this.deps.clock.monotonicMs() - startedMs);
+      // Not while it is still passing over the other relay's rows, or it might never reach its own.
+      if (batch.length === read.length) this.#filter?.expire();
+      return read.length > 0 || batches.length > 0;
+    });
+  }
+
+  #own(rows: readonly OutboxRow[]): readonly OutboxRow[] {
+    return this.#filter?.own(rows) ?? rows;
+  }
+
+  async #checkStranded(sql: Sql, foreign: readonly string[]): Promise<void> {
+    const { clock, table, logger } = this.deps;
+    if (foreign.length === 0 || clock.monotonicMs() - this.#strandedCheckedAtMs < STRANDED_CHECK_MS) return;
+    const channel = await table.strandedChannel(sql, foreign, STRANDED_MS);
+    this.#strandedCheckedAtMs = clock.monotonicMs();
+    const error =
+      channel &&
+      `a message for ${channel} was written by a bus on another server, and has waited for over a minute; ` +
+        `run that bus's relay, or let any relay send the waiting rows with: ${table.unlabelStatement}`;
+    if (error !== undefined && this.#stranded === undefined) logger.error('the outbox has stranded rows', { error });
+    this.#stranded = error;
+  }
+
+  /** Converts the end of each delay to the clock of the relay's bus, which a job store converts to its own. */
+  async #inLocalTime(sql: Sql, rows: readonly OutboxRow[]): Promise<readonly OutboxRow[]> {
+    if (!rows.some((row) => row.isDatabaseTime)) return rows;
+    const toLocal = await this.#databaseClock.toLocal(sql, this.deps.bus.prepared.clock);
+    return rows.map((row) =>
+      row.isDatabaseTime && row.dueAtMs !== undefined
+        ? { ...row, dueAtMs: toLocal(row.dueAtMs), isLocalTime: true }
+        : row,
+    );
+  }
+
+  async #settle(sql: Sql, results: readonly SendResult[], tookMs: number): Promise<void> {
+    for (const { channel, heldBy } of results) {
+      if (heldBy === undefined) this.#held.release(channel);
+      else this.#held.hold(channel, heldBy.message, tookMs);
+    }
+    await this.deps.table.remove(
+      sql,
+      results.flatMap(({ sent }) => sent),
+    );
+    for (const { channel, rejected } of results) {
+      for (const [position, { message: error }] of rejected) {
+        this.deps.logger.error(
+          'the engine rejected an outbox message; it stays in the table until retryRefused() is called',
+          { channel, error },
+        );
+        await this.deps.table.markRejected(sql, position, error);
+      }
+    }
+  }
+}

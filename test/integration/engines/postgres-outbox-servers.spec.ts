@@ -1,0 +1,165 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { Bus, type BusEngine, combined, json, queue, topic } from '@trunkline/bus';
+import { embedded } from '@trunkline/engine-embedded';
+import { kafka } from '@trunkline/engine-kafka';
+import { memory } from '@trunkline/engine-memory';
+import { redis } from '@trunkline/engine-redis';
+import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { PostgresOutbox, pgTransactions } from '@trunkline/postgres';
+import {
+  type PostgresServer,
+  describeUnless,
+  freePort,
+  startBrokerProcess,
+  startPostgres,
+  startRedis,
+  until,
+  whyLeftOut,
+} from '@trunkline/testing';
+import pg from 'pg';
+
+const Orders = topic('orders', json<number>());
+const Receipts = queue('receipts', json<number>());
+const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, index) => from + index);
+
+describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbox table for two servers', () => {
+  let database: PostgresServer;
+  let pool: pg.Pool;
+  const open: { close(): unknown }[] = [];
+  beforeAll(async () => {
+    database = await startPostgres();
+    pool = new pg.Pool({ connectionString: database.url });
+  });
+  afterEach(async () => {
+    for (const each of open.splice(0).toReversed()) await each.close();
+    await pool.query('DROP TABLE IF EXISTS trunkline_outbox');
+  });
+  afterAll(async () => {
+    await pool?.end();
+    await database?.close();
+  });
+
+  async function newRedis() {
+    const server = await startRedis();
+    open.push(server);
+    return server;
+  }
+  async function newBroker() {
+    const [port, path] = [await freePort(), mkdtempSync(join(tmpdir(), 'trunkline-outbox-'))];
+    const run = () => startBrokerProcess(port, path, { 'http.listener': 'off' });
+    let running = await run();
+    open.push({ close: () => running.kill().then(() => rmSync(path, { recursive: true, force: true })) });
+    return { brokers: [`127.0.0.1:${port}`], kill: () => running.kill(), start: async () => (running = await run()) };
+  }
+  /** A `relay` knows no contracts. */
+  async function start(engine: BusEngine, service: 'shop' | 'relay' = 'shop') {
+    const bus = new Bus({ service, engine, clock: nodeClock, random: nodeRandom });
+    const transaction = pgTransactions<pg.PoolClient>(pool);
+    const outbox = new PostgresOutbox({ bus, transaction });
+    const seen = { orders: [] as number[], receipts: [] as number[] };
+    if (service === 'shop') {
+      bus.subscribe(Orders, (value) => void seen.orders.push(value));
+      bus.work(Receipts, (value) => void seen.receipts.push(value));
+    }
+    open.push(bus, outbox);
+    await pool.query(outbox.definition);
+    await bus.start();
+    const write = (values: readonly number[]) =>
+      transaction(async (sql) => {
+        for (const value of values)
+          for (const contract of [Orders, Receipts]) await outbox.publish(sql, contract, value, { key: 'ada' });
+      });
+    const expectSeen = async (values: readonly number[]) => {
+      await until('all have arrived', () => Object.values(seen).every(({ length }) => length >= values.length), 60_000);
+      expect(seen).toEqual({ orders: values, receipts: values });
+    };
+    return { bus, outbox, seen, write, expectSeen };
+  }
+  async function leaveRows(engine: BusEngine, values: readonly number[]) {
+    const writer = await start(engine, 'relay');
+    await writer.write(values);
+    await writer.bus.close();
+  }
+
+  it.each([
+    ['a broker', async () => embedded({ memory: true })],
+    ['another Redis', async () => redis({ url: (await newRedis()).url })],
+    ['another database', async (url: string) => redis({ url: `${url}/1` })],
+    ['another prefix', async (url: string) => redis({ url, prefix: 'other' })],
+  ])('keeps the rows of a bus on Redis from a bus on %s', async (_, otherEngine) => {
+    const { url } = await newRedis();
+    const [first, second] = [await start(redis({ url })), await start(await otherEngine(url))];
+    await first.write([1, 2]);
+    await second.write([3, 4]);
+    second.outbox.start();
+    await second.expectSeen([3, 4]);
+    await second.outbox.close();
+    await second.write([5]);
+    await second.bus.close();
+    await first.write([6]);
+    first.outbox.start();
+    await first.expectSeen([1, 2, 6]);
+  });
+
+  it('relays the rows of a writer that had another address for the server, or none', async () => {
+    const { url } = await newRedis();
+    await leaveRows(redis({ url: url.replace('127.0.0.1', 'localhost') }), [1]);
+    await leaveRows(memory(), [2]);
+    const shop = await start(redis({ url }));
+    shop.outbox.start();
+    await shop.expectSeen([1, 2]);
+  });
+
+  it('reports rows that no relay sends, with a statement that releases them', async () => {
+    await leaveRows(embedded({ memory: true }), [1]);
+    await pool.query(`UPDATE trunkline_outbox SET written_at = now() - interval '2 minutes'`);
+    const { bus, outbox, write, expectSeen } = await start(redis({ url: (await newRedis()).url }));
+    await write([2]);
+    outbox.start();
+    await expectSeen([2]);
+    const reason = await until('health has the reason', () => bus.health().status === 'down' && bus.health().reason);
+    expect(reason).toContain('a message for orders was written by a bus on another server');
+    await pool.query(reason.slice(reason.indexOf('UPDATE')));
+    await expectSeen([2, 1]);
+    await until('the bus is healthy', () => bus.health().status === 'up');
+  });
+
+  describe('on a combined engine', () => {
+    async function setUp() {
+      const servers = { orders: await newBroker(), receipts: await newRedis() };
+      const topics = () => kafka({ brokers: servers.orders.brokers });
+      const engine = () => combined({ topics: topics(), rest: redis({ url: servers.receipts.url }) });
+      return { servers, topics, engine, shop: await start(engine()) };
+    }
+
+    it.each([
+      ['orders', 'receipts'],
+      ['receipts', 'orders'],
+    ] as const)('relays %s while the server of %s is down', async (served, held) => {
+      const { servers, engine, shop } = await setUp();
+      const relays = [await start(engine(), 'relay'), await start(engine(), 'relay')];
+      await servers[held].kill();
+      for (const { outbox } of relays) outbox.start();
+      // More than a batch. Each wait is shorter than the time for which a send is retried.
+      for (const to of [600, 1_200]) {
+        await shop.write(range(to - 600, to));
+        await until(`${to} ${served} have arrived`, () => shop.seen[served].length >= to);
+      }
+      await servers[held].start();
+      await shop.expectSeen(range(0, 1_200));
+    });
+
+    it('keeps the order of rows from before the move, also of those that do not say that they are jobs', async () => {
+      const { topics, engine, shop } = await setUp();
+      await leaveRows(memory(), [0, 1]);
+      await pool.query(`UPDATE trunkline_outbox SET headers = replace(headers, 'tl-queue', 'other')`);
+      await leaveRows(topics(), [2, 3]);
+      await shop.write([4, 5]);
+      (await start(engine(), 'relay')).outbox.start();
+      await shop.expectSeen(range(0, 6));
+    });
+  });
+});
