@@ -1,7 +1,7 @@
 import type { PlannedAcl, PlannedTopic, ResourcePlan } from '@trunkline/bus';
 import { type TableView, formatTable } from '../core/table.js';
 
-export function formatPlan({ topics, groups, acls, optional }: ResourcePlan, isColored: boolean): string {
+export function formatPlan({ topics, groups, acls, optional, rest }: ResourcePlan, isColored: boolean): string {
   const groupTable = {
     head: ['group', 'topics'],
     rows: groups.map(({ name, topics: read }) => [name, read.join(', ')]),
@@ -11,6 +11,10 @@ export function formatPlan({ topics, groups, acls, optional }: ResourcePlan, isC
   const sections = format(topicTable(topics), groupTable, rightsTable(acls));
   if (optional !== undefined) {
     sections.push('optional, for monitoring:', ...format(topicTable(optional.topics), rightsTable(optional.acls)));
+  }
+  if (rest !== undefined) {
+    const rows = rest.channels.map((channel) => [channel, rest.engine]);
+    sections.push(...format({ head: ['queue, schedule or call', 'engine'], rows, empty: `nothing on ${rest.engine}` }));
   }
   return sections.join('\n\n');
 }

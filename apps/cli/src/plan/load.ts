@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import type { Bus } from '@trunkline/bus';
+import { type Bus, combined } from '@trunkline/bus';
 import { type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
 import { kafka } from '@trunkline/engine-kafka';
 import { loadModule } from '../contracts/load.js';
@@ -26,9 +26,12 @@ export async function loadApplication(path: string, exportName: string | undefin
   const preview = Reflect.get(globalThis, PREVIEW) as Preview | undefined;
   const replaced = new Set<string>();
   const application = await preview?.(root, (engine) => {
-    if (adaptEngine(engine).capabilities.admin?.plan !== undefined) return engine;
-    replaced.add(`the application uses the ${engine.name} engine here, so the plan assumes kafka() with its defaults`);
-    return kafka({ brokers: [UNUSED_ADDRESS] });
+    const { admin, combination } = adaptEngine(engine).capabilities;
+    if (admin?.plan !== undefined) return engine;
+    const { name } = combination?.engines.topics ?? engine;
+    replaced.add(`the application uses the ${name} engine here, so the plan assumes kafka() with its defaults`);
+    const topics = kafka({ brokers: [UNUSED_ADDRESS] });
+    return combination === undefined ? topics : combined({ topics, rest: combination.engines.rest });
   }).catch((reason: unknown) => {
     const text = reason instanceof Error ? reason.message : String(reason);
     throw new CliError(`${path} cannot be planned: ${text}`, { cause: reason });

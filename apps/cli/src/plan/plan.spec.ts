@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Controller, Inject, Injectable, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { Bus, type ResourcePlan, call, every, json, queue, topic } from '@trunkline/bus';
+import { Bus, type ResourcePlan, call, combined, every, json, queue, topic } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { memory } from '@trunkline/engine-memory';
@@ -397,4 +397,24 @@ it('rejects invalid options and declarations', () => {
   );
   expect(() => createBus().declare({ send: [Mail] } as never)).toThrow('got the key "send"');
   expect(() => createBus().declare({ reads: [Quote] })).toThrow('a call cannot be read');
+});
+
+it.each([
+  ['kafka()', () => kafka({ brokers: [broker.bootstrap] })],
+  ['an engine that cannot plan', () => memory()],
+])('plans only the topics of a combined engine, which are on %s', async (_, topics) => {
+  const root = TrunklineModule.forRoot({ service: 'shop', engine: combined({ topics: topics(), rest: memory() }) });
+  @Module({ imports: [root, TrunklineModule.forFeature({ sends: [Mail, Placed] })], controllers: [Orders] })
+  class AppModule {}
+  const path = exporting({ AppModule });
+  const { rest, ...onKafka } = await planOf(path);
+  expect(rest).toEqual({ engine: 'memory', channels: ['shop.cleanup.schedule', 'shop.mail', 'shop.quote'] });
+  expect(rightsOf(onKafka)).toContain('write topic shop.placed');
+  expect([...rightsOf(onKafka), ...onKafka.warnings].filter((text) => /mail|quote|schedule|inbox/.test(text))).toEqual(
+    [],
+  );
+  expect((await run(path)).stdout).toMatch(/shop\.mail +memory/);
+  expect(await cli.run(['apply', save(JSON.stringify({ ...onKafka, rest }), 'json'), '--dry-run'])).toMatchObject({
+    code: 0,
+  });
 });

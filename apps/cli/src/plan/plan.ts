@@ -14,8 +14,8 @@ export interface PlanFlags {
   readonly brokerType: 'kafka' | 'trunkline';
 }
 
-const UNDECLARED =
-  'the application declares no contracts, so the plan covers only its handlers; ' +
+const undeclared = (what: string): string =>
+  `the application declares no ${what}, so the plan covers only its handlers; ` +
   'list what it sends in TrunklineModule.forFeature or bus.declare, or pass --contracts';
 
 /** Prints the topics, groups and ACLs that one bus of an application needs. */
@@ -32,7 +32,11 @@ export async function plan({ print }: Session, path: string, flags: PlanFlags): 
     throw reason instanceof Error && 'code' in reason ? new CliError(reason.message, { cause: reason }) : reason;
   }
   const isDeclared = planned.acls.some(({ neededBy }) => neededBy.some((by) => /^(send|read|manage) /.test(by)));
-  const warnings = [...application.warnings, ...(isDeclared ? [] : [UNDECLARED]), ...planned.warnings];
+  const warnings = [
+    ...application.warnings,
+    ...(isDeclared ? [] : [undeclared(planned.rest ? 'topics' : 'contracts')]),
+    ...planned.warnings,
+  ];
   print.result({ ...planned, warnings }, () => formatPlan(planned, print.isColored));
   for (const warning of warnings) print.note(`warning: ${escapeControls(warning)}`);
 }

@@ -30,7 +30,8 @@ export function planResources(sources: UseSources, options: PlanOptions): Resour
     throw new TrunklineError('MISUSE', `plan: brokerType must be 'kafka' or 'trunkline', got ${String(brokerType)}`);
   }
   for (const peer of peers) channelName(`peer "${peer}"`, peer);
-  const writers = inboxWriters(sources);
+  const rest = engine.capabilities.combination?.engines.rest;
+  const writers = inboxWriters(sources, rest === undefined);
   const replies = writers.flatMap(({ by, isOwnPeer }) =>
     (isOwnPeer ? [service, ...peers] : peers).map((to): ResourceUse => ({
       by,
@@ -41,6 +42,8 @@ export function planResources(sources: UseSources, options: PlanOptions): Resour
   const warnings = writers
     .filter(({ isOwnPeer, peerRole }) => peers.length === 0 && !isOwnPeer && peerRole !== undefined)
     .map(({ by, peerRole }) => `${by} needs Write on the inbox of each service that ${peerRole}; name them as peers`);
+  if (rest?.capabilities.admin?.plan !== undefined)
+    warnings.push('the topics and ACLs of the rest engine are left out; plan the application with that engine alone');
   const hasStore = engine.capabilities.admin?.plansJobStore?.({ brokerType }) === true;
   const stored = hasStore ? storedQueues(sources) : new Set<string>();
   const fallbacks = [...stored].toSorted().map((topic) => ({
@@ -54,8 +57,16 @@ export function planResources(sources: UseSources, options: PlanOptions): Resour
     ...required,
     ...(optional.length > 0 && { optional: without(required, plan(optional, { brokerType })) }),
     ...(fallbacks.length > 0 && { fallbacks }),
+    ...(rest && { rest: { engine: rest.name, channels: restChannels(sources) } }),
     warnings: [...new Set(warnings)],
   };
+}
+
+function restChannels({ consumers, declarations, channels }: UseSources): string[] {
+  const { sends, reads, finalJobs, manages } = declarations;
+  const handled = consumers.flatMap(({ channel }) => channels.contractOf(channel) ?? []);
+  const contracts = [...handled, ...sends, ...reads, ...finalJobs, ...manages.values()];
+  return [...new Set(contracts.filter(({ kind }) => kind !== 'topic').map(({ name }) => name))].toSorted();
 }
 
 function without(required: PlannedResources, { topics, groups, acls }: PlannedResources): PlannedResources {
@@ -69,17 +80,18 @@ function without(required: PlannedResources, { topics, groups, acls }: PlannedRe
   };
 }
 
-function inboxWriters({ consumers, declarations, channels }: UseSources): InboxWriter[] {
+/** Without `hasCalls`, the planned inboxes receive only the reports of drained groups. */
+function inboxWriters({ consumers, declarations, channels }: UseSources, hasCalls: boolean): InboxWriter[] {
   const writers: InboxWriter[] = [];
   for (const { name: by, channel, mode } of consumers) {
     const contract = channels.contractOf(channel);
     const isDrainedHere = mode.kind === 'group' && declarations.manages.has(mode.group);
-    if (contract !== undefined && isCall(contract)) {
+    if (hasCalls && contract !== undefined && isCall(contract)) {
       const isCalledHere = declarations.sends.some(({ name }) => name === channel);
       writers.push({ by, isOwnPeer: isCalledHere || isDrainedHere, peerRole: 'calls it' });
     } else if (mode.kind === 'group') writers.push({ by, isOwnPeer: isDrainedHere });
   }
-  for (const { kind, name } of declarations.sends) {
+  for (const { kind, name } of hasCalls ? declarations.sends : []) {
     if (kind !== 'stream' && kind !== 'upload') continue;
     const isOwnPeer = consumers.some(({ channel }) => channel === name);
     writers.push({ by: `send ${name}`, isOwnPeer, peerRole: 'responds to it' });

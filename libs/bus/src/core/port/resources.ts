@@ -78,6 +78,8 @@ export interface ResourcePlan extends PlannedResources {
   readonly optional?: PlannedResources;
   /** For installations with queues from before the job store. Absent if nothing is planned for the job store. */
   readonly fallbacks?: readonly LogStoreFallback[];
+  /** With `combined`: the queues, schedules and calls that are on its second engine, and so have no topics here. */
+  readonly rest?: { readonly engine: string; readonly channels: readonly string[] };
   /** What the plan could not determine. */
   readonly warnings: readonly string[];
 }
