@@ -67,7 +67,7 @@ export function createProgram(host: Host = process): Command {
     .configureHelp({ showGlobalOptions: true })
     .option(
       '-b, --brokers <host:port,...>',
-      'brokers, or redis://host:port (default: TRUNKLINE_BROKERS, the current context, or 127.0.0.1:9092)',
+      'brokers, redis://host:port, or both (default: TRUNKLINE_BROKERS, the current context, or 127.0.0.1:9092)',
     )
     .option('-c, --context <name>', 'use a context saved with "trunkline context set"')
     .option('--command-config <file>', 'connect with the settings of a Kafka client.properties file')

@@ -1,6 +1,6 @@
 import { UsageError } from '../core/errors.js';
 import { type Target, type TargetOptions, brokerList, chooseTarget } from '../core/target.js';
-import { isRedis } from '../redis/target.js';
+import { isRedis, splitTarget } from '../redis/target.js';
 import { ClientProperties } from './client-properties.js';
 import { saslOf } from './sasl.js';
 import { tlsOf } from './tls.js';
@@ -25,7 +25,7 @@ export async function commandConfigTarget(
     brokers === undefined && listed !== undefined
       ? { brokers: addressesOf(properties, listed), chosenBy: path }
       : chooseTarget({ brokers }, environment, { contexts: {} });
-  if (isRedis(target))
+  if (splitTarget(target) === undefined && isRedis(target))
     throw new UsageError(`--command-config is for Kafka-protocol brokers, but ${target.chosenBy} names Redis`);
   const protocol = properties.choice('security.protocol', PROTOCOLS) ?? 'PLAINTEXT';
   const credentials = {

@@ -21,6 +21,10 @@ function hostOf(command: Command): Host {
   return command.parent === null ? (hosts.get(command) ?? process) : hostOf(command.parent);
 }
 
+function topLevelName(command: Command): string {
+  return command.parent?.parent ? topLevelName(command.parent) : command.name();
+}
+
 /** Creates a commander action that loads the command on demand, runs it, and closes everything that it opened. */
 export function lazyAction<Args extends readonly unknown[]>(
   load: () => Promise<CommandHandler<Args>>,
@@ -30,15 +34,14 @@ export function lazyAction<Args extends readonly unknown[]>(
     // One after another: Jest on Node 22 cannot link concurrent imports that share modules.
     const { Session } = await import('../core/session.js');
     const { Shutdown } = await import('../core/shutdown.js');
+    const { sessionFor } = await import('../core/server-choice.js');
     const run = await load();
     const shutdown = new Shutdown();
     const host = hostOf(command);
     shutdown.listen(host);
     try {
-      await run(
-        new Session(command.optsWithGlobals<CommonOptions>(), shutdown, host),
-        ...(args.slice(0, -1) as unknown as Args),
-      );
+      const session = new Session(command.optsWithGlobals<CommonOptions>(), shutdown, host);
+      await run(await sessionFor(session, topLevelName(command), args[0]), ...(args.slice(0, -1) as unknown as Args));
     } catch (reason) {
       // Errors caused by the shutdown are not reported. The signal handler exits the process.
       if (shutdown.signal.aborted) await new Promise(() => {});

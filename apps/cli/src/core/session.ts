@@ -20,7 +20,7 @@ import { CliError } from './errors.js';
 import type { Host } from './host.js';
 import { requiresLogin } from './login-probe.js';
 import { Printer } from './printer.js';
-import { isRedis } from '../redis/target.js';
+import { isRedis, redisOptions, splitTarget } from '../redis/target.js';
 import { type Credentials, type Target, chooseTarget } from './target.js';
 
 /** Options that every command takes. */
@@ -85,9 +85,19 @@ export class Session {
     return chooseTarget({ brokers, context }, this.host.env, contexts);
   }
 
-  /** Returns the engine of {@link bus} if the target is Redis, and undefined if it is a Kafka-protocol cluster. */
+  /** If the target has both brokers and Redis, returns a session for its brokers alone. */
+  async brokersOnly(): Promise<Session | undefined> {
+    const both = splitTarget(await this.target());
+    if (both === undefined) return undefined;
+    const session = new Session(this.options, this.shutdown, this.host);
+    session.#target = Promise.resolve(both.topics);
+    return session;
+  }
+
+  /** Returns the Redis engine of {@link bus}, or undefined if the target is only a Kafka-protocol cluster. */
   async redis(): Promise<RedisEngine | undefined> {
-    if (!isRedis(await this.target())) return undefined;
+    const target = await this.target();
+    if (splitTarget(target) === undefined && !isRedis(target)) return undefined;
     await this.bus();
     return this.#redis;
   }
@@ -95,7 +105,7 @@ export class Session {
   /** Returns the engine of {@link bus}. */
   async engine(): Promise<BusEngine> {
     await this.bus();
-    return this.#redis ?? this.#engine!;
+    return this.#engine!;
   }
 
   /** Connects on first use. Rejects with CliError if no broker is reachable or the target is Redis. */
@@ -121,7 +131,8 @@ export class Session {
   }
 
   async #connect(): Promise<KafkaClient> {
-    const target = await this.target();
+    const given = await this.target();
+    const target = splitTarget(given)?.topics ?? given;
     const { brokers, chosenBy } = target;
     if (isRedis(target)) {
       const problem = `this command needs a Kafka-protocol cluster, but ${chosenBy} names Redis`;
@@ -184,19 +195,13 @@ export class Session {
   }
 
   async #startBus(): Promise<Bus> {
+    const { Bus, combined } = await import('@trunkline/bus');
     const target = await this.target();
-    if (isRedis(target)) return await this.#startRedisBus(target);
-    await this.client(); // The client gives the clearest error if no broker is reachable.
-    const [{ Bus }, { kafka }] = await Promise.all([import('@trunkline/bus'), import('@trunkline/engine-kafka')]);
-    const { tls, sasl } = await credentialsOf(target);
-    const engine = kafka({
-      brokers: target.brokers,
-      clientId: CLIENT_ID,
-      // A short timeout is meant for the response of a call, and must not fail the engine's own requests.
-      requestTimeoutMs: Math.ceil(Math.min(Math.max(this.timeoutMs, MAX_CONNECT_MS), 30_000)),
-      ...(tls !== undefined && { tls }),
-      ...(sasl !== undefined && { sasl }),
-    });
+    const both = splitTarget(target);
+    const engine =
+      both === undefined
+        ? await (isRedis(target) ? this.#redisEngine(target) : this.#kafkaEngine(target))
+        : combined({ topics: await this.#kafkaEngine(both.topics), rest: await this.#redisEngine(both.rest) });
     this.#engine = engine;
     const { sharedTopicPrefix = '' } = this.options;
     const bus = new Bus({
@@ -212,19 +217,25 @@ export class Session {
     return bus;
   }
 
-  async #startRedisBus(target: Target): Promise<Bus> {
-    const [{ redisBus }, ca] = await Promise.all([import('../redis/bus.js'), readCa(target)]);
-    const { bus, engine } = redisBus(
-      CLIENT_ID,
-      target,
-      ca,
-      Math.min(this.timeoutMs, MAX_CONNECT_MS),
-      this.options.sharedTopicPrefix,
-    );
-    this.#redis = engine;
-    this.shutdown.addCleanup(() => bus.drain(1_000));
-    await bus.start();
-    return bus;
+  async #kafkaEngine(target: Target): Promise<BusEngine> {
+    await this.client(); // The client gives the clearest error if no broker is reachable.
+    const { kafka } = await import('@trunkline/engine-kafka');
+    const { tls, sasl } = await credentialsOf(target);
+    return kafka({
+      brokers: target.brokers,
+      clientId: CLIENT_ID,
+      // A short timeout is meant for the response of a call, and must not fail the engine's own requests.
+      requestTimeoutMs: Math.ceil(Math.min(Math.max(this.timeoutMs, MAX_CONNECT_MS), 30_000)),
+      ...(tls !== undefined && { tls }),
+      ...(sasl !== undefined && { sasl }),
+    });
+  }
+
+  async #redisEngine(target: Target): Promise<BusEngine> {
+    const { redis } = await import('@trunkline/engine-redis');
+    const connectTimeoutMs = Math.min(this.timeoutMs, MAX_CONNECT_MS);
+    this.#redis = redis({ ...redisOptions(target, await readCa(target)), connectTimeoutMs });
+    return this.#redis;
   }
 }
 

@@ -45,7 +45,7 @@ export function chooseTarget(
 
 /** Removes the user name and password from an address, for display. */
 export function withoutCredentials(broker: string): string {
-  return broker.replace(/^(\w+:\/\/).*@/, '$1');
+  return broker.replace(/([?&]sentinelPassword=)[^&]*/gi, '$1***').replace(/^(\w+:\/\/).*@/, '$1');
 }
 
 /** Splits `host:port,host:port` and drops empty entries. */

@@ -1,4 +1,5 @@
 import { TrunklineError } from '@trunkline/bus';
+import { queueOfWorkers } from '@trunkline/kernel';
 import { type ContractsOption, messageConverter } from '../contracts/payloads.js';
 import type { Session } from '../core/session.js';
 import { escapeControls } from '../core/table.js';
@@ -8,8 +9,16 @@ import { deadTable, formatDeadLetter, formatRedriveReport, toDeadLetterView } fr
 import { type Condition, satisfies } from './where.js';
 
 export async function list(session: Session): Promise<void> {
-  const listed = await countDeadLetters(session);
+  const brokers = await session.brokersOnly();
+  const onBrokers = brokers === undefined ? [] : await countDeadLetters(brokers);
+  const listed = [...onBrokers, ...(await countDeadLetters(session))];
   session.print.result(listed, () => deadTable(listed));
+  for (const { group, letters, redriven } of onBrokers) {
+    if (queueOfWorkers(group) === undefined || letters === redriven) continue;
+    session.print.note(
+      `warning: ${group} has dead letters on the brokers; to reach them, pass only the brokers' addresses`,
+    );
+  }
 }
 
 export interface ShowOptions extends ContractsOption {

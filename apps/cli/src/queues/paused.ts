@@ -59,7 +59,7 @@ export async function workersOf(session: Session, name: string): Promise<Handler
 
 /** Workers do not see a pause that is written under another prefix than theirs. */
 export async function checkPrefix(session: Session): Promise<void> {
-  if ((await session.redis()) !== undefined) return;
+  if ((await session.brokersOnly()) === undefined && (await session.redis()) !== undefined) return;
   const given = session.options.sharedTopicPrefix;
   const names = (await (await session.admin()).topics.list()).map(({ name }) => name);
   const prefixes = names.filter((name) => name.endsWith(PAUSES)).map((name) => name.slice(0, -PAUSES.length));

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { withoutCredentials } from '../core/target.js';
-import { isRedis, redisOptions } from './target.js';
+import { isRedis, redisOptions, splitTarget } from './target.js';
 
 const at = (...brokers: string[]) => ({ brokers, chosenBy: '--brokers' });
 const ops = { mechanism: 'PLAIN', username: 'ops', password: 'secret' } as const;
@@ -25,11 +25,27 @@ describe('a Redis address', () => {
       { url: 'rediss://a:1', tls: true, username: 'ops', password: 'secret' },
     ],
     [at('redis://:x@a:1', 'redis://b:1'), { nodes: ['a:1', 'b:1'], password: 'x' }],
+    [
+      at('redis://:x@a:1', 'redis://b?sentinel=bus&sentinelPassword=y&prefix=shop'),
+      { sentinel: { name: 'bus', nodes: ['a:1', 'b'], password: 'y' }, password: 'x', prefix: 'shop' },
+    ],
   ])('%j', (target, options) => expect(redisOptions(target)).toEqual(options));
+
+  it.each(['redis://a?sentinel=', 'redis://a?sentinel=x&sentinel=y', 'redis://a/2?sentinel=x'])('rejects %s', (url) => {
+    expect(() => redisOptions(at(url))).toThrow(/sentinel/i);
+  });
+
+  it("does not get the brokers' login", () => {
+    expect(splitTarget({ ...at('a:9092', 'redis://b'), sasl: ops, tls: {} })).toEqual({
+      topics: { ...at('a:9092'), sasl: ops, tls: {} },
+      rest: at('redis://b'),
+    });
+  });
 
   it('is not echoed when invalid, because it may contain a password', () => {
     expect(() => redisOptions(at('redis://ops:secret@'))).toThrow(/^invalid Redis address; use redis:/);
     expect(withoutCredentials('redis://ops:se@cret@a:1/2')).toBe('redis://a:1/2');
+    expect(withoutCredentials('redis://a?sentinelPassword=se@cret&x=1')).toBe('redis://a?sentinelPassword=***&x=1');
     expect(withoutCredentials('a:9092')).toBe('a:9092');
   });
 });

@@ -13,13 +13,27 @@ export function isRedis({ brokers, chosenBy }: Pick<Target, 'brokers' | 'chosenB
 }
 
 /**
+ * The servers of a list with both kinds of address, as `combined` uses them. The target's TLS settings and login are those
+ * of the brokers, so that they are never sent to Redis.
+ */
+export function splitTarget(target: Target): { readonly topics: Target; readonly rest: Target } | undefined {
+  const brokers = target.brokers.filter((broker) => !SCHEME.test(broker));
+  const urls = target.brokers.filter((broker) => SCHEME.test(broker));
+  if (brokers.length === 0 || urls.length === 0) return undefined;
+  return { topics: { ...target, brokers }, rest: { brokers: urls, chosenBy: target.chosenBy } };
+}
+
+/**
  * Converts `redis://user:password@host:port/db?prefix=tl` to engine options. Several addresses are the nodes of one
- * Redis Cluster, and the first supplies the credentials. `ca` holds the trusted certificate authorities in PEM format.
+ * Redis Cluster, or sentinels with `?sentinel=NAME`, and the first supplies the credentials.
+ * `ca` holds the trusted certificate authorities in PEM format.
  */
 export function redisOptions({ brokers, sasl, tls }: Target, ca?: string): RedisOptions {
   const urls = brokers.map(parseAddress);
   const [first] = urls as [URL];
-  const prefix = first.searchParams.get('prefix');
+  const parameters = new URLSearchParams(urls.flatMap(({ searchParams }) => [...searchParams]));
+  const sentinel = sentinelOf(urls, parameters);
+  const prefix = parameters.get('prefix');
   const keyPrefix = first.searchParams.get('keyPrefix');
   first.search = '';
   if (keyPrefix !== null) first.searchParams.set('keyPrefix', keyPrefix);
@@ -28,12 +42,29 @@ export function redisOptions({ brokers, sasl, tls }: Target, ca?: string): Redis
     password: decodeURIComponent(first.password),
   };
   const isSecured = tls !== undefined || first.protocol === 'rediss:';
+  const direct = urls.length === 1 ? { url: first.href } : { nodes: urls.map(({ host }) => host) };
   return {
-    ...(urls.length === 1 ? { url: first.href } : { nodes: urls.map(({ host }) => host) }),
+    ...(sentinel === undefined ? direct : { sentinel }),
     ...(credentials.username !== '' && { username: credentials.username }),
     ...(credentials.password !== '' && { password: credentials.password }),
     ...(isSecured && { tls: ca === undefined ? true : { ca } }),
     ...(prefix !== null && { prefix }),
+  };
+}
+
+function sentinelOf(urls: readonly URL[], parameters: URLSearchParams): RedisOptions['sentinel'] {
+  const [name, ...others] = new Set(parameters.getAll('sentinel'));
+  if (name === undefined) return undefined;
+  if (name === '' || others.length > 0) throw new UsageError('?sentinel= must name one monitored primary');
+  if (parameters.has('keyPrefix') || urls.some(({ pathname }) => !/^\/?0?$/.test(pathname)))
+    throw new UsageError('a Sentinel address cannot have a database number or a keyPrefix');
+  const username = parameters.get('sentinelUsername');
+  const password = parameters.get('sentinelPassword');
+  return {
+    name,
+    nodes: urls.map(({ host }) => host),
+    ...(username !== null && { username }),
+    ...(password !== null && { password }),
   };
 }
 

@@ -60,6 +60,11 @@ export class ServerCheck {
 }
 
 function checkInfo(info: string, where: string, waitAof: number, logger: Logger): void {
+  if (/^(redis|server)_mode:sentinel/m.test(info)) {
+    const name = /^master0:name=([^,]+)/m.exec(info)?.[1] ?? 'NAME';
+    const advice = `use redis({ sentinel: { name: '${name}', nodes } }), or in the CLI add ?sentinel=${name} to the address`;
+    throw new TrunklineError('ENGINE_REFUSED', `Redis at ${where} is a sentinel, which stores no data; ${advice}`);
+  }
   // Valkey reports the Redis version that it is compatible with.
   const version = /^redis_version:(\d+)\.(\d+)/m.exec(info);
   const found = [Number(version?.[1]), Number(version?.[2])];
