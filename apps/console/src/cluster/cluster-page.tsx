@@ -118,7 +118,7 @@ function Cluster({ summary }: { readonly summary: ClusterSummary }): ReactNode {
             {groupsError}
           </Notice>
         ))}
-      {topic !== '' && <TopicDrawer name={topic} hasBrokers={hasBrokers} onClose={() => setFilters({ topic: '' })} />}
+      {topic !== '' && <TopicDrawer name={topic} onClose={() => setFilters({ topic: '' })} />}
       {group !== '' && <GroupDrawer name={group} onClose={() => setFilters({ group: '' })} />}
     </>
   );

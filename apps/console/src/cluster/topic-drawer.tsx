@@ -43,11 +43,10 @@ const REPLICATED_COLUMNS: readonly Column<PartitionView>[] = [
 
 interface TopicDrawerProps {
   readonly name: string;
-  readonly hasBrokers: boolean;
   readonly onClose: () => void;
 }
 
-export function TopicDrawer({ name, hasBrokers, onClose }: TopicDrawerProps): ReactNode {
+export function TopicDrawer({ name, onClose }: TopicDrawerProps): ReactNode {
   const query = useApi<TopicDetails>('/cluster/topic', { params: { name } });
   const [, setFilters] = useFilters({ topic: '', group: '' });
   const footer = (
@@ -64,7 +63,7 @@ export function TopicDrawer({ name, hasBrokers, onClose }: TopicDrawerProps): Re
               <DataTable
                 label="Partitions"
                 rows={partitions}
-                columns={hasBrokers ? REPLICATED_COLUMNS : COLUMNS}
+                columns={partitions[0]?.replicas === undefined ? COLUMNS : REPLICATED_COLUMNS}
                 rowKey={({ partition }) => String(partition)}
                 pageSize={12}
               />

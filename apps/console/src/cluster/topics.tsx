@@ -47,7 +47,8 @@ const REPLICATED_COLUMNS: readonly Column<TopicSummary>[] = [
   { id: 'health', header: 'Replication', width: 180, cell: healthOf },
 ];
 
-function healthOf({ offline, underReplicated }: TopicSummary): ReactNode {
+function healthOf({ offline, underReplicated, replicationFactor }: TopicSummary): ReactNode {
+  if (replicationFactor === undefined) return <Badge>Not on the brokers</Badge>;
   if (offline > 0)
     return (
       <Badge dot tone="danger">

@@ -165,6 +165,10 @@ async function currentGroup({ context, inventory }: ResetDependencies, name: str
       `The group ${name} belongs to the job store and has no offsets. Use the page of its queue.`,
     );
   if (group.error !== undefined) throw new HttpError(503, `The group ${name} cannot be read: ${group.error}`);
+  const { combination } = engine.capabilities;
+  const [first] = group.partitions;
+  if (first !== undefined && (await combination?.locate(first.topic)) === 'rest')
+    throw new HttpError(409, `The group ${name} serves a queue or a call. Only the groups of topics can be reset.`);
   // Reading a pause would create its topic.
   const hasPauses = state.topics.has(`${sharedTopicPrefix}trunkline.pauses`);
   const subscribers = hasPauses

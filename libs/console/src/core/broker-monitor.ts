@@ -1,6 +1,8 @@
+import type { BusEngine } from '@trunkline/bus/engine';
 import { asError, sleep } from '@trunkline/kernel';
 import type { Outage } from './api-types.js';
 import type { ConsoleContext } from './context.js';
+import { enginesOf, kafkaOf } from './servers.js';
 
 const PROBE_INTERVAL_MS = 1_000;
 const PROBE_TIMEOUT_MS = 2_500;
@@ -52,10 +54,19 @@ export class BrokerMonitor {
   }
 
   /** Resolves with the reason if the broker does not respond. */
-  #probe(): Promise<string | undefined> {
+  async #probe(): Promise<string | undefined> {
+    const engines = enginesOf(this.context.engine);
+    const reasons = engines.map(async (engine) => {
+      const reason = await this.#probeEngine(engine);
+      return reason === undefined || engines.length === 1 ? reason : `${engine.name}: ${reason}`;
+    });
+    return (await Promise.all(reasons)).find((reason) => reason !== undefined);
+  }
+
+  #probeEngine(engine: BusEngine): Promise<string | undefined> {
     return new Promise((resolve) => {
       const timer = this.context.clock.after(PROBE_TIMEOUT_MS, () => resolve('the broker did not respond in time'));
-      void ping(this.context)
+      void ping(engine, this.context.signal)
         .then(
           () => resolve(undefined),
           (reason: unknown) => resolve(asError(reason).message),
@@ -66,16 +77,17 @@ export class BrokerMonitor {
 }
 
 /** Sends a request that needs no rights. `native` throws while the engine is not connected. */
-async function ping(context: ConsoleContext): Promise<void> {
-  const native = context.engine.native?.() as { ping?: () => Promise<unknown> } | undefined;
-  if (context.kafka !== undefined) {
+async function ping(engine: BusEngine, signal: AbortSignal): Promise<void> {
+  const native = engine.native?.() as { ping?: () => Promise<unknown> } | undefined;
+  const kafka = kafkaOf(engine);
+  if (kafka !== undefined) {
     const timeoutMs = PROBE_TIMEOUT_MS - 200; // The client's own error is more specific.
-    await context.kafka.admin({ timeoutMs }).cluster.describeFeatures({ signal: context.signal });
+    await kafka.admin({ timeoutMs }).cluster.describeFeatures({ signal });
     return;
   }
   await native?.ping?.().catch((reason: unknown) => {
     const { name, message } = asError(reason);
     if (message.startsWith('NOPERM')) return; // A denial is a response too.
-    throw name === 'ReplyError' ? reason : new Error(`no connection to ${context.engine.name}`, { cause: reason });
+    throw name === 'ReplyError' ? reason : new Error(`no connection to ${engine.name}`, { cause: reason });
   });
 }

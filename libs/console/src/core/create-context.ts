@@ -1,11 +1,11 @@
 import { setMaxListeners } from 'node:events';
 import type { Bus } from '@trunkline/bus';
 import { type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
-import { KafkaClient } from '@trunkline/client';
 import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { Redaction } from '../payloads/redaction.js';
 import type { ConsoleContext } from './context.js';
+import { kafkaOf } from './servers.js';
 
 /** The bus that a console shows. Closing the console does not close it. */
 export interface ConsoleSource {
@@ -31,8 +31,7 @@ export function createContext(source: ConsoleSource, signal: AbortSignal): Conso
     signal,
     // A bus that connects in the background has no client yet when the console is created.
     get kafka() {
-      const native = engine.native?.();
-      return native instanceof KafkaClient ? native : undefined;
+      return kafkaOf(engine);
     },
   };
 }

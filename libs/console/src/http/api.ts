@@ -12,6 +12,7 @@ import {
   type RouteRequest,
   type StreamRoute,
 } from '../core/route.js';
+import { enginesOf } from '../core/servers.js';
 import { sendEventStream } from './event-stream.js';
 import { readJsonBody, sendJson } from './json.js';
 import { matchRoute } from './router.js';
@@ -110,7 +111,7 @@ export class Api {
       await sleep(clock, START_DELAY_MS, signal);
       if (signal.aborted) return;
       try {
-        engine.native?.(); // It throws while the engine is not connected.
+        for (const each of enginesOf(engine)) each.native?.(); // It throws while the engine is not connected.
         this.#routes ??= this.settings.createRoutes(this.context);
       } catch (reason) {
         logger.debug('the console cannot start recording yet', { error: asError(reason).message });

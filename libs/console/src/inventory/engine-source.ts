@@ -1,6 +1,6 @@
-import { type Delivery, type InspectedChannel, busTopics, readHistory } from '@trunkline/bus/engine';
+import { type BusEngine, type Delivery, type InspectedChannel, busTopics, readHistory } from '@trunkline/bus/engine';
+import type { Clock } from '@trunkline/kernel';
 import type { GroupView, TopicView } from '../cluster/api-types.js';
-import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
 import {
   type ClusterState,
@@ -14,7 +14,7 @@ import {
 
 /** The source for engines without brokers, such as Redis and the memory engine. */
 export class EngineSource implements Source {
-  constructor(private readonly context: Pick<ConsoleContext, 'engine' | 'clock'>) {}
+  constructor(private readonly context: { readonly engine: BusEngine; readonly clock: Clock }) {}
 
   async state(): Promise<ClusterState> {
     const { engine, clock } = this.context;

@@ -1,10 +1,13 @@
+import type { BusEngine } from '@trunkline/bus/engine';
 import type { Admin } from '@trunkline/client';
 import type { ClusterSummary } from '../cluster/api-types.js';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
+import { kafkaOf } from '../core/servers.js';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import type { QueueList } from '../queues/api-types.js';
 import { Cached } from './cached.js';
+import { CombinedSource } from './combined-source.js';
 import { DeadLetterCounter } from './dead-letter-counter.js';
 import { EngineSource } from './engine-source.js';
 import { KafkaSource } from './kafka-source.js';
@@ -25,7 +28,7 @@ type DeclaredQueue = readonly [name: string, isTracked: boolean];
  */
 export class Inventory {
   readonly source: Source;
-  /** Undefined unless the engine speaks the Kafka protocol. */
+  /** Undefined unless the topics' engine speaks the Kafka protocol. */
   readonly admin: Admin | undefined;
   /** Receives each new result of `queues`, from any caller. */
   onQueues: ((list: QueueList) => void) | undefined;
@@ -41,11 +44,13 @@ export class Inventory {
     finishRate: (queue: string) => number | undefined = () => undefined,
   ) {
     const { clock, signal } = context;
-    const kafka =
-      context.kafka && new KafkaSource(context.kafka, clock, () => context.engine.capabilities.jobs !== undefined);
-    this.admin = kafka?.admin;
-    this.source = kafka ?? new EngineSource(context);
-    signal.addEventListener('abort', () => void this.admin?.close(), { once: true });
+    const { combination } = context.engine.capabilities;
+    const topics = sourceOf(context, combination?.engines.topics ?? context.engine);
+    this.admin = topics instanceof KafkaSource ? topics.admin : undefined;
+    this.source =
+      combination === undefined
+        ? topics
+        : new CombinedSource({ topics, rest: sourceOf(context, combination.engines.rest) }, combination);
     const counter = new DeadLetterCounter(this.source);
     const statistics = new QueueStatistics(context, this.source, finishRate);
     this.#cluster = new Cached(clock, () => this.#loadCluster());
@@ -145,4 +150,12 @@ export class Inventory {
       ...own.map((queue): DeclaredQueue => [queue.name, 'tracked' in queue && queue.tracked === true]),
     ]);
   }
+}
+
+function sourceOf({ clock, signal }: ConsoleContext, engine: BusEngine): Source {
+  const kafka = kafkaOf(engine);
+  if (kafka === undefined) return new EngineSource({ engine, clock });
+  const source = new KafkaSource(kafka, clock, () => engine.capabilities.jobs !== undefined);
+  signal.addEventListener('abort', () => void source.admin.close(), { once: true });
+  return source;
 }

@@ -6,7 +6,15 @@ import type { QueueList, QueueStats, ScheduleStats } from '../queues/api-types.j
 import { DelayedJobCounter } from './delayed-jobs.js';
 import { GroupControls } from './group-controls.js';
 import { QueueRates } from './queue-rates.js';
-import { type ClusterState, type LogRange, type Source, storedRanges, sum, unfinishedRanges } from './source.js';
+import {
+  type ClusterState,
+  type LogRange,
+  type Source,
+  isOnBrokers,
+  storedRanges,
+  sum,
+  unfinishedRanges,
+} from './source.js';
 import { SCHEDULE_SUFFIX, type StoredEntry, type StoredQueues } from './stored-queues.js';
 import { Timestamps } from './timestamps.js';
 
@@ -152,7 +160,7 @@ function measureStored(state: ClusterState, entry: StoredEntry | string, isDecla
   }
   const { jobs: _jobs, ...figures } = summary;
   // On a broker, the store's own records take offsets too.
-  const offsetsCountJobs = state.brokers.length === 0;
+  const offsetsCountJobs = !isOnBrokers(state, channel);
   return {
     ...figures,
     oldestWaiting,

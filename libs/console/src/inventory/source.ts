@@ -89,6 +89,11 @@ export function sum(numbers: readonly number[]): number {
   return numbers.reduce((total, each) => total + each, 0);
 }
 
+/** Whether a Kafka-protocol cluster stores the channel. */
+export function isOnBrokers({ topics }: ClusterState, channel: string): boolean {
+  return topics.get(channel)?.partitions[0]?.replicas !== undefined;
+}
+
 export function isOffline({ leader }: PartitionView): boolean {
   return leader === null;
 }

@@ -1,6 +1,6 @@
 import { workersGroup } from '@trunkline/kernel';
 import type { GroupView } from '../cluster/api-types.js';
-import type { ClusterState } from './source.js';
+import { type ClusterState, isOnBrokers } from './source.js';
 import type { StoredQueues } from './stored-queues.js';
 
 /** The type of a group whose workers get their jobs from a broker's job store. It has no offsets. */
@@ -12,7 +12,7 @@ export function withStoredGroups(state: ClusterState, { entries }: StoredQueues)
   for (const [queue, entry] of entries) {
     const name = workersGroup(queue);
     const isListed =
-      state.brokers.length === 0 && typeof entry !== 'string' && entry.channel === queue && groups.has(name);
+      !isOnBrokers(state, queue) && typeof entry !== 'string' && entry.channel === queue && groups.has(name);
     if (isListed || (typeof entry === 'string' && groups.has(name))) continue;
     const { workers = 0, unfinished = 0 } = typeof entry === 'string' ? {} : entry.summary;
     const group: GroupView = {

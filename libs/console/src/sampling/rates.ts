@@ -1,3 +1,4 @@
+import { isOnBrokers } from '../inventory/source.js';
 import { totalRate } from '../services/directory.js';
 import { HISTORY_MS, STEP_MS, stepStart } from '../services/rate-history.js';
 import type { CatalogEntry } from './catalog.js';
@@ -32,7 +33,8 @@ export function writeRate(sample: Sample, entry: Readonly<CatalogEntry>, steps: 
   const channels = entry.kind === 'queue' && catalog.has(high) ? [entry.name, high] : [entry.name];
   const stats = sample.queues?.queues.find(({ name }) => name === entry.name);
   // On a broker, the job store's own records take offsets too.
-  const countsJobs = stats?.isStored !== true || sample.cluster?.brokers.length === 0;
+  const countsJobs =
+    stats?.isStored !== true || (sample.cluster !== undefined && !isOnBrokers(sample.cluster, entry.name));
   const measured = countsJobs ? offsetRates.perSecond(channels) : stats.addedPerSecond;
   const announced = totalRate(entry.sends)?.perSecond;
   const series = [...entry.sendSeries.keys()];

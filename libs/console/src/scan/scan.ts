@@ -3,12 +3,11 @@ import { setImmediate } from 'node:timers/promises';
 import type { ConsoleContext } from '../core/context.js';
 import { sizeOf } from '../inventory/source.js';
 import type { ScanProgress, ScanStop, UnreadChannel } from './api-types.js';
-import { EngineWindowReader } from './engine-reader.js';
-import { KafkaWindowReader } from './kafka-reader.js';
+import { routingReader } from './routing-reader.js';
 import { PartitionScan, type ScanQuery } from './partition-scan.js';
 import type { ChannelRange, WindowReader } from './window-reader.js';
 
-export type ScanContext = Pick<ConsoleContext, 'engine' | 'kafka' | 'clock'>;
+export type ScanContext = Pick<ConsoleContext, 'engine' | 'clock'>;
 
 /** A scan stops when it reaches any of these. `bytes` is checked between reads, so it may be exceeded by one round. */
 export interface ScanBudget {
@@ -71,12 +70,12 @@ export class Scan<T> {
 
   /** Yields the new matches after each round of reads, also if there are none. */
   async *run(cancelled: AbortSignal): AsyncGenerator<readonly T[], void, undefined> {
-    const { engine, kafka, clock } = this.context;
+    const { engine, clock } = this.context;
     const timeout = new AbortController();
     const timer = clock.after(this.budget.timeMs, () => timeout.abort());
     const signal = AbortSignal.any([cancelled, timeout.signal]);
     setMaxListeners(0, signal);
-    const reader = kafka === undefined ? new EngineWindowReader(engine, clock) : new KafkaWindowReader(kafka.cluster);
+    const reader = routingReader(engine, clock);
     try {
       while (this.stop === undefined && !cancelled.aborted) {
         await this.#readRound(reader, signal);

@@ -1,0 +1,75 @@
+import type { Delivery, EngineCombination, EngineRole } from '@trunkline/bus/engine';
+import type { TopicView } from '../cluster/api-types.js';
+import type { ClusterState, EndOffsets, LogRange, Source } from './source.js';
+
+const ROLES: readonly EngineRole[] = ['topics', 'rest'];
+
+/** Shows the two servers of a combined engine as one. A channel that both have is shown where the bus uses it. */
+export class CombinedSource implements Source {
+  /** The server of each channel in the latest state. */
+  #roles: ReadonlyMap<string, EngineRole> = new Map();
+
+  constructor(
+    private readonly sources: Readonly<Record<EngineRole, Source>>,
+    private readonly combination: Pick<EngineCombination, 'locate'>,
+  ) {}
+
+  async state(needsOffsets: (topic: string) => boolean): Promise<ClusterState> {
+    const { sources } = this;
+    const [first, second] = await Promise.all([sources.topics.state(needsOffsets), sources.rest.state(needsOffsets)]);
+    const roles = new Map<string, EngineRole>([...first.topics.keys()].map((name) => [name, 'topics']));
+    // Only these names are ambiguous. A shared cluster may have thousands of others.
+    const ambiguous = [...second.topics.keys()]
+      .flatMap((name) => [name, `${name}.high`])
+      .filter((name) => roles.has(name));
+    for (const name of second.topics.keys()) roles.set(name, 'rest');
+    await Promise.all(ambiguous.map(async (name) => roles.set(name, await this.combination.locate(name))));
+    this.#roles = roles;
+    const [topics, rest] = [this.#own('topics', first), this.#own('rest', second)];
+    return {
+      takenAtMs: rest.takenAtMs,
+      clusterId: topics.clusterId,
+      brokers: topics.brokers,
+      topics: new Map([...topics.topics, ...rest.topics]),
+      groups: new Map([...topics.groups, ...rest.groups]),
+      groupsError: topics.groupsError ?? rest.groupsError,
+      ...(rest.delayed && { delayed: rest.delayed }),
+    };
+  }
+
+  async withOffsets(topics: readonly TopicView[]): Promise<readonly TopicView[]> {
+    const parts = ROLES.map((role) =>
+      this.sources[role].withOffsets(topics.filter(({ name }) => this.#roles.get(name) === role)),
+    );
+    const measured = new Map((await Promise.all(parts)).flat().map((topic) => [topic.name, topic]));
+    return topics.map((topic) => measured.get(topic.name) ?? topic);
+  }
+
+  async endOffsets(state: ClusterState): Promise<EndOffsets> {
+    const [topics, rest] = await Promise.all([
+      this.sources.topics.endOffsets(this.#own('topics', state)),
+      // Its offsets in `state` may be older than those that the brokers report now, which would distort the rates.
+      this.sources.rest.state(() => false).then((now) => this.sources.rest.endOffsets(this.#own('rest', now))),
+    ]);
+    return { takenAtMs: topics.takenAtMs, ends: new Map([...topics.ends, ...rest.ends]) };
+  }
+
+  async *read(ranges: readonly LogRange[], signal: AbortSignal): AsyncGenerator<Delivery, void, undefined> {
+    const located = await Promise.all(
+      ranges.map(async ({ channel }) => this.#roles.get(channel) ?? (await this.combination.locate(channel))),
+    );
+    for (const role of ROLES) {
+      const own = ranges.filter((_, at) => located[at] === role);
+      if (own.length > 0) yield* this.sources[role].read(own, signal);
+    }
+  }
+
+  /** Leaves out the channels that the bus uses on the other server, and the groups that read only those. */
+  #own(role: EngineRole, state: ClusterState): ClusterState {
+    const topics = new Map([...state.topics].filter(([name]) => this.#roles.get(name) === role));
+    const groups = [...state.groups].filter(
+      ([, { partitions }]) => partitions.length === 0 || partitions.some(({ topic }) => topics.has(topic)),
+    );
+    return { ...state, topics, groups: new Map(groups) };
+  }
+}
