@@ -5,7 +5,8 @@ import type { FastifyAdapter } from '@nestjs/platform-fastify';
 import { claimCheck } from 'trunkline/claims';
 import { embedded } from 'trunkline/embedded';
 import { kafka } from 'trunkline/kafka';
-import { TrunklineModule } from 'trunkline';
+import { redis } from 'trunkline/redis';
+import { TrunklineModule, combined } from 'trunkline';
 import { EMAIL_CONFIG } from './config.js';
 import type { EmailConfig } from './config.js';
 import { BouncesController } from './http/bounces.controller.js';
@@ -43,8 +44,9 @@ export class AppModule implements NestModule {
   ) {}
 
   static with(config: EmailConfig): DynamicModule {
-    const engine =
+    const topics =
       config.brokers.length > 0 ? kafka({ brokers: config.brokers }) : embedded({ dataDir: config.dataDir });
+    const engine = config.redisUrl === undefined ? topics : combined({ topics, rest: redis({ url: config.redisUrl }) });
     const links = new UnsubscribeLinks(config.publicUrl, config.secret);
     return {
       module: AppModule,

@@ -12,6 +12,8 @@ export interface EmailConfig {
   readonly port: number;
   /** Bootstrap brokers as `host:port`. If empty, the service uses an embedded broker. */
   readonly brokers: readonly string[];
+  /** If set, only the topics are on the brokers, and everything else is on this Redis. */
+  readonly redisUrl: string | undefined;
   /** The data directory of the embedded broker. */
   readonly dataDir: string;
   /** The SMTP server: `smtp://user:password@host:port`. */
@@ -46,6 +48,7 @@ const Environment = z.object({
   EMAIL_PORT: integer.min(0).max(65_535).default(3001),
   EMAIL_PUBLIC_URL: z.url('expected a URL such as https://mail.example.com').optional(),
   TRUNKLINE_BROKERS: z.string().default(''),
+  TRUNKLINE_REDIS_URL: z.url({ protocol: /^rediss?$/, error: 'expected redis://host:port' }).optional(),
   EMAIL_DATA_DIR: z.string().default('.trunkline/email'),
   SMTP_URL: z
     .string()
@@ -71,6 +74,7 @@ export function emailConfig(environment: Readonly<Record<string, string | undefi
     host,
     port,
     brokers: settings.TRUNKLINE_BROKERS.split(',').filter((broker) => broker !== ''),
+    redisUrl: settings.TRUNKLINE_REDIS_URL,
     dataDir,
     smtpUrl: settings.SMTP_URL,
     from: settings.EMAIL_FROM,

@@ -2,7 +2,8 @@ import { join } from 'node:path';
 import { type DynamicModule, Logger, Module } from '@nestjs/common';
 import { embedded } from 'trunkline/embedded';
 import { kafka } from 'trunkline/kafka';
-import { TrunklineModule } from 'trunkline';
+import { redis } from 'trunkline/redis';
+import { TrunklineModule, combined } from 'trunkline';
 import { QUERY_CONFIG, type QueryConfig } from './config.js';
 import { QueryDatabase } from './data/database.js';
 import { ordersTable } from './data/orders-table.js';
@@ -25,10 +26,11 @@ import { QueryResponder } from './query.responder.js';
 @Module({})
 export class AppModule {
   static with(config: QueryConfig): DynamicModule {
-    const engine =
+    const topics =
       config.brokers.length > 0
         ? kafka({ brokers: config.brokers })
         : embedded({ dataDir: join(config.dataDir, 'broker') });
+    const engine = config.redisUrl === undefined ? topics : combined({ topics, rest: redis({ url: config.redisUrl }) });
     return {
       module: AppModule,
       imports: [TrunklineModule.forRoot({ service: 'query', engine, journal: true })],

@@ -9,6 +9,8 @@ export interface QueryConfig {
   readonly publicUrl: string;
   /** Bootstrap brokers as `host:port`. If empty, the service uses an embedded broker. */
   readonly brokers: readonly string[];
+  /** If set, only the topics are on the brokers, and everything else is on this Redis. */
+  readonly redisUrl: string | undefined;
   /** The directory for the Parquet files and for the embedded broker's logs. */
   readonly dataDir: string;
   /** The folder whose CSV and Parquet files are tables. */
@@ -63,6 +65,7 @@ const Environment = z.object({
     .url({ protocol: /^https?$/, error: 'expected a URL such as https://queries.example.com' })
     .optional(),
   TRUNKLINE_BROKERS: z.string().default(''),
+  TRUNKLINE_REDIS_URL: z.url({ protocol: /^rediss?$/, error: 'expected redis://host:port' }).optional(),
   QUERY_DATA_DIR: z.string().default('.trunkline/query'),
   QUERY_FILES: z.string().optional(),
   QUERY_FILES_ENCODING: z.string().optional(),
@@ -84,6 +87,7 @@ export function queryConfig(environment: Readonly<Record<string, string | undefi
     port,
     publicUrl: publicUrl.replace(/\/$/, ''),
     brokers: settings.TRUNKLINE_BROKERS.split(',').filter((broker) => broker !== ''),
+    redisUrl: settings.TRUNKLINE_REDIS_URL,
     dataDir: settings.QUERY_DATA_DIR,
     filesDir: settings.QUERY_FILES,
     filesEncoding: settings.QUERY_FILES_ENCODING,
