@@ -203,6 +203,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     return {
       maxMessageBytes: settings.maxMessageBytes,
       defaultLeaseMs: settings.leaseMs,
+      address: `kafka://${settings.bootstrap.toSorted().join(',')}`,
       durable: true,
       multiProcess: true,
       members: {

@@ -27,6 +27,8 @@ export class OutboxServers {
     table: string,
   ) {
     this.#buses = busesByTable.get(table) ?? new Map();
+    // A migration that only needs the table's definition may pass a placeholder for the bus.
+    if ((bus as Partial<OutboxBus> | undefined)?.prepared?.capabilities === undefined) return;
     busesByTable.set(table, this.#buses.set(bus.prepared, bus));
     this.#noteOtherBuses();
   }

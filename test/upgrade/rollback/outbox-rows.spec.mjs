@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect } from '@jest/globals';
 import { Bus, queue, text } from '@trunkline/bus';
 import { claimCheck, folder } from '@trunkline/claims';
-import { memory } from '@trunkline/engine-memory';
+import { embedded } from '@trunkline/engine-embedded';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { PostgresOutbox, pgTransactions } from '@trunkline/postgres';
 import { itUnless, startPostgres } from '@trunkline/testing';
@@ -18,14 +18,14 @@ const Scans = queue('scans', text(), { tracked: true });
 
 itUnless(
   whyUnavailable(THIRD_RELEASE) ?? whyNoPostgres,
-  `${THIRD_RELEASE} relays a row with a payload copy`,
+  `${THIRD_RELEASE} relays a row with a payload copy and a server's label`,
   async () => {
     const path = mkdtempSync(join(tmpdir(), 'trunkline-rollback-'));
     const tree = SourceTree.released(THIRD_RELEASE);
     const server = await startPostgres();
     const pool = new pg.Pool({ connectionString: server.url });
     const claims = claimCheck({ store: folder(path) });
-    const bus = new Bus({ service: 'archive', engine: memory(), clock: nodeClock, random: nodeRandom, claims });
+    const bus = new Bus({ service: 'archive', engine: embedded({ memory: true }), clock: nodeClock, random: nodeRandom, claims });
     try {
       const outbox = new PostgresOutbox({ bus, transaction: pgTransactions(pool) });
       await pool.query(outbox.definition);

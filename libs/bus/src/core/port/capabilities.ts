@@ -13,6 +13,8 @@ import type { ListedChannel } from './channels.js';
 export interface ServerCapabilities {
   /** The maximum size of a message value. */
   readonly maxMessageBytes: number;
+  /** Where it stores messages, such as `kafka://host:9092`, without credentials. An outbox labels its rows by it. */
+  readonly address?: string;
   /** Acknowledged messages survive a restart of this process. */
   readonly durable?: true;
   /** Several processes share one engine. */
