@@ -98,7 +98,7 @@ describeUnless(missing, 'the steps of docs/engines/combined.md', () => {
     await until('the old queue is empty', async () => (await isEmpty()) && (await isEmpty()), WAIT_MS);
     await draining.bus.close();
 
-    const names = ((await onKafka.json('topics', 'list')).flat() as { name: string }[]).map(({ name }) => name);
+    const names = ((await onKafka.json('topics', 'list')).flat() as { topic: string }[]).map((each) => each.topic);
     await onKafka.output(
       'topics',
       'delete',
