@@ -20,7 +20,7 @@ import { CliError } from './errors.js';
 import type { Host } from './host.js';
 import { requiresLogin } from './login-probe.js';
 import { Printer } from './printer.js';
-import { isRedis, redisOptions, splitTarget } from '../redis/target.js';
+import { isRedis, splitTarget } from '../redis/target.js';
 import { type Credentials, type Target, chooseTarget } from './target.js';
 
 /** Options that every command takes. */
@@ -232,9 +232,9 @@ export class Session {
   }
 
   async #redisEngine(target: Target): Promise<BusEngine> {
-    const { redis } = await import('@trunkline/engine-redis');
+    const { redisEngine } = await import('../redis/engine.js');
     const connectTimeoutMs = Math.min(this.timeoutMs, MAX_CONNECT_MS);
-    this.#redis = redis({ ...redisOptions(target, await readCa(target)), connectTimeoutMs });
+    this.#redis = redisEngine(target, await readCa(target), connectTimeoutMs);
     return this.#redis;
   }
 }
