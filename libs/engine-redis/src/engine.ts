@@ -101,7 +101,10 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     ioredis(); // A missing package is reported here, not as a failed connection.
     this.#settings = redisSettings(options);
     this.#ownLogger = options.logger;
+    const { url, where, prefix } = this.#settings;
+    const database = (url && new URL(url).pathname.slice(1)) || '0';
     this.capabilities = {
+      address: `redis://${where}/${database}?prefix=${prefix}`,
       maxMessageBytes: this.#settings.maxMessageBytes,
       defaultLeaseMs: this.#settings.blockMs,
       durable: true,
