@@ -35,6 +35,7 @@ export class OutboxRelay {
   readonly #filter: RoleFilter | undefined;
   readonly #relaying: Promise<void>;
   #sleeping: AbortController | undefined;
+  #isConnected = false;
   #isClosed = false;
   #databaseError: string | undefined;
   #stranded: string | undefined;
@@ -46,6 +47,8 @@ export class OutboxRelay {
   ) {
     this.#held = new HeldChannels(deps.clock, deps.logger);
     this.#filter = role && new RoleFilter(role, deps.clock);
+    if (role !== undefined)
+      void deps.bus.prepared.capabilities.combination?.connected(role).then(() => (this.#isConnected = true));
     this.#relaying = this.#relay();
   }
 
@@ -69,7 +72,7 @@ export class OutboxRelay {
     bus.prepared.relays.add(describeUnsent);
     while (!this.#isClosed) {
       try {
-        const hasMore = bus.health().state === 'running' && (await this.#sendBatch());
+        const hasMore = this.#canSend() && (await this.#sendBatch());
         this.#backoff.reset();
         this.#databaseError = undefined;
         this.#reportHealth();
@@ -86,6 +89,12 @@ export class OutboxRelay {
     }
     bus.prepared.relays.delete(describeUnsent);
     bus.prepared.stalled.delete(this);
+  }
+
+  /** A bus that connects in the background keeps starting while the other server is unreachable. */
+  #canSend(): boolean {
+    const { state } = this.deps.bus.health();
+    return state === 'running' || (state === 'starting' && this.#isConnected);
   }
 
   /** Also wakes the relay if there are committed rows, because the caller is waiting for them. */

@@ -6,8 +6,14 @@ type OutboxBus = Pick<Bus, 'prepared' | 'health'>;
 
 const PROTOCOLS: readonly string[] = ['kafka:', 'redis:'];
 
+interface TableUser {
+  readonly bus: OutboxBus;
+  /** The labels of the other buses. They outlast those, because the buses of an application close one after another. */
+  readonly others: Set<string>;
+}
+
 /** The buses of this process that have an outbox, by the name of its table. */
-const busesByTable = new Map<string, Map<Bus['prepared'], OutboxBus>>();
+const busesByTable = new Map<string, Map<Bus['prepared'], TableUser>>();
 
 /**
  * Decides which rows of a shared table belong to a bus. Each row has the label of its server, such as `redis:5f0c19a2`.
@@ -17,9 +23,8 @@ const busesByTable = new Map<string, Map<Bus['prepared'], OutboxBus>>();
  * process.
  */
 export class OutboxServers {
-  readonly #buses: Map<Bus['prepared'], OutboxBus>;
-  /** A label stays after its bus has closed, because the buses of an application close one after another. */
-  readonly #seen = new Set<string>();
+  readonly #buses: Map<Bus['prepared'], TableUser>;
+  readonly #others: Set<string> = new Set();
   readonly #labels = new Map<string, string>();
 
   constructor(
@@ -29,7 +34,8 @@ export class OutboxServers {
     this.#buses = busesByTable.get(table) ?? new Map();
     // A migration that only needs the table's definition may pass a placeholder for the bus.
     if ((bus as Partial<OutboxBus> | undefined)?.prepared?.capabilities === undefined) return;
-    busesByTable.set(table, this.#buses.set(bus.prepared, bus));
+    this.#others = this.#buses.get(bus.prepared)?.others ?? this.#others;
+    busesByTable.set(table, this.#buses.set(bus.prepared, { bus, others: this.#others }));
     this.#noteOtherBuses();
   }
 
@@ -54,14 +60,17 @@ export class OutboxServers {
     this.#noteOtherBuses();
     const own = this.#labelsOf(this.bus);
     if (own.length === 0) return [];
-    return [...PROTOCOLS, ...this.#seen].filter((prefix) => !own.some((label) => label.startsWith(prefix)));
+    return [...PROTOCOLS, ...this.#others].filter((prefix) => !own.some((label) => label.startsWith(prefix)));
   }
 
   #noteOtherBuses(): void {
     for (const [key, other] of this.#buses) {
       if (key === this.bus.prepared) continue;
-      if (other.health().state === 'closed') this.#buses.delete(key);
-      else for (const label of this.#labelsOf(other)) this.#seen.add(label);
+      if (other.bus.health().state === 'closed') this.#buses.delete(key);
+      else {
+        for (const label of this.#labelsOf(other.bus)) this.#others.add(label);
+        for (const label of this.#labelsOf(this.bus)) other.others.add(label);
+      }
     }
   }
 

@@ -55,8 +55,8 @@ describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbo
     return { brokers: [`127.0.0.1:${port}`], kill: () => running.kill(), start: async () => (running = await run()) };
   }
   /** A `relay` knows no contracts. */
-  async function start(engine: BusEngine, service: 'shop' | 'relay' = 'shop') {
-    const bus = new Bus({ service, engine, clock: nodeClock, random: nodeRandom });
+  async function start(engine: BusEngine, service: 'shop' | 'relay' = 'shop', connectInBackground = false) {
+    const bus = new Bus({ service, engine, connectInBackground, clock: nodeClock, random: nodeRandom });
     const transaction = pgTransactions<pg.PoolClient>(pool);
     const outbox = new PostgresOutbox({ bus, transaction });
     const seen = { orders: [] as number[], receipts: [] as number[] };
@@ -150,6 +150,19 @@ describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbo
       }
       await servers[held].start();
       await shop.expectSeen(range(0, 1_200));
+    });
+
+    it.each([
+      ['orders', 'receipts'],
+      ['receipts', 'orders'],
+    ] as const)('relays %s if it starts in the background while the server of %s is down', async (served, held) => {
+      const { servers, engine, shop } = await setUp();
+      await servers[held].kill();
+      (await start(engine(), 'relay', true)).outbox.start();
+      await shop.write([1]);
+      await until('the message has arrived', () => shop.seen[served].length > 0);
+      await servers[held].start();
+      await shop.expectSeen([1]);
     });
 
     it('keeps the order of rows from before the move, also of those that do not say that they are jobs', async () => {

@@ -25,7 +25,13 @@ itUnless(
     const server = await startPostgres();
     const pool = new pg.Pool({ connectionString: server.url });
     const claims = claimCheck({ store: folder(path) });
-    const bus = new Bus({ service: 'archive', engine: embedded({ memory: true }), clock: nodeClock, random: nodeRandom, claims });
+    const bus = new Bus({
+      service: 'archive',
+      engine: embedded({ memory: true }),
+      clock: nodeClock,
+      random: nodeRandom,
+      claims,
+    });
     try {
       const outbox = new PostgresOutbox({ bus, transaction: pgTransactions(pool) });
       await pool.query(outbox.definition);
