@@ -7,13 +7,17 @@ import { memory } from 'trunkline/memory';
 import { MemoryStore } from 'trunkline/memory';
 import { redis } from 'trunkline/redis';
 import { redisDedupeStore } from 'trunkline/redis';
-import { TrunklineModule, Work, json, queue } from 'trunkline';
+import { TrunklineModule, Work, combined, json, queue } from 'trunkline';
 
 export function inNest() {
   TrunklineModule.forRoot({ service: 'billing', engine: kafka({ brokers: ['localhost:9092'] }) });
   TrunklineModule.forRoot({ service: 'billing', engine: redis({ url: 'redis://localhost:6379' }) });
   TrunklineModule.forRoot({ service: 'billing', engine: memory() });
   TrunklineModule.forRoot({ service: 'billing', engine: embedded({ dataDir: './.trunkline' }) });
+}
+
+export function onKafkaAndRedis(brokers: string[], url: string) {
+  TrunklineModule.forRoot({ service: 'shop', engine: combined({ topics: kafka({ brokers }), rest: redis({ url }) }) });
 }
 
 export function withListener() {
