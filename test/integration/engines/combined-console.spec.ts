@@ -42,10 +42,10 @@ describeUnless(whyLeftOut('redis-server'), 'the console on a combined engine', (
     });
 
     it('names the server that is unreachable', async () => {
-      const outage = async () => (await fixture.api.get<ConsoleStatus>('/status')).outage?.reason;
+      const outage = async () => (await fixture.api.get<ConsoleStatus>('/status')).outage?.engine;
       await server.kill();
-      const reason = await until('the outage is noticed', outage).finally(() => server.start());
-      expect(reason).toMatch(/^redis: /);
+      const name = await until('the outage is noticed', outage).finally(() => server.start());
+      expect(name).toBe('redis');
       await until('the outage has ended', async () => (await outage()) === undefined);
     });
   });

@@ -17,7 +17,9 @@ interface Outage {
 
 function outageOf(status: ConsoleStatus | undefined, error: ApiError | null): Outage | undefined {
   if (error) return { title: "The console's server is unreachable.", detail: error.message };
-  return status?.outage ? { title: 'The broker is unreachable.', detail: status.outage.reason } : undefined;
+  if (!status?.outage) return undefined;
+  const { engine, reason } = status.outage;
+  return { title: `The ${engine === undefined ? 'broker' : `${engine} server`} is unreachable.`, detail: reason };
 }
 
 /** The latest failure of the status poll. A query without data clears its error during each new attempt. */

@@ -12,6 +12,8 @@ export interface ConsoleStatus {
 export interface Outage {
   readonly sinceMs: number;
   readonly reason: string;
+  /** The name of the unreachable part of a combined engine. */
+  readonly engine?: string;
 }
 
 /** The body of an error response, and the data of a stream's `failure` event. */

@@ -40,10 +40,10 @@ export class BrokerMonitor {
     const { clock, signal } = this.context;
     let failures = 0;
     while (!signal.aborted && (this.#listeners.size > 0 || clock.monotonicMs() - this.#usedAtMs < IDLE_MS)) {
-      const reason = await this.#probe();
-      failures = reason === undefined ? 0 : failures + 1;
+      const failure = await this.#probe();
+      failures = failure === undefined ? 0 : failures + 1;
       if (failures > 0 && failures < FAILURES_MAX) continue;
-      const outage = reason === undefined ? null : { sinceMs: this.#outage?.sinceMs ?? clock.nowMs(), reason };
+      const outage = failure === undefined ? null : { sinceMs: this.#outage?.sinceMs ?? clock.nowMs(), ...failure };
       this.#outage = outage;
       if (outage !== null) for (const listener of this.#listeners) listener(outage);
       hasResult();
@@ -54,13 +54,13 @@ export class BrokerMonitor {
   }
 
   /** Resolves with the reason if the broker does not respond. */
-  async #probe(): Promise<string | undefined> {
+  async #probe(): Promise<Omit<Outage, 'sinceMs'> | undefined> {
     const engines = enginesOf(this.context.engine);
-    const reasons = engines.map(async (engine) => {
+    const failures = engines.map(async (engine) => {
       const reason = await this.#probeEngine(engine);
-      return reason === undefined || engines.length === 1 ? reason : `${engine.name}: ${reason}`;
+      return reason === undefined ? undefined : { reason, ...(engines.length > 1 && { engine: engine.name }) };
     });
-    return (await Promise.all(reasons)).find((reason) => reason !== undefined);
+    return (await Promise.all(failures)).find((failure) => failure !== undefined);
   }
 
   #probeEngine(engine: BusEngine): Promise<string | undefined> {

@@ -173,7 +173,8 @@ export class Api {
   }
 }
 
-function unreachable({ reason }: Outage, hasActionStarted: boolean): HttpError {
+function unreachable({ reason, engine }: Outage, hasActionStarted: boolean): HttpError {
   const consequence = hasActionStarted ? ', so the action may or may not take effect' : '';
-  return new HttpError(503, `The broker is unreachable${consequence}: ${reason}`);
+  const server = engine === undefined ? 'broker' : `${engine} server`;
+  return new HttpError(503, `The ${server} is unreachable${consequence}: ${reason}`);
 }
