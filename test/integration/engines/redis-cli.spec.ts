@@ -127,8 +127,8 @@ describeUnless(whyLeftOut('redis-server'), 'the trunkline command on Redis', () 
     const unreachable = await command.run(['queues', '--brokers', `redis://ops:secret@127.0.0.1:${await freePort()}`]);
     expect(unreachable).toMatchObject({ code: 1, stderr: expect.stringContaining('check that it is running') });
     expect(unreachable.stderr).not.toContain('secret');
-    const mixed = await command.run(['queues', '--brokers', `${server.url},127.0.0.1:9092`]);
-    expect(mixed).toMatchObject({ code: 2, stderr: expect.stringContaining('names Redis and other brokers') });
+    const mixed = await command.run(['queues', '--brokers', `${server.url},127.0.0.1:${await freePort()}`]);
+    expect(mixed).toMatchObject({ code: 1, stderr: expect.stringContaining('cannot connect to a broker') });
   });
 
   it('connects through a context with a key prefix and an ACL user', async () => {

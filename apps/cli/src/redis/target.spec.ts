@@ -44,6 +44,7 @@ describe('a Redis address', () => {
 
   it('is not echoed when invalid, because it may contain a password', () => {
     expect(() => redisOptions(at('redis://ops:secret@'))).toThrow(/^invalid Redis address; use redis:/);
+    expect(() => splitTarget(at('redis://ops:se', 'cret@a'))).toThrow(/^--brokers: start each Redis address/);
     expect(withoutCredentials('redis://ops:se@cret@a:1/2')).toBe('redis://a:1/2');
     expect(withoutCredentials('redis://a?sentinelPassword=se@cret&x=1')).toBe('redis://a?sentinelPassword=***&x=1');
     expect(withoutCredentials('a:9092')).toBe('a:9092');

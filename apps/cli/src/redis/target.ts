@@ -20,6 +20,9 @@ export function splitTarget(target: Target): { readonly topics: Target; readonly
   const brokers = target.brokers.filter((broker) => !SCHEME.test(broker));
   const urls = target.brokers.filter((broker) => SCHEME.test(broker));
   if (brokers.length === 0 || urls.length === 0) return undefined;
+  // Such a fragment may be part of a password, so it must not appear in a connection error.
+  if (brokers.some((broker) => /[@?]/.test(broker)))
+    throw new UsageError(`${target.chosenBy}: start each Redis address with redis://, and write a comma in it as %2C`);
   return { topics: { ...target, brokers }, rest: { brokers: urls, chosenBy: target.chosenBy } };
 }
 
