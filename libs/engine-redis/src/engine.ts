@@ -240,14 +240,15 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     if (this.#isClosed) throw this.#notRunning();
     const settings = this.#settings;
     const keys = new Keys(settings.prefix);
-    const reconnect = (): void => [writes, reads, notifications, presence].forEach((each) => each.reconnect());
     const waits = settings.sentinel !== undefined && settings.sentinel.waitForReplicas !== false;
-    const replicas = waits ? new ReplicaWait(settings, logger, reconnect) : undefined;
-    const writes = new Connection(settings, 'writes', replicas);
-    const reads = new Connection(settings, 'reads', replicas);
+    const replicas = waits ? new ReplicaWait(settings, logger) : undefined;
+    const connecting = { ...settings, isFollower: waits };
+    const writes = new Connection(connecting, 'writes', replicas);
+    const reads = new Connection(connecting, 'reads', replicas);
     const channels = new Channels(reads, keys, settings, logger);
-    const notifications = new Notifications(settings, 'wakes');
-    const presence = new Notifications(settings, 'presence');
+    const notifications = new Notifications(connecting, 'wakes');
+    const presence = new Notifications(connecting, 'presence');
+    replicas?.lead([writes, reads, notifications, presence]);
     const context = {
       settings,
       logger,
@@ -271,7 +272,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     const serverCheck = new ServerCheck(settings, logger);
     const aborted = new Promise<never>((_, reject) => (this.#abortStart = () => reject(this.#notRunning())));
     try {
-      const opening = [writes.open(), reads.open(), notifications.open(), presence.open(), replicas?.open()];
+      const opening = [writes, reads, notifications, presence, replicas].flatMap((each) => each?.open() ?? []);
       await Promise.race([Promise.all(opening), aborted]);
       await Promise.race([serverCheck.run(reads), aborted]);
       await Promise.race([checkPermissions(reads, settings, logger), aborted]);

@@ -137,6 +137,8 @@ export type RedisSettings = Readonly<
     readonly username: string | undefined;
     readonly password: string | undefined;
     readonly tls: ConnectionOptions | undefined;
+    /** Another connection listens for Sentinel's failovers, and tells this one to follow. */
+    readonly isFollower?: boolean;
     /** The `leaseMs` for leased jobs. */
     readonly jobLeaseMs: number;
     /** The default `leaseMs` of handlers: how long a connected process may be silent. */

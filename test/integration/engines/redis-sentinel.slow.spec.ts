@@ -59,6 +59,27 @@ describeUnless(whyLeftOut('redis-server'), 'Redis with Sentinel', () => {
     expect(seen).toEqual({ jobs: sent, events: sent });
   });
 
+  it('reconnects once, although each sentinel announces a failover', async () => {
+    const group = await start({ replicas: 2, sentinels: 3 });
+    const engine = await fixture.engine({ sentinel: group.address });
+    let closes = 0;
+    engine.native().on('close', () => (closes += 1));
+    await group.failOver();
+    await group.inSync();
+    await engine.ensure([{ channel: 'orders' }]);
+    expect(closes).toBe(1);
+  });
+
+  it.each(['SIGKILL', 'SIGSTOP'])('follows the failover of a primary after %s', async (signal) => {
+    const group = await start();
+    const send = await senderOn({ sentinel: group.address });
+    await send();
+    group.sentinels[0]!.cli('sentinel', 'set', group.address.name, 'down-after-milliseconds', '2000');
+    process.kill(group.primary().pid, signal);
+    await send();
+    expect(lengthOn(group.servers[1]!)).toBe(2);
+  });
+
   it('continues without a frozen replica, and waits for it again once it is back', async () => {
     const group = await start();
     const replica = group.servers[1]!;

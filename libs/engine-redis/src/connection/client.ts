@@ -45,7 +45,7 @@ export function createClient(
       sentinels: [...sentinel.nodes],
       sentinelCommandTimeout: requestTimeoutMs,
       sentinelRetryStrategy: backoffMs,
-      failoverDetector: true,
+      failoverDetector: settings.isFollower !== true,
       ...(sentinel.username !== undefined && { sentinelUsername: sentinel.username }),
       ...(sentinel.password !== undefined && { sentinelPassword: sentinel.password }),
       ...(tls !== undefined && { enableTLSForSentinelMode: true, sentinelTLS: tls }),

@@ -41,6 +41,10 @@ export class Notifications {
     return this.#connection.lastError;
   }
 
+  get server(): string | undefined {
+    return this.#connection.server;
+  }
+
   async open(): Promise<void> {
     await this.#connection.open();
     this.#connection.client.on('ready', () => void this.#resubscribe());

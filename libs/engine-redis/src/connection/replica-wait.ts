@@ -15,6 +15,8 @@ const CONNECT_POLL_MS = 10;
 /** More replicas than any primary has. */
 const UNCOUNTED = 1_000_000;
 
+type Follower = Pick<Connection, 'server' | 'reconnect'>;
+
 /**
  * Waits until the healthy replicas of Sentinel's primary have all that it has done so far. Sentinel may promote any of
  * them. `WAIT` blocks its connection, so it has its own, and concurrent callers share one.
@@ -25,6 +27,7 @@ const UNCOUNTED = 1_000_000;
 export class ReplicaWait implements Replication {
   readonly #waits: Connection;
   readonly #probes: Connection;
+  readonly #followers: Follower[] = [];
   #replicas = UNCOUNTED;
   #running: Promise<unknown> = Promise.resolve();
   /** The wait that has not been sent yet. It resolves with the server that it covers. */
@@ -34,14 +37,22 @@ export class ReplicaWait implements Replication {
   constructor(
     private readonly settings: RedisSettings,
     private readonly logger: Logger,
-    /** Called when the engine's connections must look for the primary again. */
-    private readonly onReplaced: () => void,
   ) {
     // The time for which Redis blocks a command does not count against its timeout.
     const blocking = { ...settings, requestTimeoutMs: settings.requestTimeoutMs + REPLICA_TIMEOUT_MS };
-    this.#waits = new Connection(blocking, 'replica-waits');
+    this.#waits = new Connection({ ...blocking, isFollower: true }, 'replica-waits');
     this.#probes = new Connection(blocking, 'replica-probes');
     this.#waits.client.on('close', () => (this.#replicas = UNCOUNTED));
+    this.#probes.client.on('ready', () => this.#strays().forEach((each) => each.reconnect()));
+    this.lead([this.#waits]);
+  }
+
+  /**
+   * Keeps connections on the server that the probe has found. By themselves they would reconnect whenever a sentinel
+   * announces a failover, which each does at its own time. Calls repeat if their responder is absent for that long.
+   */
+  lead(followers: readonly Follower[]): void {
+    this.#followers.push(...followers);
   }
 
   async open(): Promise<void> {
@@ -58,7 +69,7 @@ export class ReplicaWait implements Replication {
   async confirm(server: string | undefined): Promise<void> {
     if (this.#isOff) return;
     const covered = await this.#nextWait();
-    if (covered !== server && !this.#isOff) throw this.#leave();
+    if (covered !== server && !this.#isOff) throw this.#failoverError();
   }
 
   #nextWait(): Promise<string | undefined> {
@@ -82,11 +93,11 @@ export class ReplicaWait implements Replication {
       if (count < wanted) await this.#continueWith(count, server!);
     } catch (reason) {
       const { message } = asError(reason);
-      if (message.includes('WAIT cannot be used with replica')) throw this.#leave();
+      if (message.includes('WAIT cannot be used with replica')) throw this.#leave(server);
       if (!/: (NOPERM|ERR unknown command) /.test(message)) throw reason;
       const rules = `+wait +publish &${this.settings.prefix}:replicas`;
       this.logger.warn(`cannot wait for replicas (ACL rules: ${rules}), so a failover may lose messages: ${message}`);
-      this.close();
+      this.#isOff = true;
     }
     return server;
   }
@@ -94,7 +105,7 @@ export class ReplicaWait implements Replication {
   async #continueWith(count: number, server: string): Promise<void> {
     const standing = await standingOf(this.settings, server);
     if (standing === 'failing-over' || server !== this.#waits.server) throw this.#failoverError();
-    if (standing === 'replaced') throw this.#leave();
+    if (standing === 'replaced') throw this.#leave(server);
     const problems = [
       ...(this.#replicas === UNCOUNTED ? [] : [`only ${count} of ${this.#replicas} replicas respond`]),
       ...(standing === 'unknown' ? ['no sentinel responds to SENTINEL MASTER'] : []),
@@ -108,10 +119,11 @@ export class ReplicaWait implements Replication {
   async #probe(): Promise<void> {
     while (!this.#isOff) {
       try {
+        if (this.#strays().length > 0) this.#probes.reconnect();
         if (this.#replicas === UNCOUNTED) await this.#nextWait();
         const known = this.#replicas;
         const count = await this.#acknowledged(this.#probes, known + 1, PROBE_MS);
-        if (this.#probes.server !== this.#waits.server) await delay(PROBE_MS, undefined, { ref: false });
+        if (this.#probes.server !== this.#waits.server) await delay(COUNT_MS, undefined, { ref: false });
         else if (count > known) this.#replicas = Math.max(this.#replicas, count);
       } catch {
         await delay(PROBE_MS, undefined, { ref: false }); // The waits report errors.
@@ -129,10 +141,14 @@ export class ReplicaWait implements Replication {
     return Number(count);
   }
 
-  #leave(): TrunklineError {
-    this.#waits.reconnect();
-    this.#probes.reconnect();
-    this.onReplaced();
+  /** The connections that are on another server than the probe. */
+  #strays(): Follower[] {
+    const found = this.#probes.server;
+    return found === undefined ? [] : this.#followers.filter(({ server = found }) => server !== found);
+  }
+
+  #leave(server: string | undefined): TrunklineError {
+    if (this.#probes.server === server) this.#probes.reconnect();
     return this.#failoverError();
   }
 
