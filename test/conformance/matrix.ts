@@ -57,6 +57,13 @@ const COLUMNS: readonly Column[] = [
     engines: ['redis, on one server', 'redis, on a cluster of three masters'],
     notes: { durable: 'with `appendonly`' },
   },
+  {
+    name: 'combined',
+    title: '`combined()` on Apache Kafka and Redis',
+    needs: 'both',
+    engines: ['combined, on Apache Kafka and Redis'],
+    notes: { durable: 'with `appendonly`', transactions: 'subscribers' },
+  },
 ];
 
 interface Row {

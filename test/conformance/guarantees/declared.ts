@@ -3,7 +3,7 @@
 
 export const PATTERNS = ['events', 'jobs', 'calls', 'transport events', 'transport requests'] as const;
 export type Pattern = (typeof PATTERNS)[number];
-export type EngineName = 'memory' | 'embedded' | 'broker' | 'apache' | 'redis';
+export type EngineName = 'memory' | 'embedded' | 'broker' | 'apache' | 'redis' | 'combined';
 
 export const GUARANTEES = {
   scaleOut: 'A long run stays with its instance when another starts',
@@ -50,6 +50,12 @@ export const EXCEPTIONS: readonly Exception[] = [
     engines: ['apache'],
     patterns: ['events', 'jobs', 'transport events'],
     reason: 'A new subscriber or worker starts, but Apache Kafka first waits for the session of the frozen one, 45 s.',
+  },
+  {
+    guarantees: ['silent'],
+    engines: ['combined'],
+    patterns: ['events', 'transport events'],
+    reason: 'Only subscribers wait for that session, because their topics are on Apache Kafka.',
   },
   {
     guarantees: ['hung'],
