@@ -4,6 +4,7 @@ import {
   type PlannedAcl,
   Reject,
   type ResourcePlan,
+  combined,
   every,
   json,
   queue,
@@ -11,8 +12,9 @@ import {
 } from '@trunkline/bus';
 import type { AclBinding } from '@trunkline/client';
 import { type KafkaEngine, kafka } from '@trunkline/engine-kafka';
+import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, startApacheKafka, until } from '@trunkline/testing';
+import { describeUnless, startApacheKafka, startRedis, until } from '@trunkline/testing';
 import { type RunningBroker, freePortPair, ownKafkaSkipReason, trunkline } from '../../conformance/client/brokers.js';
 import {
   CALL_FEATURES,
@@ -108,9 +110,13 @@ class Trial {
     private readonly cluster: SecuredCluster,
     feature: Feature,
     setup: Setup = 'default',
+    redisUrl?: string,
   ) {
     const prefix = cluster.nextPrefix();
-    this.#scenario = feature(prefix, cluster.brokerType === 'trunkline' && setup !== 'log-store');
+    this.#scenario = feature(
+      prefix,
+      redisUrl !== undefined || (cluster.brokerType === 'trunkline' && setup !== 'log-store'),
+    );
     const record = (text: string, fields?: object): void => {
       const line = `${text} ${JSON.stringify(fields)}`;
       if (!line.includes('poison') || line.includes('AUTHORIZATION')) this.logged.push(line);
@@ -119,7 +125,8 @@ class Trial {
     const limits = { inboxPartitions: 1, responderAbsenceMs: 1 };
     const options = { logger, limits, clock: nodeClock, random: nodeRandom, sharedTopicPrefix: prefix, journal: true };
     const busOf = (role: Role): Bus => {
-      const engine = cluster.engine(prefix + role, setup !== 'log-store');
+      const topics = cluster.engine(prefix + role, setup !== 'log-store');
+      const engine = redisUrl === undefined ? topics : combined({ topics, rest: redis({ url: redisUrl }) });
       const { claims } = this.#scenario;
       const bus = new Bus({ ...options, service: prefix + role, engine, ...(claims && { claims }) });
       this.#scenario[role](bus);
@@ -172,13 +179,16 @@ class Trial {
   #probe(waitMs: number): Probe {
     const { admin, operator } = this.cluster;
     const wait: Probe['until'] = (what, condition) => until(what, () => this.#isClosed || condition(), waitMs);
+    const rest = this.buses.client.connection.engine.capabilities.combination?.engines.rest;
     return {
-      routesCalls: operator.capabilities.calls !== undefined,
+      routesCalls: (rest ?? operator).capabilities.calls !== undefined,
       until: wait,
       joined: (group) =>
         wait(`${group} has a member`, async () => (await operator.capabilities.members!.count('', group)) > 0),
       written: (topic, count = 1) =>
         wait(`${topic} has ${count} records`, async () => {
+          if (rest !== undefined && topic.endsWith('.workers.dead'))
+            return (await rest.capabilities.admin!.offsetRanges!(topic)).some(({ end }) => end >= count);
           const end = { topic, partition: 0, at: 'latest' } as const;
           return ((await admin.offsets.list([end])).value(end).offset ?? 0) >= count;
         }),
@@ -308,6 +318,11 @@ describeUnless(ownKafkaSkipReason, 'the planned topics and rights on Apache Kafk
 
   it.each(Object.entries(FEATURES))('suffice for %s', async (_, feature) => {
     await expectToWork(new Trial(cluster(), feature));
+  });
+
+  it.each(Object.entries(FEATURES))('suffice for %s when combined with Redis', async (_, feature) => {
+    const server = await startRedis();
+    await expectToWork(new Trial(cluster(), feature, 'default', server.url)).finally(() => server.close());
   });
 
   it('of an earlier release let subscribers start, and a redrive names the missing ones', async () => {
