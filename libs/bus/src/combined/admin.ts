@@ -33,9 +33,11 @@ function usesTopics({ roleOf }: EngineCombination, use: ResourceUse): boolean {
   switch (use.kind) {
     case 'read':
     case 'write':
+      // The members of every group report to a draining peer there.
+      if (isInbox(use.spec.channel)) return use.by.startsWith('manage ');
       return use.spec.isRequests !== true && isOnTopics(use.spec.channel);
     case 'reply':
-      return true; // The members of every group report to a draining peer there.
+      return isInbox(use.channel);
     case 'join':
       return use.subscription.channels.every(isOnTopics) && isTopicGroup(use.subscription.mode.group);
     case 'count':
@@ -44,4 +46,8 @@ function usesTopics({ roleOf }: EngineCombination, use: ResourceUse): boolean {
     case 'permits':
       return false;
   }
+}
+
+function isInbox(channel: string): boolean {
+  return channel.endsWith('.inbox');
 }
