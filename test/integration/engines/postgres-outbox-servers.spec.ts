@@ -141,15 +141,20 @@ describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbo
     ] as const)('relays %s while the server of %s is down', async (served, held) => {
       const { servers, engine, shop } = await setUp();
       const relays = [await start(engine(), 'relay'), await start(engine(), 'relay')];
+      // A relay that has used a channel waits for its server, where a first lookup may fail immediately.
+      relays[0]!.outbox.start();
+      await shop.write([-1]);
+      await shop.expectSeen([-1]);
+      await until('the rows are deleted', async () => (await pool.query('TABLE trunkline_outbox')).rowCount === 0);
       await servers[held].kill();
-      for (const { outbox } of relays) outbox.start();
       // More than a batch. Each wait is shorter than the time for which a send is retried.
       for (const to of [600, 1_200]) {
         await shop.write(range(to - 600, to));
-        await until(`${to} ${served} have arrived`, () => shop.seen[served].length >= to);
+        await until(`${to} ${served} have arrived`, () => shop.seen[served].length > to);
+        relays[1]!.outbox.start();
       }
       await servers[held].start();
-      await shop.expectSeen(range(0, 1_200));
+      await shop.expectSeen(range(-1, 1_200));
     });
 
     it.each([
