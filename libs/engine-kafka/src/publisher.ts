@@ -74,6 +74,7 @@ export class Publisher {
       maxBufferBytes,
       maxBlockMs: 0,
       unknownTopicTimeoutMs: Math.min(UNKNOWN_TOPIC_MS, deliveryTimeoutMs),
+      waitsForMetadata: true,
     };
     this.#flushed = new Producer(cluster, options);
     this.#os = new Producer(cluster, { ...options, connectionName: settings.push ? PUSH_CONNECTION : 'produce-os' });

@@ -220,6 +220,16 @@ describe('partitions', () => {
     expect(script.machine.isEmpty).toBe(true);
   });
 
+  it('with waitsForMetadata, limits the wait for a topic only once a broker has responded', () => {
+    const options = { unknownTopicTimeoutMs: 500, deliveryTimeoutMs: 2_000, waitsForMetadata: true };
+    const silent = ProducerScript.known(options, 0).send('a');
+    expect(silent.wait(1_999).text).not.toContain('failed');
+    expect(silent.wait(1).text).toContain('a failed: [TIMED_OUT]');
+    const missing = ProducerScript.known(options, 0).send('a').wait(600);
+    missing.do((machine) => machine.lookedUp(missing.nowMs, 't'));
+    expect(missing.wait(500).text).toContain('a failed: [UNKNOWN_TOPIC_OR_PARTITION]');
+  });
+
   it('does not report a topic as missing if no broker has responded', () => {
     const script = ProducerScript.known({ deliveryTimeoutMs: 500 }, 0).send('a').wait(500);
     expect(script.text).toMatchInlineSnapshot(`

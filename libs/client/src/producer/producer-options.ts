@@ -51,6 +51,11 @@ export interface ProducerOptions extends DeprecatedProducerOptions {
   readonly maxBlockedRecords?: number;
   /** [part of max.block.ms] How long to wait for an unknown topic to appear. Default: 60,000 ms. */
   readonly unknownTopicTimeoutMs?: number;
+  /**
+   * While no broker responds, a record of an unknown topic waits for its whole `deliveryTimeoutMs`.
+   * @internal
+   */
+  readonly waitsForMetadata?: boolean;
   /** [allow.auto.create.topics] Whether brokers may create an unknown topic on demand. Default: false. */
   readonly allowAutoCreation?: boolean;
   /**
@@ -60,7 +65,8 @@ export interface ProducerOptions extends DeprecatedProducerOptions {
   readonly connectionName?: string;
 }
 
-export type ProducerSettings = Required<Omit<ProducerOptions, 'transactionalId'>> & {
+export type ProducerSettings = Required<Omit<ProducerOptions, 'transactionalId' | 'waitsForMetadata'>> & {
+  readonly waitsForMetadata?: boolean;
   readonly transactionalId: string | undefined;
 };
 

@@ -95,6 +95,7 @@ export class RecordAccumulator {
     if (this.parkedCount === 0) return wakeAtMs;
     for (const topic of this.#topics.values()) {
       if (topic.parked.length === 0) continue;
+      if (this.settings.waitsForMetadata === true) this.#extendInOutage(nowMs, topic);
       const late = topic.parked.filter(({ deadlineMs }) => deadlineMs <= nowMs);
       if (late.length > 0) {
         topic.parked = topic.parked.filter(({ deadlineMs }) => deadlineMs > nowMs);
@@ -171,6 +172,14 @@ export class RecordAccumulator {
     const knownByMs = Math.min(deadlineMs, nowMs + this.settings.unknownTopicTimeoutMs);
     topic.parked.push({ record: copyRecord(record), deadlineMs: knownByMs, deliverByMs: deadlineMs, latches });
     this.parkedCount += 1;
+  }
+
+  #extendInOutage(nowMs: number, topic: TopicWriters): void {
+    if (topic.lookUps > 0 && topic.lastError === undefined) return;
+    for (const parked of topic.parked) {
+      if (parked.deadlineMs > nowMs) continue;
+      parked.deadlineMs = Math.min(parked.deliverByMs, nowMs + this.settings.unknownTopicTimeoutMs);
+    }
   }
 
   #unpark(nowMs: number, topic: TopicWriters): void {

@@ -38,7 +38,7 @@ function copied(bytes: Uint8Array | null): Uint8Array | null {
 export interface ParkedRecord {
   readonly record: EncodedRecord;
   /** When the record fails if its topic is still unknown. */
-  readonly deadlineMs: number;
+  deadlineMs: number;
   readonly deliverByMs: number;
   latches: Latch[] | undefined;
 }
