@@ -30,6 +30,7 @@ import * as offloadedValues from './scenarios/offloaded-values.mjs';
 import * as outboxDelay from './scenarios/outbox-delay.mjs';
 import * as outboxExternal from './scenarios/outbox-external.mjs';
 import * as outboxPayload from './scenarios/outbox-payload.mjs';
+import * as outboxServer from './scenarios/outbox-server.mjs';
 import * as paddedIndex from './scenarios/padded-index.mjs';
 import * as partitionedQueue from './scenarios/partitioned-queue.mjs';
 import * as pattern from './scenarios/pattern.mjs';
@@ -43,6 +44,7 @@ import * as security from './scenarios/security.mjs';
 import * as segmentMarkers from './scenarios/segment-markers.mjs';
 import * as shareGroups from './scenarios/share-groups.mjs';
 import * as slowLeases from './scenarios/slow-leases.mjs';
+import * as stateCopy from './scenarios/state-copy.mjs';
 import * as storedJobs from './scenarios/stored-jobs.mjs';
 import * as tenantWaits from './scenarios/tenant-waits.mjs';
 import * as trackedJobs from './scenarios/tracked-jobs.mjs';
@@ -111,4 +113,5 @@ export const VERSIONS = {
       postgres: { outboxExternal },
     },
   },
+  v14: { stores: { redis: { stateCopy }, postgres: { outboxServer } } },
 };
