@@ -22,7 +22,8 @@ export function lookUpContract({ topics, rest }: Engines, channel: string): Prom
       .then(ignore, ignore)
       .then(async () => {
         if ((await onRest) === 'call') return resolve('rest');
-        resolve((await onTopics) === undefined ? undefined : 'rest');
+        // What looks like a call only on `topics` may be two unrelated topics.
+        resolve((await onTopics) === 'queue' ? 'rest' : undefined);
       })
       .catch(reject);
   });

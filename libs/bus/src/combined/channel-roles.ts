@@ -4,7 +4,9 @@ import { TrunklineError } from '../core/errors/error.js';
 import { type Engines, lookUpContract, lookUpGroup } from './channel-lookup.js';
 
 const OF_TOPICS = /trunkline\.(?:pauses|announcements|journal|tl-checkpoints)$|\.tl-retry$/;
-const OF_REST = /trunkline\.delays$|\.(?:inbox|control|tl-[a-z]+)$/;
+const OF_QUEUES = /trunkline\.delays$|\.tl-[a-z]+$/;
+/** No contract has such a name, but a pattern of `trunkline/transport` may. */
+const OF_CALLS = /\.(?:inbox|control)$/;
 /** Captures the group. */
 const OF_GROUP = /^(.+)\.(?:dead|redriven|(?<=\.workers\.)expired)$/;
 /** Names may come from headers and from a console's requests, so the number that are remembered is limited. */
@@ -23,7 +25,7 @@ export class ChannelRoles {
     const known = this.#declared.get(channel);
     if (known === pattern || known === 'queue') return;
     // A topic's contract can also be used to read a channel of the bus, such as a queue's dead letters.
-    if (pattern === 'topic' && (OF_REST.test(channel) || OF_GROUP.test(channel))) return;
+    if (pattern === 'topic' && (OF_QUEUES.test(channel) || OF_GROUP.test(channel))) return;
     if (pattern === 'queue' && known !== undefined && known !== 'call') {
       const detail = 'is a topic in one place and a queue in another, and combined() keeps those on different servers';
       throw new TrunklineError('MISUSE', `${channel}: ${detail}; share one contract definition, or rename one of them`);
@@ -60,7 +62,8 @@ export class ChannelRoles {
 
   #byName(channel: string): EngineRole | undefined {
     if (OF_TOPICS.test(channel)) return 'topics';
-    if (OF_REST.test(channel) || this.#declared.get(channel.replace(/\.high$/, '')) === 'queue') return 'rest';
+    if (OF_QUEUES.test(channel) || OF_CALLS.test(channel)) return 'rest';
+    if (this.#declared.get(channel.replace(/\.high$/, '')) === 'queue') return 'rest';
     const { group, queue } = ownersOf(channel);
     if (group === undefined) return undefined;
     return this.#groups.get(group) ?? (queue === undefined ? 'topics' : this.roleOf(queue));

@@ -83,6 +83,20 @@ it('is not misled by the topics that an installation has left on rest', async ()
   expect(await bus.connection.engine.capabilities.combination!.locate('orders')).toBe('topics');
 });
 
+it("does not take a topic for a call because another team's topic is named like its control channel", async () => {
+  await (await started(part('topics'))).ensure([{ channel: 'orders' }, { channel: 'orders.control' }]);
+  const row = await create().prepared.create(Orders, 'a');
+  expect(await (await started(create())).prepared.send([row])).toEqual([undefined]);
+  expect(await channelsOn('rest')).not.toContain('orders');
+});
+
+it.each(['device.control', 'mail.inbox'])("keeps a transport's pattern %s with the topics", async (channel) => {
+  const engine = await started(both());
+  engine.capabilities.combination!.declare(channel, 'topic');
+  await engine.ensure([{ channel }]);
+  expect(await channelsOn('topics')).toContain(channel);
+});
+
 it('keeps the order of sends that wait for a lookup, also if the channel is declared meanwhile', async () => {
   const seen: string[] = [];
   const bus = create();
