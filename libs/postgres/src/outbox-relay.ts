@@ -7,7 +7,7 @@ import { HeldChannels } from './held-channels.js';
 import { type SendResult, sendRows } from './outbox-send.js';
 import type { OutboxServers } from './outbox-servers.js';
 import type { OutboxRow, OutboxTable } from './outbox-table.js';
-import { RoleFilter } from './role-filter.js';
+import { RoleFilter, isEvent } from './role-filter.js';
 import type { Sql, Transaction } from './sql.js';
 
 export interface RelayDependencies {
@@ -144,6 +144,7 @@ export class OutboxRelay {
         if (oldest === undefined) this.#held.release(channel);
         else batches.push(await this.#inLocalTime(sql, [oldest]));
       }
+      if (this.role === 'topics') this.#declareTopics(batches.flat());
       const startedMs = this.deps.clock.monotonicMs();
       const results = await Promise.all(
         batches.map((rows) => sendRows(bus.prepared, rows, (row) => this.deps.table.updateHeaders(sql, row))),
@@ -157,6 +158,12 @@ export class OutboxRelay {
 
   #own(rows: readonly OutboxRow[]): readonly OutboxRow[] {
     return this.#filter?.own(rows) ?? rows;
+  }
+
+  /** Otherwise the engine would look up a topic that this process has not used, which may need both servers. */
+  #declareTopics(rows: readonly OutboxRow[]): void {
+    const { combination } = this.deps.bus.prepared.capabilities;
+    for (const row of rows) if (isEvent(row)) combination?.declare(row.message.channel, 'topic');
   }
 
   async #checkStranded(sql: Sql, foreign: readonly string[]): Promise<void> {

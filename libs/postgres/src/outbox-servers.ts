@@ -25,6 +25,8 @@ const busesByTable = new Map<string, Map<Bus['prepared'], TableUser>>();
 export class OutboxServers {
   readonly #buses: Map<Bus['prepared'], TableUser>;
   readonly #others: Set<string> = new Set();
+  /** An embedded broker's address changes when it starts. */
+  readonly #own = new Set<string>();
   readonly #labels = new Map<string, string>();
 
   constructor(
@@ -36,7 +38,7 @@ export class OutboxServers {
     if ((bus as Partial<OutboxBus> | undefined)?.prepared?.capabilities === undefined) return;
     this.#others = this.#buses.get(bus.prepared)?.others ?? this.#others;
     busesByTable.set(table, this.#buses.set(bus.prepared, { bus, others: this.#others }));
-    this.#noteOtherBuses();
+    this.#noteLabels();
   }
 
   /** The roles of a combined engine. A single engine has none. */
@@ -57,13 +59,14 @@ export class OutboxServers {
 
   /** The prefixes of the labels whose rows this bus must not send. */
   foreignLabels(): readonly string[] {
-    this.#noteOtherBuses();
-    const own = this.#labelsOf(this.bus);
+    this.#noteLabels();
+    const own = [...this.#own];
     if (own.length === 0) return [];
     return [...PROTOCOLS, ...this.#others].filter((prefix) => !own.some((label) => label.startsWith(prefix)));
   }
 
-  #noteOtherBuses(): void {
+  #noteLabels(): void {
+    for (const label of this.#labelsOf(this.bus)) this.#own.add(label);
     for (const [key, other] of this.#buses) {
       if (key === this.bus.prepared) continue;
       if (other.bus.health().state === 'closed') this.#buses.delete(key);

@@ -6,6 +6,11 @@ import type { OutboxRow } from './outbox-table.js';
 const QUEUE_HEADER = 'tl-queue';
 const RECHECK_MS = 5_000;
 
+/** False if the row is a job's, or if a release that did not mark jobs may have written it. */
+export function isEvent({ server, message }: OutboxRow): boolean {
+  return server !== undefined && !message.headers.has(QUEUE_HEADER);
+}
+
 /**
  * Divides the rows between the two relays of a combined engine. A channel belongs to the relay of its oldest row, which
  * keeps its order. Only the row decides that, so all processes agree without asking a server.

@@ -113,6 +113,31 @@ describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbo
     await shop.expectSeen([1, 2]);
   });
 
+  it('relays the rows from before the start of an embedded broker, beside a second one', async () => {
+    const transaction = pgTransactions<pg.PoolClient>(pool);
+    const create = () => {
+      const bus = new Bus({
+        service: 'shop',
+        engine: embedded({ memory: true }),
+        clock: nodeClock,
+        random: nodeRandom,
+      });
+      const outbox = new PostgresOutbox({ bus, transaction });
+      open.push(bus, outbox);
+      return { bus, outbox };
+    };
+    const [{ bus, outbox }] = [create(), create()];
+    const seen: number[] = [];
+    bus.subscribe(Orders, (value) => void seen.push(value));
+    await pool.query(outbox.definition);
+    await transaction((sql) => outbox.publish(sql, Orders, 1, { key: 'ada' }));
+    await bus.start();
+    await transaction((sql) => outbox.publish(sql, Orders, 2, { key: 'ada' }));
+    outbox.start();
+    await until('the second has arrived', () => seen.includes(2));
+    expect(seen).toEqual([1, 2]);
+  });
+
   it('reports rows that no relay sends, with a statement that releases them', async () => {
     await leaveRows(embedded({ memory: true }), [1]);
     await pool.query(`UPDATE trunkline_outbox SET written_at = now() - interval '2 minutes'`);
@@ -167,6 +192,22 @@ describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbo
       await shop.write([1]);
       await until('the message has arrived', () => shop.seen[served].length > 0);
       await servers[held].start();
+      await shop.expectSeen([1]);
+    });
+
+    it('relays the events of a new topic, and those after them, while Redis is down', async () => {
+      const { servers, engine, shop } = await setUp();
+      const relay = await start(engine(), 'relay');
+      await servers.receipts.kill();
+      await pgTransactions<pg.PoolClient>(pool)((sql) => shop.outbox.publish(sql, topic('refunds', json<number>()), 1));
+      await shop.write([1]);
+      relay.outbox.start();
+      const waiting = () => pool.query(`SELECT 1 FROM trunkline_outbox WHERE channel <> 'receipts'`);
+      try {
+        await until('the events are sent', async () => (await waiting()).rowCount === 0);
+      } finally {
+        await servers.receipts.start();
+      }
       await shop.expectSeen([1]);
     });
 
