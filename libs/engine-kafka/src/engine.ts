@@ -204,6 +204,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
       maxMessageBytes: settings.maxMessageBytes,
       defaultLeaseMs: settings.leaseMs,
       address: `kafka://${settings.bootstrap.toSorted().join(',')}`,
+      clusterId: () => this.#running?.client.cluster.image.clusterId,
       durable: true,
       multiProcess: true,
       members: {

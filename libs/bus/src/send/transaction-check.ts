@@ -10,10 +10,14 @@ export function checkTransactionServer(engine: BusEngine, channel: string, optio
   if (!(cause instanceof DeliveredMessage) || cause.delivery.transaction === undefined) return;
   const { combination } = engine.capabilities;
   const role = combination?.roleOf(channel);
-  // The cause may come from another bus. That works if both use the same server, which then has transactions.
   const causeRole = combination?.roleOf(cause.delivery.channel) ?? role;
-  if (role === causeRole && engineOf(engine, channel).capabilities.transactions) return;
-  const server = combination && role ? describeRole(combination.engines, role) : `the ${engine.name} engine`;
+  const { transactions, clusterId } = engineOf(engine, channel).capabilities;
+  // The cause may come from another bus, which may know the same cluster by another address.
+  const [ownId, causeId] = [clusterId?.(), cause.delivery.transaction.clusterId];
+  const isOtherCluster = ownId !== undefined && causeId !== undefined && ownId !== causeId;
+  if (role === causeRole && transactions && !isOtherCluster) return;
+  const name = combination && role ? describeRole(combination.engines, role) : `the ${engine.name} engine`;
+  const server = isOtherCluster && role === causeRole ? 'another cluster' : name;
   throw new TrunklineError(
     'UNSUPPORTED',
     `${channel}: is on ${server}, so a send cannot be part of the transaction of ${cause.delivery.channel}; ` +

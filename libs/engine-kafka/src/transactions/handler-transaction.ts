@@ -31,6 +31,10 @@ export class HandlerTransaction implements DeliveryTransaction {
     private readonly begin: () => Promise<Producer>,
   ) {}
 
+  get clusterId(): string | undefined {
+    return this.producer.clusterId;
+  }
+
   async publish(messages: readonly OutgoingMessage[]): Promise<void> {
     this.#checkOpen();
     if (this.own === undefined && this.#buffer(messages)) return;

@@ -49,6 +49,10 @@ export class PartitionProducer {
     private readonly partition: TopicPartition,
   ) {}
 
+  get clusterId(): string | undefined {
+    return this.context.cluster.image.clusterId;
+  }
+
   /** Takes over the transactional ID. When it resolves, no earlier transaction can change the group's offset. */
   async init(): Promise<Producer> {
     this.#checkOpen();
@@ -75,7 +79,7 @@ export class PartitionProducer {
     await Promise.race([sent, ...[...unknown].map((topic) => this.#requireTopic(topic).then(() => sent))]);
   }
 
-  /** Another bus may send with this transaction's message as its cause. The producer would wait for a topic of that bus. */
+  /** A bus on another cluster with the same id may send in this transaction. The producer would wait for its topic. */
   async #requireTopic(topic: string): Promise<void> {
     const { cluster } = this.context;
     const mayExist = (): Promise<boolean> => cluster.topic(topic).then(Boolean, () => true);

@@ -203,6 +203,7 @@ export class TrackedEngine implements BusEngine {
   async #deliverInTransaction(delivery: Delivery, inner: DeliveryTransaction, deliver: Deliver): Promise<void> {
     let sent: OutgoingMessage[] = [];
     const transaction: DeliveryTransaction = {
+      clusterId: inner.clusterId,
       publish: async (messages) => {
         await inner.publish(messages);
         sent.push(...messages);

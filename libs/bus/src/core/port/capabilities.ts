@@ -15,6 +15,8 @@ export interface ServerCapabilities {
   readonly maxMessageBytes: number;
   /** Where it stores messages, such as `kafka://host:9092`, without credentials. An outbox labels its rows by it. */
   readonly address?: string;
+  /** The id that its servers report, under any address. Undefined while it is unknown. It does no I/O. */
+  readonly clusterId?: () => string | undefined;
   /** Acknowledged messages survive a restart of this process. */
   readonly durable?: true;
   /** Several processes share one engine. */

@@ -134,6 +134,8 @@ export interface Failures {
  * Messages published in it become visible atomically with the delivery's acknowledgement, and never if it is rejected.
  */
 export interface DeliveryTransaction {
+  /** The `clusterId` of its engine. A bus on another cluster cannot send in it. */
+  readonly clusterId?: string | undefined;
   /** Resolves once the engine has accepted the messages. It may buffer them until the delivery is committed. */
   publish(messages: readonly OutgoingMessage[]): Promise<void>;
   /** Discards everything published so far. */
