@@ -211,6 +211,23 @@ it("reports a queue and a call that another service has created on the topics' e
   expect(JSON.stringify(logger.lines).match(/also exists/g)).toHaveLength(2);
 });
 
+it("removes no large payloads of a queue that still has jobs on the topics' engine", async () => {
+  await (await started(create({ engine: part('topics', { jobStore: false }) }))).enqueue(Export, 'old');
+  const scanned: string[] = [];
+  const cleanUpQueue = async ({ name, keysInUse }: { name: string; keysInUse: () => AsyncIterable<string> }) => {
+    for await (const key of keysInUse()) scanned.push(key);
+    scanned.push(name);
+    return 60_000;
+  };
+  const logger = new RecordingLogger();
+  const bus = create({ logger, claims: { overBytes: 1_000, put: reject, get: reject, cleanUpQueue } });
+  for (const each of [Export, queue('new', text())]) bus.work(each, () => {});
+  await bus.start();
+  await world.pass(500);
+  expect(scanned).toEqual(['new']);
+  expect(JSON.stringify(logger.lines)).toContain('whose jobs may need them');
+});
+
 it('rejects invalid options', () => {
   const topics = part('topics');
   expect(() => combined(undefined as never)).toThrow('an object with topics and rest');

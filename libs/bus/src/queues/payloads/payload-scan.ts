@@ -5,6 +5,7 @@ import { channelsOf, highChannel } from '../../core/channels.js';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import type { HistoryMode } from '../../core/engine.js';
+import { describeRole } from '../../core/engine-roles.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { HEADER } from '../../core/messages/headers.js';
 import type { JobRecord, EngineQueue } from '../../core/port/job-store.js';
@@ -38,11 +39,20 @@ export async function* payloadKeysInUse(
   queue: AnyQueue,
   signal: AbortSignal,
 ): AsyncGenerator<string, void, undefined> {
+  await requireOneServer(deps, queue);
   for await (const { headers } of recordsInUse(deps, queue, signal)) {
     const key = headerText(headers, HEADER.ceDataRef);
     if (key !== undefined) yield key;
   }
   signal.throwIfAborted();
+}
+
+/** During a move to a combined engine, the jobs on both servers share the queue's payloads. */
+async function requireOneServer({ engine }: PayloadScanDependencies, { name }: AnyQueue): Promise<void> {
+  const engines = engine.capabilities.combination?.engines;
+  if (engines === undefined || !(await engines.topics.capabilities.hasChannel!(name))) return;
+  const detail = `its payloads are kept while it also exists on ${describeRole(engines, 'topics')}`;
+  throw new TrunklineError('UNSUPPORTED', `${name}: ${detail}, whose jobs may need them`);
 }
 
 /** Reads the places in the order in which a job passes them. */
