@@ -401,14 +401,16 @@ async function runObserved(
   handle: () => unknown,
 ): Promise<boolean> {
   let run: ObservedRun | undefined;
+  const begin = (): void => observer.started?.(by, (run = { payload, message, jobId: message.jobId }));
   const start = async (): Promise<true> => {
-    run = { payload, message, jobId: message.jobId };
-    observer.started?.(by, run);
+    begin();
     await handle();
     return true;
   };
   try {
     const isCompleted = await (tracker === undefined ? start() : tracker.run(message, start));
+    // The attempt has only stored the success of an earlier one.
+    if (run === undefined && isCompleted) begin();
     if (run === undefined) return isCompleted;
     if (isCompleted) observer.completed?.(by, run, message.job?.result);
     else observer.failed?.(by, run, message.abortReason);

@@ -29,6 +29,7 @@ const ENQUEUE_ID_LENGTH_MAX = 300;
 const CLOCK_SKEW_MS = 60_000;
 /** A successor waits this much longer each time, so that its deliveries last for hours. */
 const PREDECESSOR_WAIT_MS = 20;
+const UNSTORED_MAX = 1_000;
 
 /** The job that a message belongs to. */
 interface JobReference {
@@ -44,6 +45,8 @@ export class JobTracker implements DeliveryTracker {
   readonly commits: TransactionalOutcomes;
   /** The owner of each attempt that failed, until the pipeline has decided what follows. */
   readonly #failedOwners = new WeakMap<Delivery, string>();
+  /** By enqueue id, the successful attempts whose outcome was not stored. Their redelivery only stores it. */
+  readonly #unstored = new Map<string, JobAttempt>();
   #lastDelivery: Delivery | undefined;
   #lastReference: JobReference | undefined;
 
@@ -112,7 +115,11 @@ export class JobTracker implements DeliveryTracker {
     this.commits.awaitCommit(delivery, () => this.sender.isUncommitted(delivery.transaction, id));
     reader.listen(id, listener);
     try {
-      await handle();
+      const earlier = this.#unstored.get(enqueueId);
+      if (earlier?.id === id) {
+        this.#unstored.delete(enqueueId);
+        attempt.result = earlier.result;
+      } else await handle();
       if (attempt.output !== undefined) await attempt.end();
     } catch (reason) {
       await attempt.end()?.catch(() => {}); // The next attempt continues from the last checkpoint.
@@ -125,9 +132,24 @@ export class JobTracker implements DeliveryTracker {
       await delivery.transaction?.restart();
       return false;
     }
+    try {
+      await this.#complete(attempt, delivery, position);
+    } catch (reason) {
+      // A new attempt discards the transaction and the output of this one.
+      const hasOnlyResult = delivery.transaction === undefined && attempt.output === undefined;
+      if (reason instanceof RetryLater && hasOnlyResult) this.#rememberUnstored(attempt);
+      throw reason;
+    }
+    if (!reportsCommit(delivery) || !this.#isRevoked(id, enqueueId)) return true;
+    await delivery.transaction?.restart(); // It was cancelled while its outcome was being stored.
+    return false;
+  }
+
+  async #complete(attempt: JobAttempt, delivery: Delivery, position: string): Promise<void> {
+    const { id, enqueueId, owner } = attempt;
     const result = this.#storeResult(attempt, delivery);
     const stored = result instanceof Promise ? await result : result;
-    const finished = this.#finish(delivery, ['complete', id, enqueueId, attempt.owner, position, stored]);
+    const finished = this.#finish(delivery, ['complete', id, enqueueId, owner, position, stored]);
     // The next job takes the slot now, so its `start` follows this `complete` in the same write.
     this.finishing.increase();
     try {
@@ -135,9 +157,12 @@ export class JobTracker implements DeliveryTracker {
     } finally {
       this.finishing.decrease();
     }
-    if (!reportsCommit(delivery) || !this.#isRevoked(id, enqueueId)) return true;
-    await delivery.transaction?.restart(); // It was cancelled while its outcome was being stored.
-    return false;
+  }
+
+  /** The oldest gives way, because a job that has moved to another worker never returns. */
+  #rememberUnstored(attempt: JobAttempt): void {
+    const [oldest] = this.#unstored.set(attempt.enqueueId, attempt).keys();
+    if (this.#unstored.size > UNSTORED_MAX) this.#unstored.delete(oldest!);
   }
 
   async #openOutput(outputs: AttemptOutputs, attempt: JobAttempt, message: DeliveredMessage): Promise<void> {

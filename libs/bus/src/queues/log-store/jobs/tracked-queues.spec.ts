@@ -102,6 +102,24 @@ describe('a worker', () => {
     expect(worker.bus.health().status).toBe('up');
   });
 
+  it.each([1, 500])('runs a job once if an outage delays its result of %d characters', async (length) => {
+    const completed: unknown[] = [];
+    const observer = { completed: (_by: unknown, _run: unknown, result: unknown) => completed.push(result) };
+    const [worker, { bus }] = [await process({ observer }), await process()];
+    let runs = 0;
+    worker.bus.work(Reports, (input) => {
+      if (++runs === 1) worker.faults.publish = unavailable;
+      return input.repeat(length);
+    });
+    await settled(bus.enqueue(Reports, 'x', { id: 'a' }));
+    await world.pass(5_000);
+    expect(await settled(bus.job(Reports, 'a').status())).toMatchObject({ state: 'running' });
+    worker.faults.publish = () => {};
+    expect(await settled(bus.job(Reports, 'a').result())).toBe('x'.repeat(length));
+    expect(runs).toBe(1);
+    expect(completed).toEqual(['x'.repeat(length)]);
+  });
+
   it('is unhealthy and uses no attempts while the state cannot be written', async () => {
     const [worker, { bus }] = [await process(), await process()];
     await settled(worker.bus.work(Reports, (input) => input, { retry: { attempts: 1 } }).ready());
