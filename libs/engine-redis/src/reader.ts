@@ -279,13 +279,13 @@ export class PartitionReader {
     this.options.reachedEnd(cursor.offset);
   }
 
-  /** Compaction removes only superseded messages, and a queue loses unfinished jobs only by a purge. */
+  /** Compaction removes only superseded messages, and only a purge trims the unfinished jobs of a queue. */
   #reportGap(until: number): void {
     const { config, missed } = this.options;
-    if (missed === undefined || config.isCompact || config.isWork || this.#isStopped) return;
+    if (missed === undefined || config.isCompact || this.#isStopped) return;
     const { channel, partition, progress } = this.#assigned;
-    missed({ channel, partition, from: this.#cursor.offset, until, finished: progress.finished });
-    this.#checkForLostStream(this.#cursor.offset).catch(() => {}); // Health counts the missed messages in any case.
+    if (!config.isWork) missed({ channel, partition, from: this.#cursor.offset, until, finished: progress.finished });
+    this.#checkForLostStream(this.#cursor.offset).catch(() => {}); // The next read reports an outage.
   }
 
   /** Tells a stream that was deleted, or has expired, from one that was trimmed. */

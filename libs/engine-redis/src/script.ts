@@ -33,9 +33,14 @@ local function restore_end(key, seq)
     end
   end
   local has_log = redis.call('EXISTS', base .. 'log') == 1
-  if has_log then raise_to_field(redis.call('XINFO', 'STREAM', base .. 'log'), 'last-generated-id') end
-  if seq == 0 and has_log then
-    for _, group in ipairs(redis.call('XINFO', 'GROUPS', base .. 'log')) do raise_to_field(group, 'last-delivered-id') end
+  -- A new partition has no end either, and must work for a user who lacks these commands.
+  local about = has_log and redis.pcall('XINFO', 'STREAM', base .. 'log') or {}
+  raise_to_field(about, 'last-generated-id')
+  if about.err then
+    for _, entry in ipairs(redis.pcall('XREVRANGE', base .. 'log', '+', '-', 'COUNT', '1')) do raise(entry[1]) end
+  end
+  if has_log and (seq == 0 or about.err) then
+    for _, group in ipairs(redis.pcall('XINFO', 'GROUPS', base .. 'log')) do raise_to_field(group, 'last-delivered-id') end
   elseif seq == 0 then
     for _, name in ipairs(redis.call('SMEMBERS', base .. 'groups')) do
       for _, position in ipairs(redis.call('HMGET', base .. 'lease:' .. name, 'progress', 'cursor')) do raise(position) end

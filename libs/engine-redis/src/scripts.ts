@@ -210,10 +210,10 @@ local function start_position(log, last, stored, committed)
   return math.max(stored, start)
 end`;
 
-/** Keys: log, end. Returns the offset at which the stream was created, or the end if it does not exist. */
+/** Keys: log, end. Returns the offset at which the stream was created (0 if unknown), or the end if it does not exist. */
 export const STREAM_ORIGIN = script(`${START_POSITION}
 local last = end_of(KEYS[2])
-return created_at(KEYS[1], last) or last`);
+return redis.call('EXISTS', KEYS[1]) == 0 and last or created_at(KEYS[1], last) or 0`);
 
 /**
  * Acquires a partition's lease unless another member has it. Keys: log, lease, end, groups. Arguments: group, member,

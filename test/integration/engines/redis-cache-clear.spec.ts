@@ -96,6 +96,25 @@ describeUnless(whyLeftOut('redis-server'), 'a Redis whose string keys are delete
     expect({ values: first.values, warnings: fixture.warnings }).toEqual({ values: ['a', 'b', 'c'], warnings: '' });
   });
 
+  it('serves new channels, and restores them, for a user who may not run XINFO STREAM', async () => {
+    const server = await fixture.server();
+    server.cli('acl', 'setuser', 'app', 'on', '>secret', '~tl:*', '&tl:*', '+@all', '-xinfo|stream');
+    const bus = fixture.bus({ url: server.url, username: 'app', password: 'secret' });
+    const seen = { jobs: [] as string[], events: [] as string[] };
+    bus.work(Mail, (mail) => void seen.jobs.push(mail));
+    const subscriber = bus.subscribe(Orders, (order) => void seen.events.push(order));
+    await bus.start();
+    subscriber.pause();
+    const values = numbered('item', 3);
+    for (const value of values) {
+      await Promise.all([bus.enqueue(Mail, value, { key: 'ada' }), bus.publish(Orders, value, { key: 'ada' })]);
+      clearCache(server);
+    }
+    subscriber.resume();
+    await until('all work is done', () => seen.jobs.length >= 3 && seen.events.length >= 3);
+    expect(seen).toEqual({ jobs: values, events: values });
+  });
+
   it('keeps the finished jobs of a queue whose stream has expired', async () => {
     const server = await fixture.server();
     const { engine, queue: stored, join } = await openQueue(server);
@@ -161,6 +180,31 @@ describeUnless(whyLeftOut('redis-server'), 'health, when Redis loses a key that 
     await bus.enqueue(Mail, 'new');
     await until('the job runs', () => seen.includes('new'));
     expect(fixture.logger.messages('error')).toEqual([expect.stringContaining(keyOf('log'))]);
+  });
+
+  it.each([
+    { command: ['del', keyOf('log')], rule: '+xinfo', notice: `Redis has lost messages of the stream ${keyOf('log')}` },
+    { command: ['xtrim', keyOf('log'), 'maxlen', '0'], rule: '+xinfo', notice: undefined },
+    { command: ['xtrim', keyOf('log'), 'maxlen', '0'], rule: '-xinfo|stream', notice: undefined },
+  ])('tells a lost stream from a purged one for workers that own partitions: $command.0, $rule', async (each) => {
+    const server = await fixture.server();
+    server.cli('acl', 'setuser', 'default', each.rule);
+    const Owned = queue(CHANNEL, text(), { sharing: 'partitions' });
+    const [first, second] = [fixture.bus({ url: server.url }), fixture.bus({ url: server.url })];
+    const seen: string[] = [];
+    const workers = [first, second].map((bus) => bus.work(Owned, (mail) => void seen.push(mail)));
+    await first.start();
+    await until('the group has its partition', () => workers[0]!.health().assigned.length > 0);
+    await workers[0]!.close();
+    await first.enqueue(Owned, 'gone');
+    server.cli(...each.command);
+    await second.start();
+    for (const mail of ['new', 'newer']) {
+      await second.enqueue(Owned, mail);
+      await until('the job runs', () => seen.includes(mail));
+    }
+    await until('health has the expected notice', () => workers[1]!.health().notice === each.notice);
+    expect(seen).toEqual(['new', 'newer']);
   });
 
   it('names the stream of a topic with unread events', async () => {
