@@ -401,9 +401,9 @@ export class KafkaSubscription implements Subscription {
 /** The callers of a responder cannot wait for a long session to expire. */
 function preferredSessionMs(
   { thirdPartySessionMs }: KafkaSettings,
-  { isRequests, leaseMs = Infinity }: SubscriptionOptions,
+  { isRequests, hasCallers = false, leaseMs = Infinity }: SubscriptionOptions,
 ): number | undefined {
-  const isResponder = isRequests !== undefined;
+  const isResponder = isRequests !== undefined || hasCallers;
   return isResponder || thirdPartySessionMs === undefined ? undefined : Math.min(thirdPartySessionMs, leaseMs);
 }
 

@@ -3,6 +3,7 @@ import { afterAll, afterEach, beforeAll, expect, it, jest } from '@jest/globals'
 import { Bus, call, json, queue, topic } from '@trunkline/bus';
 import { Admin, KafkaClient } from '@trunkline/client';
 import { type KafkaOptions, kafka } from '@trunkline/engine-kafka';
+import { TrunklineServer } from '@trunkline/nest/transport';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { JoinGroup } from '@trunkline/protocol';
 import {
@@ -14,6 +15,11 @@ import {
   whyLeftOut,
 } from '@trunkline/testing';
 import { freePortPair } from '../../conformance/client/brokers.js';
+
+const joinsIn = (requests: readonly (readonly unknown[])[]) =>
+  requests
+    .filter(([, api]) => api === JoinGroup)
+    .map(([, , body]) => body as { groupId: string; sessionTimeoutMs: number });
 
 describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'Apache Kafka alone', () => {
   let server: ApacheKafka;
@@ -46,13 +52,26 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'Apache Kafka a
       bus.respond(call('quote', { request: json(), reply: json() }), () => 1),
     ];
     await Promise.all(handlers.map((handler) => handler.ready()));
-    const joins = request.mock.calls
-      .filter(([, api]) => api === JoinGroup)
-      .map(([, , body]) => body as { groupId: string; sessionTimeoutMs: number });
+    const joins = joinsIn(request.mock.calls);
     const sessionsOf = (name: string) =>
       joins.filter(({ groupId }) => new RegExp(`^${name}\\.\\w+$`).test(groupId)).map((join) => join.sessionTimeoutMs);
     const sessions = Object.keys(expected).map((name) => [name, [...new Set(sessionsOf(name))]]);
     expect(Object.fromEntries(sessions)).toEqual(expected);
+  });
+
+  it("keeps a responder's session for the request patterns of the transport", async () => {
+    const transport = new TrunklineServer({ service: 'shop', engine: kafka({ brokers: [server.bootstrap] }) });
+    buses.push(transport.bus);
+    await transport.bus.start();
+    const request = jest.spyOn(transport.bus.native(KafkaClient).cluster, 'request');
+    transport.addHandler('price', async () => 1);
+    transport.addHandler('sold', async () => {}, true);
+    await transport.listen((error) => expect(error).toBeUndefined());
+    const joinOf = (group: string) =>
+      until(`${group} joins`, () => joinsIn(request.mock.calls).find(({ groupId }) => groupId === group));
+    expect(await joinOf('sold.shop')).toMatchObject({ sessionTimeoutMs: 45_000 });
+    expect(await joinOf('price.shop')).toMatchObject({ sessionTimeoutMs: 10_000 });
+    await transport.close();
   });
 
   it('reports what it cannot honour, and does not retry a missing feature', async () => {

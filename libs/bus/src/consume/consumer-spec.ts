@@ -30,6 +30,8 @@ export interface ConsumerSpec {
   readonly isRedelivered?: boolean;
   /** See `SubscriptionOptions`. */
   readonly isWork?: boolean;
+  /** See `SubscriptionOptions`. */
+  readonly hasCallers?: boolean;
   /** For a subscriber or worker. Its `capacity` replaces `concurrency`. */
   readonly limits?: HandlerLimits;
   readonly lease?: SharedLease;

@@ -438,6 +438,7 @@ export class HandlerConsumer implements RegisteredHandler {
         ...(tenants !== undefined && { tenants }),
         ...(finishing !== undefined && { finishing }),
         ...(this.spec.route !== undefined && { isRequests: this.spec.isExclusive !== true }),
+        ...(this.spec.hasCallers === true && { hasCallers: true }),
         ...(this.spec.recreated !== undefined && { recreated: this.spec.recreated }),
         ...(this.spec.redrives !== undefined && { isEvents: true, assigned: this.spec.redrives.assigned }),
         ...(this.spec.resumed !== undefined && { resumed: this.spec.resumed }),

@@ -2,7 +2,7 @@ import { channelsOf, highChannel } from '../core/channels.js';
 import { keepsJobPayloads } from '../core/messages/claims.js';
 import type { Codec } from '../core/contracts/codec.js';
 import { type Contract, isTracked } from '../core/contracts/contract.js';
-import { skippingOthers } from '../core/contracts/mixed-channels.js';
+import { hasCallers, skippingOthers } from '../core/contracts/mixed-channels.js';
 import { deadLetterSpec } from '../core/dead-letter-channels.js';
 import { lacksFeature } from '../compat/aliases/missing-features.js';
 import type { ChannelSpec, Deliver, DeliveryOrder, SubscriptionMode } from '../core/engine.js';
@@ -82,10 +82,9 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const running = (): RunningMessages => consumer.running;
   const limits = new HandlerLimits(deps, { name, group, options, shared: spec.limits, running, lease });
   const breaker = createBreaker(deps, name, options, () => [consumer, pipeline]);
-  const expiries = kind === 'work' ? new ExpiryNotices(deps, group) : undefined;
   const payloadQueue = kind === 'work' && keepsJobPayloads(deps) ? contract.name : undefined;
   const deadLetters = new DeadLetterWriter(deps, group, deadLetterSpec(group), payloadQueue);
-  const shared = { by, limits, expiries, deadLetters };
+  const shared = { by, limits, deadLetters, expiries: kind === 'work' ? new ExpiryNotices(deps, group) : undefined };
   const pipelineOf = (prepared: PreparedHandler): DeliveryPipeline =>
     createPipeline(deps, shared, prepared, breaker?.ofKind(handledKind(prepared.contract)), source);
   const addHandler = (definition: HandlerDefinition): DeliveryPipeline => {
@@ -119,6 +118,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       isRedelivered: true,
       settings: { attempts: retry.attempts, timeoutMs: first.timeoutMs, ...announcedLimits(options) },
       isWork: contract.kind === 'queue',
+      hasCallers: hasCallers(contract),
       // A finishing delivery still holds its permit, which its successor would have to wait for.
       get finishing() {
         return limits.permits === undefined ? source?.current?.tracker?.finishing : undefined;

@@ -1,7 +1,7 @@
 import { type Logger, asError } from '@trunkline/kernel';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { Topic } from '../core/contracts/contract.js';
-import { isMixed } from '../core/contracts/mixed-channels.js';
+import { hasCallers, isMixed } from '../core/contracts/mixed-channels.js';
 import type { HandlerHealth } from '../core/monitoring/health.js';
 import type { InitialTopics } from './initial-topics.js';
 import { SubscriberSet } from './subscriber-set.js';
@@ -129,7 +129,11 @@ export class PatternSubscriber extends SubscriberSet {
       return `${name} is not consumed, because more than ${maxTopics} topics match; narrow the pattern or raise maxTopics`;
     }
     try {
-      const topic = { ...matchedTopic(this.pattern, name), ...(isMixed(this.pattern) && { mixed: true }) };
+      const topic = {
+        ...matchedTopic(this.pattern, name),
+        ...(isMixed(this.pattern) && { mixed: true }),
+        ...(hasCallers(this.pattern) && { hasCallers: true }),
+      };
       const consumer = this.subscribeTo(topic, {
         isNewToService: this.initial?.has(name) === false,
         isNewToProcess: !this.#preexisting.has(name),

@@ -31,7 +31,7 @@ export function bindRoute(
   const { topics, isEvent } = route;
   const { replaces, concurrency, patterns } = server;
   const codec = replaces === undefined ? bytes() : UNPARSED_JSON;
-  const mark = replaces !== undefined && { mixed: true };
+  const mark = { ...(replaces !== undefined && { mixed: true }), ...(!isEvent && { hasCallers: true }) };
   const options = subscribeOptions(route, server);
   if (typeof topics !== 'string') {
     const pattern = topicPattern(topics, codec, { ...patterns, tombstones: true });

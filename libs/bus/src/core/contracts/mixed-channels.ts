@@ -13,6 +13,11 @@ export function isMixed(contract: object): boolean {
   return (contract as Partial<Mixed>).mixed === true;
 }
 
+/** Whether a topic is marked as a request pattern of a Nest transport, whose subscriber replies to Nest's own records. */
+export function hasCallers(contract: object): boolean {
+  return (contract as { readonly hasCallers?: true }).hasCallers === true;
+}
+
 /** For a mixed contract, acknowledges the messages of the other kind without delivering them. */
 export function skippingOthers(contract: { readonly kind: string }, deliver: Deliver): Deliver {
   if (!isMixed(contract)) return deliver;

@@ -111,6 +111,8 @@ export interface SubscriptionOptions {
    * and the order `none`. An engine may ignore it.
    */
   readonly isRequests?: boolean;
+  /** Callers wait for replies to its events, so a dead member should be replaced as soon as a responder would be. */
+  readonly hasCallers?: boolean;
   /** Requests `Delivery.crashes`, the crash count by which the bus detects poison messages. For groups only. */
   readonly countsCrashes?: boolean;
   /** Each delivery gets a transaction. Requires a group, the order `partition`, and the `transactions` capability. */
