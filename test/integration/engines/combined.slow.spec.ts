@@ -52,8 +52,9 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()) ?? whyLeftOut('r
     const [Paid, Ship] = [topic(`${name}.paid`, text(), { partitions: 1 }), queue(`${name}.ship`, text())];
     const bus = createBus();
     const sender = engine === undefined ? bus : createBus({ engine: engine() });
-    const options = { transactional: true, retry: { attempts: 1 } };
-    const handler = bus.subscribe(Paid, (order, cause) => sender.enqueue(Ship, order, { cause }), options);
+    let runs = 0;
+    const options = { transactional: true };
+    const handler = bus.subscribe(Paid, (order, cause) => (runs++, sender.enqueue(Ship, order, { cause })), options);
     await Promise.all([bus.start(), sender.start()]);
     await bus.publish(Paid, 'a');
     await until('the handler has failed', () => handler.health().deadLettered === 1, WAIT_MS);
@@ -62,6 +63,7 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()) ?? whyLeftOut('r
       return undefined;
     };
     expect(JSON.stringify(await until('the letter is committed', first, WAIT_MS))).toContain('omit cause');
+    expect(runs).toBe(1);
     expect(await sender.backlog(Ship)).toMatchObject({ jobs: 0 });
   });
 

@@ -14,6 +14,7 @@ import type { Interceptor } from '../core/interceptor.js';
 import { positionOf } from '../core/messages/log-position.js';
 import { DeliveredMessage, crashCount, equalsAscii, historyOf } from '../core/messages/message.js';
 import type { HandledBy, BusObserver, ObservedRun } from '../core/monitoring/observer.js';
+import { OutsideTransaction } from '../send/transaction-check.js';
 import { type HandlerRetryPolicy, exponential, retryDelayMs } from '../core/options/retry.js';
 import { caught } from '../core/errors/thrown-value.js';
 import { isHandlerTimeout } from '../core/options/timeouts.js';
@@ -354,6 +355,7 @@ const PERMANENT_CODES: readonly ErrorCode[] = ['INVALID_PAYLOAD', 'DECODE_FAILED
 
 function isPermanent(reason: unknown, { engine }: PipelineDependencies): boolean {
   if (!(reason instanceof TrunklineError)) return false;
+  if (reason instanceof OutsideTransaction) return true;
   // On other servers, an upgrade or the move of a queue may add the feature before the next attempt.
   if (reason.code === 'UNSUPPORTED') return engineFor(engine, 'rest').capabilities.thirdPartyBroker !== undefined;
   return PERMANENT_CODES.includes(reason.code);

@@ -4,6 +4,9 @@ import { TrunklineError } from '../core/errors/error.js';
 import { DeliveredMessage } from '../core/messages/message.js';
 import type { SendOptions } from '../core/options/send-options.js';
 
+/** No retry can move a channel to the server of a transaction. */
+export class OutsideTransaction extends TrunklineError {}
+
 /** Throws `UNSUPPORTED` if a send would join the transaction of its cause, but its channel is on another server. */
 export function checkTransactionServer(engine: BusEngine, channel: string, options: SendOptions | undefined): void {
   const cause = options?.cause;
@@ -18,7 +21,7 @@ export function checkTransactionServer(engine: BusEngine, channel: string, optio
   if (role === causeRole && transactions && !isOtherCluster) return;
   const name = combination && role ? describeRole(combination.engines, role) : `the ${engine.name} engine`;
   const server = isOtherCluster && role === causeRole ? 'another cluster' : name;
-  throw new TrunklineError(
+  throw new OutsideTransaction(
     'UNSUPPORTED',
     `${channel}: is on ${server}, so a send cannot be part of the transaction of ${cause.delivery.channel}; ` +
       'omit cause to send it outside the transaction',
