@@ -25,8 +25,9 @@ describe('the transport', () => {
     await system.serve([[MessagePattern('mail'), () => 1]], options);
     await lastValueFrom(system.client(options).send('mail', {}));
     const specs = ensure.mock.calls.flatMap(([each]) => each).filter(({ channel }) => channel === 'mail');
+    const spec = { channel: 'mail', flush: 'default' };
     // The responder, the subscriber and the caller.
-    expect(specs).toEqual(Array.from({ length: 3 }, () => ({ channel: 'mail', flush: 'default' })));
+    expect(specs).toEqual([{ ...spec, isRequests: true }, spec, { ...spec, isRequests: true }]);
   });
 
   it('keeps environments apart with channelNames, and shows handlers their own patterns', async () => {
