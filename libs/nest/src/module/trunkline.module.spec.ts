@@ -89,7 +89,7 @@ describe('the module', () => {
     const runs: string[] = [];
     @Injectable()
     class Reports {
-      @Schedule('nightly', cron('0 3 * * *', { timeZone: 'Europe/Berlin' }))
+      @Schedule('nightly', cron('0,30 3 * * *', { timeZone: 'Europe/Berlin' }))
       report({ atMs }: ScheduledRun): void {
         runs.push(new Date(atMs).toISOString());
       }
@@ -98,8 +98,8 @@ describe('the module', () => {
     const module = TrunklineModule.forRoot({ service: 'reports', engine: memory({ store, clock }), clock });
     await close(Test.createTestingModule({ imports: [module], providers: [Reports] }).compile());
     await app.init();
-    await simulation.pass(2 * 86_400_000);
-    expect(runs).toEqual(['2023-11-15T02:00:00.000Z', '2023-11-16T02:00:00.000Z']);
+    await simulation.pass(5 * 3_600_000);
+    expect(runs).toEqual(['2023-11-15T02:00:00.000Z', '2023-11-15T02:30:00.000Z']);
   });
 
   const failure = async (
