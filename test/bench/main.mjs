@@ -36,6 +36,7 @@ const { values } = parseArgs({
     'job-store': { type: 'string' },
     engine: { type: 'string' },
     flush: { type: 'string' },
+    systems: { type: 'string' },
     load: { type: 'string' },
     scale: { type: 'string', default: '1' },
     'all-peers': { type: 'boolean', default: false },
@@ -101,6 +102,7 @@ const options = {
   engine: values.engine,
   flush: values.flush ?? (values.documented ? DEFAULT_FLUSH : 'os'),
   allPeers: values['all-peers'],
+  systems: values.systems,
   load: values.load,
 };
 const hardware = machine();

@@ -18,7 +18,7 @@ const BUILT = { role: async (file) => file, broker: async () => 'apps/broker/bin
 const bundled = new Map();
 
 /** The programs of a commit, or of the working tree's sources. Each is bundled once. */
-function bundledPrograms(commit) {
+export function bundledPrograms(commit) {
   if (!bundled.has(commit)) {
     const tree = commit === undefined ? SourceTree.current() : SourceTree.released(commit);
     process.once('exit', () => tree.close());

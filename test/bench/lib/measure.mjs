@@ -59,9 +59,9 @@ export class Role {
   }
 
   /** Sends the child a message and waits for its reply. */
-  request(message) {
+  request(message, timeoutMs) {
     this.child.send(message);
-    return this.next();
+    return this.next(timeoutMs);
   }
 
   async stop(signal = 'SIGKILL') {

@@ -12,13 +12,14 @@ export class Report {
 
   /**
    * `goal` applies to `ours / yardstick`. It holds the required ratio as `atLeast` or `atMost`, and optionally a more
-   * ambitious `aim`. An `aim` alone is an upper bound. A row without a goal is informational.
+   * ambitious `aim`. An `aim` alone is an upper bound, and `aimAtLeast` a lower one. A row without a goal is informational.
    * `yardstick` is undefined if the peer is not installed, and `ours` if only the peer was measured.
    */
   add({ name, unit, mode, ours = null, yardstickName, yardstick, goal }) {
     const ratio = yardstick === undefined || yardstick === 0 || ours === null ? null : ours / yardstick;
-    const isMinimum = goal?.atLeast !== undefined;
-    const [required, aim] = [goal?.atLeast ?? goal?.atMost, goal?.aim].map((bound) => check(ratio, bound, isMinimum));
+    const isMinimum = (goal?.atLeast ?? goal?.aimAtLeast) !== undefined;
+    const required = check(ratio, goal?.atLeast ?? goal?.atMost, isMinimum);
+    const aim = check(ratio, goal?.aim ?? goal?.aimAtLeast, isMinimum);
     const row = {
       name,
       unit,

@@ -103,10 +103,11 @@ const whyNoProgram = (name) =>
 export const whyNoRedis = () => whyNoProgram('redis-server');
 export const hasRedis = () => whyNoRedis() === undefined;
 
-export async function startRedis() {
+export async function startRedis(more = []) {
   const port = await freePort();
   const dir = tempDirectory('redis');
-  return serve('redis-server', ['--port', String(port), '--bind', '127.0.0.1', '--dir', dir, '--save', ''], port, dir);
+  const argv = ['--port', String(port), '--bind', '127.0.0.1', '--dir', dir, '--save', '', ...more];
+  return serve('redis-server', argv, port, dir);
 }
 
 export const whyNoNats = () => whyNoProgram('nats-server');

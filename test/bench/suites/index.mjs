@@ -22,6 +22,7 @@ import {
 } from './job-queues.mjs';
 import { jobSetSuite } from './job-set.mjs';
 import { jobWatchersSuite } from './job-watchers.mjs';
+import { jobsInFlightSuite } from './jobs-in-flight.mjs';
 import { storeListSuite, storeOutputSuite, storeStallsSuite } from './store-limits.mjs';
 import { librdkafkaFailoverSuite } from './librdkafka-failover.mjs';
 import { logThroughputSuite } from './log-throughput.mjs';
@@ -97,6 +98,7 @@ export const suites = {
   'call-overload': callOverloadSuite,
   'idle-fleet': idleFleetSuite,
   'idle-workers': redisCommandsSuite,
+  'jobs-in-flight': jobsInFlightSuite,
   release: releaseSuite,
   'produce-fetch': produceFetchSuite,
   'job-latency': jobLatencySuite,

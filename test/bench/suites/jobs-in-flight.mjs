@@ -1,0 +1,77 @@
+// Tracked jobs between two Nest processes with 1, 8 and 200 enqueues in flight, against BullMQ and the last release.
+import { FOURTH_RELEASE, whyUnavailable } from '../../upgrade/release.mjs';
+import { reportLoad, selectLoads, startSystem, trunklineSystems } from '../lib/in-flight.mjs';
+import { startRedis, whyNoRedis } from '../lib/servers.mjs';
+
+const bullMq = (name, redisArguments) => ({
+  name,
+  startServer: () => startRedis(redisArguments),
+  program: () => 'in-flight/bullmq.mjs',
+  whyMissing: whyNoRedis,
+});
+
+const CURRENT = {
+  ...trunklineSystems('jobs'),
+  bullmq: bullMq('BullMQ'),
+  'bullmq-always': bullMq('BullMQ, appendfsync always', ['--appendonly', 'yes', '--appendfsync', 'always']),
+};
+
+const RELEASED = Object.fromEntries(
+  Object.entries(trunklineSystems('jobs', FOURTH_RELEASE)).map(([key, system]) => {
+    const whyMissing = () => whyUnavailable(FOURTH_RELEASE) ?? system.whyMissing?.();
+    return [`released-${key}`, { ...system, name: `${FOURTH_RELEASE}, ${system.name}`, whyMissing }];
+  }),
+);
+
+/** @type {import('../lib/in-flight.mjs').Load[]} */
+const LOADS = [
+  {
+    inFlight: 1,
+    count: 5_000,
+    comparisons: [
+      ['broker', 'bullmq'],
+      ['broker', 'bullmq-always', { atLeast: 1.1, aim: 2 }],
+      ['broker-os', 'bullmq', { atLeast: 0.9, aim: 1.5 }],
+      ['redis', 'bullmq', { atLeast: 0.75, aim: 1.2 }],
+    ],
+  },
+  {
+    inFlight: 8,
+    count: 20_000,
+    comparisons: [
+      ['broker', 'bullmq', { atLeast: 1.2, aim: 2 }],
+      ['redis', 'bullmq', { atLeast: 1.5, aim: 2 }],
+    ],
+  },
+  {
+    inFlight: 200,
+    count: 50_000,
+    comparisons: [
+      ['broker', 'bullmq', { aimAtLeast: 5 }],
+      ['redis', 'bullmq', { aimAtLeast: 5 }],
+      ['broker', 'released-broker', { atLeast: 0.95 }],
+      ['redis', 'released-redis', { atLeast: 0.95 }],
+    ],
+  },
+];
+
+/**
+ * Every run has a new server and new processes, so that none inherits the finished jobs of another.
+ *
+ * @type {(report: object, runs: number, options: object) => Promise<void>}
+ */
+export async function jobsInFlightSuite(report, runs, options) {
+  const systems = options.documented ? CURRENT : { ...CURRENT, ...RELEASED };
+  for (const load of selectLoads(LOADS, systems, options)) {
+    const rounds = new Map(load.keys.map((key) => [key, []]));
+    for (let run = 0; run < runs; run++) {
+      for (const key of run % 2 === 0 ? load.keys : load.keys.toReversed()) {
+        const running = await startSystem(systems[key]);
+        await running.round(load);
+        rounds.get(key).push(await running.round(load));
+        await running.stop();
+      }
+    }
+    reportLoad(report, 'tracked jobs', systems, load, rounds);
+  }
+}
