@@ -103,7 +103,7 @@ export class DeliveryPipeline {
   /** The message is tracked from the start, so that a lease that is lost before the handler starts aborts it too. */
   async deliver(delivery: Delivery, consumer: HandlerConsumer): Promise<void> {
     const { tracker } = this.#options;
-    const message = new DeliveredMessage(delivery);
+    const message = new DeliveredMessage(delivery, this.#retries);
     message.drainMs = this.#options.drainMs;
     message.topic = this.#options.topic;
     consumer.track(message);

@@ -28,6 +28,13 @@ export interface Message {
    * After a crash it restarts at 1 on engines that do not store it.
    */
   readonly attempt: number;
+  /** The `retry.attempts` that apply to this job or event: its own, or else its handler's or its contract's. */
+  readonly maxAttempts?: number | undefined;
+  /**
+   * Whether an error in this run uses up `maxAttempts`. Unlike a comparison with `attempt`, it does not count `RetryLater`
+   * and interrupted runs. An open `breaker` may still retry the message.
+   */
+  readonly isLastAttempt?: boolean | undefined;
   /**
    * For a leased job: a safe integer that rises with every lease of the job's key. Store it with each write to your own
    * database, and reject writes with a lower one. Undefined where the engine cannot issue one.
@@ -113,6 +120,10 @@ export interface RunningJob {
   emit(item: unknown): Promise<void>;
 }
 
+interface AttemptLimits {
+  policyOf(delivery: Delivery): { readonly attempts: number };
+}
+
 /** A delivery as its handler sees it. The key string and the signal are created lazily. */
 export class DeliveredMessage implements Message, Placed {
   /** For uploads only; see {@link UploadMessage}. */
@@ -136,8 +147,14 @@ export class DeliveredMessage implements Message, Placed {
   #original: DeliveredMessage | undefined;
   #mustFail = false;
   #isAbandoned = false;
+  readonly #limits: AttemptLimits | undefined;
 
-  constructor(readonly delivery: Delivery) {}
+  constructor(
+    readonly delivery: Delivery,
+    limits?: AttemptLimits,
+  ) {
+    this.#limits = limits;
+  }
 
   get channel(): string {
     return this.delivery.channel;
@@ -176,6 +193,15 @@ export class DeliveredMessage implements Message, Placed {
 
   get attempt(): number {
     return this.delivery.attempt;
+  }
+
+  get maxAttempts(): number | undefined {
+    return this.#limits?.policyOf(this.delivery).attempts;
+  }
+
+  get isLastAttempt(): boolean | undefined {
+    const { maxAttempts } = this;
+    return maxAttempts === undefined ? undefined : (this.delivery.failures?.count ?? 0) + 1 >= maxAttempts;
   }
 
   get fencingToken(): number | undefined {
@@ -321,7 +347,7 @@ export class DeliveredMessage implements Message, Placed {
 
   /** A copy of this message with another signal. */
   withSignal(signal: AbortSignal): DeliveredMessage {
-    const copy = new DeliveredMessage(this.delivery);
+    const copy = new DeliveredMessage(this.delivery, this.#limits);
     copy.#signal = signal;
     copy.#signals = this.signals;
     copy.#original = this.original;
