@@ -19,16 +19,16 @@ export class FilterResponse extends Error {
  * Maps an error of a Nest handler to an outcome for the bus.
  *
  * Nest's guards and pipes throw HttpExceptions on every transport. A 4xx status means that the message itself is
- * invalid, so for topics and queues it becomes a `Reject` and is not retried. For calls, an HttpException becomes an
- * error response whose code is the exception's name (`FORBIDDEN`), and an RpcException one that carries its error. Any
- * other error is unchanged and follows the retry policy.
+ * invalid, so for topics and queues it becomes a `Reject` and is not retried, except with `retriesHttp`. For calls, an
+ * HttpException becomes an error response whose code is the exception's name (`FORBIDDEN`), and an RpcException one
+ * that carries its error. Any other error is unchanged and follows the retry policy.
  */
-export function toBusError(reason: unknown, isCall: boolean): unknown {
+export function toBusError(reason: unknown, isCall: boolean, retriesHttp = false): unknown {
   if (reason instanceof FilterResponse) return isCall ? fromFilterResponse(reason) : reason.body;
   if (isCall && isRpcException(reason)) return fromRpcException(reason);
   if (!(reason instanceof HttpException)) return reason;
   const status = reason.getStatus();
-  const final = status >= 400 && status < 500 && !RETRIABLE_STATUSES.has(status);
+  const final = !retriesHttp && status >= 400 && status < 500 && !RETRIABLE_STATUSES.has(status);
   const text = textOf(reason);
   if (isCall) return new CallFailed(codeOf(reason), text, detailsOf(reason), responseOf(reason));
   return final ? new Reject(`${reason.name}: ${text}`, { cause: reason }) : reason;

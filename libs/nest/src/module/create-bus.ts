@@ -18,7 +18,8 @@ export function createBus(options: TrunklineModuleOptions): Bus {
   if (versionError !== undefined) throw new TrunklineError('MISUSE', versionError);
   drainMsOf(options); // An invalid value would otherwise show only during a shutdown.
   const { name: _name, drainMs: _drainMs, handlers: _handlers, asyncApi: _page, traces, metrics, ...given } = options;
-  const { globalEnhancers: _globals, logger = nestLogger(), clock = nodeClock, random = nodeRandom, ...rest } = given;
+  const { globalEnhancers: _globals, retryHttpExceptions: _retries, ...ofBus } = given;
+  const { logger = nestLogger(), clock = nodeClock, random = nodeRandom, ...rest } = ofBus;
   const all: BusOptions = { ...rest, engine: sharedEngine(rest.engine), clock, random, logger };
   const api = openTelemetry(traces);
   const tracer = api && new BusTracer(api, all.engine);

@@ -41,6 +41,11 @@ export interface TrunklineModuleOptions extends Omit<BusOptions, 'clock' | 'rand
    * of them, `{ guards: false }` one kind. Enhancers on a handler's class or method always run. Default: true.
    */
   readonly globalEnhancers?: boolean | GlobalEnhancers;
+  /**
+   * Retries a job or event after a 4xx `HttpException`, like after any other error. `retry.never` can exclude classes.
+   * Default: false, which dead-letters it immediately for most of those statuses.
+   */
+  readonly retryHttpExceptions?: boolean;
   /** Serves an AsyncAPI document of this bus on the application's HTTP server. Default: nothing is served. */
   readonly asyncApi?: AsyncApiPage;
 }

@@ -1,6 +1,6 @@
 import 'reflect-metadata';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { Injectable, type Provider } from '@nestjs/common';
+import { BadRequestException, Injectable, NotFoundException, type Provider } from '@nestjs/common';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { memory } from '@trunkline/engine-memory';
 import { silentLogger } from '@trunkline/kernel';
@@ -184,5 +184,32 @@ describe('common mistakes', () => {
     await test.time.advance(1_000);
     expect(await test.deadLetters(Jobs)).toHaveLength(2);
     expect(payloads).toEqual([1]);
+  });
+});
+
+describe('retryHttpExceptions', () => {
+  const Receipts = queue('receipts', text(), { retry: { attempts: 3, never: [BadRequestException] } });
+  @Injectable()
+  class Processor {
+    @Work(Receipts)
+    send(order: string) {
+      throw order === 'invalid' ? new BadRequestException() : new NotFoundException();
+    }
+  }
+
+  it.each([
+    [{}, 'missing', 1],
+    [{ retryHttpExceptions: true }, 'missing', 3],
+    [{ retryHttpExceptions: true }, 'invalid', 1],
+  ])('with %j, a job whose order is %s has %d attempt(s)', async (options, order, attempts) => {
+    const { test, bus } = await start([Processor], options);
+    const spy = test.spy.on(Receipts);
+    await bus.enqueue(Receipts, order);
+    await test.time.advance(5_000);
+    expect(spy.calls).toHaveLength(attempts);
+  });
+
+  it('must be a boolean', async () => {
+    await expect(start([], { retryHttpExceptions: 'false' as never })).rejects.toThrow('must be true or false');
   });
 });

@@ -89,7 +89,8 @@ function withBus(definition: DynamicModule, name: string = DEFAULT_BUS, isGlobal
       contexts: ExternalContextCreator,
       config: ApplicationConfig,
     ) => {
-      const runner = new HandlerRunner(contexts, modules, new SelectedGlobals(config, options.globalEnhancers));
+      const globals = new SelectedGlobals(config, options.globalEnhancers);
+      const runner = new HandlerRunner(contexts, modules, globals, options.retryHttpExceptions);
       return new HandlerBinder(instance, { ...options, name }, hooks, runner);
     },
   };

@@ -3,7 +3,7 @@ import type { Bus, Message } from '@trunkline/bus';
 import { handledContracts } from '@trunkline/bus/engine';
 import { ChangedResultLog } from './changed-result-log.js';
 import { checkDeclaredEnhancers } from './declared-enhancers.js';
-import { toBusError } from '../errors.js';
+import { misuse, toBusError } from '../errors.js';
 import { type DiscoveredHandler, type HostModule, type InstanceWrapper, isSingleton } from '../discovery/explorer.js';
 import type { ScopedGlobal, SelectedGlobals } from './global-enhancers.js';
 import { type HandlerPipeline, handlerPipeline } from './handler-pipeline.js';
@@ -23,8 +23,17 @@ export class HandlerRunner {
   readonly #contexts: ExternalContextCreator;
   readonly #modules: ModulesContainer;
   readonly #globals: SelectedGlobals;
+  readonly #retriesHttp: boolean;
 
-  constructor(contexts: ExternalContextCreator, modules: ModulesContainer, globals: SelectedGlobals) {
+  constructor(
+    contexts: ExternalContextCreator,
+    modules: ModulesContainer,
+    globals: SelectedGlobals,
+    retryHttpExceptions: unknown = false,
+  ) {
+    if (typeof retryHttpExceptions !== 'boolean')
+      throw misuse(`retryHttpExceptions must be true or false, got ${JSON.stringify(retryHttpExceptions)}`);
+    this.#retriesHttp = retryHttpExceptions;
     this.#globals = globals;
     this.#contexts = contexts;
     this.#modules = modules;
@@ -33,7 +42,7 @@ export class HandlerRunner {
   /** Returns the handler as a function of payload and message. `isCall` decides how Nest's HTTP errors are reported. */
   runner(handler: DiscoveredHandler, isCall: boolean, bus: Pick<Bus, 'channelOf'>): RunHandler {
     const failed = (reason: unknown): never => {
-      throw toBusError(reason, isCall);
+      throw toBusError(reason, isCall, this.#retriesHttp);
     };
     const { wrapper } = handler;
     const [moduleKey, host] = this.#hostOf(handler);

@@ -16,6 +16,7 @@ type HandlerOption =
   | 'globalEnhancers'
   | 'interceptors'
   | 'retry'
+  | 'retryHttpExceptions'
   | 'journal'
   | 'connectInBackground';
 
