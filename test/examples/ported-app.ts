@@ -18,7 +18,7 @@ export class MediaProcessor {
   constructor(private readonly bus: Bus) {}
 
   async onApplicationBootstrap() {
-    await importBullMq(this.bus, Media, { from: 'redis://localhost:6379', fromQueue: 'media' });
+    await importBullMq(this.bus, Media, { from: 'redis://localhost:6379', fromQueue: 'media', watch: true });
   }
 
   @Work(allKinds<Image | { text: string }>(Media))

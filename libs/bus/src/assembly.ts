@@ -9,6 +9,7 @@ import { booleanOption } from './core/context.js';
 import type { PlanOptions, ResourcePlan } from './core/port/resources.js';
 import { JobFeatures } from './queues/features/job-features.js';
 import { JobAccess } from './queues/job-access.js';
+import { BackgroundTasks } from './lifecycle/background-tasks.js';
 import { Lifecycle } from './lifecycle/lifecycle.js';
 import { UnmetOptions } from './lifecycle/unmet-options.js';
 import { RetentionWatch } from './losses/retention-watch.js';
@@ -27,6 +28,7 @@ export interface Assembly {
   readonly features: JobFeatures;
   readonly declarations: Declarations;
   readonly lifecycle: Lifecycle;
+  readonly tasks: BackgroundTasks;
   readonly status: BusStatus;
   readonly plan: (options: PlanOptions) => ResourcePlan;
 }
@@ -59,7 +61,9 @@ export function assemble(
   const { subscriptions } = registrar;
   const sources = (unopened?: readonly string[]): UseSources =>
     useSources({ ...components, declarations }, consumers.values(), unopened);
+  const tasks = new BackgroundTasks();
   const managed = {
+    tasks,
     consumers,
     declared: declarations.sends,
     queuesAtStart: () => queuesAtStart(sources()),
@@ -78,10 +82,11 @@ export function assemble(
   };
   const inBackground = booleanOption('connectInBackground', options.connectInBackground);
   const lifecycle: Lifecycle = new Lifecycle(components, managed, inBackground);
-  const status = new BusStatus(components, { ...managed, requests, streams, subscriptions, declarations }, lifecycle);
+  const observed = { ...managed, checks: [...managed.checks, tasks], requests, streams, subscriptions, declarations };
+  const status = new BusStatus(components, observed, lifecycle);
   const plan = (planOptions: PlanOptions): ResourcePlan => {
     const planned = planResources(sources(), planOptions);
     return { ...planned, warnings: [...planned.warnings, ...subscriptions.planWarnings] };
   };
-  return { registrar, caller, jobs, features, declarations, lifecycle, status, plan };
+  return { registrar, caller, jobs, features, declarations, lifecycle, tasks, status, plan };
 }

@@ -59,6 +59,7 @@ import type {
   UntrackedQueue,
 } from './queues/job-types.js';
 import type { OptionalBatch, SubscriberOf, WorkerOf } from './handler-overloads.js';
+import type { BackgroundTasks } from './lifecycle/background-tasks.js';
 import type { HandlerControl } from './lifecycle/lifecycle.js';
 import type { Recurrence } from './queues/schedules/recurrence.js';
 import type { PreparedMessages } from './send/prepared.js';
@@ -475,6 +476,11 @@ export class Bus implements BusApi {
   /** For framework integrations: starts and stops the handlers separately from the connection. */
   get handlerControl(): HandlerControl {
     return this.#assembly.lifecycle;
+  }
+
+  /** @internal For `importBullMq`. */
+  get backgroundTasks(): Pick<BackgroundTasks, 'add'> {
+    return this.#assembly.tasks;
   }
 
   /** For the console: the engine that this bus runs on. Do not start or close it. */

@@ -63,6 +63,7 @@ export interface ManagedComponents {
   readonly drainInbox: Inbox;
   /** The sources of the notices in health. */
   readonly checks: readonly { start(): void; close?(): void }[];
+  readonly tasks: { stop(): Promise<void> };
   readonly routes: { close(): Promise<void> };
   readonly discovery: TopicDiscovery;
   readonly announcer: Announcer;
@@ -390,12 +391,14 @@ export class Lifecycle implements HandlerControl {
       return;
     }
     if (this.#state !== 'failed') this.#state = 'draining';
+    const tasksStopped = this.#components.tasks.stop();
     this.#background?.stop();
     await this.#started.catch(() => {});
     await this.#background?.settled;
     this.#deps.engine.capabilities.shutdownStarted?.();
     try {
       await drain();
+      await waitAtMost(this.#deps.clock, SENDS_SETTLE_MS, tasksStopped);
     } finally {
       this.#deps.journal?.close();
       this.#components.announcer.close();

@@ -7,7 +7,7 @@ import { mapPriorities } from './priorities.js';
 import { type BullMqImportReport, importReport } from './report.js';
 import { BullMqSource } from './source.js';
 
-interface CopyOptions {
+export interface CopyOptions {
   readonly engine: BusEngine;
   readonly stored: EngineQueue;
   readonly from: BullMqConnection;
@@ -24,43 +24,83 @@ interface CopyOptions {
 
 /** The import that `importBullMq` and the CLI share. Resolves with undefined if BullMQ has no such queue. */
 export async function copyBullMqQueue(options: CopyOptions): Promise<BullMqImportReport | undefined> {
-  const { engine, plan, signal } = options;
-  const client = await connectSource(options.from, options.timeoutMs);
-  const lock = new ImportLock(engine, plan.queue);
+  const client = await connectSource(options.from, options.timeoutMs, options.signal);
+  const source = new BullMqSource(client, options.fromPrefix, options.fromQueue);
+  let hasWarned = false;
+  const checkWorkers = async (): Promise<void> => {
+    const workers = await source.workers();
+    if (workers === 0) return;
+    const problem = workersProblem(source, workers === undefined ? 'may have workers' : 'has connected workers');
+    if (workers !== undefined && !options.plan.isDryRun) throw new TrunklineError('ENGINE_REFUSED', problem);
+    if (!hasWarned) options.warn(problem);
+    hasWarned = true;
+  };
   try {
-    const source = new BullMqSource(client, options.fromPrefix, options.fromQueue);
-    if (!(await source.exists())) return undefined;
-    if (!plan.isDryRun) await lock.acquire(signal, options.onLockDenied);
-    return await copy(source, lock, options);
+    return await copyFrom(source, options, checkWorkers);
   } finally {
     client.disconnect();
+  }
+}
+
+export function workersProblem({ label }: BullMqSource, found: string): string {
+  return `${label} ${found}, which would run the jobs too; stop them, or pause the queue in BullMQ`;
+}
+
+/** One import over an open connection. `checkWorkers` runs before the jobs are listed, and before each batch. */
+export async function copyFrom(
+  source: BullMqSource,
+  options: CopyOptions,
+  checkWorkers: () => Promise<void>,
+): Promise<BullMqImportReport | undefined> {
+  const { engine, plan, signal } = options;
+  if (!(await source.exists())) return undefined;
+  const lock = new ImportLock(engine, plan.queue);
+  try {
+    if (!plan.isDryRun) await lock.acquire(signal, options.onLockDenied);
+    await checkWorkers();
+    return await copy(source, options, () => checkWorkers().then(() => lock.check()));
+  } finally {
     await lock.release();
   }
 }
 
-async function copy(source: BullMqSource, lock: ImportLock, options: CopyOptions): Promise<BullMqImportReport> {
+async function copy(
+  source: BullMqSource,
+  options: CopyOptions,
+  checkExclusive: () => Promise<void>,
+): Promise<BullMqImportReport> {
   const { engine, stored, signal, warn } = options;
   const { queue, levels, isAgain } = options.plan;
-  const { jobs, left, isPaused } = await source.snapshot(Date.now());
-  if (!isPaused) await checkWorkers(source, options);
   const log = new ImportLog(engine, queue, source.label);
+  // It is read before the jobs, so that a change during the import outdates the checkpoint.
+  const version = await checkpointVersion(source, options.plan);
+  const known = version === undefined ? undefined : await log.findCheckpoint(version, signal);
+  if (known !== undefined) {
+    const outcome = { imported: [], alreadyImported: known.jobs, rejected: [] };
+    return importReport({ ...options.plan, priorities: new Map(known.priorities) }, outcome, known.left);
+  }
+  const { jobs, left } = await source.snapshot(Date.now());
   await log.load(signal);
   const fixed = new Map([...(isAgain ? [] : log.priorities), ...options.plan.priorities]);
   const priorities = mapPriorities(new Set(jobs.map(({ priority }) => priority)), levels, fixed);
   const plan = { ...options.plan, priorities };
-  const importer = new Importer({ engine, stored, source, log, checkLock: () => lock.check() }, plan);
+  const importer = new Importer({ engine, stored, source, log, checkExclusive }, plan);
   await importer.run(jobs, signal);
-  if (levels === 1 && priorities.size > 1 && importer.outcome.imported.length > 0)
+  const { outcome } = importer;
+  if (levels === 1 && priorities.size > 1 && outcome.imported.length > 0)
     warn(`${queue} is not known to have priorities, so all jobs get one level, in the order of their priorities`);
-  return importReport(plan, importer.outcome, left);
+  if (version !== undefined && outcome.rejected.length === 0) {
+    await log
+      .saveCheckpoint({ version, jobs: jobs.length, left, priorities: [...priorities] })
+      .catch((reason: unknown) => warn(`the next import will read all jobs again: ${String(reason)}`));
+  }
+  return importReport(plan, outcome, left);
 }
 
-/** A job that a worker of BullMQ takes would run in both systems. */
-async function checkWorkers(source: BullMqSource, { plan, warn }: CopyOptions): Promise<void> {
-  const workers = await source.workers();
-  if (workers === 0) return;
-  const found = workers === undefined ? 'may have workers' : 'has connected workers';
-  const problem = `${source.label} ${found}, which would run the jobs too; stop them, or pause the queue in BullMQ`;
-  if (workers !== undefined && !plan.isDryRun) throw new TrunklineError('ENGINE_REFUSED', problem);
-  warn(problem);
+/** Covers everything that a report depends on. Undefined if the import must read all jobs. */
+async function checkpointVersion(source: BullMqSource, plan: ImportPlan): Promise<string | undefined> {
+  if (plan.isDryRun || plan.isAgain) return undefined;
+  // An ACL may allow only the commands that read jobs.
+  const version = await source.version().catch(() => undefined);
+  return version && JSON.stringify([version, plan.levels, ...plan.priorities]);
 }

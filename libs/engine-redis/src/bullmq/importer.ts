@@ -39,8 +39,8 @@ interface ImporterDependencies {
   readonly stored: EngineQueue;
   readonly source: BullMqSource;
   readonly log: ImportLog;
-  /** Throws if another import may have taken over. */
-  readonly checkLock: () => void;
+  /** Rejects if another import may have taken over, or a worker of BullMQ could take the jobs. */
+  readonly checkExclusive: () => Promise<void>;
 }
 
 /**
@@ -112,7 +112,7 @@ export class Importer {
       const onAdmission = (admission: string): void => void (admission === 'added' || doubtful.push(job));
       return [{ ...importedRecord(this.plan.queue, job, this.#fieldsOf(job), data[at]), onAdmission }];
     });
-    this.deps.checkLock();
+    await this.deps.checkExclusive();
     try {
       if (records.length > 0) await engine.publish(records);
     } catch (reason) {

@@ -19,6 +19,8 @@ export interface SourceJob {
   /** 0 is for a job without a priority, which BullMQ runs first. */
   readonly priority: number;
   readonly dueAtMs: number | undefined;
+  /** 0, unless an earlier run has left it. */
+  readonly finishedAtMs: number;
   readonly dataBytes: number;
   readonly attemptsMade: number;
   readonly attempts: unknown;
@@ -40,7 +42,6 @@ export interface SourceSnapshot {
   /** The available jobs in the order in which BullMQ would start them, and then the others by due time. */
   readonly jobs: readonly SourceJob[];
   readonly left: LeftCounts;
-  readonly isPaused: boolean;
 }
 
 interface Entry {
@@ -66,8 +67,25 @@ export class BullMqSource {
     return (await this.#read(() => this.client.exists(this.#key('meta'), this.#key('id')))) > 0;
   }
 
+  /** Changes whenever the queue may have another job to import. It takes a constant number of commands. */
+  version(): Promise<string> {
+    const { client } = this;
+    return this.#read(async () => {
+      const [active, lastEvents, ...counts] = await Promise.all([
+        client.lrange(this.#key('active'), 0, -1),
+        client.xrevrange(this.#key('events'), '+', '-', 'COUNT', 1),
+        client.get(this.#key('id')), // It also counts jobs that have their own ids.
+        ...['wait', 'paused'].map((list) => client.llen(this.#key(list))),
+        ...['prioritized', 'delayed', 'failed', 'repeat'].map((set) => client.zcard(this.#key(set))),
+      ]);
+      // A lock expires without an event.
+      const locks = active.length === 0 ? 0 : await client.exists(active.map((id) => this.#key(`${id}:lock`)));
+      return [lastEvents[0]?.[0], active.length, locks, ...counts].join();
+    });
+  }
+
   async snapshot(nowMs: number): Promise<SourceSnapshot> {
-    const { entries, counts, isPaused } = await this.#read(() => this.#index());
+    const { entries, counts } = await this.#read(() => this.#index());
     const jobs: SourceJob[] = [];
     const left = { ...counts, repeatableJobs: 0 };
     for (let at = 0; at < entries.length; at += CONCURRENT_READS) {
@@ -79,17 +97,29 @@ export class BullMqSource {
     }
     const isLater = ({ dueAtMs = 0 }: SourceJob): boolean => dueAtMs > nowMs;
     const available = jobs.filter((job) => !isLater(job)).sort((a, b) => a.priority - b.priority);
-    return { jobs: [...available, ...jobs.filter(isLater)], left, isPaused };
+    return { jobs: [...available, ...jobs.filter(isLater)], left };
   }
 
-  /** The JSON of each job, or null for one that was removed meanwhile. */
+  /** The JSON of each job, or null for one that has finished, or was removed or replaced, since the snapshot. */
   data(jobs: readonly SourceJob[]): Promise<(Uint8Array | null)[]> {
-    return this.#read(() => Promise.all(jobs.map(({ id }) => this.client.hgetBuffer(this.#key(id), 'data'))));
+    const dataOf = async ({ id, createdAtMs, finishedAtMs }: SourceJob): Promise<Uint8Array | null> => {
+      const [data = null, timestamp, finishedOn] = await this.client.hmgetBuffer(
+        this.#key(id),
+        'data',
+        'timestamp',
+        'finishedOn',
+      );
+      return count(finishedOn?.toString()) <= finishedAtMs && count(timestamp?.toString()) === createdAtMs
+        ? data
+        : null;
+    };
+    return this.#read(() => Promise.all(jobs.map(dataOf)));
   }
 
-  /** The number of connected workers, by the names of their connections. Undefined if the server does not list them. */
+  /** How many workers can take jobs, by the names of their connections. Undefined if the server does not list them. */
   async workers(): Promise<number | undefined> {
     const { client } = this;
+    if ((await this.#read(() => client.hexists(this.#key('meta'), 'paused'))) === 1) return 0;
     const name = `${this.prefix}:${Buffer.from(this.name).toString('base64')}`;
     const count = async (server: Redis): Promise<number> => {
       const lines = String(await server.client('LIST')).split('\n');
@@ -103,12 +133,11 @@ export class BullMqSource {
   }
 
   /** One transaction, so that a job that changes its state is seen exactly once. */
-  async #index(): Promise<{ entries: Entry[]; counts: Omit<LeftCounts, 'repeatableJobs'>; isPaused: boolean }> {
+  async #index(): Promise<{ entries: Entry[]; counts: Omit<LeftCounts, 'repeatableJobs'> }> {
     const key = (suffix: string): string => this.#key(suffix);
     const replies = await this.client
       .multi()
       .lrange(key('active'), 0, -1)
-      .hexists(key('meta'), 'paused')
       .lrange(key('paused'), 0, -1)
       .lrange(key('wait'), 0, -1)
       .zrange(key('prioritized'), '0', '-1', 'WITHSCORES')
@@ -122,8 +151,8 @@ export class BullMqSource {
       if (error !== null) throw error;
       return value;
     });
-    const [paused, wait, prioritized, delayed] = values.slice(2, 6) as [string[], string[], unknown[], unknown[]];
-    const [failed, completed, flowJobs, schedulers] = values.slice(6) as [number, number, number, number];
+    const [paused, wait, prioritized, delayed] = values.slice(1, 5) as [string[], string[], unknown[], unknown[]];
+    const [failed, completed, flowJobs, schedulers] = values.slice(5) as [number, number, number, number];
     // An active job without a lock has lost its worker. BullMQ would run it first, but may never be started again.
     const started = values[0] as string[];
     const locks = await Promise.all(started.map((id) => this.client.exists(key(`${id}:lock`))));
@@ -137,18 +166,29 @@ export class BullMqSource {
       ...scored(prioritized).map(({ id, score }) => ({ id, priority: Math.floor(score / PRIORITY_SCORE_FACTOR) })),
       ...scored(delayed).map(({ id, score }) => ({ id, dueAtMs: Math.floor(score / DELAY_SCORE_FACTOR) })),
     ];
-    return { entries, counts: { active, failed, completed, flowJobs, schedulers }, isPaused: values[1] === 1 };
+    return { entries, counts: { active, failed, completed, flowJobs, schedulers } };
   }
 
   /** Undefined for an id whose job was removed. */
   async #job({ id, priority, dueAtMs }: Entry): Promise<SourceJob | 'flowJobs' | 'repeatableJobs' | undefined> {
     const key = this.#key(id);
     const [fields, dataBytes, childKeys] = await Promise.all([
-      this.client.hmget(key, 'name', 'timestamp', 'priority', 'opts', 'parentKey', 'rjk', 'atm', 'attemptsMade'),
+      this.client.hmget(
+        key,
+        'name',
+        'timestamp',
+        'priority',
+        'opts',
+        'parentKey',
+        'rjk',
+        'atm',
+        'attemptsMade',
+        'finishedOn',
+      ),
       this.client.hstrlen(key, 'data'),
       this.client.exists(['dependencies', 'processed', 'failed', 'unsuccessful'].map((each) => `${key}:${each}`)),
     ]);
-    const [name, timestamp, ownPriority, opts, parentKey, scheduler, made, madeBefore5] = fields;
+    const [name, timestamp, ownPriority, opts, parentKey, scheduler, made, madeBefore5, finishedOn] = fields;
     if (dataBytes === 0) return undefined;
     const { repeat, attempts, backoff } = parseOptions(opts);
     if (parentKey || childKeys > 0) return 'flowJobs';
@@ -159,6 +199,7 @@ export class BullMqSource {
       createdAtMs: count(timestamp),
       priority: priority ?? count(ownPriority),
       dueAtMs,
+      finishedAtMs: count(finishedOn),
       dataBytes,
       attemptsMade: count(made ?? madeBefore5),
       attempts,
