@@ -40,18 +40,11 @@ async function startEngine(network = new HoldingNetwork()): Promise<KafkaEngine>
 function rejectCommits(engine: KafkaEngine): () => void {
   const { cluster } = engine.native();
   const send = cluster.request.bind(cluster);
-  const push = cluster.push!;
-  const sendInBackground = push.sendInBackground.bind(push);
   const error = new KafkaError('GROUP_AUTHORIZATION_FAILED', 'not authorized');
   cluster.request = (target, api, ...rest) =>
     api.key === OffsetCommit.key ? Promise.reject(error) : send(target, api, ...rest);
-  push.sendInBackground = (_nodeId, _api, _body, _options, listener) => {
-    queueMicrotask(() => listener.ended(error));
-    return { stop() {} };
-  };
   return () => {
     cluster.request = send;
-    push.sendInBackground = sendInBackground;
   };
 }
 

@@ -153,8 +153,6 @@ async function transactionsAndTables(fixture) {
   assert.ok((await role.request({ count: 10 })).perSecond > 0);
   const kinds = await fixture.start('event-kinds.mjs', { port, kinds: 10, inFlight: 2 });
   assert.ok((await kinds.role.request({ count: 20 })).perSecond > 0);
-  const groups = await fixture.start('many-groups.mjs', { port, name: 'groups', topics: 2, isBackground: false });
-  assertPositive(await groups.role.request(LOAD), 'p99');
 }
 
 async function redisPeers(fixture) {

@@ -10,7 +10,6 @@ import {
 } from '@trunkline/bus/engine';
 import {
   type Cluster,
-  type CommitOptions,
   type GroupMetadata,
   GroupMember,
   type GroupOffset,
@@ -62,7 +61,7 @@ interface PartitionState {
 
 /**
  * A group member: it starts assigned partitions at their committed offsets, commits finished messages, and releases
- * revoked partitions. Background commits never reject: a failed one is retried, unless the partition has a new owner.
+ * revoked partitions. Periodic commits never reject: a failed one is retried, unless the partition has a new owner.
  */
 export class Membership implements TransactionalMember {
   /** Resolves when the member first consumes. Rejects if it cannot join the group. */
@@ -412,23 +411,22 @@ export class Membership implements TransactionalMember {
     this.#rejectReady(error);
   }
 
-  async #commit(offsets: readonly GroupOffset[], options?: CommitOptions): Promise<void> {
+  async #commit(offsets: readonly GroupOffset[]): Promise<void> {
     try {
-      await this.#member.commit(offsets, options);
+      await this.#member.commit(offsets);
     } catch (reason) {
       if (!(reason instanceof KafkaError) || !reason.is('OFFSET_METADATA_TOO_LARGE')) throw reason;
       // The broker has a lower metadata limit than Kafka's default. The offsets matter more.
       await this.#member.commit(
         offsets.map((offset) => ({ ...offset, metadata: '' })),
-        options,
       );
     }
   }
 
   /** Commits partitions that this member keeps, and records a failure in `lastError`. */
-  async #commitHeld(offsets: readonly GroupOffset[], options?: CommitOptions): Promise<void> {
+  async #commitHeld(offsets: readonly GroupOffset[]): Promise<void> {
     try {
-      await this.#commit(offsets, options);
+      await this.#commit(offsets);
       this.#commitError = undefined;
     } catch (reason) {
       // After fencing the partition has a new owner, and the group member reports that itself.
@@ -452,7 +450,7 @@ export class Membership implements TransactionalMember {
     }
     if (moved.length === 0) return;
     try {
-      await this.#commitHeld(moved, { background: true });
+      await this.#commitHeld(moved);
       for (const [name, assigned] of this.reader.assigned()) {
         const state = states.get(assigned); // Missing for a partition that was rewound meanwhile.
         if (state === undefined) continue;

@@ -1,4 +1,3 @@
-import { backgroundCommitsSuite } from './background-commits.mjs';
 import { callOverloadSuite } from './call-overload.mjs';
 import { callsSuite, transportSuite } from './calls.mjs';
 import { clusterBackupSuite } from './cluster-backup.mjs';
@@ -128,7 +127,6 @@ export const suites = {
   combined: combinedSuite,
   'event-kinds': eventKindsSuite,
   'replica-wait': replicaWaitSuite,
-  'background-commits': backgroundCommitsSuite,
   'console-search': consoleSearchSuite,
   'log-throughput': logThroughputSuite,
   transactions: transactionsSuite,

@@ -5,7 +5,7 @@ import { Fetcher, GroupMember, KafkaClient, PUSH_CONNECTION } from '@trunkline/c
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import type { Clock } from '@trunkline/kernel';
 import { NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
-import { AlterClientQuotas, ApiVersions, OffsetCommit, type OffsetCommitRequest, OpenPush } from '@trunkline/protocol';
+import { AlterClientQuotas, ApiVersions, OffsetCommit, type OffsetCommitRequest, OpenPush, errorName } from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
 import { withApiVersions } from '../../../libs/broker/src/handlers/discovery/18-api-versions.js';
 import { batchOf, createTopic, produce } from '../../wire/data-fixture.js';
@@ -82,13 +82,30 @@ async function startMember(options?: Options) {
     await until('the record is delivered', () => seen.records > before);
   };
   await send();
+  const nodeId = await client.cluster.coordinator('group', 'g');
+  /** The outcome is the name of the broker's error code, or `not sent` or `not run`. */
+  const commit = (committedOffset: number, committedMetadata = '') => {
+    const { memberId, generationId: generationIdOrMemberEpoch } = member.generation;
+    const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset, committedMetadata }] }];
+    const request = { groupId: 'g', memberId, generationIdOrMemberEpoch, topics };
+    const pushOptions = { timeoutMs: 30_000, versionMax: 9 };
+    let subscription: { stop(): void } | undefined;
+    const outcome = new Promise<string>((resolve, reject) => {
+      subscription = client.cluster.push!.sendInBackground(nodeId, OffsetCommit, request, pushOptions, {
+        response: ({ body }) => resolve(errorName(body.topics[0]!.partitions[0]!.errorCode)),
+        ended: (error) => (error === undefined ? resolve('not run') : reject(error)),
+      });
+      if (subscription === undefined) resolve('not sent');
+    });
+    return { outcome, stop: () => subscription?.stop() };
+  };
   return {
     ...broker,
     orders,
     member,
     seen,
     send,
-    commit: (offset: number, metadata = '') => member.commit([{ ...ORDERS, offset, metadata }], { background: true }),
+    commit,
     committed: async () => (await member.committed([ORDERS]))[0]?.offset,
     /** From now on, a deferred frame leaves the client or the broker only together with another. */
     stopTimers: () => {
@@ -98,14 +115,14 @@ async function startMember(options?: Options) {
   };
 }
 
-describe('a background commit', () => {
+describe('a commit through sendInBackground', () => {
   it('travels with the next produce, and its response with the next delivery', async () => {
     const { commit, commits, committed, gate, orders, seen, send, stopTimers, test } = await startMember();
     stopTimers();
     let open = (): void => {};
     gate.opened = new Promise((resolve) => (open = resolve));
     let isDone = false;
-    const committing = commit(1).then(() => (isDone = true));
+    const committing = commit(1).outcome.then(() => (isDone = true));
     await until('the commit is queued', () => seen.commitsSent === 1);
     await committed();
     expect(commits).toEqual([]);
@@ -122,38 +139,25 @@ describe('a background commit', () => {
     await committing;
   });
 
-  it('completes by the timers on a quiet connection, and continues after a restart of the coordinator', async () => {
-    const { commit, commits, committed, port, send, test } = await startMember();
-    await commit(1);
-    await test.restart({ listeners: `PLAINTEXT://127.0.0.1:${port}` });
-    await commit(2);
-    await send();
-    await commit(3);
-    expect([commits[0], commits.at(-1), await committed()]).toEqual(['1 push', '3 push', 3]);
+  it('completes by the timers on a quiet connection', async () => {
+    const { commit, committed } = await startMember();
+    expect(await commit(1).outcome).toBe('NONE');
+    expect(await committed()).toBe(1);
   });
 
   it('reports an error without the timer of the broker', async () => {
-    const { clock, commit, commits } = await startMember();
+    const { clock, commit } = await startMember();
     clock.hold();
-    await expect(commit(1, 'x'.repeat(5_000))).rejects.toMatchObject({ code: 'OFFSET_METADATA_TOO_LARGE' });
-    expect(commits).toEqual(['1 push']);
+    expect(await commit(1, 'x'.repeat(5_000)).outcome).toBe('OFFSET_METADATA_TOO_LARGE');
   });
 
-  it('does not make a later commit wait for the timer of the client, and stays before it', async () => {
-    const { commit, commits, committed, member, seen, stopTimers } = await startMember();
-    stopTimers();
-    const committing = commit(9);
-    await until('the commit is queued', () => seen.commitsSent === 1);
-    await Promise.all([member.commit([{ ...ORDERS, offset: 2 }]), committing]);
-    expect([commits.map((one) => one[0]), commits[1], await committed()]).toEqual([['9', '2'], '2 plain', 2]);
-  });
-
-  it('does not make a closing member wait for the timer of the broker', async () => {
-    const { clock, commit, gate, member } = await startMember();
+  it('does not wait for the timer of the broker once it is stopped', async () => {
+    const { clock, commit, gate } = await startMember();
     clock.hold();
-    const committing = commit(1);
+    const { outcome, stop } = commit(1);
     await until('the response is deferred', () => gate.finished === 1);
-    await Promise.all([member.close(60_000), committing]); // The commit would be rejected with CLOSED.
+    stop();
+    expect(await outcome).toBe('NONE');
   });
 
   it('leaves a connection that a consumer quota has muted', async () => {
@@ -168,33 +172,35 @@ describe('a background commit', () => {
     const committing = commit(1);
     await until('the commit is queued', () => seen.commitsSent === 1);
     await produce(test, orders, batchOf(['x'.repeat(10_000)]));
-    await committing;
-    await commit(2);
-    expect([commits, seen.throttles, seen.commitsSent]).toEqual([['1 plain', '2 plain'], 1, 3]);
+    expect([await committing.outcome, await commit(2).outcome]).toEqual(['not run', 'not sent']);
+    expect({ commits, throttles: seen.throttles }).toEqual({ commits: [], throttles: 1 });
   });
 
   it.each([
     ['whose push path has no commits', { isOlder: true }],
     ['with push disabled', { config: { 'trunkline.push.enable': 'false' } }],
-  ])('is an ordinary request to a broker %s', async (_name, options) => {
+  ])('is not sent to a broker %s', async (_name, options) => {
     const { commit, commits, seen, stopTimers } = await startMember(options);
     stopTimers();
-    await commit(1);
-    expect([commits, seen.disconnects]).toEqual([['1 plain'], 0]);
+    expect(await commit(1).outcome).toBe('not sent');
+    expect({ commits, disconnects: seen.disconnects }).toEqual({ commits: [], disconnects: 0 });
   });
 });
 
-it.each([
-  [true, '1 push'],
-  [false, '1 plain'],
-])('a bus with push: %s commits its progress as "%s"', async (push, expected) => {
+it('a commit with the deprecated option background is an ordinary request', async () => {
+  const { commits, member } = await startMember();
+  await member.commit([{ ...ORDERS, offset: 1 }], { background: true });
+  expect(commits).toEqual(['1 plain']);
+});
+
+it('a bus commits its progress in ordinary requests', async () => {
   const { commits, onEnd, port } = await startBroker();
   const Noted = topic('push.noted', json<number>(), { partitions: 1 });
-  const engine = new KafkaEngine({ brokers: [`127.0.0.1:${port}`], push, commitMs: 1 }, { network: new NodeNetwork() });
+  const engine = new KafkaEngine({ brokers: [`127.0.0.1:${port}`], commitMs: 1 }, { network: new NodeNetwork() });
   const bus = new Bus({ service: 'notes', engine, clock: nodeClock, random: nodeRandom });
   onEnd(() => bus.close());
   bus.subscribe(Noted, () => {}, { group: 'notes' });
   await bus.start();
   await bus.publish(Noted, 1);
-  expect(await until('the event is committed', () => commits.find((one) => one.startsWith('1 ')))).toBe(expected);
+  expect(await until('the event is committed', () => commits.find((one) => one.startsWith('1 ')))).toBe('1 plain');
 });

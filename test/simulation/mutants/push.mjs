@@ -2,7 +2,6 @@
 const SUBSCRIBED_FETCH = 'libs/broker/src/fetch/subscribed-fetch.ts';
 const FETCHER = 'libs/client/src/consumer/fetcher.ts';
 const PUSH_SESSION = 'libs/broker/src/server/push/push-session.ts';
-const BACKGROUND_COMMIT = 'libs/client/src/group/commits/background-commit.ts';
 const ADVANCE = 'read.of.fetchOffset = read.nextOffset;';
 
 export const PUSH = [
@@ -59,35 +58,5 @@ export const PUSH = [
     source: 'a subscription runs while its credit is positive',
     foundBy: 'cluster',
     changes: [{ file: PUSH_SESSION, find: 'if (wasBlocked && subscription.creditBytes > 0)', replace: 'if (false)' }],
-  },
-  {
-    name: 'a background push commit is overtaken by an awaited commit',
-    source: 'a member has one commit in flight, on either connection',
-    foundBy: 'cluster',
-    first: 4,
-    stride: 5,
-    changes: [
-      {
-        file: BACKGROUND_COMMIT,
-        find: 'this.#subscription = push.',
-        replace: 'this.giveUp = () => resolve(undefined);\nthis.#subscription = push.',
-      },
-      { file: BACKGROUND_COMMIT, find: 'this.#subscription?.stop();', replace: 'this.giveUp();' },
-    ],
-  },
-  {
-    name: 'a background push commit that a former coordinator rejects counts as committed',
-    source: 'a commit is retried at the new coordinator',
-    foundBy: 'cluster',
-    first: 4,
-    stride: 5,
-    changes: [
-      {
-        file: BACKGROUND_COMMIT,
-        find: 'response: resolve,',
-        replace:
-          'response: (one) => resolve(one.body.topics[0].partitions[0].errorCode === 16 ? { ...one, body: { topics: [] } } : one),',
-      },
-    ],
   },
 ];

@@ -1,17 +1,17 @@
-import { GroupMember, type KafkaClient, KafkaError, PUSH_CONNECTION } from '@trunkline/client';
+import { GroupMember, type KafkaClient, KafkaError } from '@trunkline/client';
 import { OffsetCommit } from '@trunkline/protocol';
 import type { SimHost } from '../system/host.js';
 
 const GROUP = 'committer';
 const PAUSE_MS_MAX = 300;
-/** Spreads the commits of a round over the time in which the first is deferred, replicated and acknowledged. */
+/** Spreads the commits of a round over the time in which the first is replicated and acknowledged. */
 const GAP_MS_MAX = 20;
 /** The rounds that must succeed once faults have stopped. */
 const RECOVERY_ROUNDS = 2;
 
 /**
- * The only member of a group. In each round it makes a few overlapping commits of rising offsets, most of them in the
- * background. If the last is acknowledged, the coordinator must return exactly that offset.
+ * The only member of a group. In each round it makes a few overlapping commits of rising offsets.
+ * If the last is acknowledged, the coordinator must return exactly that offset.
  */
 export class Committer {
   readonly violations: string[] = [];
@@ -65,20 +65,12 @@ export class Committer {
     while (this.#rounds < (this.#roundsTarget ?? Infinity)) {
       await host.pause(host.sim.random.below(PAUSE_MS_MAX));
       try {
-        await this.#openPushConnection();
         await this.#commitRound();
         await this.#check();
       } catch (reason) {
         if (!(reason instanceof KafkaError)) this.violations.push(`${host.name} failed: ${String(reason)}`);
       }
     }
-  }
-
-  async #openPushConnection(): Promise<void> {
-    const { cluster } = this.#client;
-    await cluster.versionOf(await cluster.coordinator('group', GROUP), OffsetCommit, {
-      connectionName: PUSH_CONNECTION,
-    });
   }
 
   async #commitRound(): Promise<void> {
@@ -92,8 +84,7 @@ export class Committer {
 
   async #commit(): Promise<void> {
     const offset = ++this.#offset;
-    const background = this.host.sim.random.chance(75);
-    await this.#member.commit([{ topic: this.topic, partition: 0, offset }], { background });
+    await this.#member.commit([{ topic: this.topic, partition: 0, offset }]);
     this.#acknowledged = Math.max(this.#acknowledged, offset);
     const suspect = this.#suspect;
     this.#suspect = undefined;

@@ -4,7 +4,6 @@ import {
   ApiVersions,
   type Decoded,
   Fetch,
-  OffsetCommit,
   IDLE_FRAME_ID,
   OpenPush,
   PushControl,
@@ -23,7 +22,6 @@ import { CreditMonitor } from './credit-monitor.js';
 import { Findings } from './findings.js';
 
 const LEADER_CHANGES: readonly string[] = ['NOT_LEADER_OR_FOLLOWER', 'FENCED_LEADER_EPOCH'];
-const COORDINATOR_CHANGES: readonly string[] = ['NOT_COORDINATOR', 'COORDINATOR_LOAD_IN_PROGRESS'];
 /** The positions of fields in a record batch. Its length counts the bytes after that field. */
 const BATCH = { length: 8, lengthEnd: 12, lastOffsetDelta: 23 };
 
@@ -90,7 +88,6 @@ class MonitoredConnection {
         closed: (reason) => {
           this.connections.delete(this);
           if (this.#isStreaming) this.findings.record('connection lost mid-stream');
-          if (this.#isCommitting) this.findings.record('connection lost during a background commit');
           events.closed(reason);
         },
       });
@@ -100,25 +97,17 @@ class MonitoredConnection {
     return [...this.#subscriptions.values()].some(({ deliveries }) => deliveries > 0);
   }
 
-  get #isCommitting(): boolean {
-    return [...this.#subscriptions.values()].some(({ request }) => request.api.key === OffsetCommit.key);
-  }
-
   #onSharedWrite(requests: readonly ReceivedRequest[]): void {
     const apis = new Set(requests.map(({ api }) => api.key));
-    const hasCommit = apis.delete(OffsetCommit.key);
     const hasControl = apis.delete(PushControl.key);
-    if (apis.size === 0) return;
-    if (hasCommit) this.findings.record('background commit sent with another request');
-    if (hasControl) this.findings.record('credit sent with another request');
+    if (hasControl && apis.size > 0) this.findings.record('credit sent with another request');
   }
 
   #onControl({ stop, subscriptionId, creditBytes }: Decoded<(typeof PushControl)['request']>): void {
     const subscription = this.#subscriptions.get(subscriptionId);
     subscription?.credit.returned(creditBytes);
     if (!stop || subscription === undefined) return;
-    if (subscription.request.api.key === OffsetCommit.key) this.findings.record('background commit expedited');
-    else if (subscription.deliveries > 0) this.findings.record('subscription stopped mid-stream');
+    if (subscription.deliveries > 0) this.findings.record('subscription stopped mid-stream');
   }
 
   #onRequest(request: ReceivedRequest): void {
@@ -162,15 +151,7 @@ class MonitoredConnection {
     else {
       subscription.credit.pushed(frame);
       if (subscription.request.api.key === Fetch.key) this.#onPushedFetch(subscription, frame);
-      else if (subscription.request.api.key === OffsetCommit.key) this.#onCommitted(subscription, frame);
     }
-  }
-
-  #onCommitted({ request }: Subscription, frame: Uint8Array): void {
-    const { topics } = decodeResponse(OffsetCommit, request.apiVersion, frame).body;
-    const error = errorName(topics[0]?.partitions[0]?.errorCode ?? 0);
-    if (error === 'NONE') this.findings.record('background commit');
-    else if (COORDINATOR_CHANGES.includes(error)) this.findings.record('coordinator change during a background commit');
   }
 
   #onPushedFetch(subscription: Subscription, frame: Uint8Array): void {

@@ -30,7 +30,6 @@ const PUSH_EVENTS = [
   'connection lost mid-stream',
   'response after exhausted credit',
   'credit sent with another request',
-  'background commit',
 ];
 
 /** Faults that depend on the state of a run, so that a change to the product could silently stop them from occurring. */
@@ -43,8 +42,6 @@ const REQUIRED_FAULTS = {
     ...PUSH_EVENTS,
     'leader change mid-stream',
     'stream completed',
-    'background commit expedited',
-    'coordinator change during a background commit',
     'pushed by one broker and fetching from another',
   ],
   system: [
@@ -55,7 +52,6 @@ const REQUIRED_FAULTS = {
     'flipped bit in a closed segment',
     ...TRANSACTION_EVENTS,
     ...PUSH_EVENTS,
-    'background commit sent with another request',
   ],
   jobs: [
     'leader change of a queue',

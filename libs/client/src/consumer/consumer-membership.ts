@@ -4,7 +4,7 @@ import { KafkaError } from '../error.js';
 import { isTransientLookupError } from '../group/commits/committed-offsets.js';
 import { GroupMember } from '../group/group-member.js';
 import type { GroupOptions } from '../group/group-options.js';
-import type { CommitOptions, GroupOffset } from '../group/offsets.js';
+import type { GroupOffset } from '../group/offsets.js';
 import { type TopicPartition, nameOfPartition } from '../topic-partition.js';
 import type { ConsumerSettings } from './consumer-options.js';
 import type { ConsumerPartitions, ConsumerPosition } from './consumer-partitions.js';
@@ -53,7 +53,6 @@ export class ConsumerMembership {
   /** Commits the given offsets. Default: the processed offsets of all partitions. */
   async commit(
     offsets: readonly GroupOffset[] = this.#processedOffsets(this.partitions.all),
-    options?: CommitOptions,
   ): Promise<void> {
     for (const { topic, partition, offset, leaderEpoch = -1 } of offsets) {
       // Committed records count as processed, or an automatic commit on revocation would move the offset back.
@@ -62,7 +61,7 @@ export class ConsumerMembership {
       queue.processed = offset;
       queue.processedEpoch = leaderEpoch;
     }
-    await this.member.commit(offsets, options);
+    await this.member.commit(offsets);
     for (const { topic, partition, offset } of offsets) {
       const queue = this.partitions.find({ topic, partition });
       if (queue !== undefined) queue.committed = offset;
@@ -77,7 +76,7 @@ export class ConsumerMembership {
     const offsets = this.#processedOffsets(this.partitions.all);
     if (offsets.length === 0) return;
     this.#isCommitting = true;
-    void this.#commitQuietly(offsets, { background: true }).finally(() => (this.#isCommitting = false));
+    void this.#commitQuietly(offsets).finally(() => (this.#isCommitting = false));
   }
 
   /** Commits processed offsets and leaves the group. */
@@ -185,9 +184,9 @@ export class ConsumerMembership {
     return partitions.filter((one) => this.#notified.delete(nameOfPartition(one)));
   }
 
-  async #commitQuietly(offsets: readonly GroupOffset[], options?: CommitOptions): Promise<void> {
+  async #commitQuietly(offsets: readonly GroupOffset[]): Promise<void> {
     try {
-      await this.commit(offsets, options);
+      await this.commit(offsets);
     } catch (reason) {
       this.cluster.ports.logger.warn('an automatic commit failed', { reason: asError(reason).message });
     }

@@ -159,8 +159,8 @@ export class GroupMember {
    * belong to others, including inside an `onRevoked` that has timed out. Other errors are OFFSET_METADATA_TOO_LARGE,
    * authorization errors, TIMED_OUT (the commit may have succeeded), MISUSE and CLOSED.
    */
-  commit(offsets: readonly GroupOffset[], options: CommitOptions = {}): Promise<void> {
-    return this.#commits.commit(offsets, options);
+  commit(offsets: readonly GroupOffset[], _options: CommitOptions = {}): Promise<void> {
+    return this.#commits.commit(offsets);
   }
 
   /** Returns the committed offsets in the given order, with undefined where there is none. */

@@ -18,10 +18,7 @@ export interface GroupOffset extends TopicPartition {
 
 /** The options of one commit. */
 export interface CommitOptions {
-  /**
-   * Set for a periodic commit that no caller waits for. With Trunkline's broker it may then take about 16 ms longer,
-   * to share socket writes with other traffic. It keeps its order among the member's commits. Default: false.
-   */
+  /** @deprecated It has no effect: every commit is an ordinary request. */
   readonly background?: boolean;
 }
 

@@ -1,12 +1,11 @@
 import { type Timer, type Uuid, ZERO_UUID } from '@trunkline/kernel';
 import { OffsetCommit } from '@trunkline/protocol';
-import type { BodyOf, BrokerResponse, Cluster, PushOptions } from '../../cluster/cluster.js';
+import type { Cluster } from '../../cluster/cluster.js';
 import { KafkaError } from '../../error.js';
-import { BackgroundCommit } from './background-commit.js';
 import { type CommitBatch, CommitQueue } from './commit-queue.js';
 import type { GroupSettings } from '../group-options.js';
 import { actionFor } from '../membership.js';
-import type { CommitMembership, CommitOptions, GroupOffset } from '../offsets.js';
+import type { CommitMembership, GroupOffset } from '../offsets.js';
 import { type TopicPartition, nameOfPartition } from '../../topic-partition.js';
 
 /** The timeout of one OffsetCommit request. */
@@ -23,9 +22,6 @@ export class Commits {
   readonly #lastIds = new Map<string, Uuid>();
   #timer: Timer | undefined;
   #isClosed = false;
-  /** The number of pending commits that are not background commits. */
-  #awaitedCount = 0;
-  #background: BackgroundCommit | undefined;
   #leaving: { readonly partitions: readonly TopicPartition[]; readonly resolve: () => void }[] = [];
 
   constructor(
@@ -41,7 +37,7 @@ export class Commits {
   /**
    * Resolves once these offsets, or later ones for the same partitions, are committed. Rejects with the first error.
    */
-  commit(offsets: readonly GroupOffset[], { background = false }: CommitOptions = {}): Promise<void> {
+  commit(offsets: readonly GroupOffset[]): Promise<void> {
     if (offsets.length === 0) return Promise.resolve();
     if (this.#isClosed) return Promise.reject(this.#closedError());
     const wrong = offsets.find(({ offset }) => !Number.isSafeInteger(offset) || offset < 0);
@@ -51,12 +47,7 @@ export class Commits {
     }
     return new Promise((resolve, reject) => {
       const bound = offsets.map((offset) => ({ ...offset, topicId: offset.topicId ?? this.#lastId(offset.topic) }));
-      if (!background) {
-        this.#awaitedCount += 1;
-        this.#background?.expedite();
-      }
       this.#queue.add(bound, this.membership(), this.#nowMs(), (error) => {
-        if (!background) this.#awaitedCount -= 1;
         if (error === undefined) resolve();
         else reject(error);
       });
@@ -97,7 +88,6 @@ export class Commits {
    */
   async settled(partitions: readonly TopicPartition[], limitMs: number): Promise<void> {
     if (!this.#queue.waitsFor(partitions)) return;
-    this.#background?.expedite();
     let timer: Timer | undefined;
     await new Promise<void>((resolve) => {
       this.#leaving.push({ partitions, resolve });
@@ -109,7 +99,6 @@ export class Commits {
   /** Rejects pending commits. */
   close(): void {
     this.#isClosed = true;
-    this.#background?.expedite();
     this.#timer?.cancel();
     this.#queue.close(this.#closedError());
     for (const { resolve } of this.#leaving.splice(0)) resolve();
@@ -183,7 +172,9 @@ export class Commits {
     const ids = await this.#topicIds(offsets);
     const { groupId } = this.settings;
     const topics = groupedByTopic(offsets);
-    const { version, body } = await this.#request(
+    const { version, body } = await this.cluster.request(
+{ kind: 'coordinator', type: 'group', key: groupId },
+OffsetCommit,
       (negotiated) => ({
         groupId,
         generationIdOrMemberEpoch: generation,
@@ -209,28 +200,6 @@ export class Commits {
       }
     }
     return errors;
-  }
-
-  /** Only one request is in flight at a time, so commits keep their order although they use two connections. */
-  async #request(
-    body: BodyOf<typeof OffsetCommit>,
-    options: PushOptions,
-  ): Promise<BrokerResponse<typeof OffsetCommit>> {
-    const { cluster } = this;
-    const { groupId } = this.settings;
-    if (cluster.push !== undefined && !this.#isAwaited) {
-      const nodeId = await cluster.coordinator('group', groupId, options);
-      if (!this.#isAwaited) this.#background = new BackgroundCommit(cluster.push, nodeId, body, options);
-      const response = await this.#background?.response.finally(() => (this.#background = undefined));
-      if (response !== undefined) return response;
-      if (this.#isClosed) throw this.#closedError();
-    }
-    return await cluster.request({ kind: 'coordinator', type: 'group', key: groupId }, OffsetCommit, body, options);
-  }
-
-  /** Whether a caller is waiting for a pending commit, and so also for every commit before it. */
-  get #isAwaited(): boolean {
-    return this.#awaitedCount > 0 || this.#leaving.length > 0;
   }
 
   /** Returns undefined unless every topic ID is known, in which case the request uses names. */
