@@ -40,7 +40,9 @@ async function checkSuiteRuns(suite, ...options) {
     assert.equal(machine.node, process.version);
     assert.equal(runs, 1);
     assert.ok(rows.length > 0, 'no result was reported');
-    for (const { name, ours } of rows) assert.ok(ours > 0, `"${name}" has the result ${ours}`);
+    // The kernel counts CPU time in steps of 10 ms, which a tiny load may not reach.
+    for (const { name, ours } of rows)
+      assert.ok(name.endsWith(' CPU') ? ours >= 0 : ours > 0, `"${name}" has the result ${ours}`);
     const compared = rows.filter(({ ratio }) => ratio !== null);
     for (const { ours, yardstickValue, ratio } of compared) assert.equal(ratio, ours / yardstickValue);
     assert.match(output.trimEnd().split('\n').at(-1), /^\d+ of \d+ required goals and \d+ of \d+ aims reached/);
@@ -60,12 +62,14 @@ function checkVerdicts() {
   assert.equal(verdict(25, 10, { atLeast: 1.8, aim: 2.5 }), 'required >= 1.8: reached; aim >= 2.5: reached');
   assert.equal(verdict(9, 10, { atLeast: 0.95 }), 'required >= 0.95: MISSED');
   assert.equal(verdict(11, 10, { aim: 1 }), 'aim <= 1: not reached');
+  assert.equal(verdict(11, 10, { aimAtLeast: 1 }), 'aim >= 1: reached');
   assert.equal(verdict(9, 10), undefined);
   assert.equal(verdict(9, undefined, { atMost: 1, aim: 0.5 }), undefined);
-  assert.equal(report.summary, '2 of 3 required goals and 1 of 3 aims reached');
+  assert.equal(report.summary, '2 of 3 required goals and 2 of 4 aims reached');
 }
 
 const TINY_JOB_LOAD = ['--load', 'plain', '--engine', 'broker', '--scale', '0.002'];
+const TINY_IN_FLIGHT_LOAD = ['--load', '8', '--scale', '0.02'];
 
 export const benchChecks = [
   ['a result is judged against its required goal and its aim', checkVerdicts],
@@ -73,6 +77,8 @@ export const benchChecks = [
   ['every role that a suite starts exists', checkRoleNames],
   ['the service-start benchmark reports results', () => checkSuiteRuns('service-start')],
   ['the release benchmark reports results', () => checkSuiteRuns('release', '--load', 'calls', '--scale', '0.05')],
+  ['the jobs-in-flight benchmark reports results', () => checkSuiteRuns('jobs-in-flight', ...TINY_IN_FLIGHT_LOAD)],
+  ['the events-in-flight benchmark reports results', () => checkSuiteRuns('events-in-flight', ...TINY_IN_FLIGHT_LOAD)],
   ['the cluster-boot benchmark reports results', () => checkSuiteRuns('cluster-boot')],
   ['the empty-jobs benchmark reports results', () => checkSuiteRuns('empty-jobs', ...TINY_JOB_LOAD)],
 ];

@@ -417,9 +417,7 @@ export class Membership implements TransactionalMember {
     } catch (reason) {
       if (!(reason instanceof KafkaError) || !reason.is('OFFSET_METADATA_TOO_LARGE')) throw reason;
       // The broker has a lower metadata limit than Kafka's default. The offsets matter more.
-      await this.#member.commit(
-        offsets.map((offset) => ({ ...offset, metadata: '' })),
-      );
+      await this.#member.commit(offsets.map((offset) => ({ ...offset, metadata: '' })));
     }
   }
 

@@ -1,6 +1,6 @@
 // Shared by all benchmarks: child processes, timing and statistics, and a description of the machine.
 import { fork } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readFileSync, readdirSync } from 'node:fs';
 import { cpus, totalmem } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -168,6 +168,12 @@ export function residentMb(pid) {
 export function cpuUs(pid) {
   const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1].split(' ');
   return (Number(fields[11]) + Number(fields[12])) * 1e4;
+}
+
+/** The CPU time of a process's current threads, in µs. `cpuUs` includes ended threads, but counts in steps of 10 ms. */
+export function threadCpuUs(pid) {
+  const nanoseconds = (thread) => parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'), 10);
+  return readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + nanoseconds(thread), 0) / 1e3;
 }
 
 export function machine() {

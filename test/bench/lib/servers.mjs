@@ -117,6 +117,13 @@ export async function startNats(more = [], fixedPort) {
   return serve('nats-server', ['--addr', '127.0.0.1', '--port', String(port), ...more], port, tempDirectory('nats'));
 }
 
+export async function startJetStream() {
+  const port = await freePort();
+  const dir = tempDirectory('jetstream');
+  const argv = ['--addr', '127.0.0.1', '--port', String(port), '--jetstream', '--store_dir', dir];
+  return serve('nats-server', argv, port, dir);
+}
+
 /** Starts a cluster of three NATS servers. `port` lists their client ports. */
 export async function startThreeNats() {
   const routes = [];

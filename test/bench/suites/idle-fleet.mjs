@@ -1,4 +1,5 @@
 // What a fleet of services with many responders and subscribers costs while nothing is sent.
+import { FOURTH_RELEASE } from '../../upgrade/release.mjs';
 import { againstLimit, compareJobs } from '../lib/compare-jobs.mjs';
 import { countConnections } from '../lib/connections.mjs';
 import { idleCpuPercent } from '../lib/idle-cpu.mjs';
@@ -9,6 +10,7 @@ const INSTANCES = 2;
 const CALLS_PER_SERVICE = 20;
 const TOPICS_PER_SERVICE = 20;
 const TOPICS = 100;
+const CPU_GOALS = [{ peer: FOURTH_RELEASE, goal: { atMost: 0.5, aim: 0.15 } }, againstLimit(8, 2)];
 
 const range = (length) => Array.from({ length }, (_, index) => index);
 
@@ -26,7 +28,7 @@ export function idleFleetSuite(report, runs, options) {
   const instances = range(scaled(SERVICES, options)).flatMap((index) => range(INSTANCES).map(() => serviceAt(index)));
   const fleet = `${instances.length} idle processes`;
   const rows = [
-    { name: `${fleet}: CPU, with their server`, unit: '%', field: 'cpuPercent', against: [againstLimit(8, 2)] },
+    { name: `${fleet}: CPU, with their server`, unit: '%', field: 'cpuPercent', against: CPU_GOALS },
     { name: `${fleet}: connections`, unit: 'connections', field: 'connections', against: [againstLimit(130, 65)] },
   ];
   const measure = (system) =>
@@ -38,5 +40,5 @@ export function idleFleetSuite(report, runs, options) {
       const connections = roles.reduce((sum, { pid }) => sum + countConnections(pid, server.port), 0);
       return { cpuPercent, connections };
     });
-  return compareJobs(report, runs, options, { rows, measure });
+  return compareJobs(report, runs, options, { rows, measure, peers: [FOURTH_RELEASE] });
 }

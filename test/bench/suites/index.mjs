@@ -8,6 +8,7 @@ import { consoleSearchSuite } from './console-search.mjs';
 import { combinedSuite } from './combined.mjs';
 import { consoleOverviewSuite } from './console-overview.mjs';
 import { eventKindsSuite } from './event-kinds.mjs';
+import { eventsInFlightSuite } from './events-in-flight.mjs';
 import { footprintSuite } from './footprint.mjs';
 import { idleFleetSuite } from './idle-fleet.mjs';
 import { appGrowthSuite, idleAppSuite, jobAppSuite } from './job-app.mjs';
@@ -98,6 +99,7 @@ export const suites = {
   'idle-fleet': idleFleetSuite,
   'idle-workers': redisCommandsSuite,
   'jobs-in-flight': jobsInFlightSuite,
+  'events-in-flight': eventsInFlightSuite,
   release: releaseSuite,
   'produce-fetch': produceFetchSuite,
   'job-latency': jobLatencySuite,

@@ -5,7 +5,14 @@ import { Fetcher, GroupMember, KafkaClient, PUSH_CONNECTION } from '@trunkline/c
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import type { Clock } from '@trunkline/kernel';
 import { NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
-import { AlterClientQuotas, ApiVersions, OffsetCommit, type OffsetCommitRequest, OpenPush, errorName } from '@trunkline/protocol';
+import {
+  AlterClientQuotas,
+  ApiVersions,
+  OffsetCommit,
+  type OffsetCommitRequest,
+  OpenPush,
+  errorName,
+} from '@trunkline/protocol';
 import { until } from '@trunkline/testing';
 import { withApiVersions } from '../../../libs/broker/src/handlers/discovery/18-api-versions.js';
 import { batchOf, createTopic, produce } from '../../wire/data-fixture.js';
@@ -85,7 +92,7 @@ async function startMember(options?: Options) {
   const nodeId = await client.cluster.coordinator('group', 'g');
   /** The outcome is the name of the broker's error code, or `not sent` or `not run`. */
   const commit = (committedOffset: number, committedMetadata = '') => {
-    const { memberId, generationId: generationIdOrMemberEpoch } = member.generation;
+    const { memberId, generation: generationIdOrMemberEpoch } = member.generation;
     const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset, committedMetadata }] }];
     const request = { groupId: 'g', memberId, generationIdOrMemberEpoch, topics };
     const pushOptions = { timeoutMs: 30_000, versionMax: 9 };

@@ -51,9 +51,7 @@ export class ConsumerMembership {
   }
 
   /** Commits the given offsets. Default: the processed offsets of all partitions. */
-  async commit(
-    offsets: readonly GroupOffset[] = this.#processedOffsets(this.partitions.all),
-  ): Promise<void> {
+  async commit(offsets: readonly GroupOffset[] = this.#processedOffsets(this.partitions.all)): Promise<void> {
     for (const { topic, partition, offset, leaderEpoch = -1 } of offsets) {
       // Committed records count as processed, or an automatic commit on revocation would move the offset back.
       const queue = this.partitions.find({ topic, partition });

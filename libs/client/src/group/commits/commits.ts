@@ -173,8 +173,8 @@ export class Commits {
     const { groupId } = this.settings;
     const topics = groupedByTopic(offsets);
     const { version, body } = await this.cluster.request(
-{ kind: 'coordinator', type: 'group', key: groupId },
-OffsetCommit,
+      { kind: 'coordinator', type: 'group', key: groupId },
+      OffsetCommit,
       (negotiated) => ({
         groupId,
         generationIdOrMemberEpoch: generation,

@@ -1,0 +1,77 @@
+// Events between two processes with 1, 8 and 200 sends in flight, against Nest's durable transports and NATS JetStream.
+import { reportLoad, selectLoads, startSystem, trunklineSystems } from '../lib/in-flight.mjs';
+import { createTopic } from '../lib/kafka-wire.mjs';
+import { nowMs, scaled } from '../lib/measure.mjs';
+import { startRabbitMq, whyNoRabbitMq } from '../lib/rabbitmq.mjs';
+import { startApacheKafka, whyNoApacheKafka } from '../lib/servers.mjs';
+
+/** The systems differ too much for rounds of one size, so each sends for this long, unless it reaches the count. */
+const ROUND = { maxMs: 2_000, count: 500_000 };
+const WARM_UP_MS = 4_000;
+const OURS = trunklineSystems('events');
+
+async function startKafkaWithTopic() {
+  const kafka = await startApacheKafka({ 'group.initial.rebalance.delay.ms': '0' });
+  await createTopic(kafka.port, 'bench');
+  return kafka;
+}
+
+const nestTransport = (transport) => ({ program: () => 'in-flight/nest-transport.mjs', args: { transport } });
+
+const SYSTEMS = {
+  ...OURS,
+  kafka: {
+    name: "Nest's Kafka transport",
+    ...nestTransport('KAFKA'),
+    startServer: startKafkaWithTopic,
+    whyMissing: whyNoApacheKafka,
+    warmUpMs: 30_000,
+  },
+  rabbitmq: {
+    name: "Nest's RabbitMQ transport",
+    ...nestTransport('RMQ'),
+    startServer: startRabbitMq,
+    whyMissing: whyNoRabbitMq,
+  },
+};
+
+/** @type {import('../lib/in-flight.mjs').Load[]} */
+const LOADS = [1, 8, 200].map((inFlight) => ({
+  inFlight,
+  ...ROUND,
+  comparisons: Object.keys(OURS).flatMap((ours) => [
+    ...['kafka', 'rabbitmq'].map((peer) => [ours, peer, inFlight === 1 ? { aimAtLeast: 1 } : { atLeast: 1 }]),
+    [ours, 'jetstream', { aimAtLeast: 1 }],
+  ]),
+}));
+
+/** Starts and warms up these systems, runs them alternately, and adds their results to each load's `rounds`. */
+async function measure(keys, loads, runs, options) {
+  const running = new Map();
+  for (const key of keys) {
+    running.set(key, await startSystem(SYSTEMS[key]));
+    const untilMs = nowMs() + scaled(SYSTEMS[key].warmUpMs ?? WARM_UP_MS, options);
+    while (nowMs() < untilMs) await running.get(key).round(loads[0]);
+  }
+  for (const load of loads) {
+    for (const key of keys) await running.get(key).round(load);
+    for (let run = 0; run < runs; run++) {
+      for (const key of run % 2 === 0 ? keys : keys.toReversed())
+        load.rounds.get(key).push(await running.get(key).round(load));
+    }
+  }
+  for (const system of running.values()) await system.stop();
+}
+
+/** @type {(report: object, runs: number, options: object) => Promise<void>} */
+export async function eventsInFlightSuite(report, runs, options) {
+  const loads = selectLoads(LOADS, SYSTEMS, options).map((load) => ({
+    ...load,
+    maxMs: scaled(load.maxMs, options),
+    rounds: new Map(load.keys.map((key) => [key, []])),
+  }));
+  // The JVM and kafkajs use CPU while they are idle, which would disturb the others.
+  for (const keys of Map.groupBy(loads[0].keys, (key) => key === 'kafka').values())
+    await measure(keys, loads, runs, options);
+  for (const load of loads) reportLoad(report, 'events', SYSTEMS, load, load.rounds);
+}
