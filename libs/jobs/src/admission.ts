@@ -31,9 +31,22 @@ export function admit(
 }
 
 /** Whether the job in this slot has expired, so that the record can have its id. */
-export function yieldsId({ rows, expiries, successors }: JobTable, slot: number, job: NewJob, nowMs: number): boolean {
+export function yieldsId(table: JobTable, slot: number, job: NewJob, nowMs: number): boolean {
+  const { rows, expiries, successors, replacements } = table;
   if ((expiries.of(slot) ?? Infinity) > nowMs || (job.history ?? job.corrects) !== undefined) return false;
+  if (job.replaces === true && replacements.tokenOf(slot) !== undefined) return false; // It must pass its wait on.
   return rows.details.peek(slot)?.lease === undefined && !successors.has(rows.offset[slot]!);
+}
+
+/** The token of the run that a replacement for the job in this slot must wait for. */
+export function runToAwait({ rows, replacements }: JobTable, slot: number): number | undefined {
+  if (slot === NONE || rows.isInternal(slot)) return undefined;
+  return rows.state[slot] === RUNNING ? rows.details.peek(slot)?.lease?.token : replacements.tokenOf(slot);
+}
+
+/** A redriven member no longer counts as failed. If a member has its id, taking the id sees to that. */
+export function uncountFailure({ rows, sets }: JobTable, existing: number, { set = '' }: NewJob): void {
+  if (existing === NONE || sets.names.nameOf(rows.set[existing]!) !== set) sets.uncountIn(set, FAILED);
 }
 
 export function arrivesCancelled({ sets }: JobTable, { set, priority, corrects, history }: NewJob): boolean {

@@ -23,7 +23,7 @@ export function kindNumbers({ kinds }: JobTable, names: readonly string[] | unde
 
 /** Leases ready jobs, each with the jobs of its key that follow it. */
 export function claimJobs(transitions: Transitions, claim: JobClaim, now: Now): MachineLease[] {
-  const { rows, ready, keys, tenants } = transitions.table;
+  const { rows, ready, keys, tenants, replacements } = transitions.table;
   const kinds = kindNumbers(transitions.table, claim.kinds);
   const count = Math.min(claim.count, JOB_LIMITS.batchSizeMax);
   const leases: MachineLease[] = [];
@@ -54,6 +54,7 @@ export function claimJobs(transitions: Transitions, claim: JobClaim, now: Now): 
       slot = keys.next(slot); // The list is circular, and ends at the first job, which is now running.
       if (slot === NONE || length >= perKeyMax || isFull()) break;
       if (rows.state[slot] !== WAITING || !kinds.includes(rows.kind[slot]!)) break;
+      if (replacements.tokenOf(slot) !== undefined) break;
       if (rows.baseKey[slot] !== baseKey) break; // A job from before format version 9 has not closed the other priorities.
     }
   }

@@ -1,4 +1,5 @@
 export { isInternalId } from './admission.js';
+export { statesToPurge } from './cancellation.js';
 export * from './carried-headers.js';
 export type { MachineLease } from './claim.js';
 export * from './job-headers.js';

@@ -11,7 +11,7 @@ export const JOB_HEADER = {
   /** In milliseconds since the epoch. */
   dueAt: 'tl-not-before',
   expiresAt: 'tl-expires-at',
-  /** Any value. */
+  /** Any value. With `copy`, Redis keeps a copy of the outcome instead of the job. */
   awaited: 'tl-awaited',
   priority: 'tl-priority',
   kind: 'tl-kind',
@@ -64,6 +64,7 @@ export function jobOptionsOf(headers: { get(name: string): Uint8Array | null | u
     isAwaited: id && headers.get(JOB_HEADER.awaited) ? true : undefined,
     tenant: tenant && fromUtf8(tenant),
     set: set && fromUtf8(set),
+    isRedriven: set && headers.get(JOB_HEADER.redrives) ? true : undefined,
     dueAtMs: decimal(headers.get(JOB_HEADER.dueAt)),
     priority: priority >= 1 && priority <= JOB_LIMITS.priorityLevels ? priority : undefined,
     kind: kind && fromUtf8(kind),

@@ -4,7 +4,7 @@ import { utf8 } from '@trunkline/kernel';
 import { SimRandom } from '@trunkline/testing';
 import { isFinished, stackOf, stateOf } from '../test/model-job.js';
 import { QueueModel } from '../test/queue-model.js';
-import { INTERNAL_ID_PREFIX, JOB_LIMITS, JOB_STATES, JobMachine, JobReplay } from './index.js';
+import { INTERNAL_ID_PREFIX, JOB_LIMITS, JOB_STATES, JobMachine, JobReplay, PURGEABLE_STATES } from './index.js';
 import type { JobAdmission, JobHistory, MachineSettlement, TenantChange } from './index.js';
 
 const SEED = Number(process.env['SEED'] ?? 1);
@@ -83,6 +83,7 @@ class Run {
       maxWaiting: this.pick(undefined, undefined, undefined, this.pick(0, 2, 10)),
       tenant: this.pick(...this.tenants),
       set: this.pick(...this.sets),
+      isRedriven: this.random.below(4) === 0,
       dueAtMs: this.pick(undefined, undefined, this.nowMs + this.pick(-5, 20, 20, 300)),
       expiresAtMs: this.pick(undefined, undefined, this.nowMs + this.pick(0, 20, 300)),
       priority: this.pick(undefined, undefined, 1, 1, 5),
@@ -153,7 +154,7 @@ class Run {
       { kind: 'complete', token },
       { kind: 'complete', token, result: handle },
       { kind: 'complete', token, result: utf8('result') },
-      { kind: 'fail', token, error: ERROR, ...details },
+      { kind: 'fail', token, error: this.pick(ERROR, { code: 'EXPIRED', text: '' }), ...details },
       { kind: 'retry', token, delayMs: this.pick(0, 20), attempt: this.pick(2, 3), error: ERROR, ...details },
       { kind: 'retry', token, delayMs: 50, attempt: 4, failures: { count: 3, firstMs: this.nowMs } },
       { kind: 'release', token, hasStarted: this.pick(true, false) },
@@ -237,7 +238,11 @@ class Run {
   rare() {
     const { machine, model, now, nowMs } = this;
     const [token, id, includesDelayed] = [this.token(), this.pick(...this.ids), this.pick(true, false)];
-    const purge = { includesDelayed, tenant: this.pick(undefined, '', ...this.tenants) };
+    const states = PURGEABLE_STATES.filter(() => this.pick(true, false));
+    const purge = {
+      ...(this.pick(true, false) ? { includesDelayed } : { states }),
+      tenant: this.pick(undefined, '', ...this.tenants),
+    };
     const cleaning = {
       state: this.pick('completed', 'failed', 'cancelled') as 'failed',
       olderThanMs: this.pick(0, 30),

@@ -1,5 +1,15 @@
 import { invariant, utf8 } from '@trunkline/kernel';
-import { admit, arrivesCancelled, asInternal, isFailedAt, isInternalId, joinSet, yieldsId } from './admission.js';
+import {
+  admit,
+  arrivesCancelled,
+  asInternal,
+  isFailedAt,
+  isInternalId,
+  joinSet,
+  runToAwait,
+  uncountFailure,
+  yieldsId,
+} from './admission.js';
 import { cancelMembers, purgeJobs } from './cancellation.js';
 import { type MachineLease, claimJobs } from './claim.js';
 import { ClockSteps } from './clock-steps.js';
@@ -21,7 +31,7 @@ import { checkSetName, checkTenantChange, checkTenantDefaults } from './tenant-s
 import type { TenantChange, TenantDefaults } from './tenant-types.js';
 import { type JobListener, type MachineSettlement, Transitions } from './transitions.js';
 import type { JobChange, JobClaim, JobCleaning, JobPurge, JobRenewal, JobRetention } from './types.js';
-import type { FinishedJobChange, JobScope, LeasedState, NewJob, Now } from './types.js';
+import type { FinishedJobChange, JobScope, LeasedState, NewJob, Now, StatePurge } from './types.js';
 import type { JobSighting, JobUpdates } from './watch-types.js';
 import { Observers } from './watch/observers.js';
 import type { MachineReport } from './watch/reports.js';
@@ -84,9 +94,11 @@ export class JobMachine extends MachineView {
     if (arrivesCancelled(this.table, job)) discards.add(job.offset, 'taken');
     if (job.isAwaited === true) this.#transitions.observers.expectResult(job.offset);
     const replaced = admission === 'follows' ? (successors.get(rows.offset[existing]!) ?? NONE) : existing;
+    const replacedToken = runToAwait(this.table, replaced);
+    if (job.isRedriven === true) uncountFailure(this.table, existing, job);
     if (job.corrects !== undefined) this.#transitions.handOver(existing, job.offset);
     if (replaced !== NONE) this.#transitions.discard(replaced, now.wallMs, job.set);
-    this.#transitions.insert(job, now.wallMs, admission === 'follows' ? existing : NONE);
+    this.#transitions.insert(job, now.wallMs, admission === 'follows' ? existing : NONE, replacedToken);
     if ((job.history?.state ?? job.set) !== undefined) this.#applyRetention(now);
     // An overdue job passes through the due heap too, so that it cannot overtake one that was due earlier.
     if (job.dueAtMs !== undefined && job.history?.state === undefined) this.#makeDueJobsAvailable(now);
@@ -254,10 +266,10 @@ export class JobMachine extends MachineView {
   }
 
   /**
-   * Cancels waiting and retrying jobs, and returns their number. With `countMax` a host can purge in slices, and with
+   * Cancels jobs that wait to run, and returns their number. With `countMax` a host can purge in slices, and with
    * `endOffset` spare the jobs that arrive meanwhile.
    */
-  purge(purge: JobPurge, now: Now, countMax = Infinity, endOffset = Infinity): number {
+  purge(purge: JobPurge | StatePurge, now: Now, countMax = Infinity, endOffset = Infinity): number {
     return purgeJobs(this.#transitions, purge, now.wallMs, { countMax, endOffset });
   }
 

@@ -6,3 +6,8 @@ export const JOB_STATES = ['delayed', 'waiting', 'running', 'retrying', 'complet
 export type JobState = (typeof JOB_STATES)[number];
 
 export const FINISHED_STATES: readonly string[] = ['completed', 'failed', 'cancelled'];
+
+/** The states of the jobs that wait to run. */
+export const PURGEABLE_STATES = ['delayed', 'waiting', 'retrying'] as const;
+
+export type PurgeableState = (typeof PURGEABLE_STATES)[number];

@@ -29,6 +29,15 @@ export function listJobs(table: JobTable, query: MultiStateQuery): MachinePage {
   let bound = NONE;
   for (const first of firstsOfBlocks(table, query, classes, ordering)) {
     if (bound !== NONE && compare(first, bound) > 0) break;
+    // The ids with a prefix are consecutive, and this block starts after them.
+    if (
+      query.order === 'id' &&
+      query.prefix &&
+      table.rows.idAt[first] !== 0 &&
+      isAfterCursor(first) &&
+      !includes(first)
+    )
+      break;
     for (let slot = first - (first % BLOCK_SLOTS), end = Math.min(rows.end, slot + BLOCK_SLOTS); slot < end; slot++) {
       if (rows.state[slot] === FREE || !isListed[reportedState(rows.state[slot]!)]) continue;
       if (!isInScope(slot) || rows.isInternal(slot) !== isInternal || !includes(slot)) continue;

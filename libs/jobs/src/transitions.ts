@@ -31,10 +31,11 @@ export class Transitions {
   ) {}
 
   /** Its id must be free, unless it is the successor of the job in the slot `follows`. */
-  insert(job: NewJob, nowMs: number, follows: number): void {
+  insert(job: NewJob, nowMs: number, follows: number, replacedToken: number | undefined): void {
     const { table } = this;
     const { rows, sets } = table;
     const slot = allocateRow(table, job);
+    table.replacements.set(slot, replacedToken);
     const set = job.set ? sets.open(job.set) : undefined;
     if (job.id !== undefined && follows === NONE) table.ids.set(slot, job.id);
     if (job.history?.state !== undefined) {
@@ -141,7 +142,7 @@ export class Transitions {
     const { slot } = lease;
     const before = this.table.rows.state[slot]!;
     this.table.deleteLease(lease);
-    if (isFinished(before)) return this.#endRevoked(slot);
+    if (isFinished(before)) return this.#endRevoked(lease);
     if (before === WAITING) {
       countStart(this.table, slot, nowMs);
       this.table.tenants.countWaiter(this.table.rows.tenant[slot]!, -1);
@@ -165,6 +166,7 @@ export class Transitions {
     if (rows.state[slot] === PARKED && !isInternal) successors.delete(rows.rank[slot]!);
     if (lease !== undefined && rows.state[slot] === WAITING) table.tenants.countWaiter(rows.tenant[slot]!, -1);
     table.expired.clear(details);
+    table.replacements.set(slot, undefined);
     table.leave(slot);
     table.countUnfinished(slot, -1);
     rows.rank[slot] = ++table.counters.sequence;
@@ -216,6 +218,7 @@ export class Transitions {
         details.result = settlement.result;
         return this.finish(slot, COMPLETED, nowMs);
       case 'fail':
+        if (settlement.error.code === 'EXPIRED') this.#refundRate(lease, nowMs);
         details.error = truncated(settlement.error);
         recordFailureDetails(this.table, slot, settlement);
         return this.finish(slot, FAILED, nowMs);
@@ -335,9 +338,15 @@ export class Transitions {
     this.table.offer(slot);
   }
 
-  #endRevoked(slot: number): void {
+  #endRevoked({ slot, token }: Lease): void {
+    const { table } = this;
     this.#leaveKey(slot);
-    if (this.table.rows.idAt[slot] === 0) this.table.remove(slot);
+    if (table.rows.idAt[slot] === 0) table.remove(slot);
+    const replacement = table.replacements.slotOf(token);
+    if (replacement === undefined) return;
+    table.replacements.set(replacement, undefined);
+    table.changes.changed(replacement);
+    table.offer(replacement);
   }
 
   #leaveKey(slot: number): void {

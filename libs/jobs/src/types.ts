@@ -1,4 +1,4 @@
-import type { JobState } from './job-states.js';
+import type { JobState, PurgeableState } from './job-states.js';
 
 /** Due times follow the wall clock. Leases follow the monotonic clock, so a step of the wall clock cannot end one. */
 export interface Now {
@@ -16,7 +16,10 @@ export interface JobOptions {
    * prefix, and it is removed when it finishes.
    */
   readonly id?: Uint8Array | undefined;
-  /** An unfinished job with this id is discarded. Otherwise the new one is. */
+  /**
+   * An unfinished job with this id is discarded. Otherwise the new one is. If that job is `running`, the new one and its
+   * own replacements cannot be claimed until that lease has ended.
+   */
   readonly replaces?: boolean | undefined;
   /**
    * If a started job has this id, the new one is its successor: `delayed` without a due time or an id until that job
@@ -45,6 +48,8 @@ export interface JobOptions {
    * If a member's id is taken by a job without a set, that job becomes a member instead.
    */
   readonly set?: string | undefined;
+  /** Only with a set, which has counted this member as `failed`, even if the store no longer keeps it. */
+  readonly isRedriven?: boolean | undefined;
   readonly dueAtMs?: number | undefined;
   /**
    * Only with an id or `maxWaiting`. From this time on, the job does not count towards `maxWaiting`, and unless it has a
@@ -189,6 +194,7 @@ export interface FailureDetails<Stack = string> {
 /** The end of a lease. If the job was cancelled or replaced meanwhile, every kind only ends the lease. */
 export type JobSettlement<Result = Uint8Array, Stack = string> = { readonly token: number } & (
   | { readonly kind: 'complete'; readonly result?: Result | undefined }
+  /** With the code `EXPIRED` the job has not started, so it does not count against its tenant's rate. */
   | ({ readonly kind: 'fail'; readonly error: JobError } & FailureDetails<Stack>)
   /** The job is `retrying` for `delayMs`, and later jobs with its key wait for it. */
   | ({
@@ -302,6 +308,11 @@ export interface JobPurge {
   readonly includesDelayed: boolean;
   /** Only the jobs of this tenant. */
   readonly tenant?: string | undefined;
+}
+
+/** Like `JobPurge`, for any choice of states. A successor is also cancelled with the job that it follows. */
+export interface StatePurge extends Pick<JobPurge, 'tenant'> {
+  readonly states: readonly PurgeableState[];
 }
 
 /** Which finished jobs to remove. */

@@ -24,6 +24,8 @@ export interface ModelJob {
   state: JobState | 'postponed' | 'parked';
   /** The job whose successor it is. */
   follows: ModelJob | undefined;
+  /** The running job that it has replaced. */
+  replaced?: ModelJob | undefined;
   order: number;
   turn: number;
   enqueuedMs: number;

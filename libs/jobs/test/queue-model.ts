@@ -1,6 +1,6 @@
 import { DEFAULT_JOB_RETENTION, INTERNAL_ID_PREFIX, JOB_STATES } from '../src/index.js';
 import type { JobAdmission, JobChange, JobClaim, JobCleaning, JobPurge, JobRetention, JobState } from '../src/index.js';
-import type { JobScope, MachineSettlement, NewJob } from '../src/index.js';
+import type { JobScope, MachineSettlement, NewJob, StatePurge } from '../src/index.js';
 import {
   type ModelJob,
   countIn,
@@ -45,7 +45,7 @@ export class QueueModel {
     const job = modelJobOf(given, nowMs);
     const holder = job.id === undefined ? undefined : this.find(job.id);
     const isNew = !job.isInternal && (given.history ?? given.corrects) === undefined;
-    const existing = holder !== undefined && isNew && this.#yieldsId(holder, nowMs) ? undefined : holder;
+    const existing = holder !== undefined && isNew && this.#yieldsId(holder, given, nowMs) ? undefined : holder;
     const corrects = given.corrects !== undefined && !job.isInternal;
     if (corrects && (existing?.state !== 'failed' || existing.offset !== given.corrects)) return 'taken';
     if (corrects) Object.assign(job, { checkpoint: existing!.checkpoint, outputs: existing!.outputs });
@@ -54,6 +54,7 @@ export class QueueModel {
     if (admission === 'taken' && isNew && job.set !== undefined && !isSetCancelled)
       this.sets.open((existing!.set ??= job.set));
     if (admission !== 'added') return admission;
+    if (given.isRedriven === true && existing?.set !== job.set) this.sets.count({ ...job, state: 'failed' }, -1);
     if (holder !== existing) holder!.id = undefined;
     if (existing !== undefined && !isFinished(existing) && given.replaces !== true) {
       const earlier = this.#successorOf(existing);
@@ -123,6 +124,7 @@ export class QueueModel {
       const perKeyMax = first.tenant === '' && first === rivals[0] ? demand.perKeyMax : 1;
       for (const job of this.#queueOf(first).slice(0, perKeyMax)) {
         if (isFull() || job.state !== 'waiting' || !(job.isInternal || kinds.includes(job.kind))) break;
+        if (job.replaced !== undefined) break;
         this.#token = Math.max(this.#token + 1, nowMs * 1_000);
         job.lease = {
           token: this.#token,
@@ -213,10 +215,10 @@ export class QueueModel {
     return true;
   }
 
-  purge({ includesDelayed, tenant }: JobPurge, nowMs: number): number {
+  purge({ tenant, ...purge }: JobPurge | StatePurge, nowMs: number): number {
     const jobs = this.jobs.filter((job) => !job.isInternal && job.tenant === (tenant ?? job.tenant));
-    for (const { lease } of jobs) if (lease !== undefined) lease.isPurged = true;
-    const states = ['waiting', 'retrying', includesDelayed && 'delayed'];
+    const states = 'states' in purge ? [...purge.states] : ['waiting', 'retrying', purge.includesDelayed && 'delayed'];
+    for (const { lease } of jobs) if (lease !== undefined && states.includes('waiting')) lease.isPurged = true;
     return this.#cancelAll(
       jobs.filter((job) => states.includes(stateOf(job))),
       nowMs,
@@ -271,7 +273,8 @@ export class QueueModel {
     return this.jobs.filter((each) => counts(each) && each.expiresMs > nowMs).length >= maxWaiting ? 'full' : 'added';
   }
 
-  #yieldsId(job: ModelJob, nowMs: number): boolean {
+  #yieldsId(job: ModelJob, by: NewJob, nowMs: number): boolean {
+    if (by.replaces === true && job.replaced !== undefined) return false;
     return job.expiresMs <= nowMs && !isFinished(job) && (job.lease ?? this.#successorOf(job)) === undefined;
   }
 
@@ -281,6 +284,7 @@ export class QueueModel {
 
   #takeId(from: ModelJob, by: ModelJob, nowMs: number): void {
     from.id = undefined;
+    if (!isFinished(from) && !from.isInternal) by.replaced = from.state === 'running' ? from : from.replaced;
     if (!isFinished(from)) this.#finish(from, 'cancelled', nowMs, by.set);
     else if (from.set === by.set) this.sets.count(from, -1);
     this.#settleDown();
@@ -321,6 +325,8 @@ export class QueueModel {
       if (job.state === 'waiting') job.starts += 1;
       const failure = 'error' in settlement && job.id !== undefined ? settlement : undefined;
       Object.assign(job, { stack: failure?.stack, maxAttempts: failure?.maxAttempts ?? job.maxAttempts });
+      if (settlement.kind === 'fail' && settlement.error.code === 'EXPIRED')
+        this.tenants.refund(job.tenant, Math.floor(settlement.token / 1_000));
       if (settlement.kind === 'repeat' && job.isInternal) {
         Object.assign(job, { state: 'delayed', dueMs: settlement.dueAtMs, order: ++this.#sequence, turn: 0 });
         Object.assign(job, { starts: 0, attempt: 1, crashes: 0, checkpoint: undefined, expired: [], minLeaseMs: 0 });
@@ -341,6 +347,8 @@ export class QueueModel {
         }
       }
     }
+    this.#settleDown();
+    for (const each of this.jobs) if (each.replaced === job) each.replaced = undefined;
     this.#settleDown();
   }
 
@@ -416,7 +424,7 @@ export class QueueModel {
   }
 
   #canStart(job: ModelJob): boolean {
-    if (job.state !== 'waiting') return false;
+    if (job.state !== 'waiting' || job.replaced !== undefined) return false;
     return this.#withKeyOf(job).every(({ lease }) => lease === undefined) && this.#queueOf(job)[0] === job;
   }
 

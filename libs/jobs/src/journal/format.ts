@@ -59,7 +59,9 @@ interface Notes extends Pick<Details, 'progress' | 'error' | 'failedAttempts' | 
   minLeaseMs: number | undefined;
   maxAttempts: number | undefined;
   expiresAtMs: number | undefined;
-  /** The job has no details. Its image has empty ones, because only they can carry the two fields above. */
+  /** The lease of the run that it has replaced, and waits for. */
+  replacedToken: number | undefined;
+  /** The job has no details. Its image has empty ones, because only they can carry the three fields above. */
   isBare: true | undefined;
 }
 
@@ -86,8 +88,9 @@ export function writeImage(writer: EntryWriter, table: JobTable, slot: number): 
   const owners = rows.tenant[slot] === 0 && rows.set[slot] === 0 ? 0 : PART.owners;
   const maxAttempts = rows.maxAttempts[slot] || undefined;
   const expiresAtMs = expiries.of(slot);
-  if ((details ?? maxAttempts ?? expiresAtMs) === undefined) writer.number(owners);
-  else writeDetails(writer, details ?? NO_DETAILS, owners, maxAttempts, expiresAtMs);
+  const replacedToken = table.replacements.tokenOf(slot);
+  if ((details ?? maxAttempts ?? expiresAtMs ?? replacedToken) === undefined) writer.number(owners);
+  else writeDetails(writer, details ?? NO_DETAILS, owners, maxAttempts, expiresAtMs, replacedToken);
   if (owners === 0) return;
   writer.bytes(tenants.at(rows.tenant[slot]!).bytes);
   writer.bytes(sets.names.bytesOf(rows.set[slot]!));
@@ -118,11 +121,13 @@ export function readImage(reader: EntryReader, table: JobTable, slot: number): v
   if (idLength > 0) ids.load(slot, reader.entry, reader.skip(idLength), idLength);
   const parts = reader.number();
   table.expiries.set(slot, undefined);
+  table.replacements.set(slot, undefined);
   if ((parts & PART.details) !== 0) {
     const details = new Details();
     const notes = readDetails(reader, parts, details, slot);
     if (notes?.maxAttempts !== undefined) rows.maxAttempts[slot] = notes.maxAttempts;
     table.expiries.set(slot, notes?.expiresAtMs);
+    table.replacements.set(slot, notes?.replacedToken);
     if (notes?.isBare !== true) rows.details.add(slot, details);
   }
   if ((parts & PART.owners) === 0) rows.setOwners(slot, 0, 0);
@@ -155,11 +160,13 @@ function writeDetails(
   owners: number,
   maxAttempts?: number,
   expiresAtMs?: number,
+  replacedToken?: number,
 ): void {
   const { lease, progress, error, failedAttempts, result, expired, stack } = details;
   const minLeaseMs = details.minLeaseMs || undefined;
   const hasNotes =
-    (progress ?? error ?? failedAttempts ?? expired ?? minLeaseMs ?? maxAttempts ?? expiresAtMs) !== undefined;
+    (progress ?? error ?? failedAttempts ?? expired ?? minLeaseMs ?? maxAttempts ?? expiresAtMs ?? replacedToken) !==
+    undefined;
   const resultPart = result === undefined ? 0 : typeof result === 'number' ? PART.resultHandle : PART.resultBytes;
   const parts = (details.isRestarted ? PART.restarted : 0) | (lease ? PART.lease : 0) | (hasNotes ? PART.notes : 0);
   writer.number(PART.details | parts | resultPart | owners | (lease?.isPurged === true ? PART.purged : 0));
@@ -188,6 +195,7 @@ function writeDetails(
       stack,
       maxAttempts,
       expiresAtMs,
+      replacedToken,
       isBare,
     };
     writer.text(JSON.stringify(notes));

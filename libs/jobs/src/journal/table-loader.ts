@@ -76,6 +76,7 @@ export class TableLoader {
         keyed[keyedCount++] = slot;
     });
     yield* table.restoreKeys(keyed.subarray(0, keyedCount));
+    for (const slot of table.replacements.keepOnly((token) => table.leases.get(token) !== undefined)) table.offer(slot);
     release(keyed);
   }
 

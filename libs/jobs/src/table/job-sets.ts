@@ -90,7 +90,11 @@ export class JobSets {
 
   /** A finished member no longer counts. Its set may have been forgotten since, and even created again. */
   uncount(number: number, state: number): void {
-    const set = this.at(number);
+    this.uncountIn(this.names.nameOf(number), state);
+  }
+
+  uncountIn(name: string, state: number): void {
+    const set = this.byName.get(name);
     if (set === undefined || set.counts[state] === 0) return;
     set.counts[state]! -= 1;
     this.byName.changed(set.name);

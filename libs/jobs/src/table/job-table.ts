@@ -15,6 +15,7 @@ import { LeaseTable } from './lease-table.js';
 import { Names } from './names.js';
 import { Outputs } from './outputs.js';
 import { ReadyJobs } from './ready-jobs.js';
+import { Replacements } from './replacements.js';
 import { DELAYED, type Details, FAILED, type Lease, NONE, POSTPONED, RETRYING, Rows, WAITING } from './rows.js';
 import { RUNNING, isFinished, reportedState } from './rows.js';
 import { SlotHeap } from './slot-heap.js';
@@ -60,6 +61,7 @@ const PAYLOADS_KEY = 'payloads';
  *
  * - `delayed`, `retrying` and postponed jobs are in `due`.
  * - A `waiting` job without a lease is in `ready` if it has no key, or is its priority's first in a key without a lease.
+ *   One in `replacements` is not.
  * - A parked job is in `successors`, or is the `seal` of its set.
  * - Finished jobs with an id are in `finished` or `failed`. The others stay only for a lease that has not ended.
  * - A job with a key is in `keys` from when it becomes available until it has finished and has no lease.
@@ -75,6 +77,7 @@ export class JobTable {
   readonly failed = new SlotHeap(this.rows);
   /** By the offset of the job that they follow. */
   readonly successors = new Map<number, number>();
+  readonly replacements = new Replacements();
   readonly leases = new LeaseTable();
   readonly expired = new ExpiredLeases();
   readonly expiries = new Expiries();
@@ -239,6 +242,7 @@ export class JobTable {
     this.dropDetails(slot);
     this.releaseNames(slot);
     this.expiries.set(slot, undefined);
+    this.replacements.set(slot, undefined);
     this.changes.removed(slot);
     this.rows.free(slot);
     this.#invalidateBounds(slot);
@@ -272,7 +276,7 @@ export class JobTable {
 
   #makeReady(slot: number): void {
     const { state, heapIndex, rank } = this.rows;
-    if (state[slot] !== WAITING || heapIndex[slot] !== NONE) return;
+    if (state[slot] !== WAITING || heapIndex[slot] !== NONE || this.replacements.tokenOf(slot) !== undefined) return;
     if (rank[slot] === 0) {
       rank[slot] = ++this.counters.sequence;
       this.changes.changed(slot);
