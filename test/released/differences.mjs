@@ -21,6 +21,13 @@ const DUPLICATE_REQUEST =
 /** @type {readonly Difference[]} */
 export const DIFFERENCES = [
   {
+    releases: [THIRD_RELEASE, FOURTH_RELEASE],
+    suites: JOB_STORES,
+    test: "passes a checkpoint to the job's later leases, and rejects one from an earlier lease",
+    error: /Received length: 0/,
+    reason: 'The test claims a replacement while the replaced job runs. That let the stale run write last.',
+  },
+  {
     releases: [THIRD_RELEASE],
     suites: JOB_STORES,
     test: 'cancels the running, delayed and later members of a set',

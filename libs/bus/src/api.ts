@@ -194,6 +194,7 @@ export {
   type JobMessage,
   type JobPage,
   type JobProgress,
+  type JobPurgeOptions,
   type JobResultOptions,
   type JobState,
   type JobStatus,

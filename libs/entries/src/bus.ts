@@ -120,6 +120,7 @@ export {
   type JobMessage,
   type JobPage,
   type JobProgress,
+  type JobPurgeOptions,
   type JobResultOptions,
   type JobRetry,
   type JobRetryOptions,

@@ -266,6 +266,7 @@ class FuzzedSession {
       { countScope: scope },
       { skipBacklog: { endOffset: round.between([-1, 8]) } },
       { disownDrained: { endOffset: -1 } },
+      { purgeStates: { attemptId, states: [round.between([0, 3])] } },
       { cleanScope: { attemptId, ...scope, state: round.between([4, 6]), olderThanMs: 0 } },
     ]);
   }

@@ -17,6 +17,7 @@ export function requireJobRights(call: DecodedJobCall, access: Access | undefine
     call.mark ??
     call.adopt ??
     call.purge ??
+    call.purgeStates ??
     call.clean ??
     call.cleanScope ??
     call.changeTenant ??

@@ -1,4 +1,4 @@
-import { JOB_STATES, type JobCleaning, type JobSettlement, type Now } from '@trunkline/jobs';
+import { JOB_STATES, type JobCleaning, type JobSettlement, type Now, type PurgeableState } from '@trunkline/jobs';
 import { fromUtf8 } from '@trunkline/kernel';
 import { type DecodedJobCall, FINISHED_JOB_CHANGES, JOB_CHANGES, JOB_OUTPUT_ADMISSIONS } from '@trunkline/protocol';
 import type { JobOperations } from '../jobs/job-partition.js';
@@ -21,12 +21,17 @@ type Operation = (jobs: JobOperations, now: Now) => CallResult;
 
 /** Runs the operation of a validated call. Unless it has to wait, the machine runs before this returns. Never throws. */
 export function runOperation(call: JobCall, queue: QueueEndpoint): Promise<CallResult> {
-  const { changeFinished, listStates, countScope, cleanScope } = call.body;
+  const {
+    changeFinished,
+    listStates,
+    countScope,
+    cleanScope,
+    purgeStates,
+    skipBacklog: skip,
+    disownDrained: disown,
+  } = call.body;
   const running = dispatch(call, queue);
-  if (
-    (changeFinished ?? listStates ?? countScope ?? cleanScope ?? call.body.skipBacklog ?? call.body.disownDrained) ===
-    null
-  )
+  if ((changeFinished ?? listStates ?? countScope ?? cleanScope ?? purgeStates ?? skip ?? disown) === null)
     return running;
   return running.then((result) => ({ ...result, isAdmin: true }));
 }
@@ -60,10 +65,15 @@ async function dispatch(call: JobCall, queue: QueueEndpoint): Promise<CallResult
 
 /** Starts a change of any number of jobs, if the call is one. */
 function changeInSlices({ body }: JobCall, queue: QueueEndpoint): Promise<number> | undefined {
-  const { purge, cleanScope, cancelSet } = body;
+  const { cleanScope, cancelSet } = body;
+  const purge = body.purge ?? body.purgeStates;
   const clean = body.clean ?? cleanScope;
   if (purge !== null) {
-    const options = { includesDelayed: purge.includesDelayed, tenant: purge.tenant ?? undefined };
+    const tenant = purge.tenant ?? undefined;
+    const options =
+      'states' in purge
+        ? { states: purge.states.map((state) => JOB_STATES[state] as PurgeableState), tenant }
+        : { includesDelayed: purge.includesDelayed, tenant };
     const { endOffset } = queue.jobs.partition.log;
     return queue.onceInSlices(purge.attemptId, (jobs, now, countMax) => jobs.purge(options, now, countMax, endOffset));
   }

@@ -1,6 +1,7 @@
 import {
   JOB_LIMITS,
   JOB_STATES,
+  PURGEABLE_STATES,
   type JobError,
   checkSetName,
   checkTenantChange,
@@ -59,7 +60,14 @@ export function validateCall(call: DecodedJobCall): void {
   validateOutputCall(call);
   validateQueueCall(call);
   validateAdminCall(call);
+  if (call.purgeStates !== null) validatePurge(call.purgeStates);
   validateEndOffset(call);
+}
+
+function validatePurge({ states, tenant }: Body<'purgeStates'>): void {
+  requireText('a tenant', tenant ?? '', JOB_LIMITS.tenantBytesMax);
+  const known = PURGEABLE_STATES.filter((state) => states.includes(JOB_STATES.indexOf(state)));
+  requireRange('the number of states that are repeated or cannot be purged', states.length - known.length, 0, 0);
 }
 
 function validateEndOffset({ skipBacklog, disownDrained, partition }: DecodedJobCall): void {

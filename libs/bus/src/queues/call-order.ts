@@ -18,6 +18,8 @@ export interface JobCall {
   readonly set?: string | undefined;
   /** Set for an enqueue outside a transaction. Unless it is `after`, the call may be merged with its neighbors. */
   readonly ifExists?: TrackedEnqueueOptions['ifExists'];
+  /** The engine may drop its job, so it cannot stand for another call. */
+  readonly isDeduped?: boolean;
 }
 
 /** Runs `action` once the earlier calls allow it. `bytes` is the memory that it holds until then. */
@@ -85,7 +87,15 @@ export class CallOrder {
   ): Promise<EnqueuedJob> {
     const { id = uniqueId(), ifExists = 'skip', key, set } = options;
     const isIdNew = options.id === undefined;
-    const call = { id, isIdNew, key, set, ifExists: transactionOf(options) === undefined ? ifExists : undefined };
+    const isDeduped = options.dedupeMs !== undefined;
+    const call = {
+      id,
+      isIdNew,
+      isDeduped,
+      key,
+      set,
+      ifExists: transactionOf(options) === undefined ? ifExists : undefined,
+    };
     let created: boolean | undefined;
     // The outcome is taken here, because a send interceptor need not return it.
     const noting =
@@ -95,9 +105,9 @@ export class CallOrder {
         // An interceptor may send again, and then find its own job.
         if (created !== true) created = typeof outcome === 'boolean' ? outcome : undefined;
       };
-    const isCertain = isIdNew && set === undefined;
+    const isCertain = isIdNew && set === undefined && !isDeduped;
     await this.prepared(call, (inOrder) => prepare({ ...options, id }, isCertain ? inOrder : noting(inOrder)));
-    return { id, created: isIdNew ? created !== false : created };
+    return { id, created: isIdNew && !isDeduped ? created !== false : created };
   }
 
   /** Resolves when the earlier calls with this id have finished. Undefined if there are none. */
@@ -229,7 +239,7 @@ export class CallOrder {
 }
 
 function isMergeable({ call }: Slot): boolean {
-  return call.ifExists === 'skip' || call.ifExists === 'replace';
+  return call.isDeduped !== true && (call.ifExists === 'skip' || call.ifExists === 'replace');
 }
 
 /** Whether an enqueue that was not sent would have added a job. Only the first of a group could have found the id free. */

@@ -37,7 +37,7 @@ export interface JobSet {
   readonly name: string;
   /**
    * Enqueues one job as soon as no member is unfinished. Members may still add members. Resolves with false, and changes
-   * nothing, if the set was sealed before.
+   * nothing, if the set was sealed before, so each run needs a name of its own.
    */
   seal<In>(job: FinalJob<In>): Promise<boolean>;
   /** All are 0 for an unknown set. */
@@ -91,6 +91,8 @@ export interface RecurringJob<In> extends Pick<EnqueueOptions, 'key' | 'headers'
   /** From `every` or `cron`. */
   readonly recurrence: Recurrence;
   readonly payload: In;
+  /** Skips a time while an earlier run is `waiting`, so that runs do not pile up. It needs a tracked queue. Default: false. */
+  readonly skipIfWaiting?: boolean;
 }
 
 /** A stored schedule. `set` accepts it, with or without changes. */
@@ -107,6 +109,7 @@ export interface ScheduleStatus<T = unknown> extends Pick<EnqueueOptions, 'heade
   readonly keyBytes?: Uint8Array;
   /** 1 is the highest. Absent for the queue's lowest. */
   readonly priority?: number;
+  readonly skipIfWaiting?: boolean;
   readonly payload?: T;
   /** Why the payload could not be decoded. */
   readonly payloadError?: JobError;

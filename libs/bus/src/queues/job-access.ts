@@ -8,7 +8,7 @@ import type { Backlog } from '../core/monitoring/metrics.js';
 import { checkJobId, notTracked } from '../core/options/tracking-options.js';
 import { BacklogMetrics } from './backlog-metrics.js';
 import type { FailureRecords } from './failure-records.js';
-import { checkCleanOptions, checkFilter, checkListOptions, scopeOf } from './job-filters.js';
+import { checkCleanOptions, checkFilter, checkListOptions, checkPurgeOptions, scopeOf } from './job-filters.js';
 import { TrackedJob } from './job-handle.js';
 import type { AnyTrackedQueue, JobCleanOptions, JobHandle, QueueJobs } from './job-types.js';
 import type { AnyQueue, JobsOperations, QueueBackend } from './queue-backend.js';
@@ -78,7 +78,10 @@ export class JobAccess {
         checkFilter(queue.name, 'retry', filter);
         return await this.#use(queue, () => this.deps.failures.failedJobs(queue.name).retryAll(scopeOf(filter)));
       },
-      purge: () => this.#use(queue, (store) => store.jobs(queue).purge()),
+      purge: async (options = {}) => {
+        checkPurgeOptions(queue.name, options);
+        return await this.#use(queue, (store) => store.jobs(queue).purge(options));
+      },
       clean: async (options) => {
         checkCleanOptions(queue.name, options);
         return await this.#use(queue, (store) => this.#clean(queue.name, store.jobs(queue), options));

@@ -1,11 +1,19 @@
-import { FINISHED_STATES, JOB_LIMITS, JOB_STATES, type JobScope, type JobState } from '@trunkline/jobs';
+import {
+  FINISHED_STATES,
+  JOB_LIMITS,
+  JOB_STATES,
+  type JobScope,
+  type JobState,
+  PURGEABLE_STATES,
+  type PurgeableState,
+} from '@trunkline/jobs';
 import { booleanOption } from '../core/context.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { checkOptionNames, typeName, wrongType } from '../core/options/input-types.js';
 import { checkKindName, isJobKind, labelOf } from '../core/contracts/job-kinds.js';
 import { checkJobName } from '../core/jobs/job-names.js';
 import { checkInteger } from '../core/options/tracking-options.js';
-import type { JobCleanOptions, JobFilter, JobListQuery } from './job-types.js';
+import type { JobCleanOptions, JobFilter, JobListQuery, JobPurgeOptions } from './job-types.js';
 
 // The options with which `bus.jobs` selects jobs. The checks throw `MISUSE`.
 
@@ -27,6 +35,11 @@ export function listedStates({ state = JOB_STATES }: JobListQuery): readonly Job
   return typeof state === 'string' ? [state] : JOB_STATES.filter((each) => state.includes(each));
 }
 
+/** Each state that a purge selects, once. */
+export function purgedStates({ state = PURGEABLE_STATES }: JobPurgeOptions): readonly PurgeableState[] {
+  return PURGEABLE_STATES.filter((each) => [state].flat().includes(each));
+}
+
 export function totalOf(counts: Readonly<Record<JobState, number>>, options: JobListQuery): number {
   return listedStates(options).reduce((sum, state) => sum + counts[state], 0);
 }
@@ -46,6 +59,16 @@ export function checkCleanOptions(queue: string, options: JobCleanOptions | unde
   booleanOption(`${queue}: discardDeadLetters`, options.discardDeadLetters);
   checkInteger(`${queue}: olderThanMs`, olderThanMs, Number.MAX_SAFE_INTEGER, 0);
   checkNames(queue, options);
+}
+
+export function checkPurgeOptions(queue: string, options: JobPurgeOptions): void {
+  if (typeName(options) !== 'Object') throw wrongType(`${queue}: the options of purge`, 'an object', options);
+  checkOptionNames(`${queue}: purge`, options, ['state']);
+  const { state = [] } = options;
+  for (const each of [state].flat()) {
+    if (PURGEABLE_STATES.includes(each)) continue;
+    throw new TrunklineError('MISUSE', `${queue}: purge takes the states ${PURGEABLE_STATES.join(', ')}, got ${each}`);
+  }
 }
 
 export function checkListOptions(queue: string, options: JobListQuery): void {

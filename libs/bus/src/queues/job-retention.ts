@@ -1,4 +1,24 @@
+import type { JobRetention } from '@trunkline/jobs';
+import { DEFAULT_KEEP_COUNT } from '../core/options/tracking-options.js';
 import type { AnyTrackedQueue } from './job-types.js';
+
+/** For this long after `enqueue`, its caller can request the job's result, whatever the retention. */
+export const RESULT_GRACE_MS = 5_000;
+
+/** Failed jobs are counted separately, unless the queue has lowered its limit for all finished jobs. */
+export function retentionOf(queue: AnyTrackedQueue): JobRetention {
+  const { keepFinishedMs, keepFinishedCount, keepFailedMs = keepFinishedMs, keepFailedCount } = queue;
+  const retention = { keepFinishedMs, keepFinishedCount, ...(queue.keepPayloads && { keepsPayloads: true }) };
+  if (keepFailedCount === undefined && keepFinishedCount < DEFAULT_KEEP_COUNT) return retention;
+  return { ...retention, failed: { keepMs: keepFailedMs, keepCount: keepFailedCount ?? keepFinishedCount } };
+}
+
+/** Whether a job may finish, and be forgotten, before its sender can request the result. */
+export function dropsJobsSoon(queue: AnyTrackedQueue): boolean {
+  const { keepFinishedMs, keepFinishedCount, keepFailedMs = Infinity, keepFailedCount = Infinity } = queue;
+  if (Math.min(keepFinishedMs, keepFailedMs) < RESULT_GRACE_MS) return true;
+  return Math.min(keepFinishedCount, keepFailedCount) < DEFAULT_KEEP_COUNT;
+}
 
 /** Whether the store may forget a job at the moment when it finishes. */
 export function dropsFinishedJobs(queue: AnyTrackedQueue): boolean {

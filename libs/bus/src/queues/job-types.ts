@@ -1,4 +1,4 @@
-import type { JobError, JobState } from '@trunkline/jobs';
+import type { JobError, JobState, PurgeableState } from '@trunkline/jobs';
 import type { Queue, TrackedQueue } from '../core/contracts/contract.js';
 import type { JobKind } from '../core/contracts/job-kinds.js';
 import type { Message } from '../core/messages/message.js';
@@ -17,8 +17,9 @@ export type UntrackedQueue<T, In = T> = Queue<T, In> & { readonly tracked?: fals
 export interface EnqueuedJob {
   readonly id: string;
   /**
-   * False if an unfinished job had the id and was kept, or if the job's set is cancelled. For a given id, it is undefined
-   * if that is not known: in a transaction, on the log-based store, or if the engine failed after it had stored the record.
+   * False if an unfinished job had the id and was kept, if `dedupeMs` dropped the job, or if its set is cancelled. With
+   * an id or `dedupeMs`, it is undefined if that is not known: in a transaction, on the log-based store, or if the engine
+   * failed after it had stored the record.
    */
   readonly created?: boolean | undefined;
 }
@@ -169,14 +170,19 @@ export interface JobCleanOptions extends JobFilter {
   readonly discardDeadLetters?: boolean;
 }
 
+export interface JobPurgeOptions {
+  /** One state, or several. Fewer than all need the job store. Default: `delayed`, `waiting` and `retrying`. */
+  readonly state?: PurgeableState | readonly PurgeableState[];
+}
+
 /** The jobs of a tracked queue. `counts` and `list` take time in proportion to their number. */
 export interface QueueJobs<T = unknown> {
   counts(filter?: JobFilter): Promise<Readonly<Record<JobState, number>>>;
   list(options?: JobListQuery): Promise<JobPage<T>>;
   /** Retries the `failed` jobs, each as `job.retry()` does, and resolves with their number. */
   retry(filter?: JobFilter): Promise<number>;
-  /** Cancels every job that is `delayed`, `waiting` or `retrying`, and resolves with their number. */
-  purge(): Promise<number>;
+  /** Cancels the jobs that wait to run, by default also the delayed ones, and resolves with their number. */
+  purge(options?: JobPurgeOptions): Promise<number>;
   /** Removes finished jobs, and resolves with their number. By default, a redrive can still run the failed ones. */
   clean(options: JobCleanOptions): Promise<number>;
   /** It needs the job store. */

@@ -41,7 +41,7 @@ export function checkJobOptions(contract: Queue<unknown, never>, options: JobOpt
   if (options.dedupeMs !== undefined && contract.maxWaiting !== undefined)
     throw new TrunklineError(
       'MISUSE',
-      `${queue}: dedupeMs cannot be combined with maxWaiting; track the queue and use id`,
+      `${queue}: dedupeMs cannot be combined with maxWaiting; use id on a tracked queue instead`,
     );
 }
 
@@ -59,15 +59,12 @@ function checkPriority({ name, priorities, priorityLevels = 2 }: Queue<unknown, 
   throw new TrunklineError('MISUSE', `${name}: priority must be ${expected}, got ${String(priority)}`);
 }
 
-function checkTrackedOptions(queue: string, { id, ifExists, dedupeMs }: JobOptions): void {
+function checkTrackedOptions(queue: string, { id, ifExists }: JobOptions): void {
   const mode: unknown = ifExists ?? 'skip';
   if (id !== undefined) checkJobId(queue, id);
   if (mode !== 'skip' && mode !== 'replace' && mode !== 'after') {
     throw new TrunklineError('MISUSE', `${queue}: ifExists must be 'skip', 'replace' or 'after', got ${String(mode)}`);
   }
-  // A job that the engine has dropped would be `waiting` indefinitely.
-  if (dedupeMs !== undefined)
-    throw new TrunklineError('MISUSE', `${queue}: a tracked queue takes id instead of dedupeMs`);
 }
 
 /** The channel for a job's priority. */

@@ -17,6 +17,7 @@ import {
   type MultiStateQuery,
   type OutputAdmission,
   statesOf,
+  type StatePurge,
 } from '@trunkline/jobs';
 import { type Uuid, utf8 } from '@trunkline/kernel';
 import {
@@ -179,9 +180,15 @@ export class JobPartitionClient implements TopicPartition {
     return countsOf((await this.#requestAdmin({ countScope: scopeOf(scope) })).counts);
   }
 
-  async purge({ includesDelayed, tenant }: JobPurge): Promise<number> {
-    const purge = { includesDelayed, tenant: optionalText('tenant', tenant, JOB_LIMITS.tenantBytesMax) };
-    return (await this.#request({ purge: { attemptId: this.#newId(), ...purge } })).value;
+  async purge(purge: JobPurge | StatePurge): Promise<number> {
+    const common = {
+      attemptId: this.#newId(),
+      tenant: optionalText('tenant', purge.tenant, JOB_LIMITS.tenantBytesMax),
+    };
+    if (!('states' in purge))
+      return (await this.#request({ purge: { ...common, includesDelayed: purge.includesDelayed } })).value;
+    const states = purge.states.map((state) => JOB_STATES.indexOf(state));
+    return (await this.#requestAdmin({ purgeStates: { ...common, states } })).value;
   }
 
   async clean({ state, olderThanMs, ...scope }: JobCleaning & JobScope): Promise<number> {

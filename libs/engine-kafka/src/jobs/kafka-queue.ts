@@ -26,6 +26,7 @@ import {
   type JobUpdates,
   JOB_LIMITS,
   type JobUpdate,
+  type StatePurge,
 } from '@trunkline/jobs';
 import type { Random } from '@trunkline/kernel';
 import { KafkaWorker } from './kafka-worker.js';
@@ -57,6 +58,7 @@ export class KafkaQueue implements EngineQueue {
     list: (query) => this.list(query),
     counts: async (scope) => sumJobCounts(await this.#onAll((partition) => partition.counts(scope))),
     clean: (cleaning) => this.clean(cleaning),
+    purge: (purge) => this.purge(purge),
   };
   readonly #first: JobPartitionClient;
 
@@ -150,7 +152,7 @@ export class KafkaQueue implements EngineQueue {
     return (await this.#find((partition) => partition.change(id, change)).catch(rethrow)) === true;
   }
 
-  purge(options: JobPurge): Promise<number> {
+  purge(options: JobPurge | StatePurge): Promise<number> {
     return this.#sum((partition) => partition.purge(options));
   }
 

@@ -8,7 +8,16 @@ import {
   type EngineQueue,
   TrunklineError,
 } from '@trunkline/bus/engine';
-import type { JobChange, JobCleaning, JobMachine, JobPurge, JobQuery, JobSighting, JobUpdates } from '@trunkline/jobs';
+import type {
+  JobChange,
+  JobCleaning,
+  JobMachine,
+  JobPurge,
+  JobQuery,
+  JobSighting,
+  JobUpdates,
+  StatePurge,
+} from '@trunkline/jobs';
 import type { MachineReport, Now } from '@trunkline/jobs';
 import type { Clock, Timer } from '@trunkline/kernel';
 import type { MemoryStore } from '../store.js';
@@ -56,6 +65,7 @@ export class MemoryEngineQueue implements EngineQueue {
     list: (query) => this.list(query),
     counts: async (scope) => this.#machine().counts(scope),
     clean: (cleaning) => this.clean(cleaning),
+    purge: (purge) => this.purge(purge),
   };
 
   constructor(
@@ -132,7 +142,7 @@ export class MemoryEngineQueue implements EngineQueue {
     return this.#change((machine, now) => machine.change(id, change, now));
   }
 
-  async purge(purge: JobPurge): Promise<number> {
+  async purge(purge: JobPurge | StatePurge): Promise<number> {
     return this.#change((machine, now) => machine.purge(purge, now));
   }
 

@@ -23,6 +23,8 @@ import {
   type JobScope,
   type JobSighting,
   type JobUpdates,
+  type StatePurge,
+  statesToPurge,
 } from '@trunkline/jobs';
 import { partitionOfKey } from '../partitioning.js';
 import { integerOf, scopeArguments, sightingArguments } from './arguments.js';
@@ -67,6 +69,7 @@ export class RedisQueue implements EngineQueue {
     list: (query) => this.list(query),
     counts: async (scope) => sumJobCounts(await Promise.all(this.partitions.all.map((each) => countJobs(each, scope)))),
     clean: (cleaning) => this.clean(cleaning),
+    purge: (purge) => this.purge(purge),
   };
   readonly #workers = new Set<RedisJobWorker>();
   readonly #monitor: QueueMonitor;
@@ -148,7 +151,7 @@ export class RedisQueue implements EngineQueue {
     return await this.#change(await this.#partitionOf(id), id, change);
   }
 
-  purge(options: JobPurge): Promise<number> {
+  purge(options: JobPurge | StatePurge): Promise<number> {
     return this.#removeFromAll((partition) => purgePartition(partition, options));
   }
 
@@ -225,8 +228,9 @@ export class RedisQueue implements EngineQueue {
   }
 }
 
-function purgePartition(partition: JobPartition, { includesDelayed, tenant }: JobPurge): Promise<number> {
-  return partition.removeInSteps('purge', [includesDelayed ? 1 : 0, tenant ?? 0]);
+function purgePartition(partition: JobPartition, purge: JobPurge | StatePurge): Promise<number> {
+  const states = Uint8Array.from(statesToPurge(purge), (state) => JOB_STATES.indexOf(state) + 1);
+  return partition.removeInSteps('purge', [states, purge.tenant ?? 0]);
 }
 
 function cleanPartition(

@@ -95,6 +95,8 @@ const adminOperations = {
    * end of the jobs, or one of `JOB_DISOWN_OBSTACLES`.
    */
   disownDrained: tagged(5, optional(struct({ endOffset: float64 }))),
+  /** Like `purge`, for any of the states `delayed`, `waiting` and `retrying`. */
+  purgeStates: tagged(6, optional(struct({ attemptId: uuid, states: array(int8), tenant: optional(string) }))),
 };
 
 /** At most one is set. A call without an operation only checks that the partition belongs to the job store. */

@@ -108,7 +108,7 @@ export class MovingQueue implements MovingBackend {
     return {
       counts: (filter) => this.#run((store) => store.jobs(queue).counts(filter)),
       list: (options) => this.#run((store) => store.jobs(queue).list(options)),
-      purge: () => this.#run((store) => store.jobs(queue).purge()),
+      purge: (options) => this.#run((store) => store.jobs(queue).purge(options)),
       clean: (options) => this.#run((store) => store.jobs(queue).clean(options)),
     };
   }

@@ -1,3 +1,4 @@
+import type { PurgeableState } from '@trunkline/jobs';
 import { TrunklineError, type TrunklineErrorOptions } from '../errors/error.js';
 import type { StoredAdmin, EngineQueue } from '../port/job-store.js';
 
@@ -11,7 +12,7 @@ export class MissingJobAdmin extends TrunklineError {
 /** Throws `UNSUPPORTED`, naming `feature`, if the store has no `admin`. */
 export function adminOf({ admin }: EngineQueue, queue: string, feature: string): StoredAdmin {
   if (admin !== undefined) return admin;
-  throw new MissingJobAdmin(`${queue}: this engine's job store does not support ${feature}; upgrade the engine`);
+  throw missingFeature(queue, feature);
 }
 
 /** Also checks the server. It is for the features that are no call of `admin`, which an earlier server would ignore. */
@@ -22,4 +23,20 @@ export async function requireAdmin(stored: EngineQueue, queue: string, feature: 
     if (stored.admin === undefined || !(reason instanceof MissingJobAdmin)) throw reason;
     throw new MissingJobAdmin(`cannot use ${feature}: ${reason.detail}`, { cause: reason });
   }
+}
+
+/** It needs `admin` only for the states that not every store can select. */
+export async function purgeStates(
+  stored: EngineQueue,
+  queue: string,
+  states: readonly PurgeableState[],
+): Promise<number> {
+  if (states.includes('waiting') && states.includes('retrying'))
+    return await stored.purge({ includesDelayed: states.includes('delayed') });
+  if (stored.admin?.purge === undefined) throw missingFeature(queue, 'purge by state');
+  return await stored.admin.purge({ states });
+}
+
+function missingFeature(queue: string, feature: string): MissingJobAdmin {
+  return new MissingJobAdmin(`${queue}: this engine's job store does not support ${feature}; upgrade the engine`);
 }

@@ -28,7 +28,7 @@ export interface EnqueueOptions extends SendOptions {
   /**
    * Drops jobs with the same `dedupeId` for this long after the first one, even if that one is finished, delayed or
    * dead-lettered. Up to a year. It applies per key and priority; jobs without a key count as one key. Rejects with
-   * `UNSUPPORTED` if the engine lacks `dedupes`.
+   * `UNSUPPORTED` if the engine lacks `dedupes`. A tracked queue needs the job store, and reports `created: false`.
    */
   readonly dedupeMs?: number;
   /** A job that has not started by this time is dropped, and counted as expired. */
@@ -51,13 +51,14 @@ export interface EnqueueOptions extends SendOptions {
   readonly tenant?: string;
 }
 
-export interface TrackedEnqueueOptions extends Omit<EnqueueOptions, 'dedupeMs'> {
+export interface TrackedEnqueueOptions extends EnqueueOptions {
   /** Unique among the queue's unfinished jobs: 1 to 256 characters. Default: a generated id. */
   readonly id?: string;
   /**
-   * What happens if an unfinished job has this id. `skip` keeps that job. `replace` discards it, and aborts its signal if
-   * it is running; with `delayMs`, that is a debounce. `after` acts like `skip`, unless that job has started: then the
-   * new one runs after it, and replaces any other that waits to. `after` needs the job store. Default: `skip`.
+   * What happens if an unfinished job has this id. `skip` keeps that job. `replace` discards it; with `delayMs`, that is
+   * a debounce. A running job has its signal aborted, and in the job store its replacement waits until it has returned.
+   * `after` acts like `skip`, unless that job has started: then the new one runs after it, and replaces any other that
+   * waits to. `after` needs the job store. Default: `skip`.
    */
   readonly ifExists?: 'skip' | 'replace' | 'after';
   /** Makes the job a member of this set; see `bus.jobSet`. 1 to 256 bytes as UTF-8. It needs the job store. */

@@ -21,6 +21,7 @@ import type {
   MultiStateQuery,
   NameQuery,
   OutputAdmission,
+  StatePurge,
   TenantChange,
   TenantDefaults,
   TenantInfo,
@@ -165,6 +166,7 @@ export interface StoredAdmin {
   /** It may scan all jobs, unless the scope is empty. */
   counts(scope: JobScope): Promise<JobStats['counts']>;
   clean(cleaning: JobCleaning & JobScope): Promise<number>;
+  purge?(purge: StatePurge): Promise<number>;
 }
 
 export interface JobCondition {

@@ -22,7 +22,7 @@ import { type ScheduleDependencies, StoredQueueSchedules } from './queue-schedul
 import { StoredTenant, tenantStatus } from './tenant.js';
 import { Watches } from './watches.js';
 
-export interface FeatureDependencies extends ScheduleDependencies, Pick<BusContext, 'names' | 'engine'> {
+export interface FeatureDependencies extends ScheduleDependencies, Pick<BusContext, 'names' | 'engine' | 'logger'> {
   readonly channels: Channels;
   readonly stores: StoreSelector;
   readonly jobEvents: typeof jobEvents;
@@ -42,9 +42,9 @@ export class JobFeatures implements StoredJobAccess {
     checkContract(queue);
     if (!isTracked(queue)) throw notTracked(queue.name, 'bus.jobSet');
     checkJobName(queue.name, 'set', name);
-    const { engine, batcher } = this.deps;
+    const { engine, logger, batcher } = this.deps;
     const use = this.#use(queue, 'a set');
-    return new StoredJobSet({ queue: queue.name, engine, use, batcher, prepare: this.#prepareFinalJob }, name);
+    return new StoredJobSet({ queue: queue.name, engine, logger, use, batcher, prepare: this.#prepareFinalJob }, name);
   }
 
   tenant(contract: Contract, name: string): TenantHandle {

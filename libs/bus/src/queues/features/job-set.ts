@@ -1,4 +1,5 @@
 import { JOB_HEADER, JOB_STATES, type JobState, SEAL_PREFIX } from '@trunkline/jobs';
+import type { BusContext } from '../../core/context.js';
 import type { BusEngine } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { typeName, wrongType } from '../../core/options/input-types.js';
@@ -11,7 +12,7 @@ import type { UseQueue } from './feature-access.js';
 import { internalRecord, sendInternal } from '../job-store/internal-record.js';
 import { checkTransactionServer } from '../../send/transaction-check.js';
 
-export interface JobSetDependencies {
+export interface JobSetDependencies extends Pick<BusContext, 'logger'> {
   readonly queue: string;
   readonly engine: BusEngine;
   readonly use: UseQueue;
@@ -46,7 +47,11 @@ export class StoredJobSet implements JobSet {
       const record = internalRecord(own, SEAL_PREFIX + this.name, carried, { [JOB_HEADER.set]: this.name });
       await earlier;
       const transaction = transactionOf(options);
-      return await (transaction?.publish([record]).then(() => true) ?? sendInternal(batcher, record));
+      if (transaction === undefined && (await sendInternal(batcher, record))) return true;
+      // A transaction's seal is decided only after its commit.
+      await transaction?.publish([record]);
+      await this.#warnIfEnded();
+      return transaction !== undefined;
     });
   }
 
@@ -61,5 +66,16 @@ export class StoredJobSet implements JobSet {
 
   cancel(): Promise<number> {
     return this.#deps.use(({ stored }) => stored.sets.cancel(this.name));
+  }
+
+  /** Before a set's end, the first seal also covers the members of a second caller. Afterwards nothing does. */
+  async #warnIfEnded(): Promise<void> {
+    const status = await this.status().catch(() => undefined); // The seal itself has not failed.
+    if (status?.state !== 'ended') return;
+    const { logger, queue } = this.#deps;
+    const advice = 'give each run of a set its own name, such as one with a date or an id';
+    logger.warn(
+      `${queue}: set ${JSON.stringify(this.name)} has already ended, so this seal enqueues no final job; ${advice}`,
+    );
   }
 }

@@ -44,12 +44,12 @@ export class StoredQueueSchedules implements QueueSchedules {
   async set(id: string, job: RecurringJob<unknown> | EditedSchedule<unknown>): Promise<void> {
     const { name } = this.#queue;
     const internalId = internalScheduleId(name, id);
-    const { contract, recurrence, payload, options } = checkedSchedule(scheduleName(name, id), this.#queue, job);
+    const { contract, payload, options, ...timing } = checkedSchedule(scheduleName(name, id), this.#queue, job);
     await this.#inOrder(internalId, async (queue) => {
       const { message } = await this.#deps.prepared.create(contract, payload as never, { ...options, newFlow: true });
       const headers = new Map(message.headers);
       for (const name of TRACE_HEADERS) headers.delete(name);
-      await this.#records(queue).set(id, { message: { ...message, headers }, recurrence });
+      await this.#records(queue).set(id, { message: { ...message, headers }, ...timing });
     });
   }
 
@@ -99,11 +99,12 @@ export class StoredQueueSchedules implements QueueSchedules {
   async #statusOf({ id = '', dueAtMs }: StoredJob, record: JobRecord): Promise<ScheduleStatus> {
     const common = { id: id.slice(SCHEDULE_PREFIX.length), nextRunAtMs: dueAtMs };
     try {
-      const { message, recurrence } = carriedJob(record);
+      const { message, recurrence, skipIfWaiting } = carriedJob(record);
       const options = storedOptions(this.#queue.name, message);
       return {
         ...common,
         recurrence: storedRecurrence(recurrence).text,
+        ...(skipIfWaiting && { skipIfWaiting }),
         ...options,
         ...(await payloadOf(this.#deps, this.#queue, options.kind ?? '', { ...record, headers: message.headers })),
       };

@@ -1,6 +1,8 @@
 import { jobOptionsOf } from '@trunkline/jobs';
 import { bytesEqual, fromUtf8, utf8 } from '@trunkline/kernel';
 import { highChannel } from '../../core/channels.js';
+import { booleanOption } from '../../core/context.js';
+import { isTracked } from '../../core/contracts/contract.js';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { isUserHeader } from '../../core/messages/headers.js';
@@ -8,6 +10,7 @@ import { typeName, wrongType } from '../../core/options/input-types.js';
 import { isJobKind, kindNameOf, kindsOf } from '../../core/contracts/job-kinds.js';
 import { jobRetryOf } from '../../core/jobs/job-retry.js';
 import type { EnqueueOptions } from '../../core/options/send-options.js';
+import { notTracked } from '../../core/options/tracking-options.js';
 import type { EditedSchedule, RecurringJob, ScheduleStatus } from '../feature-types.js';
 import type { AnyQueue } from '../queue-backend.js';
 import type { RecurrenceDefinition } from '../schedules/recurrence.js';
@@ -23,6 +26,7 @@ interface CheckedSchedule {
   /** The queue, or the kind of the schedule's jobs. */
   readonly contract: AnyQueue;
   readonly recurrence: RecurrenceDefinition;
+  readonly skipIfWaiting: true | undefined;
   readonly payload: unknown;
   readonly options: EnqueueOptions;
 }
@@ -35,22 +39,28 @@ export function checkedSchedule(
 ): CheckedSchedule {
   if (typeName(job) !== 'Object') throw wrongType(subject, 'an object with recurrence and payload', job);
   const given: Partial<EditedSchedule<unknown>> = job;
-  const { id, nextRunAtMs, recurrence, payload, payloadError, kind, keyBytes, ...options } = given;
+  const { id, nextRunAtMs, recurrence, payload, payloadError, kind, keyBytes, skipIfWaiting, ...options } = given;
   // Outside a result of `get`, `id` would be meant for the runs.
   const named = Object.entries(
     id === undefined || nextRunAtMs === undefined ? { id, nextRunAtMs, ...options } : options,
   );
   const [other] = named.find(([name, value]) => value !== undefined && !OPTIONS.some((each) => each === name)) ?? [];
   if (other !== undefined)
-    throw new TrunklineError('MISUSE', `${subject}: ${other} does not apply to a schedule; use ${OPTIONS.join(', ')}`);
+    throw new TrunklineError(
+      'MISUSE',
+      `${subject}: ${other} does not apply to a schedule; use ${OPTIONS.join(', ')}, skipIfWaiting`,
+    );
   if (payload === undefined && payloadError !== undefined) {
     const detail = `pass a new payload, because the stored one could not be decoded: ${payloadError.text}`;
     throw new TrunklineError('MISUSE', `${subject}: ${detail}`);
   }
+  booleanOption(`${subject}: skipIfWaiting`, skipIfWaiting);
+  if (skipIfWaiting === true && !isTracked(queue)) throw notTracked(subject, 'skipIfWaiting');
   const keepsKey = keyBytes !== undefined && options.key === fromUtf8(keyBytes);
   return {
     contract: kind === undefined ? queue : contractOfKind(subject, queue, kind),
     recurrence: definitionOf(subject, recurrence),
+    skipIfWaiting: skipIfWaiting === true || undefined,
     payload,
     options: keepsKey ? { ...options, key: keyBytes } : options,
   };

@@ -13,6 +13,7 @@ import { SCHEDULE_PREFIX, carriedJob } from './internal-record.js';
 import type { StoreClock } from './store-clock.js';
 import { storedRecurrence } from './schedules/stored-recurrence.js';
 import { runId, runMessage } from './schedules/runs.js';
+import { hasWaitingRun } from './schedules/waiting-run.js';
 
 /** For this long, the engine drops a job that is sent again after a crash. Runs are frequent, so theirs is shorter. */
 const FINAL_JOB_DEDUPE_MS = 3_600_000;
@@ -70,7 +71,7 @@ async function runSchedule(
   scheduleId: string,
 ): Promise<JobSettlement> {
   const { storeClock: clock, queue, stored, sendRun } = deps;
-  const { message, recurrence, keptAtMs } = carriedJob(record);
+  const { message, recurrence, keptAtMs, skipIfWaiting } = carriedJob(record);
   const tenant = nameInHeaders(message.headers, 'tenant');
   // An earlier measurement would miss a step of the server's clock, and skip runs or send them in a burst.
   const [owner] = await Promise.all([tenant === undefined ? undefined : stored.tenants.get(tenant), clock.sync(0)]);
@@ -86,7 +87,8 @@ async function runSchedule(
   // The store would accept the id again if the run has finished since an earlier lease sent it.
   const mayBeSent = attempt + crashes > 1 || keptAtMs === dueAtMs;
   const wasSent = mayBeSent && jobId !== undefined && (await stored.lookup(jobId)) !== undefined;
-  if (!wasSent) await (mayBeSent || !keepsRuns(queue) ? sendOnce(deps, sendRun, run, RUN_DEDUPE_MS) : sendRun(run));
+  const isSkipped = wasSent || (skipIfWaiting === true && (await hasWaitingRun(stored, scheduleId)));
+  if (!isSkipped) await (mayBeSent || !keepsRuns(queue) ? sendOnce(deps, sendRun, run, RUN_DEDUPE_MS) : sendRun(run));
   return nextMs === undefined ? { token, kind: 'complete' } : { token, kind: 'repeat', dueAtMs: nextMs };
 }
 

@@ -30,6 +30,7 @@ export interface CarriedJob {
   readonly keptAtMs?: number | undefined;
   /** For a schedule. */
   readonly recurrence?: RecurrenceDefinition | undefined;
+  readonly skipIfWaiting?: true | undefined;
 }
 
 interface Settings extends Omit<CarriedJob, 'message'> {

@@ -8,12 +8,13 @@ import { latestDueAtMs } from '../../core/messages/expiry.js';
 import { HEADER, headerNumber } from '../../core/messages/headers.js';
 import { HIGH_DEDUPE_PREFIX } from '../../core/port/queue-moves.js';
 import type { TrackedEnqueueOptions } from '../../core/options/send-options.js';
-import { dropsFinishedJobs } from '../job-retention.js';
+import { dropsFinishedJobs, dropsJobsSoon } from '../job-retention.js';
 import type { AnyQueue } from '../queue-backend.js';
 import type { PreparedMessage } from '../../send/message-builder.js';
 
 const HIGHEST_PRIORITY = utf8('1');
 const AWAITED = utf8('1');
+const AWAITED_COPY = utf8('copy');
 
 export interface RecordOptions {
   /** The queue's contract, if this process knows it. */
@@ -40,13 +41,8 @@ export function jobRecord(
       : Math.min(headerNumber(message.headers, JOB_HEADER.priority) ?? 0, JOB_LIMITS.priorityLevels);
     if (level > 0) record.dedupe = { ...message.dedupe, id: HIGH_DEDUPE_PREFIX.repeat(level) + message.dedupe.id };
   }
-  // The job may finish, and be dropped, before its sender can request the result.
-  const isAwaited =
-    queue !== undefined &&
-    isTracked(queue) &&
-    dropsFinishedJobs(queue) &&
-    (queue.result !== undefined || ifExists === 'after');
-  if (!isHigh && !isDelayed && !isAwaited && ifExists === 'skip') return record;
+  const awaited = awaitedHeader(queue, ifExists);
+  if (!isHigh && !isDelayed && awaited === undefined && ifExists === 'skip') return record;
   const headers = new Map(message.headers);
   if (ifExists !== 'skip') headers.set(JOB_HEADER.ifExists, utf8(ifExists));
   if (isDelayed) {
@@ -54,9 +50,15 @@ export function jobRecord(
     headers.set(HEADER.delayFor, utf8(channel)); // A worker that owns partitions moves such a job to its delay log.
   }
   if (isHigh) headers.set(JOB_HEADER.priority, HIGHEST_PRIORITY);
-  if (isAwaited) headers.set(JOB_HEADER.awaited, AWAITED);
+  if (awaited !== undefined) headers.set(JOB_HEADER.awaited, awaited);
   record.headers = headers;
   return record;
+}
+
+/** A copy costs Redis less. The cases that 0.3.0 covers keep their value, because the scripts of its workers make none. */
+function awaitedHeader(queue: AnyQueue | undefined, ifExists: RecordOptions['ifExists']): Uint8Array | undefined {
+  if (queue === undefined || !isTracked(queue) || !dropsJobsSoon(queue)) return undefined;
+  return dropsFinishedJobs(queue) && (queue.result !== undefined || ifExists === 'after') ? AWAITED : AWAITED_COPY;
 }
 
 /**

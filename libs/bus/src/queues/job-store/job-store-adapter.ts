@@ -1,16 +1,16 @@
-import type { JobRetention } from '@trunkline/jobs';
 import type { DeliverySource } from '../../consume/delivery-source.js';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import type { ChannelSpec, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
-import { adminOf } from '../../core/jobs/job-admin.js';
+import { adminOf, purgeStates } from '../../core/jobs/job-admin.js';
 import type { EngineQueue } from '../../core/port/job-store.js';
 import type { Backlog } from '../../core/monitoring/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../../core/options/send-options.js';
 import { CallOrder } from '../call-order.js';
 import type { FailureRecords } from '../failure-records.js';
-import { filterField, scopeOf } from '../job-filters.js';
+import { filterField, purgedStates, scopeOf } from '../job-filters.js';
+import { dropsJobsSoon, retentionOf } from '../job-retention.js';
 import type { AnyTrackedQueue, EnqueuedJob } from '../job-types.js';
 import { PendingMembers } from '../pending-members.js';
 import type {
@@ -35,6 +35,7 @@ import { subscribeToJobs } from './worker/job-subscription.js';
 import { LeaseTracker, SlowedTenants } from './worker/lease-tracker.js';
 import { RemovedSchedules } from './schedules/removed-schedules.js';
 import { SentSuccessors } from './sent-successors.js';
+import { UnreadJobs } from './unread-jobs.js';
 import { StoreClock } from './store-clock.js';
 import { StoredJobOperations } from './stored-job.js';
 import { DeclaredSchedule } from './schedules/declared-schedule.js';
@@ -63,13 +64,15 @@ export class JobStoreAdapter implements JobStoreBackend {
     readonly order: CallOrder;
     readonly storeClock: StoreClock;
     readonly successors: SentSuccessors;
+    readonly unread: UnreadJobs;
   };
   readonly #removedSchedules: RemovedSchedules;
 
   constructor(deps: JobStoreAdapterDependencies, channel: string, stored: EngineQueue) {
     const storeClock = new StoreClock(deps.clock, stored);
     const successors = new SentSuccessors(stored);
-    this.#deps = { ...deps, channel, stored, storeClock, successors, order: new CallOrder(deps, channel) };
+    const unread = new UnreadJobs(deps.clock);
+    this.#deps = { ...deps, channel, stored, storeClock, successors, unread, order: new CallOrder(deps, channel) };
     this.#removedSchedules = new RemovedSchedules(this.#deps);
     this.open = { stored, clock: storeClock, order: this.#deps.order, members: new PendingMembers() };
   }
@@ -83,10 +86,14 @@ export class JobStoreAdapter implements JobStoreBackend {
   }
 
   enqueueTracked(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
-    const { sender, order, uniqueId } = this.#deps;
+    const { sender, order, unread, uniqueId } = this.#deps;
     const sending = order.enqueue(options, uniqueId, (withId, inOrder) =>
       sender.build(queue, payload, withId, (job) =>
-        inOrder(async () => await this.#enqueue(job, queue, options), job.message.value?.byteLength),
+        inOrder(async () => {
+          const isAdded = await this.#enqueue(job, queue, options);
+          if (dropsJobsSoon(queue)) unread.add(withId.id);
+          return isAdded;
+        }, job.message.value?.byteLength),
       ),
     );
     if (options.set !== undefined) this.open.members.add(options.set, sending);
@@ -116,7 +123,7 @@ export class JobStoreAdapter implements JobStoreBackend {
     return {
       counts: (filter = {}) => countStoredJobs(stored, queue.name, filter),
       list: (options = {}) => listStoredJobs(this.#deps, queue, options),
-      purge: () => stored.purge({ includesDelayed: true }),
+      purge: (options = {}) => purgeStates(stored, queue.name, purgedStates(options)),
       clean: async (options) => {
         const { state, olderThanMs = 0 } = options;
         const field = filterField(options);
@@ -210,21 +217,17 @@ export class JobStoreAdapter implements JobStoreBackend {
       return transaction.publish([record]);
     }
     const { maxWaiting } = queue;
-    const mayBeDropped = maxWaiting !== undefined || set !== undefined || (id !== undefined && ifExists !== 'replace');
+    const isDeduped = record.dedupe !== undefined && isTracked(queue);
+    const mayBeDropped =
+      isDeduped || maxWaiting !== undefined || set !== undefined || (id !== undefined && ifExists !== 'replace');
     if (!mayBeDropped && ifExists !== 'replace') return batcher.send(record);
     const sending = mayBeDropped ? sendAndCheck(batcher, record, maxWaiting) : batcher.send(record).then(() => true);
     if (id === undefined) return sending;
     return sending.then((isAdded) => {
       if (ifExists === 'after' && isAdded !== false) successors.add(id, record);
-      // Outside a set, `after` is dropped only for a job that has not started, and such a job has no successor.
-      else if (isAdded === true || (ifExists === 'after' && set === undefined)) successors.delete(id);
+      // Otherwise `after` is dropped only for a job that has not started, and such a job has no successor.
+      else if (isAdded === true || (ifExists === 'after' && set === undefined && !isDeduped)) successors.delete(id);
       return isAdded;
     });
   }
-}
-
-function retentionOf(queue: AnyTrackedQueue): JobRetention {
-  const { keepFinishedMs, keepFinishedCount, keepFailedMs: keepMs, keepFailedCount: keepCount } = queue;
-  const retention = { keepFinishedMs, keepFinishedCount, ...(queue.keepPayloads && { keepsPayloads: true }) };
-  return keepMs === undefined || keepCount === undefined ? retention : { ...retention, failed: { keepMs, keepCount } };
 }

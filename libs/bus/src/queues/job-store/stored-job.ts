@@ -16,6 +16,7 @@ import type { SendBatcher } from '../../send/send-batcher.js';
 import { correctJob } from './corrected-job.js';
 import type { SentSuccessors } from './sent-successors.js';
 import { decodeResult } from './stored-result.js';
+import type { UnreadJobs } from './unread-jobs.js';
 
 interface StoredJobDependencies extends CorrectionDependencies {
   readonly batcher: SendBatcher;
@@ -23,6 +24,7 @@ interface StoredJobDependencies extends CorrectionDependencies {
   readonly failures: FailureRecords;
   readonly order: CallOrder;
   readonly successors: SentSuccessors;
+  readonly unread: UnreadJobs;
 }
 
 /** The operations on one job id, through the job store. */
@@ -49,6 +51,7 @@ export class StoredJobOperations implements JobOperations {
     const finding = deps.successors.predecessorOf(id, signal);
     const job = await (finding === undefined ? this.#finished(signal) : this.#finishedAfter(await finding, signal));
     if (deps.successors.get(id) === sent) deps.successors.delete(id);
+    deps.unread.delete(id);
     if (job === undefined) throw jobNotFound(name, id, keepFinishedMs, keepFinishedCount);
     if (job.state === 'cancelled') throw jobCancelled(name, id);
     if (job.state === 'failed') throw jobFailed(name, id, job.error ?? { code: 'HANDLER_FAILED', text: '' });
@@ -74,6 +77,7 @@ export class StoredJobOperations implements JobOperations {
   remove(): Promise<boolean> {
     const { id, deps, queue } = this;
     const apply = async (): Promise<boolean> => await adminOf(deps.stored, queue.name, 'remove').change(id, 'remove');
+    deps.unread.delete(id);
     return deps.order.run(id, () => deps.failures.failedJobs(queue.name).change(id, 'remove', apply));
   }
 
@@ -91,8 +95,11 @@ export class StoredJobOperations implements JobOperations {
   }
 
   #finished(signal: AbortSignal): Promise<StoredJob | undefined> {
-    if (!dropsFinishedJobs(this.queue)) return this.deps.stored.finished(this.id, signal);
-    return this.#watchToEnd({ offset: AWAITED_OFFSET, outputs: 0 }, signal);
+    const watch = (): Promise<StoredJob | undefined> =>
+      this.#watchToEnd({ offset: AWAITED_OFFSET, outputs: 0 }, signal);
+    if (dropsFinishedJobs(this.queue)) return watch();
+    const finishing = this.deps.stored.finished(this.id, signal);
+    return this.deps.unread.has(this.id) ? finishing.then((job) => job ?? watch()) : finishing;
   }
 
   async #finishedAfter(predecessor: StoredJob | undefined, signal: AbortSignal): Promise<StoredJob | undefined> {

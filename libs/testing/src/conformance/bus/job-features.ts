@@ -4,6 +4,8 @@ import { describeChangedContracts } from './changed-contracts.js';
 import { describeJobAdmission } from './job-admission.js';
 import { describeJobKinds } from './job-kinds.js';
 import { describeJobOptions } from './job-options.js';
+import { describeJobOutcomes } from './job-outcomes.js';
+import { describeJobPacing } from './job-pacing.js';
 import { describeJobReads } from './job-reads.js';
 import { describeJobSets } from './job-sets.js';
 import { describeLongJobs } from './long-jobs.js';
@@ -19,6 +21,8 @@ export function describeJobFeatures(kit: Kit): void {
     describeJobReads(kit);
     describeStoredRepairs(kit);
     describeJobAdmission(kit);
+    describeJobPacing(kit);
+    describeJobOutcomes(kit);
     describeJobSets(kit);
     describeLongJobs(kit);
     describeTenants(kit);

@@ -28,6 +28,7 @@ function describeCheckpoints(kit: Kit): void {
     expect([second.checkpoint, third.checkpoint]).toEqual(['"😀"', '"😀"']);
     await queue.send('replacement', { id: ID, ifExists: 'replace' });
     expect(await worker.port.checkpoint(leaseOf(third), '"revoked"')).toBe(false);
+    await worker.settle(third, { kind: 'complete' });
     expect((await worker.claimOne()).checkpoint).toBeUndefined();
   });
 

@@ -87,7 +87,8 @@ export class ScheduleRecords {
       if (existing?.record === undefined) return false;
       const current = carriedJob(existing.record);
       const message = value === undefined ? current.message : { ...current.message, value };
-      if (await this.#store(id, existing, { message, recurrence: definition ?? current.recurrence })) return true;
+      if (await this.#store(id, existing, { ...current, message, recurrence: definition ?? current.recurrence }))
+        return true;
     }
   }
 
@@ -120,7 +121,8 @@ export class ScheduleRecords {
       (existing?.dueAtMs ?? 0) <= latestMs &&
       current !== undefined &&
       JSON.stringify(current.recurrence) === JSON.stringify(wanted.recurrence);
-    if (hasSameTimes && isSameJob(current.message, withoutRelayHeaders(wanted.message))) return true;
+    const hasSameRules = hasSameTimes && current.skipIfWaiting === wanted.skipIfWaiting;
+    if (hasSameRules && isSameJob(current.message, withoutRelayHeaders(wanted.message))) return true;
     // A new payload must not skip a run that is due. With the same message id, that run is not repeated either.
     const keptAtMs = hasSameTimes && existing?.dueAtMs ? this.#timeToKeep(wanted, existing.dueAtMs) : undefined;
     const messageId = current?.message.headers.get(HEADER.ceId);

@@ -323,7 +323,7 @@ it('rejects invalid input', async () => {
   await expect(enqueue({ id: 7 })).rejects.toThrow('a job id');
   await expect(enqueue({ id: '\ud800' })).rejects.toThrow('valid text');
   await expect(enqueue({ ifExists: 'merge' })).rejects.toThrow(`'skip', 'replace' or 'after'`);
-  await expect(enqueue({ dedupeId: 'a', dedupeMs: 1 })).rejects.toThrow('id instead of dedupeMs');
+  await expect(enqueue({ dedupeId: 'a', dedupeMs: 1 })).rejects.toThrow('dedupeMs on a tracked queue');
   await expect(bus.jobs(Reports).list({ state: 'done' as never })).rejects.toThrow('state must be one of');
   bus.work(Reports, async (_, message) => String(await message.progress('x'.repeat(2_000))), {
     retry: { attempts: 1 },

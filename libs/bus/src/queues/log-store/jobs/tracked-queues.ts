@@ -1,3 +1,4 @@
+import { PURGEABLE_STATES } from '@trunkline/jobs';
 import type { Channels } from '../../../core/channels.js';
 import type { BusContext } from '../../../core/context.js';
 import { lacksFeature } from '../../../compat/aliases/missing-features.js';
@@ -6,7 +7,7 @@ import { unsupportedFeature } from '../../../core/errors/error.js';
 import { needsJobStore } from '../../../core/contracts/job-kinds.js';
 import type { TrackedEnqueueOptions } from '../../../core/options/send-options.js';
 import { type Correction, payloadCorrection } from '../../job-correction.js';
-import { filterField, listedStates } from '../../job-filters.js';
+import { filterField, listedStates, purgedStates } from '../../job-filters.js';
 import type { HandledKinds, JobOperations, JobsOperations } from '../../queue-backend.js';
 import type { PayloadEncoder } from '../../../send/payload-encoder.js';
 import { type Sender, transactionOf } from '../../../send/sender.js';
@@ -89,7 +90,10 @@ export class TrackedQueues {
         const ids = page.jobs.map(({ id }) => id);
         return { ...page, jobs: await readStatuses({ clock, limits, claims, queue, reader }, ids, payload) };
       },
-      purge: () => reader.count(['purge']),
+      async purge(options = {}) {
+        if (purgedStates(options).length < PURGEABLE_STATES.length) throw needsJobStore(queue.name, 'purge by state');
+        return await reader.count(['purge']);
+      },
       async clean(options) {
         rejectFilter('clean', options);
         return await cleanJobs({ reader, writer }, options, clock.nowMs());

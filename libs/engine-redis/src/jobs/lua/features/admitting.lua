@@ -34,6 +34,8 @@ function admitting.check_options(options, id, lane, key, redrives, fields)
   options.max_waiting = options.max_waiting and not redrives and indexing.decimal(options.max_waiting)
   local has_past = id ~= '' and not redrives and not is_internal
   options.corrects = options.corrects and has_past and indexing.decimal(options.corrects)
+  options.is_redriven = redrives and options.set and not is_internal
+  options.copies_outcome = options.is_awaited == 'copy' and id ~= '' and not is_internal
   if is_internal then
     options.tenant, options.history, options.expires_at, options.is_awaited = false, false, false, false
     return records.INTERNAL_LANE, ''
@@ -52,16 +54,25 @@ function admitting.check_options(options, id, lane, key, redrives, fields)
   end
   options.tenant, options.history = tenant, history
   options.expires_at = options.expires_at and (id ~= '' or options.max_waiting) and indexing.decimal(options.expires_at)
-  options.is_awaited = options.is_awaited and id ~= ''
+  options.is_awaited = options.is_awaited and id ~= '' and not options.copies_outcome
   options.is_plain = not (tenant or history or options.max_waiting or options.corrects)
-    and not (options.expires_at or options.is_awaited)
+    and not (options.expires_at or options.is_awaited or options.is_redriven)
   return lane, key
+end
+
+-- Whether a record has the options that the jobs of a span share.
+function admitting.fits_span(span, options)
+  local shared = records.extra_of(span)
+  if not options then return not (shared.set or shared.copies_outcome) end
+  return (options.set or nil) == shared.set and (options.copies_outcome or nil) == shared.copies_outcome
 end
 
 function admitting.set_options(job, options)
   if options.tenant then job.extra = extension.with(job.extra, 'tenant', options.tenant) end
   if options.set then job.extra = extension.with(job.extra, 'set', options.set) end
   if options.expires_at then job.extra = extension.with(job.extra, 'expires_at', options.expires_at) end
+  if options.copies_outcome then job.extra = extension.with(job.extra, 'copies_outcome', true) end
+  if options.is_redriven then job.is_redriven = true end
   if options.is_awaited then job.is_awaited = true end
   if options.corrects then job.corrected_seq = options.corrects + 1 end
   if options.history or options.max_waiting then
@@ -111,7 +122,7 @@ function admitting.add(job, policy)
   local holder, set = job.id ~= '' and spans.job_with_id(job.id), records.extra_of(job).set
   local is_new = not job.history and not job.corrected_seq and job.lane ~= records.INTERNAL_LANE
   local expired
-  if holder and is_new and records.extra_of(holder).expires_at and features.expiry.yields_id(holder) then
+  if holder and is_new and records.extra_of(holder).expires_at and features.expiry.yields_id(holder, policy) then
     expired, holder = holder, nil
   end
   local unfinished = holder and holder.state < states.COMPLETED and holder
@@ -121,6 +132,7 @@ function admitting.add(job, policy)
   end
   if exceeds_max_waiting(job, unfinished, policy) then return transitions.discard(job, 'f') end
   if expired then features.expiry.hand_over_id(expired, job) end
+  if job.is_redriven then features.sets.redriven(holder, set) end
   local is_cancelled = set
     and job.lane ~= records.INTERNAL_LANE
     and not job.corrected_seq

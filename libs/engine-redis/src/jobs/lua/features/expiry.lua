@@ -43,7 +43,9 @@ function expiry.expired_count()
   return stored_count + change
 end
 
-function expiry.yields_id(holder)
+function expiry.yields_id(holder, policy)
+  -- It must pass its wait on.
+  if policy == 'replace' and holder.extra.replaced_seq then return false end
   return holder.extra.expires_at <= now and is_waiting(holder) and holder.token == 0 and not holder.extra.successor
 end
 

@@ -44,6 +44,9 @@ function hooks.finished(job)
   local extra = job.extra
   if not extra then return end
   if extra.checkpoint_bytes and job.state ~= states.FAILED then features.output.set_checkpoint(job, nil) end
+  if extra.tenant and job.state == states.FAILED and extra.error[1] == 'EXPIRED' then
+    features.tenants.refund_pick(job)
+  end
   if extra.set then features.sets.finished(job) end
   if extra.predecessor or extra.successor then features.successors.finished(job) end
 end

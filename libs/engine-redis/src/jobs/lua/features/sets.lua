@@ -85,6 +85,13 @@ function sets.superseded(holder, job)
   if records.extra_of(holder).set == records.extra_of(job).set then sets.count_finished(holder, -1) end
 end
 
+-- A redriven member no longer counts as failed. If a member has its id, `superseded` sees to that.
+function sets.redriven(holder, name)
+  if holder and records.extra_of(holder).set == name then return end
+  local counts = open_set(name).counts
+  counts[states.FAILED] = math.max(0, counts[states.FAILED] - 1)
+end
+
 function sets.review(name)
   local set = open_set(name)
   if sets.growing == name or sets.unfinished(set) > 0 then return end

@@ -138,7 +138,8 @@ function tenants.count_pick(tenant)
   extension.note_wait()
 end
 
--- A job that is released without a start does not count against the rate, unless a later lease builds on it.
+-- A job that is released without a start, or has expired, does not count against the rate, unless
+-- a later lease builds on it.
 function tenants.refund_pick(job)
   local tenant = tenants.open(job.extra.tenant)
   local interval, leased_at = interval_of(tenant), math.min(now, math.floor(job.ended_token / 1000))
@@ -215,10 +216,10 @@ function tenants.purged_token(job)
 end
 
 -- Returns false if the tenant has no job in one of the states.
-function tenants.start_purge(name, job_states)
+function tenants.start_purge(name, job_states, includes_leased)
   if name == '' then
     extension.use()
-    ext.unnamed_purged_token = state.token
+    if includes_leased then ext.unnamed_purged_token = state.token end
     return true
   end
   if not storage.get_field('T' .. name) then return false end
@@ -226,7 +227,7 @@ function tenants.start_purge(name, job_states)
   for _, job_state in ipairs(job_states) do
     count = count + tenant[job_state]
   end
-  tenant[PURGED_TOKEN] = state.token
+  if includes_leased then tenant[PURGED_TOKEN] = state.token end
   return count > 0
 end
 

@@ -114,9 +114,7 @@ local function read_job(seq, time, fields, count)
     is_plain, has_options = is_plain and options.is_plain, true
     if options.tenant then new_fields[#new_fields + 1] = 'T' .. options.tenant end
   end
-  if has_options and span_end and (options and options.set or nil) ~= (span.extra and span.extra.set or nil) then
-    span_end = nil
-  end
+  if has_options and span_end and not features.admitting.fits_span(span, options) then span_end = nil end
   local max_attempts = retry and id ~= '' and lane ~= records.INTERNAL_LANE and attempts_in(retry) or nil
   local bytes = #fields[2] + #(fields[4] or '')
   if key ~= '' then new_fields[#new_fields + 1] = key end

@@ -45,6 +45,7 @@ local function end_lease(token, count)
   count_start(job)
   if job.state == states.RUNNING then return job end
   if job.key ~= '' then ordering.open_key(job.key) end
+  if records.extra_of(job).replacement_seq then features.replacements.release(job) end
   transitions.delete_if_unused(job)
 end
 

@@ -80,6 +80,7 @@ end
 
 -- Call it for a job that has just become `waiting`, and is in the list of its key.
 local function offer(job)
+  if job.extra and job.extra.replaced_seq and features.replacements.hold(job) then return end
   if job.key == '' then
     make_ready(job)
   elseif key_list(job.key).first == job.seq then

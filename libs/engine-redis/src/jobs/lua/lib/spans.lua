@@ -4,7 +4,7 @@
 -- the job off.
 --
 -- Its `extra` has the lists `sizes`, `ids` (if tracked), `keys` (if any) and `results` (if any; false for none), the
--- `set`, `max_attempts` and `keeps_record` that they share (if any), and nothing else.
+-- `set`, `max_attempts`, `keeps_record` and `copies_outcome` that they share (if any), and nothing else.
 local pending = require('lib.pending')
 local records = require('lib.records')
 local states = require('lib.states')
@@ -32,9 +32,10 @@ local function slice(span, from, to)
     extra = { result = results[from] }
   end
   local shared = span.extra
-  if shared.set or shared.max_attempts or shared.keeps_record then
+  if shared.set or shared.max_attempts or shared.keeps_record or shared.copies_outcome then
     extra = extra or {}
     extra.set, extra.max_attempts, extra.keeps_record = shared.set, shared.max_attempts, shared.keeps_record
+    extra.copies_outcome = shared.copies_outcome
   end
   return {
     seq = span.seq + skipped,

@@ -89,6 +89,7 @@ local function drop(job)
   if records.needs_record(job) then free_record(job) end
   records.count_job(job, -1)
   local extra = records.extra_of(job)
+  if extra.copies_outcome then features.outcome_copies.keep(job) end
   if job.id ~= '' then
     local ids, fields, members = extra.ids or { job.id }, pending.fields, pending.members
     for at = 1, #ids do
@@ -198,6 +199,9 @@ local function supersede(holder, job)
     records.set_extra(job, 'is_awaited', records.extra_of(holder).is_awaited)
     if records.extra_of(holder).held_until then features.watching.inherit(job, holder) end
     records.set_extra(holder, 'is_awaited', nil)
+    if holder.state == states.RUNNING or records.extra_of(holder).replaced_seq then
+      features.replacements.link(job, holder)
+    end
     holder.replaced_by = job
     finish(holder, states.CANCELLED)
   end

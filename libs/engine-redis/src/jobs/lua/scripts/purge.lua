@@ -1,5 +1,5 @@
--- Cancels waiting and retrying jobs, as far as one step reaches.
--- Arguments: 1 to include delayed jobs, the tenant or 0 for all, the first seq, the last seq or 0 for
+-- Cancels jobs that wait to run, as far as one step reaches.
+-- Arguments: the states (one byte each), the tenant or 0 for all, the first seq, the last seq or 0 for
 -- the end of the log.
 -- Result: { the number of cancelled jobs, the seq to continue from or 0, the last seq }.
 local features = require('lib.features')
@@ -13,20 +13,25 @@ local transitions = require('lib.transitions')
 local args = request.args
 local state = require('lib.partition').state
 
-local includes_delayed, tenant, first, last = args[1] == 1, args[2], args[3], args[4]
+local state_bytes, tenant, first, last = unpack(args)
+local job_states, includes = { string.byte(state_bytes, 1, -1) }, {}
+for _, job_state in ipairs(job_states) do
+  includes[job_state] = true
+end
 
 local function matches(job) return job.seq <= last and (tenant == 0 or (records.extra_of(job).tenant or '') == tenant) end
 
 return request.respond(function()
-  local job_states, count = { states.WAITING, states.RETRYING, includes_delayed and states.DELAYED or nil }, 0
+  -- A job that was leased ahead counts as waiting if it returns without a start.
+  local count, includes_leased = 0, includes[states.WAITING]
   if last == 0 then last = state.cursor end
-  if tenant == 0 then state.purged_token = state.token end
-  if tenant ~= 0 and not features.tenants.start_purge(tenant, job_states) then return { 0, 0, last } end
+  if tenant == 0 and includes_leased then state.purged_token = state.token end
+  if tenant ~= 0 and not features.tenants.start_purge(tenant, job_states, includes_leased) then return { 0, 0, last } end
   local from = reading.scan(job_states, first, false, function(seq)
     if seq > last then return true end
     if not matches(spans.find_stored(seq)) then return false end
     local job = spans.get_job(seq)
-    if includes_delayed and features.successors.matches(job, matches) then count = count + 1 end
+    if includes[states.DELAYED] and features.successors.matches(job, matches) then count = count + 1 end
     transitions.finish(job, states.CANCELLED)
     count = count + 1
   end)

@@ -12,6 +12,7 @@ local states = require('lib.states')
 local storage = require('lib.storage')
 
 local args = request.args
+local state = require('lib.partition').state
 
 local VALUES_PER_JOB = 7
 
@@ -33,6 +34,10 @@ return request.respond(function()
     -- The seen job may have ended between two waits, and its watcher needs that end even if a new job has the id.
     local job = awaited_job(id, known_seq) or awaited_job(id, seq) or replacement_of(id, seq) or spans.job_with_id(id)
     if not job and seq > 0 then job = awaited_job(id, features.outcomes.kept_seq(id)) end
+    if seq > state.cursor and (not job or records.extra_of(job).is_dropped and job.seq ~= known_seq) then
+      local copy = features.outcome_copies.find(id)
+      if copy and (not job or copy.seq > job.seq) then job = copy end
+    end
     if not job then
       result[at] = 0
     elseif
