@@ -1,4 +1,5 @@
 // `importBullMq` beside the real BullMQ, while an application is being deployed.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Bus, json, queue } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
@@ -101,6 +102,7 @@ function deploys(target: string) {
     await watch(await instance());
     await worker.close();
     await polls(1);
+    await sleep(1_000); // BullMQ's shortest delay before a reconnect
     await oldWorker().waitUntilReady();
     await polls(2);
     expect(runs).toEqual([]);
