@@ -173,7 +173,10 @@ export interface TrackedQueueOptions<
   readonly output?: Codec<Output, OutputIn>;
   /** How long a finished job is kept: 0 to 366 days. The workers' value applies. Default: one day. */
   readonly keepFinishedMs?: number;
-  /** How many finished jobs are kept: 0 to 1,000,000. The workers' value applies. Default: 10,000. */
+  /**
+   * How many finished jobs are kept: 0 to 1,000,000. From 10,000 up, the job store counts failed ones separately. The
+   * workers' value applies. Default: 10,000.
+   */
   readonly keepFinishedCount?: number;
   /** With this or `keepFailedCount`, failed jobs have limits of their own. It needs the job store. Default: one day. */
   readonly keepFailedMs?: number;
