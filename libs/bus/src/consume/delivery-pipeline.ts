@@ -180,7 +180,7 @@ export class DeliveryPipeline {
         return this.#drop(delivery, consumer, 'cancelled', startedMs);
       }
       if (consumer.ignored?.delete(delivery) === true) return consumer.blockers.clear(positionOf(delivery));
-      consumer.outcomes.add(startedMs);
+      consumer.outcomes.add(startedMs, message.sentError);
     } catch (thrown) {
       const reason = caught(thrown);
       consumer.outcomes.add(startedMs, reason);

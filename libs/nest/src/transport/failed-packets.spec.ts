@@ -2,11 +2,13 @@ import 'reflect-metadata';
 import { afterEach, expect, it } from '@jest/globals';
 import { KafkaResponseDeserializer } from '@nestjs/microservices/deserializers/kafka-response.deserializer.js';
 import { memory } from '@trunkline/engine-memory';
-import { lastValueFrom, of, toArray } from 'rxjs';
+import { until } from '@trunkline/testing';
+import { lastValueFrom, of, throwError, toArray } from 'rxjs';
 import { TrunklineClient, type TrunklineClientOptions, TrunklineServer } from './index.js';
 
 const RESULTS: Record<string, unknown> = {
   fine: 'fine',
+  failing: throwError(() => new RangeError('no connections left')),
   garbled: 'garbled',
   bigint: { total: 1n },
   large: 'x'.repeat(2_000_000),
@@ -56,4 +58,16 @@ it('an event with more headers than a server accepts is rejected at the client',
   await start();
   const headers = Object.fromEntries(Array.from({ length: 101 }, (_, index) => [`h${index}`, 'x']));
   await expect(lastValueFrom(client.emit('get', { value: 'fine', headers }))).rejects.toThrow('limits.maxHeaders');
+});
+
+it('counts a request that gets an error as one failed attempt', async () => {
+  await start();
+  await Promise.allSettled([get('failing'), get('fine')]);
+  const { health, outcomes } = await until('both are handled', () =>
+    server.bus.metrics().handlers.find((handler) => handler.health.handled === 2),
+  );
+  expect({ errors: [...outcomes.failed.keys()], retried: health.retried }).toEqual({
+    errors: ['RangeError'],
+    retried: 0,
+  });
 });

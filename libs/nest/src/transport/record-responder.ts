@@ -56,6 +56,7 @@ export class RecordResponder {
     request: Message,
   ): Promise<Error | undefined> {
     try {
+      if (response.err !== undefined) watchRequest(request).countFailure(asError(response.err));
       const isJson = this.isJson(request);
       const packet = isJson
         ? jsonPacket(response.response)

@@ -137,6 +137,8 @@ export class DeliveredMessage implements Message, Placed {
   isPastDrain = false;
   /** A caller waits for it, so a shutdown does not abort it early. */
   isRequest = false;
+  /** The error that its handler sent to a caller instead of throwing it. */
+  declare sentError?: Error;
   #job: RunningJob | undefined;
   #key: string | null | undefined;
   #headers: MessageHeaders | undefined;

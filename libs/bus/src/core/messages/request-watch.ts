@@ -10,6 +10,8 @@ export interface RequestWatch {
   readonly isLost: boolean;
   /** Calls `listener` after each abort. It replaces the previous listener. */
   onAbort(listener: () => void): void;
+  /** Counts the attempt as failed although its handler returns, because the caller was sent an error. */
+  countFailure(error: Error): void;
 }
 
 /** Marks a message as a request, which a shutdown does not abort before its limit, and watches it. */
@@ -33,6 +35,10 @@ class DeliveredRequest implements RequestWatch {
 
   get isLost(): boolean {
     return this.message.isCutShort || this.message.original.isAbandoned;
+  }
+
+  countFailure(error: Error): void {
+    this.message.original.sentError = error;
   }
 
   onAbort(listener: () => void): void {
