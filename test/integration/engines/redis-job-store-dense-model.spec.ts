@@ -15,7 +15,7 @@ const STEPS_PER_SET = 40;
 const RETENTION = { keepFinishedMs: 1e15, keepFinishedCount: 4 };
 const OUTCOMES = [
   { kind: 'complete' },
-  { kind: 'fail', error: { code: 'REJECTED', text: '' } },
+  { kind: 'fail', error: { code: 'EXPIRED', text: '' } },
   { kind: 'retry', delayMs: 1_000, attempt: 2 },
   { kind: 'release', hasStarted: true },
   { kind: 'release', hasStarted: false },
@@ -37,8 +37,9 @@ async function compareRun(seed: number) {
   machine.setRetention(RETENTION);
   const [hasFeatures, hasPriorities] = [seed % 2 === 0, seed % 4 === 0 || seed % 4 === 3];
   if (hasFeatures) {
-    await queue.tenants.setDefaults({ concurrency: 1 });
-    machine.setTenantDefaults({ concurrency: 1 }, now());
+    const limits = { concurrency: 1, ...(seed % 4 === 2 && { rate: { count: 1, perMs: 1_000 } }) };
+    await queue.tenants.setDefaults(limits);
+    machine.setTenantDefaults(limits, now());
   }
 
   let step = 0;
@@ -62,6 +63,7 @@ async function compareRun(seed: number) {
       ifExists: oneOf(['replace', 'after']),
       tenant: oneOf(['', 'acme', 'acme']),
       set: currentSet(),
+      ...(step % 5 === 0 && { redrives: 1 }),
       maxWaiting: oneOf([1, 9, 9]),
       expiresAt: oneOf(['', '', timeMs + 1]),
     };

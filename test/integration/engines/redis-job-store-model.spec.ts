@@ -8,6 +8,7 @@ import {
   JOB_STATES,
   JobMachine,
   type MachineJob,
+  PURGEABLE_STATES,
   jobOptionsOf,
 } from '@trunkline/jobs';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
@@ -87,7 +88,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     await worker.renew([held]);
     machine.renew([held.token], now());
   };
-  const error = () => ({ code: oneOf(['REJECTED', 'C'.repeat(99)]), text: oneOf(['', 'née {x}', 'é'.repeat(600)]) });
+  const error = () => ({ code: oneOf(['EXPIRED', 'C'.repeat(99)]), text: oneOf(['', 'née {x}', 'é'.repeat(600)]) });
   const text = (bytes: unknown) => (bytes instanceof Uint8Array ? fromUtf8(bytes) : undefined);
   const info = (job: AnyJob) => ({
     ...job,
@@ -121,6 +122,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     );
     set(JOB_HEADER.priority, shares.priority, oneOf([1, 1, 2, 5, 16, 17, 0, '0x2']));
     set(JOB_HEADER.kind, shares.kind, oneOf([...KINDS, 'k'.repeat(257)]));
+    if (hasRepairs) set(JOB_HEADER.awaited, 0.8, 'copy');
     if (hasFeatures) {
       set(JOB_HEADER.ifExists, 0.4, 'after');
       set(JOB_HEADER.tenant, uniform ? 0.02 : featureShares.tenant, oneOf([...TENANTS, '', 't'.repeat(257)]));
@@ -256,6 +258,10 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     },
     async purge() {
       const tenant = hasFeatures && chance(0.7) ? oneOf([...TENANTS, '']) : undefined;
+      if (hasRepairs) {
+        const purge = { states: PURGEABLE_STATES.filter(() => chance(0.5)), tenant };
+        return [await queue.admin!.purge!(purge), machine.purge(purge, now())];
+      }
       const options = { includesDelayed: chance(0.5), tenant };
       return [await queue.purge(options), machine.purge(options, now())];
     },

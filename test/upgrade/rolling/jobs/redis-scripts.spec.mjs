@@ -80,6 +80,33 @@ describeUnless(whyUnavailable(THIRD_RELEASE) ?? whyNoRedis, 'leases on Redis, be
     expect(jobs.map(({ record }) => Buffer.from(record.value).toString())).toEqual(['first', 'second']);
   });
 
+  it('do not strand their replacement when it ends them', async () => {
+    const { released, worker, leases } = await leaseJobs('replaced');
+    await worker.adopt(leases[0], 'a');
+    const headers = new Map([
+      [JOB_HEADER.id, Buffer.from('a')],
+      [JOB_HEADER.ifExists, Buffer.from('replace')],
+    ]);
+    await engines[1].publish([{ channel: 'replaced', value: Buffer.from('new'), headers }]);
+    const other = await join(released);
+    expect(await claim(other, 9)).toEqual([]);
+    await other.settle([{ kind: 'complete', ...leases[0] }]);
+    timeMs += 1_000;
+    expect(await claim(worker, 9)).toHaveLength(1);
+  });
+
+  it('leave failed jobs that it keeps and retries by their own retention', async () => {
+    const { released, current, worker, leases } = await leaseJobs('failed');
+    const retention = { keepFinishedMs: 1e9, keepFinishedCount: 0, failed: { keepMs: 1e9, keepCount: 9 } };
+    await current.join({ retention, onRevoked: () => {} });
+    await worker.adopt(leases[0], 'a');
+    await worker.settle([{ kind: 'fail', error: { code: 'REJECTED', text: '' }, ...leases[0] }]);
+    await (await join(released)).settle([{ kind: 'complete', ...leases[1] }]);
+    expect((await current.stats()).counts.failed).toBe(1);
+    expect(await released.change('a', 'retry')).toBe(true);
+    expect(await claim(worker, 9)).toHaveLength(1);
+  });
+
   it('are not revived once it has claimed their job or their key', async () => {
     const { released, current, worker, leases } = await leaseJobs('revival', Buffer.from('ada'));
     await expireLeases(current);
