@@ -120,6 +120,7 @@ export class JobIndexer {
       dueAtMs,
       expiresAtMs: options.expiresAtMs,
       isAwaited: options.isAwaited,
+      isRedriven: options.isRedriven,
       priority,
       kind,
       history,
