@@ -31,6 +31,20 @@ describeUnless(whyLeftOut('redis-server'), 'idle workers on Redis', () => {
     expect(server.cli('info', 'commandstats')).toContain('cmdstat_evalsha:calls=3,');
   });
 
+  it('settle a quick job in the script of their next claim', async () => {
+    const server = await fixture.server();
+    const bus = fixture.bus({ url: server.url });
+    let runs = 0;
+    bus.work(Mail, async () => void (runs += 1), { concurrency: 5 });
+    await bus.start();
+    server.cli('config', 'set', 'slowlog-log-slower-than', '0', 'slowlog-max-len', '10000');
+    await bus.enqueue(Mail, 'a');
+    const { queue: stored } = await openQueue(server);
+    await until('the job is settled', async () => runs === 1 && (await stored.stats()).counts.running === 0, WAIT_MS);
+    const scripts = server.cli('slowlog', 'get', '-1').match(/^(claim|settle)$/gm);
+    expect(new Set(scripts)).toEqual(new Set(['claim']));
+  });
+
   it('share a burst of jobs', async () => {
     const server = await fixture.server();
     const processes = await Promise.all(numbered('worker', 4).map(() => openQueue(server)));

@@ -24,7 +24,7 @@ const OUTCOMES = [
   { kind: 'expire' },
 ] as const;
 
-async function compareRun(seed: number) {
+async function compareRun(seed: number, claimsWithSettling = false) {
   const random = new SeededRandom(seed);
   const oneOf = <T>(values: readonly T[]): T => values[random.below(values.length)]!;
   let timeMs = 1_800_000_000_000;
@@ -71,9 +71,9 @@ async function compareRun(seed: number) {
     await send(job('', headers, oneOf(['ada', 'ada', 'ada', undefined])));
   }
 
-  async function claim(count = oneOf([1, 1, 4])) {
+  async function claim(count = oneOf([1, 1, 4]), settling?: Promise<void>) {
     const demand = { count, bytes: 1e6, perKeyMax: 4, takesInternal: true };
-    const { jobs } = await worker.claim(demand, NOW);
+    const [{ jobs }] = await Promise.all([worker.claim(demand, NOW), settling]);
     const leases = machine.claim({ ...demand, worker: 'w', number: ++claims, leaseMs: worker.leaseMs }, now());
     tokens.push(...jobs.map(({ token }) => token));
     agree(
@@ -84,8 +84,9 @@ async function compareRun(seed: number) {
 
   async function settle(held = lease()) {
     const settlement = { ...held, ...oneOf(OUTCOMES) };
-    await worker.settle([settlement]);
+    const settling = worker.settle([settlement]);
     machine.settle(settlement, now());
+    await (claimsWithSettling ? claim(undefined, settling) : settling);
   }
 
   async function renew() {
@@ -152,5 +153,6 @@ async function compareRun(seed: number) {
 
 describeUnless(whyLeftOut('redis-server'), 'a small queue of the job store on Redis', () => {
   // Seed 1001 resumes a job behind a cancelled and a released one, which few seeds do.
-  it.each([...seedsToRun(4), 1001])('behaves like JobMachine with seed %d', compareRun);
+  it.each([...seedsToRun(4), 1001])('behaves like JobMachine with seed %d', (seed) => compareRun(seed));
+  it.each(seedsToRun(4))('settles and claims in one script with seed %d', (seed) => compareRun(seed, true));
 });

@@ -226,9 +226,11 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       const leases = chance(0.3) ? tokens.splice(0).map((token) => ({ partition: 0, token })) : [lease(), lease()];
       const completing = oneOf([0, 0.9]);
       const settlements = leases.map((each) => ({ ...each, ...(chance(completing) ? completion() : settlement()) }));
-      await worker.settle(settlements);
+      const settling = worker.settle(settlements);
       for (const each of settlements) machine.settle(each, now());
-      return [undefined, undefined];
+      // A claim of the same tick shares the script.
+      const [claimed] = await Promise.all([seed % 3 === 1 && operations['claim']!(), settling]);
+      return claimed || [undefined, undefined];
     },
     async renew() {
       const leases = [lease(), lease(), lease()];

@@ -33,8 +33,12 @@ export class JobPartition {
   /** Like `request`, but also waits for the copies that the option `waitAof` requires. */
   async requestDurably(script: JobScript, args: readonly Packable[]): Promise<ValueReader> {
     const result = await this.request(script, args);
-    if (this.settings.waitAof > 0) await this.connection.waitForAof();
+    await this.waitForCopies();
     return result;
+  }
+
+  async waitForCopies(): Promise<void> {
+    if (this.settings.waitAof > 0) await this.connection.waitForAof();
   }
 
   /**

@@ -21,6 +21,7 @@ import { type JobPartition, stepsOf } from './job-partition.js';
 import type { MonitoredWorker, QueueMonitor } from './queue-monitor.js';
 import { readClaimedJobs, readList } from './replies.js';
 import type { QueuePartitions } from './queue-partitions.js';
+import { WorkerRequests } from './worker-requests.js';
 
 const DEFAULT_KINDS = [''];
 
@@ -37,6 +38,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
   readonly channel: string;
   readonly leaseMs: number;
   readonly graceMs: number;
+  readonly #requests = new WorkerRequests();
   #claims = 0;
   #lostClaim: LostClaim | undefined;
   /** The kinds of the latest claim. */
@@ -128,7 +130,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
 
   async settle(settlements: readonly (JobSettlement & LeaseReference)[]): Promise<void> {
     await this.#inSteps(settlements, async (partition, step) => {
-      await partition.requestDurably('settle', settlementArguments(step));
+      await this.#requests.settle(partition, settlementArguments(step));
       this.queue.freed(partition, step.length);
     });
   }
@@ -204,7 +206,8 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
       const args = [this.name, number, this.leaseMs, this.graceMs, ...demandArguments(demand)];
       try {
         const onDeleted = (): void => this.queue.context.lostStreams.addJobs(partition.keys);
-        const jobs = readClaimedJobs(await partition.request('claim', args), this.queue.channel, index, onDeleted);
+        const reply = await this.#requests.claim(partition, args);
+        const jobs = readClaimedJobs(reply, this.queue.channel, index, onDeleted);
         if (jobs.length > 0) return jobs;
       } catch (reason) {
         this.#lostClaim = { partition, number };
@@ -256,6 +259,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
 
   /** Never rejects: the membership and the leases also expire by themselves. */
   async #close(): Promise<void> {
+    this.#requests.flush();
     this.monitor.remove(this);
     this.#unlisten?.();
     this.wake();

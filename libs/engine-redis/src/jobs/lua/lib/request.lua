@@ -15,13 +15,18 @@ local state = partition.state
 
 local args = cmsgpack.unpack(ARGV[1])
 
--- With `is_timeless`, leases whose time is over stay until another request ends them.
-local function respond(handle, is_timeless)
+-- With `is_timeless`, leases whose time is over stay until another request ends them. `first` is a timeless
+-- request that comes before this one. It must be safe to repeat.
+local function respond(handle, is_timeless, first)
   if not partition.open() then return 0 end
   local until_seq, until_time =
     math.min(tonumber(ARGV[4]) or partition.last_seq, partition.last_seq), math.min(tonumber(ARGV[5]) or now, now)
-  if not is_timeless then steps.advance() end
+  if not (is_timeless or first) then steps.advance() end
   steps.catch_up()
+  if first and state.cursor >= until_seq then
+    first()
+    steps.advance()
+  end
   local is_behind = state.cursor < until_seq
     or not is_timeless and math.min(state.wake_at, state.forget_at) <= until_time
   local reply = is_behind and { until_seq, until_time } or cmsgpack.pack(handle())

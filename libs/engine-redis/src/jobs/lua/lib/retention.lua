@@ -1,4 +1,5 @@
 -- Applies the retention of finished jobs.
+local pending = require('lib.pending')
 local records = require('lib.records')
 local spans = require('lib.spans')
 local storage = require('lib.storage')
@@ -30,4 +31,20 @@ local function forget_from(prefix, keep_ms, excess)
   return now
 end
 
-return { forget_from = forget_from }
+-- Drops up to `excess` of the first finished jobs, during a step. It stops where the stored list may be out of date.
+local function forget_unchanged(excess)
+  local left, members, at = math.min(excess, storage.STEP_JOBS), {}, 1
+  while left > 0 do
+    if at > #members then
+      members, at = storage.first_members('f', math.min(left, 2 * #members + 8), members[#members]), 1
+    end
+    local seq = members[at] and storage.last_number(members[at])
+    if not seq or pending.jobs[seq] then return end
+    local job = records.get_stored(seq)
+    if left < records.size_of(job) then job = spans.split(job, left) end
+    left, at = left - records.size_of(job), at + 1
+    transitions.drop(job)
+  end
+end
+
+return { forget_from = forget_from, forget_unchanged = forget_unchanged }

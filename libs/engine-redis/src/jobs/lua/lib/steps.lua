@@ -22,22 +22,41 @@ local function commit()
   pending.freed_entries = {}
 end
 
--- Drops the finished jobs beyond the retention.
-local function forget_finished()
-  local counts, ext = state.counts, state.extension
-  if ext and ext.refile_after then return features.failed_retention.refile() end
-  local keeps_failed = ext and ext.failed
-  local excess = counts[states.COMPLETED]
+-- By how many jobs the list of finished ones exceeds its limit.
+local function count_excess()
+  local counts, keeps_failed = state.counts, state.extension and state.extension.failed
+  return counts[states.COMPLETED]
     + counts[states.CANCELLED]
     + (keeps_failed and 0 or counts[states.FAILED])
     - state.keep_count
+end
+
+-- Drops the finished jobs beyond the retention. Call it after a commit.
+local function forget_finished()
+  local ext, excess = state.extension, count_excess()
+  if ext and ext.refile_after then return features.failed_retention.refile() end
   if excess <= 0 and state.forget_at > now then return end
   state.forget_at = require('lib.retention').forget_from('f', state.keep_ms, excess)
-  if keeps_failed then features.failed_retention.forget_failed() end
+  if ext and ext.failed then features.failed_retention.forget_failed() end
   commit()
 end
 
+-- Call it before a commit, which `forget_finished` then seldom has to follow with another one.
+local function forget_excess()
+  local excess = count_excess()
+  if excess <= 0 or state.extension and state.extension.refile_after then return end
+  require('lib.retention').forget_unchanged(excess)
+end
+
+-- Whether `advance` has anything to do.
+local function can_advance()
+  local ext = state.extension
+  if ext and (ext.refile_after or (ext.paced_at or 0) > now) then return true end
+  return state.wake_at <= now or state.forget_at <= now or count_excess() > 0
+end
+
 local function advance()
+  if not can_advance() then return end
   if state.extension and (state.extension.paced_at or 0) > now then features.clock_steps.stepped_back() end
   if state.wake_at <= now then require('lib.advancing').run_due() end
   forget_finished()
@@ -50,4 +69,11 @@ local function catch_up()
   commit()
 end
 
-return { commit = commit, forget_finished = forget_finished, advance = advance, catch_up = catch_up }
+return {
+  commit = commit,
+  forget_finished = forget_finished,
+  forget_excess = forget_excess,
+  can_advance = can_advance,
+  advance = advance,
+  catch_up = catch_up,
+}
