@@ -1,5 +1,5 @@
 import { CALL_LIMITS } from '@trunkline/calls';
-import { luaConstants, luaLoader, luaSwitch } from '../jobs/lua-bundle.js';
+import { LuaBundle, luaConstants } from '../jobs/lua-bundle.js';
 import { script } from '../script.js';
 import { FRAME_KINDS } from './frame-codec.js';
 import { LIB, SCRIPTS } from './lua.generated.js';
@@ -30,8 +30,10 @@ const MODULES = {
   ...Object.fromEntries(Object.entries(LIB).map(([name, lua]) => [`lib.${name}`, lua])),
 };
 
+const BUNDLE = new LuaBundle(MODULES, ['kinds', 'limits', 'lib.input']);
+
 /** Runs the `RouterScript` that its first argument names. It has no flags, so that it can tell whether Redis is full. */
-export const ROUTER = script(`local script_name = ARGV[1]\n${luaSwitch('script_name', SCRIPTS)}`, luaLoader(MODULES));
+export const ROUTER = script(`local script_name = ARGV[1]\n${BUNDLE.select('script_name', SCRIPTS)}`, BUNDLE.loader);
 
 /** Keys: those of the router. Arguments: its channel; `1` in a cluster. Returns 1 if the user may run {@link ROUTER}. */
 export const MAY_ROUTE = script(

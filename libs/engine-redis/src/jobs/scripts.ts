@@ -1,21 +1,28 @@
 import { APPEND_PRELUDE, senderScript, workerScript } from '../script.js';
 import { type AppendHooks, appendBody } from '../scripts.js';
-import { luaLoader, luaSwitch } from './lua-bundle.js';
+import { LuaBundle } from './lua-bundle.js';
 import { LUA_MODULES } from './lua-modules.js';
 import { SCRIPTS } from './lua.generated.js';
 
 /** The name of a file in lua/scripts, which documents its arguments and result. */
 export type JobScript = keyof typeof SCRIPTS;
 
-const LOADER = luaLoader(LUA_MODULES);
+/** The constants, and the modules through which a plain job passes. */
+const LINKED_MODULES = ['constants', 'headers', 'limits', 'lib.appending', 'lib.claiming', 'lib.events', 'lib.idle_workers', 'lib.indexing', 'lib.lease_pages', 'lib.leases', 'lib.ordering', 'lib.partition', 'lib.pending', 'lib.picking', 'lib.records', 'lib.request', 'lib.retention', 'lib.settling', 'lib.spans', 'lib.states', 'lib.steps', 'lib.storage', 'lib.transitions'];
+
+const BUNDLE = new LuaBundle(LUA_MODULES, LINKED_MODULES);
 
 /** Runs the `JobScript` that its third argument names. */
-export const JOB_REQUEST = workerScript(`local script_name = ARGV[3]\n${luaSwitch('script_name', SCRIPTS)}`, LOADER);
+export const JOB_REQUEST = workerScript(`local script_name = ARGV[3]\n${BUNDLE.select('script_name', SCRIPTS)}`, BUNDLE.loader);
 
 /** A queue whose stream is smaller than this is not what fills Redis. */
 const RESERVE_BYTES = 262_144;
 
-const JOBS_PRELUDE = `${LOADER}${APPEND_PRELUDE}local appending = require('lib.appending')`;
+const JOBS_PRELUDE = BUNDLE.loader + APPEND_PRELUDE;
+
+function appendJobsBody(hooks: AppendHooks): string {
+  return BUNDLE.file(`local appending = require('lib.appending')\n${appendBody(hooks)}`);
+}
 
 const APPEND_HOOKS: AppendHooks = {
   time: "require('lib.storage').now",
@@ -37,10 +44,10 @@ if used >= ${RESERVE_BYTES} then return redis.error_reply('OOM no space is left 
 `;
 
 /** `APPEND` for a queue of the store. lua/lib/appending.lua lists its further keys and arguments. */
-export const APPEND_JOBS = senderScript(appendBody(APPEND_HOOKS), JOBS_PRELUDE);
+export const APPEND_JOBS = senderScript(appendJobsBody(APPEND_HOOKS), JOBS_PRELUDE);
 
 /** {@link APPEND_JOBS} at `maxmemory`. It fails with `OOM` unless the partition is nearly empty. */
 export const APPEND_JOBS_TO_RESERVE = workerScript(
-  appendBody({ ...APPEND_HOOKS, beforeWriting: REQUIRE_RESERVE + APPEND_HOOKS.beforeWriting }),
+  appendJobsBody({ ...APPEND_HOOKS, beforeWriting: REQUIRE_RESERVE + APPEND_HOOKS.beforeWriting }),
   JOBS_PRELUDE,
 );

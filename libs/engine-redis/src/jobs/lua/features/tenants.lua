@@ -26,6 +26,7 @@
 --   WAITERS          its leased jobs that wait in their worker for a permit; stored in the upper bits of IS_KNOWN
 local extension = require('features.extension')
 local events = require('lib.events')
+local lease_pages = require('lib.lease_pages')
 local pending = require('lib.pending')
 local records = require('lib.records')
 local states = require('lib.states')
@@ -47,16 +48,17 @@ local NO_SETTINGS = {}
 -- The tenants that this step has read, by name and in order. All of them are written, and in that order Redis changes
 -- neighbouring members of the index.
 local open_tenants, open_order = {}, {}
+-- The arguments of HSET, ZADD and ZREM. Each field and member changes once, so they bypass `pending`.
+local set_fields, added_members, removed_members
 -- Many tenants have the same settings, so they share one table, which must not change.
 local settings_by_bytes, bytes_by_settings = {}, {}
 
 local function count_unnamed_leases()
-  local pages = require('lib.lease_pages')
   local count = 0
   for _, member in ipairs(storage.first_members('e', -1)) do
-    pages.leased_seq(storage.last_number(member) * pages.PAGE)
+    lease_pages.leased_seq(storage.last_number(member) * lease_pages.PAGE)
   end
-  for _ in pairs(pages.lease_seqs) do
+  for _ in pairs(lease_pages.lease_seqs) do
     count = count + 1
   end
   return count - ext.internal_leases
@@ -285,11 +287,11 @@ local function write_rank(tenant)
       if before == '' then
         pending.ready_lanes[lane] = true
       else
-        pending.removed_members[#pending.removed_members + 1] = 'q' .. lane .. before .. name
+        removed_members[#removed_members + 1] = 'q' .. lane .. before .. name
       end
       if after ~= '' then
-        local size = #pending.added_members
-        pending.added_members[size + 1], pending.added_members[size + 2] = '0', 'q' .. lane .. after .. name
+        local size = #added_members
+        added_members[size + 1], added_members[size + 2] = '0', 'q' .. lane .. after .. name
       end
     end
     if count == 0 then lanes[lane] = nil end
@@ -337,8 +339,8 @@ local function write_tenant(tenant)
     pending.fields['T' .. name] = false
     return
   end
-  local size = #pending.set_fields
-  pending.set_fields[size + 1], pending.set_fields[size + 2] =
+  local size = #set_fields
+  set_fields[size + 1], set_fields[size + 2] =
     'T' .. name,
     struct.pack(
       TENANT_FORMAT,
@@ -359,9 +361,13 @@ local function write_tenant(tenant)
 end
 
 local function write_tenants()
+  set_fields, added_members, removed_members = {}, {}, {}
   for at = 1, #open_order do
     write_tenant(open_order[at])
   end
+  storage.write_all('HSET', storage.records_key, set_fields)
+  storage.write_all('ZADD', storage.index_key, added_members)
+  storage.write_all('ZREM', storage.index_key, removed_members)
   open_tenants, open_order = {}, {}
 end
 

@@ -10,13 +10,13 @@ local now = storage.now
 local sender_key, needs_outcome = KEYS[4], ARGV[4] == '1'
 local is_indexing, outcome = false, ''
 -- Loading a module reads the state, which may fail, so `prepare_append` sets these.
-local indexing, discards
+local read_job, discards
 -- The dedupe ids by seq, and for each message that got no entry, the seq before it and its dedupe id.
 local dedupe_ids, skipped = {}, {}
 
 local function note_entry(seq, dedupe_id, fields, count)
   if dedupe_id then dedupe_ids[seq] = dedupe_id end
-  if is_indexing then indexing.read_job(seq, now, fields, count) end
+  if is_indexing then read_job(seq, now, fields, count) end
 end
 
 local function note_skipped(seq, dedupe_id)
@@ -36,13 +36,10 @@ end
 -- entries, and reports it.
 local function prepare_append()
   local is_done, is_loaded = pcall(function()
-    local partition = require('lib.partition')
-    if not partition.open() then return false end
-    local steps = require('lib.steps')
-    steps.advance()
-    steps.catch_up()
-    indexing, discards = require('lib.indexing'), require('lib.transitions').discards
-    is_indexing = partition.state.cursor == partition.last_seq
+    if not require('lib.partition').open() then return false end
+    require('lib.steps').advance()
+    is_indexing = require('lib.steps').catch_up()
+    read_job, discards = require('lib.indexing').read_job, require('lib.transitions').discards
     return true
   end)
   if is_indexing or not (is_done and is_loaded and needs_outcome) then return true end
@@ -74,15 +71,14 @@ local function index_appended(number, before, last)
       if last - before == tonumber(ARGV[3]) and last > before + 1 then
         require('lib.recent').keep_batch(before + 1, last, ARGV[1])
       end
-      indexing.add_new_jobs(last)
+      require('lib.indexing').add_new_jobs(last)
       require('lib.steps').commit()
     end)
   if not is_indexing or skipped[1] or next(discards) then outcome = describe_outcome(before, last) end
   if needs_outcome and outcome ~= '' then redis.call('HSET', sender_key, 'outcome', number .. ' ' .. outcome) end
   -- Idle workers respond to any other notification with a request, which continues the work.
   if not is_indexing then return '' end
-  local events = require('lib.events')
-  return events.take_wake_message() or '!' .. cmsgpack.pack({ events.wake_in_ms() })
+  return require('lib.events').take_wake_message() or '!' .. cmsgpack.pack({ require('lib.events').wake_in_ms() })
 end
 
 return {

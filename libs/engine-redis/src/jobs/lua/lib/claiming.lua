@@ -6,7 +6,6 @@ local lease_pages = require('lib.lease_pages')
 local ordering = require('lib.ordering')
 local pending = require('lib.pending')
 local picking = require('lib.picking')
-local recent = require('lib.recent')
 local records = require('lib.records')
 local request = require('lib.request')
 local spans = require('lib.spans')
@@ -129,8 +128,12 @@ local function describe_leases()
       sorted[at] = records.jobs[sorted[at]]
     end
   end
-  local batches, others = recent.find_batches(sorted)
-  local entries, is_read, result, size = read_entries_of(others), {}, {}, 0
+  local batches, others = {}, sorted
+  -- One job is too small a part of any batch.
+  if leased_count > 1 then
+    batches, others = require('lib.recent').find_batches(sorted)
+  end
+  local entries, is_read, result, size = read_entries_of(others), {}, { nil, nil, nil, nil, nil, nil }, 0
   for _, job in ipairs(others) do
     is_read[job] = true
   end

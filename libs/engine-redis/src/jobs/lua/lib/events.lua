@@ -31,7 +31,8 @@ local function report_claim() has_claimed = true end
 -- Returns the message for idle workers, or nil if they have nothing to do. Call it after the commit.
 local function take_wake_message()
   local has_news = wakes_earlier or next(pending.ready_lanes)
-  local workers = (has_news or has_claimed) and idle_workers.first() or {}
+  if not (has_news or has_claimed) then return nil end
+  local workers = idle_workers.first()
   if not has_news and not workers[1] then return nil end
   local kinds, is_complete = {}, false
   if has_claimed and workers[1] then
@@ -48,6 +49,7 @@ local function take_wake_message()
 end
 
 local function write_events()
+  if not (pending.job_events[1] or next(pending.revoked_tokens)) then return end
   if #pending.job_events > 0 then storage.write('PUBLISH', storage.records_key, cmsgpack.pack(pending.job_events)) end
   for worker, tokens in pairs(pending.revoked_tokens) do
     storage.write('PUBLISH', worker, cmsgpack.pack({ storage.log_key, tokens }))

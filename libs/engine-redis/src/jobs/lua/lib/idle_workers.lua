@@ -4,7 +4,7 @@ local storage = require('lib.storage')
 
 local key = string.sub(storage.state_key, 1, -6) .. 'idle'
 -- This many idle workers watch for the crashes of the others.
-local WATCHERS = 3
+local WATCHERS, LAST_WATCHER = 3, '2'
 
 local function add(worker) redis.pcall('ZADD', key, 'NX', storage.text(storage.now), worker) end
 
@@ -12,7 +12,7 @@ local function remove(worker) redis.pcall('ZREM', key, worker) end
 
 -- Returns the watchers.
 local function first()
-  local workers = redis.pcall('ZRANGE', key, '0', tostring(WATCHERS - 1))
+  local workers = redis.pcall('ZRANGE', key, '0', LAST_WATCHER)
   return workers.err and {} or workers
 end
 

@@ -12,18 +12,28 @@ local ENDS_AT, GRACE_UNTIL, WORKER = 1, 2, 3
 local lease_seqs, lease_terms = {}, {}
 -- By page: when its first lease ends according to the index, or NEVER.
 local page_ends, changed_pages = {}, {}
+-- Those pages have no leases outside this range.
+local lowest_token, highest_token = storage.NEVER, 0
 
 local function page_field(page) return struct.pack('>c1d', 'l', page) end
 
 local function expiry_member(ends_at, page) return struct.pack('>c1dd', 'e', ends_at, page) end
 
+local function include_tokens(from, to)
+  if from < lowest_token then lowest_token = from end
+  if to > highest_token then highest_token = to end
+end
+
 local function load_page(page)
   local stored, ends_at = storage.get_field(page_field(page)), storage.NEVER
-  for _, group in ipairs(stored and cmsgpack.unpack(stored) or {}) do
+  local groups = stored and cmsgpack.unpack(stored)
+  for index = 1, groups and #groups or 0 do
+    local group = groups[index]
     for at = WORKER + 1, #group, 2 do
       local token = page * PAGE + group[at]
       lease_seqs[token], lease_terms[token] = group[at + 1], group
     end
+    include_tokens(page * PAGE + group[WORKER + 1], page * PAGE + group[#group - 1])
     ends_at = math.min(ends_at, group[ENDS_AT])
   end
   page_ends[page] = ends_at
@@ -40,6 +50,7 @@ local function worker_of(token) return leased_seq(token) and lease_terms[token][
 
 -- Sets the leases of `count` consecutive tokens and seqs, or ends them if `seq` is nil.
 local function put_leases(token, count, seq, terms)
+  include_tokens(token, token + count - 1)
   for skipped = 0, count - 1 do
     local each = token + skipped
     if skipped == 0 or each % PAGE == 0 then
@@ -61,11 +72,11 @@ end
 local function write_page(page)
   local groups, size, ends_at, first = {}, 0, storage.NEVER, page * PAGE
   local group, group_terms
-  for position = 0, PAGE - 1 do
+  for position = math.max(0, lowest_token - first), math.min(PAGE - 1, highest_token - first) do
     local terms = lease_terms[first + position]
     if terms then
       if terms ~= group_terms then
-        group, group_terms, size = { unpack(terms, 1, WORKER) }, terms, WORKER
+        group, group_terms, size = { terms[ENDS_AT], terms[GRACE_UNTIL], terms[WORKER], nil, nil }, terms, WORKER
         groups[#groups + 1], ends_at = group, math.min(ends_at, terms[ENDS_AT])
       end
       group[size + 1], group[size + 2], size = position, lease_seqs[first + position], size + 2
@@ -82,8 +93,8 @@ end
 local function write_leases()
   for page in pairs(changed_pages) do
     write_page(page)
+    changed_pages[page] = nil
   end
-  changed_pages = {}
 end
 
 table.insert(pending.writers, write_leases)

@@ -7,10 +7,13 @@ local storage = require('lib.storage')
 -- The value of `state` after the queue has become a plain channel.
 local DISOWNED = 'disowned'
 -- Every index has this member. Its length keeps Redis from storing a small set as a list, which it would search linearly.
-local INDEX_MARK = string.rep('~', 65)
+local INDEX_MARK = '~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~'
+-- The first byte of a MessagePack array of 16 values or more.
+local ARRAY_16 = 220
 
 local function decode_state(stored)
-  local values = cmsgpack.unpack(stored)
+  -- Without the head of the array, the table is created at its final size.
+  local values = { cmsgpack.unpack(string.sub(stored, string.byte(stored) == ARRAY_16 and 4 or 2)) }
   return {
     cursor = values[1], -- The last seq that was indexed.
     counts = values[2], -- The number of jobs in each state.

@@ -3,10 +3,6 @@ return {
   -- By field of `records` and by member of `index`. False removes it.
   fields = {},
   members = {},
-  -- The arguments of HSET, ZADD and ZREM. A writer that changes each field or member once may append to them directly.
-  set_fields = {},
-  added_members = {},
-  removed_members = {},
   -- The set of the seqs of changed jobs, and the change in the count of each block and state.
   jobs = {},
   blocks = {},
@@ -17,5 +13,5 @@ return {
   job_events = {},
   revoked_tokens = {},
   -- A module that keeps decoded records adds a function here, which turns its changes into fields and members.
-  writers = {},
+  writers = { nil, nil, nil, nil },
 }

@@ -24,17 +24,17 @@ end
 
 -- Returns the lanes of some kinds, as a list of levels from the highest priority down, and by name.
 local function open_lanes(kinds, page)
-  local levels, lanes = {}, {}
-  for priority = 1, constants.PRIORITY_LEVELS do
-    if bit.band(state.priorities, 2 ^ priority) ~= 0 then
-      local level = { priority = priority }
-      for kind in pairs(kinds) do
-        local name = struct.pack('>BHc0', priority, #kind, kind)
-        lanes[name] = open_cursor('r' .. name, page)
-        level[#level + 1] = lanes[name]
-      end
-      levels[#levels + 1] = level
+  local levels, lanes, bits = {}, {}, bit.rshift(state.priorities, 1)
+  while bits > 0 do
+    local lowest_bit = bit.band(bits, -bits)
+    local _, priority = math.frexp(lowest_bit)
+    local level = { nil, priority = priority }
+    for kind in pairs(kinds) do
+      local name = struct.pack('>BHc0', priority, #kind, kind)
+      lanes[name] = open_cursor('r' .. name, page)
+      level[#level + 1] = lanes[name]
     end
+    levels[#levels + 1], bits = level, bits - lowest_bit
   end
   return levels, lanes
 end

@@ -152,14 +152,15 @@ local function set_state(job, job_state)
 end
 
 local function write_blocks()
-  local fields, changes = {}, {}
+  local fields, changes = { nil, nil, nil, nil }, { nil, nil, nil, nil }
   for slot, change in pairs(pending.blocks) do
     if change ~= 0 then
       fields[#fields + 1], changes[#fields + 1] = struct.pack('>c1Bd', 'b', slot % 8, math.floor(slot / 8)), change
     end
   end
   storage.prefetch_fields(fields)
-  for at, field in ipairs(fields) do
+  for at = 1, #fields do
+    local field = fields[at]
     local before = string.byte(storage.get_field(field) or '\0')
     local after = before + changes[at]
     pending.fields[field] = after > 0 and string.char(after)

@@ -11,15 +11,20 @@ local state = partition.state
 
 -- Writes all that this step has changed. Afterwards the index can be read again.
 local function commit()
-  for _, writer in ipairs(pending.writers) do
-    writer()
+  -- A writer may load a module that adds another.
+  local at = 1
+  while pending.writers[at] do
+    pending.writers[at]()
+    at = at + 1
   end
   partition.write_state()
   storage.write_changes()
-  storage.write_all('XDEL', storage.log_key, pending.freed_entries)
+  if pending.freed_entries[1] then
+    storage.write_all('XDEL', storage.log_key, pending.freed_entries)
+    pending.freed_entries = {}
+  end
   events.write_events()
   storage.flush()
-  pending.freed_entries = {}
 end
 
 -- By how many jobs the list of finished ones exceeds its limit.
@@ -62,11 +67,12 @@ local function advance()
   forget_finished()
 end
 
--- Indexes entries that were appended without the store, as many as one step allows.
+-- Indexes entries that were appended without the store, as many as one step allows. Returns whether that was all.
 local function catch_up()
-  if state.cursor >= partition.last_seq then return end
+  if state.cursor >= partition.last_seq then return true end
   require('lib.indexing').index_entries(state.cursor + 1, partition.last_seq)
   commit()
+  return state.cursor == partition.last_seq
 end
 
 return {

@@ -27,7 +27,8 @@ local MAX_ARGUMENTS = 2000
 
 -- The fields that this step has read. False stands for an absent one.
 local known_fields = {}
-local commands = {}
+-- Growing a table is slow, so `nil` reserves positions here and in other lists that every call fills.
+local commands = { nil, nil, nil, nil, nil, nil }
 
 local function read_clock()
   local time = redis.call('TIME')
@@ -35,7 +36,8 @@ local function read_clock()
 end
 
 -- Every word of a command must be a string: Redis 7.2.0 to 7.2.4 turn the number 100000000 into `1e+8`.
-local function text(number) return string.format('%.0f', number) end
+-- An integer is faster to format than a float, but has only 32 bits on some platforms.
+local function text(number) return string.format(number % 2147483648 == math.floor(number) and '%d' or '%.0f', number) end
 
 -- Reads fields of `records` with few commands, so that `get_field` needs none.
 local function prefetch_fields(fields)
@@ -84,11 +86,22 @@ local function write_all(name, key, words)
   end
 end
 
-local function write_changes()
-  -- The sizes are counted, because `#` searches for the end of a list each time.
-  local added, removed = pending.set_fields, {}
-  local size, removed_size = #added, 0
-  for field, value in pairs(pending.fields) do
+-- Buffers a command with any number of arguments, unless it has none.
+local function write_command(command, size)
+  if size <= MAX_ARGUMENTS then
+    if size > 2 then commands[#commands + 1] = command end
+    return
+  end
+  for from = 3, size, MAX_ARGUMENTS do
+    write(command[1], command[2], unpack(command, from, math.min(size, from + MAX_ARGUMENTS - 1)))
+  end
+end
+
+-- The sizes are counted, because `#` searches for the end of a list each time.
+local function write_fields()
+  local added, size = { 'HSET', records_key, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil, nil }, 2
+  local removed, removed_size = { 'HDEL', records_key, nil, nil }, 2
+  for field, value in next, pending.fields do
     if value then
       added[size + 1], added[size + 2], size = field, value, size + 2
     else
@@ -96,11 +109,15 @@ local function write_changes()
       removed[removed_size] = field
     end
   end
-  write_all('HSET', records_key, added)
-  write_all('HDEL', records_key, removed)
-  added, removed = pending.added_members, pending.removed_members
-  size, removed_size = #added, #removed
-  for member, is_added in pairs(pending.members) do
+  write_command(added, size)
+  write_command(removed, removed_size)
+  pending.fields = {}
+end
+
+local function write_members()
+  local added, size = { 'ZADD', index_key, nil, nil, nil, nil, nil, nil }, 2
+  local removed, removed_size = { 'ZREM', index_key, nil, nil }, 2
+  for member, is_added in next, pending.members do
     if is_added then
       added[size + 1], added[size + 2], size = '0', member, size + 2
     else
@@ -108,22 +125,31 @@ local function write_changes()
       removed[removed_size] = member
     end
   end
-  write_all('ZADD', index_key, added)
-  write_all('ZREM', index_key, removed)
-  pending.set_fields, pending.added_members, pending.removed_members = {}, {}, {}
+  write_command(added, size)
+  write_command(removed, removed_size)
+  pending.members = {}
+end
+
+local function write_changes()
+  if next(pending.fields) then write_fields() end
+  if next(pending.members) then write_members() end
 end
 
 -- Runs the buffered commands, or none if the user lacks the permission for one.
 local function flush()
-  for _, command in ipairs(commands) do
-    if not redis.acl_check_cmd(unpack(command, 1, math.min(#command, 5))) then
+  local count = #commands
+  if count == 0 then return end
+  for at = 1, count do
+    local command = commands[at]
+    if not redis.acl_check_cmd(unpack(command, 1, command[5] and 5 or #command)) then
       error(redis.error_reply('NOPERM this user may not run ' .. command[1] .. ' on ' .. command[2]))
     end
   end
-  for _, command in ipairs(commands) do
-    redis.call(unpack(command))
+  for at = 1, count do
+    redis.call(unpack(commands[at]))
+    commands[at] = nil
   end
-  known_fields, pending.fields, pending.members, commands = {}, {}, {}, {}
+  known_fields = {}
 end
 
 return {
