@@ -32,6 +32,7 @@ import { serviceStartSuite } from './service-start.mjs';
 import { produceFetchSuite } from './produce-fetch.mjs';
 import { jobLatencySuite } from './job-latency.mjs';
 import { redisCommandsSuite } from './redis-commands.mjs';
+import { redisInstructionsSuite } from './redis-instructions.mjs';
 import { releaseSuite } from './release.mjs';
 import { replicaWaitSuite } from './replica-wait.mjs';
 import { emailSampleSuite, querySampleSuite } from './samples.mjs';
@@ -100,6 +101,7 @@ export const suites = {
   'idle-workers': redisCommandsSuite,
   'jobs-in-flight': jobsInFlightSuite,
   'events-in-flight': eventsInFlightSuite,
+  'redis-instructions': redisInstructionsSuite,
   release: releaseSuite,
   'produce-fetch': produceFetchSuite,
   'job-latency': jobLatencySuite,

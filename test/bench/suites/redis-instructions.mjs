@@ -24,7 +24,19 @@ const whyNoValgrind = () =>
 async function startCountedRedis() {
   const [port, dir] = [await freePort(), tempDirectory('callgrind')];
   const file = join(dir, 'counts');
-  const redis = ['redis-server', '--port', String(port), '--bind', '127.0.0.1', '--dir', dir, '--save', '', '--hz', '1'];
+  const redis = [
+    'redis-server',
+    '--port',
+    String(port),
+    '--bind',
+    '127.0.0.1',
+    '--dir',
+    dir,
+    '--save',
+    '',
+    '--hz',
+    '1',
+  ];
   const server = await serve('valgrind', ['--tool=callgrind', `--callgrind-out-file=${file}`, ...redis], port, dir);
   const control = (flag) => promisify(execFile)('callgrind_control', [flag, String(server.pid)]);
   let dumps = 0;

@@ -86,6 +86,7 @@ async function compareRun(seed: number, claimsWithSettling = false) {
     const settlement = { ...held, ...oneOf(OUTCOMES) };
     const settling = worker.settle([settlement]);
     machine.settle(settlement, now());
+    if (claimsWithSettling) machine.advance(now());
     await (claimsWithSettling ? claim(undefined, settling) : settling);
   }
 

@@ -228,6 +228,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       const settlements = leases.map((each) => ({ ...each, ...(chance(completing) ? completion() : settlement()) }));
       const settling = worker.settle(settlements);
       for (const each of settlements) machine.settle(each, now());
+      machine.advance(now());
       // A claim of the same tick shares the script.
       const [claimed] = await Promise.all([seed % 3 === 1 && operations['claim']!(), settling]);
       return claimed || [undefined, undefined];

@@ -41,7 +41,9 @@ end
 
   /** Lua that runs the file that a variable names. A file is a block: Redis would create a function again in each call. */
   select(variable: string, files: LuaFiles): string {
-    const blocks = Object.entries(files).map(([name, lua]) => `if ${variable} == '${name}' then\n${this.file(lua)}\nend\n`);
+    const blocks = Object.entries(files).map(
+      ([name, lua]) => `if ${variable} == '${name}' then\n${this.file(lua)}\nend\n`,
+    );
     return `${blocks.join('')}error('unknown Lua file ' .. ${variable})`;
   }
 }

@@ -56,7 +56,10 @@ export class LuaLinker {
     const scope: FileScope = { names: new Map(), loaded: new Set() };
     const exports = new Map<string, string>();
     let lua = this.#rewrite(body, scope, true);
-    for (const field of rename(`{${fields}}`, scope).slice(1, -1).split(/,\s*(?=\w+ = |$)/).filter(Boolean)) {
+    for (const field of rename(`{${fields}}`, scope)
+      .slice(1, -1)
+      .split(/,\s*(?=\w+ = |$)/)
+      .filter(Boolean)) {
       const [, key = '', value = ''] = /^\s*(\w+) = ([^]*?)\s*$/.exec(field)!;
       const target = isAlias(value) ? value : this.#newSlot();
       exports.set(key, target);
@@ -70,12 +73,16 @@ export class LuaLinker {
   #rewrite(lua: string, scope: FileScope, isLinked: boolean): string {
     const rewrite = (text: string): string =>
       this.#import(text, scope) ?? inline(text, scope) ?? rename(isLinked ? this.#declare(text, scope) : text, scope);
-    return lua.split(/^(?=local )/m).map(rewrite).join('');
+    return lua
+      .split(/^(?=local )/m)
+      .map(rewrite)
+      .join('');
   }
 
   /** Handles text that starts with the import of a linked module, or of one of its fields. */
   #import(text: string, scope: FileScope): string | undefined {
-    const [line = '', alias = '', name = '', field] = /^local (\w+) = require\('([\w.]+)'\)(?:\.(\w+))?\n/.exec(text) ?? [];
+    const [line = '', alias = '', name = '', field] =
+      /^local (\w+) = require\('([\w.]+)'\)(?:\.(\w+))?\n/.exec(text) ?? [];
     const module = this.#link(name);
     if (module === undefined) return undefined;
     const isLoaded = module.lua === '' || scope.loaded.has(module);

@@ -8,12 +8,39 @@ import { SCRIPTS } from './lua.generated.js';
 export type JobScript = keyof typeof SCRIPTS;
 
 /** The constants, and the modules through which a plain job passes. */
-const LINKED_MODULES = ['constants', 'headers', 'limits', 'lib.appending', 'lib.claiming', 'lib.events', 'lib.idle_workers', 'lib.indexing', 'lib.lease_pages', 'lib.leases', 'lib.ordering', 'lib.partition', 'lib.pending', 'lib.picking', 'lib.records', 'lib.request', 'lib.retention', 'lib.settling', 'lib.spans', 'lib.states', 'lib.steps', 'lib.storage', 'lib.transitions'];
+const LINKED_MODULES = [
+  'constants',
+  'headers',
+  'limits',
+  'lib.appending',
+  'lib.claiming',
+  'lib.events',
+  'lib.idle_workers',
+  'lib.indexing',
+  'lib.lease_pages',
+  'lib.leases',
+  'lib.ordering',
+  'lib.partition',
+  'lib.pending',
+  'lib.picking',
+  'lib.records',
+  'lib.request',
+  'lib.retention',
+  'lib.settling',
+  'lib.spans',
+  'lib.states',
+  'lib.steps',
+  'lib.storage',
+  'lib.transitions',
+];
 
 const BUNDLE = new LuaBundle(LUA_MODULES, LINKED_MODULES);
 
 /** Runs the `JobScript` that its third argument names. */
-export const JOB_REQUEST = workerScript(`local script_name = ARGV[3]\n${BUNDLE.select('script_name', SCRIPTS)}`, BUNDLE.loader);
+export const JOB_REQUEST = workerScript(
+  `local script_name = ARGV[3]\n${BUNDLE.select('script_name', SCRIPTS)}`,
+  BUNDLE.loader,
+);
 
 /** A queue whose stream is smaller than this is not what fills Redis. */
 const RESERVE_BYTES = 262_144;
