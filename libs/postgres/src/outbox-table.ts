@@ -56,7 +56,7 @@ export class OutboxTable {
         bytea(key),
         bytea(value),
         encodeHeaders(headers, { copy, isDatabaseTime, server }),
-        isDatabaseTime ? Math.ceil(delayMs) : (dueAtMs ?? null),
+        isDatabaseTime ? Math.ceil(Math.max(delayMs, 0)) : (dueAtMs ?? null),
         dedupe === undefined ? null : JSON.stringify(dedupe),
       ],
     );

@@ -94,12 +94,12 @@ export function dueAt(name: string, { delayMs, at }: EnqueueOptions, clock: Cloc
   if (delayMs !== undefined && at !== undefined)
     throw new TrunklineError('MISUSE', `${name}: delayMs and at cannot be combined`);
   const nowMs = clock.nowMs();
-  const dueAtMs = at === undefined ? nowMs + (delayMs ?? 0) : at.getTime();
-  if (!(dueAtMs - nowMs <= DELAY_MS_MAX) || (delayMs ?? 0) < 0) {
+  const dueAtMs = at === undefined ? nowMs + Math.max(delayMs ?? 0, 0) : at.getTime();
+  if (!(dueAtMs - nowMs <= DELAY_MS_MAX)) {
     const given = at === undefined ? `delayMs is ${delayMs}` : `at is ${String(at)}`;
     throw new TrunklineError(
       'MISUSE',
-      `${name}: ${given}; it must be a valid time at most ${DELAY_MS_MAX} ms (366 days) ahead, and delayMs must not be negative`,
+      `${name}: ${given}; it must be a valid time at most ${DELAY_MS_MAX} ms (366 days) ahead`,
     );
   }
   return Math.ceil(dueAtMs);

@@ -33,7 +33,10 @@ export interface EnqueueOptions extends SendOptions {
   readonly dedupeMs?: number;
   /** A job that has not started by this time is dropped, and counted as expired. */
   readonly expiresAt?: Date;
-  /** Delays the job, by up to 366 days. On a log-based queue it becomes available at most 100 ms plus 1 % late. */
+  /**
+   * Delays the job, by up to 366 days. A negative delay means now. On a log-based queue it becomes available at most
+   * 100 ms plus 1 % late.
+   */
   readonly delayMs?: number;
   /** Delays the job until this time. Cannot be combined with `delayMs`. */
   readonly at?: Date;

@@ -43,7 +43,7 @@ export class StoredJobSet implements JobSet {
       const earlier = members.sent(this.name);
       const { message, dueAtMs } = await prepare(queue, payload, options);
       const { delayMs } = options;
-      const carried = { message, ...(delayMs === undefined ? { dueAtMs } : { delayMs }) };
+      const carried = { message, ...(delayMs === undefined ? { dueAtMs } : { delayMs: Math.max(delayMs, 0) }) };
       const record = internalRecord(own, SEAL_PREFIX + this.name, carried, { [JOB_HEADER.set]: this.name });
       await earlier;
       const transaction = transactionOf(options);

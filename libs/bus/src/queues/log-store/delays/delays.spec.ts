@@ -71,9 +71,10 @@ describe('a delayed job', () => {
     const bus = harness.bus();
     await bus.start();
     await bus.enqueue(Remind, 'past', { at: new Date(0) });
-    expect(harness.store.partitionsOf('remind')[0]?.endOffset).toBe(1);
-    await expect(bus.enqueue(Remind, 'x', { delayMs: -1 })).rejects.toThrow(
-      '[MISUSE] remind: delayMs is -1; it must be a valid time',
+    await bus.enqueue(Remind, 'overdue', { delayMs: -60_000 });
+    expect(harness.store.partitionsOf('remind')[0]?.endOffset).toBe(2);
+    await expect(bus.enqueue(Remind, 'x', { delayMs: NaN })).rejects.toThrow(
+      '[MISUSE] remind: delayMs is NaN; it must be a valid time',
     );
     await expect(bus.enqueue(Remind, 'x', { delayMs: 1e12 })).rejects.toThrow('366 days');
     await expect(bus.enqueue(Remind, 'x', { at: new Date(NaN) })).rejects.toThrow('at is Invalid Date');
