@@ -18,6 +18,17 @@ export async function use(bus: Bus): Promise<[string, number | undefined]> {
   return [await job.result(), (await job.status({ payload: true }))?.payload?.width];
 }
 
+const Pages = queue('pages', json(), { tracked: true, result: json<number>() });
+const Index = Pages.jobKind('index', json<string>());
+
+export function inheritedResult(bus: Bus): Promise<number | void> {
+  bus.work(Index, (page) => page.length);
+  bus.work(Index, async () => {});
+  // @ts-expect-error The queue's result is a number.
+  bus.work(Index, (page) => page);
+  return bus.job(Index, 'home').result();
+}
+
 export class Hooks {
   @OnJobFailed(Resize)
   right(_input: { width: number }, _failure: JobFailure): void {}

@@ -21,10 +21,6 @@ export function stateOutage(queue: string, reason: unknown): RetryLater {
   });
 }
 
-export function unstorableResult(reason: unknown): Reject {
-  return new Reject(`the job's result cannot be stored: ${errorMessage(reason)}`, { cause: reason });
-}
-
 /** How errors name a job. */
 export function jobName(queue: string, id: string): string {
   return `${queue}: job "${id}"`;

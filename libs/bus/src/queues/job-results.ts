@@ -1,26 +1,12 @@
-import { JOB_LIMITS } from '@trunkline/jobs';
 import type { Logger } from '@trunkline/kernel';
 import { BatchFailed } from '../consume/batches.js';
 import type { Handler } from '../consume/intercepted-handler.js';
 import { isPromise } from '../core/contracts/codec.js';
-import { Reject, TrunklineError } from '../core/errors/error.js';
+import { Reject } from '../core/errors/error.js';
 import type { DeliveredMessage } from '../core/messages/message.js';
 
 /** Looking for a dropped result costs a promise, so only the first runs of a handler are checked. */
 const CHECKED_RUNS = 1_000;
-
-/** A job's progress as JSON. Throws `MISUSE` for a value that is not JSON or is too long. */
-export function progressText(queue: string, value: unknown): string {
-  let text: string | undefined;
-  try {
-    text = JSON.stringify(value);
-  } catch {
-    // Reported below.
-  }
-  if (text !== undefined && text !== 'null' && text.length <= JOB_LIMITS.progressLengthMax) return text;
-  const expected = `a number, string or object of at most ${JOB_LIMITS.progressLengthMax} characters as JSON`;
-  throw new TrunklineError('MISUSE', `${queue}: progress must be ${expected}`);
-}
 
 /** Records what a handler returns. It does so innermost, because interceptors need not pass a return value on. */
 export function capturingResult(handler: Handler): Handler {

@@ -197,9 +197,8 @@ export interface QueueJobs<T = unknown> {
 export interface JobMessage<Output = never, Checkpoint = unknown> extends Message {
   readonly jobId: string;
   /**
-   * Reports progress, and resolves once it is stored. It never rejects for an outage, because the job can continue.
-   *
-   * @throws {TrunklineError} `MISUSE` for a value that is not JSON or is too long.
+   * Reports progress, and resolves once it is stored. It never rejects, because the job can continue. A value that is
+   * not JSON, such as `NaN`, or that has over 1,024 characters as JSON, is ignored with a warning.
    */
   readonly progress: (value: JobProgress) => Promise<void>;
   /** What the earlier attempts saved last. */

@@ -26,7 +26,7 @@ export interface TrackedJobKindOptions<
   Output = unknown,
   OutputIn = never,
 > extends JobKindOptions {
-  /** Encodes the handler's return value. Default: no result is stored, whatever the queue's own jobs have. */
+  /** Encodes the handler's return value. Default: the queue's codec, and the handler may return nothing. */
   readonly result?: Codec<Result, ResultIn>;
   /** Encodes the items of `message.emit`. Default: no output, whatever the queue's own jobs have. */
   readonly output?: Codec<Output, OutputIn>;
@@ -55,6 +55,9 @@ export interface QueueWithKinds<T, In = T> extends Queue<T, In> {
   jobKind<K, KIn = K>(name: string, codec: Codec<K, KIn>, options?: JobKindOptions): JobKind<K, KIn>;
 }
 
+/** The input type of a kind's result codec: that of the queue's codec, if the kind has the queue's result type. */
+type InputOf<Own, Inherited, InheritedIn> = [Own, Inherited] extends [Inherited, Own] ? InheritedIn : Own;
+
 /** A tracked queue as `queue` returns it. */
 export interface TrackedQueueWithKinds<
   T,
@@ -65,7 +68,14 @@ export interface TrackedQueueWithKinds<
   OutputIn = never,
 > extends TrackedQueue<T, In, Result, ResultIn, Output, OutputIn> {
   /** See {@link QueueWithKinds.jobKind}. */
-  jobKind<K, KIn = K, KResult = void, KResultIn = KResult, KOutput = unknown, KOutputIn = never>(
+  jobKind<
+    K,
+    KIn = K,
+    KResult = Result | void,
+    KResultIn = InputOf<KResult, Result | void, ResultIn | void>,
+    KOutput = unknown,
+    KOutputIn = never,
+  >(
     name: string,
     codec: Codec<K, KIn>,
     options?: TrackedJobKindOptions<KResult, KResultIn, KOutput, KOutputIn>,
@@ -75,6 +85,7 @@ export interface TrackedQueueWithKinds<
 /** Registered globally, because the CLI reads contracts that another copy of the library has created. */
 const KINDS = Symbol.for('trunkline.jobKinds');
 const ALL_KINDS_OF = Symbol.for('trunkline.allKindsOf');
+const INHERITS_RESULT = Symbol.for('trunkline.inheritsResult');
 const NO_KINDS: ReadonlyMap<string, JobKind<unknown, never>> = new Map();
 
 /** Adds `jobKind` to a queue, and freezes it. The additions are not enumerable, so the contract stays plain data. */
@@ -97,7 +108,7 @@ function defineKind(
   options: TrackedJobKindOptions<unknown>,
 ): JobKind<unknown, never> {
   const {
-    result: _result,
+    result: inherited,
     output: _output,
     ...shared
   }: AnyQueue & { readonly result?: unknown; readonly output?: unknown } = queue;
@@ -110,6 +121,7 @@ function defineKind(
   return Object.freeze({
     ...trackingOptions(queue.name, { tracked: 'tracked' in queue, result, output }),
     ...shared,
+    ...(result === undefined && inherited !== undefined && { result: inherited, [INHERITS_RESULT]: true }),
     kindName,
     queue,
     codec: bindCodec(codec, queue.name, 'value'),
@@ -189,6 +201,19 @@ export function payloadCodec(contract: AnyQueue, kindName: string): Codec<unknow
   if (kind !== undefined) return kind.codec;
   const detail = `the job has the kind ${JSON.stringify(kindName)}, which this process has not defined`;
   throw new TrunklineError('DECODE_FAILED', `${contract.name}: ${detail}`);
+}
+
+/** Whether a kind has its `result` codec from its queue. */
+export function inheritsResult(contract: Contract | undefined): boolean {
+  return contract !== undefined && INHERITS_RESULT in contract;
+}
+
+/** Whether the contract's `result` codec is the one that encodes the results of jobs of this kind. */
+export function coversResult(contract: AnyQueue, kindName: string): boolean {
+  const own = kindNameOf(contract);
+  return (
+    own === kindName || [own, kindName].every((name) => name === '' || inheritsResult(kindsOf(contract).get(name)))
+  );
 }
 
 /** The error message for a job that was read with the contract of another kind. */

@@ -2,7 +2,14 @@ import { AWAITED_OFFSET, FINISHED_STATES, type JobChange, type JobSighting, JOB_
 import { decodePayload } from '../../core/contracts/decoding.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { adminOf } from '../../core/jobs/job-admin.js';
-import { kindNameOf, kindsOf, otherKind, withoutKind } from '../../core/contracts/job-kinds.js';
+import {
+  coversResult,
+  inheritsResult,
+  kindNameOf,
+  kindsOf,
+  otherKind,
+  withoutKind,
+} from '../../core/contracts/job-kinds.js';
 import type { StoredJob, EngineQueue } from '../../core/port/job-store.js';
 import type { CallOrder } from '../call-order.js';
 import type { FailureRecords } from '../failure-records.js';
@@ -55,8 +62,11 @@ export class StoredJobOperations implements JobOperations {
     if (job === undefined) throw jobNotFound(name, id, keepFinishedMs, keepFinishedCount);
     if (job.state === 'cancelled') throw jobCancelled(name, id);
     if (job.state === 'failed') throw jobFailed(name, id, job.error ?? { code: 'HANDLER_FAILED', text: '' });
-    if (codec !== undefined && job.kind !== kindNameOf(this.queue))
+    if (codec !== undefined && !coversResult(this.queue, job.kind)) {
+      // A kind that declares no result can wait for any job.
+      if (inheritsResult(this.queue)) return undefined;
       throw new TrunklineError('MISUSE', otherKind(this.queue, job.kind));
+    }
     if (codec === undefined || job.result === undefined || job.result.length === 0) return undefined;
     const position = { channel: name, partition: 0, offset: job.offset, timestampMs: job.finishedAtMs };
     return await decodePayload(codec, { ...position, ...decodeResult(name, job.result), key: null, attempt: 1 }, deps);

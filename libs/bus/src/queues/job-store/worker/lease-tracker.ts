@@ -13,14 +13,14 @@ import { positionOf } from '../../../core/messages/log-position.js';
 import { type DeliveredMessage, headerText, type RunningJob } from '../../../core/messages/message.js';
 import { caught, errorMessage } from '../../../core/errors/thrown-value.js';
 import { JOB_ID_LENGTH_MAX } from '../../../core/options/tracking-options.js';
-import { EXPIRED, jobError, stateOutage, unstorableResult } from '../../job-errors.js';
+import { EXPIRED, jobError, stateOutage } from '../../job-errors.js';
 import type { AnyTrackedQueue } from '../../job-types.js';
 import type { AnyQueue, HandledKinds } from '../../queue-backend.js';
 import { DELAY_MS_MAX } from '../../../send/job-options.js';
 import type { PayloadEncoder } from '../../../send/payload-encoder.js';
 import type { StoreClock } from '../store-clock.js';
 import { encodeResult } from '../stored-result.js';
-import { progressText } from '../../job-results.js';
+import { InvalidValues } from '../../invalid-values.js';
 import { AttemptWriter } from '../../attempt-writer.js';
 import { LeasedJob } from './leased-job.js';
 
@@ -38,6 +38,7 @@ export interface QueueWorker extends Pick<BusContext, 'clock' | 'logger'> {
 /** Notes the outcome of each delivery on its lease. The settlement stores it, so tracking needs no write of its own. */
 export class LeaseTracker implements DeliveryTracker {
   readonly #tracked: AnyTrackedQueue | undefined;
+  readonly #invalid: InvalidValues;
   /** The jobs that the store may have given an id, although it did not confirm that. */
   readonly #maybeAdopted = new WeakSet<LeasedJob>();
 
@@ -48,6 +49,7 @@ export class LeaseTracker implements DeliveryTracker {
     private readonly worker?: QueueWorker,
   ) {
     this.#tracked = isTracked(queue) ? queue : undefined;
+    this.#invalid = new InvalidValues(worker?.logger);
   }
 
   admit(delivery: Delivery): true | Promise<boolean> {
@@ -69,7 +71,8 @@ export class LeaseTracker implements DeliveryTracker {
     }
     if (job.isRevoked) return false;
     const contract = this.worker?.kinds?.contractOf(job.kind) ?? this.queue;
-    const attempt = this.#tracked && this.worker && new LeasedAttempt(this.worker.clock, contract, job, message);
+    const attempt =
+      this.#tracked && this.worker && new LeasedAttempt(this.worker.clock, contract, job, message, this.#invalid);
     message.job = attempt;
     job.hasStarted = true;
     job.onRevoked = () => {
@@ -166,7 +169,7 @@ export class LeaseTracker implements DeliveryTracker {
     return true;
   }
 
-  #encode(contract: AnyQueue, result: unknown): Uint8Array | Promise<Uint8Array> | undefined {
+  #encode(contract: AnyQueue, result: unknown): Uint8Array | Promise<Uint8Array | undefined> | undefined {
     const { name } = contract;
     const codec = isTracked(contract) ? contract.result : undefined;
     if (codec === undefined || result === undefined) return undefined;
@@ -175,14 +178,15 @@ export class LeaseTracker implements DeliveryTracker {
     try {
       packed = this.encoder.pack(codec, name, result as never, headers);
     } catch (reason) {
-      throw unstorableResult(reason);
+      return this.#invalid.dropResult(contract, reason);
     }
     if (!isPromise(packed)) return encodeResult(packed, headers);
     return packed.then(
       (value) => encodeResult(value, headers),
       (reason: unknown) => {
         const isTooLarge = TrunklineError.from(reason).code === 'MESSAGE_TOO_LARGE';
-        throw isTooLarge ? unstorableResult(reason) : stateOutage(name, reason);
+        if (isTooLarge) return this.#invalid.dropResult(contract, reason);
+        throw stateOutage(name, reason);
       },
     );
   }
@@ -206,6 +210,7 @@ class LeasedAttempt implements RunningJob {
     private readonly contract: AnyQueue,
     private readonly job: LeasedJob,
     private readonly message: DeliveredMessage,
+    private readonly invalid: InvalidValues,
   ) {
     this.id = job.id ?? '';
     this.#checkpoint = job.checkpoint;
@@ -223,10 +228,11 @@ class LeasedAttempt implements RunningJob {
     return this.#writer().emit(item);
   }
 
-  /** Throws `MISUSE` for an invalid value. */
   progress(value: unknown): Promise<void> {
+    const text = this.invalid.progressText(this.contract.name, value);
+    if (text === undefined) return DONE;
     const isQueued = this.#unsent !== undefined;
-    this.#unsent = progressText(this.contract.name, value);
+    this.#unsent = text;
     if (!isQueued) this.storing = (this.storing ?? DONE).then(() => this.#send());
     return this.storing ?? DONE;
   }

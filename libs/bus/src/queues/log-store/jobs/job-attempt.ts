@@ -1,7 +1,7 @@
 import type { RunningJob } from '../../../core/messages/message.js';
 import { needsJobStore } from '../../../core/contracts/job-kinds.js';
 import type { AttemptWriter, WrittenJob } from '../../attempt-writer.js';
-import { progressText } from '../../job-results.js';
+import type { InvalidValues } from '../../invalid-values.js';
 import type { StateWriter } from './state-writer.js';
 import type { JobProgress } from '../../job-types.js';
 
@@ -31,6 +31,7 @@ export class JobAttempt implements RunningJob {
     readonly id: string,
     readonly enqueueId: string,
     readonly owner: string,
+    private readonly invalid: InvalidValues,
   ) {}
 
   saveCheckpoint(checkpoint: unknown): Promise<void> {
@@ -52,8 +53,10 @@ export class JobAttempt implements RunningJob {
   }
 
   async progress(value: unknown): Promise<void> {
+    const text = this.invalid.progressText(this.writer.queue, value);
+    if (text === undefined) return;
     // A copy, because the operation is serialized later.
-    const progress = JSON.parse(progressText(this.writer.queue, value)) as JobProgress;
+    const progress = JSON.parse(text) as JobProgress;
     try {
       await this.writer.writeProgress(['progress', this.id, this.enqueueId, this.owner, progress]);
     } catch {

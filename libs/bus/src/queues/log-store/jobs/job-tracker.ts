@@ -9,7 +9,8 @@ import { RetryLater, TrunklineError } from '../../../core/errors/error.js';
 import { HEADER, headerNumber } from '../../../core/messages/headers.js';
 import { positionOf } from '../../../core/messages/log-position.js';
 import { type DeliveredMessage, headerText } from '../../../core/messages/message.js';
-import { EXPIRED, OUTAGE_RETRY_MS, jobError, stateOutage, unstorableResult } from '../../job-errors.js';
+import { EXPIRED, OUTAGE_RETRY_MS, jobError, stateOutage } from '../../job-errors.js';
+import type { InvalidValues } from '../../invalid-values.js';
 import type { PayloadEncoder } from '../../../send/payload-encoder.js';
 import { AttemptWriter } from '../../attempt-writer.js';
 import type { HandledKinds } from '../../queue-backend.js';
@@ -57,6 +58,7 @@ export class JobTracker implements DeliveryTracker {
     private readonly sender: Pick<JobSender, 'isUncommitted'>,
     private readonly encoder: PayloadEncoder,
     private readonly clock: Clock,
+    private readonly invalid: InvalidValues,
     private readonly outputs?: AttemptOutputs,
     private readonly kinds?: HandledKinds,
   ) {
@@ -87,7 +89,7 @@ export class JobTracker implements DeliveryTracker {
     const { delivery } = message;
     const { id, enqueueId } = this.#referenceOf(delivery);
     const { reader } = this;
-    const attempt = new JobAttempt(this.writer, id, enqueueId, this.writer.token());
+    const attempt = new JobAttempt(this.writer, id, enqueueId, this.writer.token(), this.invalid);
     const position = positionOf(delivery);
     // Its `start` would discard a successor whose predecessor has committed, but still has the id.
     if (reportsCommit(delivery) && (await this.#reportingOutage(() => this.commits.precedes(id, enqueueId)))) {
@@ -242,14 +244,16 @@ export class JobTracker implements DeliveryTracker {
   }
 
   #storeResult({ id, enqueueId, owner, result }: JobAttempt, delivery: Delivery): StoredResult | Promise<StoredResult> {
-    const { name, result: codec } = this.#contractOf(delivery);
+    const contract = this.#contractOf(delivery);
+    const { name, result: codec } = contract;
     if (codec === undefined || result === undefined) return null;
     const headers = new Map<string, Uint8Array>();
     let packed: Uint8Array | Promise<Uint8Array>;
     try {
       packed = this.encoder.pack(codec, name, result as never, headers);
     } catch (reason) {
-      throw unstorableResult(reason);
+      this.invalid.dropResult(contract, reason);
+      return null;
     }
     // The state log has no field for a kind, and the job store needs it to decode an imported result.
     const kind = delivery.headers.get(JOB_HEADER.kind);
@@ -261,9 +265,9 @@ export class JobTracker implements DeliveryTracker {
       .then(
         () => ({ attachment: owner }),
         (reason: unknown) => {
-          throw TrunklineError.from(reason).code === 'MESSAGE_TOO_LARGE'
-            ? unstorableResult(reason)
-            : this.#outage(reason);
+          if (TrunklineError.from(reason).code !== 'MESSAGE_TOO_LARGE') throw this.#outage(reason);
+          this.invalid.dropResult(contract, reason);
+          return null;
         },
       );
   }

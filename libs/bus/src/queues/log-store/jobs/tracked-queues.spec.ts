@@ -325,9 +325,4 @@ it('rejects invalid input', async () => {
   await expect(enqueue({ ifExists: 'merge' })).rejects.toThrow(`'skip', 'replace' or 'after'`);
   await expect(enqueue({ dedupeId: 'a', dedupeMs: 1 })).rejects.toThrow('dedupeMs on a tracked queue');
   await expect(bus.jobs(Reports).list({ state: 'done' as never })).rejects.toThrow('state must be one of');
-  bus.work(Reports, async (_, message) => String(await message.progress('x'.repeat(2_000))), {
-    retry: { attempts: 1 },
-  });
-  await settled(bus.enqueue(Reports, 'a', { id: 'a' }));
-  await expect(settled(bus.job(Reports, 'a').result())).rejects.toThrow('progress must be');
 });

@@ -13,6 +13,7 @@ import type { PayloadEncoder } from '../../../send/payload-encoder.js';
 import { type Sender, transactionOf } from '../../../send/sender.js';
 import { CallOrder } from '../../call-order.js';
 import type { FailureRecords } from '../../failure-records.js';
+import { InvalidValues } from '../../invalid-values.js';
 import type { AttemptOutputs } from './job-attempt.js';
 import { LoggedJob } from './job-handle.js';
 import { countJobs, listJobs, listJobsByAge } from './job-queries.js';
@@ -59,7 +60,8 @@ export class TrackedQueues {
 
   createTracker(queue: AnyTrackedQueue, outputs?: AttemptOutputs, kinds?: HandledKinds): JobTracker {
     const { writer, reader, sender } = this.#stateOf(queue);
-    return new JobTracker(queue, writer, reader, sender, this.deps.encoder, this.deps.clock, outputs, kinds);
+    const { encoder, clock, logger } = this.deps;
+    return new JobTracker(queue, writer, reader, sender, encoder, clock, new InvalidValues(logger), outputs, kinds);
   }
 
   job(queue: AnyTrackedQueue, id: string): JobOperations {

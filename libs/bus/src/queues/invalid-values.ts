@@ -1,0 +1,40 @@
+import { JOB_LIMITS } from '@trunkline/jobs';
+import type { Logger } from '@trunkline/kernel';
+import type { Contract } from '../core/contracts/contract-types.js';
+import { inheritsResult, labelOf } from '../core/contracts/job-kinds.js';
+import { Reject } from '../core/errors/error.js';
+import { errorMessage } from '../core/errors/thrown-value.js';
+
+/** Decides about the progress and results of one worker that cannot be stored. It warns once of each problem. */
+export class InvalidValues {
+  readonly #reported = new Set<string>();
+
+  constructor(private readonly logger: Logger | undefined) {}
+
+  /** A job's progress as JSON. Undefined for a value that is not JSON or is too long, which is not worth failing for. */
+  progressText(queue: string, value: unknown): string | undefined {
+    let text: string | undefined;
+    try {
+      text = JSON.stringify(value);
+    } catch {
+      // Reported below.
+    }
+    if (text !== undefined && text !== 'null' && text.length <= JOB_LIMITS.progressLengthMax) return text;
+    const expected = `a finite number, a string or an object, of at most ${JOB_LIMITS.progressLengthMax} characters as JSON`;
+    this.#warn(`work ${queue}: a progress value is ignored`, `progress must be ${expected}`);
+    return undefined;
+  }
+
+  /** Throws `Reject`, unless the job's kind only inherits its codec: its handler may return a value by accident. */
+  dropResult(contract: Contract, reason: unknown): undefined {
+    const problem = `the job's result cannot be stored: ${errorMessage(reason)}`;
+    if (!inheritsResult(contract)) throw new Reject(problem, { cause: reason });
+    this.#warn(`work ${labelOf(contract)}: a result is dropped`, `${problem}; give the kind its own result codec`);
+  }
+
+  #warn(subject: string, detail: string): void {
+    if (this.#reported.has(subject)) return;
+    this.#reported.add(subject);
+    this.logger?.warn(`${subject}: ${detail}`);
+  }
+}
