@@ -27,7 +27,7 @@ export const SLOW_SPECS = [
   'libs/schema-registry/src/schema-registry',
   'test/examples/teams',
   'test/conformance/embedded',
-  'test/integration/!(nest-embedded)',
+  'test/integration/!(nest-embedded|bullmq-rows)',
   'test/simulation/{calls-cut,client-cut,client-cut-recovery,corpus,elections-after-crashes,idle-process}',
   'test/simulation/{silent-faults,transactions-after-power-failure}',
   'test/wire/{admin-configs,relay}',
