@@ -148,4 +148,25 @@ describeUnless(whyLeftOut('redis-server'), 'the features of the job store on Red
         .filter((key) => !key.startsWith(`tl:{${CHANNEL}/0}`)),
     ).toEqual([]);
   });
+
+  it('keeps earlier failed jobs by their own retention, and calls no hooks until another feature is used', async () => {
+    const server = await fixture.server();
+    const { engine, queue, join } = await openQueue(server);
+    const countValues = "return #cmsgpack.unpack(redis.call('GET', KEYS[1]))";
+    const isDormant = () => Number(server.cli('eval', countValues, '1', keyOf('jobs:state'))) === 18;
+    const worker = await join();
+    await engine.publish([job('bad', { id: 'bad' })]);
+    const { jobs } = await worker.claim({ count: 1, bytes: 1e6, perKeyMax: 1 }, NOW);
+    await worker.settle([{ ...leaseOf(jobs[0]!), kind: 'fail', error: { code: 'REJECTED', text: '' } }]);
+    await join({ retention: { keepFinishedMs: 0, keepFinishedCount: 0, failed: { keepMs: 1e9, keepCount: 1 } } });
+    expect({ job: await queue.lookup('bad'), isDormant: isDormant() }).toMatchObject({
+      job: { state: 'failed' },
+      isDormant: true,
+    });
+    await engine.publish([job('member', { set: 's' })]);
+    expect({ job: await queue.lookup('bad'), isDormant: isDormant() }).toMatchObject({
+      job: { state: 'failed' },
+      isDormant: false,
+    });
+  });
 });

@@ -68,7 +68,8 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
   const queue = (await engine.capabilities.jobs!.open({ channel, isWork: true }))!;
   const revoked = { store: [] as number[], model: [] as number[] };
   const machine = new JobMachine({ listener: { revoked: (_, token) => revoked.model.push(token) } });
-  const retention = { keepFinishedMs: oneOf([5_000, 1e9]), keepFinishedCount: oneOf([0, 3, 20, 1_000]) };
+  const failed = seed % 3 === 0 ? undefined : { keepMs: 5_000, keepCount: 20 };
+  const retention = { failed, keepFinishedMs: oneOf([5_000, 1e9]), keepFinishedCount: oneOf([0, 3, 20, 1_000]) };
   machine.setRetention(retention);
   const worker = await queue.join({ retention, onRevoked: (_, token) => revoked.store.push(token) });
   const { leaseMs } = worker;
@@ -155,8 +156,8 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
 
   const attempt = (_: unknown, index: number) => ({ attempt: index, startedAtMs: 1.5, failedAtMs: 2, error: error() });
   const hasFinishedJobs = () => {
-    const { completed, failed, cancelled } = machine.stats(now()).counts;
-    return completed + failed + cancelled > 0;
+    const { counts } = machine.stats(now());
+    return counts.completed + counts.failed + counts.cancelled > 0;
   };
   const history = () => ({
     state: oneOf([undefined, undefined, 'completed', 'failed', 'cancelled']),

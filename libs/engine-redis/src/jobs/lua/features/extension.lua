@@ -3,6 +3,7 @@
 local state = require('lib.partition').state
 
 local counters = state.extension
+  or state.dormant and cmsgpack.unpack(state.dormant)
   or {
     internal_jobs = 0,
     internal_leases = 0,
@@ -15,7 +16,14 @@ local counters = state.extension
   }
 
 -- From now on, the core passes its events on to hooks.lua.
-local function use() state.extension = counters end
+local function use()
+  state.extension, state.dormant = counters, nil
+end
+
+-- Undoes `use`, if that was only for the retention of failed jobs. See lib/partition.lua.
+local function make_dormant()
+  state.extension, state.dormant = nil, counters.failed and cmsgpack.pack(counters, true)
+end
 
 -- A limit's wait counts from now, so a step of the clock must be noticed: see clock_steps.lua.
 local function note_wait()
@@ -30,4 +38,4 @@ local function with(values, name, value)
   return values
 end
 
-return { counters = counters, use = use, note_wait = note_wait, with = with }
+return { counters = counters, use = use, make_dormant = make_dormant, note_wait = note_wait, with = with }

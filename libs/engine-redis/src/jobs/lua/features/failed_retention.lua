@@ -14,6 +14,9 @@ local ext = extension.counters
 local now = storage.now
 local state = require('lib.partition').state
 
+-- Enough for the default retention.
+local IMMEDIATE_REFILE_STEPS = 11
+
 local failed_retention = {}
 
 local function failed_member(job) return struct.pack('>c1dd', 'F', job.turn, job.seq) end
@@ -25,7 +28,7 @@ function failed_retention.retain_failed(job)
 end
 
 function failed_retention.unlist(job)
-  if job.state == states.FAILED and state.extension then pending.members[failed_member(job)] = false end
+  if job.state == states.FAILED then pending.members[failed_member(job)] = false end
 end
 
 function failed_retention.forget_failed()
@@ -36,9 +39,16 @@ end
 function failed_retention.configure(keep_ms, keep_count)
   local before = ext.failed or {}
   if before[1] == keep_ms and before[2] == keep_count then return end
+  local has_other_uses = state.extension ~= nil
   extension.use()
   if not (before[1] and keep_ms) then ext.refile_after = keep_ms and 'f' or 'F' end
   ext.failed, state.forget_at = keep_ms and { keep_ms, keep_count }, now
+  if has_other_uses then return end
+  -- After this request, nothing would show that the extension has no other use.
+  for _ = 1, IMMEDIATE_REFILE_STEPS do
+    if ext.refile_after then failed_retention.refile() end
+  end
+  if not ext.refile_after then extension.make_dormant() end
 end
 
 -- Moves failed jobs to the list that the retention requires, as many as one step allows.

@@ -11,9 +11,22 @@ local INDEX_MARK = '~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~
 -- The first byte of a MessagePack array of 16 values or more.
 local ARRAY_16 = 220
 
-local function decode_state(stored)
+-- Most tracked queues use the extension only for the retention of failed jobs. It is then dormant: it stays encoded, and
+-- the core calls no hooks. An 18th value marks that. Earlier releases read the extension as usual, and drop the mark.
+local DORMANT_HEAD, CORE_VALUES = '\220\0\18', 16
+
+local function decode_dormant(stored, rest_at, ...) return { ... }, string.sub(stored, rest_at + 1) end
+
+local function decode_values(stored)
+  if string.sub(stored, 1, 3) == DORMANT_HEAD then
+    return decode_dormant(stored, cmsgpack.unpack_limit(stored, CORE_VALUES, 3))
+  end
   -- Without the head of the array, the table is created at its final size.
-  local values = { cmsgpack.unpack(string.sub(stored, string.byte(stored) == ARRAY_16 and 4 or 2)) }
+  return { cmsgpack.unpack(string.sub(stored, string.byte(stored) == ARRAY_16 and 4 or 2)) }
+end
+
+local function decode_state(stored)
+  local values, dormant = decode_values(stored)
   return {
     cursor = values[1], -- The last seq that was indexed.
     counts = values[2], -- The number of jobs in each state.
@@ -32,6 +45,7 @@ local function decode_state(stored)
     purged_token = values[15], -- The last token at the latest purge. Absent before one.
     recent = values[16], -- The directory of the cached batches, if any.
     extension = values[17], -- See features/extension.lua. Absent until the partition has used a feature.
+    dormant = dormant, -- In place of `extension`: its bytes and those of the mark.
   }
 end
 
@@ -98,6 +112,7 @@ local function write_state()
     state.recent or false,
     state.extension,
   })
+  if state.dormant then packed = DORMANT_HEAD .. string.sub(packed, 4) .. state.dormant end
   if packed ~= stored_state then storage.write('SET', storage.state_key, packed) end
   if packed ~= stored_copy then pending.fields[constants.STATE_COPY] = packed end
   stored_state, stored_copy = packed, packed

@@ -29,7 +29,7 @@ end
 
 -- By how many jobs the list of finished ones exceeds its limit.
 local function count_excess()
-  local counts, keeps_failed = state.counts, state.extension and state.extension.failed
+  local counts, keeps_failed = state.counts, state.dormant or state.extension and state.extension.failed
   return counts[states.COMPLETED]
     + counts[states.CANCELLED]
     + (keeps_failed and 0 or counts[states.FAILED])
@@ -42,7 +42,9 @@ local function forget_finished()
   if ext and ext.refile_after then return features.failed_retention.refile() end
   if excess <= 0 and state.forget_at > now then return end
   state.forget_at = require('lib.retention').forget_from('f', state.keep_ms, excess)
-  if ext and ext.failed then features.failed_retention.forget_failed() end
+  if state.counts[states.FAILED] > 0 and (state.dormant or ext and ext.failed) then
+    features.failed_retention.forget_failed()
+  end
   commit()
 end
 

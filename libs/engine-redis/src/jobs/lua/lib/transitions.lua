@@ -96,7 +96,7 @@ local function drop(job)
       fields['i' .. ids[at]], members['n' .. ids[at]] = false, false
     end
     pending.members[spans.finished_member(job)] = false
-    if job.state == states.FAILED and state.extension then features.failed_retention.unlist(job) end
+    if job.state == states.FAILED and (state.extension or state.dormant) then features.failed_retention.unlist(job) end
   end
   if job.token == 0 and not extra.is_awaited and not extra.has_large_result then
     if extra.output or extra.checkpoint_bytes then features.output.remove(job) end
@@ -131,7 +131,7 @@ end
 -- Keeps a finished job until the retention drops it.
 local function retain(job)
   job.turn = partition.next_turns(records.size_of(job))
-  if job.state == states.FAILED and state.extension and state.extension.failed then
+  if job.state == states.FAILED and (state.dormant or state.extension and state.extension.failed) then
     return features.failed_retention.retain_failed(job)
   end
   pending.members[spans.finished_member(job)], state.forget_at =
