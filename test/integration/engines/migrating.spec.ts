@@ -16,7 +16,7 @@ import {
   Transport,
 } from '@nestjs/microservices';
 import { itUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
-import { Queue, UnrecoverableError, Worker } from 'bullmq';
+import { Queue, UnrecoverableError } from 'bullmq';
 import { lastValueFrom } from 'rxjs';
 import * as trunkline from 'trunkline';
 import { EmbeddedBroker } from 'trunkline/embedded';
@@ -168,32 +168,6 @@ itUnless(noRedis, 'from BullMQ: each user gets one mail', async () => {
     await Promise.allSettled(jobs.map((job) => job.result({ timeoutMs: WAIT_MS })));
     expect({ delayed: counts.delayed, attempts, failed: (await bus.jobs(SendMail).counts()).failed }).toEqual(expected);
   }
-});
-
-itUnless(noRedis, 'from BullMQ: saveCheckpoint, like updateData, reaches the next attempt', async () => {
-  const { port, url } = opened(await startRedis());
-  const steps = { bull: [] as number[], trunkline: [] as number[] };
-  const run = async (seen: number[], step: number, save: (next: number) => Promise<void>): Promise<void> => {
-    await save(step + 1);
-    seen.push(step);
-    if (step === 0) throw new Error('interrupted');
-  };
-  const connection = { host, port };
-  opened(
-    new Worker('steps', (job) => run(steps.bull, job.data.step, (step) => job.updateData({ step })), { connection }),
-  );
-  await opened(new Queue('steps', { connection })).add('run', { step: 0 }, { attempts: 2 });
-
-  const Steps = queue('steps', json<string>(), { tracked: true });
-  const bus = (await boot({ imports: [TrunklineModule.forRoot({ service: 'steps', engine: redis({ url }) })] })).get(
-    Bus,
-  );
-  bus.work(Steps, (_, message) =>
-    run(steps.trunkline, Number(message.checkpoint ?? 0), (step) => message.saveCheckpoint(step)),
-  );
-  await bus.enqueue(Steps, 'run');
-  await until('both have run twice', () => steps.bull.length + steps.trunkline.length === 4, WAIT_MS);
-  expect(steps).toEqual({ bull: [0, 1], trunkline: [0, 1] });
 });
 
 async function placeOrders(sample: string, scope: object, module: () => DynamicModule) {

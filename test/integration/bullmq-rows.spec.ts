@@ -1,0 +1,21 @@
+// test/integration/engines/bullmq-oracle.slow.spec.ts runs these scenarios.
+import { readFileSync } from 'node:fs';
+import { expect, it } from '@jest/globals';
+import { SCENARIOS } from './engines/bullmq-oracle/index.js';
+
+const section = readFileSync('docs/migrating.md', 'utf8')
+  .split(/^## /m)
+  .find((each) => each.startsWith('From BullMQ'))!;
+const rows = [...section.matchAll(/^\| (?!BullMQ \|)(.+?) \| (.+) \|$/gm)].map(([, row, advice]) => ({ row, advice }));
+
+it("each row of the guide's BullMQ tables has one scenario", () => {
+  expect(rows.map(({ row }) => row)).toEqual(SCENARIOS.map(({ row }) => row));
+});
+
+it('each difference that a scenario observes is stated in its row', () => {
+  const unstated = SCENARIOS.flatMap(({ row, differs = {} }) => {
+    const advice = rows.find((each) => each.row === row)?.advice ?? '';
+    return Object.values(differs).flatMap(({ stated }) => (advice.includes(stated) ? [] : { row, stated }));
+  });
+  expect(unstated).toEqual([]);
+});
