@@ -11,6 +11,8 @@ if (major < 20 || (major === 20 && minor < 19)) {
   process.stderr.write('trunkline-broker: the program is not built; run "npm run build" in the checkout\n');
   process.exitCode = 1;
 } else {
+  // Each log that is being synced takes a thread. Node reads this when it first uses its pool.
+  process.env.UV_THREADPOOL_SIZE ||= '64';
   require('node:module').enableCompileCache?.(); // Keeps compiled code between starts, on Node 22 and newer.
   require(program).main();
 }

@@ -45,12 +45,14 @@ export interface DiskFile {
   write(at: number, chunks: readonly Uint8Array[]): Promise<void>;
   /**
    * A synchronous `write`. For a small write into the page cache it is much cheaper than the round trip to the thread
-   * pool. Use it for up to about 256 KB, and `write` for more.
+   * pool, but a stalled disk then stalls the process. Use `write` for more than about 256 KB.
    */
   writeNow(at: number, chunks: readonly Uint8Array[]): void;
   /** Truncates the file to `size` bytes, or extends it with zeros. */
   truncate(size: number): Promise<void>;
   /** Makes the content durable (fdatasync). */
   sync(): Promise<void>;
+  /** A `write` and then a `sync`, in fewer operations. A disk that has no such shortcut omits the method. */
+  writeAndSync?(at: number, chunks: readonly Uint8Array[]): Promise<void>;
   close(): Promise<void>;
 }

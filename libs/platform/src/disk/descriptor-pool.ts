@@ -2,6 +2,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { systemCode } from '@trunkline/kernel';
 import { retryWhileBusy } from './busy-files.js';
+import { diskThreads } from './disk-threads.js';
 
 /** Starts one system call on a descriptor, and reports its result as Node's callbacks do. */
 export type Operation<T> = (fd: number, done: (error: Error | null, result: T) => void) => void;
@@ -12,6 +13,8 @@ export interface PooledFile {
   /** Where the file may be already, while a rename is in flight. */
   nextPath: string | undefined;
   fd: number | undefined;
+  /** A second descriptor, whose writes return once they are durable. It is closed with the first. */
+  syncingFd: number | undefined;
   /** Operations that are queued or running. */
   pending: number;
   /** Operations that are running. */
@@ -40,8 +43,8 @@ export class DescriptorPool {
   readonly #waiting = new Set<() => void>();
   readonly #runningMax: number;
   #running = 0;
-  /** Descriptors of `exclusive` work, which are not in `#open`. */
-  #temporary = 0;
+  /** Descriptors of `exclusive` work and syncing ones, which are not in `#open`. */
+  #others = 0;
 
   constructor(private readonly descriptorsMax: number) {
     this.#runningMax = Math.max(1, Math.floor(descriptorsMax / 2));
@@ -54,6 +57,7 @@ export class DescriptorPool {
         path: path.resolve(name),
         nextPath: undefined,
         fd: await openDescriptor(name, fs.constants.O_RDWR | fs.constants.O_CREAT),
+        syncingFd: undefined,
         pending: 0,
         running: 0,
         wasUsed: true,
@@ -67,15 +71,32 @@ export class DescriptorPool {
     });
   }
 
+  /**
+   * Gives the file a `syncingFd` if descriptors are plentiful. Only on Linux is `O_DSYNC` as strong as a sync: on macOS
+   * it does not flush the drive's cache. Never rejects, because the file works without one.
+   */
+  async openSyncing(file: PooledFile): Promise<void> {
+    if (process.platform !== 'linux' || this.#open.size + this.#others >= this.descriptorsMax / 2) return;
+    this.#others += 1;
+    const opening = this.run<void>(file, (fd, done) => {
+      // Unlike its path, this name follows the file through renames.
+      fs.open(`/proc/self/fd/${fd}`, fs.constants.O_WRONLY | fs.constants.O_DSYNC, (error, syncingFd) => {
+        if (!error) file.syncingFd = syncingFd;
+        done(error);
+      });
+    });
+    await opening.catch(() => (this.#others -= 1));
+  }
+
   /** Runs work that opens one descriptor of its own. */
   async exclusive<T>(work: () => Promise<T>): Promise<T> {
     await new Promise<void>((resolve) => this.#whenFree(resolve));
-    this.#temporary += 1;
+    this.#others += 1;
     try {
       this.#closeIdle(this.descriptorsMax);
       return await work();
     } finally {
-      this.#temporary -= 1;
+      this.#others -= 1;
       this.#finished();
     }
   }
@@ -120,14 +141,12 @@ export class DescriptorPool {
     this.#unindex(file);
     if (fd === undefined) return;
     this.#open.delete(file);
-    this.#temporary += 1;
-    await new Promise<void>((resolve, reject) => {
-      fs.close(fd, (error) => {
-        this.#temporary -= 1;
-        if (error) reject(error);
-        else resolve();
-      });
-    });
+    this.#others += 1;
+    const closing = [fd, ...(file.syncingFd === undefined ? [] : [file.syncingFd])];
+    file.syncingFd = undefined;
+    await Promise.all(
+      closing.map((one) => diskThreads.run(() => closeDescriptor(one)).finally(() => (this.#others -= 1))),
+    );
   }
 
   /** Renames a file or a directory, and updates the paths of the files that move. */
@@ -138,7 +157,7 @@ export class DescriptorPool {
     for (const file of moving) file.nextPath = target + file.path.slice(source.length);
     try {
       await retryWhileBusy(
-        () => fs.promises.rename(from, to),
+        () => diskThreads.run(() => fs.promises.rename(from, to)),
         () => [...this.#open].some((file) => file.path === target),
       );
       for (const file of moving) {
@@ -164,11 +183,12 @@ export class DescriptorPool {
   #whenFree(start: () => void): void {
     if (this.#running >= this.#runningMax) return void this.#waiting.add(start);
     this.#running += 1;
-    start();
+    diskThreads.acquire(start);
   }
 
   #finished(): void {
     this.#running -= 1;
+    diskThreads.release();
     if (this.#waiting.size === 0) return;
     const [next] = this.#waiting;
     this.#waiting.delete(next!);
@@ -192,7 +212,7 @@ export class DescriptorPool {
   #closeIdle(count: number): void {
     let visitsLeft = 2 * this.#open.size;
     for (const file of this.#open) {
-      if (this.#open.size + this.#temporary <= count || visitsLeft-- === 0) return;
+      if (this.#open.size + this.#others <= count || visitsLeft-- === 0) return;
       this.#open.delete(file);
       if (file.wasUsed || file.running > 0 || file.isUnlinked) {
         file.wasUsed = false;
@@ -202,6 +222,11 @@ export class DescriptorPool {
       const fd = file.fd!;
       file.fd = undefined;
       fs.closeSync(fd);
+      if (file.syncingFd === undefined) continue;
+      const { syncingFd } = file;
+      file.syncingFd = undefined;
+      this.#others -= 1;
+      fs.closeSync(syncingFd);
     }
   }
 
@@ -221,6 +246,12 @@ export class DescriptorPool {
 
 function* selfAndAncestors(name: string): Generator<string> {
   for (let at = name; at !== path.dirname(at); at = path.dirname(at)) yield at;
+}
+
+function closeDescriptor(fd: number): Promise<void> {
+  return new Promise((resolve, reject) => {
+    fs.close(fd, (error) => (error ? reject(error) : resolve()));
+  });
 }
 
 /** `fs.open` as a promise. */

@@ -3,15 +3,18 @@ import path from 'node:path';
 import { byteLength, type Disk, type DiskFile, SerialQueue, systemCode } from '@trunkline/kernel';
 import { retryWhileBusy } from './busy-files.js';
 import { DescriptorPool, type Operation, openDescriptor, type PooledFile } from './descriptor-pool.js';
+import { diskThreads } from './disk-threads.js';
 import { takeLock } from '../lock/take-lock.js';
 
 /**
- * A sync of this many bytes occupies one of libuv's four threads for a long time, up to seconds for a full segment.
+ * A sync of this many bytes occupies a thread of Node's pool for a long time, up to seconds for a full segment.
  * Evenly loaded partitions roll together, so such syncs run one at a time to leave threads for reads and writes.
  */
 const LONG_SYNC_BYTES = 32 * 1024 * 1024;
 const LONG_SYNCS_MAX = 1_000_000;
 const longSyncs = new SerialQueue('long syncs', LONG_SYNCS_MAX);
+/** A file gets a second descriptor once it has been written and synced this often, so that quiet logs need only one. */
+const BUSY_FILE_WRITES = 16;
 
 /** A write made no progress and reported no error. */
 class ShortWrite extends Error {
@@ -23,6 +26,10 @@ class NodeDiskFile implements DiskFile {
   readonly #pool: DescriptorPool;
   readonly #file: PooledFile;
   #unsyncedBytes = 0;
+  /** Counts the finished writes and truncations. It starts at 1, because an earlier process may have left some. */
+  #changes = 1;
+  #syncedChanges = 0;
+  #syncedWrites = 0;
   #longSync: Promise<void> | undefined;
   #closed = false;
 
@@ -65,21 +72,36 @@ class NodeDiskFile implements DiskFile {
     let done = 0;
     let rest = chunks;
     while (done < total) {
-      const count = await this.#writeOnce(at + done, rest);
+      const count = await this.#change<number>((fd, finish) => writeChunks(fd, at + done, rest, finish));
       done += count;
       if (done < total) rest = this.#remaining(rest, count);
     }
   }
 
-  #writeOnce(at: number, chunks: readonly Uint8Array[]): Promise<number> {
-    return this.#run((fd, done) => {
-      if (chunks.length === 1) fs.write(fd, chunks[0]!, 0, chunks[0]!.byteLength, at, done);
-      else fs.writev(fd, chunks, at, done);
-    });
+  async writeAndSync(at: number, chunks: readonly Uint8Array[]): Promise<void> {
+    const file = this.#file;
+    if (++this.#syncedWrites === BUSY_FILE_WRITES) await this.#pool.openSyncing(file);
+    // Such a write syncs only its own bytes, so all others must be durable already.
+    if (file.syncingFd !== undefined && this.#syncedChanges === this.#changes) {
+      const count = await this.#run<number>((_fd, done) => {
+        if (file.syncingFd === undefined)
+          queueMicrotask(() => done(null, 0)); // It was closed while this waited.
+        else writeChunks(file.syncingFd, at, [chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)], done);
+      });
+      if (count === byteLength(chunks)) return;
+      // Node hides the error of a partial write. It may be that of a sync, so every byte is written again.
+    }
+    await this.write(at, chunks);
+    await this.sync();
+  }
+
+  #change<T>(operation: Operation<T>): Promise<T> {
+    return this.#run(operation).finally(() => (this.#changes += 1));
   }
 
   writeNow(at: number, chunks: readonly Uint8Array[]): void {
     const fd = this.#pool.descriptorOf(this.#file);
+    this.#changes += 1;
     const total = byteLength(chunks);
     this.#unsyncedBytes += total;
     let done = 0;
@@ -105,7 +127,7 @@ class NodeDiskFile implements DiskFile {
   }
 
   truncate(size: number): Promise<void> {
-    return this.#run<void>((fd, done) => fs.ftruncate(fd, size, done));
+    return this.#change<void>((fd, done) => fs.ftruncate(fd, size, done));
   }
 
   sync(): Promise<void> {
@@ -114,9 +136,11 @@ class NodeDiskFile implements DiskFile {
     return this.#longSync;
   }
 
-  #syncNow(): Promise<void> {
+  async #syncNow(): Promise<void> {
+    const changes = this.#changes;
     this.#unsyncedBytes = 0;
-    return this.#run<void>((fd, done) => fs.fdatasync(fd, done));
+    await this.#run<void>((fd, done) => fs.fdatasync(fd, done));
+    this.#syncedChanges = changes;
   }
 
   async close(): Promise<void> {
@@ -161,7 +185,7 @@ export class NodeDisk implements Disk {
   }
 
   async list(dir: string): Promise<readonly string[]> {
-    return (await fs.promises.readdir(dir)).toSorted();
+    return (await diskThreads.run(() => fs.promises.readdir(dir))).toSorted();
   }
 
   async makeDir(dir: string): Promise<void> {
@@ -175,12 +199,12 @@ export class NodeDisk implements Disk {
   /** Creates a directory unless it exists. Returns false if its parent is missing. */
   async #tryMakeDir(dir: string): Promise<boolean> {
     try {
-      await fs.promises.mkdir(dir);
+      await diskThreads.run(() => fs.promises.mkdir(dir));
       return true;
     } catch (error) {
       const code = systemCode(error);
       if (code === 'ENOENT' && path.dirname(dir) !== dir) return false;
-      if (code !== 'EEXIST' || !(await fs.promises.stat(dir)).isDirectory()) throw error;
+      if (code !== 'EEXIST' || !(await diskThreads.run(() => fs.promises.stat(dir))).isDirectory()) throw error;
       return true;
     }
   }
@@ -191,7 +215,7 @@ export class NodeDisk implements Disk {
 
   async remove(name: string): Promise<void> {
     this.#pool.keepOpen(name);
-    await retryWhileBusy(() => fs.promises.rm(name, { recursive: true, force: true }));
+    await retryWhileBusy(() => removeTree(name));
   }
 
   syncDir(dir: string): Promise<void> {
@@ -211,13 +235,33 @@ export class NodeDisk implements Disk {
   }
 
   async space(dir: string): Promise<{ readonly freeBytes: number; readonly totalBytes: number }> {
-    const stats = await fs.promises.statfs(dir);
+    const stats = await diskThreads.run(() => fs.promises.statfs(dir));
     return { freeBytes: stats.bavail * stats.bsize, totalBytes: stats.blocks * stats.bsize };
   }
 
   async lock(name: string): Promise<{ release(): Promise<void> }> {
     return takeLock(name);
   }
+}
+
+function writeChunks(
+  fd: number,
+  at: number,
+  chunks: readonly Uint8Array[],
+  done: (error: Error | null, count: number) => void,
+): void {
+  if (chunks.length === 1) fs.write(fd, chunks[0]!, 0, chunks[0]!.byteLength, at, done);
+  else fs.writev(fd, chunks, at, done);
+}
+
+/** Node's recursive removal takes a thread for every entry of a directory, so this empties the directory first. */
+async function removeTree(name: string): Promise<void> {
+  const listing = diskThreads.run(async () =>
+    (await fs.promises.lstat(name)).isDirectory() ? fs.promises.readdir(name) : [],
+  );
+  // The removal reports any error that matters.
+  for (const entry of await listing.catch(() => [])) await removeTree(path.join(name, entry));
+  await diskThreads.run(() => fs.promises.rm(name, { recursive: true, force: true }));
 }
 
 function settle(start: (callback: (error: Error | null) => void) => void): Promise<void> {
