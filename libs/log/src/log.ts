@@ -216,6 +216,8 @@ export interface LogConfig {
   readonly messageBytesMax: number;
   /** trunkline.flush (topic), flush (broker) */
   readonly flush: FlushMode;
+  /** Whether writes that wait for no sync may block the event loop, which is faster. Default: true. */
+  readonly mayBlock?: boolean;
   /** flush.ms, for mode `interval` */
   readonly flushIntervalMs: number;
   /** producer.id.expiration.ms */

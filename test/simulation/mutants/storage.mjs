@@ -10,6 +10,11 @@ export const STORAGE = [
         find: 'for (const segment of segments) await segment.sync();',
         replace: 'segments.length = 0;',
       },
+      {
+        file: 'libs/log/src/segment/segment.ts',
+        find: '.then(() => file.sync())',
+        replace: '',
+      },
     ],
   },
   {

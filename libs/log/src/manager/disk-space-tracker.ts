@@ -27,6 +27,8 @@ const REFRESH_BYTES_MIN = 1024 * 1024;
  * deletions.
  */
 export class DiskSpaceTracker {
+  /** The size of the volume at the last check. */
+  totalBytes = 0;
   #measuredFreeBytes = Number.POSITIVE_INFINITY;
   #writtenBytes = 0;
   #writtenBytesAtRefresh = 0;
@@ -50,7 +52,8 @@ export class DiskSpaceTracker {
   async refresh(): Promise<void> {
     const { disk, dir, reserveBytes } = this.options;
     const before = this.#writtenBytes;
-    const { freeBytes } = await disk.space(dir);
+    const { freeBytes, totalBytes } = await disk.space(dir);
+    this.totalBytes = totalBytes;
     this.#measuredFreeBytes = freeBytes;
     this.#writtenBytesAtRefresh = before;
     // Other processes, such as other brokers, may write as much as these logs do, so check again well before the volume

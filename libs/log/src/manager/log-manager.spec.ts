@@ -223,7 +223,7 @@ describe('the log manager', () => {
       override async open(path: string): Promise<DiskFile> {
         const file = await super.open(path);
         if (path.includes('orders-0/') && path.endsWith('.log')) {
-          file.writeNow = () => {
+          file.write = async () => {
             throw Object.assign(new Error('no space left'), { code: 'ENOSPC' });
           };
         }

@@ -105,6 +105,10 @@ export class LogManager {
   get isFull(): boolean {
     return this.#diskSpace.isFull;
   }
+  /** The volume's space as of the latest check and the appends since. */
+  get knownSpace(): Readonly<Pick<DiskSpaceTracker, 'isFull' | 'freeBytes' | 'totalBytes'>> {
+    return this.#diskSpace;
+  }
 
   logs(): Iterable<PartitionLog> {
     return this.#logs.values();

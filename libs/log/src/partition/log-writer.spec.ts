@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import type { Disk, DiskFile, Epoch } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
@@ -7,6 +8,7 @@ import type { PartitionLog } from '../index.js';
 
 /** Counts the writes and syncs of segment files. */
 class CountingDisk extends GatedDisk {
+  /** The chunks of each synchronous write. */
   writes: number[] = [];
   syncs = 0;
   /** The duration of each synchronous write. */
@@ -56,7 +58,7 @@ const tick = (): Promise<void> => Promise.resolve();
 
 describe('appends', () => {
   it('in one tick are written together, small ones as one chunk', async () => {
-    const { log, disk } = await prepared();
+    const { log, disk } = await prepared(new CountingDisk(), 'os');
     for (let at = 0; at < 10; at++) append(log, `${at}`);
     expect(disk.writes).toEqual([]);
     await tick();
@@ -75,7 +77,7 @@ describe('appends', () => {
     append(log, 'b');
     append(log, 'c');
     await tick();
-    expect([log.durableEnd, ends, disk.writes.length]).toEqual([0, [], 1]);
+    expect([log.durableEnd, ends, disk.asyncWrites]).toEqual([0, [], 1]);
     expect(await recordsOf(log)).toEqual([]);
     disk.step();
     await until('a sync waits', () => disk.held === 1);
@@ -97,25 +99,39 @@ describe('appends', () => {
     disk.release();
     await until('log.durableEnd === 501', () => log.durableEnd === 501);
     expect(disk.syncs).toBe(2);
-    expect(disk.writes.length).toBe(2);
+    expect(disk.asyncWrites).toBe(2);
   });
 
-  it('above 64 KB are written during a sync, and wait for the next sync', async () => {
+  it('above 64 KB are written during the sync of a large write, and wait for the next sync', async () => {
     const { log, disk } = await prepared();
     disk.hold();
-    append(log, 'first');
+    append(log, 'x'.repeat(300_000));
     await until('a sync waits', () => disk.held === 1);
     append(log, 'x'.repeat(40_000));
-    await tick();
-    expect(disk.writes.length).toBe(1);
+    await setImmediate();
+    expect(disk.asyncWrites).toBe(1);
     append(log, 'x'.repeat(40_000));
-    await tick();
-    expect(disk.writes.length).toBe(2);
+    await setImmediate();
+    expect(disk.asyncWrites).toBe(2);
     disk.step();
     await until('the first sync ends, and the next waits', () => log.durableEnd > 0 && disk.held === 1);
     expect(log.durableEnd).toBe(1); // A sync does not cover writes made while it runs.
     disk.release();
     await log.flush();
+  });
+
+  it('that wait for a sync are never written on the event loop', async () => {
+    const { log, disk } = await prepared();
+    disk.hold();
+    for (const bytes of [300_000, 100_000, 10]) {
+      append(log, 'x'.repeat(bytes));
+      await setImmediate();
+    }
+    disk.release();
+    await until('all are durable', () => log.durableEnd === 3);
+    append(log, 'alone');
+    await until('it is durable', () => log.durableEnd === 4);
+    expect(disk).toMatchObject({ writes: [], asyncWrites: 4, syncs: 3 });
   });
 
   it('in mode os are durable in the same tick, without a sync', async () => {
@@ -200,6 +216,64 @@ describe('appends', () => {
     }).toThrow(/KAFKA_STORAGE_ERROR: the write queue is full: 13\d{7} bytes are waiting for the disk/);
     await log.abandon();
     disk.release();
+  });
+});
+
+describe('a queue’s journal', () => {
+  const settle = (log: PartitionLog) => log.appendAsLeader(batchOf(['settled'], { isControl: true }), 0 as Epoch);
+  const allDurable = (log: PartitionLog) => until('all is durable', () => log.durableEnd === log.endOffset);
+
+  /** A log in which a job has had to wait for the sync of a settlement, and another settlement is queued. */
+  async function lingering() {
+    const { log, disk, clock } = await prepared();
+    disk.hold();
+    settle(log);
+    await until('a sync waits', () => disk.held === 1);
+    append(log, 'job');
+    disk.release();
+    await allDurable(log);
+    settle(log);
+    await setImmediate();
+    expect({ durableEnd: log.durableEnd, syncs: disk.syncs }).toEqual({ durableEnd: 2, syncs: 2 });
+    return { log, disk, clock };
+  }
+
+  it('is synced immediately while each job follows the previous result', async () => {
+    const { log, disk } = await prepared();
+    for (let round = 0; round < 3; round++) {
+      append(log, 'job');
+      await allDurable(log);
+      settle(log);
+      await allDurable(log);
+    }
+    expect(disk.syncs).toBe(6);
+  });
+
+  it('shares the sync of the next job once it has delayed one', async () => {
+    const { log, disk } = await lingering();
+    for (let round = 0; round < 5; round++) {
+      append(log, 'job');
+      await allDurable(log);
+      settle(log);
+      await setImmediate();
+    }
+    expect(disk.syncs).toBe(2 + 5);
+  });
+
+  it.each(['no job follows in 2 ms', 'a job takes longer than a sync'])('stops lingering if %s', async (what) => {
+    const { log, clock } = await lingering();
+    clock.advance(what.startsWith('no') ? 2 : 1);
+    if (!what.startsWith('no')) append(log, 'job');
+    await allDurable(log);
+    settle(log);
+    await allDurable(log);
+    expect(clock.pending).toBe(0);
+  });
+
+  it('does not delay a close', async () => {
+    const { log, clock } = await lingering();
+    await log.close();
+    expect({ durableEnd: log.durableEnd, timers: clock.pending }).toEqual({ durableEnd: 3, timers: 0 });
   });
 });
 

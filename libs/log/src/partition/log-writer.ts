@@ -1,11 +1,15 @@
-import { ApiError, asError, type Clock, type Offset, soon, takeFirst } from '@trunkline/kernel';
+import { ApiError, asError, type Clock, type DiskFile, type Offset, soon, takeFirst } from '@trunkline/kernel';
 import type { DiskSpaceTracker } from '../manager/disk-space-tracker.js';
-import type { FlushMode } from '../log.js';
+import type { LogConfig } from '../log.js';
 import type { Segment } from '../segment/segment.js';
+import { JournalLinger } from './journal-linger.js';
 import type { ByteSlice } from './tail-cache.js';
 
-/** Writes up to this size are synchronous, in the tick of the append. Larger ones use the thread pool. */
-const SYNCHRONOUS_BYTES_MAX = 256 * 1024;
+/**
+ * A write up to this size is one operation with its sync or, where that is allowed, synchronous. A larger one is
+ * an operation of its own, so that the next write can overlap its sync.
+ */
+const SMALL_WRITE_BYTES = 256 * 1024;
 /** During a sync, up to this many bytes are held back, so that they share one write and one sync afterwards. */
 const HOLD_BYTES = 64 * 1024;
 /**
@@ -34,26 +38,27 @@ interface Waiter {
   reject(reason: Error): void;
 }
 
+type WriterConfig = Pick<LogConfig, 'flush' | 'flushIntervalMs' | 'mayBlock'>;
+
 export interface LogWriterOptions {
   readonly clock: Clock;
   /** Receives the sizes of queued, written and dropped data. */
   readonly diskSpace?: DiskSpaceTracker | undefined;
-  readonly mode: FlushMode;
-  readonly flushIntervalMs: number;
+  readonly config: WriterConfig;
   readonly end: Offset;
   onDurable(durableEnd: Offset): void;
   onFailed(reason: Error): void;
 }
 
 /**
- * Writes appended batches to disk, with one write per event-loop tick and the syncs that the flush mode requires.
+ * Writes appended batches to disk, with one write per event-loop tick and the syncs that the flush mode requires. A
+ * write that waits for a sync never runs on the event loop.
  *
  * Writes happen in append order, and a segment is synced before any later segment counts as synced. A failed write or
  * sync is never retried, because the kernel may have dropped the dirty pages and marked them clean.
  */
 export class LogWriter {
-  #mode: FlushMode;
-  #flushIntervalMs: number;
+  #config: WriterConfig;
   #queue: PendingWrite[] = [];
   #pendingBytes = 0;
   #scheduled = false;
@@ -73,13 +78,14 @@ export class LogWriter {
   #slowUntilMs = 0;
   #slowPeriodMs = SLOW_PERIOD_MS_MIN;
   #failed: Error | undefined;
+  readonly #linger: JournalLinger;
 
   constructor(private readonly options: LogWriterOptions) {
-    this.#mode = options.mode;
-    this.#flushIntervalMs = options.flushIntervalMs;
+    this.#config = options.config;
     this.#written = options.end;
     this.#synced = options.end;
     this.#durable = options.end;
+    this.#linger = new JournalLinger(options.clock, () => this.#drain());
   }
 
   get durableEnd(): Offset {
@@ -100,14 +106,14 @@ export class LogWriter {
     return this.#pendingBytes;
   }
 
-  configure(mode: FlushMode, flushIntervalMs: number): void {
-    this.#mode = mode;
-    this.#flushIntervalMs = flushIntervalMs;
+  configure(config: WriterConfig): void {
+    this.#config = config;
     this.#advance();
   }
 
-  /** Queues a batch. It is written at the end of this tick, or after the write in flight. */
-  enqueue(segment: Segment, position: number, slice: ByteSlice, nextOffset: Offset): void {
+  /** Queues a batch. It is written at the end of this tick, or after the write in flight, unless it lingers. */
+  enqueue(segment: Segment, position: number, slice: ByteSlice, nextOffset: Offset, mayLinger: boolean): void {
+    if (!mayLinger) this.#linger.recordQueued();
     const bytes = slice.end - slice.start;
     if (position === 0) segment.markWritten().catch((reason: unknown) => this.fail(asError(reason)));
     const last = this.#queue.at(-1);
@@ -147,8 +153,9 @@ export class LogWriter {
     this.#dirty = [];
   }
 
-  /** Cancels the flush timer. */
+  /** Cancels the timers. */
   stop(): void {
+    this.#linger.stop();
     this.#intervalTimer?.cancel();
     this.#intervalTimer = undefined;
   }
@@ -178,7 +185,7 @@ export class LogWriter {
   }
 
   get #waitsForSync(): boolean {
-    return this.#mode === 'group-commit' || this.#synced < this.#mustSyncEnd;
+    return this.#config.flush === 'group-commit' || this.#synced < this.#mustSyncEnd;
   }
 
   readonly #drainScheduled = (): void => {
@@ -186,44 +193,63 @@ export class LogWriter {
     this.#drain();
   };
 
-  #drain(force = false): void {
-    if (this.#writing || this.#failed !== undefined) return;
-    const holds = this.#syncing && this.#waitsForSync && this.#pendingBytes < HOLD_BYTES;
-    if (holds && !force) return;
-    while (this.#queue.length > 0) {
-      const write = this.#queue[0]!;
-      const file = write.segment.openFile;
-      if (file === undefined || write.bytes > SYNCHRONOUS_BYTES_MAX || this.#isSlow()) {
-        this.#writing = true;
-        this.#lastWrite = this.#drainAsync();
-        return;
-      }
-      takeFirst(this.#queue);
-      const before = this.options.clock.monotonicMs();
-      try {
-        file.writeNow(write.position, write.slices.map(viewOf));
-      } catch (reason) {
-        this.fail(asError(reason));
-        return;
-      }
-      const after = this.options.clock.monotonicMs();
-      if (after - before > SLOW_WRITE_MS) this.#recordSlowWrite(after);
-      this.#completeWrite(write);
+  #drain(): void {
+    while (this.#queue.length > 0 && !this.#writing && this.#failed === undefined && !this.#holdsBack()) {
+      const write = takeFirst(this.#queue)!;
+      const file = write.bytes <= SMALL_WRITE_BYTES ? write.segment.openFile : undefined;
+      const isAlone = this.#synced === this.#written && this.#queue.length === 0;
+      if (file !== undefined && this.#waitsForSync && isAlone) this.#lastWrite = this.#writeAndSync(write);
+      else if (file === undefined || !this.#mayBlock()) this.#lastWrite = this.#write(write);
+      else this.#writeNow(file, write);
     }
   }
 
-  async #drainAsync(): Promise<void> {
+  /** Whether the queued batches wait for others, to share their write and sync. */
+  #holdsBack(): boolean {
+    if (!this.#waitsForSync || this.#pendingBytes >= HOLD_BYTES) return false;
+    return this.#syncing || (this.#waiters.length === 0 && this.#linger.start());
+  }
+
+  #writeNow(file: DiskFile, write: PendingWrite): void {
+    const before = this.options.clock.monotonicMs();
     try {
-      while (this.#queue.length > 0 && this.#failed === undefined) {
-        const write = this.#queue.shift()!;
-        const file = await write.segment.ready();
-        await file.write(write.position, write.slices.map(viewOf));
-        this.#completeWrite(write);
-      }
+      file.writeNow(write.position, write.slices.map(viewOf));
+    } catch (reason) {
+      return this.fail(asError(reason));
+    }
+    const after = this.options.clock.monotonicMs();
+    if (after - before > SLOW_WRITE_MS) this.#recordSlowWrite(after);
+    this.#completeWrite(write);
+  }
+
+  async #write(write: PendingWrite): Promise<void> {
+    this.#writing = true;
+    try {
+      const file = await write.segment.ready();
+      await file.write(write.position, write.slices.map(viewOf));
+      this.#completeWrite(write);
     } catch (reason) {
       this.fail(asError(reason));
     }
     this.#writing = false;
+    this.#drain();
+  }
+
+  /** Everything before `write` must be synced, because it may lie in another segment. */
+  async #writeAndSync(write: PendingWrite): Promise<void> {
+    this.#writing = true;
+    this.#linger.writeStarted();
+    try {
+      await write.segment.writeAndSync(write.position, write.slices.map(viewOf));
+    } catch (reason) {
+      this.fail(asError(reason));
+    }
+    if (this.#failed !== undefined) return;
+    this.#linger.writeEnded();
+    this.#countWritten(write);
+    this.#completeSync(write.nextOffset);
+    this.#writing = false;
+    this.#drain();
   }
 
   #recordSlowWrite(nowMs: number): void {
@@ -232,15 +258,20 @@ export class LogWriter {
     this.#slowUntilMs = nowMs + this.#slowPeriodMs;
   }
 
-  #isSlow(): boolean {
-    return this.#slowUntilMs !== 0 && this.options.clock.monotonicMs() < this.#slowUntilMs;
+  #mayBlock(): boolean {
+    if (this.#waitsForSync || this.#config.mayBlock === false) return false;
+    return this.#slowUntilMs === 0 || this.options.clock.monotonicMs() >= this.#slowUntilMs;
+  }
+
+  #countWritten({ bytes, nextOffset }: PendingWrite): void {
+    this.#pendingBytes -= bytes;
+    this.options.diskSpace?.written(bytes);
+    this.#written = nextOffset;
   }
 
   #completeWrite(write: PendingWrite): void {
     if (this.#failed !== undefined) return;
-    this.#pendingBytes -= write.bytes;
-    this.options.diskSpace?.written(write.bytes);
-    this.#written = write.nextOffset;
+    this.#countWritten(write);
     if (this.#dirty.at(-1) !== write.segment) this.#dirty.push(write.segment);
     this.#advance();
   }
@@ -250,8 +281,8 @@ export class LogWriter {
     if (this.#waitsForSync) this.#startSync();
     else this.#advanceDurable(this.#written);
     if (this.#waiters.length > 0) this.#startSync();
-    if (this.#mode === 'interval' && this.#synced < this.#written && this.#intervalTimer === undefined) {
-      this.#intervalTimer = this.options.clock.after(this.#flushIntervalMs, () => {
+    if (this.#config.flush === 'interval' && this.#synced < this.#written && this.#intervalTimer === undefined) {
+      this.#intervalTimer = this.options.clock.after(this.#config.flushIntervalMs, () => {
         this.#intervalTimer = undefined;
         this.#intervalDue = true;
         this.#startSync();
@@ -262,7 +293,7 @@ export class LogWriter {
   #startSync(): void {
     if (this.#syncing || !this.#wantsSync()) return;
     this.#syncing = true;
-    this.#lastSync = this.#syncLoop();
+    this.#lastSync = this.#sync();
   }
 
   #wantsSync(): boolean {
@@ -270,25 +301,29 @@ export class LogWriter {
     return this.#waitsForSync || this.#waiters.length > 0 || this.#intervalDue;
   }
 
-  async #syncLoop(): Promise<void> {
-    while (this.#wantsSync()) {
-      const target = this.#written;
-      const segments = this.#dirty;
-      this.#dirty = [];
-      this.#intervalDue = false;
-      try {
-        for (const segment of segments) await segment.sync();
-      } catch (reason) {
-        this.fail(asError(reason));
-        break;
-      }
-      if (this.#failed !== undefined) break;
-      this.#synced = target;
-      this.#advanceDurable(this.#waitsForSync ? target : this.#written);
-      this.#resolveWaiters();
-      this.#drain(true);
+  async #sync(): Promise<void> {
+    const target = this.#written;
+    const segments = this.#dirty;
+    this.#dirty = [];
+    this.#intervalDue = false;
+    try {
+      for (const segment of segments) await segment.sync();
+    } catch (reason) {
+      this.fail(asError(reason));
     }
+    if (this.#failed !== undefined) return;
+    this.#completeSync(target);
     this.#syncing = false;
+    const wasWriting = this.#writing;
+    this.#drain();
+    // The batches that were held back start the next sync once they are written, so that they need no further one.
+    if (wasWriting || !this.#writing || !this.#waitsForSync) this.#startSync();
+  }
+
+  #completeSync(end: Offset): void {
+    this.#synced = end;
+    this.#advanceDurable(this.#waitsForSync ? end : this.#written);
+    this.#resolveWaiters();
   }
 
   #advanceDurable(end: Offset): void {

@@ -70,8 +70,7 @@ export class PartitionLog implements Log {
     this.#writer = new LogWriter({
       clock: options.clock,
       diskSpace: options.room,
-      mode: options.config.flush,
-      flushIntervalMs: options.config.flushIntervalMs,
+      config: options.config,
       end: loaded.endOffset,
       onDurable: (end) => this.onDurable?.(end),
       onFailed: (reason) => this.#handleFailure(reason),
@@ -245,7 +244,7 @@ export class PartitionLog implements Log {
 
   reconfigure(config: LogConfig): void {
     this.#config = config;
-    this.#writer.configure(config.flush, config.flushIntervalMs);
+    this.#writer.configure(config);
   }
 
   async flush(): Promise<Offset> {
@@ -377,7 +376,8 @@ export class PartitionLog implements Log {
     const slice = memory === 'borrowed' ? this.#tail.addBorrowed(batch) : this.#tail.add(batch);
     // The coordinator can neither tell that a transaction has lost a record, nor rewrite a marker that was acknowledged.
     if (batch.isTransactional) this.#writer.requireSync(this.#endOffset);
-    this.#writer.enqueue(this.#chain.active, position, slice, this.#endOffset);
+    const mayLinger = memory === 'owned' && isQueueBatch(batch);
+    this.#writer.enqueue(this.#chain.active, position, slice, this.#endOffset, mayLinger);
     const logAppendTimeMs = batch.timestampType === 'LogAppendTime' ? batch.maxTimestamp : -1;
     return { baseOffset, lastOffset, logAppendTimeMs, logStartOffset: this.#startOffset, duplicate: false };
   }

@@ -239,6 +239,14 @@ export class Segment {
     await this.marker.durable;
   }
 
+  /** Writes at `position`, and then does what `sync` does. */
+  async writeAndSync(position: number, chunks: readonly Uint8Array[]): Promise<void> {
+    await this.#using(
+      (file) => file.writeAndSync?.(position, chunks) ?? file.write(position, chunks).then(() => file.sync()),
+    );
+    await this.marker.durable;
+  }
+
   /** Closes the segment and removes its files. The caller syncs the directory. */
   async remove(): Promise<void> {
     await this.close();

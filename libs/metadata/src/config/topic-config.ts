@@ -64,6 +64,8 @@ export function topicConfigOf(
     messageBytesMax: integer('max.message.bytes'),
     // Markers are always synced, so the decision that they carry out must survive a power failure too.
     flush: topic === '__transaction_state' ? 'group-commit' : flushModeOf(value('trunkline.flush')),
+    // Every bus has topics that are not synced. They must not let a stalled disk stop a broker with default settings.
+    mayBlock: flushModeOf(brokerConfigText(configs, statics, 'flush') ?? '') !== 'group-commit',
     flushIntervalMs: flushMs < Number.MAX_SAFE_INTEGER ? flushMs : brokerNumber(configs, statics, 'flush.interval.ms'),
     producerIdExpirationMs: brokerNumber(configs, statics, 'producer.id.expiration.ms'),
     timestampBeforeMaxMs: integer('message.timestamp.before.max.ms'),

@@ -30,6 +30,8 @@ class FullDisk extends NodeDisk {
       throw Object.assign(new Error(`${this.code}: simulated`), { code: this.code });
     };
     file.write = async (...args) => (check(), write(...args));
+    const writeAndSync = file.writeAndSync!.bind(file);
+    file.writeAndSync = async (...args) => (check(), writeAndSync(...args));
     file.writeNow = (...args) => (check(), writeNow(...args));
     return file;
   }
