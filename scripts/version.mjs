@@ -7,6 +7,7 @@ const PLACES = {
   '{libs,apps}/*/package.json': /(?<=^ {2}"version": "|"@trunkline\/[\w-]+": ")[^"]+/gm,
   'package-lock.json': /(?<=(?:"name": "(?:trunkline|@trunkline\/[\w-]+)",\s+"version"|"@trunkline\/[\w-]+"): ")[^"]+/g,
   'apps/{broker,cli}/src/version.ts': /(?<=VERSION = ')[^']+/g,
+  'apps/broker/deploy/kubernetes-restore.yaml': /(?<=&image trunkline-broker:)\S+/g,
   'apps/broker/deploy/kubernetes.yaml': /(?<=image: trunkline-broker:)\S+/g,
   'libs/*/README.md': /(?<=trunkline-)\d\S*(?=\.tgz)/g,
 };

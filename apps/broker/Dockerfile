@@ -3,10 +3,10 @@
 FROM node:24-bookworm-slim AS build
 WORKDIR /src
 COPY . .
-# The broker needs none of the package's peer dependencies.
+# Of the package's peer dependencies, the image needs only aws4fetch, for backups to S3.
 RUN if [ -d libs ]; then npm ci && npm pack --pack-destination /tmp; \
   else tar -czf /tmp/trunkline-built.tgz --exclude node_modules -C / src; fi \
-  && npm install --global --prefix /opt/trunkline --legacy-peer-deps /tmp/trunkline-*.tgz
+  && npm install --global --prefix /opt/trunkline --legacy-peer-deps /tmp/trunkline-*.tgz aws4fetch@1.0.20
 
 FROM node:24-bookworm-slim
 COPY --from=build /opt/trunkline /opt/trunkline

@@ -322,6 +322,10 @@ describe('a restore', () => {
     const { path, backups, live } = await setUp();
     await Promise.all([live.create('old', { 'retention.ms': '1' }), live.create('recent')]);
     await Promise.all([live.send('old', 'a'), live.send('recent', 'a')]);
+    for (const transient of ['shop.inbox', 'trunkline.announcements']) {
+      await live.create(transient, { 'retention.ms': '1' });
+      await live.send(transient, 'a');
+    }
     await backups.create(live.broker);
     const restore = (flag: string) =>
       new CommandLine(() => ({})).run(['backup', 'restore', path('backups'), '--data-dir', path('target'), flag]);

@@ -205,6 +205,37 @@ describe('the manifests', () => {
     expect(run(['dump-log', '--records', join(last.volume, `${TOPIC}-0`)]).output).toContain('"value":"a"');
   });
 
+  it('restore the StatefulSet from a backup, by the steps of the manual', async () => {
+    const lost = await startAll(podContainers());
+    const location = newDir();
+    await write(lost[0]!, ['a']);
+    expect(await lost[1]!.exec(['trunkline', 'backup', 'create', location, '--brokers', '127.0.0.1:9092']).exited).toBe(
+      0,
+    );
+    await Promise.all(lost.map((pod) => pod.stop('SIGKILL')));
+
+    const pods = (await prepare(podContainers())) as [LocalNode, LocalNode, LocalNode];
+    const [first, , last] = pods;
+    const [claim, job] = kubernetesObjects('kubernetes-restore.yaml');
+    const { metadata, spec } = kubernetesObjects().at(-1);
+    expect(claim.metadata.name).toBe(`${spec.volumeClaimTemplates[0].metadata.name}-${metadata.name}-0`);
+    const { initContainers, containers } = job.spec.template.spec;
+    const local = (arg: string) => arg.replace(/^s3:.*/, location).replace(instruction('VOLUME'), first.volume);
+    expect(await first.exec(initContainers[0].command.map(local)).exited).toBe(0);
+    expect(run(containers[0].args.map(local))).toEqual({ status: 0, output: expect.stringContaining('node.id=0') });
+    await Promise.all(pods.map((pod) => pod.start({ TRUNKLINE_AUTO_FORMAT: 'join' })));
+    expect(await first.exec(['trunkline', 'cluster', 'grow', '--yes', '--brokers', '127.0.0.1:9092']).exited).toBe(0);
+
+    await until('every pod has a replica', async () => (await inSync(last)) === 3, 30_000);
+    await first.stop();
+    expect(await read(last, 1)).toEqual(['a']);
+  });
+
+  it('give the image the tested version of the package that S3 needs', () => {
+    const { aws4fetch } = JSON.parse(readFileSync('package.json', 'utf8')).devDependencies;
+    expect(readFileSync('apps/broker/Dockerfile', 'utf8')).toContain(`.tgz aws4fetch@${aws4fetch}\n`);
+  });
+
   it('make a pod wait with its stop while anything depends on it, and still start from cold', async () => {
     const pods = (await startAll(podContainers())) as [LocalNode, LocalNode, LocalNode];
     const [first, , last] = pods;

@@ -34,8 +34,8 @@ export function composeContainers(file: string): Containers {
   }));
 }
 
-export function kubernetesObjects(): Parsed[] {
-  return parseAllDocuments(deployFile('kubernetes.yaml')).map((document) => document.toJS());
+export function kubernetesObjects(file = 'kubernetes.yaml'): Parsed[] {
+  return parseAllDocuments(deployFile(file)).map((document) => document.toJS());
 }
 
 /** What Kubernetes injects into every pod of a namespace that has a service named kafka. */
