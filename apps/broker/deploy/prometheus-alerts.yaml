@@ -142,6 +142,39 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $value }} queues of {{ $labels.instance }} are not loaded, so their jobs do not run.'
+      - alert: TrunklineDiskFull
+        expr: max_over_time(trunkline_disk_full{job=~"trunkline.*"}[5m]) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.dir }} on {{ $labels.instance }} is full and rejects producers. Enlarge the volume, or delete topics.'
+      - alert: TrunklineDiskFilling
+        expr: trunkline_disk_free_bytes{job=~"trunkline.*"} / trunkline_disk_size_bytes{job=~"trunkline.*"} < 0.15
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.dir }} on {{ $labels.instance }} has under 15 % free. Enlarge the volume, or shorten retention.ms.'
+      - alert: TrunklineLogsOutgrowDisk
+        expr: delta(trunkline_disk_log_bytes{job=~"trunkline.*"}[1h]) * 6 > trunkline_disk_free_bytes{job=~"trunkline.*"}
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'At their current growth, the logs fill {{ $labels.dir }} on {{ $labels.instance }} within six hours.'
+      - alert: TrunklineDiskStalled
+        expr: trunkline_disk_pending_seconds{job=~"trunkline.*"} > 10
+        labels:
+          severity: critical
+        annotations:
+          summary: 'A write or sync of {{ $labels.instance }} has not returned for over 10 s. Check the volume.'
+      - alert: TrunklineDiskSlow
+        expr: rate(trunkline_disk_sync_seconds_total{job=~"trunkline.*"}[5m]) / rate(trunkline_disk_syncs_total{job=~"trunkline.*"}[5m]) > 0.25
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The syncs of {{ $labels.instance }} take over 250 ms, and sends wait for them. Check the limits of the volume.'
       - alert: TrunklineEventLoopLag
         expr: nodejs_eventloop_lag_p99_seconds{job=~"trunkline.*"} > 0.05
         for: 5m
@@ -157,7 +190,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'A full broker or Redis rejects the sends of {{ $labels.instance }}. Drain or purge the largest queue, or add memory.'
+          summary: 'A full broker or Redis rejects the sends of {{ $labels.instance }}. Drain or purge the largest queue, or add memory or disk space.'
       - alert: TrunklineMessagesMissed
         expr: increase(trunkline_messages_missed_total[1h]) > 0 or (trunkline_messages_missed_total > 0 unless trunkline_messages_missed_total offset 1h)
         labels:

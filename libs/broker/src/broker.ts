@@ -65,10 +65,7 @@ export class Broker {
     const disk = new DescriptorRetryDisk(spaceDisk, options.clock, options.logger);
     try {
       const compression = loggingMissingCodecs(options.compression, options.logger);
-      const started = await startBroker(
-        { ...options, disk, compression, isDiskHung: () => device.hungPath !== undefined },
-        closeStack,
-      );
+      const started = await startBroker({ ...options, disk, compression, device }, closeStack);
       disk.retries = true;
       spaceDisk.waitLimitMs = () => (closeStack.isClosing ? 0 : spaceWaitLimitMs(started.components));
       return new Broker({ disk, spaceDisk, device }, started, closeStack, options.defer ?? queueMicrotask);

@@ -5,6 +5,7 @@ import type { AdminGate } from './core/admin-gate.js';
 import type { BackupSessions } from './backup/backup-sessions.js';
 import type { CallRouters } from './calls/call-routers.js';
 import type { BrokerConfig } from './config/broker-config.js';
+import type { HangDetectingDisk } from './directories/hang-detecting-disk.js';
 import type { LogDirectories } from './directories/log-directories.js';
 import type { Fetches } from './fetch/fetches.js';
 import type { JobQueues } from './jobs/job-queues.js';
@@ -82,6 +83,8 @@ export interface BrokerComponents {
   readonly unsyncedTopics?: UnsyncedTopics | undefined;
   /** The directories that hold partitions. */
   readonly directories: LogDirectories;
+  /** Times the writes and syncs of all directories. */
+  readonly device?: Pick<HangDetectingDisk, 'stats'> | undefined;
   /** Compacts the logs of topics with `cleanup.policy=compact`. */
   readonly cleaner?: LogCleaner;
   /** The backups that are reading from this node. */

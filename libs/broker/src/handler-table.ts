@@ -23,6 +23,7 @@ import { writeTxnMarkers } from './handlers/records/27-write-txn-markers.js';
 import { describeConfigs } from './handlers/admin/32-describe-configs.js';
 import { alterConfigs } from './handlers/admin/33-alter-configs.js';
 import { alterReplicaLogDirs } from './handlers/admin/34-alter-replica-log-dirs.js';
+import { describeDisks } from './handlers/admin/30053-describe-disks.js';
 import { describeLogDirs } from './handlers/admin/35-describe-log-dirs.js';
 import { createPartitions } from './handlers/admin/37-create-partitions.js';
 import { deleteGroups } from './handlers/groups/42-delete-groups.js';
@@ -194,6 +195,7 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     reportImpairments,
     describeReplicaLogs,
     forwarded(decommissionNode),
+    describeDisks,
     openRelay,
     acceptRelay,
     groupHeartbeat,

@@ -34,6 +34,10 @@ import { Scheduler } from './server/scheduler.js';
 import { StartFault } from './core/start-fault.js';
 import type { BrokerOptions } from './broker-options.js';
 
+type OpenOptions = BrokerOptions &
+  Required<Pick<BrokerOptions, 'onDefect'>> &
+  Pick<BrokerComponents, 'authentication' | 'device'>;
+
 interface OpenComponents {
   readonly components: BrokerComponents;
   readonly dataPath: DataPath;
@@ -42,11 +46,11 @@ interface OpenComponents {
 
 /** Opens the directories, and creates and connects every component. `closeStack` closes them. */
 export async function openComponents(
-  options: BrokerOptions & Required<Pick<BrokerOptions, 'onDefect'>> & Pick<BrokerComponents, 'authentication'>,
+  options: OpenOptions,
   handlers: readonly AnyHandler[],
   closeStack: CloseStack,
 ): Promise<OpenComponents> {
-  const { config, disk, network, clock, random, logger, crc32c, compression, authentication } = options;
+  const { config, disk, network, clock, random, logger, crc32c, compression, authentication, device } = options;
   const { dataDir: dir, nodeId, cluster } = config;
   await lockDirectory(disk, dir, closeStack);
   const here: { metadata?: MetadataManager; components?: BrokerComponents } = {};
@@ -102,7 +106,7 @@ export async function openComponents(
     earlierConnections: new EarlierConnections(),
   };
   const backups = new BackupSessions({ ...coordinating, cleaner, adminGate });
-  const services = { ...node, ...data, ...stores, cleaner, backups, adminGate, relays, authentication };
+  const services = { ...node, ...data, ...stores, cleaner, backups, adminGate, relays, authentication, device };
   const events = new MetadataEvents(nodeId);
   await metadata.subscribe((delta) => events.apply(delta));
   here.components = { ...platform, metrics: new BrokerMetrics(), events, metadata, autoTopics, ...services };

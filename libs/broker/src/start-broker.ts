@@ -1,5 +1,6 @@
 import { SUPPORTED_FEATURES } from '@trunkline/metadata';
 import { resourceLimits } from './config/resource-limits.js';
+import type { HangDetectingDisk } from './directories/hang-detecting-disk.js';
 import { HANDLERS } from './handler-table.js';
 import { joinCluster } from './node/join-cluster.js';
 import { CloseStack } from './core/close-stack.js';
@@ -16,7 +17,7 @@ import { StartFault, directoryError } from './core/start-fault.js';
 import type { BrokerOptions } from './broker-options.js';
 import { openComponents } from './open-components.js';
 
-type StartOptions = BrokerOptions & { readonly isDiskHung: () => boolean };
+type StartOptions = BrokerOptions & { readonly device: HangDetectingDisk };
 
 /** A broker that serves its listeners. */
 export interface StartedBroker {
@@ -27,7 +28,7 @@ export interface StartedBroker {
 
 /** Opens the components, binds the listeners, joins the cluster and serves. `closeStack` undoes each step. */
 export async function startBroker(options: StartOptions, closeStack: CloseStack): Promise<StartedBroker> {
-  const { config, network, clock, logger, isDiskHung } = options;
+  const { config, network, clock, logger, device } = options;
   for (const warning of config.warnings ?? []) logger.warn(warning);
   const handlers = options.handlers ?? HANDLERS;
   const authentication = new Authentication(options);
@@ -81,6 +82,7 @@ export async function startBroker(options: StartOptions, closeStack: CloseStack)
     await register(components, addresses, closeStack);
     dataPath.startDirectoryReports();
   } else {
+    const isDiskHung = (): boolean => device.hungPath !== undefined;
     const lifecycle = { components, disk: options.disk, isDiskHung, closeStack, onEnded: options.onEnded };
     server.serveNodes();
     watchQuorum(lifecycle);

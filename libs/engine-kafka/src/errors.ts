@@ -12,8 +12,9 @@ const CODES: Readonly<Partial<Record<KafkaError['code'], ErrorCode>>> = {
   UNKNOWN_TOPIC_OR_PARTITION: 'ENGINE_REFUSED',
 };
 
-/** The protocol has no code for a full job store, so the broker's message identifies it. */
+/** The protocol has no code for a full job store or disk, so the broker's message identifies it. */
 const STORE_FULL = /job store .*is full/;
+const DISK_FULL = /the disk is almost full/;
 
 /** Translates a client error: `ENGINE_UNAVAILABLE` if it is temporary, `ENGINE_REFUSED` if it is permanent. */
 export function asTrunklineError(reason: unknown): TrunklineError {
@@ -25,7 +26,11 @@ export function asTrunklineError(reason: unknown): TrunklineError {
   const detail = about + describeCauses(reason);
   if (reason.code === 'POLICY_VIOLATION' && STORE_FULL.test(detail))
     return new TrunklineError('ENGINE_UNAVAILABLE', detail, { cause: reason, details: { isServerFull: true } });
-  return new TrunklineError(code, detail + advice, { cause: reason });
+  const isDiskFull = code === 'ENGINE_UNAVAILABLE' && DISK_FULL.test(detail);
+  return new TrunklineError(code, detail + advice, {
+    cause: reason,
+    ...(isDiskFull && { details: { isServerFull: true } }),
+  });
 }
 
 /**

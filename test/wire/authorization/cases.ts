@@ -163,6 +163,7 @@ export const CASES: readonly Case[] = [
   on(apis.DescribeReplicaLogs, NODE),
   on(apis.DecommissionNode, ['Cluster:Describe'], { label: 'describe', values: { step: 0 } }),
   on(apis.DecommissionNode, ['Cluster:Alter'], { label: 'cancel', values: { step: 2 } }),
+  on(apis.DescribeDisks, ['Cluster:Describe']),
   on(apis.OpenRelay, []),
   on(apis.AcceptRelay, NODE),
   on(apis.BackupCut, NODE),

@@ -1,4 +1,5 @@
 import type { Broker, BrokerStats } from '@trunkline/broker';
+import { registerDiskMetrics } from './disk-metrics.js';
 import { registerJobMetrics } from './job-metrics.js';
 import { MetricRegistry } from './metric-registry.js';
 
@@ -22,6 +23,7 @@ export class Prometheus {
     this.#cleaner();
     this.#coordinator();
     this.#shares();
+    registerDiskMetrics(this.#registry, () => this.#stats.disks);
     registerJobMetrics(this.#registry, () => this.#stats.jobs);
     this.#calls();
     this.#accessControl();

@@ -15,6 +15,7 @@ import { escapeControls } from '../core/table.js';
 import { countDeadLetters } from '../dead/counts.js';
 import { isLeftover } from '../queues/stored.js';
 import { durabilityFindings, minIsrFindings, quorumFinding } from './cluster-findings.js';
+import { checkDisks } from './disks.js';
 import {
   type Finding,
   type IdleGroup,
@@ -42,6 +43,11 @@ export async function doctor(session: Session): Promise<void> {
   const quorum = await quorumHealth(admin, session.timeoutMs);
   const clock = clockFinding(quorum.state === 'available' ? quorum.leaderMs : undefined, (beforeMs + Date.now()) / 2);
   const findings: Finding[] = [...brokerFindings(probes), quorumFinding(quorum), clock];
+  const reachable = probes.filter(({ error }) => error === undefined);
+  const disks = reachable.map(({ broker }) =>
+    checkDisks(client, admin, broker.nodeId, Math.min(session.timeoutMs, MAX_PROBE_MS)),
+  );
+  findings.push(...(await Promise.all(disks)).flat());
   const names = (await admin.topics.list({ includeInternal: true })).map(({ name }) => name);
   const topics = names.length === 0 ? [] : (await admin.topics.describe(names)).values();
   // Without a quorum, or before a dead broker is fenced, the metadata still lists its replicas as in sync.

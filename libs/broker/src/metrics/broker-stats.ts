@@ -13,10 +13,11 @@ import type { LateTransactions } from '../replica/transactions/late-transactions
 import type { TransactionCoordinator } from '../transactions/transaction-coordinator.js';
 import type { TransactionStats } from '../transactions/transaction-stats.js';
 import type { ShareStats, Shares } from '../share/shares.js';
+import { type DiskStats, type DiskStatsDependencies, diskStats } from './disk-stats.js';
 import { type PartitionStats, partitionStats } from './partition-stats.js';
 import { type TooFewReplicas, topicsWithTooFewReplicas } from './too-few-replicas.js';
 
-interface Dependencies {
+interface Dependencies extends DiskStatsDependencies {
   readonly config: BrokerConfig;
   readonly clock: Clock;
   readonly metadata: MetadataManager;
@@ -63,6 +64,7 @@ export interface BrokerStats {
   /** The largest distance of a led partition's last stable offset from its high watermark, in records. */
   readonly lastStableOffsetLagMax?: number;
   readonly tooFewReplicas?: TooFewReplicas;
+  readonly disks?: DiskStats;
   readonly shares?: ShareStats;
   readonly jobs?: JobStoreStats;
   readonly calls?: CallStats;
@@ -94,6 +96,7 @@ export function collectStats(components: Dependencies): BrokerStats {
     ...replicaStats(components),
     ...transactionStats(components),
     tooFewReplicas: topicsWithTooFewReplicas(image),
+    disks: diskStats(components),
     shares: components.shares.stats(),
     jobs: components.jobs.stats(),
     calls: components.calls.stats(),

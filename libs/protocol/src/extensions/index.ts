@@ -11,6 +11,7 @@ import { BackupCut, BackupRead } from './30040-30041-backup.js';
 import { ReportImpairments } from './30050-report-impairments.js';
 import { DescribeReplicaLogs } from './30051-describe-replica-logs.js';
 import { DecommissionNode } from './30052-decommission-node.js';
+import { DescribeDisks } from './30053-describe-disks.js';
 import { AcceptRelay, OpenRelay } from './30060-30061-relay.js';
 import { GroupHeartbeat } from './30070-group-heartbeat.js';
 import { OpenCalls } from './30080-open-calls.js';
@@ -27,6 +28,7 @@ export * from './30040-30041-backup.js';
 export * from './30050-report-impairments.js';
 export * from './30051-describe-replica-logs.js';
 export * from './30052-decommission-node.js';
+export * from './30053-describe-disks.js';
 export * from './30060-30061-relay.js';
 export * from './30070-group-heartbeat.js';
 export * from './30080-open-calls.js';
@@ -52,6 +54,7 @@ export const EXTENSION_APIS: readonly AnyApi[] = [
   ReportImpairments,
   DescribeReplicaLogs,
   DecommissionNode,
+  DescribeDisks,
   OpenRelay,
   AcceptRelay,
   GroupHeartbeat,

@@ -5,6 +5,7 @@ import {
   DECOMMISSION_STEPS,
   DecommissionNode,
   DedupeProduce,
+  DescribeDisks,
   DescribeReplicaLogs,
   EarlierClients,
   JobExchange,
@@ -65,6 +66,7 @@ export const EXTENSION_RULES: readonly Rule[] = [
   clusterAction(QueueMove),
   clusterAction(ReportImpairments),
   clusterAction(DescribeReplicaLogs),
+  requires(DescribeDisks, (_request, access) => access.enforce('Describe', 'Cluster')),
   // Like DescribeLogDirs, the response names topics on which the client may have no rights.
   requires(DecommissionNode, ({ step }, access) =>
     access.enforce(DECOMMISSION_STEPS[step] === 'describe' ? 'Describe' : 'Alter', 'Cluster'),
