@@ -8,7 +8,7 @@ import { registerDiskMetrics } from '../../../apps/broker/src/http/disk-metrics.
 import { MetricRegistry } from '../../../apps/broker/src/http/metric-registry.js';
 import { TestCli } from '../../../apps/cli/src/in-process.js';
 import { HANDLERS } from '../../../libs/broker/src/handler-table.js';
-import { apiVersions } from '../../../libs/broker/src/handlers/discovery/18-api-versions.js';
+import { withApiVersions } from '../../../libs/broker/src/handlers/discovery/18-api-versions.js';
 
 const GB = 1e9;
 const Orders = topic('orders', json<number>(), { partitions: 1 });
@@ -75,6 +75,6 @@ it('shows a stalled sync while it lasts, and then as a slow one', async () => {
 
 it('warns of little space on a broker without the extension', async () => {
   const others = HANDLERS.filter(({ api }) => !['DescribeDisks', 'ApiVersions'].includes(api.name));
-  const { doctor } = await start(10 * GB, { handlers: [...others, apiVersions(others)] });
+  const { doctor } = await start(10 * GB, { handlers: withApiVersions(others) });
   expect(await doctor()).toMatchObject({ code: 0, stdout: expect.stringMatching(/notice .* of logs\n.*enlarge/) });
 });
