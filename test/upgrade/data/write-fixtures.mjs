@@ -69,7 +69,9 @@ async function writeRedis(directory, runWriter) {
     for (const key of server.cli('keys', '*').trim().split('\n')) {
       const ttlSeconds = Number(server.cli('ttl', key));
       if (ttlSeconds < 0 || ttlSeconds > 50 * 365 * 86_400) continue;
-      if (!/:(sender|members|heartbeats|jobs:outcome):|:(ids|jobs:workers|router:state|router:index)$/.test(key))
+      if (
+        !/:(sender|members|heartbeats|jobs:outcome):|:(ids|permits|jobs:workers|router:state|router:index)$/.test(key)
+      )
         throw new Error(`${key} expires in ${ttlSeconds} s`);
       server.cli('del', key);
     }

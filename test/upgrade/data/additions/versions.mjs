@@ -16,8 +16,10 @@ import * as flows from './scenarios/flows.mjs';
 import * as headerCopies from './scenarios/header-copies.mjs';
 import * as inbox from './scenarios/inbox.mjs';
 import * as initialCopy from './scenarios/initial-copy.mjs';
+import * as importCheckpoint from './scenarios/import-checkpoint.mjs';
 import * as interruptedRun from './scenarios/interrupted-run.mjs';
 import * as jobFeatures from './scenarios/job-features.mjs';
+import * as jobPacing from './scenarios/job-pacing.mjs';
 import * as jobPayloads from './scenarios/job-payloads.mjs';
 import * as jobRepairs from './scenarios/job-repairs.mjs';
 import * as leases from './scenarios/leases.mjs';
@@ -114,4 +116,5 @@ export const VERSIONS = {
     },
   },
   v14: { stores: { redis: { stateCopy }, postgres: { outboxServer } } },
+  v15: { stores: { 'single-node': { jobPacing }, redis: { jobPacing, importCheckpoint } } },
 };
