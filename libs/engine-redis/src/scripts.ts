@@ -24,6 +24,8 @@ return 1`);
 export interface AppendHooks {
   /** The expression for the time of the entries. */
   readonly time?: string;
+  /** The expression for the seq before the entries. */
+  readonly lastSeq?: string;
   /** The result for a batch that was appended before. */
   readonly repeatedResult?: string;
   readonly beforeWriting?: string;
@@ -52,8 +54,9 @@ if not redis.acl_check_cmd('PUBLISH', KEYS[1], '') then
     .. string.match(KEYS[1], '^[^{]*') .. '*)')
 end
 ${hooks.beforeWriting ?? ''}
-local now, seq = ${hooks.time ?? 'now_ms()'}, end_of(KEYS[2])
-local before, delayed_count, at, size, time, fields = seq, 0, 7, #args, '-' .. text(now), {}
+local now, seq = ${hooks.time ?? 'now_ms()'}, ${hooks.lastSeq ?? 'end_of(KEYS[2])'}
+local before, delayed_count, at, size, time = seq, 0, 7, #args, '-' .. text(now)
+local fields = { nil, nil, nil, nil, nil, nil, nil, nil } -- Growing a table is slow.
 while at <= size do
   local count, due_ms, dedupe, window, id = args[at], args[at + 1], args[at + 2]
   at = at + 3

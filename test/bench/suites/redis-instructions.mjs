@@ -1,4 +1,5 @@
-// Counts the instructions that Redis executes for a tracked job, with callgrind. The machine's load barely affects them.
+// Counts the instructions that Redis executes for a tracked job, with callgrind.
+// They include periodic work, so a busy machine raises them.
 import { execFile, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-import { LuaLinker } from './lua-linker.js';
+import { type LinkedModules, LuaLinker } from './lua-linker.js';
 
 /** The text of Lua files by name. Each ends with a `return`. */
 export type LuaFiles = Readonly<Record<string, string>>;
@@ -10,16 +10,17 @@ export class LuaBundle {
   readonly #linker: LuaLinker;
 
   /** `linked` names the modules for {@link LuaLinker}. Every call pays a little for each of their variables. */
-  constructor(modules: LuaFiles, linked: readonly string[]) {
-    const linker = (this.#linker = new LuaLinker(Object.fromEntries(linked.map((name) => [name, modules[name]!]))));
-    const others = Object.fromEntries(Object.entries(modules).filter(([name]) => !linked.includes(name)));
+  constructor(modules: LuaFiles, linked: LinkedModules) {
+    const linker = (this.#linker = new LuaLinker(modules, linked));
+    const others = Object.fromEntries(Object.entries(modules).filter(([name]) => !(name in linked)));
     this.loader = `
 local __slots, __link, require = { ${'nil, '.repeat(linker.slotCount)}loaded = {} }
-function __link(module_slot)
-  if __slots[module_slot] then return __slots end
+${linker.resolveLazyRequires(deferredFunctions(linker.deferred))}
+function __link(__slot, result)
+  if __slots[__slot] then return result end
 ${linker.resolveLazyRequires(selectBySlot([...linker.modules.values()]))}
-  __slots[module_slot] = true
-  return __slots
+  __slots[__slot] = true
+  return result
 end
 local function run_module(module_name)
 ${this.select('module_name', others)}
@@ -48,12 +49,20 @@ end
   }
 }
 
-/** A binary search among modules, which are in the order of their slots. */
-function selectBySlot(modules: readonly { readonly slot: number; readonly lua: string }[]): string {
-  if (modules.length <= 1) return modules[0]?.lua ?? '';
-  const middle = modules.length >> 1;
-  const [lower, upper] = [modules.slice(0, middle), modules.slice(middle)].map(selectBySlot);
-  return `if module_slot < ${modules[middle]!.slot} then\n${lower}\nelse\n${upper}\nend`;
+function deferredFunctions(definitions: LuaLinker['deferred']): string {
+  if (definitions.length === 0) return '';
+  return `local __deferred = setmetatable({}, { __index = function(__deferred, __slot)
+${selectBySlot(definitions)}
+  return __deferred[__slot]
+end })`;
+}
+
+/** A binary search among blocks, which are in the order of their slots. */
+function selectBySlot(blocks: readonly { readonly slot: number; readonly lua: string }[]): string {
+  if (blocks.length <= 1) return blocks[0]?.lua ?? '';
+  const middle = blocks.length >> 1;
+  const [lower, upper] = [blocks.slice(0, middle), blocks.slice(middle)].map(selectBySlot);
+  return `if __slot < ${blocks[middle]!.slot} then\n${lower}\nelse\n${upper}\nend`;
 }
 
 /** A Lua module that exports constants. */

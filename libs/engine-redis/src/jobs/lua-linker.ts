@@ -1,7 +1,10 @@
 /** A string, a comment, a bracket, or a name with its first field. Names that are fields themselves do not match. */
 const TOKEN = /'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|--.*|[{}()]|(?<![\w.:])([A-Za-z_]\w*)(?:\.(\w+))?/g;
 const LITERAL = /^(?:\d+|'[^']*'|"[^"]*")$/;
-const SLOT = /^__slots\[\d+\]$/;
+const SLOT = /^__(?:slots|deferred)\[\d+\]$/;
+
+/** The modules to link. Each lists its functions that few calls use, which are then created on first use. */
+export type LinkedModules = Readonly<Record<string, readonly string[]>>;
 
 interface LinkedModule {
   /** The slot that is true once it has run. */
@@ -29,33 +32,35 @@ interface FileScope {
  */
 export class LuaLinker {
   readonly modules = new Map<string, LinkedModule>();
+  /** The statements that fill the table `__deferred`. */
+  readonly deferred: { readonly slot: number; readonly lua: string }[] = [];
   slotCount = 0;
 
-  constructor(private readonly sources: Readonly<Record<string, string>>) {
-    for (const name of Object.keys(sources)) this.#link(name);
+  constructor(private readonly sources: Readonly<Record<string, string>>, private readonly linked: LinkedModules) {
+    for (const name of Object.keys(linked)) this.#link(name);
   }
 
   /** Rewrites the references to linked modules in any other file. */
   rewrite(lua: string): string {
-    return this.resolveLazyRequires(this.#rewrite(lua, { names: new Map(), loaded: new Set() }, false));
+    return this.resolveLazyRequires(this.#rewrite(lua, { names: new Map(), loaded: new Set() }));
   }
 
   /** Rewrites `require('module').field` inside functions, which may refer to a module that is linked later. */
   resolveLazyRequires(lua: string): string {
     return lua.replaceAll(/require\('([\w.]+)'\)(?:\.(\w+))?/g, (text, name: string, field?: string) => {
       const module = this.modules.get(name);
-      return module ? exportOf(module, name, field).replace(/^__slots/, `__link(${module.slot})`) : text;
+      return module ? exportOf(module, name, field).replace(/^__\w+/, `__link(${module.slot}, $&)`) : text;
     });
   }
 
   #link(name: string): LinkedModule | undefined {
-    const source = this.sources[name];
+    const source = this.linked[name] && this.sources[name];
     if (source === undefined || this.modules.has(name)) return this.modules.get(name);
     const [, body, fields] = /^([^]*)^return \{([^]*)\}\s*$/m.exec(source) ?? [];
     if (body === undefined) throw new Error(`the Lua module ${name} must end with a table of its exports`);
     const scope: FileScope = { names: new Map(), loaded: new Set() };
     const exports = new Map<string, string>();
-    let lua = this.#rewrite(body, scope, true);
+    let lua = this.#rewrite(body, scope, this.linked[name]);
     for (const field of rename(`{${fields}}`, scope)
       .slice(1, -1)
       .split(/,\s*(?=\w+ = |$)/)
@@ -70,9 +75,10 @@ export class LuaLinker {
     return module;
   }
 
-  #rewrite(lua: string, scope: FileScope, isLinked: boolean): string {
+  /** `deferred` is given for a linked module. */
+  #rewrite(lua: string, scope: FileScope, deferred?: readonly string[]): string {
     const rewrite = (text: string): string =>
-      this.#import(text, scope) ?? inline(text, scope) ?? rename(isLinked ? this.#declare(text, scope) : text, scope);
+      this.#import(text, scope) ?? inline(text, scope) ?? this.#defer(text, scope, deferred) ?? rename(deferred ? this.#declare(text, scope) : text, scope);
     return lua
       .split(/^(?=local )/m)
       .map(rewrite)
@@ -90,6 +96,16 @@ export class LuaLinker {
     scope.names.set(alias, field === undefined ? module : exportOf(module, name, field));
     const load = isLoaded ? '' : `if not __slots[${module.slot}] then __link(${module.slot}) end\n`;
     return load + rename(text.slice(line.length), scope);
+  }
+
+  /** Handles text that starts with one of these functions. */
+  #defer(text: string, scope: FileScope, names: readonly string[] = []): string | undefined {
+    const [definition = '', name = '', rest] = /^local function (\w+)(.* end\n|[^]*?\nend\n)/.exec(text) ?? [];
+    if (!names.includes(name)) return undefined;
+    const slot = this.deferred.length + 1;
+    scope.names.set(name, `__deferred[${slot}]`);
+    this.deferred.push({ slot, lua: rename(`${name} = function${rest}`, scope) });
+    return rename(text.slice(definition.length), scope);
   }
 
   /** Turns a declaration into an assignment to new slots. */

@@ -1,38 +1,12 @@
 import { APPEND_PRELUDE, senderScript, workerScript } from '../script.js';
 import { type AppendHooks, appendBody } from '../scripts.js';
+import { LINKED_MODULES } from './linked-modules.js';
 import { LuaBundle } from './lua-bundle.js';
 import { LUA_MODULES } from './lua-modules.js';
 import { SCRIPTS } from './lua.generated.js';
 
 /** The name of a file in lua/scripts, which documents its arguments and result. */
 export type JobScript = keyof typeof SCRIPTS;
-
-/** The constants, and the modules through which a plain job passes. */
-const LINKED_MODULES = [
-  'constants',
-  'headers',
-  'limits',
-  'lib.appending',
-  'lib.claiming',
-  'lib.events',
-  'lib.idle_workers',
-  'lib.indexing',
-  'lib.lease_pages',
-  'lib.leases',
-  'lib.ordering',
-  'lib.partition',
-  'lib.pending',
-  'lib.picking',
-  'lib.records',
-  'lib.request',
-  'lib.retention',
-  'lib.settling',
-  'lib.spans',
-  'lib.states',
-  'lib.steps',
-  'lib.storage',
-  'lib.transitions',
-];
 
 const BUNDLE = new LuaBundle(LUA_MODULES, LINKED_MODULES);
 
@@ -53,6 +27,7 @@ function appendJobsBody(hooks: AppendHooks): string {
 
 const APPEND_HOOKS: AppendHooks = {
   time: "require('lib.storage').now",
+  lastSeq: 'appending.known_end() or end_of(KEYS[2])',
   repeatedResult: 'appending.repeated_result(args[1])',
   beforeWriting: 'if not appending.prepare_append() then return 1 end',
   afterEntry: 'appending.note_entry(seq, id, fields, count)',

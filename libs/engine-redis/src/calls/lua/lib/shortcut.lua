@@ -12,11 +12,12 @@ local function is_calm(router, now)
   if router.queued + router.orphans > 0 or router.keys_held_until or now < router.now or now >= router.renew_at then
     return false
   end
-  local channels = { channel .. session }
-  for at, each in ipairs(router.responders) do
+  local channels = { channel .. session, nil }
+  for at = 1, #router.responders do
+    local each = router.responders[at]
     local is_ping_due = each.held > 0 and each.session ~= session and now - each.heard_at >= limits.PING_MS
     if each.gone_at or each.pinged_at or is_ping_due or at > 1000 then return false end
-    channels[at + 1] = channel .. each.session
+    if each.session ~= session then channels[#channels + 1] = channel .. each.session end
   end
   local counts = redis.call('PUBSUB', sharded == 1 and 'SHARDNUMSUB' or 'NUMSUB', unpack(channels))
   for at = 2, #counts, 2 do

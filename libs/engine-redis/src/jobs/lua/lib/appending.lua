@@ -23,6 +23,12 @@ local function note_skipped(seq, dedupe_id)
   skipped[#skipped + 1], skipped[#skipped + 2] = seq, dedupe_id
 end
 
+-- The last seq, if `prepare_append` has read it. A corrupt one reads as 0 there.
+local function known_end()
+  local seq = is_indexing and require('lib.partition').last_seq
+  return seq ~= 0 and seq
+end
+
 local function append_result() return outcome end
 
 -- The result for a batch that was appended before.
@@ -84,6 +90,7 @@ end
 return {
   note_entry = note_entry,
   note_skipped = note_skipped,
+  known_end = known_end,
   append_result = append_result,
   repeated_result = repeated_result,
   prepare_append = prepare_append,

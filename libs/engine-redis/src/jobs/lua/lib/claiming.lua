@@ -113,31 +113,36 @@ local function history_of(job)
   }
 end
 
+local function sorted_by_seq(jobs)
+  local is_sorted = true
+  for at = 2, #jobs do
+    is_sorted = is_sorted and jobs[at - 1].seq < jobs[at].seq
+  end
+  if is_sorted then return jobs end
+  -- Sorting numbers needs no call for each comparison.
+  local sorted = {}
+  for at = 1, #jobs do
+    sorted[at] = jobs[at].seq
+  end
+  table.sort(sorted)
+  for at = 1, #sorted do
+    sorted[at] = records.jobs[sorted[at]]
+  end
+  return sorted
+end
+
 local function describe_leases()
-  local sorted, is_sorted = { unpack(leased) }, true
-  for at = 2, #sorted do
-    is_sorted = is_sorted and sorted[at - 1].seq < sorted[at].seq
-  end
-  if not is_sorted then
-    -- Sorting numbers needs no call for each comparison.
-    for at = 1, #sorted do
-      sorted[at] = sorted[at].seq
-    end
-    table.sort(sorted)
-    for at = 1, #sorted do
-      sorted[at] = records.jobs[sorted[at]]
-    end
-  end
-  local batches, others = {}, sorted
+  local batches, others = {}, leased
   -- One job is too small a part of any batch.
   if leased_count > 1 then
-    batches, others = require('lib.recent').find_batches(sorted)
+    batches, others = require('lib.recent').find_batches(sorted_by_seq(leased))
   end
   local entries, is_read, result, size = read_entries_of(others), {}, { nil, nil, nil, nil, nil, nil }, 0
-  for _, job in ipairs(others) do
-    is_read[job] = true
+  for at = 1, #others do
+    is_read[others[at]] = true
   end
-  for _, job in ipairs(leased) do
+  for index = 1, #leased do
+    local job = leased[index]
     local extra, token, length = records.extra_of(job), job.token, records.size_of(job)
     result[size + 1], result[size + 2], result[size + 3], result[size + 4], result[size + 5], result[size + 6], size =
       token, length, extra.ids or { job.id }, records.kind_of(job), history_of(job), job.seq - 1, size + 6

@@ -115,6 +115,7 @@ local function leave_key(job)
 end
 
 local function write_keys()
+  if not next(key_lists) then return end
   for name, list in pairs(key_lists) do
     local is_used = list.first > 0 or list.leases > 0
     pending.fields[name] = is_used

@@ -19,8 +19,10 @@ local args = cmsgpack.unpack(ARGV[1])
 -- request that comes before this one. It must be safe to repeat.
 local function respond(handle, is_timeless, first)
   if not partition.open() then return 0 end
-  local until_seq, until_time =
-    math.min(tonumber(ARGV[4]) or partition.last_seq, partition.last_seq), math.min(tonumber(ARGV[5]) or now, now)
+  local until_seq, until_time = partition.last_seq, now
+  if ARGV[4] then
+    until_seq, until_time = math.min(ARGV[4], until_seq), math.min(ARGV[5], until_time)
+  end
   if not (is_timeless or first) then steps.advance() end
   steps.catch_up()
   if first and state.cursor >= until_seq then

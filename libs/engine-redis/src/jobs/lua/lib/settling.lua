@@ -17,7 +17,7 @@ local transitions = require('lib.transitions')
 
 local now = storage.now
 
-local COMPLETE, COMPLETE_WITH_RESULT, RELEASE, EXPIRE = 1, 2, 4, 5
+local COMPLETE, COMPLETE_WITH_RESULT, FAIL, RELEASE, EXPIRE, RETRY = 1, 2, 3, 4, 5, 6
 local VALUE_COUNTS = { 0, 1, 4, 2, 0, 8, 1 }
 
 local function complete(job, result)
@@ -55,14 +55,19 @@ local function retry(job, delay_ms, attempt, failure_count, first_failure_at, co
   if job.key ~= '' then ordering.open_key(job.key) end
 end
 
-local function release(job, has_started, delay_ms) leases.give_back(job, has_started == 1, delay_ms) end
-
 local function run_again(job, due_at)
   if job.lane == records.INTERNAL_LANE then return features.internal_jobs.delay(job, due_at) end
   transitions.finish(job, states.COMPLETED)
 end
 
-local APPLY = { complete, complete, fail, release, leases.count_crash, retry, run_again }
+local function apply(job, kind, first, ...)
+  if kind == COMPLETE or kind == COMPLETE_WITH_RESULT then return complete(job, first) end
+  if kind == FAIL then return fail(job, first, ...) end
+  if kind == RELEASE then return leases.give_back(job, first == 1, ...) end
+  if kind == EXPIRE then return leases.count_crash(job) end
+  if kind == RETRY then return retry(job, first, ...) end
+  run_again(job, first)
+end
 
 -- Completes the jobs of a span together if at least two settlements from `at` on allow that. Returns where the next
 -- settlement starts, or nil.
@@ -94,7 +99,7 @@ local function settle_one(args, at)
     job = leases.end_lease(token)
   end
   local following = at + 2 + VALUE_COUNTS[kind]
-  if job then APPLY[kind](job, unpack(args, at + 2, following - 1)) end
+  if job then apply(job, kind, unpack(args, at + 2, following - 1)) end
   return following
 end
 
