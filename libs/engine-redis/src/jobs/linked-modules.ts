@@ -24,5 +24,16 @@ export const LINKED_MODULES: LinkedModules = {
   'lib.states': [],
   'lib.steps': [],
   'lib.storage': ['write_all'],
-  'lib.transitions': ['timer_member', 'set_timer', 'reset_attempts', 'end_backoff', 'discard', 'delete_if_unused', 'drop', 'revoke', 'set_result', 'supersede'],
+  'lib.transitions': [
+    'timer_member',
+    'set_timer',
+    'reset_attempts',
+    'end_backoff',
+    'discard',
+    'delete_if_unused',
+    'drop',
+    'revoke',
+    'set_result',
+    'supersede',
+  ],
 };

@@ -16,7 +16,11 @@ const link = () => new LuaLinker(SOURCES, { counter: ['reset'], limits: [] });
 
 describe('LuaLinker', () => {
   it('replaces variables, but not fields, keys or strings of the same name', () => {
-    expect(link().modules.get('counter')!.lua.split(/\s*\n\s*/)).toEqual([
+    expect(
+      link()
+        .modules.get('counter')!
+        .lua.split(/\s*\n\s*/),
+    ).toEqual([
       '__slots[2] = 0',
       '__slots[3] = function(job)',
       '__slots[2] = __slots[2] + job.count',

@@ -36,7 +36,10 @@ export class LuaLinker {
   readonly deferred: { readonly slot: number; readonly lua: string }[] = [];
   slotCount = 0;
 
-  constructor(private readonly sources: Readonly<Record<string, string>>, private readonly linked: LinkedModules) {
+  constructor(
+    private readonly sources: Readonly<Record<string, string>>,
+    private readonly linked: LinkedModules,
+  ) {
     for (const name of Object.keys(linked)) this.#link(name);
   }
 
@@ -78,7 +81,10 @@ export class LuaLinker {
   /** `deferred` is given for a linked module. */
   #rewrite(lua: string, scope: FileScope, deferred?: readonly string[]): string {
     const rewrite = (text: string): string =>
-      this.#import(text, scope) ?? inline(text, scope) ?? this.#defer(text, scope, deferred) ?? rename(deferred ? this.#declare(text, scope) : text, scope);
+      this.#import(text, scope) ??
+      inline(text, scope) ??
+      this.#defer(text, scope, deferred) ??
+      rename(deferred ? this.#declare(text, scope) : text, scope);
     return lua
       .split(/^(?=local )/m)
       .map(rewrite)

@@ -68,7 +68,7 @@ end
 
 -- Without the index no job would start, and the sweep would delete the records of unfinished ones.
 local function require_index()
-  if storage.first_members('~', 1)[1] then return end
+  if redis.call('ZSCORE', storage.index_key, INDEX_MARK) then return end
   if state.extension or math.max(unpack(state.counts)) > 0 then report_lost(storage.index_key) end
   storage.write('ZADD', storage.index_key, '0', INDEX_MARK)
 end
