@@ -13,6 +13,7 @@ import {
 } from '@trunkline/testing';
 import type { Overview } from '../../../libs/console/src/overview/api-types.js';
 import { ANNOUNCEMENTS, announce, announcement } from '../../../libs/console/test/announcements.js';
+import { runFailingHandlers } from '../../../libs/console/test/failing-handlers.js';
 import { Resources, WAIT_MS, eventually, runOverviewScenario } from '../../../libs/console/test/overview-scenario.js';
 import { freePortPair } from '../../conformance/client/brokers.js';
 
@@ -29,6 +30,15 @@ it(
   async () => {
     const broker = resources.add(await EmbeddedBroker.start({ memory: true }));
     await runOverviewScenario(() => broker.engine(), resources);
+  },
+  TEST_MS,
+);
+
+it(
+  'reports the failing handlers of every pattern on the embedded broker',
+  async () => {
+    const broker = resources.add(await EmbeddedBroker.start({ memory: true }));
+    await runFailingHandlers(() => broker.engine(), resources);
   },
   TEST_MS,
 );

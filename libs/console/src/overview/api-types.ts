@@ -17,6 +17,7 @@ export interface Overview extends UncheckedAreas {
 export type ProblemKind =
   | 'handler-not-consuming'
   | 'handler-stalled'
+  | 'handler-failing'
   | 'handler-paused'
   | 'group-kinds-differ'
   | 'service-down'
@@ -27,6 +28,7 @@ export type ProblemKind =
   | 'new-dead-letters'
   | 'under-replicated-partitions'
   | 'offline-partitions'
+  | 'call-failing'
   | 'call-without-responders';
 
 export interface Problem {

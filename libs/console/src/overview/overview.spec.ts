@@ -2,6 +2,7 @@ import { afterEach, expect, it } from '@jest/globals';
 import { json, queue } from '@trunkline/bus';
 import { MemoryStore, memory } from '@trunkline/engine-memory';
 import { announce, announcedHandler, announcement } from '../../test/announcements.js';
+import { runFailingHandlers } from '../../test/failing-handlers.js';
 import { Resources, WAIT_MS, eventually, runOverviewScenario, titles } from '../../test/overview-scenario.js';
 import type { Overview } from './api-types.js';
 
@@ -15,6 +16,15 @@ it(
     await runOverviewScenario(() => memory({ store }), resources);
   },
   WAIT_MS,
+);
+
+it(
+  'reports the failing handlers of every pattern',
+  async () => {
+    const store = new MemoryStore();
+    await runFailingHandlers(() => memory({ store }), resources);
+  },
+  2 * WAIT_MS,
 );
 
 it('streams the problems that processes announce, critical ones first', async () => {

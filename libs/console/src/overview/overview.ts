@@ -15,6 +15,7 @@ import {
   queueProblems,
   scheduleProblems,
 } from './engine-problems.js';
+import { failureProblems } from './failure-problems.js';
 import { serviceProblems } from './service-problems.js';
 
 export const overview = oncePerSample((sample): Overview => {
@@ -34,6 +35,7 @@ export const overview = oncePerSample((sample): Overview => {
     ...serviceProblems(sample).toSorted((left, right) => (left.id < right.id ? -1 : 1)),
     ...queues.flatMap(queueProblems),
     ...calls.flatMap(callProblems),
+    ...failureProblems(sample),
     ...deadLetterProblems(sample),
     ...scheduleProblems(sample),
     ...groupProblems(sample),

@@ -4,6 +4,7 @@ import { DayHistory } from '../history/day-history.js';
 import { AnnouncementReader, type ReaderContext } from './announcement-reader.js';
 import type { DirectoryStatus, HandlerState, Rate } from './api-types.js';
 import { handlerState, uptimeMs } from './handler-state.js';
+import type { OutcomeCounts } from './outcomes.js';
 import { parseAnnouncement, readCount } from './parse-announcement.js';
 import { ProcessRecord, handlerSeries, sendSeries } from './process-record.js';
 import { HISTORY_MS, RateHistory } from './rate-history.js';
@@ -39,6 +40,8 @@ interface Activity {
 export interface KnownHandler extends Activity {
   readonly handler: AnnouncedHandler;
   readonly state: HandlerState;
+  /** The attempts that `rate` is based on. */
+  readonly latest: OutcomeCounts;
 }
 
 export interface KnownSend extends Activity {
@@ -115,7 +118,7 @@ export class ServiceDirectory {
       return wanted.map((handler) => {
         const series = handlerSeries(service, handler);
         const state = handlerState(handler, uptimeMs(record.announcement));
-        return { service, instance, handler, state, series, rate: record.rate(series) };
+        return { service, instance, handler, state, series, rate: record.rate(series), latest: record.latest(series) };
       });
     });
   }

@@ -3,6 +3,12 @@ import type { AnnouncedOutcomes } from '@trunkline/bus/engine';
 /** The number of distinct error types in a sum. Further ones are counted as `_OTHER`. */
 const ERROR_TYPES_MAX = 32;
 
+export interface OutcomeCounts {
+  readonly total: number;
+  /** By error type. */
+  readonly failed: ReadonlyMap<string, number>;
+}
+
 /** The outcomes of sends or attempts during some period. Counts are fractional where a period was divided. */
 export class OutcomeSum {
   succeeded = 0;

@@ -7,7 +7,7 @@ import type {
 } from '@trunkline/bus/engine';
 import type { DayHistory, Subject } from '../history/day-history.js';
 import type { Rate } from './api-types.js';
-import { OutcomeSum } from './outcomes.js';
+import { type OutcomeCounts, OutcomeSum } from './outcomes.js';
 import type { RateHistory } from './rate-history.js';
 
 /** A process is silent after it has missed this many announcements, and at least `SILENCE_MS.min` has passed. */
@@ -22,7 +22,7 @@ const NEW_PROCESS_MS = 15_000;
 
 interface Interval {
   readonly durationMs: number;
-  readonly counts: ReadonlyMap<string, { readonly total: number; readonly failures: number }>;
+  readonly counts: ReadonlyMap<string, OutcomeCounts>;
 }
 
 interface Histories {
@@ -74,14 +74,22 @@ export class ProcessRecord {
     return nowMs - this.seenAtMs > limitMs;
   }
 
+  /** The outcomes of the last few intervals. */
+  latest(series: string): OutcomeCounts {
+    const failed = new Map<string, number>();
+    let total = 0;
+    for (const { counts } of this.#intervals) {
+      total += counts.get(series)?.total ?? 0;
+      for (const [type, count] of counts.get(series)?.failed ?? []) failed.set(type, (failed.get(type) ?? 0) + count);
+    }
+    return { total, failed };
+  }
+
   /** Undefined until two announcements can be compared. */
   rate(series: string): Rate | undefined {
-    let [seconds, total, failures] = [0, 0, 0];
-    for (const { durationMs, counts } of this.#intervals) {
-      seconds += durationMs / 1_000;
-      total += counts.get(series)?.total ?? 0;
-      failures += counts.get(series)?.failures ?? 0;
-    }
+    const seconds = this.#intervals.reduce((sum, { durationMs }) => sum + durationMs / 1_000, 0);
+    const { total, failed } = this.latest(series);
+    const failures = [...failed.values()].reduce((sum, count) => sum + count, 0);
     return seconds === 0 ? undefined : { perSecond: total / seconds, failedPerSecond: failures / seconds };
   }
 
@@ -115,7 +123,7 @@ export class ProcessRecord {
     { history, day }: Histories,
   ): void {
     const before = previous === undefined ? undefined : countersOf(previous);
-    const counts = new Map<string, { total: number; failures: number }>();
+    const counts = new Map<string, OutcomeCounts>();
     const subjects = subjectsOf(next);
     for (const [series, readings] of countersOf(next)) {
       const increase = new OutcomeSum();
@@ -123,7 +131,7 @@ export class ProcessRecord {
       const subject = subjects.get(series);
       if (subject !== undefined) day.addOutcomes(subject, increase, untilMs - durationMs, untilMs);
       if (increase.total === 0) continue;
-      counts.set(series, { total: increase.total, failures: increase.failures });
+      counts.set(series, { total: increase.total, failed: increase.failed });
       history.add(series, increase, untilMs - durationMs, untilMs);
     }
     // The moment between a start and its first announcement is too short for a rate.

@@ -1,0 +1,101 @@
+import type { AnnouncedHandler } from '@trunkline/bus/engine';
+import { groupBy } from '@trunkline/kernel';
+import { sum } from '../inventory/source.js';
+import { type CatalogEntry, consumerCount } from '../sampling/catalog.js';
+import type { Sample } from '../sampling/sample.js';
+import type { KnownHandler } from '../services/directory.js';
+import type { OutcomeCounts } from '../services/outcomes.js';
+import { HISTORY_MS } from '../services/rate-history.js';
+import type { Problem } from './api-types.js';
+import { counted, duration, href, someOf } from './wording.js';
+
+const SHARE = { warning: 0.25, critical: 0.5 };
+/** Fewer failures may be those of one bad message. */
+const FAILURES_MIN = 5;
+const WINDOW_MS = 60_000;
+/** With fewer attempts than this in `WINDOW_MS`, the whole history is judged instead. */
+const WINDOW_ATTEMPTS_MIN = 10;
+
+type Finding = Pick<Problem, 'severity' | 'detail'>;
+
+/** What is counted, and the error type that stands for a cancellation instead of a failure. */
+interface Unit {
+  readonly noun: string;
+  readonly cancellation?: string;
+}
+
+const CANCELLABLE_REQUEST: Unit = { noun: 'request', cancellation: 'ABORTED' };
+const UNITS: Readonly<Record<AnnouncedHandler['kind'], Unit>> = {
+  subscribe: { noun: 'attempt' },
+  work: { noun: 'attempt', cancellation: 'JOB_CANCELLED' },
+  respond: CANCELLABLE_REQUEST,
+  respondStream: CANCELLABLE_REQUEST,
+  respondUpload: CANCELLABLE_REQUEST,
+};
+
+/** The handlers and calls with a high share of failures. */
+export function failureProblems(sample: Sample): readonly Problem[] {
+  const problems: Problem[] = [];
+  const explained = new Set<string>();
+  for (const [series, instances] of groupBy(sample.directory.handlers(), (each) => each.series)) {
+    const { service, handler } = instances[0]!;
+    const unit = UNITS[handler.kind];
+    const finding = inHistory(sample, [series], unit) ?? inInstances(instances, unit);
+    if (finding === undefined) continue;
+    explained.add(handler.channel);
+    const title = `The handler "${handler.name}" of ${service} is failing`;
+    problems.push({ id: `failing ${series}`, kind: 'handler-failing', title, ...finding, action: open(instances[0]!) });
+  }
+  const calls = [...sample.catalog.values()].filter(({ kind, name }) => kind === 'call' && !explained.has(name));
+  problems.sort((left, right) => (left.id < right.id ? -1 : 1));
+  return [...problems, ...calls.flatMap((call) => callerProblem(sample, call))];
+}
+
+/** Only callers see the requests that time out or are shed. A call without responders has a problem of its own. */
+function callerProblem(sample: Sample, call: Readonly<CatalogEntry>): readonly Problem[] {
+  const { name, sendSeries } = call;
+  const finding = inHistory(sample, [...sendSeries.keys()], CANCELLABLE_REQUEST);
+  if (finding === undefined || consumerCount(call) === 0) return [];
+  const title = `The call ${name} is failing`;
+  return [{ id: `failing ${name}`, kind: 'call-failing', title, ...finding, action: openCall(name) }];
+}
+
+function inHistory({ directory, takenAtMs }: Sample, series: readonly string[], unit: Unit): Finding | undefined {
+  const since = (windowMs: number): OutcomeCounts => directory.history.since(series, takenAtMs - windowMs);
+  const windowMs = since(WINDOW_MS).total >= WINDOW_ATTEMPTS_MIN ? WINDOW_MS : HISTORY_MS;
+  return judge(since(windowMs), unit, `in the last ${duration(windowMs)}`);
+}
+
+/** The successes of other instances, or those just before an incident, can hide failures in the history. */
+function inInstances(instances: readonly KnownHandler[], unit: Unit): Finding | undefined {
+  const findings = instances.flatMap(({ latest, instance }) => judge(latest, unit, `just now in ${instance}`) ?? []);
+  const [first] = findings;
+  if (first === undefined) return undefined;
+  return {
+    severity: findings.length === instances.length ? first.severity : 'warning',
+    detail: `In ${findings.length} of ${counted(instances.length, 'instance')}. ${first.detail}`,
+  };
+}
+
+function judge({ total, failed }: OutcomeCounts, { noun, cancellation }: Unit, when: string): Finding | undefined {
+  const errors = [...failed].filter(([type]) => type !== cancellation).sort((left, right) => right[1] - left[1]);
+  const failures = Math.round(sum(errors.map(([, count]) => count)));
+  const share = failures / Math.round(total);
+  if (failures < FAILURES_MIN || share < SHARE.warning) return undefined;
+  const types = someOf(errors.map(([type]) => (type === '_OTHER' ? 'other errors' : type)));
+  return {
+    severity: share >= SHARE.critical ? 'critical' : 'warning',
+    detail: `${failures.toLocaleString('en-US')} of ${counted(total, noun)} failed ${when}, with ${types}.`,
+  };
+}
+
+function open({ service, handler: { kind, channel } }: KnownHandler): Problem['action'] {
+  if (kind === 'subscribe') return { label: 'Inspect the service', href: href('/map', { node: `service:${service}` }) };
+  return kind === 'work'
+    ? { label: 'Open the queue', href: `/queues/${encodeURIComponent(channel)}` }
+    : openCall(channel);
+}
+
+function openCall(name: string): Problem['action'] {
+  return { label: 'Open the call', href: `/calls/${encodeURIComponent(name)}` };
+}
