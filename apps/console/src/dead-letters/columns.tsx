@@ -28,9 +28,9 @@ export const ERROR_COLUMNS: readonly Column<ErrorGroup>[] = [
     header: 'Error',
     truncate: true,
     width: '55%',
-    cell: ({ name, text }) => (
-      <span title={text}>
-        <strong>{name}</strong> {text}
+    cell: ({ name, pattern }) => (
+      <span title={pattern}>
+        <strong>{name}</strong> {pattern}
       </span>
     ),
   },

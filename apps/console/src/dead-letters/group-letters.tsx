@@ -130,7 +130,7 @@ function Results({ scan }: { readonly scan: DeadLetterScan }): ReactNode {
       {errors.length > 0 && (
         <Card
           title="Errors"
-          description={`Errors that differ only in numbers and ids are grouped. Select one to act on its dead letters alone.${ungrouped > 0 ? ` ${formatCount(ungrouped)} with rarer errors are not grouped.` : ''}`}
+          description={`Errors that differ only in the numbers and ids in braces are grouped. Select one to act on its dead letters alone.${ungrouped > 0 ? ` ${formatCount(ungrouped)} with rarer errors are not grouped.` : ''}`}
           flush
         >
           <DataTable

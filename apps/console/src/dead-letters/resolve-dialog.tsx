@@ -6,10 +6,12 @@ import type {
   RedriveResult,
 } from '../../../../libs/console/src/dead-letters/api-types.js';
 import { useAction } from '../api/index.js';
-import { Checkbox, ConfirmDialog, Facts, Notice, formatCount, plural, toast } from '../ui/index.js';
+import { Breakdown, Checkbox, ConfirmDialog, Facts, Notice, formatCount, plural, toast } from '../ui/index.js';
 import { RedriveReport } from './redrive-report.js';
 import { ScanProgress } from './scan-progress.js';
 import { useScan } from './use-scan.js';
+
+const ERRORS_SHOWN = 8;
 
 export type Resolution = 'redrive' | 'discard';
 
@@ -85,12 +87,13 @@ function DryRun({ kind, preview, count }: DryRunProps): ReactNode {
   const { selection, errors, open, truncated, destinations } = preview;
   if (open === 0) return <Notice title="Nothing to do">These dead letters were already redriven or discarded.</Notice>;
   const selected = errors.filter(({ id }) => selection.error === undefined || id === selection.error);
+  const shares = selected.slice(0, ERRORS_SHOWN).map((error) => ({ name: error.pattern, count: error.count }));
   return (
     <Notice title={`Dry run: ${plural(count, 'dead letter')} selected`}>
       <Facts
         items={[
           ['Group', selection.group],
-          ['Error', selected.length === 1 ? selected[0]?.text : `${formatCount(selected.length)} different errors`],
+          ['Error', <Breakdown key="errors" shares={shares} total={open} />],
           ['Tenant', selection.tenant],
           ['Containing', selection.q],
           ['Origin', kind === 'redrive' && destinations.join(', ')],

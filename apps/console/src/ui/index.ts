@@ -1,5 +1,6 @@
 export { ActionButton } from './action-button.js';
 export { ActionDialog, DialogButton } from './action-dialog.js';
+export { Breakdown } from './breakdown.js';
 export { Button, ButtonLink, CopyButton } from './button.js';
 export { Chart, type ChartSeries, Sparkline } from './chart.js';
 export { type Column, DataTable } from './data-table.js';

@@ -14,13 +14,15 @@ export interface DeadLetterCount {
 
 export type DeadLetterStatus = 'open' | 'redriven' | 'discarded';
 
-/** The dead letters whose errors differ only in numbers and ids. */
+/** The dead letters whose errors differ only in ids, and in numbers other than status and error codes. */
 export interface ErrorGroup {
   readonly id: string;
   readonly code: string;
   readonly name: string;
   /** The message of the newest one. */
   readonly text: string;
+  /** Describes the messages of all. Where they differ, it has their values as `{7|12}`, or `{…}` for more than three. */
+  readonly pattern: string;
   readonly count: number;
   readonly firstAtMs: number;
   readonly lastAtMs: number;
@@ -61,7 +63,7 @@ export interface DeadLetterScan {
   /** Where to start a scan of the older or newer dead letters that exceeded this one's budget. */
   readonly olderOffset?: number | undefined;
   readonly newerOffset?: number | undefined;
-  /** The largest groups that match `q` and `tenant`, regardless of `error`. */
+  /** The largest groups that match `q` and `tenant`, and the one that `error` selects. */
   readonly errors: readonly ErrorGroup[];
   /** How many dead letters are in none of `errors`. */
   readonly ungrouped: number;

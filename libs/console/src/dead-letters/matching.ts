@@ -1,22 +1,11 @@
-import { createHash } from 'node:crypto';
 import { type DeadLetter, HEADER, headerText } from '@trunkline/bus';
 import { jobOptionsOf } from '@trunkline/bus/engine';
 import { fromUtf8 } from '@trunkline/kernel';
 import type { DeadLetterSelection, DeadLetterStatus } from './api-types.js';
+import { errorGroupId } from './error-pattern.js';
 
 /** A search looks at this much of a payload. */
 const SEARCHED_BYTES = 65_536;
-const GROUPED_CHARACTERS = 300;
-const VARIABLE_PARTS = /\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\b[0-9a-f]{16,}\b|\d+/gi;
-
-/** The same for errors that differ only in numbers, UUIDs and hashes. */
-export function errorGroupId({ code, name, text }: DeadLetter['error']): string {
-  const pattern = text.slice(0, GROUPED_CHARACTERS).replaceAll(VARIABLE_PARTS, '#');
-  return createHash('sha256')
-    .update(JSON.stringify([code, name, pattern]))
-    .digest('hex')
-    .slice(0, 16);
-}
 
 /** Whether the error, key, id, kind, tenant, set or payload contains `text`, ignoring case. */
 function contains({ error, key, value, headers }: DeadLetter, text: string | undefined): boolean {

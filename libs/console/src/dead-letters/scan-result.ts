@@ -2,7 +2,8 @@ import type { DeadLetter } from '@trunkline/bus';
 import { DEFAULT_MAX_REDRIVES, jobOptionsOf } from '@trunkline/bus/engine';
 import type { MessageSummary } from '../payloads/api-types.js';
 import type { DeadLetterRow, DeadLetterScan, ErrorGroup } from './api-types.js';
-import { errorGroupId, matchesSearch, statusOf } from './matching.js';
+import { ErrorPattern, errorGroupId } from './error-pattern.js';
+import { matchesSearch, statusOf } from './matching.js';
 
 const ERROR_GROUPS_MAX = 2_000;
 const ERROR_GROUPS_SHOWN = 100;
@@ -23,7 +24,7 @@ type Findings = Omit<DeadLetterScan, 'isDone' | 'progress' | 'selection'>;
 /** Accumulates what a scan finds, in bounded memory. */
 export class ScanResult {
   newestAtMs = 0;
-  readonly #errors = new Map<string, ErrorGroup>();
+  readonly #errors = new Map<string, Omit<ErrorGroup, 'pattern'> & { readonly pattern: ErrorPattern }>();
   readonly #destinations = new Set<string>();
   readonly #counts = { matched: 0, open: 0, redrivable: 0, overLimit: 0, truncated: 0 };
   #letters: DeadLetterRow[] = [];
@@ -47,7 +48,10 @@ export class ScanResult {
   }
 
   findings(): Findings {
-    const errors = [...this.#errors.values()].sort((a, b) => b.count - a.count).slice(0, ERROR_GROUPS_SHOWN);
+    const errors = [...this.#errors.values()]
+      .sort((a, b) => b.count - a.count)
+      .filter(({ id }, rank) => rank < ERROR_GROUPS_SHOWN || id === this.filter.error)
+      .map((group) => ({ ...group, pattern: group.pattern.toString() }));
     return {
       ...this.#counts,
       errors,
@@ -61,10 +65,11 @@ export class ScanResult {
   #group(id: string, text: string, { error, diedAtMs }: DeadLetter): void {
     this.#found += 1;
     const known = this.#errors.get(id);
-    if (known === undefined && this.#errors.size === ERROR_GROUPS_MAX) return;
+    if (known === undefined && this.#errors.size >= ERROR_GROUPS_MAX && id !== this.filter.error) return;
     const [code, name] = [error.code.slice(0, TEXT_LENGTH_MAX), error.name.slice(0, TEXT_LENGTH_MAX)];
-    const { count = 0, firstAtMs = diedAtMs } = known ?? {};
-    this.#errors.set(id, { id, code, name, text, count: count + 1, firstAtMs, lastAtMs: diedAtMs });
+    const { count = 0, firstAtMs = diedAtMs, pattern = new ErrorPattern() } = known ?? {};
+    pattern.add(error.text);
+    this.#errors.set(id, { id, code, name, text, pattern, count: count + 1, firstAtMs, lastAtMs: diedAtMs });
   }
 
   #countOpen({ diedAtMs, truncatedFromBytes, redrives, origin }: DeadLetter): void {
