@@ -25,7 +25,7 @@ export function operationsRoutes(context: ConsoleContext, directory: ServiceDire
   const explainer = new JobExplainer(queues, new JobPreviews(decoder, context.logger));
   return [
     ...queueQueryRoutes({ queues, explainer, jobs, decoder, directory }),
-    ...queueActionRoutes(new QueueActions(context, { inventory, queues }), jobs),
+    ...queueActionRoutes(new QueueActions(context, { inventory, queues }), jobs, queues),
     ...featureRoutes(context, { queues, inventory, decoder }),
     ...deadLetterRoutes(inventory, reader, deadLetters),
     ...clusterRoutes(context, inventory),

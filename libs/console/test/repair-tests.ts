@@ -2,6 +2,7 @@ import { expect, it } from '@jest/globals';
 import { Reject, every, fixed, json, queue } from '@trunkline/bus';
 import { until } from '@trunkline/testing';
 import type { JobList, NamedPage, TenantView } from '../src/queues/api-types.js';
+import { failedBulkTests, unfinishedBulkTests } from './bulk-tests.js';
 import { type OperationsFixture, WAIT_MS } from './operations-fixture.js';
 
 const HOUR_MS = 3_600_000;
@@ -11,6 +12,8 @@ const confirm = true;
 export function repairTests(fixture: OperationsFixture, hasJobStore: boolean) {
   const suites = [failedJobTests, limitTests, ...(hasJobStore ? [tenantTests, waitTests, scheduleTests] : [])];
   for (const define of suites) define(fixture);
+  unfinishedBulkTests(fixture, hasJobStore);
+  failedBulkTests(fixture);
 }
 
 function failedJobTests(fixture: OperationsFixture) {

@@ -8,7 +8,7 @@ import { BulkActions } from './bulk-actions.js';
 import { jobColumns } from './job-columns.js';
 import { JOB_STATES } from './job-controls.js';
 import { JobFilters } from './job-filters.js';
-import { selectionColumn, useJobSelection } from './job-selection.js';
+import { isSelectable, selectionColumn, useJobSelection } from './job-selection.js';
 import { jobHref } from './links.js';
 import { Pager } from './pager.js';
 
@@ -25,9 +25,9 @@ export function JobBrowser({ queue, isStored }: { readonly queue: string; readon
   const [filters, setFilters] = useFilters({ state: '', offset: '0', kind: '', tenant: '', set: '' });
   const { state, offset, ...names } = filters;
   const query = useApi<JobList>(path`/queues/${queue}/jobs`, { params: filters, keepPrevious: true });
-  const selection = useJobSelection(JSON.stringify([state, names]));
-  const { jobs = [], matching, total } = query.data ?? {};
-  const canSelect = !useReadOnly() && jobs.some((job) => job.state === 'failed');
+  const selection = useJobSelection(JSON.stringify([queue, state, names]));
+  const { jobs = [], matching } = query.data ?? {};
+  const canSelect = !useReadOnly() && jobs.some(isSelectable);
   const columns = [...(canSelect ? [selectionColumn(jobs, selection)] : []), ...jobColumns(queue, isStored, jobs)];
   const isFiltered = Object.values(names).some((name) => name !== '');
   const actions = (
@@ -36,7 +36,8 @@ export function JobBrowser({ queue, isStored }: { readonly queue: string; readon
         queue={queue}
         state={state}
         names={names}
-        total={query.isPlaceholderData ? undefined : total}
+        isStored={isStored}
+        matching={query.isPlaceholderData ? undefined : matching}
         selection={selection}
       />
       <JobLookup queue={queue} />

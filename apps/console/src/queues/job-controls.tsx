@@ -15,6 +15,9 @@ export const JOB_STATES: Readonly<Record<JobStateName, { readonly label: string;
   cancelled: { label: 'Cancelled', tone: 'neutral' },
 };
 
+/** Applies to the log-based store. */
+export const BLOCKED_KEY = 'A job that is cancelled in a backoff still blocks its key until the backoff ends.';
+
 export function JobState({ state }: Pick<JobView, 'state'>): ReactNode {
   return (
     <Badge dot tone={JOB_STATES[state].tone}>
@@ -45,11 +48,11 @@ export function JobActions({ queue, job: { id, state }, isStored, small, onRemov
     state === 'failed'
       ? 'Its dead letter is discarded, so it can never run again.'
       : 'Its result and output are removed too.';
-  const effect =
-    state === 'running' ? 'Its handler’s signal is aborted, and its result is discarded.' : 'It will not start again.';
+  const abort = 'handler’s signal is aborted, its result is discarded, and a job that waits to follow it is cancelled.';
+  const effect = state === 'running' ? `Its ${abort}` : `It will not start. If it has started meanwhile, its ${abort}`;
   return (
     <div className="row-actions">
-      {(state === 'delayed' || (state === 'retrying' && isStored)) && (
+      {canRunNow(state, isStored) && (
         <ActionButton
           {...common}
           icon={Zap}
@@ -90,7 +93,10 @@ export function JobActions({ queue, job: { id, state }, isStored, small, onRemov
           path={path`/queues/${queue}/job/cancel`}
           confirm={{
             title: 'Cancel this job?',
-            text: aboutName(id, `${effect} A cancelled job cannot be retried.`),
+            text: aboutName(
+              id,
+              `${effect} A cancelled job cannot be retried. ${state === 'retrying' && !isStored ? BLOCKED_KEY : ''}`,
+            ),
             label: 'Cancel job',
           }}
           success="The job was cancelled"
@@ -100,6 +106,10 @@ export function JobActions({ queue, job: { id, state }, isStored, small, onRemov
       )}
     </div>
   );
+}
+
+export function canRunNow(state: JobStateName, isStored: boolean): boolean {
+  return state === 'delayed' || (state === 'retrying' && isStored);
 }
 
 export function isFinished(state: string): boolean {

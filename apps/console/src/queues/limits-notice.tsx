@@ -15,13 +15,14 @@ export function LimitsNotice({ stats: { name, limits } }: { readonly stats: Queu
     tenantConcurrency !== undefined && `Concurrency of each tenant: ${tenantConcurrency}.`,
     tenantRate !== undefined && `Rate of each tenant: ${tenantRate.count} per ${formatDuration(tenantRate.perMs)}.`,
   ];
+  const description = sentences.filter(Boolean).join(' ');
   const remove = (
     <ActionButton
       small
       path={path`/queues/${name}/clear-limits`}
       confirm={{
         title: `Remove the limits of ${name}?`,
-        text: 'Every worker returns to the options in its code.',
+        text: `Every worker returns to the options in its code, in place of all of these. ${description}`,
         label: 'Remove',
       }}
       success={`Removed the limits of ${name}`}
@@ -31,7 +32,7 @@ export function LimitsNotice({ stats: { name, limits } }: { readonly stats: Queu
   );
   return (
     <Notice tone="info" title="Stored limits replace the options of the workers" action={remove}>
-      {sentences.filter(Boolean).join(' ')}
+      {description}
     </Notice>
   );
 }

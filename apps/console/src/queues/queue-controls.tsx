@@ -49,7 +49,8 @@ export function QueueStatus({ stats }: { readonly stats: QueueStats }): ReactNod
 export function drainText({ unfinished, drainMs, finishedPerSecond, isPaused, workers }: QueueStats): string {
   if (!unfinished) return '–';
   if (isPaused || workers === 0) return 'Stopped';
-  if (drainMs !== undefined) return formatDuration(drainMs);
+  // A backlog that has shrunk through cancellations does not go on shrinking.
+  if (drainMs !== undefined && finishedPerSecond !== 0) return formatDuration(drainMs);
   return finishedPerSecond === undefined ? 'Measuring' : 'Not shrinking';
 }
 

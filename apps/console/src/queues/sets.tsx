@@ -3,8 +3,9 @@ import type { SetView } from '../../../../libs/console/src/queues/api-types.js';
 import { path } from '../api/index.js';
 import { Ban } from '../ui/icons.js';
 import { ActionButton, Badge, type Column, plural } from '../ui/index.js';
+import { affectedJobs } from './affected-jobs.js';
 import { JobNameLink } from './job-filters.js';
-import { NamedList, aboutName, actionsColumn, countColumn } from './named-list.js';
+import { NamedList, actionsColumn, countColumn } from './named-list.js';
 
 const STATES = {
   open: { label: 'Open', tone: 'info' },
@@ -48,6 +49,9 @@ function unfinishedOf({ counts }: SetView): number {
 
 function CancelButton({ queue, set }: { readonly queue: string; readonly set: SetView }): ReactNode {
   if (set.isCancelled || (set.state === 'ended' && unfinishedOf(set) === 0)) return undefined;
+  const { delayed, waiting, running, retrying } = set.counts;
+  const effect =
+    'Its unfinished and future members are cancelled, and running ones are aborted. Its final job still runs.';
   return (
     <ActionButton<{ readonly cancelled: number }>
       small
@@ -57,7 +61,7 @@ function CancelButton({ queue, set }: { readonly queue: string; readonly set: Se
       body={{ set: set.name }}
       confirm={{
         title: 'Cancel this set?',
-        text: aboutName(set.name, 'Its unfinished and future members are cancelled. Its final job still runs.'),
+        text: affectedJobs(set.name, effect, { delayed, waiting, running, retrying }),
         label: 'Cancel set',
       }}
       success={({ cancelled }) => `Cancelled ${plural(cancelled, 'job')}`}

@@ -3,8 +3,9 @@ import type { TenantView } from '../../../../libs/console/src/queues/api-types.j
 import { path } from '../api/index.js';
 import { Ban, Pause, Play } from '../ui/icons.js';
 import { ActionButton, Badge, type Column, formatDateTime, formatDuration, plural } from '../ui/index.js';
+import { affectedJobs } from './affected-jobs.js';
 import { JobNameLink } from './job-filters.js';
-import { NamedList, aboutName, actionsColumn, countColumn } from './named-list.js';
+import { NamedList, actionsColumn, countColumn } from './named-list.js';
 import { PauseTenantButton } from './pause-tenant.js';
 import { TenantLimitsButton } from './tenant-limits.js';
 
@@ -72,6 +73,8 @@ function limitsOf({ settings: { weight, concurrency, rate } }: TenantView): Reac
 
 function TenantActions({ queue, tenant }: { readonly queue: string; readonly tenant: TenantView }): ReactNode {
   const { name, settings } = tenant;
+  const { delayed, waiting, retrying } = tenant.counts;
+  const about = (effect: string): ReactNode => affectedJobs(name, effect, { delayed, waiting, retrying });
   const common = { small: true, body: { tenant: name } };
   return (
     <>
@@ -88,7 +91,7 @@ function TenantActions({ queue, tenant }: { readonly queue: string; readonly ten
           path={path`/queues/${queue}/tenant/pause`}
           confirm={{
             title: 'Pause this tenant?',
-            text: aboutName(name, 'Its running jobs finish. The others wait until it is resumed.'),
+            text: about('Its running jobs finish. Its other jobs, including future ones, wait until it is resumed.'),
             label: 'Pause tenant',
           }}
           success="Paused the tenant"
@@ -103,7 +106,9 @@ function TenantActions({ queue, tenant }: { readonly queue: string; readonly ten
         path={path`/queues/${queue}/tenant/purge`}
         confirm={{
           title: 'Purge this tenant?',
-          text: aboutName(name, 'Its delayed, waiting and retrying jobs are cancelled, and cannot be retried.'),
+          text: about(
+            'Its delayed, waiting and retrying jobs of every kind are cancelled, including those that arrive before you confirm. They cannot be retried.',
+          ),
           label: 'Purge tenant',
         }}
         success={({ cancelled }) => `Cancelled ${plural(cancelled, 'job')}`}

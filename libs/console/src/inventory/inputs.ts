@@ -10,6 +10,10 @@ export class Inputs {
     this.#values = source instanceof URLSearchParams ? Object.fromEntries(source) : { ...(Object(source) as object) };
   }
 
+  has(name: string): boolean {
+    return this.#values[name] !== undefined;
+  }
+
   optionalText(name: string): string | undefined {
     const value = this.#values[name];
     if (value === undefined || value === '') return undefined;

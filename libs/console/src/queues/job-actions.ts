@@ -6,6 +6,8 @@ import { LETTERS_SUFFIX } from '../inventory/dead-letter-counter.js';
 import type { Inventory } from '../inventory/inventory.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { EditResult, PayloadDraft, RetryResult } from './api-types.js';
+import type { BulkAction, BulkResult, JobTarget } from './bulk-api-types.js';
+import { unchangedTargets } from './job-dry-run.js';
 import { type JobNames, isFiltered } from './job-names.js';
 import { PayloadEditor } from './payload-editor.js';
 import type { Cleaning, JobAction, QueueBackend } from './queue-backend.js';
@@ -64,6 +66,26 @@ export class JobActions {
     return { retried: ids.length - skipped.length, skipped };
   }
 
+  /** Applies an action to the jobs of a dry run, in the given order. */
+  async apply(name: string, action: BulkAction, targets: readonly JobTarget[]): Promise<BulkResult> {
+    const backend = await this.deps.queues.trackedBackend(name);
+    const distinct = [...new Map(targets.map((target) => [target.id, target])).values()];
+    const run = async (change: (jobs: readonly JobTarget[]) => Promise<boolean[]>): Promise<BulkResult> => {
+      const jobs = await unchangedTargets(backend, action, distinct);
+      const outcomes = await change(jobs).finally(() => this.deps.inventory.invalidate());
+      const changed = new Set(jobs.filter((_, at) => outcomes[at]));
+      return { changed: changed.size, skipped: distinct.filter((job) => !changed.has(job)).map(({ id }) => id) };
+    };
+    if (action === 'cancel' || action === 'runNow') return await run((jobs) => changeInOrder(backend, jobs, action));
+    return await this.#withLetters(name, (failed) =>
+      run((jobs) =>
+        action === 'retry'
+          ? failed.retryEach(jobs.map(({ id }) => id))
+          : Promise.all(jobs.map(({ id }) => failed.change(id, action, () => backend.change(id, action)))),
+      ),
+    );
+  }
+
   async retryAll(name: string, filter: JobNames): Promise<RetryResult> {
     await this.deps.queues.trackedBackend(name);
     if (isFiltered(filter)) await this.deps.queues.stored(name);
@@ -96,6 +118,19 @@ export class JobActions {
       if (record !== undefined) return new PayloadEditor(this.deps.decoder, record);
     throw new HttpError(409, `The message of the job ${id} is no longer stored.`);
   }
+}
+
+/** Consecutive jobs in one state change concurrently, except delayed ones that run early: they may share a key. */
+async function changeInOrder(backend: QueueBackend, jobs: readonly JobTarget[], action: JobAction): Promise<boolean[]> {
+  const outcomes: boolean[] = [];
+  let step: Promise<boolean>[] = [];
+  for (const [at, { id, state }] of jobs.entries()) {
+    step.push(backend.change(id, action));
+    if (jobs[at + 1]?.state === state && !(action === 'runNow' && state === 'delayed')) continue;
+    outcomes.push(...(await Promise.all(step)));
+    step = [];
+  }
+  return outcomes;
 }
 
 export function unknownJob(queueName: string, id: string): HttpError {

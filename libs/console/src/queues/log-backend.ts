@@ -2,16 +2,27 @@ import { JobOperator, type OutgoingMessage } from '@trunkline/bus/engine';
 import { nodeRandom } from '@trunkline/platform';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
-import type { JobList, JobMessageLookup, QueuedMessages } from './api-types.js';
+import type { JobList, JobMessageLookup, JobView, QueuedMessages } from './api-types.js';
 import type { JobInspectors } from './job-inspectors.js';
 import { isFiltered } from './job-names.js';
-import type { Cleaning, FoundJob, FoundRecord, JobAction, JobPageQuery, QueueBackend } from './queue-backend.js';
+import type {
+  Cleaning,
+  FoundJob,
+  FoundRecord,
+  JobAction,
+  JobPageQuery,
+  JobSelector,
+  QueueBackend,
+} from './queue-backend.js';
 import type { QueueMessages } from './queue-messages.js';
 
 const REMOVALS_PER_STEP = 500;
+const PAGE_SIZE = 1_000;
 
 /** A queue of the log-based store. The console replays its state log. */
 export class LogBackend implements QueueBackend {
+  readonly canEndBackoff = false;
+
   constructor(
     private readonly context: ConsoleContext,
     private readonly inspectors: JobInspectors,
@@ -28,6 +39,17 @@ export class LogBackend implements QueueBackend {
     const inspector = await this.inspectors.of(this.name);
     const counts = inspector.counts();
     return { counts, matching: counts, ...inspector.list({ limit, cursor, offset, ...(states && { state: states }) }) };
+  }
+
+  async *pages({ states, ...filter }: JobSelector): AsyncGenerator<readonly JobView[]> {
+    if (isFiltered(filter)) throw needsJobStore(this.name);
+    const jobs = (await this.inspectors.of(this.name)).inOrder((_, state) => states.includes(state));
+    for (let at = 0; at < jobs.length; at += PAGE_SIZE) yield jobs.slice(at, at + PAGE_SIZE);
+  }
+
+  async statuses(ids: readonly string[]): Promise<readonly JobView[]> {
+    const wanted = new Set(ids);
+    return (await this.inspectors.of(this.name)).inOrder((id) => wanted.has(id));
   }
 
   async job(id: string): Promise<FoundJob | undefined> {

@@ -1,6 +1,14 @@
 import type { Delivery, JobChange, OutgoingMessage } from '@trunkline/bus/engine';
 import type { StoredMessage } from '../payloads/decoder.js';
-import type { JobDetails, JobList, JobMessageLookup, JobStateName, QueuedMessages, TenantView } from './api-types.js';
+import type {
+  JobDetails,
+  JobList,
+  JobMessageLookup,
+  JobStateName,
+  JobView,
+  QueuedMessages,
+  TenantView,
+} from './api-types.js';
 import type { JobNames } from './job-names.js';
 
 export interface JobPageQuery extends JobNames {
@@ -9,6 +17,10 @@ export interface JobPageQuery extends JobNames {
   readonly limit: number;
   readonly cursor?: string | undefined;
   readonly offset?: number | undefined;
+}
+
+export interface JobSelector extends JobNames {
+  readonly states: readonly JobStateName[];
 }
 
 export interface Cleaning extends JobNames {
@@ -28,8 +40,14 @@ export type JobAction = JobChange | 'remove';
 
 /** The jobs of one queue or schedule, on the log-based store or on the engine's job store. */
 export interface QueueBackend {
+  /** Whether `runNow` applies to a retrying job. */
+  readonly canEndBackoff: boolean;
   backlog(signal: AbortSignal): Promise<QueuedMessages>;
   list(query: JobPageQuery): Promise<JobList>;
+  /** All matching jobs, oldest first. A job without an id has the empty one. */
+  pages(selector: JobSelector): AsyncIterable<readonly JobView[]>;
+  /** Those of these jobs that exist, oldest first. */
+  statuses(ids: readonly string[]): Promise<readonly JobView[]>;
   job(id: string): Promise<FoundJob | undefined>;
   /** The encoded result of a completed job, if it has one. */
   result(id: string, signal: AbortSignal): Promise<Pick<Delivery, 'value' | 'headers'> | undefined>;

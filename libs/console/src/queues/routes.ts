@@ -1,11 +1,13 @@
 import { JOB_STATES } from '@trunkline/bus';
-import type { Route, RouteRequest } from '../core/route.js';
+import { HttpError, type Route, type RouteRequest } from '../core/route.js';
 import { Inputs } from '../inventory/inputs.js';
 import { sum } from '../inventory/source.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { ServiceDirectory } from '../services/directory.js';
 import type { JobDetails, JobList, JobView } from './api-types.js';
+import type { JobTarget } from './bulk-api-types.js';
 import { type JobActions, unknownJob } from './job-actions.js';
+import { dryRunOfFilter, dryRunOfIds } from './job-dry-run.js';
 import type { JobExplainer } from './job-explainer.js';
 import { jobFilterIn } from './job-names.js';
 import type { QueueActions } from './queue-actions.js';
@@ -14,6 +16,7 @@ import type { QueueDirectory } from './queue-directory.js';
 
 const PAGE_SIZE = 50;
 const SELECTED_MAX = 1_000;
+const BULK_ACTIONS = ['runNow', 'cancel', 'retry', 'remove'] as const;
 
 type Handle = (name: string, inputs: Inputs, signal: AbortSignal) => Promise<unknown>;
 
@@ -68,7 +71,7 @@ export function queueQueryRoutes({ queues, explainer, jobs, decoder, directory }
   ];
 }
 
-export function queueActionRoutes(actions: QueueActions, jobs: JobActions): Route[] {
+export function queueActionRoutes(actions: QueueActions, jobs: JobActions, queues: QueueDirectory): Route[] {
   const action = (path: string, isDestructive: boolean, run: Handle): Route => {
     const handle = async (request: RouteRequest): Promise<unknown> =>
       (await run(nameOf(request), new Inputs(request.body), request.signal)) ?? {};
@@ -90,11 +93,28 @@ export function queueActionRoutes(actions: QueueActions, jobs: JobActions): Rout
     ),
     action('jobs/retry', false, (name, body) => jobs.retryEach(name, body.texts('ids', SELECTED_MAX))),
     action('jobs/retry-all', true, (name, body) => jobs.retryAll(name, jobFilterIn(body))),
+    action('jobs/dry-run', false, async (name, body, signal) => {
+      const [change, backend] = [body.choice('action', BULK_ACTIONS), await queues.trackedBackend(name)];
+      if (body.has('ids')) return await dryRunOfIds(backend, change, body.texts('ids', SELECTED_MAX));
+      const states = body.optionalChoices('state', JOB_STATES) ?? JOB_STATES;
+      return await dryRunOfFilter(backend, change, { ...jobFilterIn(body), states }, signal);
+    }),
+    action('jobs/apply', true, (name, body) => jobs.apply(name, body.choice('action', BULK_ACTIONS), targetsIn(body))),
     action('clean', true, (name, body) => {
       const state = body.choice('state', ['completed', 'failed', 'cancelled'] as const);
       return jobs.clean(name, { ...jobFilterIn(body), state, olderThanMs: body.optionalInteger('olderThanMs') ?? 0 });
     }),
   ];
+}
+
+function targetsIn(body: Inputs): JobTarget[] {
+  const jobs = body.list('jobs');
+  if (jobs.length > SELECTED_MAX) throw new HttpError(400, `jobs must have at most ${SELECTED_MAX} items.`);
+  return jobs.map((job) => ({
+    id: job.text('id'),
+    state: job.choice('state', JOB_STATES),
+    version: job.text('version'),
+  }));
 }
 
 function nameOf({ params }: RouteRequest): string {

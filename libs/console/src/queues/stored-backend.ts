@@ -1,6 +1,7 @@
 import { TrunklineError } from '@trunkline/bus';
 import {
   type AdaptedEngine,
+  JOB_LIMITS,
   type JobRecord,
   type OutgoingMessage,
   adminOf,
@@ -15,9 +16,17 @@ import type { StoredEntry } from '../inventory/stored-queues.js';
 import type { MessageSummary } from '../payloads/api-types.js';
 import { messageBytes } from '../payloads/bytes-view.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
-import type { JobList, JobMessageLookup, QueuedMessages, TenantView } from './api-types.js';
+import type { JobList, JobMessageLookup, JobView, QueuedMessages, TenantView } from './api-types.js';
 import { type JobNames, isFiltered } from './job-names.js';
-import type { Cleaning, FoundJob, FoundRecord, JobAction, JobPageQuery, QueueBackend } from './queue-backend.js';
+import type {
+  Cleaning,
+  FoundJob,
+  FoundRecord,
+  JobAction,
+  JobPageQuery,
+  JobSelector,
+  QueueBackend,
+} from './queue-backend.js';
 import { BYTES_MAX, LISTED_MAX, type QueueMessages, jobIdOf } from './queue-messages.js';
 
 const RECORDS_PER_STEP = 10;
@@ -34,6 +43,10 @@ export class StoredBackend implements QueueBackend {
     private readonly entry: StoredEntry,
   ) {
     this.#kind = 'name' in entry.summary ? entry.summary.name : undefined;
+  }
+
+  get canEndBackoff(): boolean {
+    return this.entry.stored.admin !== undefined;
   }
 
   async backlog(signal: AbortSignal): Promise<QueuedMessages> {
@@ -72,6 +85,23 @@ export class StoredBackend implements QueueBackend {
     const last = page.jobs.at(-1);
     const matching = isFiltered(filter) ? filtered : counts;
     return { counts, matching, jobs, ...(page.hasMore && last !== undefined && { cursor: String(last.offset) }) };
+  }
+
+  async *pages(selector: JobSelector): AsyncGenerator<readonly JobView[]> {
+    const { channel, stored } = this.entry;
+    const query = { ...selector, order: 'oldest', limit: JOB_LIMITS.pageSizeMax } as const;
+    let after: number | undefined;
+    do {
+      const { jobs, hasMore } = await listJobsFrom(stored, channel, { ...query, after });
+      yield jobs.map(storedJobStatus);
+      after = hasMore ? jobs.at(-1)?.offset : undefined;
+    } while (after !== undefined);
+  }
+
+  async statuses(ids: readonly string[]): Promise<readonly JobView[]> {
+    const found = await Promise.all(ids.map((id) => this.entry.stored.lookup(id)));
+    const jobs = found.filter((job) => job !== undefined);
+    return jobs.sort((a, b) => a.offset - b.offset).map(storedJobStatus);
   }
 
   async job(id: string): Promise<FoundJob | undefined> {

@@ -9,7 +9,7 @@ import { readHistory } from '../../../engine-kit/read-history.js';
 import { checkListOptions } from '../../job-filters.js';
 import { readStack, restoreMessage } from './attachments.js';
 import { inlineRecord } from './job-handle.js';
-import { countJobs, listJobsByAge, statusOf } from './job-queries.js';
+import { countJobs, listJobsByAge, stateOf, statusOf } from './job-queries.js';
 import type { JobEntry } from './job-table.js';
 import { MESSAGE_ATTACHMENT, attachmentKey } from './operations.js';
 import { Replica } from './replica.js';
@@ -87,6 +87,19 @@ export class JobInspector {
   list(options: JobListQuery = {}): JobPage {
     checkListOptions(this.queue, options);
     return listJobsByAge(this.#loaded().table, options, this.deps.clock.nowMs());
+  }
+
+  /** @internal The selected jobs, oldest first. Unlike `list`, it keeps the order of the jobs of one millisecond. */
+  inOrder(isSelected: (id: string, state: JobState) => boolean): JobStatus[] {
+    const { table } = this.#loaded();
+    const nowMs = this.deps.clock.nowMs();
+    const jobs: JobStatus[] = [];
+    for (const entries of [table.finished, table.unfinished]) {
+      entries.forEach((entry, id) => {
+        if (isSelected(id, stateOf(entry, nowMs))) jobs.push(statusOf(id, entry, nowMs));
+      });
+    }
+    return jobs.sort((a, b) => a.times.enqueuedAtMs - b.times.enqueuedAtMs);
   }
 
   entry(id: string): JobEntry | undefined {

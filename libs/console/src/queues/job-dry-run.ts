@@ -1,0 +1,88 @@
+import { groupBy } from '@trunkline/kernel';
+import { ErrorPattern, errorGroupId } from '../dead-letters/error-pattern.js';
+import type { JobStateName, JobView } from './api-types.js';
+import type { BulkAction, JobDryRun, JobTarget, Share } from './bulk-api-types.js';
+import type { JobSelector, QueueBackend } from './queue-backend.js';
+
+const JOBS_MAX = 50_000;
+const SHARES_SHOWN = 5;
+
+function statesFor(action: BulkAction, { canEndBackoff }: QueueBackend): readonly JobStateName[] {
+  if (action === 'runNow') return canEndBackoff ? ['delayed', 'retrying'] : ['delayed'];
+  return action === 'cancel' ? ['delayed', 'waiting', 'running', 'retrying'] : ['failed'];
+}
+
+export async function dryRunOfFilter(
+  backend: QueueBackend,
+  action: BulkAction,
+  filter: JobSelector,
+  signal: AbortSignal,
+): Promise<JobDryRun> {
+  const states = statesFor(action, backend).filter((state) => filter.states.includes(state));
+  const found: JobView[] = [];
+  for await (const page of states.length === 0 ? [] : backend.pages({ ...filter, states })) {
+    signal.throwIfAborted();
+    if (found.push(...page) > JOBS_MAX) break;
+  }
+  const hasMore = found.splice(JOBS_MAX).length > 0;
+  const jobs = found.filter(({ id }) => id !== '');
+  return { ...describe(jobs, action), excluded: found.length - jobs.length, hasMore };
+}
+
+export async function dryRunOfIds(
+  backend: QueueBackend,
+  action: BulkAction,
+  ids: readonly string[],
+): Promise<JobDryRun> {
+  const [distinct, states] = [[...new Set(ids)], statesFor(action, backend)];
+  const jobs = (await backend.statuses(distinct)).filter(({ state }) => states.includes(state));
+  return { ...describe(jobs, action), excluded: distinct.length - jobs.length, hasMore: false };
+}
+
+/** The targets that the dry run still describes. A run that has started since then is not one of them. */
+export async function unchangedTargets(
+  backend: QueueBackend,
+  action: BulkAction,
+  targets: readonly JobTarget[],
+): Promise<JobTarget[]> {
+  const states = statesFor(action, backend);
+  const current = new Map((await backend.statuses(targets.map(({ id }) => id))).map((job) => [job.id, job]));
+  return targets.filter(({ id, state, version }) => {
+    const job = current.get(id);
+    if (job === undefined || versionOf(job) !== version || !states.includes(job.state)) return false;
+    return job.state !== 'running' || state === 'running';
+  });
+}
+
+function versionOf({ times }: JobView): string {
+  return `${times.enqueuedAtMs}-${times.finishedAtMs ?? 0}`;
+}
+
+function describe(jobs: readonly JobView[], action: BulkAction): Pick<JobDryRun, 'jobs' | 'shares'> {
+  const by = (field: 'state' | 'kind' | 'tenant' | 'set'): Share[] => {
+    const names = jobs.flatMap((job) => job[field] ?? []);
+    return largestGroups(names, (name) => name).map((group) => ({ name: group[0]!, count: group.length }));
+  };
+  const errors = jobs.flatMap((job) => job.error ?? []);
+  const error = largestGroups(errors, (each) => errorGroupId({ ...each, name: '' })).map((group) => {
+    const pattern = new ErrorPattern();
+    for (const { text } of group) pattern.add(text);
+    return { name: pattern.toString(), count: group.length };
+  });
+  return {
+    jobs: inOrder(jobs, action).map((job) => ({ id: job.id, state: job.state, version: versionOf(job) })),
+    shares: { state: by('state'), kind: by('kind'), tenant: by('tenant'), set: by('set'), error },
+  };
+}
+
+/** Jobs run early in the order in which they were due. Cancelling a key's first job first would start its second. */
+function inOrder(oldestFirst: readonly JobView[], action: BulkAction): readonly JobView[] {
+  if (action === 'runNow') return oldestFirst.toSorted((a, b) => (a.times.dueAtMs ?? 0) - (b.times.dueAtMs ?? 0));
+  if (action !== 'cancel') return oldestFirst;
+  const hasStarted = ({ state }: JobView): number => Number(state === 'running' || state === 'retrying');
+  return oldestFirst.toReversed().sort((a, b) => hasStarted(a) - hasStarted(b));
+}
+
+function largestGroups<T>(items: readonly T[], keyOf: (item: T) => string): readonly (readonly T[])[] {
+  return [...groupBy(items, keyOf).values()].sort((a, b) => b.length - a.length).slice(0, SHARES_SHOWN);
+}
