@@ -215,11 +215,10 @@ export class BullMqSource {
     try {
       return await commands();
     } catch (cause) {
-      throw new TrunklineError(
-        'ENGINE_UNAVAILABLE',
-        `cannot read the BullMQ queue ${this.label}: ${asError(cause).message}`,
-        { cause },
-      );
+      const reason = this.client.status === 'ready' ? asError(cause).message : 'the connection to its Redis is lost';
+      throw new TrunklineError('ENGINE_UNAVAILABLE', `cannot read the BullMQ queue ${this.label}: ${reason}`, {
+        cause,
+      });
     }
   }
 }
