@@ -124,7 +124,7 @@ describeUnless(whyLeftOut('postgresql'), 'the jobs and large payloads of an outb
       await writer.publish(pool, Measure, 'delay', { id: 'delay', delayMs: 3_600_000 });
       const texts = ['a', 'b', 'c', 'd', 'e', 'f'];
       for (const [index, text] of texts.entries())
-        await writer.publish(pool, Measure, text, { key: 'k', ...(index % 2 === 0 && { delayMs: 0 }) });
+        await writer.publish(pool, Measure, text, { key: 'k', ...(index % 2 === 0 && { delayMs: -index * 60_000 }) });
       relay.start();
       await relayed();
       expect(await dueAtMs('at')).toBe(at.getTime());
