@@ -80,15 +80,17 @@ async function showNewsletter() {
 
 async function uploadList() {
   if (!byId('upload').reportValidity()) return;
-  byId('badRows').replaceChildren();
+  for (const id of ['warnings', 'badRows']) byId(id).replaceChildren();
   byId('uploaded').textContent = 'Uploading …';
-  const { accepted, rejected, errors } = await request(
+  const { accepted, unsubscribed, rejected, errors, warnings } = await request(
     '/newsletters/csv',
     'POST',
     new FormData(byId('upload')),
   ).finally(() => (byId('uploaded').textContent = ''));
   const shown = rejected > errors.length ? ` The first ${errors.length} are listed.` : '';
-  byId('uploaded').textContent = `Rows: ${accepted} accepted, ${rejected} rejected.${shown}`;
+  const leftOut = unsubscribed > 0 ? `, ${unsubscribed} unsubscribed` : '';
+  byId('uploaded').textContent = `Rows: ${accepted} accepted, ${rejected} rejected${leftOut}.${shown}`;
+  byId('warnings').replaceChildren(...warnings.map((warning) => row('warning', 'RETRIED', warning, '')));
   byId('badRows').append(...errors.map(({ line, reason }) => row(`line ${line}`, 'DIED', reason, '')));
 }
 

@@ -33,6 +33,7 @@ import { Newsletters } from './mail/newsletters.js';
 import { Notifications } from './mail/notifications.js';
 import { Smtp } from './mail/smtp.js';
 import { Templates } from './mail/templates.js';
+import { LinkSecret } from './recipients/link-secret.js';
 import { SuppressionList } from './recipients/suppressions.js';
 import { UnsubscribeLinks } from './recipients/unsubscribe-links.js';
 
@@ -47,7 +48,6 @@ export class AppModule implements NestModule {
     const topics =
       config.brokers.length > 0 ? kafka({ brokers: config.brokers }) : embedded({ dataDir: config.dataDir });
     const engine = config.redisUrl === undefined ? topics : combined({ topics, rest: redis({ url: config.redisUrl }) });
-    const links = new UnsubscribeLinks(config.publicUrl, config.secret);
     return {
       module: AppModule,
       imports: [TrunklineModule.forRoot({ service: 'email', engine, journal: true })],
@@ -68,8 +68,17 @@ export class AppModule implements NestModule {
         { provide: APP_INTERCEPTOR, useClass: TracedRequests },
         { provide: Smtp, useFactory: () => new Smtp(config.smtpUrl, config.from, config.concurrency) },
         { provide: EMAIL_CONFIG, useValue: config },
-        { provide: UnsubscribeLinks, useValue: links },
-        { provide: EmailComposer, useFactory: () => new EmailComposer(new Templates(config.templates), links) },
+        LinkSecret,
+        {
+          provide: UnsubscribeLinks,
+          inject: [LinkSecret],
+          useFactory: (secret: LinkSecret) => new UnsubscribeLinks(config.publicUrl, secret),
+        },
+        {
+          provide: EmailComposer,
+          inject: [UnsubscribeLinks],
+          useFactory: (links: UnsubscribeLinks) => new EmailComposer(new Templates(config.templates), links),
+        },
         { provide: Attachments, useFactory: () => new Attachments(claimCheck({ store: config.attachmentStore })) },
         SuppressionList,
         EmailWorker,

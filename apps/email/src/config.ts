@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { PayloadStore } from 'trunkline/claims';
@@ -32,8 +31,8 @@ export interface EmailConfig {
   readonly templates: string;
   /** The base URL of links in e-mails. Recipients must be able to reach it. */
   readonly publicUrl: string;
-  /** Signs the links in e-mails. All processes must use the same secret. */
-  readonly secret: string;
+  /** Signs the links in e-mails. All processes must use the same secret. Default: one that the bus stores. */
+  readonly secret: string | undefined;
   /** The token that `POST /bounces?token=` requires. If empty, no token is required. */
   readonly bouncesToken: string;
 }
@@ -60,7 +59,7 @@ const Environment = z.object({
   EMAIL_ATTACHMENTS: z.string().optional(),
   EMAIL_ATTACHMENT_BYTES_MAX: integer.min(0).max(50_000_000).default(10_000_000),
   EMAIL_TEMPLATES: z.string().default(fileURLToPath(new URL('../templates', import.meta.url))),
-  EMAIL_SECRET: z.string().default(randomUUID),
+  EMAIL_SECRET: z.string().optional(),
   EMAIL_BOUNCES_TOKEN: z.string().default(''),
 });
 

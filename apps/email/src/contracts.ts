@@ -68,3 +68,6 @@ export const Suppressions = topic('email.suppressions', proto(SuppressionSchema)
   compact: true,
   tombstones: true,
 });
+
+/** The generated signing key of unsubscribe links, unless `EMAIL_SECRET` is set. Only the first event counts. */
+export const LinkSecrets = topic('email.link-secrets', json<string>(), { partitions: 1, compact: true });

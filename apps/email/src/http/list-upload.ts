@@ -20,7 +20,7 @@ export async function receiveList(request: FastifyRequest): Promise<{ form: Uplo
     .flat()
     .filter((part) => part?.type === 'field')
     .filter(({ value }) => value !== '')
-    .map(({ fieldname, value }) => [fieldname, String(value).replaceAll('\r\n', '\n')]);
+    .map(({ fieldname, value }) => [fieldname, String(value)]);
   const form = (await validation.transform(Object.fromEntries(values), {
     type: 'body',
     metatype: UploadNewsletter,

@@ -18,10 +18,12 @@ import type { FastifyRequest } from 'fastify';
 import { EMAIL_CONFIG } from '../config.js';
 import type { EmailConfig } from '../config.js';
 import { placeholdersOf } from '../lists/placeholders.js';
-import { InvalidList, ReaderList } from '../lists/reader-list.js';
+import { InvalidList } from '../lists/list-layout.js';
+import { ReaderList } from '../lists/reader-list.js';
 import { Attachments } from '../mail/attachments.js';
 import { NewsletterClosed } from '../mail/newsletter-batches.js';
 import { Newsletters } from '../mail/newsletters.js';
+import { UnsubscribeLinks } from '../recipients/unsubscribe-links.js';
 import { decodeAttachments } from './attachments.dto.js';
 import { receiveList } from './list-upload.js';
 import {
@@ -40,6 +42,7 @@ export class NewslettersController {
   constructor(
     private readonly newsletters: Newsletters,
     private readonly attachments: Attachments,
+    private readonly links: UnsubscribeLinks,
     @Inject(EMAIL_CONFIG) private readonly config: EmailConfig,
   ) {}
 
@@ -53,7 +56,7 @@ export class NewslettersController {
     const attachments = await this.attachments.store(files, true).catch(throwUnavailable);
     const readers = recipients.map((to) => ({ to }));
     await this.newsletters.send({ id, subject, text, attachments }, readers, reportTo ?? '').catch(throwHttpError);
-    return { id };
+    return { id, warnings: this.links.warnings };
   }
 
   @Post('csv')
@@ -67,7 +70,7 @@ export class NewslettersController {
     const { id = randomUUID(), subject, text, reportTo = '', encoding } = form;
     const list = new ReaderList(path, [subject, text].flatMap(placeholdersOf), encoding);
     await this.newsletters.send({ id, subject, text }, list, reportTo).catch(throwHttpError);
-    return { id, ...list.report };
+    return { id, ...list.report, warnings: [...list.warnings, ...this.links.warnings] };
   }
 
   @Delete(':id')

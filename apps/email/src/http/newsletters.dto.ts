@@ -54,11 +54,14 @@ export class SendNewsletter extends WithAttachments {
 export class NewsletterAccepted {
   @ApiProperty({ example: 'spring-2027' })
   id!: string;
+
+  @ApiProperty({ type: [String], description: 'Likely mistakes that did not stop the newsletter' })
+  warnings!: string[];
 }
 
 /** The form of `POST /newsletters/csv`. */
 export class UploadNewsletter extends PickType(SendNewsletter, ['id', 'subject', 'text', 'reportTo']) {
-  @ApiProperty({ type: 'string', format: 'binary', description: 'A CSV file with the column "email"' })
+  @ApiProperty({ type: 'string', format: 'binary', description: 'A CSV file with a column of addresses' })
   @IsOptional()
   list?: unknown;
 
@@ -75,6 +78,9 @@ export class UploadNewsletter extends PickType(SendNewsletter, ['id', 'subject',
 export class ListAccepted extends NewsletterAccepted {
   @ApiProperty({ description: 'The valid rows. A repeated address gets one e-mail.' })
   accepted!: number;
+
+  @ApiProperty({ description: 'The rows whose address the list marks as unsubscribed' })
+  unsubscribed!: number;
 
   @ApiProperty({ description: 'The bad rows' })
   rejected!: number;

@@ -18,7 +18,7 @@ export function parseRow(text: string, delimiter: string): string[] | 'unclosed'
 
 /** Parses each row separately, so that an unclosed quote spoils its own line and does not swallow the following ones. */
 export async function* csvRows(
-  lines: AsyncIterator<string, void>,
+  lines: AsyncIterator<string, void> | Iterator<string, void>,
   delimiter: string,
   firstLine: number,
 ): AsyncGenerator<CsvRow, void, undefined> {

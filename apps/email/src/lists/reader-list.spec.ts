@@ -13,7 +13,7 @@ async function read(content: string | Buffer, text = '{{first_name}}', encoding?
   const list = new ReaderList(join(dir, 'list.csv'), placeholdersOf(text), encoding);
   const readers: string[] = [];
   for await (const { to, fields = {} } of list) readers.push(`${to} ${personalize(text, fields)}`);
-  return { readers, ...list.report };
+  return { readers, ...list.report, warnings: [...list.warnings] };
 }
 
 const LIST = 'First name,E-Mail\nŠárka,s@a.example\n"Bob\n""B""",b@a.example\n';
@@ -34,7 +34,7 @@ it.each<[string, string | Buffer, string]>([
 
 it('reports bad rows by line, and keeps the rows after an unclosed quote', async () => {
   const rows = ['"Open,o@a.example', 'Cy,c@a.example', '"Di",d@a.example', 'Ed,ed', ',f@a.example', 'G,g@a.example,x'];
-  const { readers, errors } = await read(Buffer.concat([ANSI, Buffer.from(rows.join('\n'))]));
+  const { readers, errors } = await read(Buffer.concat([ANSI, Buffer.from(rows.join('\n'))]), undefined, 'utf-8');
   expect(readers).toEqual(['b@a.example Bob "B"', 'c@a.example Cy', 'd@a.example Di']);
   expect(errors.map(({ line, reason }) => `${line} ${reason}`)).toEqual(
     [/^2 .*encoding/, /^5 a quote/, /^8 "ed" is not/, /^9 "first_name" is empty/, /^10 .*3 fields/].map((pattern) =>
@@ -64,10 +64,72 @@ it('uses the default for an empty field', async () => {
 
 it.each([
   ['a@a.example,Ada', 'needs a header'],
+  ['name,phone\nAda,1', 'needs a column of e-mail addresses'],
+  ['Buyer,Seller\na@a.example,b@a.example', 'several columns have addresses (Buyer, Seller)'],
+  ['BEGIN:VCARD\nEMAIL;TYPE=HOME:a@a.example', 'vCard'],
+  ['email,first name,status\na@a.example,Ada,unsubscribed', 'marked as unsubscribed'],
   ['PK\x03\x04\0\0', 'not a text file'],
   ['email,name\na@a.example,Ada', 'expected one column "first_name", found 0 among email, name'],
   ['email,E-Mail,first name', 'expected one column "email", found 2'],
   ['email,first name\nada,Ada', 'no valid row; line 2'],
 ])('rejects %j', async (content, message) => {
   await expect(read(content)).rejects.toThrow(message);
+});
+
+it.each([
+  'Notes,E-mail 1 - Label,E-mail 1 - Value,E-mail 2 - Value\n"x\ny",Home,a@a.example ::: c@a.example,d@a.example\n,,b@a.example,',
+  'Name,Secondary Email,Primary Email\nAda,c@a.example,a@a.example\nBob,,b@a.example',
+  'Lecteurs;\n\nPrénom;Adresse e-mail\nAda;a@a.example\nBob;b@a.example',
+  'Owner,Work e-mail\nc@a.example,a@a.example\nc@a.example,b@a.example',
+  '名前\t宛先\nAda\ta@a.example\nBob\tb@a.example',
+  'a@a.example\nb@a.example',
+  'Ada,a@a.example,email\nBob,b@a.example,post',
+  'Ada <a@a.example>\nmailto:b@a.example',
+])('finds the addresses of %j', async (content) => {
+  expect(await read(content, 'Hi')).toMatchObject({ readers: ['a@a.example Hi', 'b@a.example Hi'], errors: [] });
+});
+
+it.each([
+  ['Status', 'subscribed', 'Unsubscribed'],
+  ['Email Marketing Consent', 'SUBSCRIBED', 'NEVER_SUBSCRIBED'],
+  ['Tags', 'vip', '"vip, opted out"'],
+  ['Unsubscribed?', 'FALSE', 'x'],
+  ['UNSUB_TIME', '', '2024-01-02 10:00'],
+  ['Email Opt Out', '0', '1'],
+  ['Accepts Email Marketing', 'yes', 'no'],
+  ['subscribed_to_emails', 'true', 'false'],
+  ['Abgemeldet', 'nein', 'ja'],
+])('leaves out every row of an address that the column %s marks', async (name, stays, leaves) => {
+  const list = `email,${name}\nB@a.example,${stays}\na@a.example,${stays}\nb@a.example,${leaves}`;
+  expect(await read(list, 'Hi')).toMatchObject({ readers: ['a@a.example Hi'], unsubscribed: 2, rejected: 0 });
+});
+
+it('takes no other column for such a mark', async () => {
+  const list = 'email,Unsubscribe URL,SMS opt out,Status,Company\na@a.example,https://a.example,yes,0,Unsub Ltd';
+  expect((await read(list, 'Hi')).readers).toEqual(['a@a.example Hi']);
+});
+
+it('uses the default for a missing column, with a warning', async () => {
+  expect(await read('a@a.example', '{{name|reader}}')).toMatchObject({
+    readers: ['a@a.example reader'],
+    warnings: [expect.stringContaining('no column "name"')],
+  });
+});
+
+const namedInBytes = (name: string) => Buffer.from(`email;first name\na@a.example;${name}`, 'latin1');
+
+it('reads Western text in Windows-1252, with a warning', async () => {
+  expect(await read(namedInBytes('Jürgen O\x92Größe'))).toMatchObject({
+    readers: ['a@a.example Jürgen O’Größe'],
+    warnings: [expect.stringContaining('windows-1252')],
+  });
+});
+
+it.each([
+  ['Mac OS', 'J\x9frgen'],
+  ['DOS', 'J\x94rg'],
+  ['Polish', 'Ma\xb3gorzata'],
+  ['Cyrillic', '\xc8\xe2\xe0\xed'],
+])('does not take %s text for Windows-1252', async (_, name) => {
+  await expect(read(namedInBytes(name))).rejects.toThrow('give its encoding');
 });

@@ -1,62 +1,106 @@
 import { isEmail } from 'class-validator';
 import type { Reader } from '../mail/email-composer.js';
-import { type CsvRow, csvRows, parseRow } from './csv-rows.js';
+import { addressIn } from './addresses.js';
+import { type CsvRow, csvRows } from './csv-rows.js';
+import { InvalidList, type ListLayout, listLayout } from './list-layout.js';
+import { optOutTest } from './opt-outs.js';
 import { type Placeholder, columnKey } from './placeholders.js';
 import { textLines } from './text-lines.js';
+import { looksLikeWindows1252 } from './western-text.js';
 
-const DELIMITERS = [',', ';', '\t', '|'];
-const ADDRESS_COLUMN = /^e?mail(add?resse?)?$/;
-/** Titles and blank lines may precede the header. */
-const MAX_HEADER_LINE = 20;
+/** The lines in which the column of addresses is looked for. */
+const SAMPLE_LINES = 500;
 const MAX_FIELD_LENGTH = 1_000;
 const MAX_LISTED_ERRORS = 1_000;
 const ENCODING_HINT = 'save the list as "CSV UTF-8", or give its encoding, such as windows-1252';
-
-/** No row of the list can be used. */
-export class InvalidList extends Error {}
 
 export interface RowError {
   readonly line: number;
   readonly reason: string;
 }
 
-interface Header {
-  readonly line: number;
-  readonly delimiter: string;
-  readonly names: readonly string[];
-  readonly keys: readonly string[];
+interface Column extends Placeholder {
+  readonly key: string;
+  /** -1 if the list lacks the column. */
+  readonly index: number;
 }
 
 /** Streams the readers of a CSV file, and collects its bad rows. It throws {@link InvalidList} only before the first reader. */
 export class ReaderList implements AsyncIterable<Reader> {
-  readonly report = { accepted: 0, rejected: 0, errors: [] as RowError[] };
+  readonly report = { accepted: 0, unsubscribed: 0, rejected: 0, errors: [] as RowError[] };
+  readonly warnings = new Set<string>();
 
   constructor(
     private readonly path: string,
     private readonly placeholders: readonly Placeholder[],
-    private readonly encoding = 'utf-8',
+    private encoding?: string,
   ) {}
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Reader, void, undefined> {
+    const layout = await this.#readLayout();
+    const toReader = rowReader(
+      layout,
+      this.placeholders.map((placeholder) => this.#columnOf(placeholder, layout)),
+    );
+    const unsubscribed = await this.#readUnsubscribed(layout);
+    for await (const { line, cells } of this.#rows(layout)) {
+      if (cells?.every((cell) => cell === '') === true) continue;
+      const reader = toReader(cells);
+      if (unsubscribed.has(addressKey(cells, layout))) this.report.unsubscribed += 1;
+      else if (typeof reader === 'string') this.#reject({ line, reason: reader });
+      else {
+        this.report.accepted += 1;
+        yield reader;
+      }
+    }
+    if (this.report.accepted > 0) return;
+    if (this.report.unsubscribed > 0) throw new InvalidList('every valid row of the list is marked as unsubscribed');
+    const [first] = this.report.errors;
+    throw new InvalidList(`the list has no valid row${first ? `; line ${first.line}: ${first.reason}` : ''}`);
+  }
+
+  async #readLayout(): Promise<ListLayout> {
+    if (this.encoding === undefined && (await looksLikeWindows1252(this.path))) {
+      this.encoding = 'windows-1252';
+      this.warnings.add('the list is not UTF-8, and was read as windows-1252; give its encoding if that is another');
+    }
+    const sample: string[] = [];
+    for await (const line of textLines(this.path, this.encoding)) if (sample.push(line) === SAMPLE_LINES) break;
+    return await listLayout(sample);
+  }
+
+  /** A separate pass, because an address can also have an earlier row without the mark. */
+  async #readUnsubscribed(layout: ListLayout): Promise<ReadonlySet<string>> {
+    const addresses = new Set<string>();
+    const optsOut = optOutTest(layout.names, layout.addressIndex);
+    if (optsOut === undefined) return addresses;
+    for await (const { cells = [] } of this.#rows(layout)) if (optsOut(cells)) addresses.add(addressKey(cells, layout));
+    addresses.delete('');
+    return addresses;
+  }
+
+  async *#rows({ line, delimiter }: ListLayout): AsyncGenerator<CsvRow, void, undefined> {
     const lines = textLines(this.path, this.encoding);
     try {
-      const header = await readHeader(lines);
-      const toReader = rowReader(header, this.placeholders);
-      for await (const { line, cells } of csvRows(lines, header.delimiter, header.line + 1)) {
-        if (cells?.every((cell) => cell === '') === true) continue;
-        const reader = toReader(cells);
-        if (typeof reader === 'string') this.#reject({ line, reason: reader });
-        else {
-          this.report.accepted += 1;
-          yield reader;
-        }
-      }
+      for (let skipped = 0; skipped < line; skipped++) await lines.next();
+      yield* csvRows(lines, delimiter, line + 1);
     } finally {
       await lines.return();
     }
-    if (this.report.accepted > 0) return;
-    const [first] = this.report.errors;
-    throw new InvalidList(`the list has no valid row${first ? `; line ${first.line}: ${first.reason}` : ''}`);
+  }
+
+  #columnOf({ name, hasDefault }: Placeholder, { line, names, addressIndex }: ListLayout): Column {
+    const [key, keys] = [columnKey(name), names.map(columnKey)];
+    const count = keys.filter((other) => other === key).length;
+    if (count === 0 && key === 'email') return { name, hasDefault, key, index: addressIndex };
+    const found = names.join(', ').slice(0, 500);
+    const hint = found.includes('\uFFFD') ? `; ${ENCODING_HINT}` : '';
+    if (count === 0 && hasDefault)
+      this.warnings.add(`the list has no column "${name}", so every reader gets the default${hint}`);
+    else if (line === 0) throw new InvalidList(`the list needs a header with the column "${name}"`);
+    else if (count !== 1)
+      throw new InvalidList(`line ${line}: expected one column "${name}", found ${count} among ${found}${hint}`);
+    return { name, hasDefault, key, index: keys.indexOf(key) };
   }
 
   #reject(error: RowError): void {
@@ -65,42 +109,20 @@ export class ReaderList implements AsyncIterable<Reader> {
   }
 }
 
-/** The header is the first line with an address column, and determines the delimiter. */
-async function readHeader(lines: AsyncIterator<string, void>): Promise<Header> {
-  for (let line = 1; line <= MAX_HEADER_LINE; line++) {
-    const next = await lines.next();
-    if (next.done === true) break;
-    if (next.value.includes('\0')) throw new InvalidList('the list is not a text file; save it as "CSV UTF-8"');
-    for (const delimiter of DELIMITERS) {
-      const names = parseRow(next.value, delimiter);
-      if (!Array.isArray(names)) continue;
-      const keys = names.map(columnKey);
-      if (keys.some((key) => ADDRESS_COLUMN.test(key))) return { line, delimiter, names, keys };
-    }
-  }
-  throw new InvalidList('the list needs a header with the column "email", separated by commas, semicolons, tabs or |');
-}
-
-function columnIndex({ line, names, keys }: Header, name: string, matches: (key: string) => boolean): number {
-  const count = keys.filter(matches).length;
-  if (count === 1) return keys.findIndex(matches);
-  const found = names.join(', ').slice(0, 500);
-  const hint = found.includes('\uFFFD') ? `; ${ENCODING_HINT}` : '';
-  throw new InvalidList(`line ${line}: expected one column "${name}", found ${count} among ${found}${hint}`);
+function addressKey(cells: CsvRow['cells'], { addressIndex }: ListLayout): string {
+  return addressIn(cells?.[addressIndex] ?? '').toLowerCase();
 }
 
 /** Returns a function that converts a row to a reader, or to the reason why it is invalid. */
-function rowReader(header: Header, placeholders: readonly Placeholder[]): (cells: CsvRow['cells']) => Reader | string {
-  const width = header.names.length;
-  const addressIndex = columnIndex(header, 'email', (key) => ADDRESS_COLUMN.test(key));
-  const columns = placeholders.map((placeholder) => {
-    const key = columnKey(placeholder.name);
-    return { ...placeholder, key, index: columnIndex(header, placeholder.name, (other) => other === key) };
-  });
+function rowReader(
+  { names, addressIndex }: ListLayout,
+  columns: readonly Column[],
+): (cells: CsvRow['cells']) => Reader | string {
+  const width = names.length;
   return (cells) => {
     if (cells === undefined) return 'a quote is not closed, or text follows a closing quote';
     if (cells.slice(width).some(Boolean)) return `the row has ${cells.length} fields, and the header has ${width}`;
-    const to = cells[addressIndex] ?? '';
+    const to = addressIn(cells[addressIndex] ?? '');
     if (to.includes('\uFFFD')) return `the address has invalid characters; ${ENCODING_HINT}`;
     if (/[\p{Cc}\p{Cf}]/u.test(to)) return 'the address has an invisible character; type it again';
     if (!isEmail(to)) return `${JSON.stringify(to.slice(0, 100))} is not an e-mail address`;

@@ -5,7 +5,7 @@ import { TextDecoder } from 'node:util';
 import { encodingOf } from '../mail/text-file.js';
 
 /** Yields the lines of a file with any line endings. Invalid bytes become U+FFFD. */
-export async function* textLines(path: string, encoding: string): AsyncGenerator<string, void, undefined> {
+export async function* textLines(path: string, encoding = 'utf-8'): AsyncGenerator<string, void, undefined> {
   const input = Readable.from(decode(path, encoding), { highWaterMark: 1 });
   try {
     yield* createInterface({ input, crlfDelay: Infinity });

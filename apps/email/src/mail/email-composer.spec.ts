@@ -1,8 +1,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { create } from '@bufbuild/protobuf';
 import { describe, expect, it } from '@jest/globals';
 import { emailConfig } from '../config.js';
+import { QueryFinishedSchema } from '../gen/trunkline/query/v1/query_pb.js';
 import type { OrderPlacedEvent } from '../order.js';
 import { UnsubscribeLinks } from '../recipients/unsubscribe-links.js';
 import { EmailComposer } from './email-composer.js';
@@ -18,7 +20,7 @@ const order: OrderPlacedEvent = {
     { product: 'clock', quantity: 1, price: 0.1 },
   ],
 };
-const links = new UnsubscribeLinks('https://mail.example.com', 'secret');
+const links = new UnsubscribeLinks('https://mail.example.com', { value: 'secret' });
 const composer = new EmailComposer(new Templates(emailConfig({}).templates), links);
 
 describe('an order confirmation', () => {
@@ -70,4 +72,16 @@ describe('an invalid template', () => {
     expect(() => new Templates(folder)).toThrow(`the template ${join(folder, 'bad.html')} is invalid`);
     rmSync(folder, { recursive: true });
   });
+});
+
+it.each(['\n', '\r\n', '\r'])('a newsletter with the line ending %j keeps its lines and paragraphs in HTML', (end) => {
+  const text = ['Dear Ada,', ' ', 'Bells <b>', 'Clocks', '', 'Bye'].join(end);
+  const { html } = composer.newsletter({ id: 'n-1', subject: 'News', text }, 'ada@example.com');
+  expect(html.match(/<p>.*?<\/p>/gs)).toEqual(['<p>Dear Ada,</p>', '<p>Bells &lt;b&gt;<br />Clocks</p>', '<p>Bye</p>']);
+});
+
+it('the result of a query has its warnings', () => {
+  const { text, html } = composer.queryResult(create(QueryFinishedSchema, { warnings: ['<b> is text'] }));
+  expect(text).toContain('Warning: <b> is text\n');
+  expect(html).toContain('Warning: &lt;b&gt; is text');
 });

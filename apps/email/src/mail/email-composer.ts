@@ -63,7 +63,7 @@ interface ReportData extends NewsletterCounts {
 }
 
 /** The variables of the `query-result` templates. */
-type QueryData = Pick<QueryFinished, 'id' | 'sql' | 'error' | 'rowCount' | 'preview' | 'rowsUrl'>;
+type QueryData = Pick<QueryFinished, 'id' | 'sql' | 'error' | 'rowCount' | 'preview' | 'rowsUrl' | 'warnings'>;
 
 /**
  * Renders the shop's e-mails as jobs for the queue `email.send`. They are rendered before they are queued, so a retry or
@@ -81,11 +81,11 @@ export class EmailComposer {
     templates.check('newsletter', {
       subject: 'News',
       text: 'Text',
-      unsubscribeUrl: links.create('ada@example.com'),
+      unsubscribeUrl: 'https://mail.example.com/unsubscribe',
     } satisfies NewsletterData);
     templates.check('newsletter-report', { subject: 'News', sent: 1, failed: 0, suppressed: 0 } satisfies ReportData);
     const query = { id: 'q-1', sql: 'SELECT 1', error: '', rowCount: 1, preview: ['[1]'], rowsUrl: '' };
-    templates.check('query-result', query satisfies QueryData);
+    templates.check('query-result', { ...query, warnings: [] } satisfies QueryData);
   }
 
   confirmation(order: OrderPlacedEvent): SendEmail {
@@ -111,7 +111,10 @@ export class EmailComposer {
 
   newsletter({ id, attachments = [], ...content }: Newsletter, to: string, fields?: Reader['fields']): SendEmail {
     const subject = fields ? personalize(content.subject, fields) : content.subject;
-    const text = fields ? personalize(content.text, fields) : content.text;
+    const text = (fields ? personalize(content.text, fields) : content.text).replaceAll(
+      /\r\n?|[\u0085\u2028\u2029]/g,
+      '\n',
+    );
     const unsubscribeUrl = this.links.create(to);
     const rendered = this.templates.render('newsletter', { subject, text, unsubscribeUrl } satisfies NewsletterData);
     const envelope = { id: `newsletter-${id}-${to.toLowerCase()}`, to, unsubscribeUrl, attachments };
@@ -123,9 +126,9 @@ export class EmailComposer {
     return create(SendEmailSchema, { id: `report-${id}`, to: reportTo, ...rendered });
   }
 
-  queryResult({ id, email, sql, error, rowCount, preview, rowsUrl }: QueryFinished): SendEmail {
+  queryResult({ id, email, sql, error, rowCount, preview, rowsUrl, warnings }: QueryFinished): SendEmail {
     const link = /^https?:\/\//.test(rowsUrl) ? rowsUrl : '';
-    const data: QueryData = { id, sql, error, rowCount, preview, rowsUrl: link };
+    const data: QueryData = { id, sql, error, rowCount, preview, rowsUrl: link, warnings };
     return create(SendEmailSchema, { id: `query-${id}`, to: email, ...this.templates.render('query-result', data) });
   }
 }

@@ -93,7 +93,7 @@ describe('an undefined variable', () => {
   const composer = (text: string): EmailComposer =>
     new EmailComposer(
       templates({ 'order-confirmation.txt': `Subject: Hi\n${text}`, 'order-confirmation.html': '' }),
-      new UnsubscribeLinks('https://mail.example.com', 'secret'),
+      new UnsubscribeLinks('https://mail.example.com', { value: 'secret' }),
     );
 
   it('is named with the file that prints it', () => {

@@ -1,4 +1,11 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
+import type { LinkSecret } from './link-secret.js';
+
+const LOCAL_HOST = /^(localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1?\])$/;
+
+export function isLocalUrl(url: string): boolean {
+  return URL.canParse(url) && LOCAL_HOST.test(new URL(url).hostname);
+}
 
 /**
  * Creates and verifies signed unsubscribe links, which work only for their own address. They are stateless and never
@@ -7,8 +14,14 @@ import { createHmac, timingSafeEqual } from 'node:crypto';
 export class UnsubscribeLinks {
   constructor(
     private readonly publicUrl: string,
-    private readonly secret: string,
+    private readonly secret: Pick<LinkSecret, 'value'>,
   ) {}
+
+  /** Why readers could not use the links. */
+  get warnings(): string[] {
+    if (!isLocalUrl(this.publicUrl)) return [];
+    return [`unsubscribe links point to ${this.publicUrl}, which readers cannot reach; set EMAIL_PUBLIC_URL`];
+  }
 
   create(address: string): string {
     const url = new URL('/unsubscribe', this.publicUrl);
@@ -23,6 +36,6 @@ export class UnsubscribeLinks {
   }
 
   #signature(address: string): Buffer {
-    return createHmac('sha256', this.secret).update(`unsubscribe ${address.toLowerCase()}`).digest();
+    return createHmac('sha256', this.secret.value).update(`unsubscribe ${address.toLowerCase()}`).digest();
   }
 }

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file trunkline/query/v1/query.proto.
  */
 export const file_trunkline_query_v1_query: GenFile = /*@__PURE__*/
-  fileDesc("Ch50cnVua2xpbmUvcXVlcnkvdjEvcXVlcnkucHJvdG8SEnRydW5rbGluZS5xdWVyeS52MSIpCghSdW5RdWVyeRILCgNzcWwYASABKAkSEAoIcm93c19tYXgYAiABKA0iJAoGQ29sdW1uEgwKBG5hbWUYASABKAkSDAoEdHlwZRgCIAEoCSIVCgNSb3cSDgoGdmFsdWVzGAEgAygJIoABCgtRdWVyeVJlc3VsdBIrCgdjb2x1bW5zGAEgAygLMhoudHJ1bmtsaW5lLnF1ZXJ5LnYxLkNvbHVtbhIlCgRyb3dzGAIgAygLMhcudHJ1bmtsaW5lLnF1ZXJ5LnYxLlJvdxIMCgRtb3JlGAMgASgIEg8KB3Rvb2tfbXMYBCABKA0iXQoIUm93Q2h1bmsSKwoHY29sdW1ucxgBIAMoCzIaLnRydW5rbGluZS5xdWVyeS52MS5Db2x1bW4SEQoJcm93c19qc29uGAIgASgMEhEKCXJvd19jb3VudBgDIAEoDSJCCghRdWVyeUpvYhIKCgJpZBgBIAEoCRIOCgZjYWxsZXIYAiABKAkSCwoDc3FsGAMgASgJEg0KBWVtYWlsGAQgASgJIqQCCgpRdWVyeVN0YXRlEgoKAmlkGAEgASgJEg4KBmNhbGxlchgCIAEoCRILCgNzcWwYAyABKAkSKwoEc3RlcBgEIAEoDjIdLnRydW5rbGluZS5xdWVyeS52MS5RdWVyeVN0ZXASEQoJcm93X2NvdW50GAUgASgNEisKB2NvbHVtbnMYBiADKAsyGi50cnVua2xpbmUucXVlcnkudjEuQ29sdW1uEgsKA3J1bhgHIAEoCRIOCgZ3b3JrZXIYCCABKAkSDQoFZXJyb3IYCSABKAkSFAoMcXVldWVkX2F0X21zGAogASgDEhUKDXN0YXJ0ZWRfYXRfbXMYCyABKAMSEwoLZW5kZWRfYXRfbXMYDCABKAMSEgoKaGFzX291dHB1dBgNIAEoCCJ/CglRdWVyeVBhZ2USCwoDcnVuGAEgASgJEhEKCXJvd3NfanNvbhgCIAEoDBIRCglyb3dfY291bnQYAyABKA0SKwoHY29sdW1ucxgEIAMoCzIaLnRydW5rbGluZS5xdWVyeS52MS5Db2x1bW4SEgoKaXNfcGFydGlhbBgFIAEoCCJ8Cg1RdWVyeUZpbmlzaGVkEgoKAmlkGAEgASgJEg0KBWVtYWlsGAIgASgJEgsKA3NxbBgDIAEoCRINCgVlcnJvchgEIAEoCRIRCglyb3dfY291bnQYBSABKA0SDwoHcHJldmlldxgGIAMoCRIQCghyb3dzX3VybBgHIAEoCSqcAQoJUXVlcnlTdGVwEhoKFlFVRVJZX1NURVBfVU5TUEVDSUZJRUQQABIVChFRVUVSWV9TVEVQX1FVRVVFRBABEhYKElFVRVJZX1NURVBfUlVOTklORxACEhMKD1FVRVJZX1NURVBfRE9ORRADEhUKEVFVRVJZX1NURVBfRkFJTEVEEAQSGAoUUVVFUllfU1RFUF9DQU5DRUxMRUQQBWIGcHJvdG8z");
+  fileDesc("Ch50cnVua2xpbmUvcXVlcnkvdjEvcXVlcnkucHJvdG8SEnRydW5rbGluZS5xdWVyeS52MSIpCghSdW5RdWVyeRILCgNzcWwYASABKAkSEAoIcm93c19tYXgYAiABKA0iJAoGQ29sdW1uEgwKBG5hbWUYASABKAkSDAoEdHlwZRgCIAEoCSIVCgNSb3cSDgoGdmFsdWVzGAEgAygJIpIBCgtRdWVyeVJlc3VsdBIrCgdjb2x1bW5zGAEgAygLMhoudHJ1bmtsaW5lLnF1ZXJ5LnYxLkNvbHVtbhIlCgRyb3dzGAIgAygLMhcudHJ1bmtsaW5lLnF1ZXJ5LnYxLlJvdxIMCgRtb3JlGAMgASgIEg8KB3Rvb2tfbXMYBCABKA0SEAoId2FybmluZ3MYBSADKAkibwoIUm93Q2h1bmsSKwoHY29sdW1ucxgBIAMoCzIaLnRydW5rbGluZS5xdWVyeS52MS5Db2x1bW4SEQoJcm93c19qc29uGAIgASgMEhEKCXJvd19jb3VudBgDIAEoDRIQCgh3YXJuaW5ncxgEIAMoCSJCCghRdWVyeUpvYhIKCgJpZBgBIAEoCRIOCgZjYWxsZXIYAiABKAkSCwoDc3FsGAMgASgJEg0KBWVtYWlsGAQgASgJIrYCCgpRdWVyeVN0YXRlEgoKAmlkGAEgASgJEg4KBmNhbGxlchgCIAEoCRILCgNzcWwYAyABKAkSKwoEc3RlcBgEIAEoDjIdLnRydW5rbGluZS5xdWVyeS52MS5RdWVyeVN0ZXASEQoJcm93X2NvdW50GAUgASgNEisKB2NvbHVtbnMYBiADKAsyGi50cnVua2xpbmUucXVlcnkudjEuQ29sdW1uEgsKA3J1bhgHIAEoCRIOCgZ3b3JrZXIYCCABKAkSDQoFZXJyb3IYCSABKAkSFAoMcXVldWVkX2F0X21zGAogASgDEhUKDXN0YXJ0ZWRfYXRfbXMYCyABKAMSEwoLZW5kZWRfYXRfbXMYDCABKAMSEgoKaGFzX291dHB1dBgNIAEoCBIQCgh3YXJuaW5ncxgOIAMoCSKRAQoJUXVlcnlQYWdlEgsKA3J1bhgBIAEoCRIRCglyb3dzX2pzb24YAiABKAwSEQoJcm93X2NvdW50GAMgASgNEisKB2NvbHVtbnMYBCADKAsyGi50cnVua2xpbmUucXVlcnkudjEuQ29sdW1uEhIKCmlzX3BhcnRpYWwYBSABKAgSEAoId2FybmluZ3MYBiADKAkijgEKDVF1ZXJ5RmluaXNoZWQSCgoCaWQYASABKAkSDQoFZW1haWwYAiABKAkSCwoDc3FsGAMgASgJEg0KBWVycm9yGAQgASgJEhEKCXJvd19jb3VudBgFIAEoDRIPCgdwcmV2aWV3GAYgAygJEhAKCHJvd3NfdXJsGAcgASgJEhAKCHdhcm5pbmdzGAggAygJKpwBCglRdWVyeVN0ZXASGgoWUVVFUllfU1RFUF9VTlNQRUNJRklFRBAAEhUKEVFVRVJZX1NURVBfUVVFVUVEEAESFgoSUVVFUllfU1RFUF9SVU5OSU5HEAISEwoPUVVFUllfU1RFUF9ET05FEAMSFQoRUVVFUllfU1RFUF9GQUlMRUQQBBIYChRRVUVSWV9TVEVQX0NBTkNFTExFRBAFYgZwcm90bzM");
 
 /**
  * The request of the calls `query.run` and `query.rows`: one read-only SELECT.
@@ -112,6 +112,13 @@ export type QueryResult = Message<"trunkline.query.v1.QueryResult"> & {
    * @generated from field: uint32 took_ms = 4;
    */
   tookMs: number;
+
+  /**
+   * Why the result may be wrong, such as a column of numbers that is compared as text.
+   *
+   * @generated from field: repeated string warnings = 5;
+   */
+  warnings: string[];
 };
 
 /**
@@ -146,6 +153,13 @@ export type RowChunk = Message<"trunkline.query.v1.RowChunk"> & {
    * @generated from field: uint32 row_count = 3;
    */
   rowCount: number;
+
+  /**
+   * As in QueryResult, in the first chunk only.
+   *
+   * @generated from field: repeated string warnings = 4;
+   */
+  warnings: string[];
 };
 
 /**
@@ -275,6 +289,13 @@ export type QueryState = Message<"trunkline.query.v1.QueryState"> & {
    * @generated from field: bool has_output = 13;
    */
   hasOutput: boolean;
+
+  /**
+   * As in QueryResult.
+   *
+   * @generated from field: repeated string warnings = 14;
+   */
+  warnings: string[];
 };
 
 /**
@@ -322,6 +343,13 @@ export type QueryPage = Message<"trunkline.query.v1.QueryPage"> & {
    * @generated from field: bool is_partial = 5;
    */
   isPartial: boolean;
+
+  /**
+   * As in QueryResult, in the first page of each run only.
+   *
+   * @generated from field: repeated string warnings = 6;
+   */
+  warnings: string[];
 };
 
 /**
@@ -377,6 +405,13 @@ export type QueryFinished = Message<"trunkline.query.v1.QueryFinished"> & {
    * @generated from field: string rows_url = 7;
    */
   rowsUrl: string;
+
+  /**
+   * As in QueryResult.
+   *
+   * @generated from field: repeated string warnings = 8;
+   */
+  warnings: string[];
 };
 
 /**
