@@ -11,6 +11,8 @@ function element(name, text = '', className = '') {
   return node;
 }
 
+const warningElement = (text) => element('small', `Warning: ${text}`, 'error');
+
 async function request(path, method = 'GET', body) {
   const json = { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
   const response = await fetch(path, { method, ...(body && json) });
@@ -91,12 +93,13 @@ class JobEntry {
     this.item.append(this.#tag, element('code', sql), this.#actions, this.#details);
   }
 
-  show({ step, rows, tookMs, worker, caller, error }) {
+  show({ step, rows, tookMs, worker, caller, error, warnings = [] }) {
     const details = [`${rows.toLocaleString('en')} rows`, `${(tookMs / 1_000).toFixed(1)} s`, `caller ${caller}`];
     if (worker !== '') details.push(`worker ${worker}`);
     this.#details.textContent = error === '' ? details.join(' · ') : error;
     if (step === this.#step) return;
     this.#step = step;
+    this.item.append(...warnings.map(warningElement));
     this.#tag.textContent = LABELS[step] ?? step;
     this.#tag.className = `tag ${step}`;
     this.#actions.replaceChildren(...this.#actionsAt(step, rows));
@@ -143,7 +146,7 @@ async function refresh() {
 
 async function showTables() {
   const tables = await (await request('/tables')).json();
-  const items = tables.map(({ name, columns, error }) => {
+  const items = tables.map(({ name, columns, error, warnings = [] }) => {
     const item = element('li');
     const select = element('button', name);
     select.disabled = error !== undefined;
@@ -153,6 +156,7 @@ async function showTables() {
     });
     const details = error ?? columns.map((column) => `${column.name} ${column.type}`).join(', ');
     item.append(select, element('span', details, error ? 'error' : 'meta'));
+    item.append(...warnings.map(({ text }) => warningElement(text)));
     return item;
   });
   byId('tables').replaceChildren(...items);

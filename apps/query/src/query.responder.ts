@@ -45,7 +45,7 @@ export class QueryResponder {
       if (more) break;
     }
     const tookMs = Math.round(performance.now() - startedMs);
-    return create(QueryResultSchema, { columns: [...result.columns], rows, more, tookMs });
+    return create(QueryResultSchema, { columns: [...result.columns], rows, more, tookMs, warnings: result.warnings });
   }
 
   /** A slow download keeps its slot, so there are more of them than DuckDB has threads. */
@@ -54,7 +54,11 @@ export class QueryResponder {
     const { maxStreamRows, maxStreamBytes } = this.config.limits;
     const result = await this.#query(query.sql, message.signal);
     try {
-      yield create(RowChunkSchema, { columns: [...result.columns], rowsJson: new TextEncoder().encode('[]') });
+      yield create(RowChunkSchema, {
+        columns: [...result.columns],
+        warnings: result.warnings,
+        rowsJson: new TextEncoder().encode('[]'),
+      });
       const rows = query.rowsMax === 0 ? result.rows : takeRows(query.rowsMax, result.rows);
       let bytes = 0;
       for await (const { rowsJson, rowCount } of withCallErrors(chunkRows(limitRows(maxStreamRows, rows)))) {

@@ -8,9 +8,10 @@ import {
   ResultReturnType,
 } from '@duckdb/node-api';
 import type { QueryLimits } from '../config.js';
+import { type ColumnWarning, readWarnings, warningsFor } from './column-warnings.js';
 import { QueryError } from './query-error.js';
 import { QueryWatchdog } from './query-watchdog.js';
-import { assertAllowed } from './sql-policy.js';
+import { parseAllowed } from './sql-policy.js';
 import { sqlName, sqlString } from './sql-text.js';
 
 /** The Parquet file of each table, or the reason why it has none. */
@@ -19,6 +20,7 @@ export type Tables = Readonly<Record<string, string | Error>>;
 export interface TableInfo {
   readonly name: string;
   readonly columns: readonly ResultColumn[];
+  readonly warnings?: readonly ColumnWarning[];
   /** Why the table cannot be queried. */
   readonly error?: string;
 }
@@ -32,6 +34,7 @@ export interface ResultColumn {
 /** A running query. `rows` yields batches as DuckDB produces them, up to about 2,048 rows each. */
 export interface RunningQuery {
   readonly columns: readonly ResultColumn[];
+  readonly warnings: string[];
   readonly rows: AsyncGenerator<readonly (readonly Json[])[], void, undefined>;
 }
 
@@ -84,12 +87,12 @@ export class QueryDatabase {
     const connection = await this.#instance.connect();
     const watchdog = new QueryWatchdog(connection, signal, timeoutMs);
     try {
-      const statement = await this.#prepare(connection, sql);
+      const { statement, warnings } = await this.#prepare(connection, sql);
       watchdog.check();
       const result = await statement.stream();
       const rows = rowsOf(result, connection, watchdog);
       await rows.next();
-      return { columns: columnsOf(result), rows };
+      return { columns: columnsOf(result), warnings, rows };
     } catch (reason) {
       watchdog.end();
       connection.closeSync();
@@ -111,12 +114,13 @@ export class QueryDatabase {
     if (statements.count !== 1) {
       throw new QueryError('QUERY_REFUSED', `the query has ${statements.count} statements: send one SELECT statement`);
     }
-    await assertAllowed(connection, sql);
-    return await statements.prepare(0).catch((reason: Error) => {
+    const warnings = warningsFor(await parseAllowed(connection, sql), this.tables);
+    const statement = await statements.prepare(0).catch((reason: Error) => {
       const missing = /Table with name (.*) does not exist/.exec(reason.message)?.[1]?.toLowerCase();
       const error = this.tables.find(({ name }) => name.toLowerCase() === missing)?.error;
       throw error === undefined ? reason : new QueryError('QUERY_REFUSED', error);
     });
+    return { statement, warnings };
   }
 }
 
@@ -158,7 +162,9 @@ async function createView(connection: DuckDBConnection, name: string, file: stri
     await connection.run(
       `CREATE VIEW ${sqlName(name)} AS FROM read_parquet(${sqlString(file)}, hive_partitioning = false)`,
     );
-    return { name, columns: columnsOf(await connection.run(`FROM ${sqlName(name)} LIMIT 0`)) };
+    const columns = columnsOf(await connection.run(`FROM ${sqlName(name)} LIMIT 0`));
+    const warnings = await readWarnings(connection, name, file);
+    return { name, columns, ...(warnings.length > 0 && { warnings }) };
   } catch (reason) {
     return {
       name,

@@ -35,25 +35,32 @@ const FORBIDDEN_FUNCTIONS: ReadonlySet<string> = new Set(['json_serialize_plan',
 /** DuckDB rewrites these to a SELECT, but has no syntax tree for them. */
 const READ_ONLY_PRAGMA = /^\s*PRAGMA\s+(version|show_tables(_expanded)?|(table_info|show)\s*\(\s*'?\w+'?\s*\))[\s;]*$/i;
 
+export type SyntaxNode = Readonly<Record<string, unknown>>;
+
 /**
+ * Returns the nodes of a query.
+ *
  * Throws `QUERY_REFUSED` unless `sql` is a SELECT that calls only allowed functions. It checks DuckDB's own syntax tree, and
  * must run before the statement is prepared, because binding a table function already runs its code.
  */
-export async function assertAllowed(connection: DuckDBConnection, sql: string): Promise<void> {
-  if (READ_ONLY_PRAGMA.test(sql)) return;
+export async function parseAllowed(connection: DuckDBConnection, sql: string): Promise<SyntaxNode[]> {
+  if (READ_ONLY_PRAGMA.test(sql)) return [];
   const parsed = await connection.runAndReadAll('SELECT json_serialize_sql($1::VARCHAR)', [sql]);
   const tree = parseTree(String(parsed.value(0, 0)));
   if (field(tree, 'error') !== false) {
     const keyword = /^\s*(?!WITH\b)([a-z]+)/i.exec(sql)?.[1]?.toUpperCase();
     throw new QueryError('QUERY_REFUSED', `${keyword ?? 'this'} statement rejected: only SELECT is allowed`);
   }
+  const nodes: SyntaxNode[] = [];
   const pending = [tree];
   while (pending.length > 0) {
     const node = pending.pop();
     if (typeof node !== 'object' || node === null) continue;
     assertNodeAllowed(node);
+    nodes.push(node as SyntaxNode);
     pending.push(...Object.values(node));
   }
+  return nodes;
 }
 
 function assertNodeAllowed(node: object): void {

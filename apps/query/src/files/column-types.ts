@@ -1,42 +1,120 @@
 import type { DuckDBConnection } from '@duckdb/node-api';
-import { sqlName } from '../data/sql-text.js';
+import { sqlName, sqlString } from '../data/sql-text.js';
+import { MISSING, VALUE_FORMATS } from './value-formats.js';
 
-interface Format {
-  readonly type: string;
-  readonly pattern: RegExp;
-  /** The delimiters of files in which three decimals could also be a group of thousands. */
-  readonly ambiguousWith?: string;
+/** Digits with separators, and perhaps a sign, a currency or a unit. Dates such as 01/02/2024 match too. */
+const NUMBER_LIKE = String.raw`(?:[A-Z]{3} |[A-Z]{1,2}\$)?[^\pL\d]*\d[^\pL]*([eE][+-]?\d+|\pL{1,3}\.?)?`;
+/** Digits alone, times and ISO dates sort correctly as text if they have the same length. */
+const SORTABLE = /\+?\d+|\d\d(:\d\d)+|\d{4}[-/]\d\d([-/]\d\d)?/;
+const GROUPED_INTEGER = /[+-]?(\d+|[1-9]\d{0,2}[.,]\d{3})/;
+const VERSION_COLUMN = /(^|[^a-z])(version|ver|release|revision|section|chapter)( ?_?(number|no))?$/;
+
+export interface TypedColumn {
+  /** The expression that selects the column. */
+  readonly sql: string;
+  /** Why a query may not treat its values as their author meant them. */
+  readonly warning?: string;
 }
 
-/** Codes with a leading zero or plus, and dates such as 01/02/2024, match none of these. */
-const FORMATS: readonly Format[] = [
-  { type: 'BIGINT', pattern: /-?(0|[1-9]\d*)/ },
-  { type: 'DOUBLE', pattern: /-?(0|[1-9]\d{0,14})(\.\d+)?([eE][+-]\d+)?/, ambiguousWith: ';\t|' },
-  { type: 'DOUBLE', pattern: /-?(0|[1-9]\d{0,14})(,\d+)?([eE][+-]\d+)?/, ambiguousWith: ',;\t|' },
-  { type: 'DATE', pattern: /\d{4}-\d\d-\d\d/ },
-  { type: 'TIMESTAMP', pattern: /\d{4}-\d\d-\d\d([ T]\d\d:\d\d(:\d\d(\.\d{1,6})?Z?)?)?/ },
-  { type: 'BOOLEAN', pattern: /true|false|True|False|TRUE|FALSE/ },
-];
-const GROUPED_INTEGER = /-?(\d+|[1-9]\d{0,2}[.,]\d{3})/;
-
-/** Returns the SQL that selects a text column. It is converted only if all its values have one unambiguous format. */
+/** Chooses the type of a text column. It is converted only if all its values have one unambiguous format. */
 export async function typedColumn(
   connection: DuckDBConnection,
   source: string,
   name: string,
   delimiter: string,
-): Promise<string> {
-  const value = `nullif(trim(${sqlName(name)}), '')`;
-  const differsFrom = (pattern: RegExp): string => `NOT regexp_full_match(${value}, '${pattern.source}')`;
-  const hasValue = async (condition: string): Promise<boolean> => {
-    const found = await connection.run(`SELECT 1 FROM ${source} WHERE ${value} IS NOT NULL AND (${condition}) LIMIT 1`);
-    return found.rowCount > 0;
-  };
-  for (const { type, pattern, ambiguousWith = '' } of (await hasValue('true')) ? FORMATS : []) {
-    const converted = `try_cast(replace(${value}, ',', '.') AS ${type})`;
-    if (await hasValue(`${differsFrom(pattern)} OR ${converted} IS NULL`)) continue;
-    if (ambiguousWith.includes(delimiter) && !(await hasValue(differsFrom(GROUPED_INTEGER)))) continue;
-    return `${converted} AS ${sqlName(name)}`;
+): Promise<TypedColumn> {
+  const column = new TextColumn(connection, source, name);
+  if (!(await column.has('true'))) return { sql: sqlName(name) };
+  for (const { type, pattern, needs, normalize } of VALUE_FORMATS) {
+    const sql = `try_cast(${normalize?.(column.value) ?? column.value} AS ${type})`;
+    if (await column.has(`NOT ${column.matches(pattern)} OR ${sql} IS NULL`)) continue;
+    if (needs !== undefined && !(await column.has(column.matches(needs)))) continue;
+    if (type === 'DOUBLE' && (await isAmbiguous(column, delimiter))) {
+      const example = await column.find(column.matches(/.*[.,].*/));
+      return asText(column, `${example} could have decimals or a thousands separator`);
+    }
+    return type === 'DOUBLE' ? await decimalsOrVersions(column, sql) : { sql };
   }
-  return sqlName(name);
+  return await unconverted(column);
+}
+
+/** Three decimals could be a group of thousands, except after a point in a file that commas separate. */
+async function isAmbiguous(column: TextColumn, delimiter: string): Promise<boolean> {
+  if (await column.has(`NOT ${column.matches(GROUPED_INTEGER)}`)) return false;
+  return delimiter !== ',' || (await column.has(column.matches(/.*,.*/)));
+}
+
+/** As a number, the version 1.10 would equal 1.1. Prices have such zeros too, but then all have two decimals. */
+async function decimalsOrVersions(column: TextColumn, sql: string): Promise<TypedColumn> {
+  const example = await column.find(column.matches(/\d+\.[1-9]\d?0/));
+  if (example === undefined) return { sql };
+  const words = column.name.replaceAll(/(?<=[a-z])(?=[A-Z])/g, ' ').toLowerCase();
+  if (VERSION_COLUMN.test(words)) return asText(column, `${example} is a version`);
+  if (
+    !(await column.has(column.matches(/\d+\.\d/))) ||
+    (await column.has(`NOT ${column.matches(/\d+(\.(0|[1-9]\d{0,2}))?/)}`))
+  )
+    return { sql };
+  return {
+    sql,
+    warning: `is read as numbers, so ${example} loses its last zero; if these are versions, end the column's name with "version"`,
+  };
+}
+
+/** Warns if many values look like numbers. Distinct ones are counted too, because one word may fill most rows. */
+async function unconverted(column: TextColumn): Promise<TypedColumn> {
+  const { value, name } = column;
+  const isNumberLike = column.matches({ source: NUMBER_LIKE });
+  const mayMislead = await column.holds(`count_if(${isNumberLike}) > 0
+    AND (2 * count_if(${isNumberLike}) >= count(*) OR approx_count_distinct(${value}) FILTER (NOT ${isNumberLike}) <= 3)
+    AND NOT (bool_and(${column.matches(SORTABLE)}) AND min(length(${value})) = max(length(${value})))`);
+  if (!mayMislead) return { sql: sqlName(name) };
+  const example =
+    (await column.find(`NOT ${isNumberLike}`)) ??
+    (await column.find(`NOT ${column.matches(/-?(0|[1-9]\d{0,14})(\.\d+)?|\d{4}-\d\d-\d\d/)}`)) ??
+    (await column.find('true'));
+  return asText(column, `its values, such as ${example}, are not all numbers or ISO dates in one format`);
+}
+
+function asText({ name }: TextColumn, reason: string): TypedColumn {
+  const advice = 'convert it in the query, as with replace, try_cast or strptime';
+  return { sql: sqlName(name), warning: `is text, and is compared alphabetically, because ${reason}; ${advice}` };
+}
+
+/** Looks up the values of a column that are not missing. */
+class TextColumn {
+  /** The SQL for a value without padding and with ASCII signs, or NULL if it is missing. */
+  readonly value: string;
+
+  constructor(
+    private readonly connection: DuckDBConnection,
+    private readonly source: string,
+    readonly name: string,
+  ) {
+    const text = `trim(replace(${sqlName(name)}, '\u2212', '-'))`;
+    this.value = `(CASE WHEN NOT regexp_full_match(${text}, ${sqlString(MISSING.source)}, 'i') THEN ${text} END)`;
+  }
+
+  matches({ source }: Pick<RegExp, 'source'>): string {
+    return `regexp_full_match(${this.value}, ${sqlString(source)})`;
+  }
+
+  async has(condition: string): Promise<boolean> {
+    return (await this.find(condition)) !== undefined;
+  }
+
+  /** The first value for which the condition is true, quoted for a message. */
+  async find(condition: string): Promise<string | undefined> {
+    const found = await this.#select(`left(${this.value}, 40)`, condition);
+    return found === undefined ? undefined : JSON.stringify(found);
+  }
+
+  async holds(aggregate: string): Promise<boolean> {
+    return (await this.#select(aggregate, 'true')) === true;
+  }
+
+  async #select(expression: string, condition: string): Promise<unknown> {
+    const sql = `SELECT ${expression} FROM ${this.source} WHERE ${this.value} IS NOT NULL AND (${condition}) LIMIT 1`;
+    return (await this.connection.runAndReadAll(sql)).getRows()[0]?.[0];
+  }
 }

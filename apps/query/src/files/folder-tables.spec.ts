@@ -21,6 +21,7 @@ const EQUIVALENT = {
   padded: SALES.replaceAll(',', ', '),
   dated: `Sales,,March\n,,\n${SALES}`,
   described: `Account,1234,\nPeriod,March,\n\n${SALES}`,
+  spaced: `  \n${SALES.replace('1.5\n', '1.5\n \t \n')} , , \n  `,
   titled: `Sales,,\r\n\n${SALES},,\n`,
 };
 const OTHERS = {
@@ -36,6 +37,7 @@ const OTHERS = {
   headless: '1,Ada\n2,Bob\n',
   indexed: ',name,,n\n0,Ada,x,1\n',
   tabbed: 'a\tb\n1.234\t1.5\n',
+  quoted: 'a,b\n5" disk,x\n \n"y""\n \nz",x\n',
   twin: 'a\nx\n',
 };
 let database: QueryDatabase;
@@ -120,4 +122,19 @@ it.each([
 
 it.each(['link.csv', '../outside.csv', '../orders-3.parquet', '../*.parquet'])('does not read %s', async (path) => {
   await expect(all(`FROM '${folder}/${path}'`)).rejects.toThrow('Permission Error');
+});
+
+it('keeps a line of spaces in a quoted field', async () => {
+  expect(await all('SELECT a FROM quoted')).toEqual([['5" disk'], ['y"\n \nz']]);
+});
+
+it.each([
+  ['SELECT max(t.B) FROM Ambiguous t', ['b']],
+  ['FROM ambiguous ORDER BY c', ['c', 'a', 'b']],
+  ['SELECT count(*) FROM ambiguous', []],
+  ['SELECT b FROM tabbed', []],
+])('%s warns about the columns %j', async (sql, columns) => {
+  const { warnings, rows } = await database.query(sql, new AbortController().signal);
+  await rows.return();
+  expect(warnings.map((text) => /^column "(.)" of ambiguous is text/.exec(text)?.[1])).toEqual(columns);
 });

@@ -10,6 +10,8 @@ import { importCsv } from './import-csv.js';
 
 /** Leaves out hidden files, and the lock files of spreadsheet programs. */
 const DATA_FILE = /^[^.~].*\.(csv|tsv|parquet)$/i;
+/** Raise it when the rules for CSV files change, so that unchanged files are converted again. */
+const RULES_VERSION = 2;
 
 /** Returns a table for each data file of the configured folder. A file that cannot be read does not affect the others. */
 export async function folderTables(config: QueryConfig): Promise<Tables> {
@@ -57,7 +59,7 @@ async function parquetOf(
   await mkdir(directory, { recursive: true });
   const target = join(directory, `${createHash('sha256').update(path).digest('hex')}.parquet`);
   const { size, mtimeMs, ctimeMs } = await stat(path);
-  const version = JSON.stringify([size, mtimeMs, ctimeMs, filesEncoding]);
+  const version = JSON.stringify([size, mtimeMs, ctimeMs, filesEncoding, RULES_VERSION]);
   const importedVersion = await readFile(`${target}.version`, 'utf8').catch(() => '');
   if (version === importedVersion && existsSync(target)) return target;
   await importCsv(connection, path, await detectEncoding(path, filesEncoding), target);

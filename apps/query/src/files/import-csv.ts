@@ -1,14 +1,14 @@
-import { createReadStream } from 'node:fs';
 import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import type { DuckDBConnection } from '@duckdb/node-api';
+import { WARNING_KEY } from '../data/column-warnings.js';
 import { sqlName, sqlString } from '../data/sql-text.js';
+import { emptyBlankLines } from './blank-lines.js';
 import { typedColumn } from './column-types.js';
 import { type CsvLayout, csvLayout } from './csv-layout.js';
 import { fileText } from './file-text.js';
 
-const SAMPLE_BYTES = 262_144;
+const SAMPLE_LENGTH = 262_144;
 
 /** Converts a CSV file to Parquet, in steps that each stream from one file to the next. */
 export async function importCsv(
@@ -24,17 +24,33 @@ export async function importCsv(
     join(scratch, 'typed.parquet'),
   ];
   try {
-    await writeFile(utf8, fileText(path, encoding));
-    const layout = csvLayout(await text(createReadStream(utf8, { end: SAMPLE_BYTES })));
+    const layout = csvLayout(await readSample(path, encoding));
+    await writeFile(utf8, emptyBlankLines(fileText(path, encoding), layout.delimiter));
     await connection.run(`COPY (${selectText(utf8, layout)}) TO ${sqlString(untyped)}`);
     const columns: string[] = [];
-    for (const name of layout.names)
-      columns.push(await typedColumn(connection, sqlString(untyped), name, layout.delimiter));
-    await connection.run(`COPY (SELECT ${columns.join(', ')} FROM ${sqlString(untyped)}) TO ${sqlString(typed)}`);
+    const warnings: string[] = [];
+    for (const name of layout.names) {
+      const { sql, warning } = await typedColumn(connection, sqlString(untyped), name, layout.delimiter);
+      columns.push(`${sql} AS ${sqlName(name)}`);
+      if (warning !== undefined) warnings.push(`${sqlString(WARNING_KEY + name)}: ${sqlString(warning)}`);
+    }
+    const options = warnings.length === 0 ? '' : `(KV_METADATA {${warnings.join(', ')}})`;
+    await connection.run(
+      `COPY (SELECT ${columns.join(', ')} FROM ${sqlString(untyped)}) TO ${sqlString(typed)} ${options}`,
+    );
     await rename(typed, target);
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }
+}
+
+async function readSample(path: string, encoding: string): Promise<string> {
+  let sample = '';
+  for await (const text of fileText(path, encoding)) {
+    sample += text;
+    if (sample.length >= SAMPLE_LENGTH) break;
+  }
+  return sample.replaceAll(/^ +$/gm, '');
 }
 
 /** Selects the rows that are not blank, as text. */
@@ -43,5 +59,5 @@ function selectText(path: string, { delimiter, skippedRows, names, isPadded }: C
   const values = names.map(sqlName).map((name) => (isPadded ? `nullif(ltrim(${name}), '') AS ${name}` : name));
   return `SELECT ${values.join(', ')} FROM read_csv(${sqlString(path)}, auto_detect = false, header = true, skip = ${skippedRows},
       delim = ${sqlString(delimiter)}, quote = '"', escape = '"', buffer_size = 4194304, columns = {${columns}})
-    WHERE coalesce(${names.map(sqlName).join(', ')}) IS NOT NULL`;
+    WHERE trim(concat(${names.map(sqlName).join(', ')})) <> ''`;
 }

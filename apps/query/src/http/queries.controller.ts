@@ -82,6 +82,12 @@ export class QueryJobDto {
 
   @ApiProperty({ description: 'The running time in milliseconds' })
   tookMs!: number;
+
+  @ApiPropertyOptional({
+    type: [String],
+    description: 'Why the result may be wrong, such as numbers that are compared as text',
+  })
+  warnings?: string[];
 }
 
 @ApiTags('queries')
@@ -156,8 +162,19 @@ function throwHttpError(reason: unknown): never {
   throw reason instanceof IncompleteResult ? new ConflictException(reason.message) : toHttpError(reason);
 }
 
-function toDto({ id, step, caller, sql, rowCount, worker, error, startedAtMs, endedAtMs }: QueryState): QueryJobDto {
+function toDto(state: QueryState): QueryJobDto {
+  const { id, step, caller, sql, rowCount, worker, error, startedAtMs, endedAtMs, warnings } = state;
   const untilMs = endedAtMs === 0n ? Date.now() : Number(endedAtMs);
   const tookMs = startedAtMs === 0n ? 0 : untilMs - Number(startedAtMs);
-  return { id, step: QueryStep[step], caller, sql, rows: rowCount, worker, error, tookMs };
+  return {
+    id,
+    step: QueryStep[step],
+    caller,
+    sql,
+    rows: rowCount,
+    worker,
+    error,
+    tookMs,
+    ...(warnings.length > 0 && { warnings }),
+  };
 }

@@ -32,9 +32,15 @@ export class QueryController {
         );
       } else {
         const result = await this.bus.request(RunQuery, request, { signal: disconnected.signal });
-        const { columns, more, tookMs } = result;
+        const { columns, more, tookMs, warnings } = result;
         const rows = result.rows.map((row) => row.values.map((value): unknown => JSON.parse(value)));
-        await reply.send({ columns: columns.map(({ name, type }) => ({ name, type })), rows, more, tookMs });
+        await reply.send({
+          columns: columns.map(({ name, type }) => ({ name, type })),
+          rows,
+          more,
+          tookMs,
+          ...(warnings.length > 0 && { warnings }),
+        });
       }
     } catch (reason) {
       if (disconnected.signal.aborted) return;

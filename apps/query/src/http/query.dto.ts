@@ -53,4 +53,10 @@ export class QueryResultDto {
 
   @ApiProperty({ description: 'The running time in milliseconds' })
   tookMs!: number;
+
+  @ApiPropertyOptional({
+    type: [String],
+    description: 'Why the result may be wrong, such as numbers that are compared as text',
+  })
+  warnings?: string[];
 }

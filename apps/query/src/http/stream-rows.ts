@@ -9,7 +9,7 @@ import type { RowFormat } from './row-formats.js';
 const MAX_STALL_MS = 600_000;
 
 /** A chunk of a streamed call, or a page of a job's output. */
-type Rows = Pick<RowChunk, 'columns' | 'rowsJson' | 'rowCount'>;
+type Rows = Pick<RowChunk, 'columns' | 'rowsJson' | 'rowCount' | 'warnings'>;
 
 /**
  * Streams rows, starting with the columns. Nothing is written before the first chunk arrives, so that a
@@ -25,7 +25,7 @@ export async function streamRows(
   const first = await iterator.next();
   reply.hijack();
   const { raw } = reply;
-  raw.writeHead(200, format.headers);
+  raw.writeHead(200, { ...format.headers, ...warningsHeader(first.done === true ? [] : first.value.warnings) });
   try {
     for await (const text of lines(first, iterator, format)) {
       if (raw.write(text)) continue;
@@ -40,6 +40,13 @@ export async function streamRows(
   } finally {
     await iterator.return?.();
   }
+}
+
+/** A JSON array. Other characters than printable ASCII are escaped, because a header cannot hold them. */
+function warningsHeader(warnings: readonly string[]): Record<string, string> {
+  if (warnings.length === 0) return {};
+  const escape = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return { 'query-warnings': JSON.stringify(warnings).replaceAll(/[^ -~]/g, escape) };
 }
 
 async function* lines(

@@ -1,5 +1,5 @@
 import 'reflect-metadata';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ValidationPipe } from '@nestjs/common';
@@ -26,7 +26,13 @@ describe.each([
 
   beforeAll(async () => {
     bus = await createTestBus({ engine: embedded({ memory: true, client: { jobStore } }) });
-    const config = queryConfig({ QUERY_DATA_DIR: dir, QUERY_ROWS: '10', QUERY_PUBLIC_URL: 'https://q.example/' });
+    writeFileSync(join(dir, 'sales.csv'), 'price\n9 €\n10 €\n');
+    const config = queryConfig({
+      QUERY_FILES: dir,
+      QUERY_DATA_DIR: dir,
+      QUERY_ROWS: '10',
+      QUERY_PUBLIC_URL: 'https://q.example/',
+    });
     const module = await bus.override(Test.createTestingModule({ imports: [AppModule.with(config)] })).compile();
     app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
     app.useGlobalPipes(new ValidationPipe({ transform: true }));
@@ -65,6 +71,17 @@ describe.each([
       );
       expect((await app.inject(`${url}format=xlsx`)).statusCode).toBe(400);
     }
+  });
+
+  it('warn about numbers that are compared as text, as a call does', async () => {
+    const sql = 'SELECT max(price) FROM sales';
+    const [id, call] = [await start({ sql, email }), `/query?sql=${encodeURIComponent(sql)}`];
+    await done(id);
+    const warnings = [expect.stringMatching(/"price" of sales is text.*"9 €"/)];
+    for (const body of [await get(id), findEvent(id), (await app.inject(call)).json()])
+      expect(body).toMatchObject({ warnings });
+    for (const url of [`/queries/${id}/rows`, `${call}&format=csv`])
+      expect(JSON.parse(String((await app.inject(url)).headers['query-warnings']))).toEqual(warnings);
   });
 
   it('announce a rejected query, and a dead-lettered job', async () => {

@@ -14,6 +14,7 @@ const PREVIEW_LINE_LENGTH = 200;
 export interface QueryOutcome {
   readonly error: string;
   readonly rowCount?: number;
+  readonly warnings?: string[];
   readonly preview?: string[];
 }
 

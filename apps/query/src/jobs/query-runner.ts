@@ -22,16 +22,16 @@ export class QueryRunner {
   async *pages(sql: string, run: string, signal: AbortSignal): AsyncGenerator<QueryPage, void, undefined> {
     const { jobTimeoutMs, maxJobBytes, maxStreamRows } = this.config.limits;
     const result = await this.database.query(sql, signal, jobTimeoutMs);
-    let columns = [...result.columns];
+    let [columns, warnings] = [[...result.columns], result.warnings];
     let bytes = 0;
     for await (const { rowsJson, rowCount } of chunkRows(limitRows(maxStreamRows, result.rows), PAGE_LIMITS)) {
       bytes += rowsJson.byteLength;
       if (bytes > maxJobBytes) {
         throw new QueryError('QUERY_TOO_LARGE', `the result exceeds ${maxJobBytes} bytes: add filters or a LIMIT`);
       }
-      yield create(QueryPageSchema, { run, columns, rowsJson, rowCount });
-      columns = [];
+      yield create(QueryPageSchema, { run, columns, warnings, rowsJson, rowCount });
+      [columns, warnings] = [[], []];
     }
-    if (columns.length > 0) yield create(QueryPageSchema, { run, columns });
+    if (columns.length > 0) yield create(QueryPageSchema, { run, columns, warnings });
   }
 }

@@ -57,6 +57,7 @@ export class QueryWorker implements OnApplicationBootstrap {
       for await (const page of this.runner.pages(sql, state.run, message.signal)) {
         for (const part of splitPage(page)) await emit?.(part);
         if (page.columns.length > 0) state.columns = page.columns;
+        state.warnings.push(...page.warnings);
         state.rowCount += page.rowCount;
         extendPreview(preview, page);
         void report(state, message);
@@ -68,7 +69,12 @@ export class QueryWorker implements OnApplicationBootstrap {
       state.error = `${reason.code}: ${reason.message}`;
     }
     state.endedAtMs = BigInt(Date.now());
-    await this.notifier.notify(job, { error: state.error, rowCount: state.rowCount, preview });
+    await this.notifier.notify(job, {
+      error: state.error,
+      rowCount: state.rowCount,
+      warnings: state.warnings,
+      preview,
+    });
     return state;
   }
 }

@@ -1,0 +1,55 @@
+import { DuckDBInstance } from '@duckdb/node-api';
+import { afterAll, expect, it } from '@jest/globals';
+import { sqlName, sqlString } from '../data/sql-text.js';
+import { typedColumn } from './column-types.js';
+
+const instance = await DuckDBInstance.create(':memory:', { threads: '1' });
+const connection = await instance.connect();
+afterAll(() => {
+  connection.closeSync();
+  instance.closeSync();
+});
+
+async function read(cells: string, name = 'amount') {
+  const source = `unnest(string_split(${sqlString(cells)}, '|')) AS cells(${sqlName(name)})`;
+  const { sql, warning } = await typedColumn(connection, source, name, ',');
+  return { values: (await connection.runAndReadAll(`SELECT ${sql} FROM ${source}`)).getRows().flat(), warning };
+}
+
+it.each<[string, unknown[]]>([
+  ['1.234,50|99,90|1.000', [1234.5, 99.9, 1000]],
+  ['1,234.50|99.90|1,000', [1234.5, 99.9, 1000]],
+  ["1'234.5|.5|-.25|+1.5E3|\u22122", [1234.5, 0.5, -0.25, 1500, -2]],
+  ['1\u202f234,5|7', [1234.5, 7]],
+  ['1,234,567|1,234|5', [1234567n, 1234n, 5n]],
+  ['1.234.567|1.234', [1234567n, 1234n]],
+  ['NA|10| n/a |.|+9', [null, 10n, null, null, 9n]],
+  ['1.10|2.25', [1.1, 2.25]],
+])('reads %s as numbers', async (cells, values) => {
+  expect(await read(cells)).toEqual({ values });
+});
+
+it.each(['NA|EU', '01234|99999', '+4930123456|+4930654321'])('keeps %s as text', async (cells) => {
+  expect(await read(cells)).toEqual({ values: cells.split('|') });
+});
+
+it.each([
+  ['5|1,234', '"1,234" could have decimals'],
+  ['1.234|1,234', '"1.234" could have decimals'],
+  ['1.5|2,5', '"2,5"'],
+  ['$9|$10', '"$9"'],
+  ['9|<5|10', '"<5"'],
+  ['unknown|unknown|unknown|9|10', '"unknown"'],
+  ['9|12345678901234567890123', '"123456'],
+  ['192.168.100.200', '"192.'],
+])('keeps %s as text, with a warning', async (cells, cause) => {
+  expect(await read(cells)).toEqual({ values: cells.split('|'), warning: expect.stringContaining(cause) });
+});
+
+it('keeps versions apart, or warns that it cannot recognize them', async () => {
+  expect((await read('1.1|1.10', 'appVersion')).values).toEqual(['1.1', '1.10']);
+  expect(await read('1.9|1.10', 'conversion')).toEqual({
+    values: [1.9, 1.1],
+    warning: expect.stringContaining('"1.10"'),
+  });
+});
