@@ -48,7 +48,7 @@ import type {
   StreamOptions,
   TrackedEnqueueOptions,
 } from './core/options/send-options.js';
-import type { JobSet, QueueSchedules, TenantHandle } from './queues/feature-types.js';
+import type { JobSet, QueueFeature, QueueSchedules, TenantHandle } from './queues/feature-types.js';
 import type { JobFailureHandler, JobFailureOptions } from './queues/job-failure.js';
 import type {
   EnqueuedJob,
@@ -199,6 +199,17 @@ export class Bus implements BusApi {
    */
   backlog(queue: Queue<unknown, never>): Promise<Backlog> {
     return this.#assembly.jobs.backlog(this.#names.of(queue));
+  }
+
+  /**
+   * Whether a queue has a feature, for code that runs on several engines. The result can change when a log-based
+   * queue moves there, so do not cache it. Like `enqueue`, it may create a missing queue.
+   *
+   * @example
+   * if (await bus.supports(Reports, 'output')) await message.emit(row);
+   */
+  supports(queue: Queue<unknown, never>, feature: QueueFeature): Promise<boolean> {
+    return this.#assembly.features.supports(this.#names.of(queue), feature);
   }
 
   /**

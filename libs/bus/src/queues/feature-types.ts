@@ -148,3 +148,6 @@ export interface QueueSchedules<T = unknown, In = T> {
   /** Runs that were already enqueued stay. Resolves with false if the id is unknown. */
   delete(id: string): Promise<boolean>;
 }
+
+/** What only some engines provide for a queue. `'output'` includes checkpoints and the `watch` of a job. */
+export type QueueFeature = 'jobStore' | 'dedupeMs' | 'output';

@@ -93,7 +93,13 @@ export interface SubscribeOptions extends ConsumingOptions {
   readonly broadcast?: boolean;
 }
 
-export interface WorkOptions extends ConsumingOptions, TenantLimitOptions {}
+export interface WorkOptions extends ConsumingOptions, TenantLimitOptions {
+  /**
+   * With `false`, the worker also starts where the queue cannot store its contract's `output`, as on Apache Kafka.
+   * `message.emit` rejects there, so check `bus.supports(queue, 'output')` first. Default: `true`.
+   */
+  readonly requireOutput?: boolean;
+}
 
 /**
  * Turns a handler into a batch handler. In the order `key` a batch holds at most one message per key, and in

@@ -5,7 +5,7 @@ import { checkJobName } from '../../core/jobs/job-names.js';
 import { errorMessage, propertyOf } from '../../core/errors/thrown-value.js';
 import { checkContract } from '../../core/options/input-types.js';
 import { notTracked } from '../../core/options/tracking-options.js';
-import type { JobSet, QueueSchedules, TenantHandle } from '../feature-types.js';
+import type { JobSet, QueueFeature, QueueSchedules, TenantHandle } from '../feature-types.js';
 import type { StoredJobAccess } from '../job-access.js';
 import { jobName } from '../job-errors.js';
 import type { AnyTrackedQueue, JobHandle, QueueJobs } from '../job-types.js';
@@ -27,6 +27,8 @@ export interface FeatureDependencies extends ScheduleDependencies, Pick<BusConte
   readonly stores: StoreSelector;
   readonly jobEvents: typeof jobEvents;
 }
+
+const FEATURES: readonly QueueFeature[] = ['jobStore', 'dedupeMs', 'output'];
 
 /** Creates the handles for sets, tenants, stored schedules and watches, which only the job store has. */
 export class JobFeatures implements StoredJobAccess {
@@ -56,6 +58,21 @@ export class JobFeatures implements StoredJobAccess {
   schedules(contract: Contract): QueueSchedules {
     const queue = requireQueue(contract, 'bus.schedules');
     return new StoredQueueSchedules(this.deps, queue, this.#use(queue, 'a stored schedule'));
+  }
+
+  async supports(contract: Contract, feature: QueueFeature): Promise<boolean> {
+    const queue = requireQueue(contract, 'bus.supports');
+    if (!FEATURES.includes(feature)) {
+      const detail = `bus.supports needs one of the features ${FEATURES.join(', ')}, got ${JSON.stringify(feature)}`;
+      throw new TrunklineError('MISUSE', `${queue.name}: ${detail}`);
+    }
+    await this.beforeSend(queue);
+    const { engine, stores } = this.deps;
+    if (feature === 'dedupeMs' && (!engine.capabilities.dedupes || queue.maxWaiting !== undefined)) return false;
+    if (feature === 'dedupeMs' && !isTracked(queue)) return true;
+    if (feature === 'output' && !isTracked(queue)) return false;
+    if (feature === 'output' && (await stores.storeOf(queue)).canMove === true) return true;
+    return (await stores.find(queue.name, queue)) !== undefined;
   }
 
   watcherOf(queue: AnyTrackedQueue, id: string): JobHandle['watch'] {

@@ -25,7 +25,12 @@ const CONSUME = {
   from: true,
   batch: true,
 } as const;
-const WORK: Names<WorkOptions & Batched> = { ...CONSUME, tenantConcurrency: true, tenantRate: true };
+const WORK: Names<WorkOptions & Batched> = {
+  ...CONSUME,
+  tenantConcurrency: true,
+  tenantRate: true,
+  requireOutput: true,
+};
 const SUBSCRIBE: Names<SubscribeOptions & Batched> = { ...CONSUME, group: true, broadcast: true };
 const SCHEDULE: Names<ScheduleOptions> = {
   retry: true,

@@ -101,7 +101,10 @@ export async function requireJobStore(stores: StoreSelector, queue: AnyQueue, fe
 function jobStoreFeatures(queue: AnyQueue, options: WorkerOptions, kinds: KindRouter): readonly string[] {
   const features: string[] = kinds.names.some((name) => name !== '') ? [KIND_HANDLER] : [];
   features.push(...TENANT_LIMIT_NAMES.filter((name) => options[name] !== undefined));
-  return [...features, ...jobStoreOptions(queue)];
+  return [
+    ...features,
+    ...jobStoreOptions(queue).filter((name) => name !== 'output' || options.requireOutput !== false),
+  ];
 }
 
 /** The options of a contract with which a worker cannot start on the log-based store. */
