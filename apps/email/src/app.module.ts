@@ -6,9 +6,11 @@ import { claimCheck } from 'trunkline/claims';
 import { embedded } from 'trunkline/embedded';
 import { kafka } from 'trunkline/kafka';
 import { redis } from 'trunkline/redis';
-import { TrunklineModule, combined } from 'trunkline';
+import { type Message, TrunklineModule, combined } from 'trunkline';
+import { UpgradedEmailQueue, UpgradedNewsletters } from './compat/index.js';
 import { EMAIL_CONFIG } from './config.js';
 import type { EmailConfig } from './config.js';
+import { SendEmail } from './contracts.js';
 import { BouncesController } from './http/bounces.controller.js';
 import { DeadLettersController } from './http/dead-letters.controller.js';
 import { EmailsController } from './http/emails.controller.js';
@@ -26,9 +28,8 @@ import { Attachments } from './mail/attachments.js';
 import { Deferrals } from './mail/deferrals.js';
 import { EmailWorker } from './mail/email.worker.js';
 import { EmailComposer } from './mail/email-composer.js';
-import { EmailRequests } from './mail/email-requests.js';
+import { EmailQueue, domainOf } from './mail/email-queue.js';
 import { LiveStatusReader } from './mail/live-status.js';
-import { NewsletterBatches } from './mail/newsletter-batches.js';
 import { Newsletters } from './mail/newsletters.js';
 import { Notifications } from './mail/notifications.js';
 import { Smtp } from './mail/smtp.js';
@@ -48,9 +49,11 @@ export class AppModule implements NestModule {
     const topics =
       config.brokers.length > 0 ? kafka({ brokers: config.brokers }) : embedded({ dataDir: config.dataDir });
     const engine = config.redisUrl === undefined ? topics : combined({ topics, rest: redis({ url: config.redisUrl }) });
+    const rate = { count: config.domainPerSecond, perMs: 1_000, by: ({ key }: Message) => domainOf(key ?? '') };
+    const handlers = { [SendEmail.name]: { concurrency: config.concurrency, rate } };
     return {
       module: AppModule,
-      imports: [TrunklineModule.forRoot({ service: 'email', engine, journal: true })],
+      imports: [TrunklineModule.forRoot({ service: 'email', engine, handlers, journal: true })],
       controllers: [
         OrdersController,
         ShipmentsController,
@@ -83,9 +86,8 @@ export class AppModule implements NestModule {
         SuppressionList,
         EmailWorker,
         Notifications,
-        EmailRequests,
-        Newsletters,
-        NewsletterBatches,
+        { provide: EmailQueue, useClass: UpgradedEmailQueue },
+        { provide: Newsletters, useClass: UpgradedNewsletters },
         Deferrals,
         LiveStatusReader,
       ],

@@ -6,9 +6,11 @@ import {
   SuppressionSchema,
 } from './gen/trunkline/email/v1/email_pb.js';
 import { QueryFinishedSchema } from './gen/trunkline/query/v1/query_pb.js';
-import type { Newsletter, Reader } from './mail/email-composer.js';
 import { OrderPlacedEvent } from './order.js';
 import { Delivery, Dispatch, Shipment } from './shipment.js';
+
+/** How long a repeated e-mail is recognized. */
+export const WEEK_MS = 604_800_000;
 
 /** An order was placed. The key is the customer's address. */
 export const OrderPlaced = topic('orders.placed', dto(OrderPlacedEvent));
@@ -29,31 +31,11 @@ export const SendEmail = queue('email.send', proto(SendEmailSchema), {
   partitions: 4,
   tracked: true,
   priorities: true,
-  // A repeated newsletter or event is recognized for as long as its finished jobs are kept.
-  keepFinishedMs: 604_800_000,
+  // A broker keeps the ids of `dedupeMs` only for the retention of their queue.
+  retentionMs: WEEK_MS,
+  keepFinishedMs: WEEK_MS,
   keepFinishedCount: 1_000_000,
   retry: { attempts: 8, backoff: exponential(1_000, 60_000) },
-});
-
-/** An e-mail from `POST /emails`, on its way to {@link SendEmail}. It is untracked, because `dedupeMs` requires that. */
-export const RequestEmail = queue('email.requests', proto(SendEmailSchema));
-
-export interface NewsletterBatch {
-  readonly newsletter: Newsletter;
-  readonly readers: readonly Reader[];
-  /** False on the log-based store, which has neither sets nor tenants. */
-  readonly hasSet: boolean;
-  /** Whether an earlier request has added e-mails to the set. */
-  readonly isRepeat: boolean;
-}
-
-/** `forgotten`: nothing was queued, because some readers may have received the newsletter already. */
-export type BatchOutcome = 'queued' | 'forgotten';
-
-/** Some readers of a newsletter, whose e-mails are to be queued. The key is the newsletter's id. */
-export const ExpandNewsletter = queue('email.newsletter-batches', json<NewsletterBatch>(), {
-  tracked: true,
-  result: json<BatchOutcome>(),
 });
 
 /** The job that follows the last e-mail of a newsletter. */

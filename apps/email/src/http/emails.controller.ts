@@ -15,7 +15,7 @@ import { EMAIL_CONFIG } from '../config.js';
 import type { EmailConfig } from '../config.js';
 import { SendEmailSchema } from '../gen/trunkline/email/v1/email_pb.js';
 import { Attachments } from '../mail/attachments.js';
-import { EmailRequests } from '../mail/email-requests.js';
+import { EmailQueue } from '../mail/email-queue.js';
 import { WithAttachments, decodeAttachments } from './attachments.dto.js';
 import { throwUnavailable } from './unavailable.js';
 
@@ -61,7 +61,7 @@ export class EmailAccepted {
 @Controller('emails')
 export class EmailsController {
   constructor(
-    private readonly requests: EmailRequests,
+    private readonly emails: EmailQueue,
     private readonly attachments: Attachments,
     @Inject(EMAIL_CONFIG) private readonly config: EmailConfig,
   ) {}
@@ -77,7 +77,7 @@ export class EmailsController {
     const files = decodeAttachments(email, this.config.maxAttachmentBytes);
     const attachments = await this.attachments.store(files, false).catch(throwUnavailable);
     const job = create(SendEmailSchema, { id: `email-${id}`, to, subject, text, html, attachments });
-    await this.requests.accept(job).catch(throwUnavailable);
+    await this.emails.add(job).catch(throwUnavailable);
     return { id };
   }
 }

@@ -1,16 +1,6 @@
 import { create } from '@bufbuild/protobuf';
-import { Inject, Injectable, type OnApplicationShutdown, type OnModuleDestroy } from '@nestjs/common';
-import {
-  Bus,
-  type JobMessage,
-  type Message,
-  type RegisteredHandler,
-  Reject,
-  RetryLater,
-  TrunklineError,
-} from 'trunkline';
-import { EMAIL_CONFIG } from '../config.js';
-import type { EmailConfig } from '../config.js';
+import { Injectable, type OnApplicationShutdown } from '@nestjs/common';
+import { Bus, type JobMessage, Reject, RetryLater, TrunklineError, Work } from 'trunkline';
 import { EmailSent, SendEmail } from '../contracts.js';
 import {
   EmailSentSchema,
@@ -20,10 +10,9 @@ import {
 import { SuppressionList } from '../recipients/suppressions.js';
 import { Attachments } from './attachments.js';
 import { Deferrals } from './deferrals.js';
+import { jobIdOf } from './email-queue.js';
 import { Smtp, SmtpError } from './smtp.js';
 
-/** How long shutdown waits for e-mails in flight. */
-const DRAIN_MS = 10_000;
 /** How long an SMTP outage uses no attempts: three days. */
 const MAX_OUTAGE_MS = 259_200_000;
 /** The retry delay while the attachment store is unavailable. */
@@ -35,31 +24,24 @@ export interface EmailLabel {
   readonly subject: string;
 }
 
-/** Sends queued e-mails over SMTP. */
+/** Sends queued e-mails over SMTP. The module's `handlers` option adds the configured concurrency and rate. */
 @Injectable()
-export class EmailWorker implements OnModuleDestroy, OnApplicationShutdown {
-  readonly #handler: RegisteredHandler;
-
+export class EmailWorker implements OnApplicationShutdown {
   constructor(
     private readonly bus: Bus,
     private readonly smtp: Smtp,
     private readonly suppressions: SuppressionList,
     private readonly attachments: Attachments,
     private readonly deferrals: Deferrals,
-    @Inject(EMAIL_CONFIG) { concurrency, domainPerSecond }: EmailConfig,
-  ) {
-    // Registered with `bus.work`, because the options of `@Work` cannot come from the configuration.
-    this.#handler = bus.work(SendEmail, (job, message) => this.#handle(job, message), {
-      concurrency,
-      order: 'key',
-      idempotent: { ttlMs: 86_400_000 },
-      rate: { count: domainPerSecond, perMs: 1_000, by: recipientDomain },
-      breaker: { failures: 3, maxOutageMs: MAX_OUTAGE_MS },
-    });
-  }
+  ) {}
 
   /** The job of a suppressed e-mail is cancelled, so that only sent e-mails count as completed. */
-  async #handle(job: SendEmailJob, message: JobMessage): Promise<void> {
+  @Work(SendEmail, {
+    order: 'key',
+    idempotent: { ttlMs: 86_400_000, key: (_, job) => jobIdOf(job as SendEmailJob) },
+    breaker: { failures: 3, maxOutageMs: MAX_OUTAGE_MS },
+  })
+  async handle(job: SendEmailJob, message: JobMessage): Promise<void> {
     // Truncated, so that the label fits in the progress even if JSON escapes every character.
     const labelled = message.progress({
       to: job.to.slice(0, 80),
@@ -97,15 +79,7 @@ export class EmailWorker implements OnModuleDestroy, OnApplicationShutdown {
     throw new Reject(`SMTP ${message}`);
   }
 
-  async onModuleDestroy(): Promise<void> {
-    await this.#handler.close(DRAIN_MS);
-  }
-
   onApplicationShutdown(): void {
     this.smtp.close();
   }
-}
-
-function recipientDomain({ key }: Message): string {
-  return key?.split('@').at(-1) ?? '';
 }

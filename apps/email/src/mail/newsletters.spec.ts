@@ -10,6 +10,7 @@ import { createTestBus } from 'trunkline/testing';
 import { until } from '@trunkline/testing';
 import { MailServer } from '../../test/mail-server.js';
 import { AppModule } from '../app.module.js';
+import { RequestEmail } from '../compat/earlier-queues.js';
 import { emailConfig } from '../config.js';
 import { QueryFinished, SendEmail } from '../contracts.js';
 import { SuppressionReason } from '../gen/trunkline/email/v1/email_pb.js';
@@ -20,7 +21,11 @@ import { LiveStatusReader } from './live-status.js';
 let server: MailServer;
 let app: NestFastifyApplication;
 
-async function start(jobStore: boolean | ReturnType<typeof embedded>, environment = {}): Promise<void> {
+async function start(
+  jobStore: boolean | ReturnType<typeof embedded>,
+  environment = {},
+  isUpgraded = false,
+): Promise<void> {
   server = await MailServer.start();
   const engine = typeof jobStore === 'boolean' ? embedded({ memory: true, client: { jobStore } }) : jobStore;
   const bus = await createTestBus({ engine });
@@ -28,6 +33,7 @@ async function start(jobStore: boolean | ReturnType<typeof embedded>, environmen
   const module = await bus.override(Test.createTestingModule({ imports: [AppModule.with(config)] })).compile();
   app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
   app.useGlobalPipes(new ValidationPipe({ transform: true, whitelist: true, forbidNonWhitelisted: true }));
+  if (isUpgraded) app.get(Bus).declare([RequestEmail]);
   await app.init();
 }
 afterEach(async () => {
@@ -114,8 +120,26 @@ describe('on the job store', () => {
     expect((await newsletter(['ada@a.example'])).statusCode).toBe(409);
   });
 
-  it('a repeated request is rejected once the store has forgotten who received the newsletter', async () => {
+  it('a repeated newsletter reaches only its new readers, even if the store has forgotten the others', async () => {
     await start(true);
+    await newsletter(['ada@a.example']);
+    await until('its job is forgotten', () => app.get(Bus).jobs(SendEmail).clean({ state: 'completed' }));
+    expect((await newsletter(['ada@a.example', 'bob@a.example'])).statusCode).toBe(202);
+    await until('nothing waits', async () => (await live()).waiting === 0);
+    expect((await app.inject('/newsletters/n-1')).json()).toMatchObject({ sent: 2 });
+    expect(app.get(Bus).contracts).not.toContain(RequestEmail);
+  });
+
+  it('requests with one id reach each of their recipients', async () => {
+    await start(true);
+    const recipients = ['ada@a.example', 'bob@a.example'];
+    for (const to of [...recipients, ...recipients]) await post('/emails', { id: '1', to, subject: 'Hi', text: 'Hi.' });
+    await until('nothing waits', async () => (await live()).waiting === 0);
+    expect(recipients.map((to) => server.subjects(to))).toEqual([['Hi'], ['Hi']]);
+  });
+
+  it('with the queues of 0.3.0, a repeated newsletter is rejected once the store has forgotten its readers', async () => {
+    await start(true, {}, true);
     server.rejections.set('gone@a.example', '550 5.1.1 no such mailbox');
     const jobs = app.get(Bus).jobs(SendEmail);
     const status = async () => (await app.inject('/newsletters/n-1')).json();

@@ -1,0 +1,42 @@
+import { createHash } from 'node:crypto';
+import { Injectable } from '@nestjs/common';
+import { Bus, type TrackedEnqueueOptions } from 'trunkline';
+import { SendEmail, WEEK_MS } from '../contracts.js';
+import type { SendEmail as Email } from '../gen/trunkline/email/v1/email_pb.js';
+
+/** Queues each e-mail once per id and recipient, however often its request or event is repeated within a week. */
+@Injectable()
+export class EmailQueue {
+  constructor(protected readonly bus: Bus) {}
+
+  /** For an e-mail that a person is waiting for. It overtakes newsletters. */
+  async add(email: Email): Promise<void> {
+    await this.enqueue(email, { priority: 'high' });
+  }
+
+  /** Domains take turns as tenants, so a slow one cannot occupy every connection. Both need the job store. */
+  async addToNewsletter(email: Email, set: string | undefined): Promise<void> {
+    await this.enqueue(email, set === undefined ? {} : { set, tenant: domainOf(email.to) });
+  }
+
+  protected async enqueue(email: Email, placement: TrackedEnqueueOptions): Promise<void> {
+    const id = jobIdOf(email);
+    const options = { ...placement, id, key: email.to.toLowerCase() };
+    if (await this.bus.supports(SendEmail, 'dedupeMs')) {
+      await this.bus.enqueue(SendEmail, email, { ...options, dedupeId: id, dedupeMs: WEEK_MS });
+    } else if ((await this.bus.job(SendEmail, id).status()) === undefined) {
+      // If two processes pass this lookup together, the worker's `idempotent` skips the second job.
+      await this.bus.enqueue(SendEmail, email, options);
+    }
+  }
+}
+
+/** Identifies an e-mail by its id and recipient. The start is readable, and the hash keeps it within an id's length. */
+export function jobIdOf({ id, to }: Email): string {
+  const hash = createHash('sha256').update(`${id}\n${to.toLowerCase()}`).digest('base64url');
+  return `${id.slice(0, 100).replaceAll(/[^ -~]/g, '_')}.${hash.slice(0, 16)}`;
+}
+
+export function domainOf(address: string): string {
+  return address.slice(address.lastIndexOf('@') + 1).toLowerCase();
+}
