@@ -4,6 +4,7 @@ import { embedded } from 'trunkline/embedded';
 import { kafka } from 'trunkline/kafka';
 import { redis } from 'trunkline/redis';
 import { TrunklineModule, combined } from 'trunkline';
+import { EarlierQueries, UpgradedJobStore } from './compat/index.js';
 import { QUERY_CONFIG, type QueryConfig } from './config.js';
 import { QueryDatabase } from './data/database.js';
 import { ordersTable } from './data/orders-table.js';
@@ -14,13 +15,11 @@ import { PageController } from './http/page.controller.js';
 import { QueriesController } from './http/queries.controller.js';
 import { QueryController } from './http/query.controller.js';
 import { TablesController } from './http/tables.controller.js';
-import { EarlierQueries } from './jobs/earlier-queries.js';
 import { QueryJobStore } from './jobs/query-job-store.js';
 import { QueryNotifier } from './jobs/query-notifier.js';
 import { QueryResults } from './jobs/query-results.js';
 import { QueryRunner } from './jobs/query-runner.js';
 import { QueryWorker } from './jobs/query.worker.js';
-import { UpgradedJobStore } from './jobs/upgraded-job-store.js';
 import { QueryResponder } from './query.responder.js';
 
 @Module({})

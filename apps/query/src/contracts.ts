@@ -1,11 +1,9 @@
-import { type TrackedQueue, call, proto, queue, topic } from 'trunkline';
+import { call, proto, queue, topic } from 'trunkline';
 import {
   QueryFinishedSchema,
-  type QueryJob,
   QueryJobSchema,
   QueryPageSchema,
   QueryResultSchema,
-  type QueryState,
   QueryStateSchema,
   RowChunkSchema,
   RunQuerySchema,
@@ -33,31 +31,16 @@ export const StreamRows = call.stream('query.rows', {
   timeoutMs: 30_000,
 });
 
-const JOB_OPTIONS = {
+/** Long-running queries. The key is the caller, so each caller runs one query at a time and cannot delay the others. */
+export const QueryJobs = queue('query.jobs', proto(QueryJobSchema), {
   partitions: PARTITIONS,
   retry: { attempts: 3 },
   tracked: true,
   result: proto(QueryStateSchema),
+  output: proto(QueryPageSchema),
   keepFinishedMs: JOB_RETENTION_MS,
-} as const;
-
-/** Long-running queries. The key is the caller, so each caller runs one query at a time and cannot delay the others. */
-export const QueryJobs = queue('query.jobs', proto(QueryJobSchema), { ...JOB_OPTIONS, output: proto(QueryPageSchema) });
-
-/** The same queue for a worker on Apache Kafka, which does not start if its contract has `output`. */
-export function queryJobsWithoutOutput(): TrackedQueue<QueryJob, QueryJob, QueryState> {
-  return queue(QueryJobs.name, proto(QueryJobSchema), JOB_OPTIONS);
-}
+  keepPayloads: true,
+});
 
 /** A query whose caller gave an address has finished. The email service subscribes to it. */
 export const QueryFinished = topic('query.finished', proto(QueryFinishedSchema));
-
-/** Where earlier releases stored the states of jobs. The key is the job's id. */
-export const EarlierStates = topic('query.states', proto(QueryStateSchema), {
-  partitions: 1,
-  compact: true,
-  tombstones: true,
-});
-
-/** Where earlier releases stored the rows of jobs. */
-export const EarlierPages = topic('query.pages', proto(QueryPageSchema), { retentionMs: 2 * JOB_RETENTION_MS });

@@ -1,8 +1,8 @@
 import { Injectable } from '@nestjs/common';
 import { Bus } from 'trunkline';
+import { EarlierQueries } from '../compat/index.js';
 import { QueryJobs } from '../contracts.js';
 import { type QueryPage, type QueryState, QueryStep } from '../gen/trunkline/query/v1/query_pb.js';
-import { EarlierQueries } from './earlier-queries.js';
 import { QueryJobStore } from './query-job-store.js';
 import { QueryRunner } from './query-runner.js';
 import { joinPages } from './result-pages.js';

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { create } from '@bufbuild/protobuf';
-import { Injectable, type OnApplicationBootstrap } from '@nestjs/common';
-import { Bus, type JobMessage } from 'trunkline';
-import { QueryJobs, queryJobsWithoutOutput } from '../contracts.js';
+import { Injectable } from '@nestjs/common';
+import { Bus, type JobMessage, Work } from 'trunkline';
+import { QueryJobs } from '../contracts.js';
 import { QueryError } from '../data/query-error.js';
 import {
   type QueryJob,
@@ -16,14 +16,12 @@ import { QueryNotifier, extendPreview } from './query-notifier.js';
 import { QueryRunner } from './query-runner.js';
 import { splitPage } from './result-pages.js';
 
-type Attempt = Pick<JobMessage, 'jobId' | 'signal' | 'progress'>;
-
 /**
  * Runs query jobs and emits their rows as output. If a worker crashes, another restarts the query instead of resuming
  * from a checkpoint, because a second run may produce the rows in a different order.
  */
 @Injectable()
-export class QueryWorker implements OnApplicationBootstrap {
+export class QueryWorker {
   constructor(
     private readonly bus: Bus,
     private readonly store: QueryJobStore,
@@ -31,31 +29,23 @@ export class QueryWorker implements OnApplicationBootstrap {
     private readonly notifier: QueryNotifier,
   ) {}
 
-  /** Registered with `bus.work`, because the contract depends on the engine. */
-  async onApplicationBootstrap(): Promise<void> {
-    const options = { order: 'key', concurrency: 2 } as const;
-    if (await this.store.hasOutput()) {
-      this.bus.work(QueryJobs, (job, message) => this.#run(job, message, message.emit), options);
-    } else {
-      this.bus.work(queryJobsWithoutOutput(), (job, message) => this.#run(job, message), options);
-    }
-  }
-
   /** A query that DuckDB rejects is an outcome for its caller, so it completes the job and leaves no dead letter. */
-  async #run(job: QueryJob, message: Attempt, emit?: (page: QueryPage) => Promise<void>): Promise<QueryState> {
+  @Work(QueryJobs, { order: 'key', concurrency: 2, requireOutput: false })
+  async run(job: QueryJob, message: JobMessage<QueryPage>): Promise<QueryState> {
     if (message.jobId !== job.id) {
-      // Its sender, such as version 0.1.0, set no job id. The HTTP routes need a job with the query's id.
+      // Another sender has set no job id. The HTTP routes need a job with the query's id.
       await this.store.enqueue(job);
       return create(QueryStateSchema);
     }
     const { id, caller, sql } = job;
     const attempt = { run: randomUUID(), worker: String(process.pid), startedAtMs: BigInt(Date.now()) };
-    const state = create(QueryStateSchema, { id, caller, sql, ...attempt, hasOutput: emit !== undefined });
+    const hasOutput = await this.bus.supports(QueryJobs, 'output');
+    const state = create(QueryStateSchema, { id, caller, sql, ...attempt, hasOutput });
     const preview: string[] = [];
     try {
       await report(state, message);
       for await (const page of this.runner.pages(sql, state.run, message.signal)) {
-        for (const part of splitPage(page)) await emit?.(part);
+        if (hasOutput) for (const part of splitPage(page)) await message.emit(part);
         if (page.columns.length > 0) state.columns = page.columns;
         state.warnings.push(...page.warnings);
         state.rowCount += page.rowCount;
@@ -79,6 +69,6 @@ export class QueryWorker implements OnApplicationBootstrap {
   }
 }
 
-function report({ run, worker, rowCount }: QueryState, message: Attempt): Promise<void> {
+function report({ run, worker, rowCount }: QueryState, message: JobMessage<QueryPage>): Promise<void> {
   return message.progress({ run, worker, rowCount } satisfies QueryProgress);
 }
