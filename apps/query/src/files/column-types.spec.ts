@@ -37,6 +37,7 @@ it.each([
   ['5|1,234', '"1,234" could have decimals'],
   ['1.234|1,234', '"1.234" could have decimals'],
   ['1.5|2,5', '"2,5"'],
+  ['31 Jan 2024|March 1, 2024', '"31 Jan'],
   ['$9|$10', '"$9"'],
   ['9|<5|10', '"<5"'],
   ['unknown|unknown|unknown|9|10', '"unknown"'],
