@@ -24,7 +24,7 @@ export async function typedColumn(
   name: string,
   delimiter: string,
 ): Promise<TypedColumn> {
-  const column = new TextColumn(connection, source, name);
+  const column = await TextColumn.open(connection, source, name);
   if (!(await column.has('true'))) return { sql: sqlName(name) };
   for (const { type, pattern, needs, normalize } of VALUE_FORMATS) {
     const sql = `try_cast(${normalize?.(column.value) ?? column.value} AS ${type})`;
@@ -66,8 +66,9 @@ async function decimalsOrVersions(column: TextColumn, sql: string): Promise<Type
 async function unconverted(column: TextColumn): Promise<TypedColumn> {
   const { value, name } = column;
   const isNumberLike = column.matches({ source: `${NUMBER_LIKE}|${DATE_WITH_MONTH_NAME}` });
-  const mayMislead = await column.holds(`count_if(${isNumberLike}) > 0
-    AND (2 * count_if(${isNumberLike}) >= count(*) OR approx_count_distinct(${value}) FILTER (NOT ${isNumberLike}) <= 3)
+  if (!(await column.has(isNumberLike))) return { sql: sqlName(name) };
+  const mayMislead =
+    await column.holds(`(2 * count_if(${isNumberLike}) >= count(*) OR approx_count_distinct(${value}) FILTER (NOT ${isNumberLike}) <= 3)
     AND NOT (bool_and(${column.matches(SORTABLE)}) AND min(length(${value})) = max(length(${value})))`);
   if (!mayMislead) return { sql: sqlName(name) };
   const example =
@@ -84,16 +85,22 @@ function asText({ name }: TextColumn, reason: string): TypedColumn {
 
 /** Looks up the values of a column that are not missing. */
 class TextColumn {
-  /** The SQL for a value without padding and with ASCII signs, or NULL if it is missing. */
-  readonly value: string;
-
-  constructor(
+  private constructor(
     private readonly connection: DuckDBConnection,
     private readonly source: string,
     readonly name: string,
-  ) {
-    const text = `trim(replace(${sqlName(name)}, '\u2212', '-'))`;
-    this.value = `(CASE WHEN NOT regexp_full_match(${text}, ${sqlString(MISSING.source)}, 'i') THEN ${text} END)`;
+    /** The SQL for a value without padding and with ASCII signs, or NULL if it is missing. */
+    readonly value: string,
+  ) {}
+
+  /** Most columns need no cleaning, which would slow down every lookup. */
+  static async open(connection: DuckDBConnection, source: string, name: string): Promise<TextColumn> {
+    const raw = new TextColumn(connection, source, name, sqlName(name));
+    const missing = `(?i:${MISSING.source})`;
+    if (!(await raw.has(raw.matches({ source: `${missing}|[\\pZ\u2212].*|.*\\pZ` })))) return raw;
+    const text = `trim(replace(${raw.value}, '\u2212', '-'))`;
+    const value = `(CASE WHEN NOT regexp_full_match(${text}, ${sqlString(missing)}) THEN ${text} END)`;
+    return new TextColumn(connection, source, name, value);
   }
 
   matches({ source }: Pick<RegExp, 'source'>): string {
