@@ -6,7 +6,7 @@ export const SLOW_SPECS = [
   'apps/cli/src/{cluster/cluster,dev/dev,plan/plan,records/consume,records/produce}',
   'apps/email/src/{mail/attachments,mail/live-status,mail/newsletters,mail/smtp-failures,recipients/recipients,traces}',
   'apps/query/src/http/{incomplete-results,page}',
-  'apps/query/src/jobs/query-jobs',
+  'apps/query/src/{files/column-types,jobs/query-jobs}',
   'libs/**/*{.,-}model',
   'libs/broker/src/directories/{crashed-move,log-directories,lost-metadata}',
   'libs/broker/src/jobs/{durable-state,job-offloader,queue-retention,replicated-queue}',

@@ -1,12 +1,11 @@
 // The query sample of each release writes queries into its embedded broker, and the current one serves them.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
 import { FIRST_RELEASE, SECOND_RELEASE, SourceTree, whyUnavailable } from '../release.mjs';
 import { waitFor } from '../wait.mjs';
+import { runSample } from '../sample-process.mjs';
 
 const ENDLESS = 'SELECT sum(hash(a.range + b.range)) FROM range(10000000) a, range(10000000) b';
 const cleanups = [];
@@ -15,17 +14,9 @@ afterEach(async () => {
 });
 
 async function startSample(tree, dataDir) {
-  cleanups.push(() => tree.close());
-  const env = { ...process.env, QUERY_PORT: '0', QUERY_ROWS: '100', QUERY_DATA_DIR: dataDir };
-  const child = spawn(process.execPath, [await tree.bundleSample('query')], { env });
-  const exited = once(child, 'exit');
-  const kill = () => (child.kill('SIGKILL'), exited);
-  cleanups.push(kill);
-  let output = '';
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (output += text));
-  await waitFor('the sample to start', () => /^ready \S+\n/m.test(output) || child.exitCode !== null);
-  expect(output).toMatch(/^ready /m);
-  const url = `${/^ready (\S+)/m.exec(output)[1]}/queries`;
+  const settings = { QUERY_PORT: '0', QUERY_ROWS: '100', QUERY_DATA_DIR: dataDir };
+  const { origin, kill, output } = await runSample(tree, 'query', settings, cleanups);
+  const url = `${origin}/queries`;
   const get = async (id) => (await fetch(`${url}/${id}`)).json();
   const headers = { 'content-type': 'application/json' };
   return {
@@ -38,7 +29,7 @@ async function startSample(tree, dataDir) {
       (await (await fetch(url, { method: 'POST', headers, body: JSON.stringify({ sql }) })).json()).id,
     reaches: (id, step) =>
       waitFor(
-        () => `query ${id} to be ${step}: ${output}`,
+        () => `query ${id} to be ${step}: ${output()}`,
         async () => (await get(id)).step === step,
       ),
   };

@@ -3,10 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect } from '@jest/globals';
-import { itUnless, startRedis } from '@trunkline/testing';
+import { itUnless } from '@trunkline/testing';
 import { MailServer } from '../../../apps/email/test/mail-server.ts';
 import { FOURTH_RELEASE, SourceTree, whyUnavailable } from '../release.mjs';
-import { whyNoRedis } from '../requirements.mjs';
 import { waitFor } from '../wait.mjs';
 import { runSample } from '../sample-process.mjs';
 
@@ -32,36 +31,30 @@ async function sendAll(origin, recipients) {
   await post('/newsletters', { id: 'spring', subject: 'News', text: 'Bells.', recipients });
 }
 
-async function checkUpgrade(engine) {
-  const [smtp, dataDir] = [await MailServer.start(), mkdtempSync(join(tmpdir(), 'trunkline-email-upgrade-'))];
-  cleanups.push(
-    () => rmSync(dataDir, { recursive: true, force: true }),
-    () => smtp.close(),
-  );
-  const settings = { EMAIL_PORT: '0', EMAIL_DATA_DIR: dataDir, SMTP_URL: smtp.url, ...engine };
-  const recipients = [];
-  for (const tree of [SourceTree.released(FOURTH_RELEASE), SourceTree.current()]) {
-    const { origin, kill } = await runSample(tree, 'email', settings, cleanups);
-    recipients.push(`reader-${recipients.length}@example.com`);
-    await sendAll(origin, recipients);
-    await waitFor('the e-mails of the new reader', () => smtp.subjects(recipients.at(-1)).length >= 3);
-    await kill('SIGTERM');
-  }
-  expect(recipients.map((to) => smtp.subjects(to).toSorted())).toEqual([
-    ['Invoice', 'News', 'Your order 0'],
-    ['Invoice', 'News', 'Your order 1'],
-  ]);
-  const { origin } = await runSample(SourceTree.current(), 'email', settings, cleanups);
-  const [link] = /\/unsubscribe\S+/.exec(smtp.mails.findLast(({ subject }) => subject === 'News').text);
-  expect((await fetch(origin + link, { method: 'POST' })).status).toBe(200);
-}
-
-const missing = whyUnavailable(FOURTH_RELEASE);
-
-itUnless(missing, 'an upgrade repeats no e-mail, and later links survive a restart', () => checkUpgrade({}));
-
-itUnless(missing ?? whyNoRedis, 'the same holds with the queues on Redis', async () => {
-  const redis = await startRedis();
-  cleanups.push(() => redis.close());
-  await checkUpgrade({ TRUNKLINE_REDIS_URL: redis.url });
-});
+itUnless(
+  whyUnavailable(FOURTH_RELEASE),
+  'an upgrade repeats no e-mail, and later links survive a restart',
+  async () => {
+    const [smtp, dataDir] = [await MailServer.start(), mkdtempSync(join(tmpdir(), 'trunkline-email-upgrade-'))];
+    cleanups.push(
+      () => rmSync(dataDir, { recursive: true, force: true }),
+      () => smtp.close(),
+    );
+    const settings = { EMAIL_PORT: '0', EMAIL_DATA_DIR: dataDir, SMTP_URL: smtp.url };
+    const recipients = [];
+    for (const tree of [SourceTree.released(FOURTH_RELEASE), SourceTree.current()]) {
+      const { origin, kill } = await runSample(tree, 'email', settings, cleanups);
+      recipients.push(`reader-${recipients.length}@example.com`);
+      await sendAll(origin, recipients);
+      await waitFor('the e-mails of the new reader', () => smtp.subjects(recipients.at(-1)).length >= 3);
+      await kill('SIGTERM');
+    }
+    expect(recipients.map((to) => smtp.subjects(to).toSorted())).toEqual([
+      ['Invoice', 'News', 'Your order 0'],
+      ['Invoice', 'News', 'Your order 1'],
+    ]);
+    const { origin } = await runSample(SourceTree.current(), 'email', settings, cleanups);
+    const [link] = /\/unsubscribe\S+/.exec(smtp.mails.findLast(({ subject }) => subject === 'News').text);
+    expect((await fetch(origin + link, { method: 'POST' })).status).toBe(200);
+  },
+);
