@@ -29,6 +29,7 @@ const TAGGED_JOB_CALLS = {
   skipBacklog: { endOffset: -1 },
   disownDrained: { endOffset: -1 },
   countScope: { kind: null },
+  purgeStates: { attemptId: ZERO_UUID, states: [0] },
   cleanScope: { attemptId: ZERO_UUID, state: 4, olderThanMs: 0, kind: null },
 };
 const jobCall = (name: apis.JobOperationName | undefined, needs: Case['needs'], label = `${name}`, values = {}) => {
@@ -132,6 +133,7 @@ export const CASES: readonly Case[] = [
       'purge',
       'clean',
       'cleanScope',
+      'purgeStates',
       'changeTenant',
       'tenantDefaults',
       'disown',
