@@ -7,7 +7,7 @@ import { sql } from 'drizzle-orm';
 import type { NodePgDatabase } from 'drizzle-orm/node-postgres';
 import type { Knex } from 'knex';
 import type { Pool } from 'pg';
-import { type DataSource, type EntityManager, EntitySchema } from 'typeorm';
+import { DataSource, type EntityManager, EntitySchema } from 'typeorm';
 
 export class Order {
   id!: string;
@@ -35,6 +35,11 @@ export const entities = [
 ];
 export const OrderPlaced = topic('orders.placed', json<Order>());
 export const StockTaken = topic('stock.taken', json<Order>());
+
+/** Also creates the tables of the entities. */
+export function connect(url: string): Promise<DataSource> {
+  return new DataSource({ type: 'postgres', url, entities, synchronize: true }).initialize();
+}
 
 export function onTypeOrm(dataSource: DataSource, bus: Bus) {
   const transaction: Transaction<EntityManager> = (run) => dataSource.transaction(run); // TypeORM

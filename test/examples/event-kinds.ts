@@ -28,7 +28,6 @@ export const Payments = topic('payments', cloudEvent(json<Entry>()), { external:
 @Injectable()
 export class Stock {
   readonly reserved = new Map<string, string>();
-  cents = 0;
 
   @Subscribe(Placed)
   reserve({ id, sku }: OrderPlaced) {
@@ -39,6 +38,11 @@ export class Stock {
   release({ id }: OrderCancelled) {
     this.reserved.delete(id);
   }
+}
+
+@Injectable()
+export class Revenue {
+  cents = 0;
 
   @Subscribe(Payments)
   onPayment({ type, data }: CloudEvent<Entry>) {

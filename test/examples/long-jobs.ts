@@ -25,6 +25,7 @@ export class ReportWorker {
     for (let line = message.checkpoint ?? 0; line < rows; line++) {
       await message.emit(await this.database.read(line));
       await message.saveCheckpoint(line + 1);
+      await message.progress((100 * (line + 1)) / rows);
     }
   }
 }

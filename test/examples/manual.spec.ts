@@ -67,12 +67,13 @@ describe('topics', () => {
   });
 
   it('handles kinds in order, and reads a structured CloudEvent', async () => {
-    const { app, test, bus } = await start(kinds.Stock);
+    const { app, test, bus } = await start(kinds.Stock, kinds.Revenue);
     await kinds.placeAndCancel(bus, '1');
     await bus.publish(kinds.Placed, { id: '2', sku: 'bell' });
     await bus.publish(kinds.Payments, { id: 'a', source: '/bank', type: 'payment.settled', data: { cents: 5 } });
     await test.idle();
-    expect(app.get(kinds.Stock)).toMatchObject({ reserved: new Map([['2', 'bell']]), cents: 5 });
+    expect(app.get(kinds.Stock).reserved).toEqual(new Map([['2', 'bell']]));
+    expect(app.get(kinds.Revenue).cents).toBe(5);
   });
 
   it('loads a table without its deleted keys', async () => {

@@ -7,14 +7,14 @@ import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut }
 import { drizzle } from 'drizzle-orm/node-postgres';
 import knexOf, { type Knex } from 'knex';
 import pg from 'pg';
-import { DataSource } from 'typeorm';
+import type { DataSource } from 'typeorm';
 import {
   Order,
   OrderPlaced,
   Product,
   Stock,
   StockTaken,
-  entities,
+  connect,
   onDrizzle,
   onKnex,
   onPg,
@@ -33,7 +33,7 @@ describeUnless(whyLeftOut('postgresql'), 'the database libraries in docs/postgre
     server = await startPostgres();
     pool = new pg.Pool({ connectionString: server.url });
     knex = knexOf({ client: 'pg', connection: server.url });
-    dataSource = await new DataSource({ type: 'postgres', url: server.url, entities, synchronize: true }).initialize();
+    dataSource = await connect(server.url);
     const transaction = onPg(pool);
     await pool.query(new PostgresOutbox({ bus: createBus(), transaction }).definition);
     await pool.query(new PostgresInbox({ transaction }).definition);
