@@ -17,7 +17,7 @@ for at, due in ipairs(dues) do
   local is_due = soon and redis.call('ZCOUNT', due, '-inf', soon) > 0
   results[at] = not is_due and tonumber(results[at] or 0) or -1
 end
-return results`);
+return cjson.encode(results)`);
 
 /** Keys: leases. Arguments: the fencing number of each, then lease ms. Returns 1 for a renewed lease, else 0. */
 export const RENEW_LEASES = workerScript(`
@@ -27,7 +27,7 @@ for at, lease in ipairs(KEYS) do
   if is_owner then redis.call('HSET', lease, 'untilMs', until_ms) end
   results[at] = is_owner and 1 or 0
 end
-return results`);
+return cjson.encode(results)`);
 
 /**
  * Renews the memberships that still exist. Keys: each group's members. Arguments: the member of each, then lease ms and
@@ -38,9 +38,10 @@ local now, lease_ms, interval_ms = now_ms(), ARGV[#KEYS + 1], ARGV[#KEYS + 2]
 local until_ms, keep_ms, next_ms, results = text(now + lease_ms), text(lease_ms * 2), text(now + interval_ms), {}
 for at, members in ipairs(KEYS) do
   if redis.call('ZADD', members, 'XX', 'CH', until_ms, ARGV[at]) == 1 then redis.call('PEXPIRE', members, keep_ms) end
-  results[at] = redis.call('ZRANGEBYSCORE', members, next_ms, '+inf')
+  local live = redis.call('ZRANGEBYSCORE', members, next_ms, '+inf')
+  results[at] = #live > 0 and live or cjson.null -- An empty table would become an object.
 end
-return results`);
+return cjson.encode(results)`);
 
 /**
  * Keys: each channel's about. Arguments: the optional fields that each must have, separated by spaces. Returns its
@@ -57,4 +58,4 @@ for at, about in ipairs(KEYS) do
     if not value then results[at] = 0 end
   end
 end
-return results`);
+return cjson.encode(results)`);

@@ -1,6 +1,5 @@
 import { type ChannelSpec, TrunklineError } from '@trunkline/bus/engine';
-import type { Logger, Timer } from '@trunkline/kernel';
-import { alignedClock } from './aligned-clock.js';
+import { type Logger, type Timer, alignedClock } from '@trunkline/kernel';
 import { CHECK_CHANNELS } from './batched-scripts.js';
 import { BatchedScript } from './connection/batched-script.js';
 import type { Connection } from './connection/connection.js';

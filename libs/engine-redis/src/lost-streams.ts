@@ -28,6 +28,7 @@ export class LostStreams {
   }
 
   noticeFor(channels: readonly string[]): string | undefined {
+    if (this.#losses.size === 0) return undefined;
     const streams = this.#streamsOf(channels);
     return streams.length === 0 ? undefined : `Redis has lost messages of the stream ${streams.join(', ')}`;
   }

@@ -7,8 +7,8 @@ import {
   StallDetector,
   TrunklineError,
 } from '@trunkline/bus/engine';
+import { alignedClock } from '@trunkline/kernel';
 import { JOB_HEADER } from '@trunkline/jobs';
-import { alignedClock } from './aligned-clock.js';
 import type { ChannelConfig } from './channels.js';
 import { CURRENT_MARK } from './connection/release-mark.js';
 import { FIXED_FIELDS, fieldsOf } from './delivery.js';

@@ -1,5 +1,4 @@
-import type { Clock, Timer } from '@trunkline/kernel';
-import { alignedClock } from './aligned-clock.js';
+import { type Clock, type Timer, alignedClock } from '@trunkline/kernel';
 
 /** One periodic timer for many listeners. They run in the same event-loop tick, so their commands can form a batch. */
 export class SharedInterval {

@@ -21,7 +21,8 @@ export interface BatchItem {
 
 /**
  * Runs a script once for all items that are added in one event-loop tick; in a cluster, once per hash tag. The script
- * gets their keys, and their arguments followed by the shared ones. It returns a result for each item.
+ * gets their keys, and their arguments followed by the shared ones. It returns a result for each item, as an array or as
+ * its JSON, which this process decodes much faster.
  */
 export class BatchedScript {
   #pending: BatchItem[] = [];
@@ -50,7 +51,8 @@ export class BatchedScript {
     const args = items[0]!.argument === undefined ? [] : items.map(({ argument }) => argument!);
     let results: readonly unknown[] = [];
     try {
-      results = (await this.connection.run(this.script, keys, [...args, ...this.sharedArgs])) as readonly unknown[];
+      const reply = await this.connection.run(this.script, keys, [...args, ...this.sharedArgs]);
+      results = (typeof reply === 'string' ? JSON.parse(reply) : reply) as readonly unknown[];
     } catch (reason) {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
       if (error.code !== 'ENGINE_REFUSED') return items.forEach((item) => item.onError(error));

@@ -1,6 +1,5 @@
 import type { OutageLog } from '@trunkline/bus/engine';
-import type { Timer } from '@trunkline/kernel';
-import { alignedClock } from '../aligned-clock.js';
+import { type Timer, alignedClock } from '@trunkline/kernel';
 import { Connection } from './connection.js';
 import { CURRENT_MARK } from './release-mark.js';
 import { isOutOfMemory } from '../errors.js';

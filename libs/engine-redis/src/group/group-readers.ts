@@ -110,6 +110,12 @@ export class GroupReaders implements PartitionOwner {
     return held.toSorted((left, right) => rank(left) - rank(right)).map(({ assigned }) => assigned.partition);
   }
 
+  heldCount(channel: string): number {
+    let count = 0;
+    this.#leases.forEach(({ assigned }) => (count += Number(assigned.channel === channel)));
+    return count;
+  }
+
   /** If the partition cannot be read, this releases it and rejects. */
   async assign(channel: string, partition: number, acquired: Acquired): Promise<void> {
     const { group, channels } = this.options;
@@ -176,7 +182,7 @@ export class GroupReaders implements PartitionOwner {
   }
 
   renew(nowMs: number): void {
-    for (const lease of this.#leases.values()) lease.renew(nowMs);
+    this.#leases.forEach((lease) => lease.renew(nowMs));
   }
 
   async #releaseAll(): Promise<void> {

@@ -1,5 +1,5 @@
 import { StallDetector } from '@trunkline/bus/engine';
-import { alignedClock } from '../aligned-clock.js';
+import { alignedClock } from '@trunkline/kernel';
 import { RENEW_LEASES, RENEW_MEMBERS } from '../batched-scripts.js';
 import { BatchedScript } from '../connection/batched-script.js';
 import type { Connection } from '../connection/connection.js';

@@ -123,6 +123,8 @@ export class Lease {
   #renewedMs: number;
   #isCommitScheduled = false;
   #isChanged = false;
+  /** Redis has the position, there is nothing to record besides it, and no message has finished or failed since. */
+  #isIdle = false;
   #hasEnded = false;
   #lastError: string | undefined;
 
@@ -157,6 +159,7 @@ export class Lease {
   /** Schedules a commit within `commitMs`. Call when a message has finished or is to be retried. */
   changed(): void {
     this.#isChanged = true;
+    this.#isIdle = false;
     if (this.#isCommitScheduled || this.#hasEnded) return;
     this.#isCommitScheduled = true;
     this.context.settings.clock.after(this.context.settings.commitMs, () => void this.#commit());
@@ -204,9 +207,15 @@ export class Lease {
 
   /** Whether Redis has all that a commit would send. */
   #isCommitted(): boolean {
-    const { position, progress } = this.assigned;
+    const { position, busy } = this.assigned;
     if (this.#lastError !== undefined || position !== this.#committedPosition) return false;
-    return encodeProgress(position, progress) === this.#committedProgress && this.#record() === this.#committedRecord;
+    if (this.#isIdle && !busy) return true;
+    const { progress } = this.assigned;
+    const record = this.#record();
+    const isCommitted =
+      encodeProgress(position, progress) === this.#committedProgress && record === this.#committedRecord;
+    this.#isIdle = isCommitted && !busy && record === '' && progress.finished.length + progress.retries.length === 0;
+    return isCommitted;
   }
 
   #record(): string {
@@ -260,6 +269,7 @@ export class Lease {
       if (result !== COMMITTED) return this.#lose(result === TRUNCATED ? 'truncated' : 'taken-over');
       this.#committedPosition = Math.max(this.#committedPosition, position);
       this.#committedRecord = record;
+      this.#isIdle = false;
       this.#committedProgress = encoded;
       if (leaseMs > 0) this.#renewed(sentMs);
     } catch (reason) {

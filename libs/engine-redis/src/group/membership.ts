@@ -1,8 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { fnv1a } from '@trunkline/bus/engine';
-import { type Timer, asError, ExponentialBackoff, sleep } from '@trunkline/kernel';
+import { type Timer, asError, ExponentialBackoff, sleep, alignedClock } from '@trunkline/kernel';
 import { ROUTED_MARK } from '../calls/routed-members.js';
-import { alignedClock } from '../aligned-clock.js';
 import type { ChannelConfig } from '../channels.js';
 import { type Acquired, acquire } from './lease.js';
 import type { BatchItem } from '../connection/batched-script.js';
@@ -27,6 +26,7 @@ export interface MembershipOptions {
 export interface PartitionOwner {
   /** The owned partitions of a channel, including those being released. The last ones are revoked first. */
   held(channel: string): readonly number[];
+  heldCount(channel: string): number;
   /** Starts reading a partition whose lease was just acquired. */
   assign(channel: string, partition: number, acquired: Acquired): Promise<void>;
   /** Waits for the partition's running handlers, then releases it. */
@@ -157,7 +157,7 @@ export class Membership {
     const assignment = this.#assignments.get(channel);
     if (assignment === undefined || this.#changing.has(channel)) return false;
     const { partitions } = this.options.channels.get(channel)!;
-    return assignment.partitions === partitions && assignment.share === this.owner.held(channel).length;
+    return assignment.partitions === partitions && assignment.share === this.owner.heldCount(channel);
   }
 
   /** Joins, stays in or, with 0, leaves the group. Resolves with its members. */

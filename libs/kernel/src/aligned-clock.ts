@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '@trunkline/kernel';
+import type { Clock, Timer } from './clock.js';
 
 const aligned = new WeakMap<Clock, Clock>();
 
