@@ -25,7 +25,7 @@ async function startCluster(): Promise<void> {
 /** A host that counts its connections, requests, received frames and timers. It drops requests of `dropped` APIs. */
 function countedHost(name: string) {
   const host = new SimHost(cluster.sim, cluster.network, name, undefined, true);
-  const counts = { connections: 0, requests: [] as string[], frames: 0, timers: 0, timersSet: 0 };
+  const counts = { connections: 0, requests: [] as string[], frames: 0, timers: 0, timersSet: 0, sentBytes: 0 };
   const dropped = new Set<number>();
   const watch = (link: Link): Link => {
     const [open, write] = [link.open.bind(link), link.write.bind(link)];
@@ -36,6 +36,7 @@ function countedHost(name: string) {
       const apis = frames.map((frame) =>
         isCallBatch(frame) ? { key: -1, name: 'calls' } : decodeRequestHeader(frame).api,
       );
+      counts.sentBytes += Buffer.concat(chunks).length;
       counts.requests.push(...apis.map((api) => api.name));
       if (!apis.some(({ key }) => dropped.has(key))) write(chunks);
     };
@@ -82,12 +83,16 @@ async function startBus(name: string, handlerPairs: number) {
   return { ...counted, bus };
 }
 
-async function startMembers(name: string, groups: readonly string[]) {
+async function startMembers(
+  name: string,
+  groups: readonly string[],
+  lease: { leaseMs?: number } = { leaseMs: 120_000 },
+) {
   const counted = countedHost(name);
   const client = new KafkaClient({ bootstrap: BOOTSTRAP }, counted.ports);
   const members = [];
   for (const groupId of groups) {
-    const options = { groupId, topics: ['t'], sessionTimeoutMs: SESSION_MS, heartbeatMs: 1_000, leaseMs: 120_000 };
+    const options = { groupId, topics: ['t'], sessionTimeoutMs: SESSION_MS, heartbeatMs: 1_000, ...lease };
     const member = new GroupMember(client.cluster, options, { onAssigned() {}, onRevoked() {}, onLost() {} });
     await cluster.sim.settle('the member joins', member.ready, START_MS);
     await cluster.sim.run(370); // Their heartbeats start out of phase.
@@ -130,7 +135,28 @@ it('aligns the heartbeats of members that joined at different times, and notices
   const listener = { onAssigned() {}, onRevoked() {}, onLost() {} };
   const joining = new GroupMember(client.cluster, { groupId: 'b', topics: ['t'] }, listener);
   await cluster.sim.settle('the rebalance', joining.ready, 1_200);
+  await cluster.sim.run(20); // The two members receive their assignments in either order.
   expect(members.map(({ assigned }) => assigned.length < 3)).toEqual([false, true, false]);
+}, 60_000);
+
+it('keeps its members in their generations for several sessions with heartbeats that do not name them', async () => {
+  await startCluster();
+  const { counts, members } = await startMembers('app', ['a', 'b', 'c', 'd'], {});
+  const generations = members.map(({ generation }) => generation);
+  counts.sentBytes = 0;
+  await cluster.sim.run(30_000);
+  expect(counts.sentBytes / 30).toBeLessThan(60);
+  expect(members.map(({ generation }) => generation)).toEqual(generations);
+}, 60_000);
+
+it('tells the coordinator of a longer lease, although the heartbeats are being repeated', async () => {
+  await startCluster();
+  const { host, members } = await startMembers('app', ['a', 'b'], { leaseMs: 15_000 });
+  members[0]!.extendLease(40_000);
+  await cluster.sim.run(1_100);
+  void host.blockEventLoop(100_000);
+  await cluster.sim.run(30_000);
+  expect(await memberCounts(['a', 'b'])).toEqual([1, 0]);
 }, 60_000);
 
 it('keeps every member of a blocked process, and removes them all when it dies', async () => {

@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from '@jest/globals';
-import { GROUP_HEARTBEAT_MEMBERS_MAX, GroupHeartbeat, errorName } from '@trunkline/protocol';
+import { GROUP_HEARTBEAT_MEMBERS_MAX, GroupHeartbeat, LeaveGroup, errorName } from '@trunkline/protocol';
 import { GatedDisk, LinkClient, SimDisk, type TestBroker, until } from '@trunkline/testing';
 import { AUTHORIZER, acl, createAcls, logIn, plainUsers } from './authorization/fixture.js';
 import type { Sender } from './data-fixture.js';
@@ -19,15 +19,19 @@ async function stable(group: string) {
   return member;
 }
 
+type Member = Awaited<ReturnType<typeof joined>>;
+
+const onWire = (all: Member[]) =>
+  all.map(({ group, ...member }, index) => ({ ...member, index, groupId: group, groupInstanceId: null }));
+
+/** Defines a set, or without members repeats it. Returns whether the broker has confirmed it. */
+async function sendSet(sender: Sender, setId: number, all: Member[] = []) {
+  return (await sender.send(GroupHeartbeat, 0, { timeoutMs: 30_000, members: onWire(all), setId })).setId === setId;
+}
+
 /** Returns the error names in the order of the members. */
-async function heartbeats(sender: Sender, all: Awaited<ReturnType<typeof joined>>[], timeoutMs = 30_000) {
-  const members = all.map(({ group, ...member }, index) => ({
-    ...member,
-    index,
-    groupId: group,
-    groupInstanceId: null,
-  }));
-  const { results } = await sender.send(GroupHeartbeat, 0, { timeoutMs, members });
+async function heartbeats(sender: Sender, all: Member[], timeoutMs = 30_000) {
+  const { results } = await sender.send(GroupHeartbeat, 0, { timeoutMs, members: onWire(all) });
   return results.toSorted((a, b) => a.index - b.index).map(({ errorCode }) => errorName(errorCode));
 }
 
@@ -50,6 +54,31 @@ it('gives each member its own result', async () => {
     'INVALID_GROUP_ID',
     'NONE',
   ]);
+});
+
+it('confirms a set only on its connection, and only while all its members are in their groups', async () => {
+  broker = await startGroupBroker();
+  const [a, b] = [await stable('a'), await stable('b')];
+  const [own, other] = [broker.connect(), broker.connect()];
+  expect({
+    defined: await sendSet(own, 7, [a, b]),
+    repeated: await sendSet(own, 7),
+    otherId: await sendSet(own, 8),
+    otherConnection: await sendSet(other, 7),
+    withStranger: await sendSet(other, 9, [a, { ...b, memberId: 'other' }]),
+    tooLarge: await sendSet(other, 10, Array<Member>(500).fill(await stable('c'.repeat(200)))),
+  }).toEqual({
+    defined: true,
+    repeated: true,
+    otherId: false,
+    otherConnection: false,
+    withStranger: false,
+    tooLarge: false,
+  });
+  await broker.send(LeaveGroup, 0, { groupId: 'b', memberId: b.memberId });
+  expect(await sendSet(own, 7)).toBe(false);
+  own.close();
+  other.close();
 });
 
 it('rejects too many members, and a timeout that is not positive', async () => {
@@ -82,7 +111,7 @@ it('does not let a group whose write is pending delay the others', async () => {
   expect(errors).toEqual(['REQUEST_TIMED_OUT', 'NONE']);
 });
 
-it('authorizes each member by its own group', async () => {
+it('authorizes each member by its own group, also in a set', async () => {
   broker = await startGroupBroker({
     config: {
       ...AUTHORIZER,
@@ -97,5 +126,8 @@ it('authorizes each member by its own group', async () => {
   await createAcls(broker, [acl('alice', 'Group:Read', 'hers')]);
   const alice = await logIn(new LinkClient(broker.broker.link('CLIENT')), 'alice');
   expect(await heartbeats(alice, members)).toEqual(['GROUP_AUTHORIZATION_FAILED', 'NONE']);
+  expect(await sendSet(alice, 1, members.slice(1))).toBe(true);
+  await createAcls(broker, [acl('alice', 'Group:Read', 'hers', { deny: true })]);
+  expect(await sendSet(alice, 1)).toBe(false);
   alice.close();
 });

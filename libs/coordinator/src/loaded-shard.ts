@@ -105,6 +105,11 @@ export class LoadedShard<Input, Record> {
     this.#scheduleFlush();
   }
 
+  /** Whether records of an exclusive input are in flight. */
+  isChanging(key: string): boolean {
+    return this.#gates.isExclusive(key);
+  }
+
   /** Stops deciding, appending and responding. */
   stop(): void {
     this.#stopped = true;

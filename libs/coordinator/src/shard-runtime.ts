@@ -68,6 +68,11 @@ export class ShardRuntime<Input, Record, Machine extends StateMachine<Input, Rec
     return this.#machine !== undefined;
   }
 
+  /** Whether it serves requests, and no exclusive decision about this key waits for the log. */
+  isSettled(key: string): boolean {
+    return !this.#draining && this.#shard?.isChanging(key) === false;
+  }
+
   get now(): Now {
     const { clock } = this.#options;
     return { wallMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };

@@ -1,5 +1,6 @@
 import { StallDetector } from '@trunkline/bus/engine';
 import type { Cluster } from '@trunkline/client';
+import { alignedClock } from '@trunkline/kernel';
 
 /** One user's hold on a detector. */
 export interface SharedStallDetector {
@@ -20,7 +21,7 @@ export function shareStallDetector(cluster: Cluster, timeoutMs: number): SharedS
   const entries = entriesByCluster.get(cluster) ?? new Map<number, Entry>();
   entriesByCluster.set(cluster, entries);
   const entry = entries.get(timeoutMs) ?? {
-    detector: new StallDetector(cluster.ports.clock, timeoutMs),
+    detector: new StallDetector(alignedClock(cluster.ports.clock), timeoutMs),
     users: new Set(),
   };
   entries.set(timeoutMs, entry);

@@ -133,9 +133,11 @@ export class GroupCoordinator {
     const partitionCount = this.#topic?.partitions.length ?? 0;
     const shard = partitionCount === 0 ? undefined : this.#shards.get(partitionOfGroup(groupId, partitionCount));
     if (shard === undefined) throw new ApiError('NOT_COORDINATOR', 'this node does not coordinate the group');
+    const { replication } = shard.partition;
+    if (replication === undefined) return shard;
     const { clock, config } = this.#options;
     const silentMs = config.integer('broker.session.timeout.ms');
-    if (shard.partition.replication?.isFollowed(clock.monotonicMs(), silentMs) === false) {
+    if (!replication.isFollowed(clock.monotonicMs(), silentMs)) {
       throw new ApiError(
         'NOT_COORDINATOR',
         `no follower has fetched for ${silentMs} ms; another node may be the coordinator`,

@@ -248,6 +248,7 @@ export class PartitionQueue {
    * Undefined if nothing is blocked. With `isWaitedFor`, every running message blocks others.
    */
   blockedSinceMs(isWaitedFor: boolean): number | undefined {
+    if (!this.full && this.entries.first === undefined && this.#inserted.size === 0) return this.held?.sinceMs;
     const isHeld = this.full && this.ready === 0;
     let sinceMs = this.held?.sinceMs;
     let isQueued = false;

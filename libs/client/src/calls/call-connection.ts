@@ -7,7 +7,7 @@ import {
   readToClient,
   writeToBroker,
 } from '@trunkline/calls';
-import { type Timer, soon } from '@trunkline/kernel';
+import { type Timer, soon, alignedClock } from '@trunkline/kernel';
 import { OpenCalls, type ResponseOf } from '@trunkline/protocol';
 import type { KafkaCluster } from '../cluster/kafka-cluster.js';
 import type { BatchSink } from '../connection/batch-channel.js';
@@ -95,7 +95,7 @@ export class CallConnection {
 
   #scheduleHeartbeat(): void {
     if (this.#timer !== undefined || this.#isHeartbeatInFlight || this.#hasEnded || this.calls.size === 0) return;
-    this.#timer = this.owner.cluster.after(HEARTBEAT_MS, () => {
+    this.#timer = alignedClock(this.owner.cluster.ports.clock).after(HEARTBEAT_MS, () => {
       this.#timer = undefined;
       this.#sendHeartbeat();
     });

@@ -251,6 +251,11 @@ export interface Cluster {
   coordinator(type: CoordinatorType, key: string, options?: RequestOptions): Promise<number>;
   /** Drops the cached coordinator, so that the next `coordinator` call looks it up. */
   forgetCoordinator(type: CoordinatorType, key: string): void;
+  /**
+   * Rises whenever a cached coordinator is dropped or replaced.
+   * @internal
+   */
+  readonly coordinatorChanges?: number;
 
   /** Closes the connections with this name to all brokers. Their pending requests fail with DISCONNECTED. */
   closeConnections(connectionName: ConnectionName): void;

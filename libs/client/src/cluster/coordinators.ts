@@ -42,6 +42,8 @@ interface Lookup {
  * the same tick share a request.
  */
 export class Coordinators {
+  /** How often an entry was invalidated or replaced. */
+  changes = 0;
   readonly #known = new Map<string, Known>();
   readonly #inFlight = new Map<string, Promise<number>>();
   #queued: Lookup[] = [];
@@ -80,12 +82,12 @@ export class Coordinators {
 
   forget(type: CoordinatorType, key: string): void {
     const known = this.#known.get(`${type}/${key}`);
-    if (known !== undefined) known.isValid = false;
+    if (known !== undefined) this.#invalidate(known);
   }
 
   /** Invalidates everything that an unreachable broker coordinated. */
   forgetNode(nodeId: number): void {
-    for (const known of this.#known.values()) if (known.nodeId === nodeId) known.isValid = false;
+    for (const known of this.#known.values()) if (known.nodeId === nodeId) this.#invalidate(known);
   }
 
   close(reason: KafkaError): void {
@@ -94,6 +96,11 @@ export class Coordinators {
       lookup.settle(reason, -1);
     }
     this.#retrying.clear();
+  }
+
+  #invalidate(known: Known): void {
+    if (known.isValid) this.changes += 1;
+    known.isValid = false;
   }
 
   #withDeadline(lookup: Promise<number>, options: RequestOptions, about: string): Promise<number> {
@@ -205,7 +212,9 @@ export class Coordinators {
     const previous = this.#known.get(`${type}/${key}`)?.nodeId ?? nodeId;
     if (this.#known.size >= KNOWN_MAX) this.#known.clear();
     this.#known.set(`${type}/${key}`, { type, key, nodeId, isValid: true });
-    if (previous !== nodeId) this.onDeposed(previous);
+    if (previous === nodeId) return nodeId;
+    this.changes += 1;
+    this.onDeposed(previous);
     return nodeId;
   }
 

@@ -184,6 +184,11 @@ export class KafkaCluster extends DeprecatedClusterMethods implements Cluster {
     return this.#coordinators.find(type, key, options);
   }
 
+  /** @internal */
+  get coordinatorChanges(): number {
+    return this.#coordinators.changes;
+  }
+
   forgetCoordinator(type: CoordinatorType, key: string): void {
     this.#coordinators.forget(type, key);
   }

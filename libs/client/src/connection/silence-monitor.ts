@@ -17,6 +17,8 @@ import { moveFromRelay, moveToRelay } from './reroute.js';
 
 /** A response or a connection attempt is overdue this long after it was expected. */
 const OVERDUE_MS = 1_000;
+/** How long before its time Node may fire a timer. */
+const EARLY_MS = 2;
 /** The interval of probes and metadata requests while something is overdue. */
 const CHECK_INTERVAL_MS = 500;
 /** A broker that has been slow for this long is checked less often. */
@@ -87,7 +89,9 @@ export class SilenceMonitor {
       const nowMs = this.#nowMs();
       const nextMs = Math.min(...this.nodes.all().map((node) => this.#check(node, nowMs)));
       // A request that is sent from now on cannot be overdue sooner than OVERDUE_MS.
-      if (nextMs < Infinity) this.#checkIn(Math.min(OVERDUE_MS, Math.max(1, Math.ceil(nextMs - nowMs))));
+      // A check at the next multiple of that shares its wake-up with the timers of `alignedClock`.
+      const routineMs = Math.min(OVERDUE_MS, OVERDUE_MS + EARLY_MS - ((nowMs + EARLY_MS) % OVERDUE_MS));
+      if (nextMs < Infinity) this.#checkIn(Math.max(1, Math.ceil(Math.min(routineMs, nextMs - nowMs))));
     });
   }
 

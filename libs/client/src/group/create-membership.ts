@@ -35,15 +35,22 @@ export function createClassicMembership(
   const isCooperative = settings.assignors.every(({ protocol }) => protocol === 'cooperative');
   const lease = settings.leaseMs === undefined ? undefined : new SessionLease(settings, settings.leaseMs);
   const machine = new ClassicMembership({ ...settings, isCooperative }, lease);
-  const offerBatch = (): void => {
-    const { nowMs } = driver;
-    if (machine.mayHeartbeatEarly(nowMs)) driver.step({ kind: 'wake', nowMs, isEarly: true });
+  const member = {
+    mayRepeat: (nowMs: number): boolean => machine.repeatHeartbeat(nowMs),
+    accepted(nowMs: number): void {
+      const sentMs = machine.acceptHeartbeat(nowMs);
+      if (sentMs !== undefined) owner.confirmed?.(sentMs);
+    },
   };
-  const requester = new ClassicRequester(cluster, settings, topics, connectionName, { offerBatch }, lease);
-  const driver: MembershipDriver<ClassicRequest, ClassicResponse> = new MembershipDriver<
-    ClassicRequest,
-    ClassicResponse
-  >(cluster, settings.groupId, machine, requester, owner, connectionName);
+  const requester = new ClassicRequester(cluster, settings, topics, connectionName, member, lease);
+  const driver = new MembershipDriver<ClassicRequest, ClassicResponse>(
+    cluster,
+    settings.groupId,
+    machine,
+    requester,
+    owner,
+    connectionName,
+  );
   return { machine, driver, lease };
 }
 

@@ -44,8 +44,8 @@ export type MembershipEffect<Request> =
 /** The inputs of a state machine. Times are milliseconds on one monotonic clock. */
 export type MembershipInput<Response> =
   | { readonly kind: 'start'; readonly nowMs: number }
-  /** `wakeAtMs` has been reached. With `isEarly`, a heartbeat that is due soon can share a request if it is sent now. */
-  | { readonly kind: 'wake'; readonly nowMs: number; readonly isEarly?: boolean }
+  /** `wakeAtMs` has been reached. */
+  | { readonly kind: 'wake'; readonly nowMs: number }
   | { readonly kind: 'response'; readonly nowMs: number; readonly id: number; readonly response: Response }
   | { readonly kind: 'failed'; readonly nowMs: number; readonly id: number; readonly error: KafkaError }
   /** `partitions` lists partitions that were released early. Without it, the whole revocation is finished. */

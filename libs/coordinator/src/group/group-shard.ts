@@ -14,7 +14,7 @@ import { LiveGroup } from './live-group.js';
 import { decideHeartbeat, decideLeave, decideTick } from './membership.js';
 import type { PendingOffsetsView } from './pending-offsets.js';
 import { joinError, prepareRebalance, syncError } from './rebalance.js';
-import type { GroupError, GroupInput, JoinRequest, MemberClaim } from './requests.js';
+import type { GroupError, GroupInput, HeartbeatClaim, JoinRequest, MemberClaim } from './requests.js';
 import { StoredGroups } from './stored-groups.js';
 import { decideSync } from './sync.js';
 import { DecisionContext } from './decision-context.js';
@@ -119,6 +119,12 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
     this.#dispatch(context, input);
     this.#evictOrReschedule(groupId, input.kind, context);
     return context;
+  }
+
+  /** Accepts a heartbeat in a stable classic group, which needs no record or new timer. If false, submit it. */
+  renew(claim: HeartbeatClaim, now: Now): boolean {
+    const group = this.#live.get(claim.groupId);
+    return group?.phase === 'Stable' && decideHeartbeat(this.#newContext(now), group, claim) === 'NONE';
   }
 
   /**
@@ -228,7 +234,7 @@ export class GroupShard implements StateMachine<GroupInput, GroupRecord> {
       case 'heartbeat':
         if (groupId === '') return context.respond(input.reply, 'INVALID_GROUP_ID');
         if (group === undefined) return context.respond(input.reply, 'UNKNOWN_MEMBER_ID');
-        return decideHeartbeat(context, group, input.request, input.reply);
+        return context.respond(input.reply, decideHeartbeat(context, group, input.request));
       case 'leave':
         return this.#leave(context, group, input);
       case 'commit':

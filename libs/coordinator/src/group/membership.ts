@@ -14,16 +14,7 @@ import type { GroupError, HeartbeatClaim, LeaveAnswer, LeaveRequest } from './re
 import type { DecisionContext } from './decision-context.js';
 
 /** Handles Heartbeat: extends the member's session, and reports a rebalance that it must join. */
-export function decideHeartbeat(
-  context: DecisionContext,
-  group: LiveGroup,
-  claim: HeartbeatClaim,
-  reply: Reply<GroupError>,
-): void {
-  context.respond(reply, heartbeat(context, group, claim));
-}
-
-function heartbeat(context: DecisionContext, group: LiveGroup, claim: HeartbeatClaim): GroupError {
+export function decideHeartbeat(context: DecisionContext, group: LiveGroup, claim: HeartbeatClaim): GroupError {
   const error = group.check(claim.memberId, claim.instanceId);
   if (error !== 'NONE') return error;
   if (claim.generation !== group.generationOf(claim.memberId)) return 'ILLEGAL_GENERATION';

@@ -112,9 +112,21 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
     }
   }
 
-  /** Of any two members, one is due within half an interval when the other is due, so their heartbeats align. */
-  mayHeartbeatEarly(nowMs: number): boolean {
-    return this.#isMember && !this.hasRequestInFlight && this.heartbeatAtMs - nowMs <= this.options.heartbeatMs / 2;
+  /** Records that the pending heartbeat is sent again. Returns false if the member no longer waits for its result. */
+  repeatHeartbeat(nowMs: number): boolean {
+    if (!this.hasRequestInFlight || !this.#isMember) return false;
+    this.requestedMs = nowMs;
+    return true;
+  }
+
+  /**
+   * Records a success of the pending heartbeat, which stays pending. It can only postpone `wakeAtMs`. Returns the time
+   * to confirm to the owner of a lease.
+   */
+  acceptHeartbeat(nowMs: number): number | undefined {
+    if (!this.hasRequestInFlight || !this.#isMember) return undefined;
+    this.#onAccepted(nowMs);
+    return this.options.leaseMs === undefined ? undefined : this.requestedMs;
   }
 
   protected override get sessionMs(): number {
@@ -137,8 +149,7 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
         this.#join('the member is starting');
         break;
       case 'wake':
-        if (input.isEarly !== true) this.#onWake(input.nowMs);
-        else if (this.mayHeartbeatEarly(input.nowMs)) this.#heartbeat();
+        this.#onWake(input.nowMs);
         break;
       case 'response':
         if (!this.isCurrent(input.id)) return;
@@ -238,13 +249,18 @@ export class ClassicMembership extends MembershipMachine<ClassicRequest, Classic
       case 'sync':
         return this.#synced(response.assigned, nowMs);
       case 'heartbeat':
-        this.heartbeatAtMs = nowMs + this.options.heartbeatMs;
-        this.backoff.reset();
-        if (this.#phase === 'stable') this.currentError = undefined;
+        this.#onAccepted(nowMs);
         return this.#confirm();
       case 'leave':
         return this.#end();
     }
+  }
+
+  #onAccepted(nowMs: number): void {
+    this.lastContactMs = nowMs;
+    this.heartbeatAtMs = nowMs + this.options.heartbeatMs;
+    this.backoff.reset();
+    if (this.#phase === 'stable') this.currentError = undefined;
   }
 
   #joined(response: Extract<ClassicResponse, { api: 'join' }>, nowMs: number): void {

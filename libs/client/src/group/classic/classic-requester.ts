@@ -3,7 +3,9 @@ import type { BrokerResponse, BodyOf, Cluster, ConnectionName } from '../../clus
 import { KafkaError } from '../../error.js';
 import type { ClassicRequest, ClassicResponse } from './classic-requests.js';
 import type { GroupSettings } from '../group-options.js';
-import { type BatchedMember, HeartbeatBatcher, type MemberHeartbeat, errorCodeAt } from './heartbeat-batcher.js';
+import { HeartbeatBatcher } from './heartbeat-batcher.js';
+import type { RepeatedHeartbeat } from './heartbeat-repeater.js';
+import { type MemberHeartbeat, errorCodeAt } from './heartbeat-results.js';
 import type { SessionLease } from './session-lease.js';
 import { assignedIn, peersOf, protocolsOf, runAssignor } from './subscription.js';
 import type { GroupTopics } from '../group-topics.js';
@@ -34,7 +36,7 @@ export class ClassicRequester {
     private readonly topics: GroupTopics,
     /** For the requests that the coordinator holds, which would block others. It closes once heartbeats are batched. */
     private readonly connectionName: ConnectionName,
-    private readonly member: BatchedMember,
+    private readonly member: Omit<RepeatedHeartbeat, 'heartbeat'>,
     private readonly lease?: SessionLease,
   ) {
     this.#batcher = HeartbeatBatcher.of(cluster);
@@ -119,34 +121,51 @@ export class ClassicRequester {
     return { api: 'sync', assigned: assignedIn(response.assignment) };
   }
 
+  /** With GroupHeartbeat, the request stays pending and is repeated for as long as the coordinator accepts it. */
   async #heartbeat(request: HeartbeatRequest): Promise<ClassicResponse> {
     const requestNumber = this.#requestCount;
-    if (this.#hasGroupHeartbeat) this.#batcher.offerBatch(this.member);
-    const nodeId = await this.#coordinator(request.timeoutMs);
-    let batchedCode: number | undefined;
-    // This is not a method of its own, because each further async call is a measurable cost for an idle process.
-    if (this.#hasGroupHeartbeat && !this.#isClosed) {
+    const isLatest = (): boolean => requestNumber === this.#requestCount && !this.#isClosed;
+    let errorCode: number | undefined;
+    while (errorCode === undefined && this.#hasGroupHeartbeat) {
       try {
-        const { results, index } = this.#batcher.add(
-          this.member,
-          nodeId,
-          this.#heartbeatOf(request),
-          request.timeoutMs,
-        );
-        batchedCode = errorCodeAt(await results, index);
+        errorCode = await this.#shareHeartbeats(request, isLatest);
       } catch (reason) {
-        if (!isUnsupported(reason)) throw reason; // Otherwise an earlier release has just taken over.
+        if (!isUnsupported(reason)) throw reason;
+        this.#hasGroupHeartbeat = false; // An earlier release has just taken over.
       }
+      // The member has ended, or a join is using its connection. The state machine ignores the result.
+      if (!isLatest() || (errorCode === undefined && !this.member.mayRepeat(this.#nowMs())))
+        throw new KafkaError('ABORTED', 'the heartbeat was superseded');
     }
-    // Otherwise the member has ended, or a join is using its connection. The state machine ignores the result.
-    if (requestNumber !== this.#requestCount) throw new KafkaError('ABORTED', 'the heartbeat was superseded');
-    if (batchedCode === 0 && this.#hasOwnConnection) {
-      this.#hasOwnConnection = false;
-      this.cluster.closeConnections(this.connectionName);
-    }
-    if (batchedCode !== undefined && batchedCode !== REQUEST_TIMED_OUT) this.#check(batchedCode, 'heartbeat');
-    else this.#check(await this.#sendHeartbeat(request), 'heartbeat');
+    if (errorCode === undefined || errorCode === REQUEST_TIMED_OUT) errorCode = await this.#sendHeartbeat(request);
+    this.#check(errorCode, 'heartbeat');
     return { api: 'heartbeat' };
+  }
+
+  /** Resolves with the first error code, or with undefined once the request, its lease or its route may have changed. */
+  async #shareHeartbeats(request: HeartbeatRequest, isLatest: () => boolean): Promise<number | undefined> {
+    const { cluster, member, lease } = this;
+    const { coordinatorChanges } = cluster;
+    const nodeId = await this.#coordinator(request.timeoutMs);
+    if (!isLatest()) return undefined;
+    const heartbeat = this.#heartbeatOf(request);
+    const errorCode = await this.#batcher.send(member, nodeId, heartbeat, request.timeoutMs);
+    if (errorCode !== 0 || !isLatest()) return errorCode;
+    if (this.#hasOwnConnection) cluster.closeConnections(this.connectionName);
+    this.#hasOwnConnection = false;
+    member.accepted(this.#nowMs());
+    const repeated: RepeatedHeartbeat = {
+      heartbeat,
+      mayRepeat: (nowMs) =>
+        isLatest() &&
+        cluster.coordinatorChanges === coordinatorChanges &&
+        (lease?.leaseMs ?? 0) === heartbeat.leaseMs &&
+        member.mayRepeat(nowMs),
+      accepted: (nowMs) => {
+        if (isLatest()) member.accepted(nowMs);
+      },
+    };
+    return await this.#batcher.repeat(member, repeated, this.settings.heartbeatMs);
   }
 
   /** Sends a heartbeat on the member's own connection, and returns the error code. */
@@ -233,6 +252,10 @@ export class ClassicRequester {
     return this.cluster.coordinator('group', this.settings.groupId, {
       timeoutMs: Math.min(timeoutMs, LOOKUP_TIMEOUT_MS),
     });
+  }
+
+  #nowMs(): number {
+    return this.cluster.ports.clock.monotonicMs();
   }
 
   #check(errorCode: number, what: string): void {

@@ -1,19 +1,16 @@
-import { GROUP_HEARTBEAT_MEMBERS_MAX, GroupHeartbeat, type RequestOf } from '@trunkline/protocol';
+import { GROUP_HEARTBEAT_MEMBERS_MAX, type Decoded, GroupHeartbeat } from '@trunkline/protocol';
 import type { Cluster, ConnectionName } from '../../cluster/cluster.js';
 import { KafkaError } from '../../error.js';
+import { HeartbeatRepeater, type RepeatedHeartbeat } from './heartbeat-repeater.js';
+import {
+  type HeartbeatResults,
+  type IndexedHeartbeat,
+  type MemberHeartbeat,
+  errorCodeAt,
+} from './heartbeat-results.js';
 
-type IndexedHeartbeat = RequestOf<typeof GroupHeartbeat>['members'][number];
-
-/** One member's part of a GroupHeartbeat. */
-export type MemberHeartbeat = Omit<IndexedHeartbeat, 'index'>;
-
-type HeartbeatResults = readonly { readonly index: number; readonly errorCode: number }[];
-
-/** A member whose heartbeats are batched. */
-export interface BatchedMember {
-  /** Another member is about to send a heartbeat, which this one's may join. */
-  offerBatch(): void;
-}
+/** Identifies a member. */
+type BatchedMember = object;
 
 /** A connection to one coordinator, shared by the members that have the same request timeout. */
 interface SharedConnection {
@@ -23,6 +20,9 @@ interface SharedConnection {
   readonly timeoutMs: number;
   /** The members whose leases may be tied to it. It closes with the last one. */
   readonly members: Set<BatchedMember>;
+  readonly repeaters: HeartbeatRepeater[];
+  /** The heartbeats that the broker keeps as this connection's set. */
+  kept?: { readonly id: number; readonly heartbeats: readonly IndexedHeartbeat[] } | undefined;
   unsent: Batch | undefined;
 }
 
@@ -35,6 +35,7 @@ interface Batch {
 
 /** How long the coordinator may hold a batch for a group whose writes are slow. */
 const SLOW_GROUP_MS = 250;
+const SET_ID_MAX = 2 ** 31 - 1;
 
 const batchers = new WeakMap<Cluster, HeartbeatBatcher>();
 
@@ -44,7 +45,7 @@ export class HeartbeatBatcher {
   /** The open connections that take further heartbeats. */
   readonly #current = new Map<string, SharedConnection>();
   #connectionCount = 0;
-  #isOffering = false;
+  #setId = 0;
 
   private constructor(private readonly cluster: Cluster) {}
 
@@ -54,35 +55,34 @@ export class HeartbeatBatcher {
     return batcher;
   }
 
-  /** Call when a heartbeat is due. Other members may then send theirs early, which aligns their timers. */
-  offerBatch(sender: BatchedMember): void {
-    if (this.#isOffering) return;
-    this.#isOffering = true;
-    for (const { members } of this.#open) for (const member of members) if (member !== sender) member.offerBatch();
-    this.#isOffering = false;
-  }
-
   /**
-   * Adds a heartbeat to the next request, and returns its place in the results. Its error code is REQUEST_TIMED_OUT if
-   * its group is slow. The results reject like `Cluster.request`.
+   * Adds a heartbeat to the next request, and resolves with its error code, which is REQUEST_TIMED_OUT if its group is
+   * slow. Rejects like `Cluster.request`.
    */
-  add(
-    member: BatchedMember,
-    nodeId: number,
-    heartbeat: MemberHeartbeat,
-    timeoutMs: number,
-  ): { readonly index: number; readonly results: Promise<HeartbeatResults> } {
+  async send(member: BatchedMember, nodeId: number, heartbeat: MemberHeartbeat, timeoutMs: number): Promise<number> {
     const connection = this.#connectionTo(nodeId, timeoutMs);
     connection.members.add(member);
     if (connection.unsent === undefined || connection.unsent.heartbeats.length === GROUP_HEARTBEAT_MEMBERS_MAX) {
-      const results = Promise.resolve().then(() => this.#request(connection, batch));
+      const results = Promise.resolve().then(() => this.#sendBatch(connection, batch));
       const batch: Batch = { senders: [], heartbeats: [], results };
       connection.unsent = batch;
     }
     const { senders, heartbeats, results } = connection.unsent;
     const index = senders.push(member) - 1;
     heartbeats.push({ index, ...heartbeat });
-    return { index, results };
+    return errorCodeAt(await results, index);
+  }
+
+  /** Repeats the heartbeat that a member has just sent. See `HeartbeatRepeater.repeat`. */
+  async repeat(member: BatchedMember, repeated: RepeatedHeartbeat, intervalMs: number): Promise<number | undefined> {
+    const connection = [...this.#current.values()].find(({ members }) => members.has(member));
+    if (connection === undefined) return undefined;
+    let repeater = connection.repeaters.find((each) => each.intervalMs === intervalMs && !each.isFull);
+    if (repeater === undefined) {
+      repeater = new HeartbeatRepeater(this.cluster, intervalMs, (heartbeats) => this.#sendSet(connection, heartbeats));
+      connection.repeaters.push(repeater);
+    }
+    return await repeater.repeat(repeated);
   }
 
   /**
@@ -101,22 +101,44 @@ export class HeartbeatBatcher {
     let connection = this.#current.get(key);
     if (connection === undefined) {
       const name = `heartbeats-${++this.#connectionCount}`;
-      connection = { key, name, nodeId, timeoutMs, members: new Set(), unsent: undefined };
+      connection = { key, name, nodeId, timeoutMs, members: new Set(), repeaters: [], unsent: undefined };
       this.#current.set(key, connection);
       this.#open.add(connection);
     }
     return connection;
   }
 
-  async #request(connection: SharedConnection, batch: Batch): Promise<HeartbeatResults> {
-    const { nodeId, name: connectionName, timeoutMs } = connection;
+  async #sendBatch(connection: SharedConnection, batch: Batch): Promise<HeartbeatResults> {
     if (connection.unsent === batch) connection.unsent = undefined;
-    const body = { timeoutMs: Math.min(SLOW_GROUP_MS, Math.ceil(timeoutMs / 4)), members: batch.heartbeats };
+    const { results } = await this.#request(connection, batch.heartbeats);
+    this.#leaveOthers(connection, batch.senders);
+    return results;
+  }
+
+  /** Sends only the id of a set that the broker keeps, and then resolves with undefined if all its members succeeded. */
+  async #sendSet(connection: SharedConnection, heartbeats: IndexedHeartbeat[]): Promise<HeartbeatResults | undefined> {
+    const { kept } = connection;
+    if (kept?.heartbeats === heartbeats && (await this.#request(connection, [], kept.id)).setId === kept.id)
+      return undefined;
+    // The members have moved on, and their leases must not return to this connection.
+    if (this.#current.get(connection.key) !== connection) throw new KafkaError('ABORTED', 'the connection is retired');
+    const id = (this.#setId = (this.#setId % SET_ID_MAX) + 1);
+    const { setId, results } = await this.#request(connection, heartbeats, id);
+    connection.kept = setId === id ? { id, heartbeats } : undefined;
+    return results;
+  }
+
+  async #request(
+    connection: SharedConnection,
+    members: IndexedHeartbeat[],
+    setId = 0,
+  ): Promise<Decoded<(typeof GroupHeartbeat)['response']>> {
+    const { nodeId, name: connectionName, timeoutMs } = connection;
+    const body = { timeoutMs: Math.min(SLOW_GROUP_MS, Math.ceil(timeoutMs / 4)), members, setId };
     try {
       const options = { timeoutMs, connectionName };
       const response = await this.cluster.request({ kind: 'node', nodeId }, GroupHeartbeat, body, options);
-      this.#leaveOthers(connection, batch.senders);
-      return response.body.results;
+      return response.body;
     } finally {
       // The request opens the connection again if the last member has left meanwhile.
       if (!this.#open.has(connection)) this.cluster.closeConnections(connectionName);
@@ -133,6 +155,7 @@ export class HeartbeatBatcher {
 
   #retire(connection: SharedConnection): void {
     if (this.#current.get(connection.key) === connection) this.#current.delete(connection.key);
+    for (const repeater of connection.repeaters.splice(0)) repeater.close();
   }
 
   #leave(connection: SharedConnection, member: BatchedMember): void {
@@ -141,11 +164,4 @@ export class HeartbeatBatcher {
     this.#open.delete(connection);
     this.cluster.closeConnections(connection.name);
   }
-}
-
-/** Throws PROTOCOL_VIOLATION if the member has no result. */
-export function errorCodeAt(results: HeartbeatResults, index: number): number {
-  const result = results[index]?.index === index ? results[index] : results.find((each) => each.index === index);
-  if (result === undefined) throw new KafkaError('PROTOCOL_VIOLATION', 'the GroupHeartbeat response omits the member');
-  return result.errorCode;
 }
