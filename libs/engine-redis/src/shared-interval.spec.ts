@@ -32,6 +32,23 @@ describe('an aligned clock', () => {
     expect(fired).toEqual(['first', 'fourth']);
   });
 
+  it('keeps its period after the clock was set back, as by fake timers', () => {
+    let clock = new ManualClock();
+    const aligned = alignedClock({
+      nowMs: () => clock.nowMs(),
+      monotonicMs: () => clock.monotonicMs(),
+      after: (delayMs, run) => clock.after(delayMs, run),
+    });
+    let fired = 0;
+    clock.advance(60_000);
+    aligned.after(100, () => (fired += 1));
+    clock.advance(100);
+    clock = new ManualClock();
+    aligned.after(100, () => (fired += 1));
+    clock.advance(100);
+    expect(fired).toBe(2);
+  });
+
   it('does not repeat a tick that fired just before its time', () => {
     const clock = new ManualClock();
     const early = {

@@ -36,6 +36,8 @@ class AlignedClock implements Clock {
   after(delayMs: number, run: () => void): Timer {
     const periodMs = Math.max(1, Math.floor(delayMs));
     const nowMs = this.clock.monotonicMs();
+    // Fake timers set the clock back when they are installed or removed.
+    if (this.#firedMs > nowMs + periodMs) this.#firedMs = -Infinity;
     const dueMs = (Math.floor(Math.max(nowMs, this.#firedMs) / periodMs) + 1) * periodMs;
     const { timer, callbacks } = this.#ticks.get(dueMs) ?? this.#schedule(dueMs, nowMs);
     const callback = (): void => run();
