@@ -9,7 +9,6 @@ import { combinedSuite } from './combined.mjs';
 import { consoleOverviewSuite } from './console-overview.mjs';
 import { eventKindsSuite } from './event-kinds.mjs';
 import { eventsInFlightSuite } from './events-in-flight.mjs';
-import { footprintSuite } from './footprint.mjs';
 import { idleFleetSuite } from './idle-fleet.mjs';
 import { appGrowthSuite, idleAppSuite, jobAppSuite } from './job-app.mjs';
 import { backlogSuite, delayedGrowthSuite } from './job-backlog.mjs';
@@ -26,10 +25,8 @@ import { jobsInFlightSuite } from './jobs-in-flight.mjs';
 import { storeListSuite, storeOutputSuite, storeStallsSuite } from './store-limits.mjs';
 import { librdkafkaFailoverSuite } from './librdkafka-failover.mjs';
 import { logThroughputSuite } from './log-throughput.mjs';
-import { manyPartitionsSuite } from './many-partitions.mjs';
 import { networkSuite } from './network.mjs';
 import { serviceStartSuite } from './service-start.mjs';
-import { produceFetchSuite } from './produce-fetch.mjs';
 import { jobLatencySuite } from './job-latency.mjs';
 import { redisCommandsSuite } from './redis-commands.mjs';
 import { redisInstructionsSuite } from './redis-instructions.mjs';
@@ -103,7 +100,6 @@ export const suites = {
   'events-in-flight': eventsInFlightSuite,
   'redis-instructions': redisInstructionsSuite,
   release: releaseSuite,
-  'produce-fetch': produceFetchSuite,
   'job-latency': jobLatencySuite,
   'timed-jobs': timedJobsSuite,
   'empty-jobs': emptyJobsSuite,
@@ -138,8 +134,6 @@ export const suites = {
   tables: tablesSuite,
   tls: tlsSuite,
   acls: aclsSuite,
-  footprint: footprintSuite,
-  'many-partitions': manyPartitionsSuite,
   'console-overview': consoleOverviewSuite,
   'cluster-boot': clusterBootSuite,
   'cluster-backup': clusterBackupSuite,
