@@ -30,9 +30,11 @@ const PROCESSES = ['sender', 'receiver', 'server'];
  */
 export function trunklineSystems(pattern, commit) {
   const program = () => bundledPrograms(commit).role('in-flight/trunkline.mjs');
+  // A bundle lacks the script in apps/broker/bin, which sets this.
+  const env = commit === undefined ? { UV_THREADPOOL_SIZE: '64' } : {};
   const broker = (flush) => ({
     name: `broker, ${flush}`,
-    startServer: async () => startBroker(flush, {}, await bundledPrograms(commit).broker()),
+    startServer: async () => startBroker(flush, {}, await bundledPrograms(commit).broker(), undefined, env),
     program,
     args: { pattern, system: 'broker' },
   });

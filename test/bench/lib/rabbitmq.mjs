@@ -5,6 +5,8 @@ import { describeMissing, extendPath, isMissing } from '../../../scripts/checks/
 import { freePort, serve, tempDirectory } from './servers.mjs';
 
 const PROGRAM = 'rabbitmq-server';
+/** Its start takes minutes on a busy machine. */
+const READY_TIMEOUT_MS = 300_000;
 
 /** @type {() => string | undefined} */
 export function whyNoRabbitMq() {
@@ -36,6 +38,6 @@ export async function startRabbitMq() {
     RABBITMQ_LOG_BASE: dir,
     RABBITMQ_ENABLED_PLUGINS_FILE: join(dir, 'plugins'),
   };
-  const node = await serve(PROGRAM, [], port, dir, { env, cwd: dir });
+  const node = await serve(PROGRAM, [], port, dir, { env, cwd: dir, readyTimeoutMs: READY_TIMEOUT_MS });
   return { port, pid: node.pid, stop: () => node.kill().then(() => mapper.kill()) };
 }

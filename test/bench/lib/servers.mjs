@@ -84,6 +84,7 @@ export async function startBroker(
   settings = {},
   program = 'apps/broker/bin/trunkline-broker.js',
   secondListener,
+  env = {},
 ) {
   const port = await freePort();
   const dir = tempDirectory('broker');
@@ -91,7 +92,7 @@ export async function startBroker(
   const set = Object.entries(all).flatMap(([key, value]) => ['--set', `${key}=${value}`]);
   const listeners = [`PLAINTEXT://127.0.0.1:${port}`, secondListener].filter(Boolean).join();
   const argv = [program, 'start', '--listeners', listeners, '--data-dir', dir, ...set];
-  return serve(process.execPath, argv, port, dir);
+  return serve(process.execPath, argv, port, dir, { env: { ...env, ...process.env } });
 }
 
 /** Returns why a server program cannot run, or undefined if it can. */
