@@ -106,7 +106,7 @@ export async function redisInstructionsSuite(report, _runs, options) {
   if (!isAvailable('Redis', whyNoRedis()) || !isAvailable('valgrind', whyNoValgrind())) return;
   const [ours, theirs] = [await measure(startTrunkline, options), await measure(startBullMq, options)];
   for (const mode of Object.keys(ours)) {
-    for (const [unit, goal] of [['instructions', { atMost: 2, aim: 1 }], ['scripts']]) {
+    for (const [unit, goal] of Object.entries({ instructions: { atMost: 2, aim: 1 }, scripts: undefined })) {
       const yardstick = { yardstickName: 'BullMQ', yardstick: theirs[mode][unit], goal };
       report.add({ name: `redis, ${unit} for a tracked job`, mode, unit, ours: ours[mode][unit], ...yardstick });
     }
