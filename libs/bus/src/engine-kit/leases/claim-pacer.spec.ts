@@ -24,7 +24,8 @@ function run(perMs: number, { waitingMax = Infinity, hasBacklog = false } = {}) 
 }
 
 it.each([
-  { perMs: 0.5, perClaim: 1, longestPauseMs: 0 },
+  { perMs: 0.25, perClaim: 1, longestPauseMs: 0 },
+  { perMs: 0.75, perClaim: 3, longestPauseMs: 4 },
   { perMs: 2, perClaim: 8, longestPauseMs: 4 },
   { perMs: 20, perClaim: 158, longestPauseMs: 8 },
 ])('claims $perClaim at a time of $perMs messages a millisecond', ({ perMs, ...expected }) => {

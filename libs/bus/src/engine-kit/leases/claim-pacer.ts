@@ -3,9 +3,9 @@ import type { Clock, Timer } from '@trunkline/kernel';
 /** A stream of this rate gets the full pause. */
 const FAST_PER_MS = 4;
 /** A stream of this rate gets half of it. A slower one is not worth the added latency. */
-const STEADY_PER_MS = 1;
+const STEADY_PER_MS = 0.5;
 /** With fewer claims in the time of a full pause, half a pause would save none. */
-const STEADY_CLAIMS = 4;
+const STEADY_CLAIMS = 3;
 /** A claim of this size already spreads its fixed cost. */
 const LARGE_CLAIM = 1_024;
 /** A pause has held up its stream if less than this share of the earlier rate remains. */
