@@ -147,6 +147,7 @@ it('keeps its members in their generations for several sessions with heartbeats 
   await cluster.sim.run(30_000);
   expect(counts.sentBytes / 30).toBeLessThan(60);
   expect(members.map(({ generation }) => generation)).toEqual(generations);
+  expect(await memberCounts(['a', 'b', 'c', 'd'])).toEqual([1, 1, 1, 1]);
 }, 60_000);
 
 it('tells the coordinator of a longer lease, although the heartbeats are being repeated', async () => {
