@@ -3,7 +3,7 @@ import { reportLoad, selectLoads, startSystem, trunklineSystems } from '../lib/i
 import { createTopic } from '../lib/kafka-wire.mjs';
 import { nowMs, scaled } from '../lib/measure.mjs';
 import { startRabbitMq, whyNoRabbitMq } from '../lib/rabbitmq.mjs';
-import { startApacheKafka, whyNoApacheKafka } from '../lib/servers.mjs';
+import { startApacheKafka, startJetStream, whyNoApacheKafka, whyNoNats } from '../lib/servers.mjs';
 
 /** The systems differ too much for rounds of one size, so each sends for this long, unless it reaches the count. */
 const ROUND = { maxMs: 2_000, count: 500_000 };
@@ -32,6 +32,12 @@ const SYSTEMS = {
     ...nestTransport('RMQ'),
     startServer: startRabbitMq,
     whyMissing: whyNoRabbitMq,
+  },
+  jetstream: {
+    name: 'NATS JetStream',
+    program: () => 'in-flight/jetstream.mjs',
+    startServer: startJetStream,
+    whyMissing: whyNoNats,
   },
 };
 
