@@ -22,7 +22,7 @@ it.each([
     const topics = [{ name: 'orders', numPartitions: 1, replicationFactor: 1, assignments: [], configs }];
     await broker.send(CreateTopics, 7, { topics, timeoutMs: 10_000 });
     const writes = jest.spyOn(fs, 'writeSync');
-    await produce(broker.send, 'orders', 0, 'placed');
+    await produce(broker.send.bind(broker), 'orders', 0, 'placed');
     expect(writes.mock.calls.some(([, bytes]) => Buffer.from(bytes).includes('placed'))).toBe(blocks);
   },
 );

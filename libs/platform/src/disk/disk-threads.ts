@@ -16,7 +16,7 @@ class DiskThreads {
   /** Calls `start` when a thread is free, which may be synchronously. Call `release` when its operation has ended. */
   acquire(start: () => void): void {
     this.#limit ??= Math.max(1, Math.floor(poolSize() * DISK_SHARE));
-    if (this.#used >= this.#limit) return void this.#waiting.push(start);
+    if (this.#used >= this.#limit) return this.#waiting.push(start);
     this.#used += 1;
     start();
   }
