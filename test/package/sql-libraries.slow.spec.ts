@@ -1,4 +1,4 @@
-// Runs the Prisma and Kysely examples of docs/postgres.md on PostgreSQL.
+// Runs the Prisma and Kysely examples of docs/reference/sql-libraries.md on PostgreSQL.
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';

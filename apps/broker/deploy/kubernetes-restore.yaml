@@ -1,4 +1,4 @@
-# Restores a backup into the volume of pod kafka-0 of kubernetes.yaml. docs/backups.md has the steps.
+# Restores a backup into the volume of pod kafka-0 of kubernetes.yaml. docs/reference/disaster-recovery.md has the steps.
 # Set the image, the location and the volume size. The secret "backup" holds the AWS_ variables.
 apiVersion: v1
 kind: PersistentVolumeClaim

@@ -4,7 +4,7 @@ type Row = Readonly<Record<string, unknown>>;
 
 /**
  * Runs statements in one of your transactions. A `pg` client and a TypeORM `EntityManager` implement it as they are;
- * docs/postgres.md has adapters for Prisma, Kysely, Drizzle and Knex.
+ * docs/reference/sql-libraries.md has adapters for Prisma, Kysely, Drizzle and Knex.
  *
  * Placeholders are `$1`, `$2` and so on, each used once and in parameter order. Parameters are strings, numbers, bytes
  * or null.
