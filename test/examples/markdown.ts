@@ -48,3 +48,9 @@ export function brokenLinks(path: string, page: string): string[] {
     return !anchorsOf(file === '' ? page : readFileSync(linked, 'utf8')).includes(anchor);
   });
 }
+
+/** The commit ids and paths into `../shared` on a page. A user has neither the repository's history nor that folder. */
+export function checkoutReferences(page: string): string[] {
+  const commitId = /(?<![\w#-])(?=\d*[a-f])(?=[a-f]*\d)[\da-f]{7,40}(?![\w-])/g;
+  return [...page.matchAll(commitId), ...page.matchAll(/\.\.\/shared\b/g)].map(([text]) => text);
+}

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
-import { anchorsOf, brokenLinks, uncompiledCode } from './markdown.js';
+import { anchorsOf, brokenLinks, checkoutReferences, uncompiledCode } from './markdown.js';
 
 const read = (path: string): string => readFileSync(path, 'utf8');
 
@@ -26,7 +26,17 @@ describe.each(findPages())('%s', (page) => {
   });
 });
 
+it("users' pages name no commit, and do not mention ../shared", () => {
+  const pages = findPages().filter((page) => /^(README\.md|docs\/|(apps|libs)\/)/.test(page));
+  expect(pages.flatMap((page) => checkoutReferences(read(page)).map((text) => `${page}: ${text}`))).toEqual([]);
+});
+
 describe('the page checks', () => {
+  it('report commit ids and ../shared, but not numbers, words or encoded values', () => {
+    const page = 'Since 4f906778 (`90d6716`), see ../shared/a. 604800000 is defaced, as is `2.5.4.5=#1302ab32`.';
+    expect(checkoutReferences(page)).toEqual(['4f906778', '90d6716', '../shared']);
+  });
+
   it('report code that no single example contains, except under **Before**', () => {
     const block = '```ts\none();\n\n  two();\n```\n';
     expect(uncompiledCode(block, ['two();\nother();\n  one();'])).toEqual([]);
