@@ -34,7 +34,7 @@ describe.each([
     collector.close();
   });
 
-  it('starts, sends a receipt and returns a price', async () => {
+  it('starts, sends a receipt, returns a price and serves the console', async () => {
     const app = project.start('sh', ['-c', commands('npm start')[0]!]);
     await app.printed(/successfully started/);
     const curl = (command: string) =>
@@ -43,6 +43,11 @@ describe.each([
     await curl(order!);
     await app.printed(/Receipt sent to ada@example\.com/);
     expect(await curl(price!)).toBe('25');
+    const [, path, token] = await app.printed(/Log in at (\/trunkline\/)\?token=(\S+)/);
+    const get = (rest: string) =>
+      fetch(`http://localhost:${port}${path}${rest}`, { headers: { authorization: `Bearer ${token}` } });
+    expect((await get('')).headers.get('content-type')).toContain('text/html');
+    expect(await (await get('api/queues')).text()).toContain('receipts.send');
     await app.stop();
   });
 
