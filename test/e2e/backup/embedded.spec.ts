@@ -322,10 +322,6 @@ describe('a restore', () => {
     const { path, backups, live } = await setUp();
     await Promise.all([live.create('old', { 'retention.ms': '1' }), live.create('recent')]);
     await Promise.all([live.send('old', 'a'), live.send('recent', 'a')]);
-    for (const transient of ['shop.inbox', 'trunkline.announcements']) {
-      await live.create(transient, { 'retention.ms': '1' });
-      await live.send(transient, 'a');
-    }
     await backups.create(live.broker);
     const restore = (flag: string) =>
       new CommandLine(() => ({})).run(['backup', 'restore', path('backups'), '--data-dir', path('target'), flag]);
@@ -338,6 +334,20 @@ describe('a restore', () => {
     const earliest = () => restored.admin.offsets.list([{ topic: 'control', partition: 0, at: 'earliest' }]);
     await until('retention has run', async () => (await earliest()).values()[0]!.offset === 1);
     expect(await restored.values('old')).toEqual(['a']);
+  });
+
+  it("does not warn of the bus's calls and telemetry, but of other topics with such names", async () => {
+    const { path, backups, live } = await setUp();
+    const ofBus = ['shop.inbox', 'shop.replies', 'price', 'price.control', 'eu.trunkline.announcements'];
+    for (const topic of [...ofBus, 'clicks'])
+      await live.create(topic, { 'retention.ms': '1', 'trunkline.flush': 'os' });
+    for (const topic of ['mail.inbox', 'mail.replies']) await live.create(topic, { 'retention.ms': '1' });
+    for (const topic of [...ofBus, 'clicks', 'mail.inbox', 'mail.replies']) await live.send(topic, 'a');
+    await backups.create(live.broker);
+    const args = ['backup', 'restore', path('backups'), '--data-dir', path('target'), '--dry-run'];
+
+    const { stderr } = await new CommandLine(() => ({})).run(args);
+    expect(stderr).toContain('retention: clicks, mail.inbox, mail.replies. ');
   });
 
   it('rejects a later format, and a used directory', async () => {

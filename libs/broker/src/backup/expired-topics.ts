@@ -1,11 +1,17 @@
 import { nodeId, offset } from '@trunkline/kernel';
-import { CONFIG_RESOURCE_TYPES, type ConfigRecord, emptyImage, stepImage, topicConfigOf } from '@trunkline/metadata';
+import {
+  CONFIG_RESOURCE_TYPES,
+  type ConfigRecord,
+  type MetadataImage,
+  emptyImage,
+  stepImage,
+  topicConfigOf,
+} from '@trunkline/metadata';
 import type { VerifiedBackup } from './verify-backup.js';
 
 /** The default of `log.retention.check.interval.ms`. */
 const FIRST_CHECK_MS = 300_000;
-/** The bus's replies and telemetry, which are meant to expire and are of no use to restarted clients. */
-const TRANSIENT_TOPIC = /(\.inbox|trunkline\.(announcements|journal))$/;
+const TRANSIENT_NAME = /(\.(inbox|replies|control)|trunkline\.(announcements|journal))$/;
 
 /**
  * The topics with records that the restored broker's first retention check may delete. Its settings file is not known,
@@ -15,12 +21,22 @@ export function expiredTopicsOf({ manifest, records, oldestMs }: VerifiedBackup,
   const { image } = stepImage(emptyImage(manifest.clusterId), records, offset(manifest.metadataEndOffset));
   const statics = { nodeId: nodeId(manifest.nodeId), values: new Map<string, string>() };
   const expired = [...oldestMs].filter(([topic, timestampMs]) => {
-    if (TRANSIENT_TOPIC.test(topic)) return false;
+    if (isTransient(image, topic)) return false;
     const { deletes, retentionMs, isQueue, keepsUnfinished } = topicConfigOf(image, statics, topic);
     if (!deletes || retentionMs < 0 || isQueue === true || keepsUnfinished === true) return false;
     return timestampMs + retentionMs < nowMs + FIRST_CHECK_MS;
   });
   return expired.map(([topic]) => topic).toSorted();
+}
+
+/**
+ * Whether the topic has the bus's requests, replies or telemetry, which are of no use to restarted clients. A name alone
+ * does not show that, because other clients may use any name. The bus also creates these topics without syncs.
+ */
+function isTransient({ configs }: MetadataImage, topic: string): boolean {
+  const isUnsynced = (name: string): boolean =>
+    configs.of(CONFIG_RESOURCE_TYPES.topic, name).get('trunkline.flush') === 'os';
+  return isUnsynced(topic) && (TRANSIENT_NAME.test(topic) || isUnsynced(`${topic}.control`));
 }
 
 export function unlimitedRetention(topic: string): ConfigRecord {
