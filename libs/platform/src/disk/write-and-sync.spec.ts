@@ -75,6 +75,15 @@ itUnless(whyNotLinux, 'writes and syncs all bytes again after a partial write', 
   expect(syncs).toHaveBeenCalledTimes(1);
 });
 
+itUnless(whyNotLinux, 'reports a failed O_DSYNC write, and does not hide it behind a second attempt', async () => {
+  await append(BUSY);
+  const error = Object.assign(new Error('EIO: i/o error, write'), { code: 'EIO' });
+  const fail = (...args: unknown[]) => (args.at(-1) as (error: Error) => void)(error);
+  const writes = jest.spyOn(fs, 'write').mockImplementationOnce(fail as typeof fs.write);
+  await expect(append('a')).rejects.toBe(error);
+  expect(writes).toHaveBeenCalledTimes(1);
+});
+
 itUnless(whyNotLinux, 'closes both descriptors with the file', async () => {
   await append(BUSY);
   expect(descriptorsOfLog()).toHaveLength(2);
