@@ -3,7 +3,8 @@ import { expect, it } from '@jest/globals';
 import { Test } from '@nestjs/testing';
 import { TrunklineModule } from 'trunkline';
 import { memory } from 'trunkline/memory';
-import { GatewayModule, Users } from './http-errors.js';
+import { GatewayModule } from '../../apps/examples/src/gateway/gateway.js';
+import { Users } from '../../apps/examples/src/gateway/users.js';
 
 it("responds over HTTP with the responder's exception", async () => {
   const imports = [TrunklineModule.forRoot({ service: 'users', engine: memory() }), GatewayModule];

@@ -6,8 +6,9 @@ import { Test } from '@nestjs/testing';
 import { Bus, TrunklineModule } from 'trunkline';
 import { embedded } from 'trunkline/embedded';
 import { createTestBus } from 'trunkline/testing';
-import { Flows, NewsletterDone, Newsletters, Runs, ShopApi, Shops, Sync } from './job-features.js';
-import { Database, ReportController, ReportWorker, Reports } from './long-jobs.js';
+import { NewsletterDone, Newsletters } from '../../apps/examples/src/job-sets/newsletters.js';
+import { Database, ReportController, ReportWorker, Reports } from '../../apps/examples/src/progress/reports.js';
+import { Flows, Runs, ShopApi, Shops, Sync } from './job-features.js';
 
 const DAY_MS = 86_400_000;
 

@@ -1,36 +1,9 @@
-// The examples of docs/job-sets.md, docs/tenants.md and docs/stored-schedules.md.
+// The examples of docs/tenants.md and docs/stored-schedules.md.
 import { Injectable } from '@nestjs/common';
 import { Bus, type Message, SlowTenant, Work, cron, json, queue } from 'trunkline';
 
-export const SendEmail = queue('email.send', json<{ to: string }>(), { tracked: true });
-export const NewsletterDone = queue('newsletter.done', json<{ issue: string }>());
 export const Sync = queue('shops.sync', json<{ order: number }>());
 export const Runs = queue('flows.run', json<{ flow: number }>(), { tracked: true });
-
-@Injectable()
-export class Newsletters {
-  readonly sent: string[] = [];
-  readonly reports: string[] = [];
-
-  constructor(private readonly bus: Bus) {}
-
-  async send(issue: string, readers: string[]) {
-    for (const to of readers) await this.bus.enqueue(SendEmail, { to }, { set: issue });
-    await this.bus.jobSet(SendEmail, issue).seal({ queue: NewsletterDone, payload: { issue } });
-  }
-
-  @Work(NewsletterDone)
-  async report({ issue }: { issue: string }) {
-    const { completed, failed } = await this.bus.jobSet(SendEmail, issue).counts();
-    this.reports.push(`${issue}: ${completed} sent, ${failed} failed`);
-  }
-
-  @Work(SendEmail)
-  deliver({ to }: { to: string }) {
-    if (!to.includes('@')) throw new Error(`${to} is not an address`);
-    this.sent.push(to);
-  }
-}
 
 @Injectable()
 export class ShopApi {

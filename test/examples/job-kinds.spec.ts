@@ -4,7 +4,7 @@ import { Test, type TestingModule } from '@nestjs/testing';
 import { Bus, TrunklineModule } from 'trunkline';
 import { embedded } from 'trunkline/embedded';
 import { createTestBus } from 'trunkline/testing';
-import { Caption, Media, MediaService, Resize } from './job-kinds.js';
+import { Caption, Media, MediaService, Resize } from '../../apps/examples/src/job-kinds/media.js';
 
 let app: TestingModule;
 afterEach(() => app.close());

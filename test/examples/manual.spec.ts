@@ -8,9 +8,10 @@ import { Bus, TrunklineModule } from 'trunkline';
 import { embedded } from 'trunkline/embedded';
 import { createTestBus } from 'trunkline/testing';
 import { until } from '@trunkline/testing';
-import * as calls from './calls.js';
+import * as calls from '../../apps/examples/src/calls/shop.js';
+import * as kinds from '../../apps/examples/src/event-kinds/orders.js';
 import { startWithoutNest } from './concepts.js';
-import * as kinds from './event-kinds.js';
+import { Payments, Revenue } from './external-topics.js';
 import { RetryingWorker, redriveRejected } from './failures.js';
 import { AppModule } from './getting-started/app.module.js';
 import { Mailer } from './mailer.js';
@@ -67,13 +68,13 @@ describe('topics', () => {
   });
 
   it('handles kinds in order, and reads a structured CloudEvent', async () => {
-    const { app, test, bus } = await start(kinds.Stock, kinds.Revenue);
+    const { app, test, bus } = await start(kinds.Stock, Revenue);
     await kinds.placeAndCancel(bus, '1');
     await bus.publish(kinds.Placed, { id: '2', sku: 'bell' });
-    await bus.publish(kinds.Payments, { id: 'a', source: '/bank', type: 'payment.settled', data: { cents: 5 } });
+    await bus.publish(Payments, { id: 'a', source: '/bank', type: 'payment.settled', data: { cents: 5 } });
     await test.idle();
     expect(app.get(kinds.Stock).reserved).toEqual(new Map([['2', 'bell']]));
-    expect(app.get(kinds.Revenue).cents).toBe(5);
+    expect(app.get(Revenue).cents).toBe(5);
   });
 
   it('loads a table without its deleted keys', async () => {

@@ -11,13 +11,20 @@ function findPages(): string[] {
   return execFileSync('git', args, { encoding: 'utf8' }).split('\0').filter(existsSync);
 }
 
-// test/types/compile.spec.ts compiles these files.
-const examples = readdirSync('test/examples', { recursive: true, encoding: 'utf8' })
-  .filter((name) => name.endsWith('.ts') && name !== 'pages.spec.ts')
-  .map((name) => read(`test/examples/${name}`));
+function readSources(folder: string): string[] {
+  return readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.ts') && name !== 'pages.spec.ts')
+    .map((name) => read(`${folder}/${name}`));
+}
+
+// An example is a file of test/examples, which test/types/compile.spec.ts compiles, or a program of apps/examples.
+const examples = [
+  ...readSources('test/examples'),
+  ...readdirSync('apps/examples/src').map((name) => readSources(`apps/examples/src/${name}`).join('\n')),
+];
 
 describe.each(findPages())('%s', (page) => {
-  it('shows only TypeScript that a file under test/examples contains', () => {
+  it('shows only TypeScript that an example contains', () => {
     expect(uncompiledCode(read(page), examples)).toEqual([]);
   });
 

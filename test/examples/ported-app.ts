@@ -11,7 +11,7 @@ import {
   allKinds,
 } from 'trunkline';
 import { importBullMq } from 'trunkline/redis';
-import { type Image, Media } from './job-kinds.js';
+import { type Image, Media } from '../../apps/examples/src/job-kinds/media.js';
 
 @Injectable()
 export class MediaProcessor {

@@ -17,7 +17,7 @@ import { REPOSITORY } from '../upgrade/release.mjs';
 
 /** @import { Outcome } from './compare.mjs' */
 
-const PATHS = ['libs/testing/src', 'test/conformance', 'test/examples'];
+const PATHS = ['libs/testing/src', 'test/conformance', 'test/examples', 'apps/examples/src'];
 /** These two check the text of the release's pages. */
 const PAGE_SPECS = ['test/examples/pages.spec.ts', 'test/examples/reference.spec.ts'];
 /** The cases are the release's. The fixtures that start servers use internals, so they are the working tree's. */
@@ -33,7 +33,12 @@ export class ReleasedTests {
   /** @param {string} commit */
   constructor(commit) {
     const root = this.#root;
-    const input = execFileSync('git', ['archive', commit, ...PATHS], { cwd: REPOSITORY, maxBuffer: 1 << 28 });
+    const git = (...args) => execFileSync('git', args, { cwd: REPOSITORY, maxBuffer: 1 << 28 });
+    // `archive` rejects a path that the release does not have.
+    const paths = String(git('ls-tree', '--name-only', commit, ...PATHS))
+      .trim()
+      .split('\n');
+    const input = git('archive', commit, ...paths);
     execFileSync('tar', ['-x', '-C', root], { input });
     for (const spec of PAGE_SPECS) rmSync(join(root, spec));
     for (const folder of ['node_modules', 'test/node_modules'])

@@ -1,6 +1,6 @@
-// The examples of docs/event-kinds.md, and of another team's topic in docs/topics.md.
+// The examples of docs/event-kinds.md.
 import { Injectable } from '@nestjs/common';
-import { type Bus, type CloudEvent, Subscribe, cloudEvent, json, topic } from 'trunkline';
+import { type Bus, Subscribe, json, topic } from 'trunkline';
 
 interface OrderPlaced {
   readonly id: string;
@@ -12,18 +12,9 @@ interface OrderCancelled {
   readonly reason: string;
 }
 
-interface Entry {
-  readonly cents: number;
-}
-
 export const Orders = topic('orders', json<{ id: string }>());
 export const Placed = Orders.eventKind('placed', json<OrderPlaced>());
 export const Cancelled = Orders.eventKind('cancelled', json<OrderCancelled>());
-
-export const Ledger = topic('ledger', json(), { external: true, kindHeader: '__TypeId__' });
-export const Booked = Ledger.eventKind('com.example.EntryBooked', json<Entry>());
-
-export const Payments = topic('payments', cloudEvent(json<Entry>()), { external: true });
 
 @Injectable()
 export class Stock {
@@ -37,16 +28,6 @@ export class Stock {
   @Subscribe(Cancelled)
   release({ id }: OrderCancelled) {
     this.reserved.delete(id);
-  }
-}
-
-@Injectable()
-export class Revenue {
-  cents = 0;
-
-  @Subscribe(Payments)
-  onPayment({ type, data }: CloudEvent<Entry>) {
-    if (type === 'payment.settled') this.cents += data.cents;
   }
 }
 
