@@ -99,6 +99,16 @@ it.each([
   ['Accepts Email Marketing', 'yes', 'no'],
   ['subscribed_to_emails', 'true', 'false'],
   ['Abgemeldet', 'nein', 'ja'],
+  ['Group Membership', '* myContacts', '* myContacts ::: Unsubscribed'],
+  ['Segment', 'VIP', 'Do not e-mail'],
+  ['Status', 'active', 'complained'],
+  ['Marketing', 'yes', 'no'],
+  ['Marketing emails', 'TRUE', 'FALSE'],
+  ['Newsletter subscription', 'sim', 'não'],
+  ['Subscribe', '1.0', '0.0'],
+  ['GDPR consent', '☑', '☐'],
+  ['unsubscribed_at', 'NaT', '2024-01-02'],
+  ['Unsubscribed', 'nee', 'ja'],
 ])('leaves out every row of an address that the column %s marks', async (name, stays, leaves) => {
   const list = `email,${name}\nB@a.example,${stays}\na@a.example,${stays}\nb@a.example,${leaves}`;
   expect(await read(list, 'Hi')).toMatchObject({ readers: ['a@a.example Hi'], unsubscribed: 2, rejected: 0 });
@@ -107,6 +117,17 @@ it.each([
 it('takes no other column for such a mark', async () => {
   const list = 'email,Unsubscribe URL,SMS opt out,Status,Company\na@a.example,https://a.example,yes,0,Unsub Ltd';
   expect((await read(list, 'Hi')).readers).toEqual(['a@a.example Hi']);
+});
+
+it('takes a "no" in a column about something else for no such mark', async () => {
+  const list = 'email,Paid subscription,Works in marketing,Photo consent\na@a.example,no,no,no';
+  expect((await read(list, 'Hi')).readers).toEqual(['a@a.example Hi']);
+});
+
+it('reports a contact without an address', async () => {
+  expect((await read('name,email\nAda,a@a.example\nBob,', 'Hi')).errors).toEqual([
+    { line: 3, reason: 'the row has no e-mail address' },
+  ]);
 });
 
 it('uses the default for a missing column, with a warning', async () => {

@@ -123,6 +123,7 @@ function rowReader(
     if (cells === undefined) return 'a quote is not closed, or text follows a closing quote';
     if (cells.slice(width).some(Boolean)) return `the row has ${cells.length} fields, and the header has ${width}`;
     const to = addressIn(cells[addressIndex] ?? '');
+    if (to === '') return 'the row has no e-mail address';
     if (to.includes('\uFFFD')) return `the address has invalid characters; ${ENCODING_HINT}`;
     if (/[\p{Cc}\p{Cf}]/u.test(to)) return 'the address has an invisible character; type it again';
     if (!isEmail(to)) return `${JSON.stringify(to.slice(0, 100))} is not an e-mail address`;
