@@ -74,11 +74,18 @@ describe('an invalid template', () => {
   });
 });
 
-it.each(['\n', '\r\n', '\r'])('a newsletter with the line ending %j keeps its lines and paragraphs in HTML', (end) => {
-  const text = ['Dear Ada,', ' ', 'Bells <b>', 'Clocks', '', 'Bye'].join(end);
-  const { html } = composer.newsletter({ id: 'n-1', subject: 'News', text }, 'ada@example.com');
-  expect(html.match(/<p>.*?<\/p>/gs)).toEqual(['<p>Dear Ada,</p>', '<p>Bells &lt;b&gt;<br />Clocks</p>', '<p>Bye</p>']);
-});
+it.each(['\n', '\r\n', '\r', '\v'])(
+  'a newsletter with the line ending %j keeps its lines and paragraphs in HTML',
+  (end) => {
+    const text = ['Dear Ada,', ' ', 'Bells <b>', 'Clocks', '', 'Bye'].join(end);
+    const { html } = composer.newsletter({ id: 'n-1', subject: 'News', text }, 'ada@example.com');
+    expect(html.match(/<p>.*?<\/p>/gs)).toEqual([
+      '<p>Dear Ada,</p>',
+      '<p>Bells &lt;b&gt;<br />Clocks</p>',
+      '<p>Bye</p>',
+    ]);
+  },
+);
 
 it('the result of a query has its warnings', () => {
   const { text, html } = composer.queryResult(create(QueryFinishedSchema, { warnings: ['<b> is text'] }));

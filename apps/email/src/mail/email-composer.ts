@@ -112,7 +112,7 @@ export class EmailComposer {
   newsletter({ id, attachments = [], ...content }: Newsletter, to: string, fields?: Reader['fields']): SendEmail {
     const subject = fields ? personalize(content.subject, fields) : content.subject;
     const text = (fields ? personalize(content.text, fields) : content.text).replaceAll(
-      /\r\n?|[\u0085\u2028\u2029]/g,
+      /\r\n?|[\v\f\u0085\u2028\u2029]/g,
       '\n',
     );
     const unsubscribeUrl = this.links.create(to);

@@ -26,3 +26,11 @@ it.each([
 ])('links to %s have %d warning(s)', (url, count) => {
   expect(new UnsubscribeLinks(url, { value: 'secret' }).warnings).toHaveLength(count);
 });
+
+it.each([
+  ['https://example.com', 'https://example.com/unsubscribe'],
+  ['https://example.com/mail', 'https://example.com/mail/unsubscribe'],
+  ['https://example.com/mail/', 'https://example.com/mail/unsubscribe'],
+])('links under %s point to %s', (base, target) => {
+  expect(new UnsubscribeLinks(base, { value: 'secret' }).create('ada@example.com').split('?')[0]).toBe(target);
+});

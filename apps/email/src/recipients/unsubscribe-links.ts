@@ -24,7 +24,8 @@ export class UnsubscribeLinks {
   }
 
   create(address: string): string {
-    const url = new URL('/unsubscribe', this.publicUrl);
+    const url = new URL(this.publicUrl);
+    url.pathname = url.pathname.replace(/\/?$/, '/unsubscribe'); // A proxy may serve the routes under a path.
     url.searchParams.set('address', address.toLowerCase());
     url.searchParams.set('signature', this.#signature(address).toString('base64url'));
     return url.href;
