@@ -29,9 +29,12 @@ it.each<[string, unknown[]]>([
   expect(await read(cells)).toEqual({ values });
 });
 
-it.each(['NA|EU', '01234|99999', '+4930123456|+4930654321'])('keeps %s as text', async (cells) => {
-  expect(await read(cells)).toEqual({ values: cells.split('|') });
-});
+it.each(['NA|EU', '12 Main Street|5 High Road', '01234|99999', '+4930123456|+4930654321'])(
+  'keeps %s as text',
+  async (cells) => {
+    expect(await read(cells)).toEqual({ values: cells.split('|') });
+  },
+);
 
 it.each([
   ['5|1,234', '"1,234" could have decimals'],
@@ -39,6 +42,11 @@ it.each([
   ['1.5|2,5', '"2,5"'],
   ['31 Jan 2024|March 1, 2024', '"31 Jan'],
   ['$9|$10', '"$9"'],
+  ['5 days|10 days', '"5 days"'],
+  ['9 km/h|100 km/h', '"9 km/h"'],
+  ['Rs. 900|Rs. 1000', '"Rs. 900"'],
+  ['９|１０', '"９"'],
+  ['2024-01-02T10:00:00+02:00|2024-01-02T09:00:00+00:00', '"2024-01-02T10'],
   ['9|<5|10', '"<5"'],
   ['unknown|unknown|unknown|9|10', '"unknown"'],
   ['9|12345678901234567890123', '"123456'],

@@ -3,7 +3,8 @@ import { sqlName, sqlString } from '../data/sql-text.js';
 import { MISSING, VALUE_FORMATS } from './value-formats.js';
 
 /** Digits with separators, and perhaps a sign, a currency or a unit. Dates such as 01/02/2024 match too. */
-const NUMBER_LIKE = String.raw`(?:[A-Z]{3} |[A-Z]{1,2}\$)?[^\pL\d]*\d[^\pL]*([eE][+-]?\d+|\pL{1,3}\.?)?`;
+const NUMBER_LIKE = String.raw`(?:[A-Z]{3} |[A-Z]{1,2}\$|(?i:kr|rs|rp|fr)[. ])?[^\pL\p{Nd}]*\p{Nd}[^\pL]*([eE][+-]?\d+|(\pL{1,3}| \pL+|\pL+/\pL+)\.?)?`;
+const TIMESTAMP_WITH_OFFSET = String.raw`\d{4}-\d\d-\d\dT[\d:.]+[+-][\d:]+`;
 const DATE_WITH_MONTH_NAME = String.raw`(?i:(\d\d?\.?[ /-]?)?(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\.?[ /-]?\d[^\pL]*)`;
 /** Digits alone, times and ISO dates sort correctly as text if they have the same length. */
 const SORTABLE = /\+?\d+|\d\d(:\d\d)+|\d{4}[-/]\d\d([-/]\d\d)?/;
@@ -65,7 +66,7 @@ async function decimalsOrVersions(column: TextColumn, sql: string): Promise<Type
 /** Warns if many values look like numbers. Distinct ones are counted too, because one word may fill most rows. */
 async function unconverted(column: TextColumn): Promise<TypedColumn> {
   const { value, name } = column;
-  const isNumberLike = column.matches({ source: `${NUMBER_LIKE}|${DATE_WITH_MONTH_NAME}` });
+  const isNumberLike = column.matches({ source: `${NUMBER_LIKE}|${TIMESTAMP_WITH_OFFSET}|${DATE_WITH_MONTH_NAME}` });
   if (!(await column.has(isNumberLike))) return { sql: sqlName(name) };
   const mayMislead =
     await column.holds(`(2 * count_if(${isNumberLike}) >= count(*) OR approx_count_distinct(${value}) FILTER (NOT ${isNumberLike}) <= 3)

@@ -38,6 +38,8 @@ const OTHERS = {
   indexed: ',name,,n\n0,Ada,x,1\n',
   tabbed: 'a\tb\n1.234\t1.5\n',
   quoted: 'a,b\n5" disk,x\n \n"y""\n \nz",x\n',
+  totalled: 'item,units,price\nanvil,2,5\nbell,3,7\nGrand Total:,5,\n,,\n',
+  untotalled: 'item,units\nTotal,2\nTotal Recall,3\n',
   twin: 'a\nx\n',
 };
 let database: QueryDatabase;
@@ -137,4 +139,14 @@ it.each([
   const { warnings, rows } = await database.query(sql, new AbortController().signal);
   await rows.return();
   expect(warnings.map((text) => /^column "(.)" of ambiguous is text/.exec(text)?.[1])).toEqual(columns);
+});
+
+it.each([
+  ['SELECT sum(units) FROM totalled', [expect.stringMatching(/^column "units" .* "Grand Total:"/)]],
+  ['SELECT item, price FROM totalled', []],
+  ['FROM untotalled', []],
+])('%s warns only if a row of totals is in its numbers', async (sql, expected) => {
+  const { warnings, rows } = await database.query(sql, new AbortController().signal);
+  await rows.return();
+  expect(warnings).toEqual(expected);
 });

@@ -11,7 +11,7 @@ import { importCsv } from './import-csv.js';
 /** Leaves out hidden files, and the lock files of spreadsheet programs. */
 const DATA_FILE = /^[^.~].*\.(csv|tsv|parquet)$/i;
 /** Raise it when the rules for CSV files change, so that unchanged files are converted again. */
-const RULES_VERSION = 2;
+const RULES_VERSION = 3;
 
 /** Returns a table for each data file of the configured folder. A file that cannot be read does not affect the others. */
 export async function folderTables(config: QueryConfig): Promise<Tables> {

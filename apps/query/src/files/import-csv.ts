@@ -7,6 +7,7 @@ import { emptyBlankLines } from './blank-lines.js';
 import { typedColumn } from './column-types.js';
 import { type CsvLayout, csvLayout } from './csv-layout.js';
 import { fileText } from './file-text.js';
+import { totalsWarnings } from './totals-row.js';
 
 const SAMPLE_LENGTH = 262_144;
 
@@ -29,8 +30,14 @@ export async function importCsv(
     await connection.run(`COPY (${selectText(utf8, layout)}) TO ${sqlString(untyped)}`);
     const columns: string[] = [];
     const warnings: string[] = [];
+    const totals = await totalsWarnings(connection, sqlString(untyped), layout.names);
     for (const name of layout.names) {
-      const { sql, warning } = await typedColumn(connection, sqlString(untyped), name, layout.delimiter);
+      const { sql, warning = totals.get(name) } = await typedColumn(
+        connection,
+        sqlString(untyped),
+        name,
+        layout.delimiter,
+      );
       columns.push(`${sql} AS ${sqlName(name)}`);
       if (warning !== undefined) warnings.push(`${sqlString(WARNING_KEY + name)}: ${sqlString(warning)}`);
     }
