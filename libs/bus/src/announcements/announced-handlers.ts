@@ -40,6 +40,7 @@ function announcedHandler(
     when: recurrence.text,
     ...(nextAtMs !== undefined && { nextAtMs }),
   };
+  const kindAttempts = [...consumer.kindOutcomes].map(([kind, outcomes]) => ({ kind, ...countsOf(outcomes) }));
   return {
     ...health,
     ...(health.reason !== undefined && { reason: reportedText(health.reason) }),
@@ -49,19 +50,26 @@ function announcedHandler(
     settings: definedSettings({ concurrency, order, transactional, table: isTable, ...spec.settings }),
     ...(schedule !== undefined && { schedule }),
     attempts: announcedOutcomes(consumer.outcomes),
+    ...(kindAttempts.length > 0 && { kindAttempts }),
   };
 }
 
 /** Merges the histograms of all outcomes. */
-export function announcedOutcomes({ succeeded, failed }: Outcomes): AnnouncedOutcomes {
-  const all = [succeeded, ...failed.values()];
+export function announcedOutcomes(outcomes: Outcomes): AnnouncedOutcomes {
+  const all = [outcomes.succeeded, ...outcomes.failed.values()];
   const histograms = all.map((durations) => durations.detailedCounts());
   return {
-    succeeded: sum(succeeded.counts),
-    failed: Object.fromEntries([...failed].map(([type, { counts }]) => [type, sum(counts)])),
+    ...countsOf(outcomes),
     boundsMs: DETAILED_BOUNDS_MS,
     counts: histograms[0]!.map((_, bucket) => sum(histograms.map((counts) => counts[bucket]!))),
     sumMs: Math.round(sum(all.map(({ sumMs }) => sumMs)) * 1_000) / 1_000,
+  };
+}
+
+function countsOf({ succeeded, failed }: Outcomes): Pick<AnnouncedOutcomes, 'succeeded' | 'failed'> {
+  return {
+    succeeded: sum(succeeded.counts),
+    failed: Object.fromEntries([...failed].map(([type, { counts }]) => [type, sum(counts)])),
   };
 }
 

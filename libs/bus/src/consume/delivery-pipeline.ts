@@ -33,6 +33,8 @@ import type { Topic } from '../core/contracts/contract.js';
 /** The per-handler settings of a pipeline. */
 export interface PipelineOptions {
   readonly by: HandledBy;
+  /** Empty for the handler of a queue or topic itself. */
+  readonly kindName: string;
   readonly codec: Codec<unknown, never>;
   /** For a subscriber. */
   readonly topic: Topic<unknown, never> | undefined;
@@ -180,10 +182,10 @@ export class DeliveryPipeline {
         return this.#drop(delivery, consumer, 'cancelled', startedMs);
       }
       if (consumer.ignored?.delete(delivery) === true) return consumer.blockers.clear(positionOf(delivery));
-      consumer.outcomes.add(startedMs, message.sentError);
+      consumer.attempted(this.#options.kindName, startedMs, message.sentError);
     } catch (thrown) {
       const reason = caught(thrown);
-      consumer.outcomes.add(startedMs, reason);
+      consumer.attempted(this.#options.kindName, startedMs, reason);
       const outage = outageOf(reason);
       const failure = outage === undefined ? reason : this.#outageRetry(delivery, outage);
       return await this.#failed(delivery, failure, message, consumer, startedMs);

@@ -71,6 +71,8 @@ export class HandlerConsumer implements RegisteredHandler {
   readonly counters: HandlerCounters = { handled: 0, retried: 0, repeated: 0, deadLettered: 0, expired: 0 };
   /** The durations and outcomes of its handler. */
   readonly outcomes: Outcomes;
+  /** The same for each kind of job or event, once one has run. The empty name stands for the messages without a kind. */
+  readonly kindOutcomes = new Map<string, Outcomes>();
   readonly failureLog: FailureLog;
   readonly blockers: Blockers;
   readonly #running = new AbortableMessages(this, (message, reason) => {
@@ -240,6 +242,14 @@ export class HandlerConsumer implements RegisteredHandler {
   /** Calls `listener` when closing starts. */
   onClose(listener: () => void): void {
     this.#closeListeners.push(listener);
+  }
+
+  /** Records the end of an attempt at a job or event, by the handler of `kind`. `reason` is its error. */
+  attempted(kind: string, startedMs: number, reason?: unknown): void {
+    this.outcomes.add(startedMs, reason);
+    if (kind === '' && this.kindOutcomes.size === 0) return;
+    if (!this.kindOutcomes.has(kind)) this.kindOutcomes.set(kind, new Outcomes(this.deps.clock));
+    this.kindOutcomes.get(kind)!.add(startedMs, reason);
   }
 
   /** Records the end of a responder's attempt in the metrics and the journal. `reason` is its error. */

@@ -2,6 +2,7 @@ import { channelsOf, highChannel } from '../core/channels.js';
 import { keepsJobPayloads } from '../core/messages/claims.js';
 import type { Codec } from '../core/contracts/codec.js';
 import { type Contract, isTracked } from '../core/contracts/contract.js';
+import { isEventKind } from '../core/contracts/event-kinds.js';
 import { hasCallers, skippingOthers } from '../core/contracts/mixed-channels.js';
 import { deadLetterSpec } from '../core/dead-letter-channels.js';
 import { lacksFeature } from '../compat/aliases/missing-features.js';
@@ -176,6 +177,7 @@ function createPipeline(
 ): DeliveryPipeline {
   return new DeliveryPipeline(deps, {
     ...shared,
+    kindName: isEventKind(contract) ? contract.kindName : handledKind(contract),
     topic: contract.kind === 'topic' ? contract : undefined,
     codec,
     retry,

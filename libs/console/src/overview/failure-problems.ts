@@ -5,7 +5,8 @@ import { type CatalogEntry, consumerCount } from '../sampling/catalog.js';
 import type { Sample } from '../sampling/sample.js';
 import type { KnownHandler } from '../services/directory.js';
 import type { OutcomeCounts } from '../services/outcomes.js';
-import { HISTORY_MS } from '../services/rate-history.js';
+import { kindSeries } from '../services/process-record.js';
+import { HISTORY_MS, type RateHistory } from '../services/rate-history.js';
 import type { Problem } from './api-types.js';
 import { counted, duration, href, someOf } from './wording.js';
 
@@ -37,38 +38,55 @@ const UNITS: Readonly<Record<AnnouncedHandler['kind'], Unit>> = {
 export function failureProblems(sample: Sample): readonly Problem[] {
   const problems: Problem[] = [];
   const explained = new Set<string>();
-  for (const [series, instances] of groupBy(sample.directory.handlers(), (each) => each.series)) {
-    const { service, handler } = instances[0]!;
-    const unit = UNITS[handler.kind];
-    const finding = inHistory(sample, [series], unit) ?? inInstances(instances, unit);
-    if (finding === undefined) continue;
-    explained.add(handler.channel);
-    const title = `The handler "${handler.name}" of ${service} is failing`;
-    problems.push({ id: `failing ${series}`, kind: 'handler-failing', title, ...finding, action: open(instances[0]!) });
+  for (const instances of groupBy(sample.directory.handlers(), ({ series }) => series).values()) {
+    const found = handlerProblems(sample, instances);
+    if (found.length > 0) explained.add(instances[0]!.handler.channel);
+    problems.push(...found);
   }
   const calls = [...sample.catalog.values()].filter(({ kind, name }) => kind === 'call' && !explained.has(name));
   problems.sort((left, right) => (left.id < right.id ? -1 : 1));
   return [...problems, ...calls.flatMap((call) => callerProblem(sample, call))];
 }
 
+/** Each kind of job or event has its own code, and the successes of the others can hide its failures. */
+function handlerProblems({ directory, takenAtMs }: Sample, instances: readonly KnownHandler[]): readonly Problem[] {
+  const { service, handler, series } = instances[0]!;
+  const unit = UNITS[handler.kind];
+  const problemIn = (history: RateHistory, key: string, suffix = ''): readonly Problem[] => {
+    const finding = inHistory(history, takenAtMs, [key], unit) ?? inInstances(instances, key, unit);
+    if (finding === undefined) return [];
+    const title = `The handler "${handler.name}" of ${service} is failing${suffix}`;
+    return [{ id: `failing ${key}`, kind: 'handler-failing', title, ...finding, action: open(instances[0]!) }];
+  };
+  const overall = problemIn(directory.history, series);
+  if (overall.length > 0) return overall;
+  const kinds = new Set(instances.flatMap((each) => each.handler.kindAttempts ?? []).map(({ kind }) => kind));
+  return [...kinds].flatMap((kind) => {
+    const messages = kind === '' ? 'messages without a kind' : `the kind "${kind}"`;
+    return problemIn(directory.kindHistory, kindSeries(series, kind), ` for ${messages}`);
+  });
+}
+
 /** Only callers see the requests that time out or are shed. A call without responders has a problem of its own. */
 function callerProblem(sample: Sample, call: Readonly<CatalogEntry>): readonly Problem[] {
   const { name, sendSeries } = call;
-  const finding = inHistory(sample, [...sendSeries.keys()], CANCELLABLE_REQUEST);
+  const finding = inHistory(sample.directory.history, sample.takenAtMs, [...sendSeries.keys()], CANCELLABLE_REQUEST);
   if (finding === undefined || consumerCount(call) === 0) return [];
   const title = `The call ${name} is failing`;
   return [{ id: `failing ${name}`, kind: 'call-failing', title, ...finding, action: openCall(name) }];
 }
 
-function inHistory({ directory, takenAtMs }: Sample, series: readonly string[], unit: Unit): Finding | undefined {
-  const since = (windowMs: number): OutcomeCounts => directory.history.since(series, takenAtMs - windowMs);
+function inHistory(history: RateHistory, nowMs: number, series: readonly string[], unit: Unit): Finding | undefined {
+  const since = (windowMs: number): OutcomeCounts => history.since(series, nowMs - windowMs);
   const windowMs = since(WINDOW_MS).total >= WINDOW_ATTEMPTS_MIN ? WINDOW_MS : HISTORY_MS;
   return judge(since(windowMs), unit, `in the last ${duration(windowMs)}`);
 }
 
 /** The successes of other instances, or those just before an incident, can hide failures in the history. */
-function inInstances(instances: readonly KnownHandler[], unit: Unit): Finding | undefined {
-  const findings = instances.flatMap(({ latest, instance }) => judge(latest, unit, `just now in ${instance}`) ?? []);
+function inInstances(instances: readonly KnownHandler[], series: string, unit: Unit): Finding | undefined {
+  const findings = instances.flatMap(
+    ({ latest, instance }) => judge(latest(series), unit, `just now in ${instance}`) ?? [],
+  );
   const [first] = findings;
   if (first === undefined) return undefined;
   return {

@@ -40,8 +40,8 @@ interface Activity {
 export interface KnownHandler extends Activity {
   readonly handler: AnnouncedHandler;
   readonly state: HandlerState;
-  /** The attempts that `rate` is based on. */
-  readonly latest: OutcomeCounts;
+  /** The attempts that `rate` is based on, of its own series or of that of one of its kinds. */
+  readonly latest: (series: string) => OutcomeCounts;
 }
 
 export interface KnownSend extends Activity {
@@ -51,6 +51,8 @@ export interface KnownSend extends Activity {
 /** The processes on the bus, from their announcements. It starts to read on first use and stops with the console. */
 export class ServiceDirectory {
   readonly history = new RateHistory();
+  /** Apart from `history`, so that many kinds cannot displace a handler or a call. */
+  readonly kindHistory = new RateHistory();
   readonly day = new DayHistory();
   readonly #reader: AnnouncementReader;
   /** By instance, the least recently announced first. */
@@ -114,11 +116,12 @@ export class ServiceDirectory {
   handlers(contract?: string): readonly KnownHandler[] {
     return this.#live().flatMap((record) => {
       const { service, instance, handlers } = record.announcement;
+      const latest = (series: string): OutcomeCounts => record.latest(series);
       const wanted = handlers.filter(({ contracts }) => contract === undefined || contracts.includes(contract));
       return wanted.map((handler) => {
         const series = handlerSeries(service, handler);
         const state = handlerState(handler, uptimeMs(record.announcement));
-        return { service, instance, handler, state, series, rate: record.rate(series), latest: record.latest(series) };
+        return { service, instance, handler, state, series, rate: record.rate(series), latest };
       });
     });
   }

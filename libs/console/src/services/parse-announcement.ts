@@ -133,6 +133,16 @@ function handler(value: unknown): AnnouncedHandler {
     settings: settings(fields['settings']),
     ...optional(fields, 'schedule', schedule),
     attempts: outcomes(fields['attempts'], 'attempts'),
+    ...optional(fields, 'kindAttempts', (kinds, field) => list(kinds, field, kindAttempts)),
+  };
+}
+
+function kindAttempts(value: unknown, field: string): NonNullable<AnnouncedHandler['kindAttempts']>[number] {
+  const { kind, succeeded, failed } = object(value, field);
+  return {
+    kind: text(kind, 'kind'),
+    succeeded: number(succeeded, 'succeeded'),
+    failed: record(failed, 'failed', number),
   };
 }
 

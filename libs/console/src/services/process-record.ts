@@ -5,6 +5,7 @@ import type {
   AnnouncedSend,
   Announcement,
 } from '@trunkline/bus/engine';
+import { groupBy } from '@trunkline/kernel';
 import type { DayHistory, Subject } from '../history/day-history.js';
 import type { Rate } from './api-types.js';
 import { type OutcomeCounts, OutcomeSum } from './outcomes.js';
@@ -19,6 +20,13 @@ const RATE_INTERVALS = 3;
 const OFFSET_SAMPLES = 12;
 /** A first announcement within this time of the start is compared with counts of zero. */
 const NEW_PROCESS_MS = 15_000;
+const NO_DURATIONS = { boundsMs: [], counts: [0], sumMs: 0 } as const;
+
+/** A process's totals for one series. */
+interface Reading {
+  readonly series: string;
+  readonly outcomes: AnnouncedOutcomes;
+}
 
 interface Interval {
   readonly durationMs: number;
@@ -27,6 +35,7 @@ interface Interval {
 
 interface Histories {
   readonly history: RateHistory;
+  readonly kindHistory: RateHistory;
   readonly day: DayHistory;
 }
 
@@ -44,6 +53,11 @@ export function sendSeries(service: string, { contract }: Pick<AnnouncedSend, 'c
 
 export function handlerSeries(service: string, { name, group }: Pick<AnnouncedHandler, 'name' | 'group'>): string {
   return JSON.stringify(['handler', service, name, group]);
+}
+
+/** One kind of job or event within the series of its handler. */
+export function kindSeries(series: string, kind: string): string {
+  return JSON.stringify(['kind', series, kind]);
 }
 
 /** What the console knows about one process. */
@@ -120,33 +134,44 @@ export class ProcessRecord {
     previous: Announcement | undefined,
     next: Announcement,
     { durationMs, untilMs }: { readonly durationMs: number; readonly untilMs: number },
-    { history, day }: Histories,
+    { history, kindHistory, day }: Histories,
   ): void {
-    const before = previous === undefined ? undefined : countersOf(previous);
     const counts = new Map<string, OutcomeCounts>();
     const subjects = subjectsOf(next);
-    for (const [series, readings] of countersOf(next)) {
-      const increase = new OutcomeSum();
-      readings.forEach((reading, index) => increase.add(OutcomeSum.between(before?.get(series)?.[index], reading)));
-      const subject = subjects.get(series);
-      if (subject !== undefined) day.addOutcomes(subject, increase, untilMs - durationMs, untilMs);
-      if (increase.total === 0) continue;
-      counts.set(series, { total: increase.total, failed: increase.failed });
-      history.add(series, increase, untilMs - durationMs, untilMs);
-    }
+    const record = (target: RateHistory, read: (announcement: Announcement) => readonly Reading[]): void => {
+      const before = groupBy(previous === undefined ? [] : read(previous), ({ series }) => series);
+      for (const [series, readings] of groupBy(read(next), ({ series }) => series)) {
+        const increase = new OutcomeSum();
+        for (const [index, { outcomes }] of readings.entries())
+          increase.add(OutcomeSum.between(before.get(series)?.[index]?.outcomes, outcomes));
+        const subject = subjects.get(series);
+        if (subject !== undefined) day.addOutcomes(subject, increase, untilMs - durationMs, untilMs);
+        if (increase.total === 0) continue;
+        counts.set(series, { total: increase.total, failed: increase.failed });
+        target.add(series, increase, untilMs - durationMs, untilMs);
+      }
+    };
+    record(history, readingsOf);
+    record(kindHistory, kindReadingsOf);
     // The moment between a start and its first announcement is too short for a rate.
     if (previous !== undefined) this.#intervals = [...this.#intervals, { durationMs, counts }].slice(-RATE_INTERVALS);
   }
 }
 
-function countersOf({ service, sends, handlers }: Announcement): ReadonlyMap<string, readonly AnnouncedOutcomes[]> {
-  const counters = new Map<string, AnnouncedOutcomes[]>();
-  const add = (series: string, outcomes: AnnouncedOutcomes): void => {
-    if (counters.get(series)?.push(outcomes) === undefined) counters.set(series, [outcomes]);
-  };
-  for (const send of sends) add(sendSeries(service, send), send.outcomes);
-  for (const handler of handlers) add(handlerSeries(service, handler), handler.attempts);
-  return counters;
+function readingsOf({ service, sends, handlers }: Announcement): readonly Reading[] {
+  return [
+    ...sends.map((send) => ({ series: sendSeries(service, send), outcomes: send.outcomes })),
+    ...handlers.map((handler) => ({ series: handlerSeries(service, handler), outcomes: handler.attempts })),
+  ];
+}
+
+function kindReadingsOf({ service, handlers }: Announcement): readonly Reading[] {
+  return handlers.flatMap((handler) =>
+    (handler.kindAttempts ?? []).map(({ kind, ...counts }) => ({
+      series: kindSeries(handlerSeries(service, handler), kind),
+      outcomes: { ...counts, ...NO_DURATIONS },
+    })),
+  );
 }
 
 /** What each series measures. Workers measure a queue, callers a call, and responders a streaming call. */

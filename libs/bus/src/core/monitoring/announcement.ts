@@ -73,6 +73,8 @@ export interface AnnouncedHandler extends Omit<HandlerHealth, 'assigned'> {
   /** For a schedule: its recurrence as text, and its next tick in milliseconds since the epoch. */
   readonly schedule?: { readonly name: string; readonly when: string; readonly nextAtMs?: number };
   readonly attempts: AnnouncedOutcomes;
+  /** For handlers of kinds: the attempts of each. The empty name stands for the messages without a kind. */
+  readonly kindAttempts?: readonly ({ readonly kind: string } & Pick<AnnouncedOutcomes, 'succeeded' | 'failed'>)[];
 }
 
 /** The sends of the process to one contract. A request lasts until its reply. */
