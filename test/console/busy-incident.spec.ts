@@ -109,9 +109,12 @@ it('cleans only the failed jobs that the confirmation showed', async () => {
 
 it("cancels one tenant's jobs", async () => {
   isDown = false;
+  const [{ id }] = (await bus.jobs(Syncs).list({ tenant: MARKUP })).jobs;
+  await bus.enqueue(Syncs, 200, { id, tenant: MARKUP, ifExists: 'after' });
   const page = await openConsole(`${PAGE}?tenant=${encodeURIComponent(MARKUP)}`);
   await click(page, 'Cancel all');
   expect(await affected(page)).toContain(`300 × ${MARKUP}`);
+  await page.getByText('This also cancels 1 later job').waitFor();
   await screenshot(page, 'busy-cancel');
   await click(page, 'Cancel jobs');
   await page.getByText('Cancelled 300 jobs').waitFor();

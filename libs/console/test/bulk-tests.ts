@@ -52,6 +52,27 @@ export function unfinishedBulkTests(fixture: OperationsFixture, hasJobStore: boo
       await expect(dryRun('cancel', scope)).rejects.toMatchObject({ status: 400 });
   });
 
+  if (hasJobStore) {
+    it('counts the successors that a cancellation takes with it', async () => {
+      const { app, Jobs, dryRun, enqueue } = setUp(fixture, 'bulk.followed');
+      app.work(Jobs, () => Promise.reject(new Error('down')));
+      for (const id of ['a', 'b', 'alone']) await enqueue(id);
+      for (const id of ['a', 'b', 'alone']) await fixture.job(Jobs.name, id, 'retrying');
+      await enqueue('a', { ifExists: 'after', delayMs: HOUR_MS });
+      await enqueue('b', { ifExists: 'after', tenant: 'acme' });
+      const counted = async (scope: object, action: BulkAction = 'cancel') => {
+        const { jobs, successors, excluded } = await dryRun(action, scope);
+        return { jobs: jobs.length, successors, excluded };
+      };
+      expect(await counted({})).toEqual({ jobs: 3, successors: 2, excluded: 0 });
+      expect(await counted({ ids: ['a', 'alone'] })).toEqual({ jobs: 2, successors: 1, excluded: 0 });
+      expect(await counted({ state: 'delayed' })).toEqual({ jobs: 0, successors: 0, excluded: 2 });
+      expect(await counted({ state: 'retrying' }, 'runNow')).toEqual({ jobs: 3, successors: 0, excluded: 0 });
+      await (await dryRun('cancel', { ids: ['a', 'alone'] })).apply();
+      expect(await app.jobs(Jobs).counts()).toMatchObject({ delayed: 1, retrying: 1 });
+    });
+  }
+
   it('does not cancel a job that has started or was replaced since the dry run', async () => {
     const { app, Jobs, dryRun, enqueue } = setUp(fixture, 'bulk.changed');
     for (const id of ['same', 'replaced']) await enqueue(id, { delayMs: HOUR_MS });

@@ -123,7 +123,7 @@ function useBatches(queue: string, action: BulkAction, jobs: readonly JobTarget[
 }
 
 function DryRun(props: JobDryRun & Pick<BulkDialogProps, 'queue' | 'action'>): ReactNode {
-  const { queue, action, jobs, shares, excluded, hasMore } = props;
+  const { queue, action, jobs, shares, excluded, successors, hasMore } = props;
   const running = shares.state.find(({ name }) => name === 'running')?.count;
   const breakdowns = SHARE_LABELS.filter(([field]) => shares[field].length > 0).map(
     ([field, label]) => [label, <Breakdown key={field} shares={shares[field]} total={jobs.length} />] as const,
@@ -139,7 +139,12 @@ function DryRun(props: JobDryRun & Pick<BulkDialogProps, 'queue' | 'action'>): R
       />
       {running !== undefined && (
         <Notice tone="warning" title={`This includes ${plural(running, 'running job')}`}>
-          Their signals are aborted, and their results are discarded. A job that waits to follow one is cancelled too.
+          Their signals are aborted, and their results are discarded.
+        </Notice>
+      )}
+      {successors > 0 && (
+        <Notice tone="warning" title={`This also cancels ${plural(successors, 'later job')}`}>
+          Each was enqueued with <code>ifExists: 'after'</code>, and waits for one of these jobs to finish.
         </Notice>
       )}
       {action === 'cancel' && shares.set.length > 0 && (

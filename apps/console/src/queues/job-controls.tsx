@@ -48,7 +48,8 @@ export function JobActions({ queue, job: { id, state }, isStored, small, onRemov
     state === 'failed'
       ? 'Its dead letter is discarded, so it can never run again.'
       : 'Its result and output are removed too.';
-  const abort = 'handler’s signal is aborted, its result is discarded, and a job that waits to follow it is cancelled.';
+  const abort = 'handler’s signal is aborted, and its result is discarded.';
+  const successor = isStored ? 'A job that waits to follow it is cancelled too.' : '';
   const effect = state === 'running' ? `Its ${abort}` : `It will not start. If it has started meanwhile, its ${abort}`;
   return (
     <div className="row-actions">
@@ -95,7 +96,7 @@ export function JobActions({ queue, job: { id, state }, isStored, small, onRemov
             title: 'Cancel this job?',
             text: aboutName(
               id,
-              `${effect} A cancelled job cannot be retried. ${state === 'retrying' && !isStored ? BLOCKED_KEY : ''}`,
+              `${effect} ${successor} A cancelled job cannot be retried. ${state === 'retrying' && !isStored ? BLOCKED_KEY : ''}`,
             ),
             label: 'Cancel job',
           }}

@@ -21,6 +21,8 @@ export interface JobDryRun {
   readonly jobs: readonly JobTarget[];
   /** The jobs that were selected or that match, but have no id or are in a state that does not allow the action. */
   readonly excluded: number;
+  /** The further jobs that a cancellation takes with it, because they wait to follow one of `jobs`. */
+  readonly successors: number;
   /** More jobs match than one dry run takes. */
   readonly hasMore: boolean;
   /** The most frequent values among `jobs`. */

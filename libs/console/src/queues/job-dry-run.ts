@@ -2,6 +2,7 @@ import { groupBy } from '@trunkline/kernel';
 import { ErrorPattern, errorGroupId } from '../dead-letters/error-pattern.js';
 import type { JobStateName, JobView } from './api-types.js';
 import type { BulkAction, JobDryRun, JobTarget, Share } from './bulk-api-types.js';
+import type { JobNames } from './job-names.js';
 import type { JobSelector, QueueBackend } from './queue-backend.js';
 
 const JOBS_MAX = 50_000;
@@ -26,17 +27,39 @@ export async function dryRunOfFilter(
   }
   const hasMore = found.splice(JOBS_MAX).length > 0;
   const jobs = found.filter(({ id }) => id !== '');
-  return { ...describe(jobs, action), excluded: found.length - jobs.length, hasMore };
+  const successors = await cancelledWith(backend, action, jobs, signal);
+  const alsoFound = states.includes('delayed') ? successors.filter((job) => matchesNames(job, filter)).length : 0;
+  const excluded = Math.max(0, found.length - jobs.length - alsoFound);
+  return { ...describe(jobs, action), excluded, successors: successors.length, hasMore };
 }
 
 export async function dryRunOfIds(
   backend: QueueBackend,
   action: BulkAction,
   ids: readonly string[],
+  signal: AbortSignal,
 ): Promise<JobDryRun> {
   const [distinct, states] = [[...new Set(ids)], statesFor(action, backend)];
   const jobs = (await backend.statuses(distinct)).filter(({ state }) => states.includes(state));
-  return { ...describe(jobs, action), excluded: distinct.length - jobs.length, hasMore: false };
+  const { length: successors } = await cancelledWith(backend, action, jobs, signal);
+  return { ...describe(jobs, action), excluded: distinct.length - jobs.length, successors, hasMore: false };
+}
+
+/** A job that was enqueued with `ifExists: 'after'` is cancelled with the started job that it follows. */
+async function cancelledWith(
+  backend: QueueBackend,
+  action: BulkAction,
+  jobs: readonly JobView[],
+  signal: AbortSignal,
+): Promise<readonly JobView[]> {
+  if (action !== 'cancel') return [];
+  return await backend.successors(new Set(jobs.filter(({ attempt }) => attempt > 0).map(({ id }) => id)), signal);
+}
+
+function matchesNames(job: JobView, names: JobNames): boolean {
+  return (['kind', 'tenant', 'set'] as const).every(
+    (field) => names[field] === undefined || names[field] === job[field],
+  );
 }
 
 /** The targets that the dry run still describes. A run that has started since then is not one of them. */

@@ -52,6 +52,11 @@ export class LogBackend implements QueueBackend {
     return (await this.inspectors.of(this.name)).inOrder((id) => wanted.has(id));
   }
 
+  /** This store does not support `ifExists: 'after'`. */
+  successors(): Promise<readonly JobView[]> {
+    return Promise.resolve([]);
+  }
+
   async job(id: string): Promise<FoundJob | undefined> {
     const inspector = await this.inspectors.of(this.name);
     const job = inspector.job(id);

@@ -48,6 +48,8 @@ export interface QueueBackend {
   pages(selector: JobSelector): AsyncIterable<readonly JobView[]>;
   /** Those of these jobs that exist, oldest first. */
   statuses(ids: readonly string[]): Promise<readonly JobView[]>;
+  /** The jobs that wait for a started job with one of these ids to finish, each under that id. */
+  successors(ids: ReadonlySet<string>, signal: AbortSignal): Promise<readonly JobView[]>;
   job(id: string): Promise<FoundJob | undefined>;
   /** The encoded result of a completed job, if it has one. */
   result(id: string, signal: AbortSignal): Promise<Pick<Delivery, 'value' | 'headers'> | undefined>;

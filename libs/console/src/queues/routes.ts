@@ -95,7 +95,7 @@ export function queueActionRoutes(actions: QueueActions, jobs: JobActions, queue
     action('jobs/retry-all', true, (name, body) => jobs.retryAll(name, jobFilterIn(body))),
     action('jobs/dry-run', false, async (name, body, signal) => {
       const [change, backend] = [body.choice('action', BULK_ACTIONS), await queues.trackedBackend(name)];
-      if (body.has('ids')) return await dryRunOfIds(backend, change, body.texts('ids', SELECTED_MAX));
+      if (body.has('ids')) return await dryRunOfIds(backend, change, body.texts('ids', SELECTED_MAX), signal);
       const states = body.optionalChoices('state', JOB_STATES) ?? JOB_STATES;
       return await dryRunOfFilter(backend, change, { ...jobFilterIn(body), states }, signal);
     }),

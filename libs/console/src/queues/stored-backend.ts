@@ -30,6 +30,7 @@ import type {
 import { BYTES_MAX, LISTED_MAX, type QueueMessages, jobIdOf } from './queue-messages.js';
 
 const RECORDS_PER_STEP = 10;
+const SEARCHED_DELAYED_MAX = 50_000;
 
 /** A queue or a schedule of the engine's job store. Each operation is a few requests. */
 export class StoredBackend implements QueueBackend {
@@ -102,6 +103,29 @@ export class StoredBackend implements QueueBackend {
     const found = await Promise.all(ids.map((id) => this.entry.stored.lookup(id)));
     const jobs = found.filter((job) => job !== undefined);
     return jobs.sort((a, b) => a.offset - b.offset).map(storedJobStatus);
+  }
+
+  /** A successor has neither an id nor a due time in the store, so only its record shows which job it follows. */
+  async successors(ids: ReadonlySet<string>, signal: AbortSignal): Promise<readonly JobView[]> {
+    const { stored } = this.entry;
+    const query = { order: 'newest', state: 'delayed', limit: JOB_LIMITS.pageSizeMax } as const;
+    const found: JobView[] = [];
+    let after: number | undefined;
+    for (let searched = 0; searched < SEARCHED_DELAYED_MAX && found.length < ids.size; searched += query.limit) {
+      const { jobs, hasMore } = await stored.list({ ...query, after });
+      const parked = jobs.filter(({ id, dueAtMs }) => id === undefined && dueAtMs === 0);
+      while (parked.length > 0) {
+        signal.throwIfAborted();
+        const reads = parked.splice(0, RECORDS_PER_STEP).map(async (job) => {
+          const record = await stored.record(job.offset);
+          return storedJobStatus({ ...job, id: record && jobIdOf(record) });
+        });
+        found.push(...(await Promise.all(reads)).filter(({ id }) => ids.has(id)));
+      }
+      if (!hasMore) break;
+      after = jobs.at(-1)?.offset;
+    }
+    return found;
   }
 
   async job(id: string): Promise<FoundJob | undefined> {

@@ -23,7 +23,7 @@ type Reasons = Generator<WaitReason, void, undefined>;
 
 const UNKNOWN: WaitReason = {
   code: 'unknown',
-  text: 'No pause or limit is known to hold it. Earlier jobs, such as one with the same key, may go first.',
+  text: 'No pause or limit is known to hold it. It may wait for an earlier job with the same key, or for a run that it has replaced.',
 };
 
 /** Why a delayed, waiting or retrying job has not started. It names only causes that the facts show. */
