@@ -35,7 +35,7 @@ import { subscribeToJobs } from './worker/job-subscription.js';
 import { LeaseTracker, SlowedTenants } from './worker/lease-tracker.js';
 import { RemovedSchedules } from './schedules/removed-schedules.js';
 import { SentSuccessors } from './sent-successors.js';
-import { UnreadJobs } from './unread-jobs.js';
+import { UnreadJobs } from '../unread-jobs.js';
 import { StoreClock } from './store-clock.js';
 import { StoredJobOperations } from './stored-job.js';
 import { DeclaredSchedule } from './schedules/declared-schedule.js';

@@ -23,7 +23,7 @@ import type { SendBatcher } from '../../send/send-batcher.js';
 import { correctJob } from './corrected-job.js';
 import type { SentSuccessors } from './sent-successors.js';
 import { decodeResult } from './stored-result.js';
-import type { UnreadJobs } from './unread-jobs.js';
+import type { UnreadJobs } from '../unread-jobs.js';
 
 interface StoredJobDependencies extends CorrectionDependencies {
   readonly batcher: SendBatcher;
@@ -109,7 +109,7 @@ export class StoredJobOperations implements JobOperations {
       this.#watchToEnd({ offset: AWAITED_OFFSET, outputs: 0 }, signal);
     if (dropsFinishedJobs(this.queue)) return watch();
     const finishing = this.deps.stored.finished(this.id, signal);
-    return this.deps.unread.has(this.id) ? finishing.then((job) => job ?? watch()) : finishing;
+    return this.deps.unread.get(this.id) === undefined ? finishing : finishing.then((job) => job ?? watch());
   }
 
   async #finishedAfter(predecessor: StoredJob | undefined, signal: AbortSignal): Promise<StoredJob | undefined> {

@@ -3,6 +3,7 @@ import { Reject, json, queue } from '@trunkline/bus';
 import { silentLogger } from '@trunkline/kernel';
 import { until } from '../../until.js';
 import { type Kit, WAIT_MS } from '../kit.js';
+import { logBasedBus } from './job-kinds.js';
 import { started } from './tracked-jobs.js';
 
 /** What stays known of finished jobs while their queue's retention drops them. */
@@ -36,6 +37,23 @@ function describeResults(kit: Kit): void {
       ...payloads.slice(1).map((job) => (hasCodec ? job : undefined)),
     ]);
     await expect(bus.job(jobs, 'unknown').result()).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' });
+  });
+
+  it('reach the sender of jobs that the log-based store has dropped, before and after its first read', async () => {
+    const options = { tracked: true, keepFinishedCount: 1, result: json<string>() } as const;
+    const jobs = queue(kit.name('jobs'), json<string>(), options);
+    const [worker, sender] = [await logBasedBus(kit), await logBasedBus(kit)];
+    await worker.work(jobs, (job) => (job === 'bad' ? Promise.reject(new Reject('no')) : job)).ready();
+    for (const round of ['first', 'second']) {
+      const payloads = ['bad', round.repeat(100), round, 'last'];
+      const handles = payloads.map((_, at) => sender.job(jobs, `job-${at}`));
+      await Promise.all(payloads.map((job, at) => sender.enqueue(jobs, job, { id: `job-${at}` })));
+      await sender.enqueue(jobs, 'marker', { id: round });
+      const kept = async () => (await worker.jobs(jobs).list()).jobs.map(({ state }) => state).join();
+      await until('they are dropped', async () => (await kept()) === 'completed', WAIT_MS);
+      const results = handles.map((job) => job.result().catch(({ code }: { code: string }) => code));
+      expect(await Promise.all(results)).toEqual(['JOB_FAILED', ...payloads.slice(1)]);
+    }
   });
 }
 

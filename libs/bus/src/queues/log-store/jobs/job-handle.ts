@@ -70,7 +70,8 @@ export class LoggedJob implements JobOperations {
   }
 
   remove(): Promise<boolean> {
-    const { order, failures, queue } = this.#deps;
+    const { order, failures, queue, reader } = this.#deps;
+    reader.unread.delete(this.id);
     const apply = async (): Promise<boolean> => {
       const entry = await this.#entry();
       return entry !== undefined && isFinished(entry) && (await removeJob(this.#deps, this.id, entry));
@@ -97,12 +98,14 @@ export class LoggedJob implements JobOperations {
 
   async #finished(signal: AbortSignal): Promise<JobEntry> {
     const { reader } = this.#deps;
+    const unread = reader.unread.get(this.id);
     await reader.commit();
     signal.throwIfAborted();
     return await new Promise((resolve, reject) => {
-      const listener: JobListener = (entry = reader.table.get(this.id)) => {
+      const listener: JobListener = (entry = reader.table.get(this.id) ?? unread?.outcome) => {
         if (entry !== undefined && !isFinished(entry)) return;
         reader.unlisten(this.id, listener);
+        reader.unread.delete(this.id);
         if (entry === undefined) reject(this.#notFound());
         else resolve(entry);
       };

@@ -3,8 +3,9 @@ import type { Delivery, Subscription } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
 import { errorMessage } from '../../../core/errors/thrown-value.js';
 import { readHistory } from '../../../engine-kit/read-history.js';
+import { UnreadJobs } from '../../unread-jobs.js';
 import { AttachmentReader } from './attachment-reader.js';
-import type { JobEntry, JobTable } from './job-table.js';
+import { type JobEntry, type JobTable, isFinished } from './job-table.js';
 import { KEY_PREFIX, type Operation } from './operations.js';
 import { Replica } from './replica.js';
 import { Snapshots } from './snapshots.js';
@@ -30,6 +31,7 @@ interface ReadBack {
 
 /** Follows the state log of one queue. It starts when it is first needed. */
 export class StateReader {
+  readonly unread: UnreadJobs<JobEntry>;
   #replica = new Replica();
   readonly #snapshots: Snapshots;
   readonly #attachments: AttachmentReader;
@@ -53,6 +55,7 @@ export class StateReader {
     private readonly deps: StateDependencies,
     private readonly writer: StateWriter,
   ) {
+    this.unread = new UnreadJobs(deps.clock);
     this.#snapshots = new Snapshots(deps, writer);
     this.#attachments = new AttachmentReader(deps, writer.channel);
     this.#snapshotJitter = 1 + deps.random.below(100) / 200;
@@ -256,6 +259,7 @@ export class StateReader {
       const replica = marker === undefined ? new Replica() : await this.#snapshots.read(marker, signal);
       let hasGaps = replica === undefined;
       if (replica !== undefined) {
+        replica.table.onSettled = this.#keepIfUnread;
         const since = { offset: replica.position + 1 };
         for await (const record of readHistory(this.deps, this.writer.channel, { since, catchUp: true }, signal)) {
           hasGaps ||= record.offset !== replica.position + 1;
@@ -277,7 +281,10 @@ export class StateReader {
       waiting.length = 0;
       marker = newest;
     }
-    this.table.onSettled = (id, entry) => this.#listeners.get(id)?.forEach((listener) => listener(entry));
+    this.table.onSettled = (id, entry) => {
+      this.#keepIfUnread(id, entry);
+      this.#listeners.get(id)?.forEach((listener) => listener(entry));
+    };
     for (const resolve of waiting) resolve();
     for (const key of pendingBefore) {
       const detail = `${this.writer.channel}: the state was reloaded during a write, so its outcome is unknown`;
@@ -285,6 +292,10 @@ export class StateReader {
     }
     this.#notifyAll();
   }
+
+  readonly #keepIfUnread = (id: string, entry: JobEntry): void => {
+    if (isFinished(entry)) this.unread.finished(id, entry);
+  };
 
   #notifyAll(): void {
     for (const listeners of this.#listeners.values()) for (const listener of listeners) listener(undefined);

@@ -8,7 +8,9 @@ import { needsJobStore } from '../../../core/contracts/job-kinds.js';
 import type { TrackedEnqueueOptions } from '../../../core/options/send-options.js';
 import { type Correction, payloadCorrection } from '../../job-correction.js';
 import { filterField, listedStates, purgedStates } from '../../job-filters.js';
+import { dropsJobsSoon } from '../../job-retention.js';
 import type { HandledKinds, JobOperations, JobsOperations } from '../../queue-backend.js';
+import type { PreparedMessage } from '../../../send/message-builder.js';
 import type { PayloadEncoder } from '../../../send/payload-encoder.js';
 import { type Sender, transactionOf } from '../../../send/sender.js';
 import { CallOrder } from '../../call-order.js';
@@ -47,13 +49,18 @@ export class TrackedQueues {
   constructor(private readonly deps: TrackingDependencies) {}
 
   enqueue(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
-    const { sender, order } = this.#stateOf(queue);
+    const { sender, order, reader } = this.#stateOf(queue);
     const { ifExists = 'skip' } = options;
     if (ifExists === 'after') throw needsJobStore(queue.name, `ifExists: 'after'`);
     const transaction = transactionOf(options);
+    const send = (id: string, prepared: PreparedMessage): ReturnType<JobSender['send']> => {
+      if (!dropsJobsSoon(queue)) return sender.send(id, ifExists, prepared, transaction);
+      reader.unread.add(id); // The job can finish before its send is confirmed.
+      return sender.send(id, ifExists, prepared, transaction).finally(() => reader.unread.sent(id));
+    };
     return order.enqueue(options, this.deps.uniqueId, (withId, inOrder) =>
       this.deps.sender.send(queue, payload, withId, (prepared) =>
-        inOrder(() => sender.send(withId.id, ifExists, prepared, transaction), prepared.message.value?.byteLength),
+        inOrder(() => send(withId.id, prepared), prepared.message.value?.byteLength),
       ),
     );
   }
