@@ -170,10 +170,10 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     await this.#requireRunning().context.channels.ensure(channels);
   }
 
-  publish(messages: readonly OutgoingMessage[]): Promise<void> {
+  publish(messages: readonly OutgoingMessage[], onStored?: (index: number) => void): Promise<void> {
     const running = this.#running;
     if (running === undefined) return Promise.reject(this.#notRunning());
-    return (messages[0]?.isBestEffort === true ? running.bestEffort : running.publisher).publish(messages);
+    return (messages[0]?.isBestEffort === true ? running.bestEffort : running.publisher).publish(messages, onStored);
   }
 
   async subscribe(options: SubscriptionOptions, deliver: Deliver): Promise<Subscription> {

@@ -14,7 +14,7 @@ import { APPEND_JOBS, APPEND_JOBS_TO_RESERVE } from './jobs/scripts.js';
 const ADMISSIONS: Readonly<Record<string, JobAdmission>> = { a: 'added', t: 'taken', f: 'full', u: 'unknown' };
 
 /** The limits of a batch. A larger message is sent in a batch of its own. */
-const MAX_BATCH_MESSAGES = 500;
+export const MAX_BATCH_MESSAGES = 500;
 const MAX_BATCH_BYTES = 1_048_576;
 const MAX_BATCH_ARGUMENTS = 50_000;
 /** Batches up to this size are sent inside the pub/sub notification, so consumers need no separate read. */

@@ -13,7 +13,7 @@ import type { ChannelConfig } from './channels.js';
 import { CURRENT_MARK } from './connection/release-mark.js';
 import { FIXED_FIELDS, fieldsOf } from './delivery.js';
 import type { Evictor } from './evictor.js';
-import { PartitionWriter, type PendingMessage } from './partition-writer.js';
+import { MAX_BATCH_MESSAGES, PartitionWriter, type PendingMessage } from './partition-writer.js';
 import type { RedisContext } from './context.js';
 import { partitionOfKey } from './partitioning.js';
 
@@ -58,9 +58,10 @@ export class Publisher {
     return [...this.#writers.values()].flat().find(({ whyFull }) => whyFull !== undefined)?.whyFull;
   }
 
-  publish(messages: readonly OutgoingMessage[]): Promise<void> {
+  publish(messages: readonly OutgoingMessage[], onStored?: (index: number) => void): Promise<void> {
     if (this.#isClosed) return Promise.reject(new TrunklineError('CLOSED', 'the engine is closed'));
-    const call = new PublishCall(messages.length);
+    // Workers start on a burst while it is being written, so its first senders must not wait for the last message.
+    const call = new PublishCall(messages.length, messages.length > MAX_BATCH_MESSAGES ? onStored : undefined);
     const group = messages.length <= MAX_UNSPLIT_MESSAGES ? call : undefined;
     for (const [index, message] of messages.entries()) this.#route({ message, call, index, group });
     return call.settled;
