@@ -47,8 +47,8 @@ function describeResults(kit: Kit): void {
     for (const round of ['first', 'second']) {
       const payloads = ['bad', round.repeat(100), round, 'last'];
       const handles = payloads.map((_, at) => sender.job(jobs, `job-${at}`));
-      await Promise.all(payloads.map((job, at) => sender.enqueue(jobs, job, { id: `job-${at}` })));
-      await sender.enqueue(jobs, 'marker', { id: round });
+      await Promise.all(payloads.map((job, at) => sender.enqueue(jobs, job, { id: `job-${at}`, key: 'one' })));
+      await sender.enqueue(jobs, 'marker', { id: round, key: 'one' });
       const kept = async () => (await worker.jobs(jobs).list()).jobs.map(({ state }) => state).join();
       await until('they are dropped', async () => (await kept()) === 'completed', WAIT_MS);
       const results = handles.map((job) => job.result().catch(({ code }: { code: string }) => code));
