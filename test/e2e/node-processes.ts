@@ -59,10 +59,15 @@ export class NodeProcesses {
   }
 
   /** Starts a Trunkline broker on a port of 127.0.0.1. Rejects with its output unless it becomes ready. */
-  async startBroker(id: number, port: number, settings: Settings, program = BROKER_BIN): Promise<NodeProcess> {
+  startBroker(id: number, port: number, settings: Settings, program = BROKER_BIN): Promise<NodeProcess> {
     const set = Object.entries({ 'http.listener': 'off', ...settings }).flatMap((pair) => ['--set', pair.join('=')]);
     const location = [`--listeners=PLAINTEXT://127.0.0.1:${port}`, `--data-dir=${this.dataDir(id)}`];
-    const node = this.spawn(id, [process.execPath, program, 'start', ...location, ...set]);
+    return this.startBrokerWith(id, ['start', ...location, ...set], program);
+  }
+
+  /** Like `startBroker`, but the caller gives all arguments, such as a properties file with other listeners. */
+  async startBrokerWith(id: number, args: readonly string[], program = BROKER_BIN): Promise<NodeProcess> {
+    const node = this.spawn(id, [process.execPath, program, ...args]);
     const failure = await whyNotReady(node);
     if (failure !== undefined) {
       node.child.kill('SIGKILL');

@@ -1,42 +1,43 @@
 import { spawnSync } from 'node:child_process';
 import { cpSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { KafkaClient } from '@trunkline/client';
 import { WriteTxnMarkers, errorName } from '@trunkline/protocol';
-import { type TestProcess, freePorts, startBrokerProcess, until } from '@trunkline/testing';
+import { freePorts, until } from '@trunkline/testing';
 import { nodePorts } from '../../conformance/client/brokers.js';
-import { type Connection, afterTest, connect, scratch } from '../backup/fixture.js';
+import { type Connection, afterTest, connect } from '../backup/fixture.js';
 import { CommandLine } from '../command.js';
+import { BROKER_BIN, NodeProcesses, votersOf } from '../node-processes.js';
 import { RecoveryApp } from '../recovery-app.js';
 
 const IDS = [1, 2, 3];
 const WAIT_MS = 60_000;
 
 function brokerCommand(...args: string[]) {
-  const { status, stdout, stderr } = spawnSync(process.execPath, ['apps/broker/bin/trunkline-broker.js', ...args]);
+  const { status, stdout, stderr } = spawnSync(process.execPath, [BROKER_BIN, ...args]);
   return { status, output: `${String(stdout)}${String(stderr)}` };
+}
+
+function createNodes(): NodeProcesses {
+  const nodes = new NodeProcesses();
+  afterTest(() => nodes.close());
+  return nodes;
 }
 
 /** Three nodes with the topic `orders` on all of them, and the topic `single` only on node 3. */
 async function startCluster() {
-  const path = scratch();
+  const nodes = createNodes();
+  const path = (name: string) => join(nodes.dir, name);
   const base = await freePorts(6);
   const [first, second] = [IDS.map((id) => base + id - 1), IDS.map((id) => base + id + 2)];
-  const start = async (id: number, ports: number[], dir = `node-${id}`): Promise<TestProcess> => {
-    const node = await startBrokerProcess(ports[id - 1]!, path(dir), {
-      'node.id': String(id),
-      'controller.quorum.voters': IDS.map((each) => `${each}@127.0.0.1:${ports[each - 1]}`).join(),
-      'http.listener': 'off',
+  const start = (id: number, ports: number[], launcher = nodes) =>
+    launcher.startBroker(id, ports[id - 1]!, {
+      'node.id': id,
+      'controller.quorum.voters': votersOf(IDS, (voter) => `127.0.0.1:${ports[voter - 1]}`),
     });
-    afterTest(() => node.kill());
-    return node;
-  };
-  const format = (id: number, dir: string, clusterId: string, ...more: string[]) =>
-    expect(
-      brokerCommand('format', '--data-dir', path(dir), '--cluster-id', clusterId, '--node-id', `${id}`, ...more),
-    ).toMatchObject({ status: 0 });
-  for (const id of IDS) format(id, `node-${id}`, 'original');
-  const nodes = await Promise.all(IDS.map((id) => start(id, first)));
+  for (const id of IDS) nodes.formatBroker(id, 'original');
+  await Promise.all(IDS.map((id) => start(id, first)));
   const live = connect(`127.0.0.1:${first[0]}`);
   await until('all brokers are up', async () => (await live.admin.cluster.describe()).brokers.length === 3, WAIT_MS);
   await live.create('orders', { 'min.insync.replicas': '2' }, [2, 1, 3]);
@@ -46,7 +47,7 @@ async function startCluster() {
   const app = new RecoveryApp();
   afterTest(() => app.close());
   await app.workBefore(`127.0.0.1:${first[0]}`);
-  return { path, first, second, start, format, nodes, live, app };
+  return { path, first, second, start, nodes, live, app };
 }
 
 function eventually(connection: Connection, topic: string, expected: string[]) {
@@ -63,7 +64,7 @@ it.each(['new', 'swapped'])(
   'starts after all voters have moved to %s addresses',
   async (kind) => {
     const { first, second, start, nodes, app } = await startCluster();
-    await Promise.all(nodes.map((node) => node.stop()));
+    await Promise.all(IDS.map((id) => nodes.stop(id)));
     const ports = kind === 'new' ? second : [...first.slice(1), first[0]!];
     await Promise.all(IDS.map((id) => start(id, ports)));
 
@@ -76,7 +77,7 @@ it.each(['new', 'swapped'])(
 );
 
 it('rebuilds the quorum from one node that was killed under load, and keeps the former nodes out', async () => {
-  const { path, first, second, start, format, nodes, live, app } = await startCluster();
+  const { path, first, second, start, nodes, live, app } = await startCluster();
   const cli = new CommandLine(() => ({ TRUNKLINE_BROKERS: `127.0.0.1:${first[0]}` }));
   await cli.values('backup', 'create', path('backups'));
   const sent = ['a'];
@@ -87,10 +88,10 @@ it('rebuilds the quorum from one node that was killed under load, and keeps the 
   await until('the load is running', () => sent.length > 100, WAIT_MS);
   expect(brokerCommand('recover-quorum', path('node-1'), '--yes').output).toContain('is in use');
   const acknowledged = [...sent];
-  await nodes[0]!.kill();
+  await nodes.kill(1);
   await until('the others continue', () => sent.length > acknowledged.length + 20, WAIT_MS);
   await live.client.close({ timeoutMs: 0 }).catch(() => {});
-  await Promise.all(nodes.map((node) => node.stop()));
+  await Promise.all(IDS.map((id) => nodes.stop(id)));
 
   const identity = () => readFileSync(path('node-1/meta.properties'), 'utf8');
   const before = identity();
@@ -102,15 +103,16 @@ it('rebuilds the quorum from one node that was killed under load, and keeps the 
   await expect(start(1, first)).rejects.toThrow('was interrupted');
   const clusterId = rebuild(path('node-1'));
 
-  const former = await Promise.all([2, 3].map((id) => start(id, first)));
+  await Promise.all([2, 3].map((id) => start(id, first)));
   const split = connect(`127.0.0.1:${first[1]}`);
   await split.create('split', {}, [2]);
   await split.send('orders', 'from the former cluster');
   // The survivor keeps its address, so the former nodes reach it.
   const ports = [first[0]!, second[1]!, second[2]!];
   await start(1, ports);
-  format(2, 'new-2', clusterId, '--join');
-  await start(2, ports, 'new-2');
+  const replacement = createNodes();
+  replacement.formatBroker(2, clusterId, BROKER_BIN, ['--join']);
+  await start(2, ports, replacement);
   const rebuilt = connect(`127.0.0.1:${ports[0]}`);
   await rebuilt.send('orders', 'rebuilt');
   const values = await rebuilt.values('orders');
@@ -119,7 +121,7 @@ it('rebuilds the quorum from one node that was killed under load, and keeps the 
   expect((await rebuilt.admin.topics.list()).map(({ name }) => name)).not.toContain('split');
   expect(await abortAs('node-2@original', ports[0]!)).toBe('INCONSISTENT_CLUSTER_ID');
 
-  await Promise.all(former.map((node) => node.kill()));
+  await Promise.all([2, 3].map((id) => nodes.kill(id)));
   expect(brokerCommand('recover-quorum', path('node-3'), '--join', clusterId, '--yes')).toMatchObject({ status: 0 });
   await start(3, ports);
   await eventually(rebuilt, 'single', ['only']);
@@ -141,9 +143,9 @@ it('serves from a lone survivor whose topics are older than the offsets of its g
   const { path, first, start, nodes, live, app } = await startCluster();
   const brokers = `127.0.0.1:${first[0]}`;
   const orders = { topic: 'orders', partition: 0 };
-  await nodes[0]!.stop();
+  await nodes.stop(1);
   cpSync(path('node-1'), path('earlier'), { recursive: true });
-  nodes[0] = await start(1, first);
+  await start(1, first);
   const cli = new CommandLine(() => ({ TRUNKLINE_BROKERS: brokers }));
   await until(
     'node 1 has caught up',
@@ -157,7 +159,7 @@ it('serves from a lone survivor whose topics are older than the offsets of its g
   await live.send('orders', 'lost');
   (await live.admin.groups.alterOffsets('no-epoch', [{ ...orders, offset: 2 }])).check();
   await live.client.close({ timeoutMs: 100 });
-  await Promise.all(nodes.map((node) => node.kill()));
+  await Promise.all(IDS.map((id) => nodes.kill(id)));
   for (const name of readdirSync(path('earlier')).filter((each) => /^(app\.|orders-)/.test(each))) {
     rmSync(path(`node-1/${name}`), { recursive: true });
     cpSync(path(`earlier/${name}`), path(`node-1/${name}`), { recursive: true });
@@ -178,12 +180,12 @@ it('serves from a lone survivor whose topics are older than the offsets of its g
 
 it('rejects a rebuild while the other voters are running, and moves all survivors into a separate cluster', async () => {
   const { path, second, start, nodes, app } = await startCluster();
-  await nodes[0]!.stop();
+  await nodes.stop(1);
   expect(brokerCommand('recover-quorum', path('node-1'), '--yes')).toMatchObject({
     status: 1,
     output: expect.stringContaining('the quorum is not lost'),
   });
-  await Promise.all(nodes.map((node) => node.stop()));
+  await Promise.all(IDS.map((id) => nodes.stop(id)));
   expect(brokerCommand('recover-quorum', path('node-1'), '--survivors', '9').output).toContain(
     'node 9 is not a broker',
   );

@@ -1,17 +1,13 @@
 // Follows the runbooks in docs/security.md, with real processes and a transactional load.
-import { mkdtempSync, rmSync } from 'node:fs';
 import net from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
 import { KafkaClient } from '@trunkline/client';
 import { TlsNetwork } from '@trunkline/platform';
-import { TestAuthority, type TestProcess, freePort, startProcess, until } from '@trunkline/testing';
+import { TestAuthority, freePort, until } from '@trunkline/testing';
 import { nodePorts } from '../../conformance/client/brokers.js';
+import { NodeProcesses, votersOf } from '../../e2e/node-processes.js';
 import { SCRAM_MODULE, scratchFiles } from '../authentication-fixture.js';
-import { run } from './client-process.js';
 
-const PROGRAM = 'apps/broker/bin/trunkline-broker.js';
 const TOPIC = 'load';
 const file = scratchFiles();
 const authority = new TestAuthority();
@@ -39,16 +35,12 @@ afterEach(async () => {
   for (const cleanUp of cleanUps.splice(0).toReversed()) await cleanUp();
 });
 
-class Cluster {
+class Cluster extends NodeProcesses {
   readonly ports = new Map<string, number>();
-  readonly #root = mkdtempSync(join(tmpdir(), 'trunkline-rolling-'));
-  readonly #nodes = new Map<number, TestProcess>();
 
   constructor(readonly ids: readonly number[]) {
-    cleanUps.push(async () => {
-      await this.killAll();
-      rmSync(this.#root, { recursive: true, force: true });
-    });
+    super();
+    cleanUps.push(() => this.close());
   }
 
   async format(...flags: string[]): Promise<void> {
@@ -60,46 +52,43 @@ class Cluster {
           await until('a new port', () => freePort().then((port) => !taken.includes(port) && port)),
         );
       }
-      const identity = ['--data-dir', join(this.#root, `${id}`), '--cluster-id', 'rolling', '--node-id', `${id}`];
-      await run(process.execPath, [PROGRAM, 'format', ...identity, ...flags]);
+      this.formatBroker(id, 'rolling', undefined, flags);
     }
   }
 
   async killAll(): Promise<void> {
-    await Promise.all([...this.#nodes.values()].map((node) => node.kill()));
+    await Promise.all(this.ids.map((id) => this.kill(id)));
   }
 
   address(name: string, id: number): string {
     return `127.0.0.1:${this.ports.get(`${name}${id}`)}`;
   }
 
-  async stop(id: number): Promise<void> {
-    expect((await this.#nodes.get(id)?.stop()) ?? 0).toBe(0);
-    this.#nodes.delete(id);
-  }
-
-  logOf(id: number): string {
-    return this.#nodes.get(id)?.lines.join('\n') ?? '';
+  /** Fails if the node has exited by itself, or does not stop gracefully. */
+  override async stop(id: number): Promise<void> {
+    if (!this.running.has(id) && !this.isAlive(id)) return;
+    await super.stop(id);
+    expect(await this.process(id).ended).toBe(0);
   }
 
   async restart(id: number, { listeners, interBroker, controllers, settings: own }: Step): Promise<void> {
     await this.stop(id);
     const settings = {
       'node.id': id,
-      'log.dirs': join(this.#root, `${id}`),
+      'log.dirs': this.dataDir(id),
       'http.listener': 'off',
       listeners: listeners.map((name) => `${name}://${this.address(name, id)}`),
       'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURE:SASL_SSL,QUORUM:SSL',
       'inter.broker.listener.name': interBroker,
       'controller.listener.names': controllers,
-      'controller.quorum.voters': this.ids.map((voter) => `${voter}@${this.address(controllers[0]!, voter)}`),
+      'controller.quorum.voters': votersOf(this.ids, (voter) => this.address(controllers[0]!, voter)),
       'transaction.state.log.num.partitions': 3,
       'transaction.state.log.replication.factor': this.ids.length,
       ...(listeners.includes('SECURE') && SECURITY),
       ...own,
     };
     const lines = Object.entries(settings).map(([name, value]) => `${name}=${String(value)}\n`);
-    await startProcess(PROGRAM, [file(`${id}.properties`, lines.join(''))], {}, (node) => this.#nodes.set(id, node));
+    await this.startBrokerWith(id, [file(`${id}.properties`, lines.join(''))]);
   }
 
   client(name: string, password = 'app-secret'): KafkaClient {
@@ -111,10 +100,6 @@ class Cluster {
         : new KafkaClient({ bootstrap }, nodePorts());
     cleanUps.push(() => client.close());
     return client;
-  }
-
-  get log(): string {
-    return [...this.#nodes.values()].flatMap(({ lines }) => lines).join('\n');
   }
 }
 
@@ -225,7 +210,7 @@ it.each([
       net.connect(cluster.ports.get('PLAINTEXT1')!, '127.0.0.1').on('error', resolve),
     );
     expect(refused).toMatchObject({ code: 'ECONNREFUSED' });
-    expect(cluster.log).not.toContain('-secret');
+    expect(cluster.ids.map((id) => cluster.log(id, Infinity)).join('\n')).not.toContain('-secret');
   },
   400_000,
 );
@@ -280,7 +265,10 @@ it('lets a node rejoin after the password of the nodes was changed in place', as
   await setPassword('node', 'changed');
   await cluster.stop(3);
   const stuck = cluster.restart(3, stepOf('node', 'changed')).catch(() => {});
-  await until('its login fails', () => cluster.logOf(3).includes('cannot authenticate with the node at'), 40_000);
+  // Until the new process is spawned, the log is that of the stopped one, whose logins may have failed too.
+  const hasFailed = () =>
+    cluster.isAlive(3) && cluster.log(3, Infinity).includes('cannot authenticate with the node at');
+  await until('its login fails', hasFailed, 40_000);
   await setPassword('node', 'node-secret');
   await cluster.restart(3, stepOf('node'));
   await stuck;
@@ -313,7 +301,7 @@ it.each([
   ['SCRAM-SHA-256=[name=a,password=s3cret,iterations=1]', 'needs iterations from 4096'],
 ])('format rejects --add-scram %s without printing it', async (value, expected) => {
   const failure = await new Cluster([1]).format('--add-scram', value).catch((error: Error) => error.message);
-  const printed = String(failure).split('exited with 1: ')[1];
+  const printed = String(failure).split('could not format node 1: ')[1];
   expect(printed).toContain(expected);
   expect(printed).not.toContain('s3cret');
 });
