@@ -1,7 +1,7 @@
 /** Structured fields of a log line. Keep them short, and leave out payloads and secrets. */
 export type LogFields = Readonly<Record<string, string | number | boolean | undefined>>;
 
-/** The port for logging. Pass client-supplied strings through {@link printable} first. */
+/** The port for logging. Pass client-supplied strings through `printable` first. */
 export interface Logger {
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;

@@ -60,7 +60,7 @@ const LINGER_BATCHES = 4;
  * Runs leased messages with bounded concurrency, renews their leases and settles them. It does no I/O of its own, and
  * every engine that supports `LeaseMode` uses it. It starts to claim in the tick after its construction.
  *
- * It is in one {@link DispatcherState}, and each lease in one `HeldState`. Its invariants:
+ * It is in one `DispatcherState`, and each lease in one `HeldState`. Its invariants:
  *
  * - Only an `active` dispatcher claims. A lease ends once, in `#end`, with at most one settlement.
  * - The messages of a run start in order, each after the previous one was accepted. Otherwise the rest is released.
@@ -69,7 +69,7 @@ const LINGER_BATCHES = 4;
  * - A message never starts on an expired lease. The result of a delivery whose lease was lost is ignored, unless the
  *   source `settlesLate`.
  * - A message waits for a delivery with its key that is still running here after its lease was lost.
- * - A message that was present at two crashes is isolated: see {@link SuspectIsolation}.
+ * - A message that was present at two crashes is isolated: see `SuspectIsolation`.
  */
 export class LeaseDispatcher<L extends Lease = Lease> {
   readonly #options: LeaseDispatcherOptions<L>;
