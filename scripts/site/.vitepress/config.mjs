@@ -1,0 +1,31 @@
+import { resolve } from 'node:path';
+import { slug } from 'github-slugger';
+import { defineConfig } from 'vitepress';
+import { HTML, OUTPUT, PAGES } from '../folders.mjs';
+import { gitHostMarkdown } from '../git-host-markdown.mjs';
+import { sidebar } from '../sidebar.mjs';
+
+export default defineConfig({
+  title: 'Trunkline',
+  description: 'A message bus for NestJS services',
+  srcDir: resolve(PAGES),
+  outDir: resolve(HTML),
+  cacheDir: resolve(OUTPUT, 'cache'),
+  // dead-links.mjs checks the finished site, with its headings and the API reference.
+  ignoreDeadLinks: true,
+  metaChunk: true,
+  head: [['link', { rel: 'icon', href: 'data:,' }]],
+  markdown: { anchor: { slugify: (text) => slug(text) }, attrs: { disable: true }, config: gitHostMarkdown },
+  // The search index is one large chunk, which loads on the first search.
+  vite: { build: { chunkSizeWarningLimit: 4096 } },
+  themeConfig: {
+    nav: [
+      { text: 'Manual', link: '/', activeMatch: '^/' },
+      // The target makes the browser load the page, which is not one of VitePress's routes.
+      { text: 'API', link: '/api/', target: '_self' },
+    ],
+    sidebar: sidebar(),
+    outline: [2, 3],
+    search: { provider: 'local', options: { detailedView: true } },
+  },
+});

@@ -1,0 +1,99 @@
+// Opens the site that `npm run docs` built in Chromium. Screenshots go to .checks/site.
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { after, afterEach, beforeEach, test } from 'node:test';
+import { FILES, pageOf } from '../../scripts/site/links.mjs';
+import { serveSite } from '../../scripts/site/server.mjs';
+import { launchBrowser } from '../console/setup.mjs';
+
+const site = await serveSite(0);
+const browser = await launchBrowser();
+let page, errors;
+
+const open = (path) => page.goto(site.url + pageOf(path).replace(/\.md$/, '.html'), { waitUntil: 'networkidle' });
+const screenshot = (name, target = page) => target.screenshot({ path: `.checks/site/${name}.png` });
+
+beforeEach(async () => {
+  page = await browser.newPage({ viewport: { width: 1440, height: 900 }, reducedMotion: 'reduce' });
+  errors = [];
+  page.on('pageerror', (error) => errors.push(error.message));
+  page.on('console', (message) => message.type() === 'error' && errors.push(message.text()));
+  await page.route(
+    (url) => !url.href.startsWith(site.url),
+    (route) => (errors.push(`requested ${route.request().url()}`), route.abort()),
+  );
+});
+afterEach(async () => {
+  await page.close();
+  assert.deepEqual(errors, []);
+});
+after(async () => {
+  await browser.close();
+  await site.close();
+});
+
+void test('the sidebar leads to every page of the manual', async () => {
+  await open('README.md');
+  await screenshot('home');
+  const links = await page.locator('.VPSidebar a').evaluateAll((all) => all.map(({ pathname }) => pathname));
+  const manual = [...FILES].filter((file) => /^docs\/.*\.md$/.test(file));
+  const missing = manual.filter((file) => !links.includes(`/${file.replace(/(index)?\.md$/, '.html')}`));
+  assert.deepEqual(missing, []);
+  await page.locator('.VPSidebar').getByRole('link', { name: 'Getting started' }).click();
+  await page.getByRole('heading', { level: 1, name: 'Getting started' }).waitFor();
+});
+
+void test('every diagram is drawn', async () => {
+  const countIn = (file) => readFileSync(file, 'utf8').split('```mermaid').length - 1;
+  const files = [...FILES].filter((file) => /^docs\/.*\.md$/.test(file) && countIn(file) > 0);
+  assert.notEqual(files.length, 0);
+  for (const file of files) {
+    await open(file);
+    for (let index = 0; index < countIn(file); index += 1)
+      await screenshot(`${file.replaceAll('/', '-')}-${index}`, page.locator('.diagram > svg').nth(index));
+  }
+});
+
+void test('the search finds a word in the text of a page', async () => {
+  await open('README.md');
+  await page.getByRole('button', { name: 'Search' }).click();
+  await page.locator('#localsearch-input').fill('drainMs');
+  const result = page.locator('.VPLocalSearchBox .result').first();
+  await result.locator('mark').first().waitFor();
+  await screenshot('search');
+  await result.click();
+  await page.locator('.VPLocalSearchBox').waitFor({ state: 'detached' });
+  await page.locator('main').getByText('drainMs').first().waitFor();
+});
+
+void test('a link to a source file shows the file', async () => {
+  await open('CONTRIBUTING.md');
+  await page.locator('main a[href*="parts.mjs"]').first().click();
+  await page.getByRole('heading', { name: 'scripts/checks/parts.mjs' }).waitFor();
+  await screenshot('source');
+  const shown = await page.locator('main pre code').textContent();
+  assert.equal(shown, readFileSync('scripts/checks/parts.mjs', 'utf8').trimEnd());
+});
+
+void test('braces in a page stay text', async () => {
+  await open('apps/email/README.md');
+  assert.match(await page.locator('main').textContent(), /\{\{column\}\}/);
+});
+
+void test('the API reference lists every entry point, and its search finds a method', async () => {
+  await open('README.md');
+  await page.getByRole('link', { name: 'API', exact: true }).click();
+  await page.getByRole('heading', { level: 1, name: 'Trunkline API' }).waitFor();
+  await screenshot('api');
+  const subpaths = Object.keys(JSON.parse(readFileSync('package.json', 'utf8')).exports);
+  const expected = subpaths.filter((path) => !path.endsWith('.json')).map((path) => `trunkline${path.slice(1)}`);
+  const listed = await page.locator('.tsd-member-summary-name > a:first-of-type').allTextContents();
+  assert.deepEqual(new Set(listed), new Set(expected));
+
+  await page.waitForLoadState('networkidle');
+  await page.getByRole('button', { name: 'Search' }).click();
+  await page.locator('#tsd-search-input').pressSequentially('enqueue');
+  await page.locator('#tsd-search-results a[href$="trunkline.Bus.html#enqueue"]').click();
+  await page.locator('.tsd-member:has(#enqueue) .tsd-comment').first().waitFor();
+  await screenshot('api-method');
+});
