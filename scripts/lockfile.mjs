@@ -1,9 +1,9 @@
-// Checks both lockfiles. A lockfile that lacks a dependency's platform packages installs on this machine, but `npm
+// Checks the lockfiles. A lockfile that lacks a dependency's platform packages installs on this machine, but `npm
 // ci` rejects it elsewhere.
 import { readFileSync } from 'node:fs';
 
 const problems = [];
-for (const file of ['package-lock.json', 'test/package-lock.json']) {
+for (const file of ['package-lock.json', 'test/package-lock.json', 'scripts/site/package-lock.json']) {
   const { packages } = JSON.parse(readFileSync(file, 'utf8'));
   for (const [path, entry] of Object.entries(packages)) {
     if (entry.resolved?.startsWith('http')) problems.push(`${file}: ${path}: contains a download URL`);
