@@ -3,12 +3,18 @@ import type { Cluster } from '../cluster/cluster.js';
 
 const timersByCluster = new WeakMap<Cluster, MemberTimers>();
 
+export interface TimedMember {
+  /** On the monotonic clock, or Infinity. It may become later at any time, and earlier only with a call of `update`. */
+  wakeAtMs(): number;
+  wake(): void;
+}
+
 /**
- * The wake-up times of a client's members, on one timer. A member moves its time twice for each heartbeat, which costs
- * much less here than replacing a timer of its own.
+ * Wakes a client's members, with one timer. A shared heartbeat postpones all of them without telling it, so a stable
+ * set costs one early wake-up for each session, whatever its size.
  */
 export class MemberTimers {
-  readonly #dueMs = new Map<() => void, number>();
+  readonly #members = new Set<TimedMember>();
   #timer: Timer | undefined;
   /** No member is due earlier. It may be too early, so that postponing a member costs no search. */
   #timerDueMs = Infinity;
@@ -21,11 +27,12 @@ export class MemberTimers {
     return timers;
   }
 
-  /** Calls `wake` once at `dueMs`, instead of at any time that was set before. Infinity cancels the call. */
-  set(wake: () => void, dueMs: number): void {
-    if (dueMs === Infinity) this.#dueMs.delete(wake);
-    else this.#dueMs.set(wake, dueMs);
-    if (dueMs < this.#timerDueMs || this.#dueMs.size === 0) this.#schedule(dueMs);
+  /** Wakes the member once, when its time is reached. */
+  update(member: TimedMember): void {
+    const dueMs = member.wakeAtMs();
+    if (dueMs === Infinity) this.#members.delete(member);
+    else this.#members.add(member);
+    if (dueMs < this.#timerDueMs || this.#members.size === 0) this.#schedule(dueMs);
   }
 
   #schedule(dueMs: number): void {
@@ -41,13 +48,11 @@ export class MemberTimers {
     const nowMs = this.cluster.ports.clock.monotonicMs();
     try {
       // This iterates over a copy, because a member that is woken sets its time again, and may postpone the others.
-      for (const wake of Array.from(this.#dueMs.keys())) {
-        if ((this.#dueMs.get(wake) ?? Infinity) > nowMs) continue;
-        this.#dueMs.delete(wake);
-        wake();
+      for (const member of Array.from(this.#members)) {
+        if (member.wakeAtMs() <= nowMs && this.#members.delete(member)) member.wake();
       }
     } finally {
-      this.#schedule(Math.min(...this.#dueMs.values()));
+      this.#schedule(Math.min(...Array.from(this.#members, (member) => member.wakeAtMs())));
     }
   }
 }

@@ -1,7 +1,7 @@
 import { asError } from '@trunkline/kernel';
 import type { Cluster, ConnectionName } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
-import { MemberTimers } from './member-timers.js';
+import { MemberTimers, type TimedMember } from './member-timers.js';
 import type { Membership, MembershipEffect, MembershipInput } from './membership.js';
 import type { TopicPartition } from '../topic-partition.js';
 
@@ -25,7 +25,10 @@ export interface MembershipOwner {
 /** Performs a membership state machine's effects: requests, timers and owner callbacks. It makes no decisions. */
 export class MembershipDriver<Request, Response> {
   readonly #timers: MemberTimers;
-  readonly #wake = (): void => this.step({ kind: 'wake', nowMs: this.nowMs });
+  readonly #timed: TimedMember = {
+    wakeAtMs: () => (this.#isOver ? Infinity : this.machine.wakeAtMs),
+    wake: () => this.step({ kind: 'wake', nowMs: this.nowMs }),
+  };
   #isOver = false;
   #inputs: MembershipInput<Response>[] = [];
   #isStepping = false;
@@ -54,13 +57,13 @@ export class MembershipDriver<Request, Response> {
       this.owner.stepped();
     }
     this.#isStepping = false;
-    this.#timers.set(this.#wake, this.#isOver ? Infinity : this.machine.wakeAtMs);
+    this.#timers.update(this.#timed);
   }
 
   /** Stops in any state. No more requests are sent and no more responses are handled. */
   abandon(): void {
     this.#isOver = true;
-    this.#timers.set(this.#wake, Infinity);
+    this.#timers.update(this.#timed);
     this.cluster.closeConnections(this.connectionName);
     this.requester.close?.();
   }
