@@ -1,17 +1,15 @@
-import { type PublishCall, type StallDetector, TrunklineError, type OutgoingMessage } from '@trunkline/bus/engine';
+import { type PublishCall, type StallDetector, TrunklineError } from '@trunkline/bus/engine';
 import type { JobAdmission } from '@trunkline/jobs';
 import { ExponentialBackoff, sleep } from '@trunkline/kernel';
-import { type BatchMessage, encodeBatch } from './batch-codec.js';
+import { encodeBatch } from './batch-codec.js';
 import { APPEND_COPIES } from './calls/copies.js';
 import { RETRY_BACKOFF } from './connection/client.js';
 import { type ChannelConfig, streamTtlMs } from './channels.js';
 import { isOutOfMemory } from './errors.js';
-import { type PartitionKeys, jobKeys } from './keys.js';
+import type { PartitionKeys } from './keys.js';
 import type { RedisContext } from './context.js';
 import { APPEND, APPEND_WHEN_FULL } from './scripts.js';
-import { APPEND_JOBS, APPEND_JOBS_TO_RESERVE } from './jobs/scripts.js';
-
-const ADMISSIONS: Readonly<Record<string, JobAdmission>> = { a: 'added', t: 'taken', f: 'full', u: 'unknown' };
+import { JobAppender, type JobMessage } from './jobs/job-appender.js';
 
 /** The limits of a batch. A larger message is sent in a batch of its own. */
 export const MAX_BATCH_MESSAGES = 500;
@@ -21,7 +19,7 @@ const MAX_BATCH_ARGUMENTS = 50_000;
 const MAX_PUSHED_BYTES = 65_536;
 
 /** A message that Redis has not acknowledged yet. */
-export interface PendingMessage extends BatchMessage, JobMessage {
+export interface PendingMessage extends JobMessage {
   readonly bytes: number;
   /** It only records a routed request or reply. */
   readonly isCallCopy: boolean;
@@ -171,44 +169,4 @@ export class PartitionWriter {
 
 function bytesOf(batch: readonly PendingMessage[]): number {
   return batch.reduce((sum, pending) => sum + pending.bytes, 0);
-}
-
-/** What the append of the job store needs to know about a message. */
-interface JobMessage {
-  readonly onAdmission: OutgoingMessage['onAdmission'];
-}
-
-/** Appends batches to one partition of the job store. lua/lib/appending.lua describes the protocol. */
-class JobAppender {
-  readonly #jobKeys: readonly string[];
-
-  constructor(
-    private readonly context: RedisContext,
-    keys: PartitionKeys,
-    private readonly onFull: (bytes: number) => void,
-  ) {
-    this.#jobKeys = jobKeys(keys).all;
-  }
-
-  /** Resolves with the admission of each message, or with none if all were added. */
-  async append(
-    keys: readonly string[],
-    encoded: Buffer,
-    batch: readonly JobMessage[],
-  ): Promise<readonly JobAdmission[]> {
-    const { writes, settings } = this.context;
-    const needsOutcome = batch.some(({ onAdmission }) => onAdmission !== undefined);
-    const allKeys = [...keys, ...this.#jobKeys];
-    for (;;) {
-      const args = [encoded, settings.jobTimeMs?.() ?? '', batch.length, needsOutcome ? 1 : 0];
-      const reply = await writes.run(APPEND_JOBS, allKeys, args).catch((reason: unknown) => {
-        if (!isOutOfMemory(reason)) throw reason;
-        this.onFull(encoded.length);
-        return writes.run(APPEND_JOBS_TO_RESERVE, allKeys, args);
-      });
-      if (typeof reply !== 'string') continue;
-      // A repeated batch lacks its first messages if they have expired since.
-      return Array.from(reply.slice(-batch.length), (letter) => ADMISSIONS[letter]!);
-    }
-  }
 }

@@ -32,7 +32,7 @@ export interface AppendHooks {
   readonly afterEntry?: string;
   readonly afterDuplicate?: string;
   readonly afterDelaying?: string;
-  /** It may replace the notification. */
+  /** It may replace the notification, or set it to false. */
   readonly beforeNotifying?: string;
   readonly result?: string;
 }
@@ -90,7 +90,7 @@ end
 local notification = delayed_count > 0 and 'delayed' or ''
 if seq > before and seq - before == args[5] then notification = '${PUSH_MARKER}' .. cmsgpack.pack(before, now) .. ARGV[1] end
 ${hooks.beforeNotifying ?? ''}
-redis.call('PUBLISH', KEYS[1], notification)
+if notification then redis.call('PUBLISH', KEYS[1], notification) end
 return ${hooks.result ?? 'delayed_count'}`;
 
 export const APPEND = senderScript(appendBody());

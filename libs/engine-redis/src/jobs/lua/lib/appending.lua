@@ -1,16 +1,21 @@
 -- The parts of the append that index its entries.
 -- KEYS[4] and KEYS[5] are its sender and ids. ARGV[1] is its batch, ARGV[3] the number of its messages, and ARGV[4]
--- is '1' if the sender needs the admissions.
+-- is '1' if the sender needs the admissions, or 'plain' for a single job that late_indexing.lua applies to.
 -- Result: 1 if nothing was appended and the call must be repeated. Otherwise a letter for each message (added, taken, full
 -- or unknown), or '' if all were added.
 local storage = require('lib.storage')
 
 local now = storage.now
 
+-- The longest delay in a message of events.lua.
+local NO_POLL_MS = 86400000
+
 local sender_key, needs_outcome = KEYS[4], ARGV[4] == '1'
 local is_indexing, outcome = false, ''
 -- Loading a module reads the state, which may fail, so `prepare_append` sets these.
 local read_job, discards
+-- The result of `late_indexing.check`.
+local late_after, unindexed
 -- The dedupe ids by seq, and for each message that got no entry, the seq before it and its dedupe id.
 local dedupe_ids, skipped = {}, {}
 
@@ -25,7 +30,7 @@ end
 
 -- The last seq, if `prepare_append` has read it. A corrupt one reads as 0 there.
 local function known_end()
-  local seq = is_indexing and require('lib.partition').last_seq
+  local seq = late_after or is_indexing and require('lib.partition').last_seq
   return seq ~= 0 and seq
 end
 
@@ -42,6 +47,8 @@ end
 -- entries, and reports it.
 local function prepare_append()
   local is_done, is_loaded = pcall(function()
+    if ARGV[4] == 'plain' then late_after, unindexed = require('lib.late_indexing').check() end
+    if late_after then return true end
     if not require('lib.partition').open() then return false end
     require('lib.steps').advance()
     is_indexing = require('lib.steps').catch_up()
@@ -70,8 +77,10 @@ local function describe_outcome(before, last)
   return table.concat(letters)
 end
 
--- The append calls this last, with the seq before its entries and their last one. It returns the notification.
+-- The append calls this last, with the seq before its entries and their last one. It returns the notification, if any.
 local function index_appended(number, before, last)
+  -- An earlier entry that is not indexed has notified the workers, and their claim is still to come.
+  if late_after then return unindexed == 0 and '!' .. cmsgpack.pack({ NO_POLL_MS, '' }) end
   is_indexing = is_indexing
     and pcall(function()
       if last - before == tonumber(ARGV[3]) and last > before + 1 then

@@ -1,0 +1,63 @@
+import type { OutgoingMessage } from '@trunkline/bus/engine';
+import { JOB_HEADER, type JobAdmission } from '@trunkline/jobs';
+import type { BatchMessage } from '../batch-codec.js';
+import type { RedisContext } from '../context.js';
+import { FIXED_FIELDS } from '../delivery.js';
+import { isOutOfMemory } from '../errors.js';
+import { type PartitionKeys, jobKeys } from '../keys.js';
+import { APPEND_JOBS, APPEND_JOBS_TO_RESERVE } from './scripts.js';
+
+const ADMISSIONS: Readonly<Record<string, JobAdmission>> = { a: 'added', t: 'taken', f: 'full', u: 'unknown' };
+
+/** The options of a job that affect more than its own record. */
+const NOT_PLAIN = new Set<unknown>(
+  Object.values(JOB_HEADER).filter((name) => name !== JOB_HEADER.id && name !== JOB_HEADER.retry),
+);
+
+/** What the append of the job store needs to know about a message. */
+export interface JobMessage extends BatchMessage {
+  readonly onAdmission: OutgoingMessage['onAdmission'];
+}
+
+/** Appends batches to one partition of the job store. lua/lib/appending.lua describes the protocol. */
+export class JobAppender {
+  readonly #jobKeys: readonly string[];
+
+  constructor(
+    private readonly context: RedisContext,
+    keys: PartitionKeys,
+    private readonly onFull: (bytes: number) => void,
+  ) {
+    this.#jobKeys = jobKeys(keys).all;
+  }
+
+  /** Resolves with the admission of each message, or with none if all were added. */
+  async append(
+    keys: readonly string[],
+    encoded: Buffer,
+    batch: readonly JobMessage[],
+  ): Promise<readonly JobAdmission[]> {
+    const { writes, settings } = this.context;
+    const needsOutcome = batch.some(({ onAdmission }) => onAdmission !== undefined);
+    const mode = needsOutcome ? 1 : batch.length === 1 && isPlain(batch[0]!) ? 'plain' : 0;
+    const allKeys = [...keys, ...this.#jobKeys];
+    for (;;) {
+      const args = [encoded, settings.jobTimeMs?.() ?? '', batch.length, mode];
+      const reply = await writes.run(APPEND_JOBS, allKeys, args).catch((reason: unknown) => {
+        if (!isOutOfMemory(reason)) throw reason;
+        this.onFull(encoded.length);
+        return writes.run(APPEND_JOBS_TO_RESERVE, allKeys, args);
+      });
+      if (typeof reply !== 'string') continue;
+      // A repeated batch lacks its first messages if they have expired since.
+      return Array.from(reply.slice(-batch.length), (letter) => ADMISSIONS[letter]!);
+    }
+  }
+}
+
+/** Whether it makes no difference when the job is indexed. */
+function isPlain({ fields, notBeforeMs, dedupe }: BatchMessage): boolean {
+  if (fields[2] === 'key' || notBeforeMs !== 0 || dedupe !== undefined) return false;
+  for (let at = FIXED_FIELDS; at < fields.length; at += 2) if (NOT_PLAIN.has(fields[at])) return false;
+  return true;
+}
