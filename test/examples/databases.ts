@@ -1,4 +1,5 @@
-// The examples of docs/postgres.md. test/integration/engines/databases.spec.ts runs them on PostgreSQL.
+// The examples of docs/postgres.md and docs/reference/sql-libraries.md.
+// test/integration/engines/databases.spec.ts runs them on PostgreSQL.
 import type { Bus, Message } from 'trunkline/bus';
 import { Subscribe, json, topic } from 'trunkline';
 import { PostgresInbox, PostgresOutbox, type Transaction, pgTransactions } from 'trunkline/postgres';

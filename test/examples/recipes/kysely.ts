@@ -1,4 +1,4 @@
-// The Kysely example of docs/postgres.md. test/package/sql-libraries.slow.spec.ts runs it.
+// The Kysely example of docs/reference/sql-libraries.md. test/package/sql-libraries.slow.spec.ts runs it.
 import { CamelCasePlugin, CompiledQuery, Kysely, ParseJSONResultsPlugin, PostgresDialect } from 'kysely';
 import { Pool } from 'pg';
 import type { Bus, Message } from 'trunkline/bus';

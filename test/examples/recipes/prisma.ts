@@ -1,4 +1,4 @@
-// The Prisma example of docs/postgres.md. test/package/sql-libraries.slow.spec.ts runs it.
+// The Prisma example of docs/reference/sql-libraries.md. test/package/sql-libraries.slow.spec.ts runs it.
 import { PrismaPg } from '@prisma/adapter-pg';
 import type { Bus, Message } from 'trunkline/bus';
 import { PostgresInbox, PostgresOutbox, type Transaction } from 'trunkline/postgres';

@@ -23,7 +23,7 @@ import {
 
 const Greet = queue('greet', text());
 
-describeUnless(whyLeftOut('postgresql'), 'the database libraries in docs/postgres.md', () => {
+describeUnless(whyLeftOut('postgresql'), 'the database libraries in docs/reference/sql-libraries.md', () => {
   let server: PostgresServer;
   let pool: pg.Pool;
   let knex: Knex;
