@@ -56,7 +56,7 @@ async function buildConsolePage() {
   const inputsMs = ['index.html', 'vite.config.mjs', 'icon-plugin.mjs', 'package.json'].map(
     (file) => statSync(`${page}/${file}`).mtimeMs,
   );
-  inputsMs.push(statSync('libs/console/src/payloads/mask-fields.ts').mtimeMs);
+  inputsMs.push(statSync('libs/console/src/payloads/mask-fields.ts').mtimeMs, lastModifiedMs('scripts/bundle'));
   if (existsSync(`${page}/dist`) && Math.max(lastModifiedMs(`${page}/src`), ...inputsMs) < builtMs) return;
   await run('scripts/bundle/console-page.mjs', []);
 }

@@ -10,7 +10,6 @@ export default defineConfig({
     assetsInlineLimit: 0,
     modulePreload: { polyfill: false },
     reportCompressedSize: false,
-    license: { fileName: 'THIRD-PARTY-LICENSES.md' },
     rolldownOptions: { checks: { pluginTimings: false, moduleLevelDirective: false } },
   },
 });

@@ -7,7 +7,8 @@ import { basename } from 'node:path';
 import { replaceDirectory, writeBundle } from './bundler.mjs';
 import { collectDeclarations, packageOf, writeDeclarations } from './declarations.mjs';
 import { withBundlerFallbacks } from './lazy-requires.mjs';
-import { BUNDLED_PACKAGES, licenseNotices } from './third-party.mjs';
+import { NOTICES_FILE, licenseNotices } from './license-notices.mjs';
+import { BUNDLED_PACKAGES } from './third-party.mjs';
 
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
 const entries = Object.values(manifest.exports).flatMap(({ 'trunkline-source': source }) =>
@@ -31,7 +32,8 @@ export async function bundlePackage() {
     const write = (format, program) =>
       writeBundle({ ...common, input: { ...libraryInput, ...program }, dir: `${dist}/${format}`, format });
     const chunks = [...(await write('esm', cliInput)), ...(await write('cjs', brokerInput))];
-    writeFileSync(`${dist}/THIRD-PARTY-LICENSES.md`, licenseNotices(chunks.flatMap(({ moduleIds }) => moduleIds)));
+    const scope = 'The `esm` and `cjs` folders contain code of these packages. `console-page` has its own list.';
+    writeFileSync(`${dist}/${NOTICES_FILE}`, licenseNotices(scope, chunks));
     // On Windows, the cpSync of Node 22 crashes in a path with letters outside ASCII.
     await cp('apps/console/dist', `${dist}/console-page`, { recursive: true });
     writeFileSync(`${dist}/cjs/package.json`, '{ "type": "commonjs" }\n');

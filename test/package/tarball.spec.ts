@@ -53,8 +53,10 @@ describe('the contents', () => {
   });
 
   it("include the licenses of the libraries in the console's page", () => {
-    const licenses = readShipped('dist/console-page/THIRD-PARTY-LICENSES.md');
-    for (const name of ['react-dom', 'uplot', '@xyflow/react']) expect(licenses).toContain(`## ${name} `);
+    const notices = readShipped('dist/console-page/THIRD-PARTY-LICENSES.md').split(/^## /m);
+    const names = ['react-dom', 'uplot', '@xyflow/react', 'react-compiler-runtime', '@dagrejs/graphlib'];
+    const hasNotice = (name: string) => notices.some((text) => text.startsWith(`${name} `) && /copyright/i.test(text));
+    expect(names.filter((name) => !hasNotice(name))).toEqual([]);
     expect(readShipped('dist/console-page/LUCIDE-LICENSE.txt')).toContain('Lucide Icons and Contributors');
   });
 
