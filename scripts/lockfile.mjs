@@ -1,9 +1,11 @@
-// Checks the lockfiles. A lockfile that lacks a dependency's platform packages installs on this machine, but `npm
+// Checks every lockfile. A lockfile that lacks a dependency's platform packages installs on this machine, but `npm
 // ci` rejects it elsewhere.
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 
+const args = ['ls-files', '--cached', '--others', '--exclude-standard', '*package-lock.json'];
 const problems = [];
-for (const file of ['package-lock.json', 'test/package-lock.json', 'scripts/site/package-lock.json']) {
+for (const file of String(execFileSync('git', args)).trim().split('\n')) {
   const { packages } = JSON.parse(readFileSync(file, 'utf8'));
   for (const [path, entry] of Object.entries(packages)) {
     if (entry.resolved?.startsWith('http')) problems.push(`${file}: ${path}: contains a download URL`);
