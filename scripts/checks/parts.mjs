@@ -91,6 +91,7 @@ export const NIGHTLY = [
   { name: 'e2e', project: 'e2e', command: 'npm run test:e2e', programs: [...STORES, 'curl', 'weed'] },
   { name: 'console', project: 'console', command: 'npm run test:console', programs: ['chromium', 'redis-server'] },
   { name: 'site', command: 'npm run test:site', programs: ['chromium'] },
+  { name: 'publish', ...installed, specs: ['test/package/publish/**'], programs: ['curl'] },
   { name: 'package', ...installed, specs: REST },
   { name: 'fleet', command: 'npm run test:fleet -- --systems broker,redis', programs: ['redis-server'] },
   { name: 'fleet-cluster', command: 'npm run test:fleet -- --systems cluster' },

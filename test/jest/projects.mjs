@@ -101,7 +101,7 @@ const installedPackage = {
   testSequencer: '<rootDir>/test/jest/longest-first.mjs',
   testTimeout: 900_000,
   globalSetup: '<rootDir>/test/package/pack.mjs',
-  testMatch: ['<rootDir>/test/package/*.spec.ts'],
+  testMatch: ['<rootDir>/test/package/*.spec.ts', '<rootDir>/test/package/publish/*.spec.ts'],
 };
 
 // `npm run test:upgrade`: the released API, the released data formats, and released processes beside current ones.

@@ -1,59 +1,7 @@
-import { once } from 'node:events';
-import { cpSync } from 'node:fs';
-import { createServer } from 'node:http';
-import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { freePort } from '@trunkline/testing';
-import { commands, expectEndToEndTestsToPass, writeFiles } from './getting-started.js';
-import { Project, tarball } from './project.js';
+import { describe } from '@jest/globals';
+import { NEST_11, NEST_12, gettingStartedTests } from './getting-started-suite.js';
+import { tarball } from './project.js';
 
-describe.each([
-  { cli: '12.0.15', node: 'checkout', flags: ['--no-interactive'] },
-  { cli: '11.0.24', node: 'machine', flags: [] },
-] as const)('getting started, in the unchanged project of Nest CLI $cli', ({ cli, node, flags }) => {
-  let project: Project;
-  let port: number;
-  // The project of Nest 12 reports telemetry, which must not leave this machine.
-  const collector = createServer((request, response) => request.resume().on('end', () => response.end('{}')));
-
-  beforeAll(async () => {
-    const collectorPort = await freePort();
-    await once(collector.listen(collectorPort, '127.0.0.1'), 'listening');
-    port = await freePort();
-    project = new Project(node, { OBSERVE_ENDPOINT: `http://127.0.0.1:${collectorPort}`, PORT: String(port) });
-    project.write('package.json', '{}');
-    await project.run('npm', 'install', `@nestjs/cli@${cli}`);
-    await project.run('nest', 'new', 'shop', '--package-manager=npm', '--skip-git', '--skip-install', ...flags);
-    cpSync(join(project.dir, 'shop'), project.dir, { recursive: true });
-    project.delete('shop');
-    await project.run('npm', 'install', tarball());
-    await writeFiles(project);
-  });
-  afterAll(async () => {
-    await project?.close();
-    collector.close();
-  });
-
-  it('starts, sends a receipt, returns a price and serves the console', async () => {
-    const app = project.start('sh', ['-c', commands('npm start')[0]!]);
-    await app.printed(/successfully started/);
-    const curl = (command: string) =>
-      project.run('sh', '-c', `${command.replace('3000', String(port))} --silent --retry 5 --retry-connrefused`);
-    const [order, price] = commands('curl');
-    await curl(order!);
-    await app.printed(/Receipt sent to ada@example\.com/);
-    expect(await curl(price!)).toBe('25');
-    const [, path, token] = await app.printed(/Log in at (\/trunkline\/)\?token=(\S+)/);
-    const get = (rest: string) =>
-      fetch(`http://localhost:${port}${path}${rest}`, { headers: { authorization: `Bearer ${token}` } });
-    expect((await get('')).headers.get('content-type')).toContain('text/html');
-    expect(await (await get('api/queues')).text()).toContain('receipts.send');
-    await app.stop();
-  });
-
-  it('passes the generated unit test', async () => {
-    expect(await project.run('npm', 'test')).toMatch(/Tests:? +1 passed/);
-  });
-
-  it('passes the generated end-to-end test and a second one', () => expectEndToEndTestsToPass(project));
+describe.each([NEST_12, NEST_11])('getting started, in the unchanged project of Nest CLI $cli', (nest) => {
+  gettingStartedTests(nest, (project) => project.run('npm', 'install', tarball()));
 });
