@@ -7,8 +7,6 @@ import { startBroker, startRedis, whyNoRedis } from './servers.mjs';
 import { trunklineNodes, withNodes } from './three-nodes.mjs';
 
 export const BULLMQ = 'BullMQ';
-/** The commit that completed the job store, before kinds, tenants, sets, output and stored schedules. */
-export const JOB_STORE_COMMIT = 'dfcc4353';
 
 /** Filling or working a large queue on a busy machine takes longer than a role usually may. */
 export const RUN_TIMEOUT_MS = 600_000;

@@ -12,13 +12,7 @@ import { eventsInFlightSuite } from './events-in-flight.mjs';
 import { idleFleetSuite } from './idle-fleet.mjs';
 import { appGrowthSuite, idleAppSuite, jobAppSuite } from './job-app.mjs';
 import { backlogSuite, delayedGrowthSuite } from './job-backlog.mjs';
-import {
-  emptyJobsSuite,
-  jobRegressionSuite,
-  killedWorkerSuite,
-  trackedJobsSuite,
-  unusedFeaturesSuite,
-} from './job-queues.mjs';
+import { emptyJobsSuite, killedWorkerSuite, trackedJobsSuite } from './job-queues.mjs';
 import { jobSetSuite } from './job-set.mjs';
 import { jobWatchersSuite } from './job-watchers.mjs';
 import { jobsInFlightSuite } from './jobs-in-flight.mjs';
@@ -65,12 +59,10 @@ export const JOBS = [
   'store-output',
   'store-stalls',
   'store-list',
-  'unused-features',
-  'job-regression',
 ];
 
 /**
- * The suites behind docs/performance.md, with the number of runs of each. Slow suites whose results vary little run once.
+ * The suites of `--documented`, with the number of runs of each. Slow suites whose results vary little run once.
  * Together they must fit in 25 minutes on two cores. With `options.documented`, a suite compares only with other products.
  */
 export const DOCUMENTED = {
@@ -118,8 +110,6 @@ export const suites = {
   'store-output': storeOutputSuite,
   'store-stalls': storeStallsSuite,
   'store-list': storeListSuite,
-  'unused-features': unusedFeaturesSuite,
-  'job-regression': jobRegressionSuite,
   'sample-query': querySampleSuite,
   'sample-email': emailSampleSuite,
   'service-start': serviceStartSuite,

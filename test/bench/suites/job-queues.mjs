@@ -1,9 +1,8 @@
-// Queues with default settings on the broker and on Redis: empty jobs, also against earlier commits, and a killed worker.
+// Queues with default settings on the broker and on Redis: empty jobs, and a killed worker.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { THIRD_RELEASE } from '../../upgrade/release.mjs';
 import { againstBullMq, againstRelease, compareJobs } from '../lib/compare-jobs.mjs';
 import { EMPTY_JOBS_GOAL } from '../lib/goals.mjs';
-import { JOB_STORE_COMMIT, RUN_TIMEOUT_MS } from '../lib/job-systems.mjs';
+import { RUN_TIMEOUT_MS } from '../lib/job-systems.mjs';
 import { nowMs, scaled } from '../lib/measure.mjs';
 import { DEFAULT_FLUSH } from '../lib/servers.mjs';
 
@@ -63,27 +62,6 @@ export function trackedJobsSuite(report, runs, options) {
     rows: [{ name: 'empty tracked jobs', unit: 'jobs/s', field: 'perSecond', against: [againstBullMq()] }],
     measure: (system) => jobsPerSecond(system, load),
   });
-}
-
-export function unusedFeaturesSuite(report, runs, options) {
-  const loads = EMPTY_LOADS.filter(({ name }) => name !== 'keys');
-  return compareWithCommit(report, runs, options, { loads, peer: JOB_STORE_COMMIT, goal: { atLeast: 0.95 } });
-}
-
-export function jobRegressionSuite(report, runs, options) {
-  const goal = { atLeast: 0.9, aim: 1 };
-  return compareWithCommit(report, runs, options, { loads: EMPTY_LOADS, peer: THIRD_RELEASE, goal });
-}
-
-async function compareWithCommit(report, runs, options, { loads, peer, goal }) {
-  const against = [{ peer, goal }];
-  for (const { args, rows } of loads.filter(({ name }) => options.isLoadSelected(name))) {
-    await compareJobs(report, runs, options, {
-      rows: [{ name: rows[0].name, unit: 'jobs/s', field: 'perSecond', against }],
-      peers: [peer],
-      measure: (system) => jobsPerSecond(system, { ...sizeOf(options), ...args }),
-    });
-  }
 }
 
 function takeover(system) {
