@@ -68,6 +68,7 @@ it.each([
   ['Buyer,Seller\na@a.example,b@a.example', 'several columns have addresses (Buyer, Seller)'],
   ['BEGIN:VCARD\nEMAIL;TYPE=HOME:a@a.example', 'vCard'],
   ['email,first name,status\na@a.example,Ada,unsubscribed', 'marked as unsubscribed'],
+  ['email,first name,status\na@a.example,Ada,unsubscribed\nb@a.example,,', 'line 3: "first_name" is empty'],
   ['PK\x03\x04\0\0', 'not a text file'],
   ['email,name\na@a.example,Ada', 'expected one column "first_name", found 0 among email, name'],
   ['email,E-Mail,first name', 'expected one column "email", found 2'],

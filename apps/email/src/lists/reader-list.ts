@@ -54,9 +54,10 @@ export class ReaderList implements AsyncIterable<Reader> {
       }
     }
     if (this.report.accepted > 0) return;
-    if (this.report.unsubscribed > 0) throw new InvalidList('every valid row of the list is marked as unsubscribed');
-    const [first] = this.report.errors;
-    throw new InvalidList(`the list has no valid row${first ? `; line ${first.line}: ${first.reason}` : ''}`);
+    const { unsubscribed: marked, errors } = this.report;
+    const problem = marked > 0 ? 'every valid row of the list is marked as unsubscribed' : 'the list has no valid row';
+    const [first] = errors;
+    throw new InvalidList(first ? `${problem}; line ${first.line}: ${first.reason}` : problem);
   }
 
   async #readLayout(): Promise<ListLayout> {
