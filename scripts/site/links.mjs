@@ -32,5 +32,6 @@ export function pageOf(path) {
   // VitePress and many web servers skip names that start with a dot.
   const visible = path.replaceAll(/(^|\/)\./g, '$1dot-');
   if (!FILES.has(path)) return `${visible}/index.md`;
-  return path.endsWith('.md') ? visible : `${visible}.md`;
+  // VitePress's router would take the extension of an HTML file for that of its page.
+  return path.endsWith('.md') ? visible : `${visible.replace(/\.html$/, '-html')}.md`;
 }

@@ -18,6 +18,10 @@ export default defineConfig({
   markdown: { anchor: { slugify: (text) => slug(text) }, attrs: { disable: true }, config: gitHostMarkdown },
   // The search index is one large chunk, which loads on the first search.
   vite: { build: { chunkSizeWarningLimit: 4096 } },
+  // VitePress only logs a page that it cannot load, and writes its "not found" page in that place.
+  transformHtml(html, _file, { page }) {
+    if (page !== '404.md' && html.includes('<div class="NotFound"')) throw new Error(`could not render ${page}`);
+  },
   themeConfig: {
     nav: [
       { text: 'Manual', link: '/', activeMatch: '^/' },
