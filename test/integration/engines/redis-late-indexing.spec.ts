@@ -3,8 +3,8 @@ import type { ClaimedJob } from '@trunkline/bus/engine';
 import { JobMachine, jobOptionsOf } from '@trunkline/jobs';
 import { SeededRandom } from '@trunkline/platform';
 import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
-import { clearCache } from './redis-fixture.js';
-import { NOW, claim, complete, drain, fixture, job, keyOf, openQueue, valuesOf } from './redis-job-store-fixture.js';
+import { clearCache, collect } from './redis-fixture.js';
+import { CHANNEL, NOW, claim, complete, drain, fixture, job, keyOf, openQueue, valuesOf } from './redis-job-store-fixture.js';
 
 const START_MS = 1_800_000_000_000;
 
@@ -61,6 +61,17 @@ describeUnless(whyLeftOut('redis-server'), 'single plain jobs for busy workers o
     await until('the worker is idle', () => Number(server.cli('DEL', keyOf('jobs:idle'))) === 1);
     await send('a');
     expect(valuesOf(await waiting)).toEqual(['a']);
+  });
+
+  it('reach another group of the channel without waiting for its poll', async () => {
+    const { engine, send } = await busyQueue();
+    const { values } = await collect(engine, CHANNEL, { kind: 'group', group: 'audit' });
+    await until('the group reads', () => send('probe', { priority: 1 }).then(() => values.length > 0));
+    for (const id of ['a', 'b', 'c', 'd']) {
+      await send(id);
+      await until(`${id} is delivered`, () => values.includes(id), 1_000);
+    }
+    expect(values.filter((value) => value !== 'probe')).toEqual(['a', 'b', 'c', 'd']);
   });
 
   it('survive a cleared cache', async () => {

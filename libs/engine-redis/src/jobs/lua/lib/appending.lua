@@ -15,7 +15,7 @@ local is_indexing, outcome = false, ''
 -- Loading a module reads the state, which may fail, so `prepare_append` sets these.
 local read_job, discards
 -- The result of `late_indexing.check`.
-local late_after, unindexed
+local late_after, must_notify
 -- The dedupe ids by seq, and for each message that got no entry, the seq before it and its dedupe id.
 local dedupe_ids, skipped = {}, {}
 
@@ -47,7 +47,7 @@ end
 -- entries, and reports it.
 local function prepare_append()
   local is_done, is_loaded = pcall(function()
-    if ARGV[4] == 'plain' then late_after, unindexed = require('lib.late_indexing').check() end
+    if ARGV[4] == 'plain' then late_after, must_notify = require('lib.late_indexing').check() end
     if late_after then return true end
     if not require('lib.partition').open() then return false end
     require('lib.steps').advance()
@@ -79,8 +79,7 @@ end
 
 -- The append calls this last, with the seq before its entries and their last one. It returns the notification, if any.
 local function index_appended(number, before, last)
-  -- An earlier entry that is not indexed has notified the workers, and their claim is still to come.
-  if late_after then return unindexed == 0 and '!' .. cmsgpack.pack({ NO_POLL_MS, '' }) end
+  if late_after then return must_notify and '!' .. cmsgpack.pack({ NO_POLL_MS, '' }) end
   is_indexing = is_indexing
     and pcall(function()
       if last - before == tonumber(ARGV[3]) and last > before + 1 then

@@ -8,7 +8,7 @@ local UNINDEXED_MAX, CLAIMED_WITHIN_MS = 16, 1000
 -- The heads of a state without an extension, and with a dormant one. See partition.lua.
 local PLAIN_HEAD, DORMANT_HEAD = '\220\0\16', '\220\0\18'
 
--- Returns the last seq and how many entries are not indexed, or nil if the append must index its job.
+-- Returns the last seq and whether the append must notify, or nil if the append must index its job.
 local function check()
   -- The message that names an idle worker needs the index.
   if idle_workers.first()[1] then return nil end
@@ -20,7 +20,8 @@ local function check()
   if counts[states.DELAYED] + counts[states.RETRYING] > 0 then return nil end
   local unindexed = last_seq - cursor
   if unindexed < 0 or unindexed >= UNINDEXED_MAX or token <= (storage.now - CLAIMED_WITHIN_MS) * 1000 then return nil end
-  return last_seq, unindexed
+  -- An earlier entry has notified the workers, whose claim is still to come. Another group may have read it already.
+  return last_seq, unindexed == 0 or #redis.call('SMEMBERS', storage.groups_key) > 1
 end
 
 return { check = check }
