@@ -6,6 +6,8 @@ const GENERATION_SIZE = 20_000;
 interface UnreadJob<Outcome> {
   /** On the monotonic clock. */
   sentMs: number;
+  /** The sends of this id whose outcome has not been read. */
+  sends: number;
   outcome: Outcome | undefined;
 }
 
@@ -17,8 +19,11 @@ export class UnreadJobs<Outcome = never> {
   constructor(private readonly clock: Clock) {}
 
   add(id: string): void {
+    const job = this.#findInGrace(id) ?? { sentMs: 0, sends: 0, outcome: undefined };
+    job.sentMs = this.clock.monotonicMs();
+    job.sends += 1;
     if (this.#recent.size >= GENERATION_SIZE) [this.#older, this.#recent] = [this.#recent, new Map()];
-    this.#recent.set(id, { sentMs: this.clock.monotonicMs(), outcome: undefined });
+    this.#recent.set(id, job);
   }
 
   /** For a job that was added before its send. Its grace period starts now. */
@@ -35,13 +40,25 @@ export class UnreadJobs<Outcome = never> {
 
   /** Undefined after the job's grace period. */
   get(id: string): Readonly<UnreadJob<Outcome>> | undefined {
+    return this.#findInGrace(id);
+  }
+
+  /** One sender has read the outcome. Others may have enqueued the same id. */
+  read(id: string): void {
     const job = this.#find(id);
-    return job !== undefined && this.clock.monotonicMs() < job.sentMs + RESULT_GRACE_MS ? job : undefined;
+    if (job === undefined) return;
+    job.sends -= 1;
+    if (job.sends === 0) this.delete(id);
   }
 
   delete(id: string): void {
     this.#recent.delete(id);
     this.#older.delete(id);
+  }
+
+  #findInGrace(id: string): UnreadJob<Outcome> | undefined {
+    const job = this.#find(id);
+    return job !== undefined && this.clock.monotonicMs() < job.sentMs + RESULT_GRACE_MS ? job : undefined;
   }
 
   #find(id: string): UnreadJob<Outcome> | undefined {

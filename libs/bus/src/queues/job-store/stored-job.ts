@@ -58,7 +58,7 @@ export class StoredJobOperations implements JobOperations {
     const finding = deps.successors.predecessorOf(id, signal);
     const job = await (finding === undefined ? this.#finished(signal) : this.#finishedAfter(await finding, signal));
     if (deps.successors.get(id) === sent) deps.successors.delete(id);
-    deps.unread.delete(id);
+    deps.unread.read(id);
     if (job === undefined) throw jobNotFound(name, id, keepFinishedMs, keepFinishedCount);
     if (job.state === 'cancelled') throw jobCancelled(name, id);
     if (job.state === 'failed') throw jobFailed(name, id, job.error ?? { code: 'HANDLER_FAILED', text: '' });

@@ -55,6 +55,22 @@ function describeResults(kit: Kit): void {
       expect(await Promise.all(results)).toEqual(['JOB_FAILED', ...payloads.slice(1)]);
     }
   });
+
+  it.each(['job', 'log-based'])('reach each sender of one id after the %s store has dropped the job', async (store) => {
+    const options = { tracked: true, keepFinishedCount: 1, result: json<string>() } as const;
+    const jobs = queue(kit.name('jobs'), json<string>(), options);
+    const bus = await (store === 'job' ? started(kit, 'shop') : logBasedBus(kit));
+    let release = (): void => {};
+    const released = new Promise<void>((resolve) => (release = resolve));
+    await bus.work(jobs, (job) => released.then(() => job)).ready();
+    await bus.enqueue(jobs, 'first', { id: 'report', key: 'one' });
+    await bus.enqueue(jobs, 'duplicate', { id: 'report', key: 'one' });
+    await bus.enqueue(jobs, 'marker', { key: 'one' });
+    release();
+    await until('it is dropped', async () => (await bus.job(jobs, 'report').status()) === undefined, WAIT_MS);
+    const read = () => bus.job(jobs, 'report').result().catch(String);
+    expect([await read(), await read()]).toEqual(['first', 'first']);
+  });
 }
 
 function describeFailures(kit: Kit): void {

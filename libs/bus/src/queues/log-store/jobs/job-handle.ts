@@ -105,7 +105,7 @@ export class LoggedJob implements JobOperations {
       const listener: JobListener = (entry = reader.table.get(this.id) ?? unread?.outcome) => {
         if (entry !== undefined && !isFinished(entry)) return;
         reader.unlisten(this.id, listener);
-        reader.unread.delete(this.id);
+        reader.unread.read(this.id);
         if (entry === undefined) reject(this.#notFound());
         else resolve(entry);
       };
