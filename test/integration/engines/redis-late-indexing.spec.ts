@@ -4,7 +4,18 @@ import { JobMachine, jobOptionsOf } from '@trunkline/jobs';
 import { SeededRandom } from '@trunkline/platform';
 import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
 import { clearCache, collect } from './redis-fixture.js';
-import { CHANNEL, NOW, claim, complete, drain, fixture, job, keyOf, openQueue, valuesOf } from './redis-job-store-fixture.js';
+import {
+  CHANNEL,
+  NOW,
+  claim,
+  complete,
+  drain,
+  fixture,
+  job,
+  keyOf,
+  openQueue,
+  valuesOf,
+} from './redis-job-store-fixture.js';
 
 const START_MS = 1_800_000_000_000;
 
