@@ -130,6 +130,9 @@ export function describeRoutedRuns(kit: Kit): void {
         await link.cut();
         await ticks(1);
         link.restore();
+      } else {
+        // On a real server, the caller's cancellation can arrive after the responder's round trip.
+        await until('the abort arrives', () => link.received('abort') === 1, WAIT_MS);
       }
       link.thaw();
       await caller.request(contract, 2);
