@@ -60,8 +60,9 @@ describeUnless(whyLeftOut('redis-server'), 'the memory of Redis and a move', () 
       return await take(...args);
     };
     await until('the take', async () => (await moves.stageOf('renders')) === 'importing', 20_000);
-    await until('health to be down', () => bus.health().status === 'down', 10_000);
-    expect(bus.health().lanes[0]!.reason).toContain('maxmemory');
+    // A send that the full Redis rejects may turn health down before the import does.
+    await until('the worker to report it', () => bus.health().lanes[0]!.reason !== undefined, 10_000);
+    expect(bus.health()).toMatchObject({ status: 'down', lanes: [{ reason: expect.stringContaining('maxmemory') }] });
     const sinceMs = Date.now();
     await expect(bus.jobs(Renders).purge()).rejects.toThrow(/renders: its jobs cannot be imported.*maxmemory/);
     expect(Date.now() - sinceMs).toBeLessThan(10_000);
