@@ -19,7 +19,7 @@ export class UnreadJobs<Outcome = never> {
   constructor(private readonly clock: Clock) {}
 
   add(id: string): void {
-    const job = this.#findInGrace(id) ?? { sentMs: 0, sends: 0, outcome: undefined };
+    const job = this.get(id) ?? { sentMs: 0, sends: 0, outcome: undefined };
     job.sentMs = this.clock.monotonicMs();
     job.sends += 1;
     if (this.#recent.size >= GENERATION_SIZE) [this.#older, this.#recent] = [this.#recent, new Map()];
@@ -39,8 +39,9 @@ export class UnreadJobs<Outcome = never> {
   }
 
   /** Undefined after the job's grace period. */
-  get(id: string): Readonly<UnreadJob<Outcome>> | undefined {
-    return this.#findInGrace(id);
+  get(id: string): UnreadJob<Outcome> | undefined {
+    const job = this.#find(id);
+    return job !== undefined && this.clock.monotonicMs() < job.sentMs + RESULT_GRACE_MS ? job : undefined;
   }
 
   /** One sender has read the outcome. Others may have enqueued the same id. */
@@ -54,11 +55,6 @@ export class UnreadJobs<Outcome = never> {
   delete(id: string): void {
     this.#recent.delete(id);
     this.#older.delete(id);
-  }
-
-  #findInGrace(id: string): UnreadJob<Outcome> | undefined {
-    const job = this.#find(id);
-    return job !== undefined && this.clock.monotonicMs() < job.sentMs + RESULT_GRACE_MS ? job : undefined;
   }
 
   #find(id: string): UnreadJob<Outcome> | undefined {
