@@ -263,7 +263,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
         batch: new BatchedScript(reads, POLL_PARTITIONS),
       },
       queueChecks: new BatchedScript(reads, CHECK_QUEUES),
-      heartbeat: new Heartbeat(reads, settings),
+      heartbeat: new Heartbeat(reads, keys, settings),
       exclusiveRun: new ExclusiveRun(settings.clock),
       notifications,
       presence,

@@ -3,11 +3,9 @@ import type { RedisContext } from './context.js';
 import { storedStats, totalStats } from './jobs/stats.js';
 import { leaseKey } from './keys.js';
 import { FIRST_UNFINISHED_LUA } from './group/first-unfinished.js';
+import { listMembers } from './group/member-list.js';
 import { script } from './script.js';
-import { LAG, MEMBERS } from './scripts.js';
-
-/** Lists the members without joining the group. */
-const NO_MEMBER = '';
+import { LAG } from './scripts.js';
 
 /** Keys: log, end, lease. Arguments: group. Returns the time of the oldest unfinished message, or `0`. */
 const OLDEST_UNFINISHED = script(`${FIRST_UNFINISHED_LUA}
@@ -44,11 +42,6 @@ export async function countMembers(context: RedisContext, channel: string, group
   const stored = group === workersGroup(channel) ? await storedStats(context, channel) : undefined;
   if (stored !== undefined) return totalStats(stored).workers;
   return (await listMembers(context, channel, group)).length;
-}
-
-export async function listMembers(context: RedisContext, channel: string, group: string): Promise<readonly string[]> {
-  const { keys, reads } = context;
-  return (await reads.run(MEMBERS, [keys.members(channel, group)], [NO_MEMBER, 0])) as readonly string[];
 }
 
 export async function countLag(context: RedisContext, channel: string, group: string): Promise<number> {

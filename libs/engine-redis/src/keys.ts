@@ -8,6 +8,7 @@ const MAX_NAME_LENGTH = 100;
  * channel may be on different nodes.
  *
  * ```
+ * tl:{trunkline}:processes           zset    the processes that have group members, scored by their expiry time
  * tl:{orders}:about                  hash    the channel's partition count and retention
  * tl:{orders}:hold                   string  the process that is moving the queue into the job store
  * tl:{orders}:members:billing        zset    the members of a group, scored by their expiry time
@@ -44,6 +45,10 @@ const MAX_NAME_LENGTH = 100;
  */
 export class Keys {
   constructor(private readonly prefix: string) {}
+
+  get processes(): string {
+    return `${this.prefix}:{trunkline}:processes`;
+  }
 
   config(channel: string): string {
     return `${this.prefix}:{${channel}}:about`;

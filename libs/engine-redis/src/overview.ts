@@ -4,9 +4,10 @@ import { workersGroup } from '@trunkline/kernel';
 import { ioredis } from './connection/ioredis.js';
 import { asTrunklineError } from './errors.js';
 import { storedStats, totalStats } from './jobs/stats.js';
+import { listMembers } from './group/member-list.js';
 import { leaseKey } from './keys.js';
 import type { RedisContext } from './context.js';
-import { CONFIG_FIELDS, PARTITION_STATS, MEMBERS } from './scripts.js';
+import { CONFIG_FIELDS, PARTITION_STATS } from './scripts.js';
 
 /** The current state of a channel, for operators and tools. */
 export interface ChannelOverview {
@@ -38,8 +39,6 @@ export interface GroupOverview {
 }
 
 const SCAN_COUNT = 1_000;
-/** Lists the members without joining the group. */
-const NO_MEMBER = '';
 
 /** Describes the channels that `isWanted` accepts, sorted by name. It scans all keys of the server once. */
 export async function overviewOf(
@@ -115,7 +114,7 @@ async function channelOverview(context: RedisContext, channel: string): Promise<
   const groups = [...lags].map(async ([group, lag]): Promise<GroupOverview> => {
     if (jobs && group === workersGroup(channel))
       return { group, lag: jobs.lag, members: jobs.workers, sharing: 'leases' };
-    const members = (await reads.run(MEMBERS, [keys.members(channel, group)], [NO_MEMBER, 0])) as readonly string[];
+    const members = await listMembers(context, channel, group);
     return { group, lag, members: members.length, sharing: leasing.has(group) ? 'leases' : 'partitions' };
   });
   const times = (at: 1 | 3): readonly number[] => stats.map((each) => Number(each[at])).filter((timeMs) => timeMs > 0);

@@ -190,6 +190,7 @@ export class RedisSubscription implements Subscription {
     const before = this.#configs.get(channel);
     if (before === undefined) return;
     this.#configs.set(channel, config);
+    this.#group?.grown();
     const { mode } = this.options;
     if (mode.kind !== 'broadcast' || mode.partition !== undefined) return;
     for (let partition = before.partitions; partition < config.partitions; partition++) {

@@ -37,6 +37,11 @@ export class OwnershipGuard {
     return this.#unconfirmedSinceMs === undefined;
   }
 
+  /** Nothing starts until the server has accepted a request that was sent at `nowMs` or later. */
+  doubt(nowMs: number): void {
+    this.#unconfirmedSinceMs = nowMs;
+  }
+
   /** The server has accepted a request that was sent at `sentMs`. Returns true if that lets messages start again. */
   confirm(sentMs: number): boolean {
     this.#noteStall();

@@ -1,9 +1,9 @@
 import type { SubscriptionOptions } from '@trunkline/bus/engine';
 import type { RedisContext } from '../context.js';
-import { listMembers } from '../group-stats.js';
+import { listMembers } from '../group/member-list.js';
 import type { RouterServers } from './router-servers.js';
 
-/** Ends the id of a group member that also attaches to its call's router. No release reads anything from an id. */
+/** Ends the id of a group member that also attaches to its call's router. Earlier releases ignore it. */
 export const ROUTED_MARK = '~routed';
 
 export async function countUnroutedMembers(context: RedisContext, call: string, group: string): Promise<number> {

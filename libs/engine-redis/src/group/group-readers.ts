@@ -91,12 +91,19 @@ export class GroupReaders implements PartitionOwner {
     await this.#membership.leave();
   }
 
+  /** Call when a channel has more partitions. */
+  grown(): void {
+    this.#membership.wake();
+  }
+
   mayStart(channel: string, partition: number): boolean {
+    this.#membership.wake();
     return this.#leases.get(partitionName(channel, partition))?.guard.mayStart() === true;
   }
 
   /** Schedules a commit for a partition. */
   changed({ channel, partition }: AssignedPartition): void {
+    this.#membership.wake();
     this.#leases.get(partitionName(channel, partition))?.changed();
   }
 
@@ -137,6 +144,7 @@ export class GroupReaders implements PartitionOwner {
         );
         this.options.abort?.(channel, partition);
       },
+      failed: () => this.#membership.wake(),
       confirmed: () => this.dispatcher.recheck(),
       crashRecord: () => this.crashTracker?.recordOf(name) ?? NO_CRASH_RECORD,
     });
@@ -183,6 +191,15 @@ export class GroupReaders implements PartitionOwner {
 
   renew(nowMs: number): void {
     this.#leases.forEach((lease) => lease.renew(nowMs));
+  }
+
+  isIdle(): boolean {
+    for (const lease of this.#leases.values()) if (!lease.isIdle) return false;
+    return this.#releasing.size === 0;
+  }
+
+  doubt(nowMs: number): void {
+    this.#leases.forEach((lease) => lease.doubt(nowMs));
   }
 
   async #releaseAll(): Promise<void> {
@@ -239,5 +256,6 @@ export class GroupReaders implements PartitionOwner {
     this.#leases.delete(name);
     this.readers.get(name)?.stop();
     this.readers.delete(name);
+    this.#membership.wake();
   }
 }

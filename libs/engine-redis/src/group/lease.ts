@@ -16,6 +16,7 @@ import { LEASED } from '../script.js';
 import { decodeProgress, encodeProgress } from '../progress-codec.js';
 import { COMMIT, ACQUIRE_LEASE } from '../scripts.js';
 import { decodeCrashRecord, encodeCrashRecord } from './crash-record.js';
+import { processOf } from './member-list.js';
 
 /** Why a member no longer owns a partition. */
 export type LeaseLoss = 'taken-over' | 'truncated';
@@ -51,6 +52,8 @@ export interface LeaseEvents {
   lost(cause: LeaseLoss, hadWork: boolean): void;
   /** Redis has not renewed the lease in time, so another member may own the partition. */
   suspended(): void;
+  /** A commit or renewal has failed. */
+  failed(): void;
   /** Messages may start again. */
   confirmed(): void;
   /** Supplies the record of each commit. */
@@ -71,7 +74,7 @@ type AcquireReply = [
 export async function acquire(
   context: RedisContext,
   keys: PartitionKeys,
-  { group, member }: LeaseOwner,
+  { group, member, members }: LeaseOwner,
   { connectedMs, mayTakeOver }: LeaseTerms,
 ): Promise<Acquired | undefined> {
   const { durationMs } = context.heartbeat;
@@ -93,6 +96,8 @@ export async function acquire(
   const [fence, offset, progress, timeMs, crashes, previousOwner, expiredMs] = reply;
   if (fence === LEASED) throw leasingGroupError(group);
   if (fence === '0') return undefined;
+  // A resting owner would not notice the takeover. If this fails, it does at the end of its rest.
+  if (processOf(previousOwner) !== undefined) context.reads.command('publish', [members, '']).catch(() => {});
   const position = Number(offset);
   const cursor = { offset: position, timeMs };
   return {
@@ -144,6 +149,7 @@ export class Lease {
       onError: ({ message }) => {
         this.#renewalSentMs = undefined;
         this.#lastError = message;
+        events.failed();
       },
     };
     this.#committedPosition = acquired.position;
@@ -154,6 +160,17 @@ export class Lease {
 
   get lastError(): string | undefined {
     return this.#lastError ?? (this.guard.isSuspended ? 'Redis has not renewed the lease of a partition' : undefined);
+  }
+
+  /** Whether the last renewal has succeeded, and nothing has happened since. */
+  get isIdle(): boolean {
+    return this.#isIdle && !this.assigned.busy && this.#renewalSentMs === undefined && this.lastError === undefined;
+  }
+
+  /** Call after a rest, during which the lease may have been taken over. The time for a renewal starts now. */
+  doubt(nowMs: number): void {
+    this.#renewedMs = nowMs;
+    this.guard.doubt(nowMs);
   }
 
   /** Schedules a commit within `commitMs`. Call when a message has finished or is to be retried. */
@@ -274,6 +291,7 @@ export class Lease {
       if (leaseMs > 0) this.#renewed(sentMs);
     } catch (reason) {
       this.#lastError = asError(reason).message;
+      this.events.failed();
       return asError(reason);
     }
   }

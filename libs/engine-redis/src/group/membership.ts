@@ -8,6 +8,9 @@ import type { BatchItem } from '../connection/batched-script.js';
 import { RETRY_BACKOFF } from '../connection/client.js';
 import type { RedisContext } from '../context.js';
 import { JOIN, MEMBERS } from '../scripts.js';
+import { PROCESS_SEPARATOR, listMembers, processOf } from './member-list.js';
+import type { HeartbeatListener } from './process-heartbeat.js';
+import { RenewalSchedule } from './renewal-schedule.js';
 import { shareOf } from './share.js';
 
 /** How often a channel is rebalanced while this member does not have its share, or another one is about to expire. */
@@ -35,6 +38,10 @@ export interface PartitionOwner {
   keep(channel: string, partition: number): void;
   /** Renews all leases. */
   renew(nowMs: number): void;
+  /** Whether no partition has anything to run, commit or release. */
+  isIdle(): boolean;
+  /** Starts nothing until the leases are renewed again. */
+  doubt(nowMs: number): void;
 }
 
 /** What the last rebalance of a channel was based on, and its result. */
@@ -42,13 +49,17 @@ interface Assignment {
   readonly members: ReadonlySet<string>;
   readonly partitions: number;
   readonly share: number;
+  /** The processes of the other members. */
+  readonly peers: readonly string[];
+  /** Whether every member would notice the crash of a resting one. */
+  readonly allowsRest: boolean;
 }
 
 /**
  * A group member. There is no assignor: each member computes its share from the number of live members. A member with
  * too many partitions releases some once their handlers finish, and one with too few acquires free ones. Joins and
  * leaves are announced by pub/sub; a crashed member expires with its lease. A blocked member keeps its presence
- * subscription, and with that its partitions for `leaseMs`.
+ * subscription, and with that its partitions for `leaseMs`. An idle member rests; see `RenewalSchedule`.
  */
 export class Membership {
   readonly member: string;
@@ -62,7 +73,7 @@ export class Membership {
   readonly #graceUntilMs = new Map<string, number>();
   #connectedMs: number;
   #endPresence: (() => void) | undefined;
-  #endHeartbeat: (() => void) | undefined;
+  readonly #schedule: RenewalSchedule;
   #rebalanceTimer: Timer | undefined;
   #isStopped = false;
   #lastError: string | undefined;
@@ -72,8 +83,20 @@ export class Membership {
     private readonly options: MembershipOptions,
     private readonly owner: PartitionOwner,
   ) {
-    this.member = randomUUID() + (options.isRouted ? ROUTED_MARK : '');
+    const { heartbeat } = context;
+    const prefix = canRest(context, options) ? heartbeat.process.id + PROCESS_SEPARATOR : '';
+    this.member = prefix + randomUUID() + (options.isRouted ? ROUTED_MARK : '');
     this.#connectedMs = options.leaseMs ?? 0;
+    const renewals = [...options.channels.keys()].map((channel) => this.#renewal(channel));
+    this.#schedule = new RenewalSchedule(heartbeat, {
+      isSettled: () => this.#isSettled(),
+      endRest: (nowMs) => owner.doubt(nowMs),
+      renew: (nowMs, isResting) => {
+        owner.renew(nowMs);
+        const batch = isResting ? heartbeat.restingMembers : heartbeat.members;
+        if (!this.#isStopped) for (const renewal of renewals) batch.add(renewal);
+      },
+    });
   }
 
   get lastError(): string | undefined {
@@ -94,11 +117,8 @@ export class Membership {
     if (this.options.leaseMs !== undefined)
       this.#endPresence = await presence.listen(keys.member(this.member), () => {});
     if (this.#isStopped) return this.#endPresence?.();
-    const renewals = [...channels.keys()].map((channel) => this.#renewal(channel));
-    this.#endHeartbeat = heartbeat.interval.onTick((nowMs) => {
-      this.owner.renew(nowMs);
-      if (!this.#isStopped) for (const renewal of renewals) heartbeat.members.add(renewal);
-    });
+    this.#schedule.start();
+    if (processOf(this.member) !== undefined) this.#unlisten.push(heartbeat.process.listen(this.#heartbeatListener()));
     for (const channel of channels.keys()) {
       const rebalance = (): void => void this.#balance(channel);
       const unlisten = await notifications.listen(keys.members(channel, group), rebalance);
@@ -106,6 +126,11 @@ export class Membership {
       this.#unlisten.push(unlisten);
     }
     await Promise.all([...channels.keys()].map((channel) => this.#balance(channel)));
+  }
+
+  /** Call before a message starts, and when the partitions or a lease have changed. */
+  wake(): void {
+    this.#schedule.wake();
   }
 
   /** Raises `leaseMs` for the partitions that this member acquires from now on. */
@@ -116,6 +141,7 @@ export class Membership {
   /** Stops acquiring partitions. The current leases are still renewed. */
   async stop(): Promise<void> {
     this.#isStopped = true;
+    this.wake();
     this.#rebalanceTimer?.cancel();
     for (const unlisten of this.#unlisten) unlisten();
     this.#unlisten = [];
@@ -124,15 +150,39 @@ export class Membership {
 
   /** Announces that this member has left. The caller must have released its partitions. */
   async leave(): Promise<void> {
-    this.#endHeartbeat?.();
+    this.#schedule.stop();
     this.#endPresence?.();
     await this.deregister();
   }
 
   /** Leaves its share to the other members. It must have been stopped. Its leases are still renewed. */
   async deregister(): Promise<void> {
-    // If this fails, the membership expires by itself.
-    await Promise.all([...this.options.channels.keys()].map((channel) => this.#register(channel, 0).catch(() => {})));
+    const { keys, reads } = this.context;
+    const leaving = [...this.options.channels.keys()].map((channel) =>
+      reads.run(MEMBERS, [keys.members(channel, this.options.group)], [this.member, 0]),
+    );
+    await Promise.allSettled(leaving); // If this fails, the membership expires by itself.
+  }
+
+  #isSettled(): boolean {
+    if (this.#isStopped || this.#balancing.size > 0 || !this.context.heartbeat.process.isAlive) return false;
+    for (const channel of this.options.channels.keys()) {
+      if (!this.#isBalanced(channel) || !this.#assignments.get(channel)!.allowsRest) return false;
+    }
+    return this.owner.isIdle();
+  }
+
+  #heartbeatListener(): HeartbeatListener {
+    const channels = [...this.options.channels.keys()];
+    return {
+      peers: () => [...this.#assignments.values()].flatMap(({ peers }) => peers),
+      expired: () => channels.forEach((channel) => void this.#balance(channel)),
+      failed: () => {
+        if (!this.#schedule.isResting) return; // Its own renewals reveal an outage.
+        for (const channel of channels) this.#startGrace(channel);
+        this.wake();
+      },
+    };
   }
 
   /** Renews the membership of a channel, and rebalances if the group has changed. */
@@ -160,15 +210,9 @@ export class Membership {
     return assignment.partitions === partitions && assignment.share === this.owner.heldCount(channel);
   }
 
-  /** Joins, stays in or, with 0, leaves the group. Resolves with its members. */
-  async #register(channel: string, leaseMs: number): Promise<readonly string[]> {
-    const { keys, reads } = this.context;
-    const reply = await reads.run(MEMBERS, [keys.members(channel, this.options.group)], [this.member, leaseMs]);
-    return reply as readonly string[];
-  }
-
   /** Rebalances a channel. Calls during a rebalance cause one more afterwards. Never rejects. */
   #balance(channel: string): Promise<void> {
+    this.wake();
     this.#pending.add(channel);
     const running = this.#balancing.get(channel);
     if (running !== undefined) return running;
@@ -201,9 +245,13 @@ export class Membership {
     });
   }
 
-  /** Records an error. Leases expire during an outage, so their owners get time to reconnect and to renew them. */
   #failed(channel: string, reason: unknown): void {
     this.#lastError = asError(reason).message;
+    this.#startGrace(channel);
+  }
+
+  /** Leases expire during an outage, so their owners get time to reconnect and to renew them. */
+  #startGrace(channel: string): void {
     if (this.options.leaseMs === undefined) return;
     const { clock, leaseMs } = this.context.settings;
     this.#graceUntilMs.set(channel, clock.monotonicMs() + 2 * RETRY_BACKOFF.maxMs + leaseMs);
@@ -211,10 +259,15 @@ export class Membership {
 
   async #balanceOnce(channel: string): Promise<void> {
     const { partitions } = this.options.channels.get(channel)!;
-    const members = (await this.#register(channel, this.context.heartbeat.durationMs)).toSorted();
+    const { process } = this.context.heartbeat;
+    const members = (await listMembers(this.context, channel, this.options.group, this.member)).toSorted();
     const memberIndex = members.indexOf(this.member);
     const share = shareOf(memberIndex, members.length, partitions, fnv1a(Buffer.from(channel)));
-    this.#assignments.set(channel, { members: new Set(members), partitions, share });
+    const processes = members.map(processOf);
+    const allowsRest = !processes.includes(undefined);
+    const peers = processes.flatMap((id) => (id === undefined || id === process.id ? [] : id));
+    this.#assignments.set(channel, { members: new Set(members), partitions, share, peers, allowsRest });
+    process.peersChanged();
     const held = this.owner.held(channel);
     for (const partition of held.slice(0, share)) this.owner.keep(channel, partition);
     // Not awaited: handlers may take long, and heartbeats must continue meanwhile.
@@ -239,4 +292,11 @@ export class Membership {
       if (acquired !== undefined) await this.owner.assign(channel, partition, acquired);
     }
   }
+}
+
+/** The scripts of queues take an expired lease to be free, even while its owner is connected. */
+function canRest({ heartbeat }: RedisContext, { leaseMs, channels }: MembershipOptions): boolean {
+  // Otherwise, a new member would take over a subscriber's partitions as if it had crashed.
+  const outlastsRest = leaseMs === undefined || leaseMs > heartbeat.restMs + heartbeat.durationMs;
+  return outlastsRest && [...channels.values()].every(({ isWork }) => !isWork);
 }

@@ -3,8 +3,9 @@ import { type GroupMove, type PositionTarget, TrunklineError, movedPosition } fr
 import type { RedisContext } from '../context.js';
 import { leaseKey } from '../keys.js';
 import { encodeProgress } from '../progress-codec.js';
-import { COMMIT, MEMBERS } from '../scripts.js';
+import { COMMIT } from '../scripts.js';
 import { type Acquired, acquire } from './lease.js';
+import { listMembers } from './member-list.js';
 
 const TERMS = { connectedMs: 0, mayTakeOver: true };
 
@@ -19,8 +20,7 @@ export async function moveGroup(
   const { keys, reads } = context;
   const member = randomUUID();
   for (const channel of new Set(targets.map((target) => target.channel))) {
-    const members = (await reads.run(MEMBERS, [keys.members(channel, group)], [member, 0])) as readonly string[];
-    if (members.length > 0) return false;
+    if ((await listMembers(context, channel, group)).length > 0) return false;
   }
   const leases = new Map<PositionTarget, Acquired>();
   for (const target of targets) {
