@@ -135,7 +135,10 @@ describe('the sample services on a three-node cluster with broker failures', () 
   it('return clear errors while two brokers are down for longer than the timeouts, and then recover', async () => {
     expect([orders.failures, queries.failures, duplicateEmails()]).toEqual([[], [], 0]);
     await Promise.all([nodes.kill(2), nodes.kill(3)]);
-    await until('both services return errors', () => orders.failures.length > 0 && queries.failures.length > 0, PROGRESS_TIMEOUT_MS);
+    await until('an order is rejected', () => orders.failures.length > 0, PROGRESS_TIMEOUT_MS);
+    // Calls need no storage, so queries continue if their router is on the remaining broker.
+    const { length } = queries.succeeded;
+    await until('a query has a result', () => queries.failures.length > 0 || queries.succeeded.length > length, PROGRESS_TIMEOUT_MS);
     await Promise.all([nodes.start(2), nodes.start(3)]);
     await waitForProgress();
     for (const details of [...orders.failures, ...queries.failures]) expect(details).toMatch(UNAVAILABLE_RESPONSE);
