@@ -28,7 +28,7 @@ import {
   sendGenerated,
 } from './authorization/fixture.js';
 import { MATRIX_USERS, testMatrix } from './authorization/matrix.js';
-import { ANY_ACL, SCENARIO_USERS, testScenarios } from './authorization/scenarios.js';
+import { ANY_ACL, SCENARIO_USERS, testExtensionScenarios, testScenarios } from './authorization/scenarios.js';
 import { type Sender, batchOf } from './data-fixture.js';
 
 const SECURED = {
@@ -77,6 +77,7 @@ describe('a broker that forwards to a separate controller', () => {
     2,
     () => false,
   );
+  testExtensionScenarios(() => broker, 2);
   testScenarios(() => broker, 2);
 
   it('lets the controller judge a forwarded request by the principal of the client', async () => {

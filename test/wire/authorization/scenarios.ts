@@ -34,8 +34,7 @@ function produce(sender: Sender, names: readonly string[]) {
   return sender.send(apis.Produce, 9, { transactionalId: null, acks: 1, timeoutMs: 5_000, topicData });
 }
 
-/** Declares the tests of what a response contains, beyond whether a request is allowed. */
-export function testScenarios(broker: () => SecuredBroker, brokerId: number): void {
+function creators(broker: () => SecuredBroker, brokerId: number) {
   async function user(name: string, acls: readonly ReturnType<typeof acl>[]) {
     await createAcls(broker().admin, acls);
     await broker().settled();
@@ -46,6 +45,12 @@ export function testScenarios(broker: () => SecuredBroker, brokerId: number): vo
     await until(`${name} is usable`, async () => errorsIn(await produce(broker().admin, [name])).length === 0);
     return id;
   }
+  return { user, topic };
+}
+
+/** Like {@link testScenarios}, for the requests that Apache Kafka does not have. */
+export function testExtensionScenarios(broker: () => SecuredBroker, brokerId: number): void {
+  const { user, topic } = creators(broker, brokerId);
 
   it('counts an earlier client only after its login', async () => {
     const judy = await user('judy', [acl('judy', 'Topic:Describe', 'j-')]);
@@ -69,6 +74,11 @@ export function testScenarios(broker: () => SecuredBroker, brokerId: number): vo
       worker: await finish(await user('karl', [acl('karl', 'Group:Read', 'i-queue.workers')])),
     }).toEqual({ sender: [], reader: ['GROUP_AUTHORIZATION_FAILED'], worker: [] });
   });
+}
+
+/** Declares the tests of what a response contains, beyond whether a request is allowed. */
+export function testScenarios(broker: () => SecuredBroker, brokerId: number): void {
+  const { user, topic } = creators(broker, brokerId);
 
   it('serves the allowed topics of a request, and gives the same error for a forbidden and a missing one', async () => {
     for (const name of ['a-open', 'a-shut', 'other']) await topic(name);
