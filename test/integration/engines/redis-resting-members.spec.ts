@@ -9,9 +9,9 @@ const LEASE = 'tl:{orders/0}:lease:g';
 const GRACE_MS = 4_000;
 const WAIT_MS = 60_000;
 
-const expiries = (server: RedisServer): number[] =>
+const expiries = (server: RedisServer, key = MEMBERS): number[] =>
   server
-    .cli('zrange', MEMBERS, '0', '-1', 'withscores')
+    .cli('zrange', key, '0', '-1', 'withscores')
     .split('\n')
     .filter((_, at) => at % 2 === 1)
     .map(Number);
@@ -19,10 +19,10 @@ const calls = (server: RedisServer, command: string): number =>
   Number(new RegExp(`cmdstat_${command}:calls=(\\d+)`).exec(server.cli('info', 'commandstats'))?.[1] ?? 0);
 
 /** Resolves with the earliest expiry, once that many members have just started a rest. */
-async function resting(server: RedisServer, count: number): Promise<number> {
+async function resting(server: RedisServer, count: number, key = MEMBERS): Promise<number> {
   const isResting = (ms: number) => ms > Date.now() + 2 * GRACE_MS;
-  await until('the members rest', () => expiries(server).filter(isResting).length === count, WAIT_MS);
-  return Math.min(...expiries(server).filter(isResting));
+  await until('the members rest', () => expiries(server, key).filter(isResting).length === count, WAIT_MS);
+  return Math.min(...expiries(server, key).filter(isResting));
 }
 
 describeUnless(whyLeftOut('redis-server'), 'the idle members of a stable group on Redis', () => {
@@ -69,6 +69,28 @@ describeUnless(whyLeftOut('redis-server'), 'the idle members of a stable group o
     await publish(engine, 'orders', ['order']);
     await until('it has given up the partition', () => subscription.status().assigned.length === 0);
     expect(values).toEqual([]);
+  });
+
+  it('start nothing on the strength of a renewal that was sent before the process blocked', async () => {
+    const { server, engine } = await setUp(1);
+    const started: string[] = [];
+    const subscribe = (group: string, other: string) =>
+      engine.subscribe(
+        { channels: ['orders'], mode: { kind: 'group', group }, order: 'none', concurrency: 1, from: 'latest' },
+        async () => {
+          if (started.push(group) > 1) return;
+          Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, GRACE_MS / 2);
+          const lease = `tl:{orders/0}:lease:${other}`;
+          server.cli('hset', lease, 'member', 'other', 'fence', '1', 'untilMs', String(Date.now() + WAIT_MS));
+        },
+      );
+    const subscriptions = await Promise.all([subscribe('g', 'h'), subscribe('h', 'g')]);
+    await resting(server, 1);
+    await resting(server, 1, 'tl:{orders}:members:h');
+    await publish(engine, 'orders', ['order']);
+    const hasLost = () => subscriptions.some((subscription) => subscription.status().assigned.length === 0);
+    await until('one has given up its partition', hasLost, WAIT_MS);
+    expect(started).toHaveLength(1);
   });
 
   it('take over from a crashed member before its membership expires', async () => {

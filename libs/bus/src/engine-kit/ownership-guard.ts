@@ -21,6 +21,8 @@ export function partitionLeaseMs(
 export class OwnershipGuard {
   #knownStall: Stall | undefined;
   #unconfirmedSinceMs: number | undefined;
+  /** Whether no stall has followed the last `doubt`. */
+  #isOnlyDoubted = false;
   #isSuspended = false;
 
   constructor(private readonly stalls: StallDetector) {
@@ -37,8 +39,10 @@ export class OwnershipGuard {
     return this.#unconfirmedSinceMs === undefined;
   }
 
-  /** Nothing starts until the server has accepted a request that was sent at `nowMs` or later. */
+  /** Nothing starts until the server has accepted a request that was sent at `nowMs` or later, and after any stall. */
   doubt(nowMs: number): void {
+    this.#knownStall = this.stalls.latest();
+    this.#isOnlyDoubted = true;
     this.#unconfirmedSinceMs = nowMs;
   }
 
@@ -67,6 +71,8 @@ export class OwnershipGuard {
     const stall = this.stalls.latest();
     if (stall === this.#knownStall) return;
     this.#knownStall = stall;
+    if (this.#isOnlyDoubted) this.#unconfirmedSinceMs = undefined;
+    this.#isOnlyDoubted = false;
     // The first stall counts. Otherwise another handler that blocks in every tick would hold this one back indefinitely.
     this.#unconfirmedSinceMs ??= stall?.overdueMs;
   }
