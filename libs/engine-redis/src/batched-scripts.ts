@@ -30,12 +30,14 @@ end
 return cjson.encode(results)`);
 
 /**
- * Renews the memberships that still exist. Keys: each group's members. Arguments: the member of each, then lease ms and
- * the heartbeat interval. Returns the members of each group that do not expire before the next heartbeat.
+ * Renews the memberships that still exist. Keys: each group's members. Arguments: the member of each, then lease ms,
+ * the heartbeat interval, and a suffix for the expiry time. Returns the members of each group that do not expire before
+ * the next heartbeat.
  */
 export const RENEW_MEMBERS = workerScript(`
 local now, lease_ms, interval_ms = now_ms(), ARGV[#KEYS + 1], ARGV[#KEYS + 2]
-local until_ms, keep_ms, next_ms, results = text(now + lease_ms), text(lease_ms * 2), text(now + interval_ms), {}
+local until_ms = text(now + lease_ms) .. ARGV[#KEYS + 3]
+local keep_ms, next_ms, results = text(lease_ms * 2), text(now + interval_ms), {}
 for at, members in ipairs(KEYS) do
   if redis.call('ZADD', members, 'XX', 'CH', until_ms, ARGV[at]) == 1 then redis.call('PEXPIRE', members, keep_ms) end
   local live = redis.call('ZRANGEBYSCORE', members, next_ms, '+inf')

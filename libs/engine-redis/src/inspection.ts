@@ -4,6 +4,7 @@ import type { RedisContext } from './context.js';
 import { type PartitionStats, storedStats, totalStats } from './jobs/stats.js';
 import { leaseKey } from './keys.js';
 import { FIRST_UNFINISHED_LUA } from './group/first-unfinished.js';
+import { inspectMemberCount } from './group/member-list.js';
 import { channelNames } from './overview.js';
 import { script } from './script.js';
 import { CONFIG_FIELDS } from './scripts.js';
@@ -23,9 +24,6 @@ for at, group in ipairs(groups_of(KEYS[1])) do
 end
 local due = redis.call('ZRANGE', KEYS[3], '0', '0', 'WITHSCORES')[2] or '0'
 return { start, last, redis.call('ZCARD', KEYS[3]), due, groups }`);
-
-/** Keys: members. */
-const COUNT_MEMBERS = script(`return redis.call('ZCOUNT', KEYS[1], '(' .. text(now_ms()), '+inf')`);
 
 type PartitionReply = readonly [
   start: number,
@@ -65,7 +63,7 @@ async function inspectChannel(context: RedisContext, channel: string): Promise<I
     const own = rows.filter((row) => row.group === group);
     return {
       group,
-      members: Number(await reads.run(COUNT_MEMBERS, [keys.members(channel, group)], [])),
+      members: await inspectMemberCount(context, channel, group),
       sharing: own.some(({ leases }) => leases === 1) ? 'leases' : 'partitions',
       partitions: own.map(({ progress }) => progress),
     };

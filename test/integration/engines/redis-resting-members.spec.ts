@@ -93,6 +93,33 @@ describeUnless(whyLeftOut('redis-server'), 'the idle members of a stable group o
     expect(started).toHaveLength(1);
   });
 
+  it('do not take a new member with a longer `graceMs` for a crashed one', async () => {
+    const { server, engine } = await setUp(2);
+    const { subscription } = await collect(engine, 'orders', GROUP);
+    await resting(server, 1);
+    server.cli('config', 'resetstat');
+    const patient = await fixture.engine({ url: server.url, graceMs: 600_000 });
+    const options = { channels: ['orders'], mode: GROUP, order: 'none', concurrency: 1, from: 'latest' } as const;
+    const joining = patient.subscribe({ ...options, leaseMs: 1_800_000 }, async () => {});
+    await until('the first has had three heartbeats', () => calls(server, 'pttl') >= 3, WAIT_MS);
+    expect(calls(server, 'zrem')).toBe(0);
+    await joining;
+    await until('it has released a partition', () => subscription.status().assigned.length === 1);
+  });
+
+  it('are not counted by an inspection once their process has crashed', async () => {
+    const { server, startPeer } = await setUp(1);
+    server.cli('acl', 'setuser', 'viewer', 'on', '>secret', '~*', '&*', '+@all', '-@write');
+    const viewer = await fixture.engine({ url: server.url.replace('//', '//viewer:secret@'), graceMs: GRACE_MS });
+    const members = async () => (await viewer.capabilities.admin!.inspect!())[0]?.groups[0]?.members;
+    const peer = await startPeer();
+    const expiryMs = await resting(server, 1);
+    expect(await members()).toBe(1);
+    await peer.kill();
+    await until('the group is empty', async () => (await members()) === 0, WAIT_MS);
+    expect(Date.now()).toBeLessThan(expiryMs - GRACE_MS);
+  });
+
   it('take over from a crashed member before its membership expires', async () => {
     const { server, engine, startPeer } = await setUp(2);
     const peer = await startPeer();

@@ -6,6 +6,7 @@ import type { Connection } from '../connection/connection.js';
 import type { Keys } from '../keys.js';
 import type { RedisSettings } from '../options.js';
 import { SharedInterval } from '../shared-interval.js';
+import { RESTING_SUFFIX } from './member-list.js';
 import { ProcessHeartbeat } from './process-heartbeat.js';
 
 /** A lease lasts for this fraction of `leaseMs`, so that a takeover completes within `leaseMs`. */
@@ -39,8 +40,9 @@ export class Heartbeat {
     this.clock = alignedClock(clock);
     this.durationMs = Math.floor(leaseMs * LEASE_FRACTION);
     this.restMs = intervalMs * RENEWALS_PER_LEASE * LEASES_PER_REST;
-    this.members = new BatchedScript(connection, RENEW_MEMBERS, [this.durationMs, intervalMs]);
-    this.restingMembers = new BatchedScript(connection, RENEW_MEMBERS, [this.restMs + this.durationMs, intervalMs]);
+    this.members = new BatchedScript(connection, RENEW_MEMBERS, [this.durationMs, intervalMs, '']);
+    const restingArgs = [this.restMs + this.durationMs, intervalMs, RESTING_SUFFIX];
+    this.restingMembers = new BatchedScript(connection, RENEW_MEMBERS, restingArgs);
     this.leases = new BatchedScript(connection, RENEW_LEASES, [this.durationMs]);
     this.stalls = new StallDetector(this.clock, leaseMs);
     this.interval = new SharedInterval(clock, intervalMs);

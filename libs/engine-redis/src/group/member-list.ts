@@ -1,5 +1,5 @@
 import type { RedisContext } from '../context.js';
-import { workerScript } from '../script.js';
+import { script, workerScript } from '../script.js';
 import { MEMBERS } from '../scripts.js';
 
 /** Follows the ID of its process in the ID of a member that can rest. */
@@ -9,18 +9,31 @@ export const PROCESS_SEPARATOR = '@';
 const NO_MEMBER = '';
 
 /**
- * Removes members if they are resting, which their late expiry shows. Keys: members. Arguments: the ms for which other
- * memberships last, then the members. Returns the remaining resting members.
+ * Ends the expiry time of a resting member, which makes it a fraction. A late expiry alone would not identify one,
+ * because its process may have a longer `graceMs`.
  */
+export const RESTING_SUFFIX = '.5';
+
+/** Keys: members. Returns those that have not expired, and the resting ones among them. */
+const READ_MEMBERS = script(`
+local scored = redis.call('ZRANGEBYSCORE', KEYS[1], '(' .. text(now_ms()), '+inf', 'WITHSCORES')
+local members, resting = {}, {}
+for at = 1, #scored, 2 do
+  members[#members + 1] = scored[at]
+  if scored[at + 1] % 1 > 0 then resting[#resting + 1] = scored[at] end
+end
+return { members, resting }`);
+
+/** Removes members if they are still resting. Keys: members. Arguments: the members. */
 const REMOVE_RESTING = workerScript(`
-local latest_ms, removed = now_ms() + ARGV[1], 0
-for at = 2, #ARGV do
-  if tonumber(redis.call('ZSCORE', KEYS[1], ARGV[at]) or 0) > latest_ms then
-    removed = removed + redis.call('ZREM', KEYS[1], ARGV[at])
-  end
+local removed = 0
+for _, member in ipairs(ARGV) do
+  if (redis.call('ZSCORE', KEYS[1], member) or 0) % 1 > 0 then removed = removed + redis.call('ZREM', KEYS[1], member) end
 end
 if removed > 0 then redis.call('PUBLISH', KEYS[1], '') end
-return redis.call('ZRANGEBYSCORE', KEYS[1], '(' .. text(latest_ms), '+inf')`);
+return removed`);
+
+type MembersReply = readonly [members: readonly string[], resting: readonly string[]];
 
 /** The ID of a member's process. Undefined if the member neither rests nor watches resting members. */
 export function processOf(member: string): string | undefined {
@@ -40,11 +53,22 @@ export async function listMembers(
   const args = joining === undefined ? [NO_MEMBER, 0] : [joining, heartbeat.durationMs];
   const members = (await reads.run(MEMBERS, key, args)) as readonly string[];
   if (members.every((member) => member === joining || processOf(member) === undefined)) return members;
-  const resting = (await reads.run(REMOVE_RESTING, key, [heartbeat.durationMs])) as readonly string[];
-  const processes = resting.flatMap((member) => processOf(member) ?? []);
-  const absent = processes.length === 0 ? [] : await heartbeat.process.absent(processes);
-  const expired = resting.filter((member) => absent.includes(processOf(member) ?? ''));
+  const [, resting] = (await reads.run(READ_MEMBERS, key, [])) as MembersReply;
+  const expired = await withExpiredProcess(context, resting);
   if (expired.length === 0) return members;
-  await reads.run(REMOVE_RESTING, key, [heartbeat.durationMs, ...expired]);
+  await reads.run(REMOVE_RESTING, key, expired);
   return members.filter((member) => !expired.includes(member));
+}
+
+/** The number of live members of a group. Unlike `listMembers`, it writes nothing. */
+export async function inspectMemberCount(context: RedisContext, channel: string, group: string): Promise<number> {
+  const key = [context.keys.members(channel, group)];
+  const [members, resting] = (await context.reads.run(READ_MEMBERS, key, [])) as MembersReply;
+  return members.length - (await withExpiredProcess(context, resting)).length;
+}
+
+async function withExpiredProcess({ heartbeat }: RedisContext, members: readonly string[]): Promise<readonly string[]> {
+  const processes = members.flatMap((member) => processOf(member) ?? []);
+  const absent = processes.length === 0 ? [] : await heartbeat.process.absent(processes);
+  return members.filter((member) => absent.includes(processOf(member) ?? ''));
 }
