@@ -47,6 +47,8 @@ public final class RunningTotals implements TaskApplication {
     settings.put("serializers.registry.string.class", "org.apache.samza.serializers.StringSerdeFactory");
     settings.put("stores.totals.factory", "org.apache.samza.storage.kv.RocksDbKeyValueStorageEngineFactory");
     settings.put("stores.totals.changelog", "kafka.totals-changelog");
+    // Samza does not wait for the changelog records of cached writes before it puts the changelog's end in a checkpoint.
+    settings.put("stores.totals.write.batch.size", "1");
     settings.put("stores.totals.key.serde", "string");
     settings.put("stores.totals.msg.serde", "string");
     for (int index = 1; index < args.length; index++) {
