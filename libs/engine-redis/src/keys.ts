@@ -11,7 +11,7 @@ const MAX_NAME_LENGTH = 100;
  * tl:{trunkline}:processes           zset    the processes that have group members, scored by their expiry time
  * tl:{orders}:about                  hash    the channel's partition count and retention
  * tl:{orders}:hold                   string  the process that is moving the queue into the job store
- * tl:{orders}:members:billing        zset    the members of a group, scored by their expiry time
+ * tl:{orders}:members:billing        zset    the members of a group, scored by their expiry time (plus 0.5 if resting)
  * tl:{orders}:heartbeats:billing     zset    the members of a leasing group, scored by their last heartbeat
  * tl:{price}:router:state            hash    a call's responders, and its unanswered requests
  * tl:{price}:router:index            zset    a call's queue, and its timers
