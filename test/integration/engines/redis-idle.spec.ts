@@ -45,7 +45,7 @@ describeUnless(whyLeftOut('redis-server'), 'an idle process on Redis', () => {
   }
 
   it.each([1, 40])(
-    'runs 17 scripts in 10 s, with a group count of %i',
+    'runs 26 scripts in 20 s, with a group count of %i',
     async (count) => {
       const server = await fixture.server();
       const channels = numbered('orders', count).map((name) => name.replace(' ', '-'));
@@ -64,15 +64,16 @@ describeUnless(whyLeftOut('redis-server'), 'an idle process on Redis', () => {
       await engine.publish([later]);
       await pass(30_000);
       server.cli('config', 'resetstat');
-      await pass(10_000);
+      await pass(20_000);
       const connections = server.cli('client', 'list').match(/name=trunkline-/g)?.length;
-      // Five polls, five renewals each of memberships and leases, and two checks of the channels' settings.
+      const heartbeats = 10;
+      // Ten polls and heartbeats, one renewal each of memberships and leases, and four checks of the channels' settings.
       expect({
         scripts: callsOf('evalsha', server),
-        renewedMembers: callsOf('zadd', server),
+        renewedMembers: callsOf('zadd', server) - heartbeats,
         renewedLeases: callsOf('hset', server),
         connections,
-      }).toEqual({ scripts: 17, renewedMembers: 5 * count, renewedLeases: 5 * 4 * count, connections: 4 });
+      }).toEqual({ scripts: 26, renewedMembers: count, renewedLeases: 4 * count, connections: 4 });
     },
     60_000,
   );
@@ -89,12 +90,12 @@ describeUnless(whyLeftOut('redis-server'), 'an idle process on Redis', () => {
     // The trimmer's client connects to a node on first use, which `pass` does not wait for.
     await until('each partition has been trimmed once', () => callsOf('xinfo\\|groups', ...nodes) >= 12);
     for (const node of nodes) node.cli('config', 'resetstat');
-    await pass(10_000);
+    await pass(20_000);
     expect({
       renewedLeases: callsOf('hset', ...nodes),
       checksAndCommits: callsOf('xrange', ...nodes),
-      rebalances: callsOf('zremrangebyscore', ...nodes),
-    }).toEqual({ renewedLeases: 5 * 12, checksAndCommits: 0, rebalances: 0 });
+      rebalances: callsOf('zrange', ...nodes),
+    }).toEqual({ renewedLeases: 12, checksAndCommits: 0, rebalances: 0 });
   }, 60_000);
 
   it.each([GROUP, BROADCAST])('finds a message without a notification, in $kind mode', async (mode) => {
