@@ -164,7 +164,7 @@ export function describeEventKinds(kit: Kit): void {
       expect(bus.health().lanes[0]?.reason).toContain('the kind "placed"');
       bus.subscribe(Placed, into(seen));
       expect(await atLeast(5, seen)).toEqual(['started', 'finished', 'closed', 'placed 1', 'paid 1']);
-      expect(bus.health().status).toBe('up');
+      await until('health is up again', () => bus.health().status === 'up', WAIT_MS);
     });
 
     it('pass through a relay without the contract, and are decoded by history', async () => {

@@ -105,6 +105,7 @@ function describeFailures(kit: Kit): void {
     const warnings: string[] = [];
     const bus = kit.bus('shop', { logger: { ...silentLogger, warn: (text) => void warnings.push(text) } });
     await bus.start();
+    warnings.length = 0; // The engine may have warned about its options.
     const seal = () => bus.jobSet(jobs, 'nightly').seal({ queue: jobs, payload: 0 });
     await bus.enqueue(jobs, 1, { set: 'nightly' });
     expect({ first: await seal(), second: await seal(), warnings }).toEqual({
