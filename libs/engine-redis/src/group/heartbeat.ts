@@ -6,7 +6,6 @@ import type { Connection } from '../connection/connection.js';
 import type { Keys } from '../keys.js';
 import type { RedisSettings } from '../options.js';
 import { SharedInterval } from '../shared-interval.js';
-import { RESTING_SUFFIX } from './member-list.js';
 import { ProcessHeartbeat } from './process-heartbeat.js';
 
 /** A lease lasts for this fraction of `leaseMs`, so that a takeover completes within `leaseMs`. */
@@ -20,6 +19,12 @@ const RENEWALS_PER_PROCESS = 3;
 
 /** How long a rest lasts, in multiples of `leaseMs`. Earlier releases wait for its end to replace a crashed member. */
 const LEASES_PER_REST = 2;
+
+/**
+ * Ends the expiry time of a resting member, which makes it a fraction. A late expiry alone would not identify one,
+ * because its process may have a longer `graceMs`.
+ */
+const RESTING_SUFFIX = '.5';
 
 /** The heartbeat that all group members of an engine share. They add their renewals to its batches at every tick. */
 export class Heartbeat {

@@ -8,13 +8,7 @@ export const PROCESS_SEPARATOR = '@';
 /** Lists the members without joining the group. */
 const NO_MEMBER = '';
 
-/**
- * Ends the expiry time of a resting member, which makes it a fraction. A late expiry alone would not identify one,
- * because its process may have a longer `graceMs`.
- */
-export const RESTING_SUFFIX = '.5';
-
-/** Keys: members. Returns those that have not expired, and the resting ones among them. */
+/** Keys: members. Returns those that have not expired, and the resting ones among them; see `RESTING_SUFFIX`. */
 const READ_MEMBERS = script(`
 local scored = redis.call('ZRANGEBYSCORE', KEYS[1], '(' .. text(now_ms()), '+inf', 'WITHSCORES')
 local members, resting = {}, {}
