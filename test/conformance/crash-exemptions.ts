@@ -30,7 +30,5 @@ export const SHORTER_THAN_KAFKA_FAILOVER = [
   'are drained once no handler runs',
   'of a stream request deliver each item once',
   // A lookup of the responders that times out turns NO_RESPONDER into RESPONDER_LOST.
-  'fail fast when there is no responder',
-  'in a stream fail fast too',
   'not for a request that was given up',
 ];
