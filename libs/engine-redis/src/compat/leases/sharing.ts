@@ -2,9 +2,9 @@ import { TrunklineError } from '@trunkline/bus/engine';
 import type { Argument } from '../../connection/connection.js';
 import type { RedisContext } from '../../context.js';
 import { leasingGroupError } from '../../errors.js';
+import { listMembers } from '../../group/member-list.js';
 import { leasingKeys } from '../../keys.js';
 import type { Script } from '../../script.js';
-import { MEMBERS } from '../../scripts.js';
 import { PURGE_JOBS } from './purge.js';
 import { SHARING, START_LEASING, STOP_LEASING } from './scripts.js';
 
@@ -76,9 +76,8 @@ export class GroupSharing {
   }
 
   async #requireNoMembers(action = 'migrate'): Promise<void> {
-    const { keys, reads } = this.context;
     for (const channel of this.channels) {
-      const { length } = (await reads.run(MEMBERS, [keys.members(channel, this.group)], ['', 0])) as readonly string[];
+      const { length } = await listMembers(this.context, channel, this.group);
       if (length > 0) throw this.#refusal(`it has ${length} running worker(s); stop them, then try again`, action);
     }
   }
