@@ -1,6 +1,7 @@
 // Clients that cannot reach one broker of a healthy cluster, with default settings. Times are virtual.
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { Bus, call, json, queue, topic } from '@trunkline/bus';
+import { CALL_LIMITS } from '@trunkline/calls';
 import { KafkaClient } from '@trunkline/client';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { bootstrapOf } from '../../simulation/cluster/node.js';
@@ -14,9 +15,12 @@ const Echo = call('echo', { request: json<number>(), reply: json<number>(), time
 const TICK_MS = 250;
 /** Longer than a session and a lease. */
 const FAULT_MS = 13_000;
+/** A heartbeat, the time until it is overdue, and the probes. Calls of this time go into the dead connection. */
+const NOTICED_MS = 3_000;
 
 let cluster: ProbedCluster;
 let host: SimHost;
+let cutAtMs: number;
 afterEach(() => {
   host.crash(true);
   cluster.close();
@@ -25,9 +29,11 @@ afterEach(() => {
 async function start(settings: Record<string, string> = {}): Promise<void> {
   cluster = await ProbedCluster.start({ 'trunkline.push.enable': 'true', ...settings });
   host = new SimHost(cluster.sim, cluster.network, 'app', BOOTSTRAP, false);
+  cutAtMs = -Infinity;
 }
 
 function cut(nodeId: number): void {
+  cutAtMs = cluster.sim.nowMs;
   cluster.network.drop('app', `node${nodeId}`);
   cluster.network.drop(`node${nodeId}`, 'app');
 }
@@ -54,7 +60,8 @@ async function startBus() {
     const { kind, key, endMs } = sent[id]!;
     if (endMs < Infinity) return;
     sent[id]!.endMs = sim.nowMs;
-    if (kind !== 'call' && id < (latest.get(kind + key) ?? -1)) problems.push(`${kind} ${id} was reordered`);
+    if ((kind === 'event' || kind === 'job') && id < (latest.get(kind + key) ?? -1))
+      problems.push(`${kind} ${id} was reordered`);
     latest.set(kind + key, id);
   };
   bus.subscribe(Events, finish);
@@ -73,14 +80,18 @@ async function startBus() {
     while (sim.nowMs < fromMs + durationMs) {
       const key = `key-${ticks++ % 7}`;
       for (const [kind, send] of Object.entries(senders)) {
-        const id = sent.push({ kind, key, startMs: sim.nowMs, endMs: Infinity }) - 1;
+        const isUnconfirmed = kind === 'call' && sim.nowMs < cutAtMs + NOTICED_MS;
+        const id =
+          sent.push({ kind: isUnconfirmed ? 'unconfirmedCall' : kind, key, startMs: sim.nowMs, endMs: Infinity }) - 1;
         send(id, key).catch((reason: unknown) => problems.push(`${kind}: ${String(reason)}`));
       }
       await sim.run(TICK_MS);
     }
     const waits = sent.map(({ kind, startMs, endMs }) => ({ kind, ms: Math.min(endMs, sim.nowMs) - Math.max(startMs, fromMs) })); // prettier-ignore
     const longest = (kind: string) => Math.max(...waits.filter((one) => one.kind === kind).map(({ ms }) => ms));
-    return { event: longest('event'), job: longest('job'), call: longest('call') };
+    // The router waits for a responder to claim an unconfirmed call, so that it does not run twice.
+    const unconfirmedCall = longest('unconfirmedCall') - CALL_LIMITS.findMs;
+    return { event: longest('event'), job: longest('job'), call: longest('call'), unconfirmedCall };
   }
   await run(2_000);
   return { bus, run, problems };
@@ -131,7 +142,7 @@ describe('a client that is cut from one broker', () => {
       await run(FAULT_MS);
       const { status } = bus.health();
       cluster.heal();
-      const after = exceeding(await run(3_000), 2_000);
+      const after = exceeding(await run(CALL_LIMITS.findMs + 3_000), 2_000);
       expect({ nodeId, status, after }).toEqual({ nodeId, status: 'down', after: [] });
     }
     expect(problems).toEqual([]);

@@ -47,6 +47,9 @@ const STALL_MS = 15_000;
 /** Snapshots and config checks may warn after a scenario has finished. */
 const LATE_WARNING_MS = 3_000;
 
+/** Some scenarios reject messages, and some have priorities on Apache Kafka, whose workers warn about their keys. */
+const EXPECTED_WARNING = /poison|different priorities can run concurrently/;
+
 /** `kafka-plan` runs an application with default settings on the topics and rights that it has planned for Apache Kafka. */
 type Setup = 'default' | 'log-store' | 'kafka-plan';
 type Role = (typeof ROLES)[number];
@@ -101,7 +104,7 @@ class SecuredCluster {
 class Trial {
   readonly buses: Record<Role, Bus>;
   readonly plans: Record<Role, ResourcePlan>;
-  /** Warnings and errors, except those about the messages that the scenario rejects. */
+  /** Warnings and errors, except the expected ones. */
   readonly logged: string[] = [];
   readonly #scenario: Scenario;
   #isClosed = false;
@@ -119,7 +122,7 @@ class Trial {
     );
     const record = (text: string, fields?: object): void => {
       const line = `${text} ${JSON.stringify(fields)}`;
-      if (!line.includes('poison') || line.includes('AUTHORIZATION')) this.logged.push(line);
+      if (!EXPECTED_WARNING.test(line) || line.includes('AUTHORIZATION')) this.logged.push(line);
     };
     const logger = { debug: () => {}, info: () => {}, warn: record, error: record };
     const limits = { inboxPartitions: 1, responderAbsenceMs: 1 };

@@ -144,11 +144,19 @@ const trackedQueue: Feature = (prefix, isStored) => {
 
 const readTrackedQueue: Feature = (prefix) => {
   const reports = queue(`${prefix}reports`, json<string>(), { tracked: true });
+  let worker: RegisteredHandler;
   return {
     client: (bus) => bus.declare({ reads: [reports] }),
-    server: (bus) => bus.declare([reports]),
-    async run(client, _probe, server) {
+    server(bus) {
+      bus.declare([reports]);
+      worker = bus.work(reports, () => Promise.reject(new Reject('poison')));
+    },
+    async run(client, probe, server) {
       await server.enqueue(reports, 'a', { id: 'a' });
+      await expect(client.job(reports, 'a').result()).rejects.toThrow('poison');
+      await probe.written(`${reports.name}.workers.dead`);
+      worker.pause();
+      expect(await client.job(reports, 'a').retry()).toBe(true);
       expect(await client.backlog(reports)).toMatchObject({ jobs: 1, oldestWaitingMs: expect.any(Number) });
       const past: unknown[] = [];
       for await (const { payload } of client.history(reports)) past.push(payload);
@@ -195,12 +203,13 @@ const workForAnotherService: Feature = (prefix) => {
       bus.work(jobs, recordIn(seen));
     },
     async run(client, probe) {
-      await client.enqueue(jobs, POISON, { set: 'all' });
+      const failing = await client.enqueue(jobs, POISON, { set: 'all' });
       await client.enqueue(jobs, 1, { expiresAt: new Date(1) });
       await client.jobSet(jobs, 'all').seal({ queue: done, payload: 2 });
       await client.schedules(jobs).set('often', { recurrence: every(1_000), payload: 3 });
       await probe.written(done.name);
       await probe.until('the schedule and the hook have run', () => seen.has(3) && failed.size === 2);
+      expect(await client.job(jobs, failing.id).remove()).toBe(true);
     },
   };
 };
