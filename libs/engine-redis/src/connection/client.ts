@@ -5,6 +5,8 @@ import type { RedisSettings } from '../options.js';
 
 /** The backoff for reconnects, and for commands that are retried. */
 export const RETRY_BACKOFF = { initialMs: 20, maxMs: 1_000 } as const;
+/** How often a Redis that is loading its data is asked whether it has finished. */
+const LOADING_CHECK_MS = 250;
 
 /** Creates an ioredis client that is not connected yet, reconnects by itself, and never resends a command. */
 export function createClient(
@@ -20,6 +22,8 @@ export function createClient(
     keepAlive: 10_000,
     // ioredis keeps the process alive for this long after it closes a socket that was already closed.
     disconnectTimeout: 250,
+    // By default ioredis waits for the time that a loading Redis estimates, up to 10 s. That can outlast leases and calls.
+    maxLoadingRetryTime: LOADING_CHECK_MS,
     maxRetriesPerRequest: 0,
     autoResendUnfulfilledCommands: false,
     ...(commandTimeoutMs !== undefined && { commandTimeout: commandTimeoutMs }),
