@@ -3,6 +3,7 @@ import { INTERNAL_ID_PREFIX } from '@trunkline/jobs';
 import { ApiError, utf8 } from '@trunkline/kernel';
 import { startTestBroker, type TestBroker, until } from '@trunkline/testing';
 import { jobsOf, TestQueue, YEAR_MS } from '../../test/test-queue.js';
+import { JobMemory } from './job-memory.js';
 import type { QueueLoader } from './queue-loader.js';
 
 const BYTES_MAX = 100_000;
@@ -41,6 +42,19 @@ it('forgets the oldest completed jobs for new ones, before any failed job', asyn
   const [failed, first, last] = await Promise.all(['failed-0', '0-0', '19-0'].map((id) => large.lookup(id)));
   expect({ error: failed?.error, first, last: last?.state }).toEqual({ error: ERROR, last: 'completed' });
   expect(stats().evictedCount).toBe(1_000 - (await large.counts()).completed!);
+});
+
+it('rejects no job for the sake of a queue that is about to shrink, until the store is overdrawn', () => {
+  const memory = new JobMemory(100, () => {});
+  const [settled, sweeping] = [false, true].map((isShrinking) => ({ isShrinking, evict: () => 0 }));
+  const rejections = (settledBytes: number, sweepingBytes: number) => {
+    memory.charge(settled!, settledBytes);
+    memory.charge(sweeping!, sweepingBytes);
+    return [memory.rejects(settled!), memory.rejects(sweeping!)];
+  };
+  expect(rejections(51, 51)).toEqual([false, false]);
+  expect(rejections(100, 10)).toEqual([true, false]);
+  expect(rejections(60, 65)).toEqual([true, true]);
 });
 
 it('keeps offloaded errors, progress and output through retention and a restart', async () => {

@@ -2,7 +2,10 @@ import type { Eviction } from '@trunkline/jobs';
 
 /** A queue's use of the memory. */
 export interface MemoryUser {
-  /** It is loading or offloading, and may soon need much less. No job is evicted for its sake meanwhile. */
+  /**
+   * It is loading or offloading, and may soon need much less. No job is evicted for its sake meanwhile, and none is
+   * rejected unless the store is overdrawn.
+   */
   readonly isShrinking: boolean;
   /** Forgets finished jobs, charges its new size, and returns their number. */
   evict(eviction: Eviction): number;
@@ -64,20 +67,20 @@ export class JobMemory {
   /** Whether a queue must reject new jobs. In a full store, at least one has its equal share or more. */
   rejects(user: MemoryUser): boolean {
     if (!this.isFull) return false;
-    const part = this.bytes < LEVEL.overdrawn * this.bytesMax ? 1 : LEVEL.guaranteed;
-    return (this.#users.get(user) ?? 0) >= part * this.#equalShare;
+    const bytes = this.#users.get(user) ?? 0;
+    if (this.bytes >= LEVEL.overdrawn * this.bytesMax) return bytes >= LEVEL.guaranteed * this.#equalShare;
+    return bytes >= this.#equalShare && this.#settledBytes >= this.bytesMax;
   }
 
   /** Evicts finished jobs if the store is full: from the largest queues first, and failed jobs last. */
   reclaim(): void {
     if (!this.isFull) return;
-    const settled = [...this.#users].filter(([user]) => !user.isShrinking);
-    const settledBytes = settled.reduce((sum, [, bytes]) => sum + bytes, 0);
+    const settledBytes = this.#settledBytes;
     if (settledBytes < this.bytesMax) return;
     const targetBytes = this.bytes - settledBytes + LEVEL.evicted * this.bytesMax;
     const guaranteedBytes = LEVEL.guaranteed * this.#equalShare;
     const spared = { sparedCount: Math.floor(guaranteedBytes / SPARED.bytesPerJob), sparedMs: SPARED.ms };
-    const largest = settled.filter(([, bytes]) => bytes > guaranteedBytes).sort((a, b) => b[1] - a[1]);
+    const largest = this.#settled.filter(([, bytes]) => bytes > guaranteedBytes).sort((a, b) => b[1] - a[1]);
     let count = 0;
     for (const isOfFailed of [false, true]) {
       for (const [user] of largest) {
@@ -86,6 +89,14 @@ export class JobMemory {
       }
       if (count > 0) return this.onEvicted(count);
     }
+  }
+
+  get #settled(): [MemoryUser, number][] {
+    return [...this.#users].filter(([user]) => !user.isShrinking);
+  }
+
+  get #settledBytes(): number {
+    return this.#settled.reduce((sum, [, bytes]) => sum + bytes, 0);
   }
 
   get #equalShare(): number {
