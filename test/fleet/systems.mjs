@@ -1,6 +1,6 @@
 // The systems that a day runs on. A server has an `address`, `close()`, and `nodes` that restart on the same data.
 import { join } from 'node:path';
-import { Metadata } from '@trunkline/protocol';
+import { ElectLeaders, Metadata } from '@trunkline/protocol';
 // Imported by path, because the index of @trunkline/testing needs Jest.
 import { freePort } from '../../libs/testing/dist/ports.js';
 import { startProcess } from '../../libs/testing/dist/process-fixture.js';
@@ -10,11 +10,12 @@ import { startNats } from '../bench/lib/servers.mjs';
 import { trunklineNodes } from '../bench/lib/three-nodes.mjs';
 import { ALL_EXCEPTIONS, TOPIC_EXCEPTIONS, apacheKafka, besideApacheKafka } from './apache-kafka.mjs';
 import { redisCluster, redisSentinel } from './replicated-redis.mjs';
-import { TIMEOUT_MS } from './wait.mjs';
+import { TIMEOUT_MS, waitForNone } from './wait.mjs';
 
 /** Limits that the disturbance `full` reaches within seconds, and the ordinary load never does. */
 const BROKER_LIMIT = ['trunkline.job.store.max.bytes', '3000000'];
 const REDIS_LIMIT = ['--maxmemory', '48mb'];
+const PREFERRED_ELECTION = { electionType: 0, topicPartitions: null, timeoutMs: 5_000 };
 
 async function oneBroker(program, directory) {
   const address = `127.0.0.1:${await freePort()}`;
@@ -45,6 +46,7 @@ async function threeBrokers(program) {
   return {
     address: { brokers: cluster.ids.map((id) => `127.0.0.1:${cluster.port(id)}`) },
     nodes,
+    balance: () => balanceLeaders(cluster),
     close: () => cluster.close(),
   };
 }
@@ -59,6 +61,22 @@ async function waitUntilInSync(cluster) {
   const body = { topics: null, allowAutoTopicCreation: false };
   try {
     await client.request(Metadata, 9, body, accept, { everyMs: 500, waitMs: TIMEOUT_MS });
+  } finally {
+    client.close();
+  }
+}
+
+/** Otherwise the controller does this up to five minutes after a restart, during another disturbance. */
+async function balanceLeaders(cluster) {
+  const client = new ClusterClient(cluster);
+  const isBalanced = ({ topics }) =>
+    topics.every(({ partitions }) => partitions.every(({ leaderId, replicaNodes }) => leaderId === replicaNodes[0]));
+  const listing = { topics: null, allowAutoTopicCreation: false };
+  try {
+    await waitForNone('the preferred leaders', async () => {
+      await client.request(ElectLeaders, 2, PREFERRED_ELECTION, () => true);
+      return (await client.request(Metadata, 9, listing, isBalanced)) ? [] : ['a partition has another leader'];
+    });
   } finally {
     client.close();
   }

@@ -21,4 +21,5 @@ async function restartNodes({ server, log, hasKills }, { durationMs }) {
     await node.start();
     log.write('up');
   }
+  await server.balance?.();
 }
