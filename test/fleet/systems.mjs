@@ -15,6 +15,8 @@ import { TIMEOUT_MS, waitForNone } from './wait.mjs';
 /** Limits that the disturbance `full` reaches within seconds, and the ordinary load never does. */
 const BROKER_LIMIT = ['trunkline.job.store.max.bytes', '3000000'];
 const REDIS_LIMIT = ['--maxmemory', '48mb'];
+/** Replaying the default of 64 MB can make a restart outlast the delivery timeout of sends. */
+const SHORT_REPLAY = ['--auto-aof-rewrite-min-size', '8mb'];
 const PREFERRED_ELECTION = { electionType: 0, topicPartitions: null, timeoutMs: 5_000 };
 
 async function oneBroker(program, directory) {
@@ -84,7 +86,7 @@ async function balanceLeaders(cluster) {
 
 /** Like the broker, this Redis flushes each write before it responds. */
 async function redisServer() {
-  const server = await startRedis(...REDIS_LIMIT);
+  const server = await startRedis(...REDIS_LIMIT, ...SHORT_REPLAY);
   const stop = () => {
     server.cli('shutdown');
     return server.kill();

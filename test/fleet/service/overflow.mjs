@@ -31,6 +31,8 @@ export async function overflow(createEngine) {
       [uploader, archiver].map((bus) => bus.health()).filter(({ status }) => status !== 'up'),
     );
     if (accepted.some((id) => runs.get(id) > 1)) throw new Error('a job of the backlog ran twice');
+    // Otherwise a broker stays at its limit, and the queues that it takes over in a later failover overdraw it.
+    await archiver.jobs(Archive).clean({ state: 'completed', olderThanMs: 0 });
   } finally {
     await Promise.all([uploader.close(), archiver.drain()]);
   }
