@@ -280,6 +280,7 @@ export class Producer {
   }
 
   #add(record: EncodedRecord): void {
+    this.#window.open(); // A blocked record is admitted outside a window, and nothing else may follow that sends it.
     this.#window.grow();
     this.#machine.add(this.#window.nowMs, record);
     if (!this.#watched.has(record.topic)) this.#watched.set(record.topic, this.cluster.watch([record.topic]));
