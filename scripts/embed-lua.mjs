@@ -1,4 +1,4 @@
-// Copies the Lua files of the Redis engine, unchanged, into TypeScript modules. The engine then needs no files at run time,
+// Copies the Lua files of the Redis engine into TypeScript modules. The engine then needs no files at run time,
 // also inside an application's bundle. The build, the type check and Jest's global set-up call this.
 import { existsSync, readFileSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -10,6 +10,8 @@ export const JOBS_MODULE = `libs/engine-redis/src/jobs/lua${SUFFIX}`;
 export const LUA_MODULES = [JOBS_MODULE, `libs/engine-redis/src/calls/lua${SUFFIX}`];
 
 const folderOf = (module) => module.slice(0, -SUFFIX.length);
+/** The linker expects LF, and a copy of the source on Windows may have CRLF. */
+const readWithLf = (path) => readFileSync(path, 'utf8').replaceAll('\r\n', '\n');
 
 /** Returns the text of a module, with one constant per subfolder. `edit` takes the text and relative path of each file. */
 export function luaModule(root, module, edit = (lua) => lua) {
@@ -21,7 +23,7 @@ export function luaModule(root, module, edit = (lua) => lua) {
     const files = readdirSync(join(root, folder)).filter((file) => file.endsWith('.lua'));
     const sources = files.toSorted().map((file) => {
       const path = `${folder}/${file}`;
-      return [basename(file, '.lua'), edit(readFileSync(join(root, path), 'utf8'), path)];
+      return [basename(file, '.lua'), edit(readWithLf(join(root, path)), path)];
     });
     return `export const ${name.toUpperCase()} = ${JSON.stringify(Object.fromEntries(sources), null, 2)};\n`;
   });
