@@ -71,7 +71,10 @@ export interface RedisOptions extends DeprecatedRedisOptions {
   readonly connectTimeoutMs?: number;
   /** How long to wait for a response before reconnecting. Default: 5,000. */
   readonly requestTimeoutMs?: number;
-  /** How long a message is retried before `publish` rejects. At least twice `requestTimeoutMs`. Default: 30,000. */
+  /**
+   * `publish` settles within this time, so retries end `requestTimeoutMs` earlier. At least twice `requestTimeoutMs`.
+   * Default: 30,000.
+   */
   readonly deliveryTimeoutMs?: number;
   /** The limit on unacknowledged bytes. Further sends fail with `OVERLOADED`. Default: 64 MiB. */
   readonly maxBufferBytes?: number;
