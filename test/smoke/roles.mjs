@@ -2,6 +2,8 @@
 // import packages dynamically, so running it is the only way to prove that its imports exist.
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
+// Imported by path, because the index of @trunkline/testing needs Jest.
+import { startRedisSentinel } from '../../libs/testing/dist/redis-sentinel.js';
 import { countConnections } from '../bench/lib/connections.mjs';
 import { createTopic } from '../bench/lib/kafka-wire.mjs';
 import { Role } from '../bench/lib/measure.mjs';
@@ -29,6 +31,12 @@ class Fixture {
     const redis = await startRedis();
     this.#cleanups.push(() => redis.stop());
     return redis;
+  }
+
+  async sentinel() {
+    const group = await startRedisSentinel();
+    this.#cleanups.push(() => group.close());
+    return group;
   }
 
   /** Starts a role and waits for its first message. */
@@ -157,7 +165,7 @@ async function transactionsAndTables(fixture) {
 
 async function redisPeers(fixture) {
   if (!hasRedis()) {
-    for (const file of ['nest-transport.mjs', 'bullmq.mjs']) covered.add(file);
+    for (const file of ['nest-transport.mjs', 'bullmq.mjs', 'replicated-jobs.mjs']) covered.add(file);
     return { skipped: 'redis-server is not installed' };
   }
   const { port } = await fixture.redis();
@@ -172,6 +180,9 @@ async function redisPeers(fixture) {
   assertPositive(await worker.role.next(), 'perSecond');
   await fixture.measure('one-job.mjs', { port, system: 'bullmq', ...ONE_JOB }, 'later');
   await fixture.measure('job-app.mjs', { port, system: 'bullmq', queues: 2, schedules: 1 }, 'startMs');
+  const { address } = await fixture.sentinel();
+  const replicated = await fixture.start('replicated-jobs.mjs', { address, waitForReplicas: true, inFlight: 2 });
+  assertPositive(await replicated.role.request({ count: 20 }), 'perSecond');
 }
 
 const withFixture = (check) => async () => {

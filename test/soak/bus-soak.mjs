@@ -42,6 +42,8 @@ async function soak() {
   const load = new Load(bus, eventLog, stop.signal);
   const loaded = load.run();
   loaded.catch(() => stop.abort());
+  // A fault may break the first stream or upload, and a short run has no time for another.
+  await waitFor(FINISH_TIMEOUT_MS, () => load.streams.correct > 0 && load.uploads.correct > 0);
 
   const { counts, failure } = await injectFaults(pool, load, stop.signal);
   stop.abort();
