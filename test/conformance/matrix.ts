@@ -102,11 +102,16 @@ export function readProofs(): Proofs {
   return JSON.parse(readFileSync(FILE, 'utf8')) as Proofs;
 }
 
+/** A copy of the source on Windows may have CRLF. */
+export function readPage(): string {
+  return readFileSync(PAGE, 'utf8').replaceAll('\r\n', '\n');
+}
+
 /** Stores the results and regenerates the table. */
 export function writeProofs(proofs: Proofs): void {
   const sorted = Object.entries(proofs).toSorted(([left], [right]) => (left < right ? -1 : 1));
   writeFileSync(FILE, `${JSON.stringify(Object.fromEntries(sorted), null, 2)}\n`);
-  const page = readFileSync(PAGE, 'utf8');
+  const page = readPage();
   const [begin, end] = [page.indexOf(BEGIN), page.indexOf(END)];
   if (begin < 0 || end < begin)
     throw new Error(`${PAGE}: the markers around the capability table are missing: ${BEGIN}`);

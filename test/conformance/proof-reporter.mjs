@@ -1,5 +1,4 @@
-import { readFileSync } from 'node:fs';
-import { PAGE, readProofs, sectionOf, writeProofs } from './matrix.ts';
+import { readPage, readProofs, sectionOf, writeProofs } from './matrix.ts';
 
 const ENGINE = 'the engine ';
 const CLAIMS = 'claims ';
@@ -15,7 +14,7 @@ export default class ProofReporter {
     const known = readProofs();
     const found = Object.fromEntries(testResults.flatMap(({ testResults: tests }) => proofOf(tests)));
     const changed = Object.keys(found).filter((engine) => !isSame(found[engine], known[engine]));
-    if (changed.length === 0 && readFileSync(PAGE, 'utf8').includes(sectionOf(known))) return;
+    if (changed.length === 0 && readPage().includes(sectionOf(known))) return;
     if (process.env.CI) {
       const lost = changed.filter((engine) => isLess(found[engine], known[engine]));
       if (lost.length === 0) return;
