@@ -1,18 +1,17 @@
-import { readFileSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
 import type { EngineFeatures } from '@trunkline/bus';
 import { embedded } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { memory } from '@trunkline/engine-memory';
 import { redis } from '@trunkline/engine-redis';
-import { PAGE, readProofs, sectionOf, tableOf } from './matrix.js';
+import { readPage, readProofs, sectionOf, tableOf } from './matrix.js';
 
 const proofs = readProofs();
 /** The features that the Kafka engine knows only once it has connected. */
 const NEGOTIATED = ['transactions', 'leases', 'dedupes', 'globalRates', 'globalConcurrency'];
 
 it('the capability table matches the results of the suite', () => {
-  expect(readFileSync(PAGE, 'utf8')).toContain(sectionOf(proofs));
+  expect(readPage()).toContain(sectionOf(proofs));
 });
 
 it.each<readonly [string, { readonly features: EngineFeatures }]>([

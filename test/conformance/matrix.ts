@@ -20,7 +20,7 @@ export interface Proof {
 export type Proofs = Readonly<Record<string, Proof>>;
 
 const FILE = 'test/conformance/proved.json';
-export const PAGE = 'docs/engines.md';
+const PAGE = 'docs/engines.md';
 const BEGIN = '<!-- Generated from test/conformance/proved.json by npm test and npm run test:engines. -->\n\n';
 const END = '\n<!-- End of the generated table. -->';
 
