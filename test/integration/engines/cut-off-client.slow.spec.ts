@@ -89,16 +89,15 @@ async function startBus() {
     }
     const waits = sent.map(({ kind, startMs, endMs }) => ({ kind, ms: Math.min(endMs, sim.nowMs) - Math.max(startMs, fromMs) })); // prettier-ignore
     const longest = (kind: string) => Math.max(...waits.filter((one) => one.kind === kind).map(({ ms }) => ms));
-    // The router waits for a responder to claim an unconfirmed call, so that it does not run twice.
-    const unconfirmedCall = longest('unconfirmedCall') - CALL_LIMITS.findMs;
-    return { event: longest('event'), job: longest('job'), call: longest('call'), unconfirmedCall };
+    return Object.fromEntries(['event', 'job', 'call', 'unconfirmedCall'].map((kind) => [kind, longest(kind)]));
   }
   await run(2_000);
   return { bus, run, problems };
 }
 
-const exceeding = (waits: Record<string, number>, limitMs: number) =>
-  Object.entries(waits).filter(([, ms]) => ms > limitMs);
+/** A router that has just been reached waits `claimMs` for a responder to claim an unconfirmed call. */
+const exceeding = (waits: Record<string, number>, limitMs: number, claimMs = 0) =>
+  Object.entries(waits).filter(([kind, ms]) => ms > limitMs + (kind === 'unconfirmedCall' ? claimMs : 0));
 
 describe('a client that is cut from one broker', () => {
   it('is served through the others, and only while the fault lasts', async () => {
@@ -111,7 +110,7 @@ describe('a client that is cut from one broker', () => {
       const { status } = bus.health();
       cluster.heal();
       const after = await run(3_000);
-      expect({ nodeId, status, during: exceeding(during, 5_000), after: exceeding(after, 2_000), problems }).toEqual({ nodeId, status: 'up', during: [], after: [], problems: [] }); // prettier-ignore
+      expect({ nodeId, status, during: exceeding(during, 5_000, CALL_LIMITS.findMs), after: exceeding(after, 2_000), problems }).toEqual({ nodeId, status: 'up', during: [], after: [], problems: [] }); // prettier-ignore
     }
     expect(relayCount()).toBe(0);
   }, 120_000);
@@ -142,7 +141,7 @@ describe('a client that is cut from one broker', () => {
       await run(FAULT_MS);
       const { status } = bus.health();
       cluster.heal();
-      const after = exceeding(await run(CALL_LIMITS.findMs + 3_000), 2_000);
+      const after = exceeding(await run(CALL_LIMITS.findMs + 3_000), 2_000, CALL_LIMITS.findMs);
       expect({ nodeId, status, after }).toEqual({ nodeId, status: 'down', after: [] });
     }
     expect(problems).toEqual([]);
