@@ -242,6 +242,17 @@ describe('an idempotent producer', () => {
     expect((await produce(broker, await topicOf(), from(103n)('a', 77))).error).toBe('NONE');
   });
 
+  it('must retry a first batch that arrived before its topic, before the next one is accepted', async () => {
+    const batch = from(106n);
+    const send = async (sequence: number) =>
+      (await produce(broker, { name: 'late', id: NO_ID }, batch(`v${sequence}`, sequence), { version: 9 })).error;
+    expect(await send(0)).toBe('UNKNOWN_TOPIC_OR_PARTITION');
+    const topic = await createTopic(broker, 'late');
+    const errors = { early: await send(1), retry: await send(0), next: await send(1) };
+    expect(errors).toEqual({ early: 'NOT_ENOUGH_REPLICAS', retry: 'NONE', next: 'NONE' });
+    expect((await fetch(broker, topic)).values).toEqual(['v0', 'v1']);
+  });
+
   it('is still known after a restart', async () => {
     const topic = await topicOf();
     const batch = from(104n);

@@ -5,6 +5,7 @@ import { BatchRefused, isTransactionalAt, RequestRefused, validateProduced } fro
 import { namedTopicScreen } from '../../authorization/named-topics.js';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { EarlierConnections } from '../../server/earlier-connections.js';
+import type { AwaitedRetries, ProduceTarget } from '../../replica/awaited-retries.js';
 import type { Partition } from '../../replica/partition.js';
 import { PendingProduce, ProducedPartition } from '../../replica/pending-produce.js';
 import type { Purgatory } from '../../replica/purgatory.js';
@@ -28,6 +29,7 @@ interface Dependencies {
   readonly metadata: MetadataManager;
   readonly replicas: ReplicaManager;
   readonly delayed: Purgatory;
+  readonly awaitedRetries: AwaitedRetries;
   readonly earlierConnections: EarlierConnections;
   readonly transactionVerifier: TransactionVerifier;
 }
@@ -225,8 +227,11 @@ function appendSome(state: ProduceState): boolean {
     const { partitionData } = requested[state.topicAt]!;
     const topic = responses[state.topicAt]!;
     const row = topic.partitionResponses[state.partitionAt]!;
-    if (rejection !== undefined) row.reject(rejection, undefined);
-    else if (!append(row, topic, partitionData[state.partitionAt]!.records, state)) return false;
+    const { records } = partitionData[state.partitionAt]!;
+    if (rejection !== undefined) {
+      row.reject(rejection, undefined);
+      components.awaitedRetries.rejected(targetOf(topic, row.index, undefined, state), records, rejection.code);
+    } else if (!append(row, topic, records, state)) return false;
     state.partitionAt += 1;
     if (state.partitionAt === partitionData.length) {
       state.topicAt += 1;
@@ -274,7 +279,7 @@ function appendCharged(state: ProduceState): boolean {
 /** Returns false, with nothing changed, if the batch has to wait for a time slice. */
 function append(row: PartitionOutcome, topic: TopicOutcome, records: Uint8Array | null, state: ProduceState): boolean {
   const { request, components, context } = state;
-  const { metrics } = components;
+  const { metrics, awaitedRetries } = components;
   let partition: Partition | undefined;
   try {
     partition = find(topic, row.index, state);
@@ -296,6 +301,7 @@ function append(row: PartitionOutcome, topic: TopicOutcome, records: Uint8Array 
     const services = { crc32c: components.crc32c, compression: state.codecs, nowMs: components.clock.nowMs(), screen };
     const batch = validateProduced(records, rules, services);
     if (batch.isTransactional) state.verification!.check(partition, batch);
+    awaitedRetries.check(targetOf(topic, row.index, partition, state), batch);
     if (acks !== ACKS_NONE) row.expect();
     const { recordCount, sizeBytes } = batch; // Read before the log takes ownership of the bytes.
     const waitsFor = acks === ACKS_ALL ? 'commit' : 'disk';
@@ -308,7 +314,10 @@ function append(row: PartitionOutcome, topic: TopicOutcome, records: Uint8Array 
     metrics.messagesIn += recordCount;
   } catch (reason) {
     if (reason === NEEDS_TIME_SLICE) return false;
-    row.reject(toApiError(reason), partition);
+    if (!(reason instanceof ApiError)) failRequest(reason, state);
+    const error = toApiError(reason);
+    row.reject(error, partition);
+    awaitedRetries.rejected(targetOf(topic, row.index, partition, state), records, error.code);
     metrics.failedProduceRequests += 1;
   }
   return true;
@@ -322,9 +331,29 @@ function find({ name, topicId }: TopicOutcome, index: number, { components, cont
   throw new ApiError(found, `partition ${index} of ${byId ? topicId : `"${name}"`} is not on this broker`);
 }
 
+function targetOf(
+  { name, topicId }: Pick<TopicOutcome, 'name' | 'topicId'>,
+  index: number,
+  partition: Partition | undefined,
+  { context }: ProduceState,
+): ProduceTarget {
+  const topic = context.apiVersion >= TOPIC_IDS_SINCE ? topicId : name;
+  return { connectionId: context.connectionId, topic, index, log: partition?.log };
+}
+
+/** An internal error fails every batch of the request, and the client retries them all. */
+function failRequest(reason: unknown, state: ProduceState): never {
+  const { awaitedRetries } = state.components;
+  for (const topic of state.requested) {
+    for (const { index, records } of topic.partitionData) {
+      awaitedRetries.rejected(targetOf(topic, index, undefined, state), records, 'KAFKA_STORAGE_ERROR');
+    }
+  }
+  throw reason;
+}
+
 /** Converts the failure of one partition to an error that can be sent to the client. */
-function toApiError(reason: unknown): ApiError {
-  if (!(reason instanceof ApiError)) throw reason;
+function toApiError(reason: ApiError): ApiError {
   return isErrorName(reason.code) ? reason : new ApiError('KAFKA_STORAGE_ERROR', reason.message, { cause: reason });
 }
 
