@@ -86,7 +86,10 @@ describe('a transactional produce', () => {
     (await request(0)).reject(new ApiError('COORDINATOR_NOT_AVAILABLE'));
     (await request(1)).resolve();
     const errors = (await Promise.all(responses)).map(({ error }) => error);
-    expect(errors).toEqual(['NOT_ENOUGH_REPLICAS', 'OUT_OF_ORDER_SEQUENCE_NUMBER']);
+    expect(errors).toEqual(['NOT_ENOUGH_REPLICAS', 'NOT_ENOUGH_REPLICAS']);
+    const onOtherConnection = write(topic, 5);
+    (await request(2)).resolve();
+    expect((await onOtherConnection).error).toBe('OUT_OF_ORDER_SEQUENCE_NUMBER');
     via.close();
   });
 

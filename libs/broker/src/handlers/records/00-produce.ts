@@ -300,8 +300,9 @@ function append(row: PartitionOutcome, topic: TopicOutcome, records: Uint8Array 
     const screen = namedTopicScreen(context.access, partition.topic);
     const services = { crc32c: components.crc32c, compression: state.codecs, nowMs: components.clock.nowMs(), screen };
     const batch = validateProduced(records, rules, services);
-    if (batch.isTransactional) state.verification!.check(partition, batch);
+    // First, because librdkafka fails its transaction on the verification's OUT_OF_ORDER_SEQUENCE_NUMBER.
     awaitedRetries.check(targetOf(topic, row.index, partition, state), batch);
+    if (batch.isTransactional) state.verification!.check(partition, batch);
     if (acks !== ACKS_NONE) row.expect();
     const { recordCount, sizeBytes } = batch; // Read before the log takes ownership of the bytes.
     const waitsFor = acks === ACKS_ALL ? 'commit' : 'disk';
