@@ -253,6 +253,19 @@ describe('an idempotent producer', () => {
     expect((await fetch(broker, topic)).values).toEqual(['v0', 'v1']);
   });
 
+  it('may split a first batch that is too large, before the next one is accepted', async () => {
+    const topic = await createTopic(broker, 'split', { 'max.message.bytes': '1000' });
+    const values = ['a', 'b', 'c'].map((letter) => letter.repeat(600));
+    const send = async (baseSequence: number, count = 1) => {
+      const producer = { producerId: 107n, producerEpoch: 0, baseSequence };
+      return (await produce(broker, topic, batchOf(values.slice(baseSequence, baseSequence + count), producer))).error;
+    };
+    expect(await send(0, 2)).toBe('MESSAGE_TOO_LARGE');
+    expect(await send(2)).toBe('NOT_ENOUGH_REPLICAS');
+    for (const sequence of values.keys()) expect(await send(sequence)).toBe('NONE');
+    expect((await fetch(broker, topic)).values).toEqual(values);
+  });
+
   it('is still known after a restart', async () => {
     const topic = await topicOf();
     const batch = from(104n);

@@ -51,7 +51,7 @@ it.each([
 });
 
 it('awaits no batch that failed permanently or cannot be parsed', () => {
-  retries.rejected(TARGET, bytesOf(0), 'INVALID_RECORD');
+  for (const code of ['INVALID_RECORD', 'MESSAGE_TOO_LARGE']) retries.rejected(TARGET, bytesOf(0), code);
   for (const records of [null, bytesOf(0).subarray(0, 62)]) retries.rejected(TARGET, records, NOT_LEADER);
   expect(accepts(1)).toBe(true);
 });

@@ -34,9 +34,9 @@ export class AwaitedRetries {
 
   /** Records that a batch was not appended. Its bytes need not be valid. */
   rejected(target: ProduceTarget, records: Uint8Array | null, code: string): void {
-    if (!isRetriable(errorCode(code)) || target.topic.length > TOPIC_LENGTH_MAX) return;
+    if (target.topic.length > TOPIC_LENGTH_MAX) return;
     const batch = records === null ? undefined : tryParse(records);
-    if (batch === undefined || !isOfUnknownProducer(target, batch)) return;
+    if (batch === undefined || !mayBeRetried(batch, code) || !isOfUnknownProducer(target, batch)) return;
     const key = keyOf(target, batch);
     if (this.#awaitedBefore(key, batch) !== undefined) return;
     this.#entries.delete(key);
@@ -72,6 +72,11 @@ export class AwaitedRetries {
       this.#entries.delete(key);
     }
   }
+}
+
+/** The Java producer splits a batch that is too large, and sends the parts with the same sequences. */
+function mayBeRetried(batch: RecordBatch, code: string): boolean {
+  return code === 'MESSAGE_TOO_LARGE' ? batch.recordCount > 1 : isRetriable(errorCode(code));
 }
 
 function isOfUnknownProducer({ log }: ProduceTarget, batch: RecordBatch): boolean {
