@@ -75,7 +75,6 @@ export const benchChecks = [
   ['a result is judged against its required goal and its aim', checkVerdicts],
   ['every benchmark suite loads and is registered', checkSuitesLoad],
   ['every role that a suite starts exists', checkRoleNames],
-  ['the service-start benchmark reports results', () => checkSuiteRuns('service-start')],
   ['the release benchmark reports results', () => checkSuiteRuns('release', '--load', 'calls', '--scale', '0.05')],
   ['the jobs-in-flight benchmark reports results', () => checkSuiteRuns('jobs-in-flight', ...TINY_IN_FLIGHT_LOAD)],
   ['the events-in-flight benchmark reports results', () => checkSuiteRuns('events-in-flight', ...TINY_IN_FLIGHT_LOAD)],

@@ -92,8 +92,6 @@ async function library(fixture) {
     const { role } = await fixture.start('round-trips.mjs', { port: (await fixture.broker()).port, pattern });
     assertPositive(await role.request({ sendMs: 20 }), 'perSecond');
   }
-  for (const workload of ['tcp', 'kafka', 'embedded'])
-    assert.equal((await fixture.start('nest-start.mjs', { workload, port })).message, 'up');
 }
 
 async function calls(fixture) {

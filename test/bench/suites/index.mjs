@@ -20,7 +20,6 @@ import { storeListSuite, storeOutputSuite, storeStallsSuite } from './store-limi
 import { librdkafkaFailoverSuite } from './librdkafka-failover.mjs';
 import { logThroughputSuite } from './log-throughput.mjs';
 import { networkSuite } from './network.mjs';
-import { serviceStartSuite } from './service-start.mjs';
 import { jobLatencySuite } from './job-latency.mjs';
 import { redisCommandsSuite } from './redis-commands.mjs';
 import { redisInstructionsSuite } from './redis-instructions.mjs';
@@ -72,7 +71,6 @@ export const DOCUMENTED = {
   transactions: 3,
   'librdkafka-failover': 1,
   'cluster-boot': 1,
-  'service-start': 5,
   'job-latency': 1,
   'empty-jobs': 1,
   'timed-jobs': 1,
@@ -112,7 +110,6 @@ export const suites = {
   'store-list': storeListSuite,
   'sample-query': querySampleSuite,
   'sample-email': emailSampleSuite,
-  'service-start': serviceStartSuite,
   telemetry: telemetrySuite,
   combined: combinedSuite,
   'event-kinds': eventKindsSuite,
