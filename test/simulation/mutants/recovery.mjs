@@ -16,6 +16,9 @@ export const RECOVERY = [
     name: 'a group that starts from the latest offset skips to the end of added partitions',
     source: 'an added partition is read from its start',
     foundBy: 'system',
+    // Only every fifth seed changes the topic, and a quarter of those start from the latest offset.
+    first: 5,
+    stride: 5,
     changes: [
       { file: 'libs/engine-kafka/src/start-offsets.ts', find: "isNew(partition) ? 'earliest' : from", replace: 'from' },
     ],
