@@ -21,7 +21,6 @@ import type { ReleasedControllerChannel, ReleasedPeers } from './compat/aliases/
 import type { Peers } from './peers/peers.js';
 import type { RelayDialer } from './peers/relay-dialer.js';
 import type { ProducerIds } from './transactions/producer-ids.js';
-import type { AwaitedRetries } from './replica/awaited-retries.js';
 import type { EarlierConnections } from './server/earlier-connections.js';
 import type { UnsyncedTopics } from './replica/unsynced-topics.js';
 import type { Purgatory } from './replica/purgatory.js';
@@ -117,8 +116,6 @@ export interface BrokerComponents {
   readonly jobSessions: JobSessions;
   /** The clients that cannot use the job store. */
   readonly earlierConnections: EarlierConnections;
-  /** The rejected first batches of idempotent producers. */
-  readonly awaitedRetries: AwaitedRetries;
   /** The transactions that this node coordinates. */
   readonly transactions: TransactionCoordinator;
   /** Confirms transactional writes with their coordinator. */

@@ -7,7 +7,6 @@ import { CallRouters } from './calls/call-routers.js';
 import { resourceLimits } from './config/resource-limits.js';
 import { JobSessions } from './job-requests/job-sessions.js';
 import { MetadataEvents } from './metrics/metadata-events.js';
-import { AwaitedRetries } from './replica/awaited-retries.js';
 import { EarlierConnections } from './server/earlier-connections.js';
 import { LogQueueRetention } from './log-queues/retention.js';
 import { JobQueues } from './jobs/job-queues.js';
@@ -105,7 +104,6 @@ export async function openComponents(
     jobSessions,
     calls: await CallRouters.open(coordinating),
     earlierConnections: new EarlierConnections(),
-    awaitedRetries: new AwaitedRetries(clock),
   };
   const backups = new BackupSessions({ ...coordinating, cleaner, adminGate });
   const services = { ...node, ...data, ...stores, cleaner, backups, adminGate, relays, authentication, device };

@@ -22,7 +22,8 @@ function unavailableOnce(inner: AnyHandler, error: Error): AnyHandler {
         secondRequest.resolve();
         return inner.handle(request, components, context);
       }
-      const replicas = { unopenedCount: 0, find, findById: find } as never;
+      const { awaitedRetries } = components.replicas;
+      const replicas = { awaitedRetries, unopenedCount: 0, find, findById: find } as never;
       try {
         return await inner.handle(request, { ...components, replicas }, context);
       } finally {

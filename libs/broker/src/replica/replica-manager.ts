@@ -13,6 +13,7 @@ import {
   topicsMarkedBy,
 } from '@trunkline/metadata';
 import type { LogStore } from '../directories/log-store.js';
+import { AwaitedRetries } from './awaited-retries.js';
 import { DeferredReplica } from './deferred-replicas.js';
 import { HostedReplicas, type HostedTopic } from './hosted-replicas.js';
 import { UNKNOWN_BROKER_EPOCH } from './isr.js';
@@ -68,6 +69,8 @@ export class ReplicaManager extends HostedReplicas {
   onFault: (() => void) | undefined;
   /** Called when a partition is opened, and when its role or its config may have changed. */
   onChanged: ((partition: Partition) => void) | undefined;
+  /** The rejected first batches of idempotent producers, also for partitions that are not hosted yet. */
+  readonly awaitedRetries: AwaitedRetries;
   #listener: ReplicaListener | undefined;
   readonly #placer: ReplicaPlacer;
   /** Serializes metadata updates. */
@@ -76,6 +79,7 @@ export class ReplicaManager extends HostedReplicas {
   constructor(private readonly options: ReplicaManagerOptions) {
     super(options.logger);
     const { nodeId, clock, lagMaxMs, logs, logger, isHeld = false } = options;
+    this.awaitedRetries = new AwaitedRetries(clock);
     const onFault = (): void => this.onFault?.();
     const context: ReplicationContext = {
       nodeId,

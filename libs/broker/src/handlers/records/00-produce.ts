@@ -5,7 +5,7 @@ import { BatchRefused, isTransactionalAt, RequestRefused, validateProduced } fro
 import { namedTopicScreen } from '../../authorization/named-topics.js';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { EarlierConnections } from '../../server/earlier-connections.js';
-import type { AwaitedRetries, ProduceTarget } from '../../replica/awaited-retries.js';
+import type { ProduceTarget } from '../../replica/awaited-retries.js';
 import type { Partition } from '../../replica/partition.js';
 import { PendingProduce, ProducedPartition } from '../../replica/pending-produce.js';
 import type { Purgatory } from '../../replica/purgatory.js';
@@ -29,7 +29,6 @@ interface Dependencies {
   readonly metadata: MetadataManager;
   readonly replicas: ReplicaManager;
   readonly delayed: Purgatory;
-  readonly awaitedRetries: AwaitedRetries;
   readonly earlierConnections: EarlierConnections;
   readonly transactionVerifier: TransactionVerifier;
 }
@@ -230,7 +229,8 @@ function appendSome(state: ProduceState): boolean {
     const { records } = partitionData[state.partitionAt]!;
     if (rejection !== undefined) {
       row.reject(rejection, undefined);
-      components.awaitedRetries.rejected(targetOf(topic, row.index, undefined, state), records, rejection.code);
+      const target = targetOf(topic, row.index, undefined, state);
+      components.replicas.awaitedRetries.rejected(target, records, rejection.code);
     } else if (!append(row, topic, records, state)) return false;
     state.partitionAt += 1;
     if (state.partitionAt === partitionData.length) {
@@ -279,7 +279,8 @@ function appendCharged(state: ProduceState): boolean {
 /** Returns false, with nothing changed, if the batch has to wait for a time slice. */
 function append(row: PartitionOutcome, topic: TopicOutcome, records: Uint8Array | null, state: ProduceState): boolean {
   const { request, components, context } = state;
-  const { metrics, awaitedRetries } = components;
+  const { metrics } = components;
+  const { awaitedRetries } = components.replicas;
   let partition: Partition | undefined;
   try {
     partition = find(topic, row.index, state);
@@ -344,7 +345,7 @@ function targetOf(
 
 /** An internal error fails every batch of the request, and the client retries them all. */
 function failRequest(reason: unknown, state: ProduceState): never {
-  const { awaitedRetries } = state.components;
+  const { awaitedRetries } = state.components.replicas;
   for (const topic of state.requested) {
     for (const { index, records } of topic.partitionData) {
       awaitedRetries.rejected(targetOf(topic, index, undefined, state), records, 'KAFKA_STORAGE_ERROR');
