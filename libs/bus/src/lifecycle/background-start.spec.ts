@@ -71,6 +71,28 @@ it.each(['start', 'ensure', 'broadcast', 'history', 'group'])('is down while %s 
   expect(await bus.request(Double, 2)).toBe(4);
 });
 
+it('leaves the group of a responder that was closed while it was joining', async () => {
+  engine.failing.clear();
+  const subscribe = engine.subscribe.bind(engine);
+  const members: Awaited<ReturnType<typeof subscribe>>[] = [];
+  let finishJoin = (): void => {};
+  engine.subscribe = async (options, deliver) => {
+    const subscription = await subscribe(options, deliver);
+    if (options.mode.kind !== 'group') return subscription;
+    members.push(subscription);
+    await new Promise<void>((resolve) => (finishJoin = resolve));
+    return subscription;
+  };
+  const bus = create();
+  const responder = bus.respond(Double, (n) => 2 * n);
+  await bus.start();
+  await harness.pass(100);
+  await Promise.all([responder.close(), harness.pass(100)]);
+  finishJoin();
+  await harness.pass(100);
+  expect(members.map((member) => member.status().state)).toEqual(['closed']);
+});
+
 it('holds sends in order, and never sends one that it has rejected', async () => {
   const bus = create({ connectWaitMs: 20_000 });
   const seen: number[] = [];

@@ -118,6 +118,7 @@ export class RoutedSubscription implements Subscription {
       await Promise.allSettled([joining.then((channel) => channel.close(0)), this.close(0)]);
       throw reason;
     }
+    if (this.#closing !== undefined) await this.#channel.close(0); // It was closed while it was joining.
   }
 
   status(): SubscriptionStatus {
