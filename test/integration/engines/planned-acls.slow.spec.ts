@@ -205,10 +205,9 @@ function useCluster(brokerType: 'kafka' | 'trunkline', start: () => Promise<Runn
     cluster = new SecuredCluster(await start(), brokerType);
     await cluster.operator.start();
   });
-  afterAll(async () => {
-    await Promise.all(closing);
-    await cluster?.close();
-  });
+  // Each has its own timeout: a denied start ends after 75 s, and the broker then closes thousands of logs.
+  afterAll(() => Promise.all(closing));
+  afterAll(() => cluster?.close());
   return () => cluster;
 }
 
@@ -266,7 +265,7 @@ async function expectRedrivesAfterUpgrade(cluster: SecuredCluster): Promise<void
   }
 }
 
-/** A bus whose start is still being retried takes up to a minute to close, so the next trial does not wait. */
+/** A bus whose start is still being retried takes over a minute to close, so the next trial does not wait. */
 const closing: Promise<void>[] = [];
 
 /** Resolves with what goes wrong without a right, or with undefined if nothing does. */
