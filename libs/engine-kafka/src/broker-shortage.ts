@@ -5,6 +5,8 @@ import type { Cluster, KafkaError } from '@trunkline/client';
 const OFFSETS_TOPIC = '__consumer_offsets';
 /** Brokers that start together register one by one, and a broker that is shutting down stays listed for a moment. */
 const STABLE_MS = 3_000;
+/** Only the error message reveals the factor if it is the broker's default. Kafka and Trunkline both name it. */
+const REPLICATION_FACTOR = /replication factor(?: of|:)? (\d+)/i;
 
 /**
  * Distinguishes a cluster with an offline broker from one that is too small. Apache Kafka rejects a new topic with
@@ -18,8 +20,8 @@ export class BrokerShortage {
   constructor(private readonly cluster: Cluster) {}
 
   /**
-   * Describes the shortage if creating the topic may succeed later. Throws ENGINE_REFUSED once no broker with replicas
-   * has been offline, and none has joined, for 3 s.
+   * Describes the shortage if creating the topic may succeed later. Throws ENGINE_REFUSED once there are too few
+   * brokers, none with replicas has been offline, and none has joined, for 3 s.
    */
   async explain(topic: string, error: KafkaError): Promise<string> {
     await this.cluster.refresh([OFFSETS_TOPIC], true);
@@ -33,6 +35,9 @@ export class BrokerShortage {
       const all = brokers.size + offline.length;
       return `${cause}; ${brokers.size} of ${all} brokers are up: start ${offline.join(', ')}, or set a smaller replicationFactor`;
     }
+    // A broker takes no new replicas during its controlled shutdown, but is listed until that has finished.
+    if (brokers.size >= Number(REPLICATION_FACTOR.exec(error.detail)?.[1] ?? Infinity))
+      return `${cause}; some of the ${brokers.size} brokers are shutting down or cordoned`;
     const nowMs = this.cluster.ports.clock.monotonicMs();
     this.#stableSinceMs ??= nowMs;
     const size = `the cluster has ${brokers.size} broker${brokers.size === 1 ? '' : 's'}`;

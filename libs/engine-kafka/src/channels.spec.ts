@@ -44,7 +44,7 @@ class Fixture {
     }
     const rejection = {
       errorCode: errorCode('INVALID_REPLICATION_FACTOR'),
-      errorMessage: `only ${this.up} registered`,
+      errorMessage: `The target replication factor of 3 cannot be reached: only ${this.up} registered`,
     };
     if (this.up < 3) return { throttleTimeMs: 0, topics: topics.map(({ name }) => ({ name, ...rejection })) };
     const created = topics.map(({ name }) => ({ name, leaders: [{ leader: 1, ...EPOCH }] }));
@@ -114,6 +114,18 @@ it('waits for an offline broker before it creates a topic', async () => {
   });
   expect(outcome).toBe('created');
   expect(afterMs).toBeLessThan(16_000);
+});
+
+it('waits for a broker that stays listed throughout a slow shutdown', async () => {
+  fixture.up = 2;
+  const { outcome } = await fixture.ensure({ 15_000: () => (fixture.up = 3) });
+  expect(outcome).toBe('created');
+});
+
+it('says that a listed broker takes no replicas when the delivery timeout expires', async () => {
+  fixture.up = 2;
+  const { outcome } = await fixture.ensure();
+  expect(outcome).toMatch(/ENGINE_UNAVAILABLE.*topic mail.*some of the 3 brokers are shutting down or cordoned/);
 });
 
 it('names the offline broker when the delivery timeout expires', async () => {
