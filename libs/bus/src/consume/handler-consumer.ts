@@ -425,7 +425,8 @@ export class HandlerConsumer implements RegisteredHandler {
       await source?.current?.prepare?.();
       const { channels, finishing } = this.spec;
       await this.deps.channels.create(channels);
-      const paused = this.#mustPause();
+      // `close` does not wait for a background join, so nothing may run during it. A responder serves its router meanwhile.
+      const paused = this.#mustPause() || (this.#retries !== undefined && this.spec.route === undefined);
       const capacity = this.#capacity;
       const { concurrency, waitingMax, tenants } = capacity;
       this.#concurrency = concurrency;

@@ -3,11 +3,12 @@ import { MemoryEngine } from '@trunkline/engine-memory';
 import { BusWorld, RecordingLogger } from '@trunkline/testing';
 import type { Bus } from '../bus.js';
 import { json } from '../core/contracts/codec.js';
-import { call, queue } from '../core/contracts/contract.js';
+import { call, queue, topic } from '../core/contracts/contract.js';
 import { type ErrorCode, TrunklineError } from '../core/errors/error.js';
 import type { LimitOptions } from '../core/options/limits.js';
 
 const Jobs = queue('jobs', json<number>());
+const Events = topic('events', json<number>());
 const Double = call('double', { request: json<number>(), reply: json<number>() });
 
 /** An engine whose steps fail while they are listed in `failing`. */
@@ -91,6 +92,49 @@ it('leaves the group of a responder that was closed while it was joining', async
   finishJoin();
   await harness.pass(100);
   expect(members.map((member) => member.status().state)).toEqual(['closed']);
+});
+
+it('leaves the group of a responder that was closed before it reached its router', async () => {
+  engine.failing.clear();
+  const { calls } = harness.store;
+  const connect = calls.connect.bind(calls);
+  calls.connect = (...given) => ({ ...connect(...given), open: () => {} });
+  const subscribe = engine.subscribe.bind(engine);
+  const members: Awaited<ReturnType<typeof subscribe>>[] = [];
+  engine.subscribe = async (options, deliver) => {
+    const subscription = await subscribe(options, deliver);
+    if (options.mode.kind === 'group') members.push(subscription);
+    return subscription;
+  };
+  const bus = create();
+  const responder = bus.respond(Double, (n) => 2 * n);
+  await bus.start();
+  await harness.pass(100);
+  await Promise.all([responder.close(), harness.pass(100)]);
+  expect(members.map((member) => member.status().state)).toEqual(['closed']);
+});
+
+it('starts no event in a subscriber that was closed while it was joining', async () => {
+  engine.failing.clear();
+  const subscribe = engine.subscribe.bind(engine);
+  let finishJoin = (): void => {};
+  engine.subscribe = async (options, deliver) => {
+    const subscription = await subscribe(options, deliver);
+    if (options.channels.includes('events')) await new Promise<void>((resolve) => (finishJoin = resolve));
+    return subscription;
+  };
+  const bus = create();
+  const seen: string[] = [];
+  const subscriber = bus.subscribe(Events, () => void seen.push('closed'));
+  await bus.start();
+  await harness.pass(100);
+  await Promise.all([subscriber.close(), harness.pass(100)]);
+  await Promise.all([bus.publish(Events, 1), harness.pass(100)]);
+  finishJoin();
+  engine.subscribe = subscribe;
+  bus.subscribe(Events, () => void seen.push('successor'));
+  await harness.pass(100);
+  expect(seen).toEqual(['successor']);
 });
 
 it('holds sends in order, and never sends one that it has rejected', async () => {

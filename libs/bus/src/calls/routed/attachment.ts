@@ -17,6 +17,7 @@ export interface Offer {
 export class Attachment {
   #isOnConnection = false;
   #wasAttached = false;
+  #isReleased = false;
   #unanswered = 0;
   #reported: Pick<Offer, 'slots' | 'state'> | undefined;
   #denial: TrunklineError | undefined;
@@ -90,18 +91,20 @@ export class Attachment {
     this.#answered.changed();
   }
 
-  /** Another attachment of this process takes over, and receives the router's answers. */
+  /** Stops waiting for the router's answers, for example because another attachment of this process takes over. */
   release(): void {
+    this.#isReleased = true;
     this.#reset();
     this.#answered.changed();
   }
 
   detach(): void {
-    this.#reset();
+    this.release();
     this.connection.send({ kind: 'detach', call: this.connection.call });
   }
 
   get #isSettled(): boolean {
+    if (this.#isReleased) return true;
     const { state, error } = this.connection;
     return state === 'down' ? error?.retriable === false : this.#unanswered === 0;
   }
