@@ -37,7 +37,7 @@ export class BrokerShortage {
     }
     // A broker takes no new replicas during its controlled shutdown, but is listed until that has finished.
     if (brokers.size >= Number(REPLICATION_FACTOR.exec(error.detail)?.[1] ?? Infinity))
-      return `${cause}; some of the ${brokers.size} brokers are shutting down or cordoned`;
+      return `${cause}; some of the ${brokers.size} brokers are shutting down or cordoned: wait, lift the cordon, or set a smaller replicationFactor`;
     const nowMs = this.cluster.ports.clock.monotonicMs();
     this.#stableSinceMs ??= nowMs;
     const size = `the cluster has ${brokers.size} broker${brokers.size === 1 ? '' : 's'}`;
