@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { Bus, json, queue } from '@trunkline/bus';
+import { Bus, every, json, queue } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import type { Link } from '@trunkline/kernel';
@@ -64,6 +64,33 @@ it('the jobs of a disconnected worker start elsewhere only after their signals a
   network.isCut = false;
   expect(wasAborted).toEqual({ keyed: true, keyless: true });
 });
+
+it.each(['writes', 'shop.report.schedule'])(
+  '%s is not drained while a disconnected worker runs a job',
+  async (name) => {
+    const options = { jobStore: true, sessionTimeoutMs: 60_000 };
+    const network = new CuttableNetwork();
+    const [cutOff, admin] = [createBus(options, network), createBus(options)];
+    const [started, finished] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const run = () => {
+      started.resolve();
+      return finished.promise;
+    };
+    if (name === Writes.name) cutOff.work(Writes, run);
+    else cutOff.schedule('report', every(1_000), run);
+    await Promise.all([cutOff.start(), admin.start()]);
+    await admin.enqueue(Writes, 'long');
+    await started.promise;
+
+    network.cut();
+    const group = admin.group(name === Writes.name ? Writes : queue(name, json()));
+    const outcome = await group.drain({ timeoutMs: 700 }).then(() => 'drained', String);
+    network.isCut = false;
+    finished.resolve();
+    expect(outcome).toMatch(/TIMED_OUT.*a job is still leased/);
+    await group.drain();
+  },
+);
 
 it('a disconnected worker of the log-based store loses its job without a key, but not its key', async () => {
   const options = { jobStore: false, sessionTimeoutMs: 60_000 };

@@ -19,7 +19,7 @@ import { needsJobStore } from '../core/contracts/job-kinds.js';
 import { equalsAscii } from '../core/messages/message.js';
 import { TENANT_LIMIT_NAMES } from '../core/options/tenant-limits.js';
 import { readHistory } from '../engine-kit/read-history.js';
-import type { StoreSelector } from '../queues/store-selector.js';
+import type { FoundSchedule, StoreSelector } from '../queues/store-selector.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { GroupMover, type MoveOptions, type MoveTarget } from './group-mover.js';
 
@@ -149,7 +149,7 @@ export class HandlerGroup {
   /**
    * Pauses the group and resolves when none of its handlers is running in any process. Rejects with `TIMED_OUT` if a
    * handler takes longer, in which case the group stays paused, or with `UNSUPPORTED` if the engine cannot count
-   * members.
+   * members. In the job store, the job of a disconnected or crashed worker counts as running until its lease ends.
    */
   async drain({ timeoutMs = 30_000 }: DrainOptions = {}): Promise<void> {
     const { engine, clock, uniqueId } = this.deps;
@@ -157,7 +157,7 @@ export class HandlerGroup {
     const untilMs = clock.monotonicMs() + checkedTimeout(`drain ${this.name}`, timeoutMs);
     await this.inbox.open();
     const { kind, name } = this.contract;
-    const shared = kind === 'queue' ? (await this.deps.stores.findSchedule(name))?.channel : undefined;
+    const schedule = kind === 'queue' ? await this.deps.stores.findSchedule(name) : undefined;
     const id = uniqueId();
     let round = 0;
     let drained = 0;
@@ -174,28 +174,34 @@ export class HandlerGroup {
           [HEADER.replyTo, this.inbox.address],
           [HEADER.correlationId, utf8(id)],
           [HEADER.sequence, utf8(String(round))],
-          ...(shared === undefined ? [] : [[HEADER.drainQueue, utf8(shared)] as const]),
+          ...(schedule === undefined ? [] : [[HEADER.drainQueue, utf8(schedule.channel)] as const]),
         ]);
         const remainingMs = Math.max(1, untilMs - clock.monotonicMs());
         const delayMs = Math.min(remainingMs, backoffDelayMs(POLL_BACKOFF, round));
         await sleep(clock, delayMs);
-        const reported = drained;
-        const members = await this.#countMembers(shared);
-        if (reported >= members) return;
+        const obstacle = await this.#whyNotDrained(drained, schedule, timeoutMs);
+        if (obstacle === undefined) return;
         if (clock.monotonicMs() < untilMs) continue;
-        const detail = `${this.name}: only ${reported} of ${members} members drained within ${timeoutMs} ms; the group stays paused`;
-        throw new TrunklineError('TIMED_OUT', detail);
+        throw new TrunklineError('TIMED_OUT', `${this.name}: ${obstacle}; the group stays paused`);
       }
     } finally {
       this.inbox.forget(id);
     }
   }
 
-  async #countMembers(sharedQueue: string | undefined): Promise<number> {
+  async #whyNotDrained(
+    reported: number,
+    schedule: FoundSchedule | undefined,
+    timeoutMs: number,
+  ): Promise<string | undefined> {
     const { engine, stores } = this.deps;
     const { kind, name } = this.contract;
-    const store = kind === 'queue' ? await stores.find(sharedQueue ?? name) : undefined;
-    return await (store?.workers() ?? engine.capabilities.members!.count(name, this.name));
+    const store = kind === 'queue' ? await stores.find(schedule?.channel ?? name) : undefined;
+    const members = await (store?.workers() ?? engine.capabilities.members!.count(name, this.name));
+    if (reported < members) return `only ${reported} of ${members} members drained within ${timeoutMs} ms`;
+    // A worker that is reconnecting, as after a failover, is not counted as a member but keeps running its jobs.
+    if ((await store?.hasRunningJob(schedule?.name)) !== true) return undefined;
+    return `a job is still leased after ${timeoutMs} ms, by a worker that may be disconnected or have crashed`;
   }
 
   async #requireTenants(limit: string): Promise<void> {

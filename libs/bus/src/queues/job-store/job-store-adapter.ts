@@ -170,6 +170,12 @@ export class JobStoreAdapter implements JobStoreBackend {
     return (await this.#deps.stored.stats()).workers;
   }
 
+  async hasRunningJob(kind?: string): Promise<boolean> {
+    const { stored } = this.#deps;
+    if (kind === undefined) return (await stored.stats()).counts.running > 0;
+    return (await stored.list({ order: 'oldest', state: 'running', kind, limit: 1 })).jobs.length > 0;
+  }
+
   async hasKind(kind: string): Promise<boolean> {
     return (await this.#deps.stored.list({ order: 'newest', kind, limit: 1 })).jobs.length > 0;
   }
