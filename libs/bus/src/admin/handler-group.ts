@@ -198,9 +198,10 @@ export class HandlerGroup {
     const { kind, name } = this.contract;
     const store = kind === 'queue' ? await stores.find(schedule?.channel ?? name) : undefined;
     const members = await (store?.workers() ?? engine.capabilities.members!.count(name, this.name));
-    if (reported < members) return `only ${reported} of ${members} members drained within ${timeoutMs} ms`;
     // A worker that is reconnecting, as after a failover, is not counted as a member but keeps running its jobs.
-    if ((await store?.hasRunningJob(schedule?.name)) !== true) return undefined;
+    const hasRunningJob = await store?.hasRunningJob(schedule?.name);
+    if (reported < members) return `only ${reported} of ${members} members drained within ${timeoutMs} ms`;
+    if (hasRunningJob !== true) return undefined;
     return `a job is still leased after ${timeoutMs} ms, by a worker that may be disconnected or have crashed`;
   }
 

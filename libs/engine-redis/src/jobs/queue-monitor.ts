@@ -74,6 +74,11 @@ export class QueueMonitor {
     if (names.length > 0) for (const partition of this.queue.all) this.#monitorOf(partition).idleCheck.run(names);
   }
 
+  /** Polls once, also without a worker. A takeover needs such polls throughout the grace period. */
+  async detectCrashes(): Promise<void> {
+    await Promise.allSettled(this.queue.all.map((partition) => this.#pollPartition(partition, [...this.#workers])));
+  }
+
   /** Calls during a poll cause one more afterwards. */
   poll(): void {
     this.#needsPoll = true;

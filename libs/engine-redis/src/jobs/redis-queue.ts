@@ -136,6 +136,10 @@ export class RedisQueue implements EngineQueue {
     return reader && readOptional(reader, () => readRecord(reader, channel, partition));
   }
 
+  detectCrashes(): Promise<void> {
+    return this.#monitor.detectCrashes();
+  }
+
   async stats(): Promise<QueueStats> {
     const all = await Promise.all(this.partitions.all.map(partitionStats));
     const { counts, oldestWaitingMs, workers } = totalStats(all);

@@ -123,6 +123,8 @@ export interface EngineQueue {
   /** The record of a listed job, unless the store has freed it. */
   record(offset: number): Promise<JobRecord | undefined>;
   stats(): Promise<QueueStats>;
+  /** @internal Checks for crashed workers, in a store that otherwise leaves this to the other workers. Never rejects. */
+  detectCrashes?(): Promise<void>;
   /** The server's time in milliseconds since the epoch. Without it, each process relies on its own clock. */
   time?(): Promise<number | undefined>;
   /** Resolves with false if the job is not in a state that the change applies to. */

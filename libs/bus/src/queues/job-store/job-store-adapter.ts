@@ -172,6 +172,7 @@ export class JobStoreAdapter implements JobStoreBackend {
 
   async hasRunningJob(kind?: string): Promise<boolean> {
     const { stored } = this.#deps;
+    await stored.detectCrashes?.();
     if (kind === undefined) return (await stored.stats()).counts.running > 0;
     return (await stored.list({ order: 'oldest', state: 'running', kind, limit: 1 })).jobs.length > 0;
   }
