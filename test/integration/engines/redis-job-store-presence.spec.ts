@@ -148,3 +148,18 @@ describeUnless(whyLeftOut('redis-server'), 'the leases of the job store on Redis
     expect(absentSince()).toBeUndefined();
   });
 });
+
+describeUnless(whyLeftOut('redis-server'), 'a worker of the job store on Redis', () => {
+  it('does not stay a member if its engine closes at any point of its join', async () => {
+    const server = await fixture.server();
+    const { queue } = await openQueue(server);
+    for (let round = 0; round < 60; round++) {
+      const { engine, join } = await openQueue(server);
+      await (await join()).close(); // Opens its connections.
+      const joining = join().catch(() => {});
+      for (let trips = round % 4; trips > 0; trips--) await queue.stats();
+      await Promise.all([engine.close(), joining]);
+      expect((await queue.stats()).workers).toBe(0);
+    }
+  });
+});

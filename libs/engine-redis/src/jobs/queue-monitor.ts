@@ -106,7 +106,9 @@ export class QueueMonitor {
           this.#listen(partition, partition.keys.log),
           this.#listen(partition, partition.jobKeys.index),
         ]);
-        await this.#pollPartition(partition, workers ?? [...this.#workers]);
+        // The poll would register a worker again that has left meanwhile.
+        const present = workers?.filter((worker) => this.#workers.has(worker));
+        await this.#pollPartition(partition, present ?? [...this.#workers]);
       }),
     );
   }
