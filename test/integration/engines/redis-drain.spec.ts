@@ -4,7 +4,7 @@ import { expect, it } from '@jest/globals';
 import { Bus, queue, text } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
 
 const Reports = queue('reports', text());
 
@@ -25,6 +25,26 @@ describeUnless(whyLeftOut('redis-server'), 'draining a queue on Redis', () => {
     } finally {
       worker.kill('SIGKILL');
       await bus.close();
+      await server.close();
+    }
+  });
+
+  it('does not apply the replay limits of a process that only drains', async () => {
+    const server = await startRedis();
+    const createBus = (replayMs: number): Bus =>
+      new Bus({ service: 'shop', engine: redis({ url: server.url, replayMs }), clock: nodeClock, random: nodeRandom });
+    const [worker, admin] = [createBus(86_400_000), createBus(0)];
+    try {
+      let hasRun = false;
+      worker.work(Reports, () => void (hasRun = true));
+      await Promise.all([worker.start(), admin.start()]);
+      await worker.enqueue(Reports, 'finished');
+      await until('the job has run', () => hasRun);
+      await admin.group(Reports).drain();
+      await admin.close(); // Trims the partitions that it has used.
+      expect(await Array.fromAsync(worker.history(Reports))).toHaveLength(1);
+    } finally {
+      await Promise.all([worker.close(), admin.close()]);
       await server.close();
     }
   });

@@ -120,7 +120,8 @@ export class QueueMonitor {
     this.#pollIn(reader.integer());
     const kinds = readList(reader, () => reader.text());
     this.#wake(reader.integer() === 1 ? undefined : kinds);
-    if (reader.integer() === 1) this.queue.freed(partition, 0);
+    // A process that only drains must not trim, because its replay limits may be lower than those of the workers.
+    if (reader.integer() === 1 && workers.length > 0) this.queue.freed(partition, 0);
     const others = new Set(readList(reader, () => reader.text()));
     if (reader.integer() === 1) this.queue.context.lostStreams.addJobs(partition.keys);
     for (const { channel } of this.#workers) others.delete(channel);
