@@ -31,6 +31,15 @@ export interface DrainOptions {
 /** How long a drain waits for the members' reports before it polls again. */
 const POLL_BACKOFF = { initialMs: 200, maxMs: 2_000 };
 
+/** What the idle members have reported in one round of a drain. */
+interface DrainReports {
+  readonly count: number;
+  /** The jobs that they keep, to retry them after the pause. */
+  readonly keptLeases: number;
+}
+
+const NO_REPORTS: DrainReports = { count: 0, keptLeases: 0 };
+
 interface GroupDependencies extends Pick<
   BusContext,
   'service' | 'engine' | 'clock' | 'uniqueId' | 'shared' | 'logger'
@@ -149,7 +158,8 @@ export class HandlerGroup {
   /**
    * Pauses the group and resolves when none of its handlers is running in any process. Rejects with `TIMED_OUT` if a
    * handler takes longer, in which case the group stays paused, or with `UNSUPPORTED` if the engine cannot count
-   * members. In the job store, the job of a disconnected or crashed worker counts as running until its lease ends.
+   * members. In the job store, the job of a disconnected or crashed worker counts as running until the store takes it
+   * back, usually after `graceMs`.
    */
   async drain({ timeoutMs = 30_000 }: DrainOptions = {}): Promise<void> {
     const { engine, clock, uniqueId } = this.deps;
@@ -160,16 +170,19 @@ export class HandlerGroup {
     const schedule = kind === 'queue' ? await this.deps.stores.findSchedule(name) : undefined;
     const id = uniqueId();
     let round = 0;
-    let drained = 0;
+    let reports = NO_REPORTS;
     this.inbox.receive(id, ({ headers }) => {
-      if (headerNumber(headers, HEADER.sequence) === round) drained += 1;
+      if (headerNumber(headers, HEADER.sequence) !== round) return;
+      // An earlier release does not report its leases, so any of them may be its own.
+      const keptLeases = headerNumber(headers, HEADER.keptLeases) ?? Infinity;
+      reports = { count: reports.count + 1, keptLeases: reports.keptLeases + keptLeases };
     });
     try {
       // Each round counts afresh: a member that reported earlier may have left, and its partitions may be with a busy
       // one.
       for (;;) {
         round += 1;
-        drained = 0;
+        reports = NO_REPORTS;
         await this.#writeState(PAUSED, [
           [HEADER.replyTo, this.inbox.address],
           [HEADER.correlationId, utf8(id)],
@@ -179,7 +192,7 @@ export class HandlerGroup {
         const remainingMs = Math.max(1, untilMs - clock.monotonicMs());
         const delayMs = Math.min(remainingMs, backoffDelayMs(POLL_BACKOFF, round));
         await sleep(clock, delayMs);
-        const obstacle = await this.#whyNotDrained(drained, schedule, timeoutMs);
+        const obstacle = await this.#whyNotDrained(reports, schedule, timeoutMs);
         if (obstacle === undefined) return;
         if (clock.monotonicMs() < untilMs) continue;
         throw new TrunklineError('TIMED_OUT', `${this.name}: ${obstacle}; the group stays paused`);
@@ -190,7 +203,7 @@ export class HandlerGroup {
   }
 
   async #whyNotDrained(
-    reported: number,
+    { count: reported, keptLeases }: DrainReports,
     schedule: FoundSchedule | undefined,
     timeoutMs: number,
   ): Promise<string | undefined> {
@@ -199,9 +212,9 @@ export class HandlerGroup {
     const store = kind === 'queue' ? await stores.find(schedule?.channel ?? name) : undefined;
     const members = await (store?.workers() ?? engine.capabilities.members!.count(name, this.name));
     // A worker that is reconnecting, as after a failover, is not counted as a member but keeps running its jobs.
-    const hasRunningJob = await store?.hasRunningJob(schedule?.name);
+    const leased = (await store?.leasedJobs(schedule?.name)) ?? 0;
     if (reported < members) return `only ${reported} of ${members} members drained within ${timeoutMs} ms`;
-    if (hasRunningJob !== true) return undefined;
+    if (leased <= keptLeases) return undefined;
     return `a job is still leased after ${timeoutMs} ms, by a worker that may be disconnected or have crashed`;
   }
 

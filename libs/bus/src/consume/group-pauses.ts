@@ -156,7 +156,8 @@ export class GroupPauses {
     for (const consumer of this.consumers()) {
       const isMember = groupOf(consumer) === group;
       if (isMember) consumer.setGroupPaused(isPaused);
-      if (isMember ? consumer.isDrained : isCountedWith(consumer, headers)) this.#reportDrained(headers);
+      if (isMember ? consumer.isDrained : isCountedWith(consumer, headers))
+        this.#reportDrained(headers, isMember ? consumer.keptLeases : 0);
     }
     return DONE;
   }
@@ -201,7 +202,7 @@ export class GroupPauses {
   }
 
   /** Tells the draining process that this member is idle. It polls again, so a lost report does no harm. */
-  #reportDrained(headers: Delivery['headers']): void {
+  #reportDrained(headers: Delivery['headers'], keptLeases: number): void {
     const to = parseReplyTo(headers);
     const id = headers.get(HEADER.correlationId);
     const sequence = headers.get(HEADER.sequence);
@@ -209,6 +210,7 @@ export class GroupPauses {
     const replyHeaders = new Map([
       [HEADER.correlationId, id],
       [HEADER.sequence, sequence],
+      [HEADER.keptLeases, utf8(String(keptLeases))],
     ]);
     const home = engineFor(this.deps.engine, 'topics');
     home.publish([{ ...to, value: NOTHING, headers: replyHeaders }]).catch((reason: unknown) => {

@@ -219,6 +219,10 @@ export class HandlerConsumer implements RegisteredHandler {
     return status?.state === 'paused' && status.inFlight === 0 && this.#running.size === 0;
   }
 
+  get keptLeases(): number {
+    return this.#subscription?.status().keptLeases ?? 0;
+  }
+
   get isSubscribed(): boolean {
     return this.#subscription !== undefined && !this.#closed;
   }

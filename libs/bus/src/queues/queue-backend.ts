@@ -56,8 +56,8 @@ export interface JobStoreBackend extends QueueBackend {
   sendTick(name: string, tick: OutgoingMessage): Promise<void>;
   /** The number of its workers in all processes. */
   workers(): Promise<number>;
-  /** Whether any worker holds a lease, on a job of this kind if one is given. */
-  hasRunningJob(kind?: string): Promise<boolean>;
+  /** The number of leased jobs. Those of one kind are counted up to a page. */
+  leasedJobs(kind?: string): Promise<number>;
   /** Whether it has or recently had a job of this kind. */
   hasKind(kind: string): Promise<boolean>;
   /** Sets how many finished jobs it keeps, if this process has a worker's rights. */

@@ -71,6 +71,8 @@ export const HEADER = {
   sequence: 'tl-sequence',
   /** On a request to drain a schedule: the queue that it shares. The workers of its other schedules report too. */
   drainQueue: 'tl-drain-queue',
+  /** On a member's report to a drain: how many jobs it keeps leased without running them. */
+  keptLeases: 'tl-kept-leases',
   /** The responder's id for a stream. It distinguishes two responders that received the same request. */
   streamId: 'tl-stream-id',
   /** The total number of items that the sender may have sent since the stream started. */

@@ -169,6 +169,8 @@ export interface SubscriptionStatus {
   readonly notice?: string;
   /** Running deliveries. */
   readonly inFlight: number;
+  /** @internal While it is paused: the messages that it has leased, but is not running. */
+  readonly keptLeases?: number;
   /** How long a delivery has blocked others, in milliseconds. 0 or absent if none does. */
   readonly stalledMs?: number;
   /** The partitions that this subscription currently reads, as `channel/partition`. */

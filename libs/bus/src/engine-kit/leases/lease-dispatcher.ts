@@ -148,6 +148,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
       stalledMs,
       assigned,
       sharing: 'leases',
+      ...(this.#state === 'paused' && { keptLeases: this.#held.size - this.#held.counts.running }),
       ...(notice !== undefined && { notice }),
     } as const;
     const reason = this.#settlements.failure ?? this.#renewer.failure ?? this.#claimer.failure ?? failure;

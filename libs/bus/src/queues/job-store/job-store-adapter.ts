@@ -1,3 +1,4 @@
+import { JOB_LIMITS } from '@trunkline/jobs';
 import type { DeliverySource } from '../../consume/delivery-source.js';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';
@@ -170,11 +171,11 @@ export class JobStoreAdapter implements JobStoreBackend {
     return (await this.#deps.stored.stats()).workers;
   }
 
-  async hasRunningJob(kind?: string): Promise<boolean> {
+  async leasedJobs(kind?: string): Promise<number> {
     const { stored } = this.#deps;
     await stored.detectCrashes?.();
-    if (kind === undefined) return (await stored.stats()).counts.running > 0;
-    return (await stored.list({ order: 'oldest', state: 'running', kind, limit: 1 })).jobs.length > 0;
+    if (kind === undefined) return (await stored.stats()).counts.running;
+    return (await stored.list({ order: 'oldest', state: 'running', kind, limit: JOB_LIMITS.pageSizeMax })).jobs.length;
   }
 
   async hasKind(kind: string): Promise<boolean> {
