@@ -109,6 +109,7 @@ function isFailureExplained(call, periods) {
   if (code === 'RESPONDER_LOST' && !call.redeliver && (outages.length > 0 || periods.kills.some(hitsService)))
     return true;
   const startedElsewhere = ({ instance }) =>
+    call.runs.at(-1)?.source !== instance &&
     call.runs.some(({ source, at }) => source !== instance && at <= call.from + PROMPT_US);
   return UNANSWERED.has(code) && periods.freezes.some((freeze) => hitsService(freeze) && !startedElsewhere(freeze));
 }

@@ -106,3 +106,9 @@ it.each([
 ])('judges a timeout after %s', (_, events, lacksRouter, count) => {
   expect(check([...events, ...failed('TIMED_OUT')], { lacksRouter }).counts['unexplained failed calls']).toBe(count);
 });
+
+it('accepts the timeout of a redelivered call only if its second responder is the one that freezes', () => {
+  const events = [failed('TIMED_OUT'), run('shop-1', 10), killed('shop-1', 11), repeat('shop-2', 12, 31)];
+  expect(brokenRules([events, stopped('shop-2', 13, 30)])).toEqual([]);
+  expect(brokenRules([events, stopped('shop-3', 13, 30)])).toEqual(['unexplained failed calls']);
+});
