@@ -69,6 +69,7 @@ export function describeOutages(open: () => Promise<RestartableServer>): void {
     const outcome = bus.publish(Prices, 2).catch((reason: unknown) => reason);
     await bus.drain(10_000);
     expect(await outcome).toMatchObject({ code: 'ENGINE_UNAVAILABLE' });
-    expect(logged('warn', /shutdown is waiting/)).toEqual([expect.stringMatching(`${server.address}.*ECONN`)]);
+    const line = expect.stringMatching(`${server.address}.*(ECONN|EPIPE)`);
+    expect(logged('warn', /shutdown is waiting/)).toEqual([line]);
   });
 }

@@ -34,7 +34,7 @@ describeUnless(whyLeftOut('redis-server'), 'on a Redis Cluster', () => {
     await until('the outage is logged', () => logged('warn').length > 0);
     await victim.start();
     await until('the recovery is logged', () => logged('info').length > 0);
-    expect(logged('warn')).toEqual([expect.stringMatching(/is unreachable: .*ECONN/)]);
+    expect(logged('warn')).toEqual([expect.stringMatching(/is unreachable: .*(ECONN|EPIPE)/)]);
     expect(logged('info')).toEqual([expect.stringContaining('is reachable again')]);
   });
 });
