@@ -174,7 +174,7 @@ it('shows the stored limits of a queue, and removes them', () =>
     await bus.start();
     await bus.group(Limited).setLimits({ concurrency: 3, rate: { count: 10, perMs: 60_000 } });
     const page = await openConsole('/queues/operations.limited');
-    const notice = page.getByText('Concurrency: 3 in each process. Rate: 10 per 1m.');
+    const notice = page.getByText('Concurrency: 3 in each process. Rate: 10 per 1m.', { exact: true });
     await notice.waitFor();
     await screenshot(page, 'queue-limits');
     await button(page, 'Remove limits').click();
