@@ -35,3 +35,10 @@ it('reports an unknown job', async () => {
   await page.locator('output:not(:empty)').waitFor();
   expect(await page.locator('output').innerText()).toContain('missing');
 });
+
+it('reports a job whose stream is rejected with an HTTP error', async () => {
+  const page = await newPage(origin);
+  await page.goto(`${origin}/?id=..`); // The browser resolves it to a path that has no route.
+  await page.locator('output:not(:empty)').waitFor();
+  expect(await page.locator('output').innerText()).toContain('cannot be watched');
+});
