@@ -3,7 +3,7 @@ import type { Log } from '@trunkline/log';
 import { errorCode, isRetriable } from '@trunkline/protocol';
 import { RecordBatch } from '@trunkline/records';
 
-/** Kafka's default `request.timeout.ms`. The batches that were in flight with the rejected one arrive sooner. */
+/** A Kafka producer's default request timeout. The batches that were in flight with the rejected one arrive sooner. */
 export const RETRY_WAIT_MS = 30_000;
 /** The limit for the whole broker. At the limit, the oldest entry is forgotten. */
 export const AWAITED_RETRIES_MAX = 20_000;
