@@ -1,13 +1,14 @@
 import { ApiError, type Clock } from '@trunkline/kernel';
 import type { Log } from '@trunkline/log';
+import { TOPIC_NAME_LENGTH_MAX } from '@trunkline/metadata';
 import { errorCode, isRetriable } from '@trunkline/protocol';
-import { RecordBatch } from '@trunkline/records';
+import type { RecordBatch } from '@trunkline/records';
+import { tryParseBatch } from './try-parse-batch.js';
 
 /** A Kafka producer's default request timeout. The batches that were in flight with the rejected one arrive sooner. */
 export const RETRY_WAIT_MS = 30_000;
 /** The limit for the whole broker. At the limit, the oldest entry is forgotten. */
 export const AWAITED_RETRIES_MAX = 20_000;
-const TOPIC_LENGTH_MAX = 249;
 const SEQUENCE_MAX = 0x7fff_ffff;
 
 /** A partition as one connection names it. */
@@ -34,8 +35,8 @@ export class AwaitedRetries {
 
   /** Records that a batch was not appended. Its bytes need not be valid. */
   rejected(target: ProduceTarget, records: Uint8Array | null, code: string): void {
-    if (target.topic.length > TOPIC_LENGTH_MAX) return;
-    const batch = records === null ? undefined : tryParse(records);
+    if (target.topic.length > TOPIC_NAME_LENGTH_MAX) return;
+    const batch = records === null ? undefined : tryParseBatch(records);
     if (batch === undefined || !mayBeRetried(batch, code) || !isOfUnknownProducer(target, batch)) return;
     const key = keyOf(target, batch);
     if (this.#awaitedBefore(key, batch) !== undefined) return;
@@ -85,13 +86,4 @@ function isOfUnknownProducer({ log }: ProduceTarget, batch: RecordBatch): boolea
 
 function keyOf({ connectionId, topic, index }: ProduceTarget, { producerId, producerEpoch }: RecordBatch): string {
   return [connectionId, producerId, producerEpoch, index, topic].join(' ');
-}
-
-function tryParse(records: Uint8Array): RecordBatch | undefined {
-  try {
-    return RecordBatch.parse(records);
-  } catch (reason) {
-    if (reason instanceof ApiError) return undefined;
-    throw reason;
-  }
 }

@@ -210,11 +210,11 @@ export class HandlerGroup {
     const { engine, stores } = this.deps;
     const { kind, name } = this.contract;
     const store = kind === 'queue' ? await stores.find(schedule?.channel ?? name) : undefined;
-    const members = await (store?.workers() ?? engine.capabilities.members!.count(name, this.name));
-    // A worker that is reconnecting, as after a failover, is not counted as a member but keeps running its jobs.
-    const leased = (await store?.leasedJobs(schedule?.name)) ?? 0;
+    const activity = await store?.activity(schedule?.name);
+    const members = activity?.workers ?? (await engine.capabilities.members!.count(name, this.name));
     if (reported < members) return `only ${reported} of ${members} members drained within ${timeoutMs} ms`;
-    if (leased <= keptLeases) return undefined;
+    // A worker that is reconnecting, as after a failover, is not counted as a member but keeps running its jobs.
+    if (activity === undefined || activity.leased <= keptLeases) return undefined;
     return `a job is still leased after ${timeoutMs} ms, by a worker that may be disconnected or have crashed`;
   }
 

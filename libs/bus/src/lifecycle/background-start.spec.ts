@@ -72,16 +72,16 @@ it.each(['start', 'ensure', 'broadcast', 'history', 'group'])('is down while %s 
   expect(await bus.request(Double, 2)).toBe(4);
 });
 
-it('leaves the group of a responder that was closed while it was joining', async () => {
+/** Closes a responder during the start, and returns its group members. Their joins wait for `mayJoin`. */
+async function closeStartingResponder(mayJoin?: Promise<void>) {
   engine.failing.clear();
   const subscribe = engine.subscribe.bind(engine);
   const members: Awaited<ReturnType<typeof subscribe>>[] = [];
-  let finishJoin = (): void => {};
   engine.subscribe = async (options, deliver) => {
     const subscription = await subscribe(options, deliver);
     if (options.mode.kind !== 'group') return subscription;
     members.push(subscription);
-    await new Promise<void>((resolve) => (finishJoin = resolve));
+    await mayJoin;
     return subscription;
   };
   const bus = create();
@@ -89,28 +89,22 @@ it('leaves the group of a responder that was closed while it was joining', async
   await bus.start();
   await harness.pass(100);
   await Promise.all([responder.close(), harness.pass(100)]);
+  return members;
+}
+
+it('leaves the group of a responder that was closed while it was joining', async () => {
+  let finishJoin = (): void => {};
+  const members = await closeStartingResponder(new Promise((resolve) => (finishJoin = resolve)));
   finishJoin();
   await harness.pass(100);
   expect(members.map((member) => member.status().state)).toEqual(['closed']);
 });
 
 it('leaves the group of a responder that was closed before it reached its router', async () => {
-  engine.failing.clear();
   const { calls } = harness.store;
   const connect = calls.connect.bind(calls);
   calls.connect = (...given) => ({ ...connect(...given), open: () => {} });
-  const subscribe = engine.subscribe.bind(engine);
-  const members: Awaited<ReturnType<typeof subscribe>>[] = [];
-  engine.subscribe = async (options, deliver) => {
-    const subscription = await subscribe(options, deliver);
-    if (options.mode.kind === 'group') members.push(subscription);
-    return subscription;
-  };
-  const bus = create();
-  const responder = bus.respond(Double, (n) => 2 * n);
-  await bus.start();
-  await harness.pass(100);
-  await Promise.all([responder.close(), harness.pass(100)]);
+  const members = await closeStartingResponder();
   expect(members.map((member) => member.status().state)).toEqual(['closed']);
 });
 

@@ -54,10 +54,8 @@ export interface JobStoreBackend extends QueueBackend {
   send(prepared: PreparedMessage, queue: AnyQueue | undefined): Promise<void>;
   /** Sends a tick that was built for the channel of the schedule `name`. This is the queue of its service's schedules. */
   sendTick(name: string, tick: OutgoingMessage): Promise<void>;
-  /** The number of its workers in all processes. */
-  workers(): Promise<number>;
-  /** The number of leased jobs. Those of one kind are counted up to a page. */
-  leasedJobs(kind?: string): Promise<number>;
+  /** Counts its workers in all processes, and its leased jobs. Those of one kind are counted up to a page. */
+  activity(kind?: string): Promise<{ readonly workers: number; readonly leased: number }>;
   /** Whether it has or recently had a job of this kind. */
   hasKind(kind: string): Promise<boolean>;
   /** Sets how many finished jobs it keeps, if this process has a worker's rights. */

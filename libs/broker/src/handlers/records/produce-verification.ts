@@ -1,11 +1,12 @@
 import { ApiError } from '@trunkline/kernel';
 import { brokerConfigText, INTERNAL_TOPICS, type MetadataManager } from '@trunkline/metadata';
 import type { ProduceRequest } from '@trunkline/protocol';
-import { isTransactionalAt, RecordBatch } from '@trunkline/records';
+import { isTransactionalAt, type RecordBatch } from '@trunkline/records';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { Partition } from '../../replica/partition.js';
 import type { VerificationGuard } from '../../replica/transactions/transaction-gate.js';
 import type { TransactionVerifier } from '../../replica/transactions/transaction-verifier.js';
+import { tryParseBatch } from '../../replica/try-parse-batch.js';
 
 interface Dependencies {
   readonly config: BrokerConfig;
@@ -122,13 +123,8 @@ function transactionalWrites(
 
 function transactionalBatchOf(records: Uint8Array | null): RecordBatch | undefined {
   if (records === null || !isTransactionalAt(records, 0)) return undefined;
-  try {
-    const batch = RecordBatch.parse(records);
-    return batch.hasProducerId && !batch.isControl ? batch : undefined;
-  } catch (reason) {
-    if (reason instanceof ApiError) return undefined; // Validation reports it.
-    throw reason;
-  }
+  const batch = tryParseBatch(records);
+  return batch?.hasProducerId === true && !batch.isControl ? batch : undefined;
 }
 
 function isSameProducer(left: RecordBatch, right: RecordBatch): boolean {

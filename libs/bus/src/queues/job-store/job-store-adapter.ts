@@ -167,15 +167,13 @@ export class JobStoreAdapter implements JobStoreBackend {
     return new DeclaredSchedule({ ...this.#deps, clock: this.#deps.storeClock }, schedule);
   }
 
-  async workers(): Promise<number> {
-    return (await this.#deps.stored.stats()).workers;
-  }
-
-  async leasedJobs(kind?: string): Promise<number> {
+  async activity(kind?: string): ReturnType<JobStoreBackend['activity']> {
     const { stored } = this.#deps;
     await stored.detectCrashes?.();
-    if (kind === undefined) return (await stored.stats()).counts.running;
-    return (await stored.list({ order: 'oldest', state: 'running', kind, limit: JOB_LIMITS.pageSizeMax })).jobs.length;
+    const { workers, counts } = await stored.stats();
+    if (kind === undefined) return { workers, leased: counts.running };
+    const { jobs } = await stored.list({ order: 'oldest', state: 'running', kind, limit: JOB_LIMITS.pageSizeMax });
+    return { workers, leased: jobs.length };
   }
 
   async hasKind(kind: string): Promise<boolean> {
