@@ -68,9 +68,14 @@ async function expectWrites(): Promise<void> {
 /** Starts a command that cannot finish under its throttle, and sends it a signal while it copies. */
 async function interrupt(line: string, signal: NodeJS.Signals) {
   let child: ChildProcess | undefined;
-  const result = run(`${line} --throttle 1`, (started) => (child = started));
+  let stderr = '';
+  const result = run(`${line} --throttle 1`, (started) => {
+    child = started;
+    started.stderr!.on('data', (chunk) => (stderr += chunk));
+  });
   await until('a move runs', async () => (await moving()) > 0 && (await throttles()).hasReplicas, LIMIT_MS);
   await expectWrites();
+  await until('the command reports its progress', () => stderr.includes('moving replicas'), LIMIT_MS);
   child!.kill(signal);
   return result;
 }
