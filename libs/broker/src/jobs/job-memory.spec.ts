@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { INTERNAL_ID_PREFIX } from '@trunkline/jobs';
 import { ApiError, utf8 } from '@trunkline/kernel';
 import { startTestBroker, type TestBroker, until } from '@trunkline/testing';
-import { jobsOf, TestQueue, YEAR_MS } from '../../test/test-queue.js';
+import { jobsOf, purge, TestQueue, YEAR_MS } from '../../test/test-queue.js';
 import { JobMemory } from './job-memory.js';
 import type { QueueLoader } from './queue-loader.js';
 
@@ -55,6 +55,34 @@ it('rejects no job for the sake of a queue that is about to shrink, until the st
   expect(rejections(51, 51)).toEqual([false, false]);
   expect(rejections(100, 10)).toEqual([true, false]);
   expect(rejections(60, 65)).toEqual([true, true]);
+});
+
+it.each([
+  ['has been purged since', true, 'accepted'],
+  ['is still there', false, 'POLICY_VIOLATION'],
+])('asks for a retry while a queue replays a backlog that %s', async (_, isPurged, outcomeAfterLoad) => {
+  const send = () =>
+    small.add([{ value: '' }]).then(
+      () => 'accepted',
+      (error: Error) => error.message,
+    );
+  await small.add(jobsOf(300, () => ({ value: '' })));
+  await large.add(jobsOf(1_500, () => ({ value: '' })));
+  await large.counts();
+  await (isPurged ? purge(await large.jobs(), true) : large.claim({ count: 1 }));
+
+  // The replay reads one batch at a time, and a job arrives when it has overdrawn the store.
+  const { log } = large.partition;
+  const read = log.read.bind(log);
+  let outcomeDuringLoad: string | undefined;
+  jest.spyOn(log, 'read').mockImplementation(async (from, to) => {
+    if (stats().memoryBytes > 1.25 * BYTES_MAX) outcomeDuringLoad ??= await send();
+    return read(from, to, 1, true);
+  });
+  (large.partition.queue as QueueLoader).close(new ApiError('NOT_LEADER_OR_FOLLOWER', 'a new epoch'));
+  await large.counts();
+  expect(outcomeDuringLoad).toMatch(/^NOT_ENOUGH_REPLICAS: the job store .*is full/);
+  expect(await send()).toContain(outcomeAfterLoad);
 });
 
 it('keeps offloaded errors, progress and output through retention and a restart', async () => {

@@ -66,10 +66,12 @@ export class JobMemory {
 
   /** Whether a queue must reject new jobs. In a full store, at least one has its equal share or more. */
   rejects(user: MemoryUser): boolean {
-    if (!this.isFull) return false;
-    const bytes = this.#users.get(user) ?? 0;
-    if (this.bytes >= LEVEL.overdrawn * this.bytesMax) return bytes >= LEVEL.guaranteed * this.#equalShare;
-    return bytes >= this.#equalShare && this.#settledBytes >= this.bytesMax;
+    return this.isFull && this.#rejectsAt(user, this.bytes);
+  }
+
+  /** Whether a queue that rejects new jobs may take them once the queues that are loading or offloading have shrunk. */
+  mayAcceptSoon(user: MemoryUser): boolean {
+    return !this.#rejectsAt(user, this.#settledBytes);
   }
 
   /** Evicts finished jobs if the store is full: from the largest queues first, and failed jobs last. */
@@ -89,6 +91,12 @@ export class JobMemory {
       }
       if (count > 0) return this.onEvicted(count);
     }
+  }
+
+  #rejectsAt(user: MemoryUser, storeBytes: number): boolean {
+    const bytes = this.#users.get(user) ?? 0;
+    if (storeBytes >= LEVEL.overdrawn * this.bytesMax) return bytes >= LEVEL.guaranteed * this.#equalShare;
+    return bytes >= this.#equalShare && this.#settledBytes >= this.bytesMax;
   }
 
   get #settled(): [MemoryUser, number][] {
