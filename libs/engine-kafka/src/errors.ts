@@ -26,10 +26,10 @@ export function asTrunklineError(reason: unknown): TrunklineError {
   const detail = about + describeCauses(reason);
   if (reason.code === 'POLICY_VIOLATION' && STORE_FULL.test(detail))
     return new TrunklineError('ENGINE_UNAVAILABLE', detail, { cause: reason, details: { isServerFull: true } });
-  const isServerFull = code === 'ENGINE_UNAVAILABLE' && (DISK_FULL.test(detail) || STORE_FULL.test(detail));
+  const isDiskFull = code === 'ENGINE_UNAVAILABLE' && DISK_FULL.test(detail);
   return new TrunklineError(code, detail + advice, {
     cause: reason,
-    ...(isServerFull && { details: { isServerFull } }),
+    ...(isDiskFull && { details: { isServerFull: true } }),
   });
 }
 

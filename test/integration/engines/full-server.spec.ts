@@ -2,8 +2,8 @@ import { expect, it } from '@jest/globals';
 import { Bus, every, queue, text, topic } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
-import { NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
-import { type RedisServer, describeUnless, startTestBroker, until, whyLeftOut } from '@trunkline/testing';
+import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/testing';
 import { RedisFixture, numbered } from './redis-fixture.js';
 
 const WAIT_MS = 30_000;
@@ -62,37 +62,6 @@ it('a full broker is an outage that a new service can end', async () => {
       isFull = sends.some(({ status }) => status === 'rejected');
     }
   });
-});
-
-it('sends wait for a load that overfills the broker, and report a full server if it outlasts them', async () => {
-  const node = await startTestBroker({
-    network: new NodeNetwork(),
-    config: { 'trunkline.job.store.max.bytes': '200000' },
-  });
-  fixture.defer(() => node.stop());
-  const createBus = (options = {}): Bus => {
-    const engine = new KafkaEngine({ brokers: [`127.0.0.1:${node.broker.addresses[0]!.advertised.port}`], ...options });
-    const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom });
-    fixture.defer(() => bus.close());
-    return bus;
-  };
-  const shop = await started(createBus());
-  const impatient = await started(createBus({ deliveryTimeoutMs: 3_000 }));
-  const [early, late] = [numbered('early', 500), numbered('late', 20)];
-  const sendAll = (scans: string[]) => Promise.all(scans.map((scan) => shop.enqueue(Scans, scan)));
-  await sendAll(early);
-  const { memory } = Reflect.get(node.broker.components.replicas.mustFind('scans', 0).queue!, 'services');
-  const loading = { isShrinking: true };
-  memory.charge(loading, 250_000);
-
-  const sending = sendAll(late);
-  await expect(impatient.enqueue(Scans, 'rejected')).rejects.toMatchObject({ details: { isServerFull: true } });
-  memory.remove(loading);
-  await sending;
-  const runs: string[] = [];
-  shop.work(Scans, (scan) => void runs.push(scan), { concurrency: 1 });
-  await until('every job has run', () => runs.length >= early.length + late.length, WAIT_MS);
-  expect(runs).toEqual([...early, ...late]);
 });
 
 describeUnless(whyLeftOut('redis-server'), 'a full Redis', () => {

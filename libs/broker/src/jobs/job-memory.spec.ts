@@ -46,7 +46,7 @@ it('forgets the oldest completed jobs for new ones, before any failed job', asyn
 
 it('rejects no job for the sake of a queue that is about to shrink, until the store is overdrawn', () => {
   const memory = new JobMemory(100, () => {});
-  const [settled, sweeping] = [false, true].map((isShrinking) => ({ isShrinking, evict: () => 0 }));
+  const [settled, sweeping] = [false, true].map((isShrinking) => ({ isShrinking, isReplaying: false, evict: () => 0 }));
   const rejections = (settledBytes: number, sweepingBytes: number) => {
     memory.charge(settled!, settledBytes);
     memory.charge(sweeping!, sweepingBytes);
@@ -57,17 +57,35 @@ it('rejects no job for the sake of a queue that is about to shrink, until the st
   expect(rejections(60, 65)).toEqual([true, true]);
 });
 
+it('still bounds each queue during a replay', () => {
+  const memory = new JobMemory(100, () => {});
+  const [settled, small, large] = [false, true, true].map((isReplaying) => ({
+    isReplaying,
+    isShrinking: isReplaying,
+    evict: () => 0,
+  }));
+  const rejections = (settledBytes: number, largeBytes: number) => {
+    memory.charge(settled!, settledBytes);
+    memory.charge(small!, 20);
+    memory.charge(large!, largeBytes);
+    return [settled, small, large].map((user) => memory.rejects(user!));
+  };
+  expect(rejections(40, 100)).toEqual([false, false, true]);
+  expect(rejections(100, 50)).toEqual([true, false, true]);
+  expect(rejections(40, 140)).toEqual([true, true, true]);
+});
+
 it.each([
   ['has been purged since', true, 'accepted'],
   ['is still there', false, 'POLICY_VIOLATION'],
-])('asks for a retry while a queue replays a backlog that %s', async (_, isPurged, outcomeAfterLoad) => {
+])('takes jobs while another queue replays a backlog that %s', async (_, isPurged, outcomeAfterLoad) => {
   const send = () =>
     small.add([{ value: '' }]).then(
       () => 'accepted',
       (error: Error) => error.message,
     );
   await small.add(jobsOf(300, () => ({ value: '' })));
-  await large.add(jobsOf(1_500, () => ({ value: '' })));
+  await large.add(jobsOf(1_300, () => ({ value: '' })));
   await large.counts();
   await (isPurged ? purge(await large.jobs(), true) : large.claim({ count: 1 }));
 
@@ -81,7 +99,7 @@ it.each([
   });
   (large.partition.queue as QueueLoader).close(new ApiError('NOT_LEADER_OR_FOLLOWER', 'a new epoch'));
   await large.counts();
-  expect(outcomeDuringLoad).toMatch(/^NOT_ENOUGH_REPLICAS: the job store .*is full/);
+  expect(outcomeDuringLoad).toBe('accepted');
   expect(await send()).toContain(outcomeAfterLoad);
 });
 

@@ -7,6 +7,8 @@ export interface MemoryUser {
    * rejected unless the store is overdrawn.
    */
   readonly isShrinking: boolean;
+  /** It is replaying its journal, so its size may be that of a backlog that has since been drained. */
+  readonly isReplaying: boolean;
   /** Forgets finished jobs, charges its new size, and returns their number. */
   evict(eviction: Eviction): number;
 }
@@ -66,12 +68,10 @@ export class JobMemory {
 
   /** Whether a queue must reject new jobs. In a full store, at least one has its equal share or more. */
   rejects(user: MemoryUser): boolean {
-    return this.isFull && this.#rejectsAt(user, this.bytes);
-  }
-
-  /** Whether a queue that rejects new jobs may take them once the queues that are loading or offloading have shrunk. */
-  mayAcceptSoon(user: MemoryUser): boolean {
-    return !this.#rejectsAt(user, this.#settledBytes);
+    if (!this.isFull) return false;
+    const bytes = this.#users.get(user) ?? 0;
+    if (bytes < LEVEL.guaranteed * this.#equalShare) return false;
+    return this.#isOverdrawnFor(user) || (bytes >= this.#equalShare && this.#settledBytes >= this.bytesMax);
   }
 
   /** Evicts finished jobs if the store is full: from the largest queues first, and failed jobs last. */
@@ -93,10 +93,11 @@ export class JobMemory {
     }
   }
 
-  #rejectsAt(user: MemoryUser, storeBytes: number): boolean {
-    const bytes = this.#users.get(user) ?? 0;
-    if (storeBytes >= LEVEL.overdrawn * this.bytesMax) return bytes >= LEVEL.guaranteed * this.#equalShare;
-    return bytes >= this.#equalShare && this.#settledBytes >= this.bytesMax;
+  /** The replays of other queues count only in an exhausted store. */
+  #isOverdrawnFor(user: MemoryUser): boolean {
+    let counted = 0;
+    for (const [each, bytes] of this.#users) if (each === user || !each.isReplaying) counted += bytes;
+    return counted >= LEVEL.overdrawn * this.bytesMax || this.isExhausted;
   }
 
   get #settled(): [MemoryUser, number][] {

@@ -160,11 +160,6 @@ export class JobQueues implements JobPartitions {
   }
 
   #fullError(queue: QueueLoader): ApiError {
-    if (this.#services.memory.mayAcceptSoon(queue)) {
-      // Every producer retries this error, and knows that its batch was not stored.
-      const why = `the job store of broker ${this.options.config.nodeId} is full while a queue is loading or offloading`;
-      return new ApiError('NOT_ENOUGH_REPLICAS', why);
-    }
     const message = this.#fullMessage([queue]);
     this.#log.warn(message);
     return new ApiError('POLICY_VIOLATION', message);

@@ -77,6 +77,10 @@ export class QueueLoader implements QueueHooks, PartitionWatcher, MemoryUser {
     return this.leader?.isShrinking ?? true;
   }
 
+  get isReplaying(): boolean {
+    return this.leader === undefined;
+  }
+
   find(): JobLeader | Promise<JobLeader> {
     if (this.leader !== undefined) return this.leader;
     if (this.#closed !== undefined) throw this.#closed;
