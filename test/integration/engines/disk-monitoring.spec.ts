@@ -1,5 +1,6 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, it } from '@jest/globals';
-import { Bus, json, topic } from '@trunkline/bus';
+import { Bus, json, queue, topic } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { silentLogger } from '@trunkline/kernel';
 import { NodeDisk, NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
@@ -12,6 +13,7 @@ import { withApiVersions } from '../../../libs/broker/src/handlers/discovery/18-
 
 const GB = 1e9;
 const Orders = topic('orders', json<number>(), { partitions: 1 });
+const Mail = queue('mail', json<number>());
 let node: TestBroker;
 let bus: Bus;
 let disk: GatedDisk;
@@ -52,6 +54,19 @@ it('shows a full disk in the metrics, in doctor and in the health of a sender', 
   expect({ full: await metric('full'), size: await metric('size_bytes') }).toEqual({ full: 1, size: 100 * GB });
   expect((await metric('free_bytes')) / GB).toBeCloseTo(0.02);
   expect(await doctor()).toMatchObject({ code: 1, stdout: expect.stringMatching(/BROKEN .* it rejects producers/) });
+});
+
+it.each([
+  ['plain', (index: number) => bus.publish(Orders, index)],
+  ['deduplicated', (index: number) => bus.enqueue(Mail, index, { dedupeId: `${index}`, dedupeMs: 60_000 })],
+])('reports a full disk to every %s send that waited behind a rejected one', async (_, send) => {
+  await start(0.02 * GB, { deliveryTimeoutMs: 3_000 });
+  const errors = [];
+  for (let index = 0; index < 50; index++) {
+    errors.push(send(index).catch((error) => error));
+    await sleep(20);
+  }
+  expect((await Promise.all(errors)).filter((error) => error?.details?.isServerFull !== true).map(String)).toEqual([]);
 });
 
 it('shows a stalled sync while it lasts, and then as a slow one', async () => {

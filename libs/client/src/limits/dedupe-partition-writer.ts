@@ -38,6 +38,8 @@ const BACKOFF = { initialMs: 20, maxMs: 1_000 };
 export class DedupePartitionWriter {
   /** A function hands a plain message to the producer. */
   readonly queue: (DedupeSend | (() => void))[] = [];
+  /** The latest error other than a timeout since a request succeeded. It explains why later sends ran out of time. */
+  #lastRejection: KafkaError | undefined;
 
   constructor(
     private readonly deps: DedupeWriterDependencies,
@@ -80,7 +82,7 @@ export class DedupePartitionWriter {
     const { windowMs, deadlineMs } = sends[0]!;
     const about = `topic ${topic}/${partition}`;
     const request = { topic, partition, windowMs, records: sends.map(({ record }) => record) };
-    let error: unknown = new KafkaError('TIMED_OUT', 'earlier messages used up deliveryTimeoutMs', { about });
+    let error = new KafkaError('TIMED_OUT', 'earlier messages used up deliveryTimeoutMs', { about });
     let mayBeStored = false;
     for (let attempt = 1; clock.monotonicMs() < deadlineMs; attempt++) {
       try {
@@ -93,16 +95,20 @@ export class DedupePartitionWriter {
           timeoutMs,
         });
         KafkaError.check(response.body.errorCode, about, response.body.errorMessage);
+        this.#lastRejection = undefined;
         const duplicate = mayBeStored ? undefined : 'duplicate';
         return response.body.offsets.map((offset) => (offset < 0 ? duplicate : { partition, offset }));
       } catch (reason) {
         if (!(reason instanceof KafkaError && reason.retriable)) throw reason;
         error = reason;
+        if (!reason.is('TIMED_OUT')) this.#lastRejection = reason;
         mayBeStored ||= !reason.is('LEADER_NOT_AVAILABLE');
       }
       cluster.invalidateLeader(topic, partition);
       await sleep(clock, backoffDelayMs(BACKOFF, attempt));
     }
-    throw error;
+    const cause = this.#lastRejection;
+    if (cause === undefined || cause === error) throw error;
+    throw new KafkaError('TIMED_OUT', error.detail, { about: error.about ?? about, cause });
   }
 }

@@ -1,4 +1,5 @@
 import { invariant, takeFirst } from '@trunkline/kernel';
+import type { KafkaError } from '../error.js';
 import { type ProducerBatch, sequenceAfter } from './batch.js';
 import { IDEMPOTENT_IN_FLIGHT_MAX } from './producer-options.js';
 
@@ -50,6 +51,8 @@ export class PartitionWriter {
   failedEpoch = -1;
   /** The most attempts that a batch has failed since the last one was written. */
   failures = 0;
+  /** The latest failed attempt since a batch was written. It also explains the batches that had to wait. */
+  lastFailure: { readonly error: KafkaError; readonly atMs: number } | undefined;
   inFlight = 0;
   /** The offset after the last acknowledged record; shows whether deletion explains UNKNOWN_PRODUCER_ID. */
   lastAckedOffset = -1;
@@ -147,6 +150,7 @@ export class PartitionWriter {
   written(batch: ProducerBatch, nextOffset: number): void {
     this.#remove(batch);
     this.failures = 0;
+    this.lastFailure = undefined;
     this.notBeforeMs = 0;
     this.isKnown = true;
     this.#ackedEpoch = batch.leaderEpoch;

@@ -265,6 +265,8 @@ export class ProducerMachine {
   #retry(nowMs: number, writer: PartitionWriter, batch: ProducerBatch, error: KafkaError, isUncertain: boolean): void {
     batch.isUncertain ||= isUncertain;
     batch.lastError = error;
+    // A sequence gap is only the consequence of an earlier failure.
+    if (!error.is('OUT_OF_ORDER_SEQUENCE_NUMBER')) writer.lastFailure = { error, atMs: nowMs };
     if (batch.isAbandoned) return writer.dropped(batch);
     // Batches that were in flight together fail together, which must not multiply the backoff.
     writer.failures = Math.max(writer.failures, batch.attempts);
@@ -305,8 +307,13 @@ export class ProducerMachine {
     for (let oldest = this.#pending.oldest; oldest !== undefined; oldest = this.#pending.oldest) {
       const { batch, writer } = oldest;
       if (batch.deadlineMs > nowMs) return this.#wakeAt(batch.deadlineMs);
-      this.#pending.fail(writer, batch, this.#timeoutError(writer.about, batch.lastError ?? this.#lastError));
+      this.#pending.fail(writer, batch, this.#timeoutError(writer.about, this.#causeOfDelay(writer, batch)));
     }
+  }
+
+  #causeOfDelay({ lastFailure }: PartitionWriter, batch: ProducerBatch): KafkaError | undefined {
+    if (lastFailure !== undefined && lastFailure.atMs >= batch.createdMs) return lastFailure.error;
+    return batch.lastError ?? this.#lastError;
   }
 
   #timeoutError(about: string, cause: KafkaError | undefined): KafkaError {
