@@ -30,6 +30,8 @@ export interface DedupeWriterDependencies {
 const REQUEST_BYTES_MAX = 262_144;
 const REQUEST_RECORDS_MAX = 500;
 const BACKOFF = { initialMs: 20, maxMs: 1_000 };
+/** A rejection whose cause persists is repeated after each backoff, so an older one does not explain a timeout. */
+const REJECTION_AGE_MS_MAX = 5 * BACKOFF.maxMs;
 
 /**
  * Sends the deduplicated records of one partition, one request at a time. Plain messages that arrive meanwhile wait in
@@ -39,7 +41,7 @@ export class DedupePartitionWriter {
   /** A function hands a plain message to the producer. */
   readonly queue: (DedupeSend | (() => void))[] = [];
   /** The latest error other than a timeout since a request succeeded. It explains why later sends ran out of time. */
-  #lastRejection: KafkaError | undefined;
+  #lastRejection: { readonly error: KafkaError; readonly atMs: number } | undefined;
 
   constructor(
     private readonly deps: DedupeWriterDependencies,
@@ -101,14 +103,15 @@ export class DedupePartitionWriter {
       } catch (reason) {
         if (!(reason instanceof KafkaError && reason.retriable)) throw reason;
         error = reason;
-        if (!reason.is('TIMED_OUT')) this.#lastRejection = reason;
+        if (!reason.is('TIMED_OUT')) this.#lastRejection = { error: reason, atMs: clock.monotonicMs() };
         mayBeStored ||= !reason.is('LEADER_NOT_AVAILABLE');
       }
       cluster.invalidateLeader(topic, partition);
       await sleep(clock, backoffDelayMs(BACKOFF, attempt));
     }
-    const cause = this.#lastRejection;
-    if (cause === undefined || cause === error) throw error;
-    throw new KafkaError('TIMED_OUT', error.detail, { about: error.about ?? about, cause });
+    const last = this.#lastRejection;
+    if (last === undefined || last.error === error || clock.monotonicMs() - last.atMs > REJECTION_AGE_MS_MAX)
+      throw error;
+    throw new KafkaError('TIMED_OUT', error.detail, { about: error.about ?? about, cause: last.error });
   }
 }
