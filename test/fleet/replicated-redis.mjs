@@ -23,9 +23,17 @@ function nodeOf(server, { failOver, rejoin }) {
 /** A primary, a replica and three sentinels. */
 export async function redisSentinel(settings) {
   const group = await startRedisSentinel({ sentinels: 3 }, ...settings);
+  const knowsReplica = (sentinel) =>
+    sentinel.cli('sentinel', 'replicas', group.address.name).includes('role-reported\nslave');
+  async function failOver() {
+    // A sentinel that has not yet seen the previous demotion takes the promoted replica for the old primary, and demotes it.
+    await waitFor('every sentinel to know the replica', () => group.sentinels.every(knowsReplica));
+    await group.failOver();
+    await group.inSync();
+  }
   const nodes = group.servers.map((server) =>
     nodeOf(server, {
-      failOver: () => group.failOver().then(() => group.inSync()),
+      failOver,
       rejoin() {
         // These servers have no configuration file that could keep their role.
         if (server !== group.primary()) server.cli('replicaof', '127.0.0.1', String(group.primary().port));
