@@ -71,4 +71,4 @@ for (const { name, source, where, isFound } of rows)
   console.log(`| ${name} | ${source} | ${isFound ? where : '**nothing**'} |`);
 const failed = rows.filter(({ isFound }) => !isFound).length;
 console.log(`\n${rows.length - failed} passed, ${failed} failed`);
-process.exit(failed === 0 ? 0 : 1);
+process.exitCode = failed === 0 ? 0 : 1; // process.exit() would cut off output that is still queued for a pipe.
