@@ -81,8 +81,11 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'leases on Apac
     const started: string[] = [];
     let endMs = Infinity;
     const handler = async (delivery: Delivery) => {
-      if (started.push(textOf(delivery)) === 3) endMs = Date.now() + 2 * LOCK_MS;
+      const number = started.push(textOf(delivery));
+      if (number === 3) endMs = Date.now() + 2 * LOCK_MS;
       await until('the job ends', () => Date.now() > endMs, WAIT_MS);
+      // The jobs end in turn, because simultaneous acknowledgements can leave Kafka's lag stale (apache/kafka#23112).
+      await until('it is next', async () => (await operator.capabilities.lag!('long', 'long')) <= number, WAIT_MS);
     };
     const workers = await Promise.all([1, 2, 3, 4].map(() => work('long', handler)));
     expect(workers.map((worker) => worker.status().sharing)).toEqual(Array(4).fill('leases'));
