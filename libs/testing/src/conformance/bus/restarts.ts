@@ -107,14 +107,17 @@ export function describeRestarts(kit: Kit): void {
           if (reply !== number * 2) wrong.push(reply);
         }
       });
-      for (let round = 0; round < 3; round++) {
-        const before = sent;
-        const next = await responder();
-        await until('more requests were sent', () => sent > before + 50, WAIT_MS);
-        await current.drain(10_000);
-        current = next;
+      try {
+        for (let round = 0; round < 3; round++) {
+          const before = sent;
+          const next = await responder();
+          await until('more requests were sent', () => sent > before + 50, WAIT_MS);
+          await current.drain(10_000);
+          current = next;
+        }
+      } finally {
+        isOver = true;
       }
-      isOver = true;
       await Promise.all(callers);
       expect(wrong).toEqual([]);
     });
