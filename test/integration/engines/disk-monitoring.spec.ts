@@ -64,7 +64,7 @@ it.each([
   const errors = [];
   for (let index = 0; index < 50; index++) {
     errors.push(send(index).catch((error) => error));
-    await sleep(20);
+    await sleep(20); // Paces the sends, so that they form separate batches.
   }
   expect((await Promise.all(errors)).filter((error) => error?.details?.isServerFull !== true).map(String)).toEqual([]);
 });
