@@ -1,0 +1,62 @@
+import { setTimeout as yieldFor } from 'node:timers/promises';
+import { expect, it } from '@jest/globals';
+import { queue, text, topic } from '@trunkline/bus';
+import { describeUnless, freePort, startProcess, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import { RedisFixture } from './redis-fixture.js';
+
+const GRACE_MS = 1_000;
+const [Renders, Orders] = [queue('renders', text()), topic('orders', text())];
+
+describeUnless(whyLeftOut('redis-server'), 'a process that subscribes on a new replica of a Redis Cluster', () => {
+  const fixture = new RedisFixture();
+
+  /** The owner holds a job and an event. Its rival connected before the replica was added. */
+  async function setUp() {
+    const primaries = await startRedisCluster(0, '--repl-diskless-sync-delay', '0', '--repl-ping-replica-period', '1');
+    fixture.defer(() => Promise.all(primaries.map((server) => server.close())));
+    const address = `127.0.0.1:${primaries[0]!.port}`;
+    const rival = fixture.bus({ nodes: [address], graceMs: GRACE_MS });
+    await rival.start();
+
+    const replica = await fixture.server('--cluster-enabled', 'yes', '--cluster-port', String(await freePort()));
+    replica.cli('--cluster', 'add-node', `127.0.0.1:${replica.port}`, address, '--cluster-slave');
+    await until('every node lists the replica', () =>
+      [...primaries, replica].every((server) => server.cli('cluster', 'slots').includes(`\n${replica.port}\n`)),
+    );
+    // A dead replica then stays listed for the rest of the test.
+    for (const server of primaries) server.cli('config', 'set', 'cluster-node-timeout', '120000');
+
+    const owner = await startProcess('test/integration/engines/redis-cluster-owner.mjs', [address, String(GRACE_MS)]);
+    fixture.defer(() => owner.kill());
+    await until('ioredis has picked the replica', () => {
+      for (const server of primaries) {
+        const [, id] = /^id=(\d+) .*trunkline-presence/m.exec(server.cli('client', 'list', 'type', 'pubsub')) ?? [];
+        if (id !== undefined) server.cli('client', 'kill', 'id', id);
+      }
+      return replica.cli('pubsub', 'channels').includes('tl:worker:');
+    });
+    await Promise.all([rival.enqueue(Renders, 'job'), rival.publish(Orders, 'event')]);
+    await until('both handlers run', () => owner.lines.includes('job') && owner.lines.includes('event'));
+    owner.child.kill('SIGSTOP');
+
+    const takenOver: string[] = [];
+    rival.work(Renders, (job) => void takenOver.push(job));
+    rival.subscribe(Orders, (event) => void takenOver.push(event));
+    return { owner, replica, takenOver };
+  }
+
+  it('keeps its job and its event while it is stopped, and loses them when it is killed', async () => {
+    const { owner, takenOver } = await setUp();
+    await yieldFor(8 * GRACE_MS);
+    expect(takenOver).toEqual([]);
+    await owner.kill();
+    await until('the rival has both', () => takenOver.length === 2);
+  }, 60_000);
+
+  it('loses them before their leases end when it is killed together with the replica', async () => {
+    const { owner, replica, takenOver } = await setUp();
+    await Promise.all([owner.kill(), replica.kill()]);
+    await until('the rival has both', () => takenOver.length === 2);
+    expect(takenOver.toSorted()).toEqual(['event', 'job']);
+  }, 60_000);
+});
