@@ -23,7 +23,7 @@ describeUnless(whyLeftOut('redis-server'), 'a process that subscribes on a new r
     await until('every node lists the replica', () =>
       [...primaries, replica].every((server) => server.cli('cluster', 'slots').includes(`\n${replica.port}\n`)),
     );
-    // A dead replica then stays listed for the rest of the test.
+    // A dead node then stays listed for the rest of the test.
     for (const server of primaries) server.cli('config', 'set', 'cluster-node-timeout', '120000');
 
     const owner = await startProcess('test/integration/engines/redis-cluster-owner.mjs', [address, String(GRACE_MS)]);
@@ -42,7 +42,7 @@ describeUnless(whyLeftOut('redis-server'), 'a process that subscribes on a new r
     const takenOver: string[] = [];
     rival.work(Renders, (job) => void takenOver.push(job));
     rival.subscribe(Orders, (event) => void takenOver.push(event));
-    return { owner, replica, takenOver };
+    return { owner, rival, primaries, replica, takenOver };
   }
 
   it('keeps its job and its event while it is stopped, and loses them when it is killed', async () => {
@@ -58,5 +58,14 @@ describeUnless(whyLeftOut('redis-server'), 'a process that subscribes on a new r
     await Promise.all([owner.kill(), replica.kill()]);
     await until('the rival has both', () => takenOver.length === 2);
     expect(takenOver.toSorted()).toEqual(['event', 'job']);
+  }, 60_000);
+
+  it('loses its job before the lease ends when it is killed together with the primary of another shard', async () => {
+    const { owner, rival, primaries, takenOver } = await setUp();
+    await rival.enqueue(Renders, 'next');
+    await until('the rival works', () => takenOver.includes('next'));
+    const unrelated = primaries.find((server) => server.cli('keys', 'tl:{renders/0}*').trim() === '')!;
+    await Promise.all([owner.kill(), unrelated.kill()]);
+    await until('the rival has the job', () => takenOver.includes('job'));
   }, 60_000);
 });
