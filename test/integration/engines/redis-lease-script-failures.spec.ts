@@ -25,7 +25,7 @@ describeUnless(whyLeftOut('redis-server'), 'a lease script that fails', () => {
   let worker: Connection;
 
   const claim = (token: string, leaseMs: number) => () =>
-    worker.run(CLAIM_JOBS, KEYS, [GROUP, token, 4, 1, 1_000_000, leaseMs]);
+    worker.run(CLAIM_JOBS, KEYS, [GROUP, token, 4, 1, 1_000_000, leaseMs, '[]']);
   const settle =
     (...settled: unknown[]) =>
     () =>

@@ -14,6 +14,8 @@ const MAX_CLAIMED = 500;
 const MAX_SETTLED = 1_000;
 const MAX_INSPECTED = 1_000;
 const MAX_UNCONFIRMED = 4;
+/** To recover expired claims, a member must list its own. With more than this many, it does so only in its upkeep. */
+const MAX_LISTED = 32;
 /** Younger claims are not checked for loss, or for jobs that wait behind them. */
 const INSPECT_AFTER_MS = 100;
 /** Anything that is due later than this needs no timer, because the next poll comes first. */
@@ -50,6 +52,8 @@ export class LeasedPartition {
   /** The jobs that the latest claim left behind, including those that wait for their key. */
   backlog = 0;
   readonly #claims = new Set<Claim>();
+  /** The claim that awaits its response. */
+  #requested: Claim | undefined;
   /** The tokens of claims whose response was lost. The next claim releases their jobs. */
   #unconfirmed: string[] = [];
   /** The offsets of held jobs for which a later job with their key waits. */
@@ -117,6 +121,7 @@ export class LeasedPartition {
   async claim(count: number, runMax: number, bytes: number): Promise<readonly RedisLease[]> {
     const claim = { token: this.member.nextToken(), sinceMs: this.context.settings.clock.monotonicMs(), unsettled: 0 };
     this.mayHaveJobs = false;
+    this.#requested = claim;
     let reply: ClaimReply;
     try {
       reply = await this.#runClaim(claim.token, Math.min(count, MAX_CLAIMED), runMax, bytes);
@@ -124,6 +129,8 @@ export class LeasedPartition {
       this.#claimError = asError(reason).message;
       if (this.#unconfirmed.length < MAX_UNCONFIRMED) this.#unconfirmed.push(claim.token);
       return [];
+    } finally {
+      this.#requested = undefined;
     }
     const leases = decodeLeases(this.channel, this.partition, claim, reply);
     claim.unsettled = leases.length;
@@ -150,7 +157,10 @@ export class LeasedPartition {
   /** Returns the tokens of the claims that have ended. */
   async renew(tokens: readonly string[]): Promise<readonly string[]> {
     const { reads, settings } = this.context;
-    return (await reads.run(RENEW_CLAIMS, [this.#leasing.expiries], [settings.jobLeaseMs, ...tokens])) as string[];
+    const args = [settings.jobLeaseMs, ...tokens];
+    const ended = (await reads.run(RENEW_CLAIMS, [this.#leasing.expiries], args)) as string[];
+    this.#lose(ended);
+    return ended;
   }
 
   /**
@@ -183,7 +193,8 @@ export class LeasedPartition {
     const { reads, settings } = this.context;
     const { group, isOrdered } = this.member;
     const unconfirmed = this.#unconfirmed.slice();
-    const args = [group, token, count, isOrdered ? runMax : 0, bytes, settings.jobLeaseMs, ...unconfirmed];
+    const held = count > 0 && this.#claims.size > MAX_LISTED ? '' : JSON.stringify(this.#heldTokens());
+    const args = [group, token, count, isOrdered ? runMax : 0, bytes, settings.jobLeaseMs, held, ...unconfirmed];
     const reply = (await reads.run(CLAIM_JOBS, this.#leasing.all, args, true)) as ClaimReply | null;
     if (reply === null) {
       const detail = `group ${group} leases its jobs, but a worker owns ${this.name} as a partition; stop that worker`;
@@ -200,6 +211,10 @@ export class LeasedPartition {
     this.#retryTimer?.cancel();
     this.#retryTimer = this.#after(retryInMs, () => this.#announce());
     return reply;
+  }
+
+  #heldTokens(): readonly string[] {
+    return [...this.#claims, this.#requested].flatMap((claim) => claim?.token ?? []);
   }
 
   #after(delayMs: number, callback: () => void): Timer | undefined {
@@ -259,7 +274,13 @@ export class LeasedPartition {
     const reply = await this.context.reads.run(INSPECT_CLAIMS, this.#leasing.all, args);
     const [ended, blocking] = reply as readonly [readonly string[], readonly number[]];
     this.#blocking = new Set(blocking.map((seq) => seq - 1));
-    const lost = new Set(claims.filter(({ token }) => ended.includes(token)));
+    this.#lose(ended);
+  }
+
+  #lose(tokens: readonly string[]): void {
+    if (tokens.length === 0) return;
+    const ended = new Set(tokens);
+    const lost = new Set([...this.#claims].filter(({ token }) => ended.has(token)));
     for (const claim of lost) this.#claims.delete(claim);
     if (lost.size > 0) this.member.lost(lost);
   }

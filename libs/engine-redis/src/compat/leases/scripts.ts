@@ -38,8 +38,9 @@ return 0`);
 /**
  * Recovers expired claims and due retries, indexes new jobs, and leases up to `count` jobs, which may be 0.
  *
- * Arguments: token, count, the longest run (0 if keys are unordered), bytes, lease ms, then the tokens of earlier
- * claims whose response was lost. Returns a `ClaimReply`, or nil while a member owns the partition.
+ * Arguments: token, count, the longest run (0 if keys are unordered), bytes, lease ms, a JSON array of the tokens that
+ * the member holds (or an empty string to recover no claim), then the tokens of earlier claims whose response was lost.
+ * Returns a `ClaimReply`, or nil while a member owns the partition.
  */
 export const CLAIM_JOBS = workerScript(`${STATE_LUA}${KEY_QUEUES_LUA}${SETTLING_LUA}
 ${INDEXING_LUA}${CLAIMING_LUA}
@@ -47,8 +48,8 @@ require_index_commands()
 if not load_state() and not convert(0) then return nil end
 return atomically(leases, function()
   local token, count, run_max = ARGV[2], tonumber(ARGV[3]), tonumber(ARGV[4])
-  for at = 7, #ARGV do return_claim(ARGV[at], false) end
-  local has_expired = recover()
+  for at = 8, #ARGV do return_claim(ARGV[at], false) end
+  local has_expired = recover(ARGV[7] == '' and {} or abandoned_claims(cjson.decode(ARGV[7])))
   index(count, run_max > 0)
   local jobs, leased, records = claim(count, max(run_max, 1), min(tonumber(ARGV[5]), MAX_READ_BYTES))
   if #leased > 0 then

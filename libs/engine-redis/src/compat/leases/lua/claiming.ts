@@ -2,9 +2,18 @@
 export const CLAIMING_LUA = `
 local MAX_EXPIRED_CLAIMS, MAX_DUE, MAX_FETCH, MAX_FETCH_GAP = 4, 500, 32, 3
 
--- Makes the jobs of expired claims and due retries ready. Returns whether more claims may have expired.
-local function recover()
-  local expired = redis.call('ZRANGEBYSCORE', expiries_key, '-inf', text(now), 'LIMIT', '0', text(MAX_EXPIRED_CLAIMS))
+-- The first expired claims, except those that the caller holds. Their renewals or settlements are only late.
+local function abandoned_claims(held)
+  local is_held, abandoned, limit = {}, {}, text(MAX_EXPIRED_CLAIMS + #held)
+  for _, token in ipairs(held) do is_held[token] = true end
+  for _, token in ipairs(redis.call('ZRANGEBYSCORE', expiries_key, '-inf', text(now), 'LIMIT', '0', limit)) do
+    if not is_held[token] and #abandoned < MAX_EXPIRED_CLAIMS then abandoned[#abandoned + 1] = token end
+  end
+  return abandoned
+end
+
+-- Makes the jobs of these expired claims, and due retries, ready. Returns whether more claims may have expired.
+local function recover(expired)
   for _, token in ipairs(expired) do return_claim(token, true) end
   local due = redis.call('ZRANGEBYSCORE', delayed_key, '-inf', text(now), 'LIMIT', '0', text(MAX_DUE))
   for _, item in ipairs(due) do front[#front + 1] = item end
